@@ -23,7 +23,7 @@ pub(crate) enum FileCommand {
     /// Upload a file for use with --fallback, --intro or --cover file:NAME, replacing any file with the same name
     #[command(name = "put-file", after_help = "Example: radioctl put-file night.flac")]
     Put {
-        /// MP3, AAC, M4A, Ogg, FLAC, WebM, WAV or AIFF, up to 64 MiB; or a PNG, JPEG or WebP cover, up to 2 MiB
+        /// MP3, AAC, M4A, Ogg, FLAC, WAV, AIFF, MP4, Matroska, WebM or MPEG-TS, up to 64 MiB; or a PNG, JPEG or WebP cover, up to 2 MiB
         file: PathBuf,
         /// Name to store the file under [default: the file's name]
         #[arg(long)]

@@ -42,7 +42,7 @@ pub(crate) enum RecordingCommand {
         #[arg(long, value_name = "TIME")]
         until: Option<String>,
     },
-    /// Write a part of a recording to standard output, as one audio file
+    /// Write a part of a recording to standard output, as one audio or video file
     #[command(after_help = format!(
         "{TIMES}\n\nExample: radioctl recording get /live.mp3 --from \"yesterday 20:00\" --duration 1h > show.mp3"
     ))]
@@ -63,7 +63,7 @@ pub(crate) struct GetArgs {
     /// When the file ends, instead of --duration
     #[arg(long, value_name = "TIME", conflicts_with = "duration")]
     until: Option<String>,
-    /// Write the stream exactly as it was broadcast, without a length or a seek table. This also works for video
+    /// Write the stream exactly as it was broadcast, without a length or a seek table. This works for any format, and needs no ffmpeg
     #[arg(long)]
     raw: bool,
 }

@@ -67,12 +67,19 @@ pub(crate) fn recording_gap(gap: &RecordingGap, calendar: &Calendar) -> String {
 
 /// Describes the file that `recording get` has written.
 pub(crate) fn written_recording(written: &Written, requested: Duration, calendar: &Calendar) -> String {
-    let Written { duration, extension, format_changed_ms } = written;
+    let Written { duration, extension, is_video, format_changed_ms } = written;
     let converted = format_changed_ms.map(|changed_ms| {
         let time = calendar.local(changed_ms);
+        if *is_video {
+            return format!(
+                "The format changes at {time}, so parts were re-encoded. --raw gives the original stream.\n"
+            );
+        }
         format!("The audio format changes at {time}, so the file was re-encoded. --raw gives the original stream.\n")
     });
+    let has_lead_in = *is_video && *duration > requested;
     let [written, requested] = [duration, &requested].map(|it| length(it.as_millis().try_into().unwrap_or(u64::MAX)));
     let shortfall = if written == requested { String::new() } else { format!(" of the requested {requested}") };
+    let shortfall = if has_lead_in { ", from the key frame before the requested start,".into() } else { shortfall };
     format!("{}Wrote {written}{shortfall} in the format .{extension}\n", converted.unwrap_or_default())
 }

@@ -150,7 +150,7 @@ pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), String> {
         return Err(no_file(missing));
     }
     if let Some(image) = mount.all_files().find(|name| is_image(name)) {
-        return Err(format!("{image} is an image; a fallback or an intro must be an audio file"));
+        return Err(format!("{image} is an image; a fallback or an intro must be an audio file or a video file"));
     }
     match cover {
         Some(name) if !is_image(&name) => {

@@ -22,7 +22,8 @@ pub struct Encoding {
 }
 
 impl Encoding {
-    /// Returns encodings that may be compatible with `format`, most likely first. Empty for an unknown codec.
+    /// Returns encodings that may be compatible with `format`, most likely first. Empty for an unknown codec,
+    /// and for video, which [`crate::VideoTarget`] encodes.
     #[must_use]
     pub fn candidates(format: &Format, bitrate_bits_per_s: u64) -> Vec<Self> {
         let kbit_per_s = match bitrate_bits_per_s {
@@ -59,15 +60,9 @@ impl Encoding {
     }
 
     fn all(description: &str, header: &[u8], kbit_per_s: u64) -> Option<Vec<Self>> {
-        let (kind, channels) = description.split_once(" Hz ")?;
-        let (kind, rate_hz) = kind.rsplit_once(' ')?;
-        let rate_hz: u32 = rate_hz.parse().ok()?;
-        let channels: u8 = match channels.split(' ').next()? {
-            "mono" => 1,
-            "stereo" => 2,
-            more => more.parse().ok()?,
-        };
-        let (container, codec) = kind.split_once(' ').unwrap_or((kind, kind));
+        let (container, rest) = description.split_once(' ').filter(|_| !description.contains(" + "))?;
+        let track = if matches!(container, "ogg" | "webm") { rest } else { description };
+        let codec = track.split(' ').next()?;
         // Keep Ogg pages and WebM clusters short, because a fallback can end only at a page or cluster boundary.
         let (content_type, muxer) = match (container, codec) {
             ("mp3", _) => ("audio/mpeg", "-write_xing 0 -id3v2_version 0 -f mp3"),
@@ -78,6 +73,31 @@ impl Encoding {
             ("webm", _) => ("audio/x-matroska", "-cluster_time_limit 500 -live 1 -f matroska"),
             ("flac", _) => ("audio/flac", "-f flac"),
             _ => return None,
+        };
+        let AudioEncoders { filters, encoders } = AudioEncoders::of(track, header, kbit_per_s)?;
+        let options = |encoder| format!("-af {filters} -c:a {encoder} {muxer}");
+        Some(encoders.into_iter().map(|encoder| Self { content_type, options: options(encoder) }).collect())
+    }
+}
+
+/// The ways to encode one audio track.
+pub(crate) struct AudioEncoders {
+    /// The filters that produce the track's sample rate and channels.
+    pub(crate) filters: String,
+    /// Each encoder's name and options, most likely first.
+    pub(crate) encoders: Vec<String>,
+}
+
+impl AudioEncoders {
+    /// `track` is a description such as `aac 48000 Hz stereo`, and `header` is the stream's header.
+    pub(crate) fn of(track: &str, header: &[u8], kbit_per_s: u64) -> Option<Self> {
+        let (kind, channels) = track.split_once(" Hz ")?;
+        let (codec, rate_hz) = kind.split_once(' ')?;
+        let rate_hz: u32 = rate_hz.parse().ok()?;
+        let channels: u8 = match channels.split(' ').next()? {
+            "mono" => 1,
+            "stereo" => 2,
+            more => more.parse().ok()?,
         };
         let kbit_per_s = kbit_per_s.max(CHANNEL_KBIT_PER_S_MIN * u64::from(channels));
         let encoders = match codec {
@@ -103,8 +123,7 @@ impl Encoding {
             // the full block size.
             filters += &format!(",asetnsamples={}", flac_block(header));
         }
-        let options = |encoder| format!("-af {filters} -c:a {encoder} {muxer}");
-        Some(encoders.into_iter().map(|encoder| Self { content_type, options: options(encoder) }).collect())
+        Some(Self { filters, encoders })
     }
 }
 
@@ -140,7 +159,7 @@ fn vorbis(header: &[u8]) -> Vec<String> {
     let nominal = field(header, b"\x01vorbis", 20).map(i32::from_le_bytes).filter(|bits| *bits > 0);
     let rates = nominal
         .into_iter()
-        .flat_map(|bits| [format!("-b:a {bits}"), format!("-b:a {bits} -minrate {bits} -maxrate {bits}")]);
+        .flat_map(|bits| [format!("-b:a {bits}"), format!("-b:a {bits} -minrate:a {bits} -maxrate:a {bits}")]);
     let qualities = (3..=10).chain(-1..3).map(|quality| format!("-q:a {quality}"));
     rates.chain(qualities).map(|how| format!("libvorbis {how}")).collect()
 }
@@ -167,7 +186,13 @@ mod tests {
             first("aac 22050 Hz mono").unwrap(),
             "-af aformat=sample_rates=22050:channel_layouts=mono -c:a aac -b:a 64k -f adts"
         );
-        for other in ["", "webm -i 48000 Hz mono", "webm vp8 4x4 + opus 48000 Hz mono", "ogg flac 8000 Hz 9 channels"] {
+        for other in [
+            "",
+            "webm -i 48000 Hz mono",
+            "webm vp8 4x4 + opus 48000 Hz mono",
+            "webm opus 48000 Hz mono + vp8 4x4",
+            "ogg flac 8000 Hz 9 channels",
+        ] {
             assert_eq!(first(other), None, "{other}");
         }
     }

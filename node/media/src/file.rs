@@ -24,7 +24,7 @@ type TrackPackets = (Arc<Track>, Vec<Packet>);
 
 /// The stream has video, several tracks or an unknown codec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the recording is not a single audio track in a known codec")]
+#[error("the recording has several audio tracks or an unknown codec")]
 pub struct NotAudio;
 
 /// A step of the output.
@@ -74,7 +74,7 @@ struct OpenFile {
 impl OpenFile {
     fn new(container: Container, track: Arc<Track>, first: Packet, start_ms: u64) -> Self {
         let muxer: Box<dyn Muxer + Send> = match container {
-            Container::Mp3 | Container::Bytes => Box::new(mp3::Mp3::default()),
+            Container::Mp3 | Container::Ts | Container::Bytes => Box::new(mp3::Mp3::default()),
             Container::Adts => Box::new(m4a::M4a::default()),
             Container::Ogg => Box::new(ogg::Ogg::new(&track)),
             Container::WebM => Box::new(webm::WebM::default()),
@@ -158,7 +158,7 @@ impl Remuxer {
     fn packets(&mut self, frame: &Cut) -> Result<Option<TrackPackets>, NotAudio> {
         match frame.kind {
             FrameKind::Title => Ok(None),
-            _ if self.container == Container::Bytes => Err(NotAudio),
+            _ if matches!(self.container, Container::Ts | Container::Bytes) => Err(NotAudio),
             FrameKind::Header => {
                 self.demuxer = Demuxer::after_header(self.container, &frame.data);
                 if self.demuxer.has_track() { Ok(None) } else { Err(NotAudio) }

@@ -1,4 +1,4 @@
-//! Audio stream processing for autoradio: frame parsers, the mount log, splicing, ICY metadata, playlists and HLS. The
+//! Stream processing for autoradio: frame parsers, the mount log, splicing, ICY metadata, playlists and HLS. The
 //! crate does no IO and reads no clock.
 //!
 //! Start with [`Parser`], which splits a source's bytes into unnumbered frames ([`Cut`]). A [`Splicer`] numbers them
@@ -11,8 +11,11 @@
 //! Types that derive `Serialize` are handed to the next version during an upgrade, so a new field needs
 //! `#[serde(default)]`.
 
+mod aac_config;
 mod adts;
 mod backlog;
+pub mod buffer_size;
+mod bits;
 mod codec;
 mod dead_air;
 mod demux;
@@ -26,6 +29,7 @@ mod flac;
 mod format_change;
 mod format_tracker;
 mod frame;
+mod h264;
 pub mod hls;
 pub mod icy;
 mod intro;
@@ -50,6 +54,9 @@ mod sync;
 mod text;
 mod track;
 mod ts;
+mod ts_splice;
+pub mod video;
+mod video_encoding;
 mod webm;
 mod webm_splice;
 
@@ -73,3 +80,4 @@ pub use sender_protocol::{NumberedItem, SenderProtocolError, StreamItem};
 pub use silence::Silence;
 pub use splice::{SpliceKind, Splicer};
 pub use track::{AudioCodec, FLICKS_PER_S, Track};
+pub use video_encoding::{FileStreams, VideoTarget, is_video_only};

@@ -146,7 +146,8 @@ pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), 
         {
             return Err(format!(
                 "players cannot switch from {own} ({name}) to {theirs} ({other}): a fallback must have the same codec, sample rate and \
-                channels. Create one with radioctl create-transcoding-mount, or use `silence`"
+                channels. Create one with radioctl create-transcoding-mount, or use `silence`. Video also needs the same \
+                picture size, or a file as the fallback"
             ));
         }
     }

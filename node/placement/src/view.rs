@@ -44,6 +44,13 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
+    /// The description of a mount's format, from the newest log that has one.
+    #[must_use]
+    pub fn codec(&self, mount: &MountName) -> Option<&str> {
+        let logs = self.loads.values().filter_map(|report| report.load.mounts.get(mount));
+        logs.filter(|log| !log.codec.is_empty()).max_by_key(|log| (log.epoch, log.seq)).map(|log| log.codec.as_str())
+    }
+
     /// Why the mount's last source was refused, if that happened recently.
     #[must_use]
     pub fn refused(&self, mount: &MountName) -> Option<&String> {
@@ -153,6 +160,9 @@ pub struct Load {
     /// The [extra ports](crate::extra_ports) that the node has open.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub extra_ports: Vec<u16>,
+    /// The port on which the node accepts RTMP sources.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rtmp_port: Option<u16>,
     /// Whether the node counts HLS listeners. Earlier releases do not.
     pub counts_hls: bool,
     /// For each mount whose source sent data that the node recently rejected, the reason for the rejection.

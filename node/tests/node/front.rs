@@ -32,11 +32,13 @@ mod players;
 mod ports;
 mod relay;
 mod reporting;
+mod rtmp;
 mod sender;
 mod short;
 mod slots;
 mod status;
 mod untrusted;
+mod video_fallback;
 mod web_sessions;
 mod widgets;
 

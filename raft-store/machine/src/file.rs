@@ -133,11 +133,13 @@ pub fn check_audio(start: &[u8]) -> Result<(), &'static str> {
     let signatures: [&[u8]; 7] = [b"ID3", b"OggS", b"fLaC", b"RIFF", b"RF64", b"FORM", b"\x1a\x45\xdf\xa3"];
     // A recorded stream may begin in the middle of a frame, so search for a sync word.
     let has_sync = || start.windows(2).take(8_192).any(|pair| matches!(pair, [0xff, 0xe2 | 0xe3 | 0xf0..=0xfd]));
-    let is_audio =
-        signatures.iter().any(|mark| start.starts_with(mark)) || start.get(4..8) == Some(b"ftyp") || has_sync();
-    is_audio
-        .then_some(())
-        .ok_or("not an audio file; supported formats are MP3, AAC, M4A, Ogg, FLAC, WebM, WAV and AIFF")
+    // The same holds for MPEG-TS, whose packets of 188 bytes start with 0x47.
+    let is_ts = || (0..188).any(|first| (0..5).all(|packet| start.get(first + packet * 188) == Some(&0x47)));
+    let has_signature = signatures.iter().any(|mark| start.starts_with(mark)) || start.get(4..8) == Some(b"ftyp");
+    (has_signature || has_sync() || is_ts()).then_some(()).ok_or(
+        "not an audio file or a video file; supported formats are MP3, AAC, M4A, Ogg, FLAC, WAV, AIFF, MP4, Matroska, \
+         WebM and MPEG-TS",
+    )
 }
 
 /// The MIME type of a PNG, JPEG or WebP image, from the file's first 16 bytes. Other formats are not accepted as

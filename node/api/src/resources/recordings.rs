@@ -1,4 +1,4 @@
-//! Lists a mount's recordings, and serves a time range of them as an audio file.
+//! Lists a mount's recordings, and serves a time range of them as an audio or video file.
 
 use std::io::BufWriter;
 
@@ -67,7 +67,7 @@ pub(crate) struct AudioQuery {
 
 /// Download or play a recording
 ///
-/// The file is seekable and leaves out the gaps. `Range` requests are supported.
+/// The file is seekable and leaves out the gaps. `Range` requests are supported. A video mount gives a video file.
 #[utoipa::path(
     get, path = "/mounts/{mount}/recordings/audio", tag = "recordings", params(MountPath, AudioQuery),
     responses(
@@ -128,12 +128,12 @@ async fn build(api: &Api, requester: &Requester, mount: &str, query: &AudioQuery
         Ok::<_, Problem>((
             file,
             file_name(&mount, from_ms, &settings.timezone, written.extension),
-            written.extension,
+            media_type(written.extension, written.is_video),
             space,
         ))
     };
-    let (file, name, extension, space) = blocking(finish).await??;
-    Ok(TemporaryFile { file: file.into(), space, name, content_type: media_type(extension), is_attachment })
+    let (file, name, content_type, space) = blocking(finish).await??;
+    Ok(TemporaryFile { file: file.into(), space, name, content_type, is_attachment })
 }
 
 fn download_problem(error: DownloadError) -> Problem {
@@ -145,12 +145,19 @@ fn download_problem(error: DownloadError) -> Problem {
             "the audio format changes in this time, and ffmpeg could not convert it: {error}; select a single show, \
              install ffmpeg on this node, or {USE_RAW}"
         )),
+        DownloadError::Video(error) => Problem::conflict(format!(
+            "ffmpeg could not write the video file: {error}; install ffmpeg on this node, or {USE_RAW}"
+        )),
         DownloadError::Spool(error) | DownloadError::Output(error) => temporary_file_problem(error),
     }
 }
 
-fn media_type(extension: &str) -> &'static str {
+fn media_type(extension: &str, is_video: bool) -> &'static str {
     match extension {
+        "mp4" => "video/mp4",
+        "mkv" => "video/x-matroska",
+        "ogv" => "video/ogg",
+        "webm" if is_video => "video/webm",
         "mp3" => "audio/mpeg",
         "m4a" => "audio/mp4",
         "flac" => "audio/flac",

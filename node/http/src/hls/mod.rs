@@ -8,6 +8,7 @@ pub mod rules;
 mod siblings;
 
 pub(crate) use counting::{count, is_counted};
+pub(crate) use siblings::segment_source;
 
 use crate::context::Context;
 

@@ -22,7 +22,10 @@ use tokio::{
 };
 use tracing_mutex::stdsync::{Mutex, MutexGuard};
 
-use super::rules::{Budgets, Timeline, is_sibling, segment_source};
+use super::{
+    rules::{Budgets, Timeline, is_sibling},
+    siblings::segment_source,
+};
 use crate::context::Context;
 
 /// A mount's list of recorded segments is read at most once in this interval, regardless of the request rate.
@@ -33,8 +36,10 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(30);
 const READ_TIMEOUT: Duration = Duration::from_secs(8);
 /// The maximum number of segments that are read from the recordings at once.
 const READS_MAX: usize = 8;
-/// The maximum size of the cached segments.
-const CACHE_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// A video segment counts as this many reads, both for [`READS_MAX`] and for the client's budget.
+const READS_PER_VIDEO_SEGMENT: u32 = 4;
+/// The maximum size of the cached segments. One video segment at the highest bit rate fits.
+const CACHE_BYTES_MAX: usize = 48 * 1024 * 1024;
 /// The maximum number of cached segments, which bounds the search.
 const CACHE_SEGMENTS_MAX: usize = 256;
 /// A playlist of this size costs a client as much as a segment read.
@@ -46,7 +51,7 @@ pub struct Rewind(Arc<Shared>);
 
 struct Shared {
     recordings: Recordings,
-    reads: Semaphore,
+    reads: Arc<Semaphore>,
     started: Instant,
     failure_log: LogThrottle,
     caches: Mutex<Caches>,
@@ -93,7 +98,7 @@ impl Rewind {
     /// Creates empty caches in front of `recordings`.
     #[must_use]
     pub fn new(recordings: Recordings) -> Self {
-        let (reads, started) = (Semaphore::new(READS_MAX), Instant::now());
+        let (reads, started) = (Arc::new(Semaphore::new(READS_MAX)), Instant::now());
         Self(Arc::new(Shared {
             recordings,
             reads,
@@ -162,7 +167,7 @@ impl<'a> Past<'a> {
     /// Returns `None` if the mount cannot be rewound.
     pub(crate) fn of(ctx: &'a Context, mount: &MountName, settings: &Mount, client: IpAddr) -> Option<Self> {
         let rewind_s = rewind_s(settings)?;
-        let source = ctx.raft.with_catalog(|catalog| segment_source(catalog, mount));
+        let source = segment_source(ctx, &ctx.raft.catalog(), mount);
         Some(Self { shared: &ctx.rewind.0, source, rewind_s, client, now_ms: ctx.peers.keyring().time().now_ms() })
     }
 
@@ -203,13 +208,19 @@ impl<'a> Past<'a> {
         }
         let at = index.marks.partition_point(|it| it.mark.number < entry.number);
         let Some([from, to]) = index.marks.get(at..at + 2) else { return Ok(None) };
-        self.spend(1)?;
-        let log = self.read(async {
-            let _permit = self.shared.reads.acquire().await;
-            self.shared.recordings.segment_log(&self.source, from, to).await
+        let reads = if entry.is_video { READS_PER_VIDEO_SEGMENT } else { 1 };
+        self.spend(reads.into())?;
+        let segment = self.read(async {
+            let permit = self.shared.reads.clone().acquire_many_owned(reads).await;
+            let log = self.shared.recordings.segment_log(&self.source, from, to).await?;
+            let built = tokio::task::spawn_blocking(move || {
+                let _permit = permit;
+                Segment::of(&log, entry.number)
+            });
+            Ok(built.await.map_err(std::io::Error::from)?)
         });
         // The checksum proves that the segment has the bytes that it had live.
-        let segment = Segment::of(&log.await?, entry.number).filter(|it| Some(it.checksum) == entry.checksum);
+        let segment = segment.await?.filter(|it| Some(it.checksum) == entry.checksum);
         Ok(segment.inspect(|segment| self.shared.caches().add_segment(&self.source, segment)))
     }
 

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use autoradio_machine::{
-    Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Op, PutRequest, TxnRequest,
+    Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, MountName, Op, PutRequest, TxnRequest,
 };
 use autoradio_runtime::aligned;
 use autoradio_stream::mount_index::Mounts;
@@ -12,10 +12,15 @@ use bytes::Bytes;
 
 use crate::{
     context::Context,
-    hls::rules::{SiblingChange, sibling_changes},
+    hls::rules::{self, SiblingChange, sibling_changes},
 };
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The mount whose segments appear in `mount`'s playlists. See [`rules::segment_source`].
+pub(crate) fn segment_source(ctx: &Context, catalog: &Catalog, mount: &MountName) -> MountName {
+    rules::segment_source(catalog, mount, || ctx.view.now().codec(mount).map(str::to_owned))
+}
 
 /// Updates the AAC sibling mounts (see `--hls-aac`) whenever the mounts have changed. Never returns.
 pub(crate) async fn run(ctx: &Context) {

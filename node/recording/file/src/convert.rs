@@ -3,26 +3,23 @@
 use std::{
     fs::File,
     io::{self, Read, Seek},
-    path::{Path, PathBuf},
+    path::Path,
     process::{Command, ExitStatus, Stdio},
 };
 
 use autoradio_media::{AudioCodec, Container, file::FileEnd};
 
+use crate::part::Part;
+
 /// How much of ffmpeg's error output is read.
 const ERRORS_BYTES_MAX: u64 = 1_024;
-
-/// A complete file with one audio format.
-pub(crate) struct Part {
-    pub(crate) path: PathBuf,
-    pub(crate) bytes: u64,
-    pub(crate) end: FileEnd,
-}
+/// The formats of the parts. A recording is untrusted input, and other formats can refer to files or URLs.
+const DEMUXERS: &str = "mp3,mov,ogg,flac,matroska,mpegts";
 
 /// ffmpeg's options for the format of `model`.
-fn encoder_options(model: &Part) -> String {
-    let FileEnd { container, track, duration, .. } = &model.end;
-    let bits_per_s = (u128::from(model.bytes) * 8_000 / duration.as_millis().max(1)).clamp(32_000, 256_000);
+fn encoder_options(model: &FileEnd, bits_per_s: u64) -> String {
+    let FileEnd { container, track, .. } = model;
+    let bits_per_s = bits_per_s.clamp(32_000, 256_000);
     let codec = match track.codec {
         AudioCodec::Mp3 => "libmp3lame -q:a 2".into(),
         AudioCodec::Aac => format!("aac -b:a {}", bits_per_s.max(96_000)),
@@ -31,7 +28,7 @@ fn encoder_options(model: &Part) -> String {
         AudioCodec::Flac => "flac".into(),
     };
     let format = match (container, track.codec) {
-        (Container::Mp3 | Container::Bytes, _) => "mp3",
+        (Container::Mp3 | Container::Ts | Container::Bytes, _) => "mp3",
         (Container::Adts, _) => "ipod",
         (Container::Ogg, _) => "ogg",
         (Container::WebM, AudioCodec::Flac) => "matroska",
@@ -42,8 +39,8 @@ fn encoder_options(model: &Part) -> String {
 }
 
 /// The options for the uncompressed audio between the decoders and the encoder.
-fn pcm_options(model: &Part) -> String {
-    let track = &model.end.track;
+fn pcm_options(model: &FileEnd) -> String {
+    let track = &model.track;
     // HE-AAC's headers state half the real sample rate, and one channel for parametric stereo.
     let (rate_hz, channels) = match track.codec {
         AudioCodec::Aac if track.rate_hz <= 24_000 => (track.rate_hz * 2, 2),
@@ -52,13 +49,17 @@ fn pcm_options(model: &Part) -> String {
     format!("-f s32le -ar {rate_hz} -ac {channels}")
 }
 
-fn ffmpeg(errors: &File) -> io::Result<Command> {
+pub(crate) fn ffmpeg(errors: &File) -> io::Result<Command> {
     let mut command = Command::new("ffmpeg");
     command.args(["-nostdin", "-loglevel", "error"]).stderr(errors.try_clone()?);
     Ok(command)
 }
 
-fn check(status: ExitStatus, mut errors: &File) -> io::Result<()> {
+pub(crate) fn input<'a>(command: &'a mut Command, part: &Part) -> &'a mut Command {
+    command.args(["-format_whitelist", DEMUXERS, "-i"]).arg(&part.path)
+}
+
+pub(crate) fn check(status: ExitStatus, mut errors: &File) -> io::Result<()> {
     if status.success() {
         return Ok(());
     }
@@ -69,14 +70,14 @@ fn check(status: ExitStatus, mut errors: &File) -> io::Result<()> {
 }
 
 /// Decodes the parts one after another, and encodes them to `output` in the format of `model`.
-pub(crate) fn join(parts: &[Part], model: &Part, output: &Path) -> io::Result<()> {
+pub(crate) fn join(parts: &[Part], model: &FileEnd, bits_per_s: u64, output: &Path) -> io::Result<()> {
     let (errors, pcm, (reader, writer)) = (tempfile::tempfile()?, pcm_options(model), io::pipe()?);
-    let options = format!("{pcm} -i pipe:0 {}", encoder_options(model));
+    let options = format!("{pcm} -i pipe:0 {}", encoder_options(model, bits_per_s));
     let mut encoder =
         ffmpeg(&errors)?.args(options.split(' ')).arg(output).stdin(reader).stdout(Stdio::null()).spawn()?;
-    let decoded = parts.iter().try_for_each(|part| {
+    let decoded = parts.iter().filter(|part| part.has_audio()).try_for_each(|part| {
         let mut decoder = ffmpeg(&errors)?;
-        decoder.arg("-i").arg(&part.path).args(pcm.split(' ')).arg("pipe:1");
+        input(&mut decoder, part).args(pcm.split(' ')).arg("pipe:1");
         check(decoder.stdin(Stdio::null()).stdout(writer.try_clone()?).status()?, &errors)
     });
     // Closing the pipe ends the encoder.

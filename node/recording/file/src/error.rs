@@ -7,7 +7,7 @@ use autoradio_media::file::NotAudio;
 /// Why a recording could not be written as one file.
 #[derive(Debug, thiserror::Error)]
 pub enum DownloadError {
-    /// The recording has video or an unknown codec.
+    /// The recording has several audio tracks or an unknown codec.
     #[error("{0}; add --raw to get the stream as it was broadcast")]
     NotAudio(#[from] NotAudio),
     /// The range holds no audio.
@@ -22,6 +22,11 @@ pub enum DownloadError {
          install ffmpeg, or add --raw to get the stream as it was broadcast"
     )]
     Convert(#[source] io::Error),
+    /// ffmpeg could not write a video file.
+    #[error(
+        "ffmpeg could not write the video file: {0}; install ffmpeg, or add --raw to get the stream as it was broadcast"
+    )]
+    Video(#[source] io::Error),
     /// The output could not be written.
     #[error("cannot write the output: {0}")]
     Output(#[source] io::Error),

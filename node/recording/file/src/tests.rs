@@ -30,7 +30,11 @@ fn download(sources: &[(&str, &str)], range_s: Range<u64>) -> Result<(NamedTempF
         let mut parser = Parser::new(content_type);
         download.start(content_type);
         for cut in [parser.push(&stream.into()), parser.finish()].concat() {
-            let kind = if cut.kind == FrameKind::Header { Kind::Header } else { Kind::Join };
+            let kind = match cut.kind {
+                FrameKind::Header => Kind::Header,
+                FrameKind::Join => Kind::Join,
+                _ => Kind::Continue,
+            };
             let frame = RecordedFrame { kind: kind.into(), duration_us: cut.duration_us, data: cut.data };
             download.push(RecordedFrames { time_ms: time_us / 1_000, frames: vec![frame] })?;
             time_us += u64::from(cut.duration_us);
@@ -103,11 +107,41 @@ fn parts_of_different_formats_are_converted() {
 }
 
 #[test]
-fn video_and_empty_ranges_are_errors() {
+fn video_gives_one_seekable_file_across_sources_and_formats() {
     if !require_program("ffmpeg") {
         return;
     }
-    let video = "-f lavfi -i color=size=16x16:rate=1:duration=6 -c:a libopus -c:v libvpx -f webm";
-    assert!(matches!(download(&[("video/webm", video)], 0..5), Err(DownloadError::NotAudio(_))));
+    let video = |size, codecs| format!("-f lavfi -i testsrc={size}:rate=10:duration=6 -pix_fmt yuv420p -g 10 {codecs}");
+    let ts = |size| ("video/mp2t", video(size, "-c:v libx264 -preset ultrafast -c:a aac -f mpegts"));
+    let mkv = |preset| ("video/x-matroska", video("64x36", "-c:v libx264 -c:a aac -f matroska -preset ") + preset);
+    let webm = || ("video/webm", video("64x36", "-c:v libvpx -deadline realtime -c:a libopus -f webm"));
+    for (first, second, extension, is_converted) in [
+        (ts("64x36"), ts("64x36"), "mp4", false),
+        (mkv("ultrafast"), mkv("veryfast"), "mp4", false),
+        (webm(), webm(), "webm", false),
+        (ts("64x36"), ts("32x32"), "mp4", true),
+        (webm(), ("audio/mpeg", "-f mp3".into()), "webm", true),
+    ] {
+        let (file, written) = download(&[(first.0, &first.1), (second.0, &second.1)], 0..10).unwrap();
+        let case = format!("{first:?} {second:?} {written:?}");
+        assert_eq!((written.extension, written.format_changed_ms.is_some()), (extension, is_converted), "{case}");
+        let entries = "-v error -select_streams v -show_entries frame=key_frame,width:format=duration -of csv=p=0 FILE";
+        let listed = String::from_utf8(run("ffprobe", entries, Some(file.path()))).unwrap();
+        let mut pictures: Vec<_> = listed.split_whitespace().collect();
+        let stated_s: f64 = pictures.pop().unwrap().parse().unwrap();
+        assert!((stated_s - 10.0).abs() < 0.5 && pictures.len() >= 97, "{case}: {stated_s} s, {}", pictures.len());
+        assert!(pictures[0].starts_with("1,") && pictures.iter().all(|it| it.contains(",64")), "{case}");
+        let after_seek = decode(file.path(), "-ss 7.5 -t 1");
+        let tone_hz = after_seek.windows(2).filter(|pair| pair[0] < 0 && pair[1] >= 0).count();
+        assert!((900..1_100).contains(&tone_hz), "{case}: {tone_hz} Hz after the seek");
+    }
+}
+
+#[test]
+fn unknown_codecs_and_empty_ranges_are_errors() {
+    if !require_program("ffmpeg") {
+        return;
+    }
+    assert!(matches!(download(&[("video/mp2t", "-f mpegts")], 0..5), Err(DownloadError::NotAudio(_))));
     assert!(matches!(download(&[("audio/mpeg", "-f mp3")], 20..30), Err(DownloadError::Empty)));
 }

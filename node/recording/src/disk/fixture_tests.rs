@@ -41,6 +41,7 @@ fn sample() -> Contents {
         codec: AudioCodec::Opus,
         checksum: Some(3),
         init: Some(4),
+        is_video: false,
     };
     sample.blocks[1].marks.push(RecordedMark { mark, time_ms, previous: Some(previous) });
     sample

@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use autoradio_machine::MountName;
-use autoradio_media::{Frame, FrameKind};
+use autoradio_media::{Format, Frame, FrameKind, video::KEY_FRAME_INTERVAL_MAX_S};
 use autoradio_proto::admin::{
     GetRecordingReply, RecordedFrame, RecordedFrames, RecordingGap, RecordingStart, get_recording_reply::Item,
     recorded_frame::Kind,
@@ -16,6 +16,9 @@ use super::{
     locate::{all_holders, locate},
 };
 use crate::{block::Block, error::RecordingError, rules::timeline::Run, shared::Shared};
+
+/// How far before the requested start the key frame of a video is searched.
+const LEAD_IN_MS: u64 = KEY_FRAME_INTERVAL_MAX_S * 1_000;
 
 /// The frames of a time range, read on demand.
 pub struct Download {
@@ -41,6 +44,10 @@ struct Output {
     /// A gap that is sent before the next frames.
     gap: Option<RecordingGap>,
     has_started: bool,
+    /// The earliest time of a key frame in `lead_in`.
+    lead_in_from_us: u64,
+    /// The video frames since the last key frame before the range. The range's first pictures depend on them.
+    lead_in: Vec<RecordedFrames>,
 }
 
 impl Download {
@@ -98,6 +105,8 @@ impl Download {
         let from_ms = if run.is_start_cut || from_ms > run.start_ms { from_ms.max(run.start_ms) } else { 0 };
         let until_ms = if run.is_end_cut || until_ms < run.end_ms { until_ms.min(run.end_ms) } else { u64::MAX };
         self.output.range_us = (from_ms.saturating_mul(1_000), until_ms.saturating_mul(1_000));
+        let from_ms = from_ms.saturating_sub(LEAD_IN_MS).max(if run.is_start_cut { run.start_ms } else { 0 });
+        (self.output.lead_in_from_us, self.output.lead_in) = (from_ms.saturating_mul(1_000), Vec::new());
         let files = std::mem::take(&mut run.files);
         self.cursor = Some(Cursor::new(self.mount.clone(), files, (run.first_seq, run.last_seq), from_ms));
         self.run = Some(run);
@@ -108,6 +117,7 @@ impl Download {
 impl Output {
     /// Queues the block's frames that are in the range. Returns false if the range has ended.
     fn push(&mut self, content_type: &str, block: Block) -> bool {
+        let reaches_range = block.end_us() >= self.range_us.0;
         let (mut header, mut time_us, mut batch) = (block.header, block.start_us, RecordedFrames::default());
         let is_untimed = block.frames.iter().all(|frame| frame.duration_us == 0);
         for frame in block.frames {
@@ -123,10 +133,17 @@ impl Output {
                 self.items.extend(self.gap.take().map(Item::Gap));
                 batch.frames.push(to_wire(frame));
             } else if frame.kind == FrameKind::Header {
-                header = Some(frame);
-            } else if frame.kind == FrameKind::Join && (time_us > self.range_us.0 || is_untimed) {
+                (header, self.lead_in) = (Some(frame), Vec::new());
+            } else if frame.kind == FrameKind::Join && (time_us > self.range_us.0 || (is_untimed && reaches_range)) {
                 self.start(content_type);
                 batch.frames.extend(header.take().into_iter().chain([frame]).map(to_wire));
+            } else {
+                self.keep_lead_in(content_type, header.as_ref(), time_ms, frame);
+                if time_us > self.range_us.0 && !self.lead_in.is_empty() {
+                    let lead_in = std::mem::take(&mut self.lead_in);
+                    self.start(content_type);
+                    self.items.extend(lead_in.into_iter().map(Item::Frames));
+                }
             }
         }
         if !batch.frames.is_empty() {
@@ -135,7 +152,21 @@ impl Output {
         time_us < self.range_us.1
     }
 
+    fn keep_lead_in(&mut self, content_type: &str, header: Option<&Frame>, time_ms: u64, frame: Frame) {
+        let batch = |frame| RecordedFrames { time_ms, frames: vec![to_wire(frame)] };
+        if frame.kind == FrameKind::Join {
+            let header = header.filter(|it| {
+                time_ms >= self.lead_in_from_us / 1_000 && Format::of_video_header(content_type, &it.data).is_some()
+            });
+            self.lead_in = header.cloned().map(batch).into_iter().collect();
+        }
+        if !self.lead_in.is_empty() {
+            self.lead_in.push(batch(frame));
+        }
+    }
+
     fn start(&mut self, content_type: &str) {
+        self.lead_in.clear();
         let has_started = std::mem::replace(&mut self.has_started, true);
         self.items.extend(self.gap.take().filter(|_| has_started).map(Item::Gap));
         self.items.push_back(Item::Start(RecordingStart { content_type: content_type.to_owned() }));

@@ -31,8 +31,9 @@ use crate::{
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 /// The marks of a mount that was not requested for this long are dropped at the next request for any mount.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(300);
-/// Bounds the log of one segment. An Ogg page at either end can hold half a minute of audio.
-const SEGMENT_LIMITS: LogLimits = LogLimits { duration_us_max: 300_000_000, bytes_max: 16 << 20 };
+/// Bounds the log of one segment. An Ogg page at either end can hold half a minute of audio, and a video segment
+/// can last 16 s at 20 Mbit/s.
+const SEGMENT_LIMITS: LogLimits = LogLimits { duration_us_max: 300_000_000, bytes_max: 64 << 20 };
 
 #[derive(Debug, Default)]
 struct Marks {
@@ -233,6 +234,7 @@ mod tests {
                 codec: AudioCodec::Aac,
                 checksum: Some(7),
                 init: None,
+                is_video: false,
             });
             (number, RecordedMark { mark, time_ms: 0, previous })
         };

@@ -61,7 +61,12 @@ pub(super) fn capture(log: &MountLog, mut bookmark: Option<Bookmark>) -> Vec<Cap
             next = frames.next_if(|frame| frame.position == expected && bytes < BLOCK_BYTES);
         }
         bookmark = Bookmark::after(&block);
-        let is_untimed = log.container(epoch) == Some(Container::Bytes);
+        let is_untimed = match log.container(epoch) {
+            Some(Container::Bytes) => true,
+            // MPEG-TS that is passed through has no header, and has durations only if it carries a clock.
+            Some(Container::Ts) => block.header.is_none() && log.frames().all(|frame| frame.duration_us == 0),
+            _ => false,
+        };
         captured.extend(log.epoch_start(epoch).map(|epoch| Captured { epoch: epoch.clone(), block, is_untimed }));
     }
     captured

@@ -16,7 +16,7 @@ use crate::child::ProgramMode;
 
 const NAME: &str = "ffmpeg";
 const BASE_OPTIONS: &str = "-v error -nostats -threads 1 -filter_threads 1 -protocol_whitelist pipe,cache \
-                      -format_whitelist mp3,aac,ogg,flac,matroska,mov,wav,aiff";
+                      -format_whitelist mp3,aac,ogg,flac,matroska,mov,mpegts,wav,aiff";
 /// How long ffmpeg may take to exit after its output has ended.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -11,7 +11,7 @@ use std::{
 };
 
 use autoradio_machine::{ContentId, FileName, MountName, Rendition, Value};
-use autoradio_media::{Intro, IntroMismatch};
+use autoradio_media::{Intro, IntroMismatch, VideoTarget, video};
 use autoradio_runtime::aligned;
 use autoradio_stream::problems::Problem;
 use tokio::task::spawn_blocking;
@@ -63,6 +63,8 @@ enum IntroError {
         Intro::LENGTH_MAX
     )]
     TooLong,
+    #[error("a video mount plays no intro; remove it with radioctl edit-mount {0} --clear intro")]
+    Video(MountName),
 }
 
 /// Loads new intros, and drops those that are no longer used. Never returns.
@@ -96,6 +98,10 @@ pub(super) async fn reconcile(ctx: &Context) {
 /// keeps playing until the new one is stored.
 async fn load(ctx: &Context, mount: &MountName, name: &FileName) -> Result<LoadedIntro, IntroError> {
     ctx.raft.read(|machine| machine.file(name)).ok_or(IntroError::Missing)?;
+    let has_video = ctx.view.now().codec(mount).map(|codec| video::resolution(codec).is_some());
+    if has_video.unwrap_or_else(|| VideoTarget::default_for(mount.as_str()).is_some()) {
+        return Err(IntroError::Video(mount.clone()));
+    }
     let rendition = ctx.raft.read(|machine| machine.intro_rendition(name, mount)).ok_or(IntroMismatch::Format)?;
     let id = rendition.file.content;
     if let Some(loaded) = ctx.intros.get(mount).filter(|loaded| loaded.id == id) {

@@ -8,6 +8,7 @@ mod feed;
 mod gaps;
 mod intros;
 mod mount_reader;
+mod packet_list;
 mod playback;
 mod playlist;
 mod reconciler;

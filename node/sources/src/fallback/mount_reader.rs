@@ -81,6 +81,9 @@ impl MountReader {
             };
             let mut later = log.frames().skip_while(|frame| !is_resume_point(frame.position)).skip(1);
             let next = later.find(|frame| frame.kind == FrameKind::Join).map(|frame| frame.position);
+            // The next key frame may be seconds away, and silence cannot make up for skipped video. Repeat some instead.
+            let has_video = Format::of(log).is_some_and(|format| format.picture_size().is_some());
+            let next = next.filter(|next| !has_video || log.audio_us_after(next.before()) >= wanted_us);
             let first = next.or_else(|| Some(log.join_point(wanted_us.unsigned_abs())?.first))?;
             Some((first.before(), log.header_for(first), log.audio_us_after(first.before())))
         });

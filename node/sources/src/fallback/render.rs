@@ -5,7 +5,7 @@ use std::{io, time::Duration};
 use autoradio_machine::{
     FILE_BYTES_MAX, FILE_CHUNK_BYTES, FileName, MountName, Rendition, StoredFile, Value, put_file_chunk,
 };
-use autoradio_media::{Encoding, Format};
+use autoradio_media::{Encoding, Format, VideoTarget};
 use autoradio_runtime::child::Ffmpeg;
 use autoradio_stream::convert::choose_encoding;
 use tokio::{
@@ -14,13 +14,15 @@ use tokio::{
     time::timeout,
 };
 
-use super::{render_slots::RenderSlots, renditions::is_stored};
+use super::{packet_list, render_slots::RenderSlots, renditions::is_stored};
 use crate::Context;
 
 /// The timeout for one ffmpeg run. An hour of audio takes a minute or two.
 const RUN_TIMEOUT: Duration = Duration::from_secs(900);
 /// `cache:` lets ffmpeg seek in its input, because an MP4 file can have its index at the end.
-const INPUT: &str = "-read_ahead_limit -1 -i cache:pipe:0 -map 0:a:0 -map_metadata -1 -map_chapters -1";
+const INPUT: &str = "-read_ahead_limit -1 -i cache:pipe:0 -map_metadata -1 -map_chapters -1";
+/// The longest file for a video mount. A longer one would not fit into [`FILE_BYTES_MAX`] even at the lowest bit rate.
+const VIDEO_LENGTH_MAX: Duration = Duration::from_secs(30 * 60);
 
 /// What a mount uses a file for. The file is transcoded separately for each use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -73,6 +75,14 @@ impl RenditionRequest {
             && (newer.format.is_none() || is_compatible(newer.format.as_ref(), self.format.as_ref()))
     }
 
+    /// The format to encode to, if the mount is a video mount.
+    pub(super) fn video_target(&self) -> Option<VideoTarget> {
+        match &self.format {
+            Some(format) => VideoTarget::of(format, self.bitrate_bits_per_s),
+            None => VideoTarget::default_for(self.mount.as_str()),
+        }
+    }
+
     /// The problem to show in `radioctl status` after an attempt with this result.
     pub(super) fn problem(&self, result: Result<RenderOutcome, String>) -> Option<String> {
         let format = self.format.as_ref().map(|format| format!(" in {}", format.name())).unwrap_or_default();
@@ -93,9 +103,9 @@ impl RenditionRequest {
     }
 }
 
-/// Whether a player that is decoding `format` can continue with a file in the format `own`.
+/// Whether a player that is decoding `format` can continue with a file in the format `own`, at the same picture size.
 pub(super) fn is_compatible(format: Option<&Format>, own: Option<&Format>) -> bool {
-    own.is_some_and(|own| format.is_none_or(|format| format.is_compatible_with(own)))
+    own.is_some_and(|own| format.is_none_or(|format| format.matches(own)))
 }
 
 /// Transcodes a file for a mount and stores the result.
@@ -158,8 +168,10 @@ async fn encode_and_store(
 /// Returns the first encoding that is compatible with the mount's stream, and its format. If no encoding is compatible,
 /// returns the first one that ffmpeg can produce.
 async fn choose(wanted: &RenditionRequest, original: &[Value]) -> Result<(Encoding, Format), String> {
-    let own = wanted.format.as_ref().map(|format| Encoding::candidates(format, wanted.bitrate_bits_per_s));
-    let groups = vec![own.unwrap_or_default(), Encoding::default_for(wanted.mount.as_str())];
+    let groups = match wanted.video_target() {
+        Some(target) => vec![video_encodings(target, original).await?],
+        None => audio_encodings(wanted),
+    };
     let encode_sample = |options: String| async move {
         let mut sample = Vec::new();
         encode(original, &format!("-t 2 {options}"), &mut sample).await?;
@@ -167,6 +179,34 @@ async fn choose(wanted: &RenditionRequest, original: &[Value]) -> Result<(Encodi
     };
     let chosen = choose_encoding(groups, wanted.format.as_ref(), encode_sample).await?;
     chosen.ok_or_else(|| "the file has no audio; upload another with radioctl put-file".to_owned())
+}
+
+/// The encodings for the mount's format, and then those for the mount's name.
+fn audio_encodings(wanted: &RenditionRequest) -> Vec<Vec<Encoding>> {
+    let own = wanted.format.as_ref().map(|format| Encoding::candidates(format, wanted.bitrate_bits_per_s));
+    let mut groups = vec![own.unwrap_or_default(), Encoding::default_for(wanted.mount.as_str())];
+    groups.iter_mut().flatten().for_each(|encoding| encoding.options.insert_str(0, "-map 0:a:0? -vn -sn "));
+    groups
+}
+
+async fn video_encodings(target: VideoTarget, original: &[Value]) -> Result<Vec<Encoding>, String> {
+    let (mut list, limit_s) = (Vec::new(), VIDEO_LENGTH_MAX.as_secs());
+    encode(original, &format!("-t {} {}", limit_s + 2, packet_list::OPTIONS), &mut list).await?;
+    let parsed = tokio::task::spawn_blocking(move || packet_list::parse(&String::from_utf8_lossy(&list))).await;
+    let file = parsed.map_err(|error| error.to_string())?;
+    let file = file.ok_or("the file has neither video nor audio; upload another with radioctl put-file")?;
+    if file.length.as_secs() > limit_s {
+        return Err(format!("a video mount's file may last at most {} minutes; upload a shorter one", limit_s / 60));
+    }
+    let encodings = target.fitting(file.length, FILE_BYTES_MAX).candidates(file);
+    if encodings.is_empty() {
+        return Err(
+            "files can be encoded only as H.264, VP8, VP9 or AV1 up to 4096x2304, with at most one audio track; \
+                    change the encoder's settings, or use another mount as the fallback"
+                .into(),
+        );
+    }
+    Ok(encodings)
 }
 
 fn spool_failed(error: io::Error) -> String {

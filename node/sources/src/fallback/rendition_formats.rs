@@ -9,6 +9,9 @@ use std::{
 use autoradio_machine::{ContentId, Machine, Rendition, StoredFile, Value};
 use autoradio_media::Format;
 
+/// How many chunks are searched for the first frame. A key frame can be larger than a chunk.
+const CHUNKS_MAX: usize = 16;
+
 /// The format of each transcoded file, by content id. The format is `None` if the file has no audio.
 type Formats = BTreeMap<ContentId, (StoredFile, Option<Format>)>;
 
@@ -27,8 +30,15 @@ impl RenditionFormats {
         if let Some((_, format)) = cached {
             return format;
         }
-        // A read error needs no handling here, because the store logs it and stops the node.
-        let format = Format::of_file(&rendition.content_type, &chunks.first()?.load().ok()?);
+        let (mut start, mut format) = (Vec::new(), None);
+        for chunk in chunks.iter().take(CHUNKS_MAX) {
+            // A read error needs no handling here, because the store logs it and stops the node.
+            start.extend_from_slice(&chunk.load().ok()?);
+            format = Format::of_file(&rendition.content_type, &start.clone().into());
+            if format.is_some() {
+                break;
+            }
+        }
         self.lock().insert(rendition.file.content, (rendition.file, format.clone()));
         format
     }

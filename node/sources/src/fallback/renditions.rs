@@ -122,7 +122,7 @@ pub(super) fn turn(ctx: &Context, mount: &MountName) -> u32 {
 }
 
 /// Describes the transcoded copy (rendition) of the file that the mount needs now. `None` if this node cannot determine
-/// which copy is needed.
+/// which copy is needed, and for the intro of a video mount, which never plays.
 fn wanted(ctx: &Context, mount: &MountName, name: &FileName, used_as: FileUse) -> Option<RenditionRequest> {
     let live = ctx.logs.get(mount);
     if ctx.raft.catalog().origins.contains_key(mount) && !live.as_ref().is_some_and(|live| live.live()) {
@@ -132,7 +132,9 @@ fn wanted(ctx: &Context, mount: &MountName, name: &FileName, used_as: FileUse) -
     let stream = live.map(|live| live.with_log(|log| (Format::of(log), log.bitrate_bits_per_s())));
     let (format, bitrate_bits_per_s) = stream.unwrap_or_default();
     let file = ctx.raft.read(|machine| machine.file(name))?;
-    Some(RenditionRequest { mount: mount.clone(), name: name.clone(), used_as, file, format, bitrate_bits_per_s })
+    let wanted =
+        RenditionRequest { mount: mount.clone(), name: name.clone(), used_as, file, format, bitrate_bits_per_s };
+    (used_as == FileUse::Fallback || wanted.video_target().is_none()).then_some(wanted)
 }
 
 /// Whether the store has a rendition of this version of the file, in this format.

@@ -42,10 +42,18 @@ fn problem(mount: &MountName, log: &MountLog) -> Option<String> {
     if !has_audio || Silence::after(log).is_some() {
         return None;
     }
+    let format = Format::of(log)?;
+    if format.picture_size().is_some() {
+        return Some(format!(
+            "the fallback silence cannot play on {mount}: autoradio cannot generate silence in {}. Use a file or another \
+             video mount as the fallback (radioctl edit-mount {mount} --fallback file:NAME)",
+            format.name()
+        ));
+    }
     Some(format!(
         "the fallback silence cannot play on {mount}: autoradio cannot generate silence in {}. Use a mount in that format as \
          the fallback (radioctl edit-mount {mount} --fallback /OTHER), or send MP3, AAC, Ogg, WebM or FLAC without video",
-        Format::of(log)?.name()
+        format.name()
     ))
 }
 

@@ -44,11 +44,16 @@ impl Audio {
             BodyKind::Text | BodyKind::Binary => audio.detect_format().await?,
         };
         let has_end = audio.response.head.content_length().is_some_and(|length| length < ENDLESS_BYTES_MIN);
-        if has_end && !audio.response.has_icy_headers() && Container::of_mime(&audio.content_type) == Container::Bytes {
-            // Unparsed data has no known duration, so nothing would slow the file down to real time.
+        if has_end && !audio.response.has_icy_headers() && !audio.is_always_timed() {
+            // Nothing would slow the file down to real time.
             return Err(FetchError::FileFormat(format!("a file of the type {}", audio.content_type)));
         }
         Ok(audio)
+    }
+
+    /// Whether every stream in this container is played in real time. For MPEG-TS, that depends on the codecs.
+    pub(super) fn is_always_timed(&self) -> bool {
+        !matches!(Container::of_mime(&self.content_type), Container::Bytes | Container::Ts)
     }
 
     async fn detect_format(&mut self) -> Result<String, FetchError> {

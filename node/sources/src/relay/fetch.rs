@@ -208,7 +208,7 @@ async fn copy(client: Client, url: Url, (mut audio, mut entry): (Box<Audio>, Ent
         let container = Container::of_mime(&audio.content_type);
         match resolve(&client, &url, StartAt::Usual).await {
             Ok(Stream::Direct(next, next_entry))
-                if Container::of_mime(&next.content_type) == container && container != Container::Bytes =>
+                if Container::of_mime(&next.content_type) == container && next.is_always_timed() =>
             {
                 (audio, entry) = (next, next_entry);
             }

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use autoradio_media::is_video_only;
 use autoradio_runtime::{address::reachable, backoff::Backoff, child::Password};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
@@ -31,8 +32,12 @@ const OUTPUT_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) async fn run(ctx: &Context, outputs: &Outputs) -> Result<(), String> {
     let (mut backoff, mut failures) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), 0);
     loop {
+        outputs.stop().run_until_cancelled(wait_for_audio(ctx, outputs)).await;
         let began = Instant::now();
         let Some(why) = run_once(ctx, outputs).await else { return Ok(()) };
+        if lacks_audio(ctx, outputs) {
+            continue;
+        }
         ctx.metrics.transcoder_failures_total.inc();
         if began.elapsed() >= STABLE_AFTER {
             backoff.reset();
@@ -47,6 +52,24 @@ pub(super) async fn run(ctx: &Context, outputs: &Outputs) -> Result<(), String> 
         if outputs.stop().run_until_cancelled(sleep(wait)).await.is_none() {
             return Ok(());
         }
+    }
+}
+
+fn lacks_audio(ctx: &Context, outputs: &Outputs) -> bool {
+    ctx.view.now().codec(outputs.source()).is_some_and(is_video_only)
+}
+
+/// Shows a problem for as long as the source is video without audio.
+async fn wait_for_audio(ctx: &Context, outputs: &Outputs) {
+    if !lacks_audio(ctx, outputs) {
+        return;
+    }
+    let _problem = ctx.problems.raise(&format!(
+        "cannot transcode {}: its source sends video without audio; add an audio track in the encoder",
+        outputs.source()
+    ));
+    while lacks_audio(ctx, outputs) {
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -83,6 +106,10 @@ async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
                 return None;
             }
             _ = polls.tick() => {}
+        }
+        if lacks_audio(ctx, outputs) {
+            running.kill().await;
+            return Some("received no audio".into());
         }
         titles::copy_titles(ctx, &outputs.job());
         let source_sends = ctx.logs.get(&job.source).is_some_and(|live| live.live());

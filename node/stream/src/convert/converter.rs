@@ -32,7 +32,7 @@ static PERMITS: Semaphore = Semaphore::const_new(CONVERSIONS_MAX);
 /// Why a conversion could not start or continue.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ConvertError {
-    #[error("only MP3, AAC (ADTS), Ogg, WebM and FLAC can be converted")]
+    #[error("only MP3, AAC (ADTS), Ogg, WebM, FLAC and MPEG-TS can be converted")]
     UnknownContainer,
     #[error("this node already converts {CONVERSIONS_MAX} sources, which is the limit; connect to another node")]
     TooMany,
@@ -84,6 +84,7 @@ impl Converter {
             Container::Ogg => "ogg",
             Container::WebM => "matroska",
             Container::Flac => "flac",
+            Container::Ts => "mpegts",
             Container::Bytes => return Err(ConvertError::UnknownContainer),
         };
         let permit = PERMITS.try_acquire().map_err(|_| ConvertError::TooMany)?;

@@ -17,6 +17,8 @@ use crate::problems::{Problem, Problems};
 
 /// Makes ffmpeg start after the first frames. By default it would first read five seconds of audio.
 const INPUT_OPTIONS: &str = "-probesize 32 -analyzeduration 1";
+/// The same for MPEG-TS. The audio's parameters are in its first packet, which may follow a large key frame.
+const TS_INPUT_OPTIONS: &str = "-probesize 5000000 -analyzeduration 500000";
 /// Selects the first audio track and drops its tags. The node writes titles itself.
 const TRACK_OPTIONS: &str = "-i pipe:0 -map 0:a:0 -map_metadata -1 -map_chapters -1";
 /// How long ffmpeg may take to encode the sample.
@@ -92,8 +94,8 @@ impl Process {
     /// Runs one ffmpeg process, starting with the frame `first`. Returns the first frame of the next stream, if any.
     async fn convert_stream(&mut self, encoding: &Encoding, first: Bytes) -> Result<Option<Bytes>, String> {
         let Self { demuxer, inputs, outputs, .. } = self;
-        let options =
-            format!("{INPUT_OPTIONS} -f {demuxer} {TRACK_OPTIONS} {} -flush_packets 1 pipe:1", encoding.options);
+        let probing = if *demuxer == "mpegts" { TS_INPUT_OPTIONS } else { INPUT_OPTIONS };
+        let options = format!("{probing} -f {demuxer} {TRACK_OPTIONS} {} -flush_packets 1 pipe:1", encoding.options);
         let (ffmpeg, mut stdin, mut stdout) = Ffmpeg::start(&options).await?;
         let write = async move {
             let mut data = first;

@@ -7,6 +7,9 @@ const BITS_PER_S_MIN: u64 = 64_000;
 /// The same for MP3, which needs more bits for the same quality.
 const MP3_BITS_PER_S_MIN: u64 = 96_000;
 
+/// The file extensions of mounts that are meant for audio only.
+const AUDIO_EXTENSIONS: [&str; 6] = [".mp3", ".aac", ".ogg", ".oga", ".opus", ".flac"];
+
 /// When a source is converted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Policy {
@@ -59,6 +62,10 @@ pub(crate) fn target(policy: Policy, mount: &str, current: Option<MountFormat>, 
         Policy::IfDifferent => false,
         Policy::Always => true,
     };
+    // Conversion drops the picture. The mount's current format is no reason for that: it may be an audio fallback's.
+    if !is_forced && source.picture_size().is_some() && !AUDIO_EXTENSIONS.iter().any(|it| mount.ends_with(it)) {
+        return None;
+    }
     let Some(MountFormat { format, bitrate_bits_per_s }) = current else {
         return (is_forced || !source.suits_mount_name(mount)).then(by_name);
     };

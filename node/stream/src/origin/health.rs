@@ -73,7 +73,8 @@ impl SourceHealth {
                 && cut.kind == FrameKind::Join
                 && self.next_start <= Instant::now()
             {
-                let meter = SilenceMeter::start(content_type, self.reading.clone().unwrap_or_default());
+                let meter =
+                    SilenceMeter::start(content_type, self.header.as_ref(), self.reading.clone().unwrap_or_default());
                 self.meter = Some(meter).filter(|meter| self.header.iter().all(|header| meter.push(header)));
                 self.next_start = Instant::now() + MIN_START_INTERVAL;
             }

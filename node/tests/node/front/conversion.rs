@@ -24,7 +24,7 @@ fn converting() -> MountSettings {
 }
 
 /// Connects a source and sends its audio. Like ffmpeg, it declares every format as MP3.
-async fn play(context: &Context, mounted: &MountLogin, mount: &str, audio: &[u8]) -> TcpStream {
+pub(super) async fn play(context: &Context, mounted: &MountLogin, mount: &str, audio: &[u8]) -> TcpStream {
     let login = &mounted.login;
     let request = format!("SOURCE {mount} HTTP/1.0\r\nAuthorization: {login}\r\nContent-Type: audio/mpeg\r\n\r\n");
     let mut stream = send(context, &request).await;

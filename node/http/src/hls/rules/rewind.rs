@@ -8,6 +8,7 @@ use autoradio_media::{
 };
 use autoradio_runtime::connection_limits::NetworkPrefix;
 
+const FLICKS_PER_MS: u64 = FLICKS_PER_S / 1_000;
 const SEGMENT_MS: u64 = SEGMENT_S * 1_000;
 /// A segment leaves the playlist this long before it expires, so that a player at the very start can still fetch it.
 const EXPIRY_MARGIN_MS: u64 = 2 * SEGMENT_MS;
@@ -44,8 +45,11 @@ impl Timeline {
             if step > (ENTRIES_MAX - entries.len()) as u64 {
                 break;
             }
+            // Video segment numbers can lag behind the clock, and catch up after a pause. The gaps then share the pause.
+            let pause_ms = next_ms.saturating_sub(start_ms + entry.duration_flicks / FLICKS_PER_MS);
+            let gap_ms = if entry.is_video { (pause_ms / (step - 1).max(1)).clamp(1, SEGMENT_MS) } else { SEGMENT_MS };
             let gap = |n: u64| {
-                let (number, duration_flicks) = (entry.number + n, SEGMENT_S * FLICKS_PER_S);
+                let (number, duration_flicks) = (entry.number + n, gap_ms * FLICKS_PER_MS);
                 let gap = Entry { number, duration_flicks, wall_clock_ms: None, checksum: None, ..entry };
                 (start_ms + next_ms.saturating_sub(start_ms) * n / step, gap)
             };
@@ -114,7 +118,7 @@ fn as_playlist(entries: &[(u64, Entry)]) -> Vec<Entry> {
         let decoder = |it: Entry| (it.discontinuity, it.codec, it.init);
         let is_discontinuous = decoder(before) != decoder(entry);
         discontinuity += u64::from(is_discontinuous);
-        let end_ms = before_ms + before.duration_flicks / (FLICKS_PER_S / 1_000);
+        let end_ms = before_ms + before.duration_flicks / FLICKS_PER_MS;
         let is_dated = is_discontinuous
             || before.checksum.is_none()
             || entry.number.is_multiple_of(DATED_EVERY)
@@ -174,6 +178,7 @@ mod tests {
             codec: AudioCodec::Aac,
             checksum: Some(7),
             init: None,
+            is_video: false,
         };
         (number * SEGMENT_MS, entry)
     }
@@ -207,6 +212,13 @@ mod tests {
         ");
         assert_eq!(timeline.find(0, |entry| entry.number == 5), None);
         assert_eq!([2, 4, 5, 7].map(|number| timeline.is_gap(number)), [false, false, true, false]);
+    }
+
+    #[test]
+    fn gaps_in_video_last_as_long_as_the_pause() {
+        let video = |number, start_ms| (start_ms, Entry { is_video: true, ..recorded(number).1 });
+        let entries = Timeline::new([video(3, 60_000), video(104, 76_000)]).whole(0);
+        assert_eq!(entries.iter().map(|entry| entry.duration_flicks).sum::<u64>(), 22 * FLICKS_PER_S);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //! player plays Vorbis.
 
 use autoradio_machine::{Catalog, Codec, Mount, MountName, Transcode};
+use autoradio_media::video;
 
 /// The bit rate of the AAC copy that `--hls-aac` creates. AAC at this rate sounds at least as good as a typical MP3
 /// stream.
@@ -24,14 +25,24 @@ fn is_aac_of(other: &Mount, mount: &MountName) -> bool {
     other.transcode.as_ref().is_some_and(|transcode| transcode.source == *mount && transcode.codec == Codec::Aac)
 }
 
+/// Whether HLS carries the picture of a stream with this description.
+fn has_hls_video(description: &str) -> bool {
+    let is_carried = |track: &str| {
+        ["h264 ", "mpeg4/iso/avc ", "vp9 ", "av1 ", "aac ", "opus "].iter().any(|it| track.starts_with(it))
+    };
+    video::resolution(description).is_some()
+        && description.split_once(' ').is_some_and(|(_, tracks)| tracks.split(" + ").all(is_carried))
+}
+
 /// The mount whose segments appear in `mount`'s playlist: its AAC sibling (the transcoded mount `PATH.aac`) if there is
 /// one, otherwise `mount` itself.
 ///
 /// A sibling that has its own listener rules is not used, because requests for `mount` are not checked against those
-/// rules.
+/// rules. Nor does a sibling replace video. `codec` returns the description of the mount's format.
 #[must_use]
-pub fn segment_source(catalog: &Catalog, mount: &MountName) -> MountName {
-    let wanted = catalog.mounts.get(mount).filter(|mount| mount.hls_aac);
+pub fn segment_source(catalog: &Catalog, mount: &MountName, codec: impl FnOnce() -> Option<String>) -> MountName {
+    let wanted =
+        catalog.mounts.get(mount).filter(|mount| mount.hls_aac && !codec().is_some_and(|it| has_hls_video(&it)));
     let sibling = wanted.and_then(|_| sibling_name(mount).ok());
     sibling
         .filter(|name| catalog.mounts.get(name).is_some_and(|it| is_aac_of(it, mount) && !it.has_listener_rules()))

@@ -82,16 +82,19 @@ fn sibling_is_created_and_deleted_with_hls_aac() {
     let [SiblingChange::Create(sibling, made)] = &sibling_changes(&catalog)[..] else {
         panic!("no sibling is created")
     };
-    assert_eq!((made.check(), segment_source(&catalog, &live)), (Ok(()), live.clone()));
+    assert_eq!((made.check(), segment_source(&catalog, &live, || None)), (Ok(()), live.clone()));
     catalog.mounts.insert(sibling.clone(), Mount::clone(made).into());
-    assert_eq!((sibling_changes(&catalog), segment_source(&catalog, &live)), (vec![], name("/live.ogg.aac")));
+    assert_eq!((sibling_changes(&catalog), segment_source(&catalog, &live, || None)), (vec![], name("/live.ogg.aac")));
+    let source_for = |codec: &str| segment_source(&catalog, &live, || Some(codec.into()));
+    assert_eq!(source_for("mpegts h264 1280x720 + aac 48000 Hz stereo"), live);
+    assert_eq!(source_for("webm vp8 640x360 + vorbis 48000 Hz stereo"), *sibling, "HLS cannot carry VP8");
     let (mut rewound, rewind_s) = (catalog.clone(), Some(60));
     rewound.mounts.insert(live.clone(), Mount { rewind_s, ..wants.clone() }.into());
     let recorded = Mount { rewind_s, ..Mount::clone(made) };
     assert_eq!(sibling_changes(&rewound), [SiblingChange::Create(sibling.clone(), recorded.into())]);
     let mut protected = catalog.clone();
     protected.mounts.insert(sibling.clone(), Mount { private: true, ..Mount::clone(made) }.into());
-    assert_eq!(segment_source(&protected, &live), live);
+    assert_eq!(segment_source(&protected, &live, || None), live);
     catalog.mounts.remove(&live);
     assert_eq!(sibling_changes(&catalog), [SiblingChange::Delete(sibling.clone())]);
     catalog.mounts.insert(sibling.clone(), Mount::default().into());

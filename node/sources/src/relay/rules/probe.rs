@@ -22,7 +22,8 @@ impl Probe {
     /// Creates a probe for a response with this MIME type, in lower case.
     #[must_use]
     pub fn new(declared: &str) -> Self {
-        let has_parser = Container::of_mime(declared) != Container::Bytes;
+        // MPEG-TS is recognized before a stream is probed, so that type is wrong here.
+        let has_parser = !matches!(Container::of_mime(declared), Container::Bytes | Container::Ts);
         let is_stream = ["audio/", "video/"].iter().any(|family| declared.starts_with(family))
             && !NOT_STREAM_TYPES.iter().any(|part| declared.contains(part));
         // NSV embeds whole MP3 frames, which must not be taken for an MP3 stream.
