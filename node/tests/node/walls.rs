@@ -7,7 +7,7 @@ use std::{
 };
 
 /// The workspace crates that each crate may depend on, outside tests. Explain a new entry in `docs/architecture.md`.
-const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 40] = [
+const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
     ("node/text", &[]),
@@ -55,6 +55,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 40] = [
     (
         "node/http",
         &[
+            "rtmp",
             "recording",
             "access",
             "cluster",
@@ -75,6 +76,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 40] = [
     (
         "node/admin",
         &[
+            "rtmp",
             "history",
             "recording",
             "https",
@@ -115,7 +117,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 40] = [
         ],
     ),
     ("node/console", &[]),
-    ("node/public", &["cluster", "http", "icy", "machine", "placement", "proto", "runtime", "stream", "text"]),
+    ("node/public", &["cluster", "http", "icy", "machine", "media", "placement", "proto", "runtime", "stream", "text"]),
     (
         "node",
         &[
@@ -148,10 +150,26 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 40] = [
             "watched",
         ],
     ),
-    ("node/send", &["icy", "machine", "media", "placement", "runtime"]),
+    ("node/rtmp", &["media"]),
+    ("node/send", &["icy", "machine", "media", "placement", "rtmp", "runtime"]),
     ("cli/history", &["proto", "text"]),
     ("cli/recording", &["history-cli", "proto", "recording-file"]),
-    ("cli", &["history-cli", "recording-cli", "machine", "proto", "runtime", "send", "settings", "text", "watched"]),
+    (
+        "cli",
+        &[
+            "history-cli",
+            "recording-cli",
+            "machine",
+            "media",
+            "proto",
+            "rtmp",
+            "runtime",
+            "send",
+            "settings",
+            "text",
+            "watched",
+        ],
+    ),
     ("node/system/check", &[]),
     ("node/system/faulty-disk", &[]),
 ];
