@@ -49,13 +49,13 @@ pub(crate) struct SendArgs {
     /// The mount's path
     #[arg(required_unless_present = "env_file")]
     mount: Option<String>,
-    /// MP3, AAC, Ogg, FLAC or WebM file to send in real time; omit it or use - for standard input
+    /// MP3, AAC, Ogg, FLAC, WebM, Matroska or MPEG-TS file to send in real time; omit it or use - for standard input
     file: Option<PathBuf>,
     /// The cluster's domain, or a comma-separated list of nodes. The remaining nodes are discovered automatically [env:
     /// AUTORADIO_TO] [default: localhost]
     #[arg(long, value_name = "[https://]HOST[:PORT]")]
     to: Option<String>,
-    /// Accept Icecast encoders on this address, such as 127.0.0.1:8000; encoders log in with the mount's password
+    /// Accept Icecast and RTMP encoders on this address, such as 127.0.0.1:8000; they log in with the mount's password
     #[arg(long, value_name = "IP:PORT", conflicts_with = "file")]
     listen: Option<SocketAddr>,
     /// Read MOUNT, LISTEN and the AUTORADIO_* variables from this file of NAME=value lines

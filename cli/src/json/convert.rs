@@ -87,6 +87,7 @@ impl From<wire::MountInfo> for Mount {
             followers: it.followers,
             listen_urls: it.listen_urls,
             source_url: non_empty(it.source_url),
+            rtmp_urls: it.rtmp_urls,
         }
     }
 }

@@ -140,6 +140,8 @@ pub(crate) struct Mount {
     playlist_urls: Vec<String>,
     /// The URL for encoders.
     source_url: Option<String>,
+    /// The server URLs for RTMP encoders. Empty if RTMP is off.
+    rtmp_urls: Vec<String>,
 }
 
 /// What a mount's listeners hear.

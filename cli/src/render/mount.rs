@@ -2,6 +2,7 @@
 
 use autoradio_machine::Mount;
 use autoradio_proto::admin::MountInfo;
+use autoradio_rtmp::StreamKey;
 use autoradio_text::shell;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
@@ -120,9 +121,10 @@ pub(super) fn encoder(mount: &MountInfo, password: &str, reset_hint: &str) -> St
     }
     let once = "The password is shown only once, because only its hash is stored.";
     format!(
-        "\nEncoder (Icecast 2)\n{}  {once}\n  If you lose it: {reset_hint}\n{}",
+        "\nEncoder (Icecast 2)\n{}  {once}\n  If you lose it: {reset_hint}\n{}{}",
         pairs(&rows),
-        ffmpeg(mount, password)
+        ffmpeg(mount, password),
+        obs(mount, password)
     )
 }
 
@@ -131,8 +133,9 @@ fn ffmpeg(mount: &MountInfo, password: &str) -> String {
     // With a domain there is one URL, which resolves to the live nodes. Otherwise there is one URL per node.
     let urls = mount.listen_urls.iter().filter_map(|url| icecast_url(mount, url, password));
     let urls: Vec<_> = urls.map(shell::quote).collect();
+    let input = if format::is_video(mount) { "show.mp4" } else { "show.flac" };
     // Without `-rw_timeout`, ffmpeg takes minutes to notice that a machine has lost power.
-    let send = format!("ffmpeg -re -i show.flac {} -rw_timeout 4000000", format::ffmpeg_options(mount));
+    let send = format!("ffmpeg -re -i {input} {} -rw_timeout 4000000", format::ffmpeg_options(mount));
     let loop_body = match urls.as_slice() {
         [] => return String::new(),
         [url] => format!("{send} {url}"),
@@ -142,6 +145,23 @@ fn ffmpeg(mount: &MountInfo, password: &str) -> String {
         "\nffmpeg exits if its node dies. This loop makes it reconnect, as butt, Mixxx and liquidsoap do:\n  \
          while sleep 1; do {loop_body}; done\n"
     )
+}
+
+/// The settings for OBS, or how to turn RTMP on. OBS always sends video, so audio mounts get neither.
+fn obs(mount: &MountInfo, password: &str) -> String {
+    if !format::suits_obs(mount) {
+        return String::new();
+    }
+    let mut rows = vec![("service", "Custom".to_owned())];
+    rows.extend(mount.rtmp_urls.iter().map(|url| ("server", url.clone())));
+    rows.push(("stream key", StreamKey::format(&mount.name, &mount.username, password)));
+    let note = if mount.rtmp_urls.is_empty() {
+        "RTMP is off. Set rtmp-listen = \"0.0.0.0:1935\" in /etc/autoradio/autoradio.toml on each node,\n  \
+         and restart the node. The server is then rtmp://HOST/live."
+    } else {
+        "Use an H.264 video encoder, and preferably a keyframe interval of 2 s."
+    };
+    format!("\nOBS (RTMP)\n{}  {note}\n", pairs(&rows))
 }
 
 /// The settings for a SHOUTcast v1 encoder, if the mount accepts one.
@@ -168,6 +188,7 @@ fn urls(mount: &MountInfo) -> String {
     }
     if needs_encoder(mount) {
         out += &(ffmpeg(mount, PASSWORD_PLACEHOLDER) + &shoutcast(mount, PASSWORD_PLACEHOLDER));
+        out += &obs(mount, PASSWORD_PLACEHOLDER);
     }
     out + &listeners(mount)
 }
@@ -276,6 +297,17 @@ mod tests {
             with(MountSettings { shoutcast: Some(true), shoutcast_port: Some(9_001), ..MountSettings::default() });
         let expected = "Encoder (SHOUTcast v1)\n  server    radio.example.org\n  port      9000\n  password  pw\n";
         assert!(created(&mount, "pw").contains(expected) && show(&mount).contains("port      9000"));
+    }
+
+    #[test]
+    fn video_mount_shows_the_settings_for_obs() {
+        let off = example::mount("/show/tv.ts");
+        let on = MountInfo { rtmp_urls: vec!["rtmp://radio.example.org/live".into()], ..off.clone() };
+        let expected = "server      rtmp://radio.example.org/live\n  stream key  show/tv.ts?user=source&pass=a%26b\n";
+        assert!(created(&on, "a&b").contains(expected) && reset(&on, "a&b").contains(expected));
+        assert!(show(&on).contains("&pass=PASSWORD") && !show(&on).contains("rtmp-listen"));
+        assert!(created(&off, "pw").contains("rtmp-listen") && created(&off, "pw").contains("&pass=pw"));
+        assert!(!show(&MountInfo { name: "/live.mp3".into(), ..on }).contains("OBS"));
     }
 
     #[test]

@@ -17,6 +17,7 @@ use autoradio_placement::{
     rejected_sources,
 };
 use autoradio_proto::admin::{self as wire, ExplainRouteReply, MountInfo, NodeInfo, RouteInfo, StatusReply};
+use autoradio_rtmp::server_url;
 
 use super::settings;
 
@@ -133,6 +134,7 @@ pub(super) fn mount(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName,
             .and_then(|_| http_members(view).next())
             .map_or_else(String::new, url_at_node(name)),
         listen_urls: urls,
+        rtmp_urls: rtmp_urls(view),
         playing: Some(playing_to_wire(playing(view, logs, name, mount))),
     }
 }
@@ -188,8 +190,24 @@ pub(super) fn urls(view: &ClusterView, name: &MountName) -> Vec<String> {
     }
 }
 
-/// The URL of a node's HTTP server, with its public address or else the host of its peer URL.
+/// The server URLs for RTMP encoders. The domain works only if all reachable nodes accept RTMP on the same port.
+fn rtmp_urls(view: &ClusterView) -> Vec<String> {
+    let port = |member: &Member| view.loads.get(&member.id)?.load.rtmp_port;
+    let mut ports = http_members(view).filter(|member| is_alive(view, member.id)).map(|member| port(member));
+    let common_port = ports.next().flatten().filter(|first| ports.all(|other| other == Some(*first)));
+    match view.settings.domain().zip(common_port) {
+        Some((domain, port)) => vec![server_url(domain, port)],
+        None => http_members(view).filter_map(|member| port(member).map(|it| server_url(&host(member), it))).collect(),
+    }
+}
+
+/// The URL of a node's HTTP server.
 fn base_url(member: &Member) -> String {
+    http_url(&host(member), member.public.http_port)
+}
+
+/// A node's public address, or else the host of its peer URL.
+fn host(member: &Member) -> String {
     let ip = member.public.ips.first().map(|ip| match ip {
         std::net::IpAddr::V6(ip) => format!("[{ip}]"),
         std::net::IpAddr::V4(ip) => ip.to_string(),
@@ -198,7 +216,7 @@ fn base_url(member: &Member) -> String {
         let rest = member.peer_urls.first()?.split_once("://")?.1;
         Some(rest.rsplit_once(':').map_or(rest, |(host, _)| host).to_owned())
     };
-    http_url(&ip.or_else(by_peer_url).unwrap_or_default(), member.public.http_port)
+    ip.or_else(by_peer_url).unwrap_or_default()
 }
 
 fn http_url(host: &str, port: u16) -> String {

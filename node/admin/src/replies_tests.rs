@@ -59,6 +59,21 @@ fn mount_info_has_origin_followers_listeners_and_urls() {
     assert_eq!(info.node_url, "http://192.0.2.1:8080/live.ogg", "a domain may not be delegated yet");
 }
 
+#[test]
+fn rtmp_url_has_the_domain_only_if_all_reachable_nodes_accept_rtmp() {
+    let (mut view, ..) = view();
+    view.settings = Arc::new(ClusterSettings { domain: "radio.example".into(), ..ClusterSettings::default() });
+    assert!(rtmp_urls(&view).is_empty());
+    for (id, port, expected) in [
+        (1, 1935, &["rtmp://192.0.2.1/live"][..]),
+        (2, 1936, &["rtmp://192.0.2.1/live", "rtmp://192.0.2.2:1936/live"]),
+        (2, 1935, &["rtmp://radio.example/live"]),
+    ] {
+        Arc::make_mut(&mut view.loads.get_mut(&id).unwrap().load).rtmp_port = Some(port);
+        assert_eq!(rtmp_urls(&view), expected);
+    }
+}
+
 /// Regression test: a mount was shown as on air for ten seconds after its encoder's node had died.
 #[test]
 fn mount_without_incoming_audio_is_waiting() {

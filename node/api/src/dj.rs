@@ -50,6 +50,8 @@ struct DjStatus {
     listen_urls: Vec<String>,
     /// The mount's URL at one node, if `listen_urls` use the cluster's domain.
     node_url: String,
+    /// The server URLs for RTMP encoders. Empty if RTMP is off.
+    rtmp_urls: Vec<String>,
     /// The weekly slots, such as `Tue 20:00-22:00`.
     slots: Vec<String>,
     /// The current and the next periods in which the DJ may send, for about two weeks. Empty if the DJ may always send,
@@ -100,6 +102,7 @@ async fn status(State(api): State<Api>, login: DjLogin) -> Result<Json<DjStatus>
         codec: state.codec,
         listen_urls: state.listen_urls,
         node_url: state.node_url,
+        rtmp_urls: state.rtmp_urls,
         slots: state.info.slots,
         next_slots: state.periods.into_iter().map(to_json).collect(),
     }))

@@ -27,4 +27,4 @@ pub use metrics::Metrics;
 pub use open_ports::OpenPorts;
 pub use peer_service::PeerService;
 pub use response_extensions::{SharedResponse, Upgrade, Upgraded};
-pub use server::start;
+pub use server::{Listeners, start};

@@ -64,6 +64,7 @@ pub fn check_free(view: &ClusterView, port: u16) -> Result<(), String> {
         let services = [
             (member.public.http_port == port, "HTTP"),
             (port == HTTPS_PORT || https_url.is_some_and(has_port), "HTTPS"),
+            (view.loads.get(&member.id).is_some_and(|report| report.load.rtmp_port == Some(port)), "RTMP"),
             (port == DNS_PORT, "DNS"),
             (member.peer_urls.iter().any(has_port), "traffic between nodes"),
             (member.client_urls.iter().any(has_port), "radioctl and the etcd API"),

@@ -1,5 +1,7 @@
-//! A minimal Icecast server for the studio's encoder. It accepts one source and its title updates, authenticated by the
-//! same password as the cluster.
+//! A minimal Icecast and RTMP server for the studio's encoder. It accepts one source and its title updates,
+//! authenticated by the same password as the cluster.
+
+mod rtmp;
 
 use std::{io, time::Duration};
 
@@ -22,9 +24,9 @@ use bytes::{Bytes, BytesMut};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use subtle::ConstantTimeEq;
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
+    io::{AsyncRead, AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
-    sync::{Semaphore, mpsc},
+    sync::{Semaphore, SemaphorePermit, mpsc},
     time::{sleep, timeout},
 };
 
@@ -77,7 +79,17 @@ pub(crate) async fn serve(
 }
 
 impl Inlet<'_> {
-    async fn serve(&self, mut stream: TcpStream) {
+    async fn serve(&self, stream: TcpStream) {
+        let mut first = [0];
+        match timeout(IO_TIMEOUT, stream.peek(&mut first)).await {
+            Ok(Ok(1)) if first == [autoradio_rtmp::FIRST_BYTE] => self.serve_rtmp(stream).await,
+            Ok(Ok(1)) => self.serve_icecast(stream).await,
+            // The client has left, or has sent nothing.
+            Ok(_) | Err(_) => {}
+        }
+    }
+
+    async fn serve_icecast(&self, mut stream: TcpStream) {
         let response = match timeout(IO_TIMEOUT, read_head(&mut stream)).await {
             Ok(Ok(Some((head, rest)))) => self.respond(&mut stream, &head, rest).await,
             Ok(Err(refuse)) => Err(refuse),
@@ -123,23 +135,30 @@ impl Inlet<'_> {
     async fn check(&self, head: &RequestHead, password: Option<String>) -> Result<(), RefusalReason> {
         // Do not report a missing password as a problem, because libshout always tries without a password first.
         let given = password.or_else(|| Some(head.basic_auth()?.1)).ok_or(RefusalReason::Unauthorized)?;
-        // As on a node, the password may be preceded by the user name and a colon or comma.
-        let bare = given.strip_prefix(self.options.user.as_str()).and_then(|rest| rest.strip_prefix([':', ',']));
-        let is_correct = |given: &str| {
-            self.options.passwords().iter().any(|(_, known)| given.as_bytes().ct_eq(known.as_bytes()).into())
-        };
-        if is_correct(&given) || bare.is_some_and(is_correct) {
+        if self.is_password(&given) {
             return Ok(());
         }
         emit(self.events, Event::Problem("an encoder connected with a wrong password".into())).await;
         Err(RefusalReason::Unauthorized)
     }
 
+    fn is_password(&self, given: &str) -> bool {
+        // As on a node, the password may be preceded by the user name and a colon or comma.
+        let bare = given.strip_prefix(self.options.user.as_str()).and_then(|rest| rest.strip_prefix([':', ',']));
+        let is_correct = |given: &str| {
+            self.options.passwords().iter().any(|(_, known)| given.as_bytes().ct_eq(known.as_bytes()).into())
+        };
+        is_correct(given) || bare.is_some_and(is_correct)
+    }
+
+    /// Waits for the current encoder to end or stall. `None` if it keeps sending, or if another encoder is waiting.
+    async fn take_slot(&self) -> Option<SemaphorePermit<'_>> {
+        let _waiting = self.waiter.try_acquire().ok()?;
+        timeout(SLOT_TIMEOUT, self.slot.acquire()).await.ok()?.ok()
+    }
+
     async fn source(&self, stream: &mut TcpStream, head: &RequestHead, rest: Bytes) -> Result<(), RefusalReason> {
-        let waiting = self.waiter.try_acquire().map_err(|_| RefusalReason::MountInUse)?;
-        let slot = timeout(SLOT_TIMEOUT, self.slot.acquire()).await;
-        let _slot = slot.ok().and_then(Result::ok).ok_or(RefusalReason::MountInUse)?;
-        drop(waiting);
+        let _slot = self.take_slot().await.ok_or(RefusalReason::MountInUse)?;
         let pumped = self.pump(stream, head, rest).await;
         emit(self.events, Event::End).await;
         let Err(error) = pumped else { return Ok(()) };
@@ -183,7 +202,7 @@ impl Inlet<'_> {
 
     /// Reads the encoder's next bytes. Returns an empty buffer if the encoder has disconnected, or has stalled while
     /// another encoder is waiting.
-    async fn read(&self, stream: &mut TcpStream) -> Bytes {
+    async fn read(&self, stream: &mut (impl AsyncRead + Unpin)) -> Bytes {
         let mut read = BytesMut::with_capacity(READ_BYTES);
         let stalled = async {
             sleep(STALL_TIMEOUT).await;

@@ -19,7 +19,7 @@ pub(crate) const READ_BYTES: usize = 4 * 1024;
 pub enum Input {
     /// A file, or a pipe.
     File(std::fs::File),
-    /// A socket on which encoders connect as to an Icecast server, one at a time.
+    /// A socket on which encoders connect as to an Icecast or RTMP server, one at a time.
     Listen(TcpListener),
 }
 

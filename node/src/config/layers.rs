@@ -149,7 +149,7 @@ fn missing_resource(option: &str, value: &str) -> Option<String> {
         "cert-file" | "key-file" | "trusted-ca-file" => {
             File::open(value).err().map(|error| format!("cannot read {value}: {error}"))
         }
-        "listen-peer-urls" | "listen-client-urls" | "http-listen" | "https-listen" | "dns-listen" => {
+        "listen-peer-urls" | "listen-client-urls" | "http-listen" | "https-listen" | "rtmp-listen" | "dns-listen" => {
             let address = |part: &str| part.trim().trim_end_matches('/').rsplit('/').next()?.parse::<SocketAddr>().ok();
             // Try port 0, because the running node may hold the real port.
             let is_foreign =

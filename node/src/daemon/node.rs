@@ -106,8 +106,12 @@ impl Node {
         // Ports first: a node must not become a member and then find that it cannot be reached.
         let peer_listeners = ports::bind_all(&config.peer_listen, "peers", "--listen-peer-urls").await?;
         let client_listeners = client_port::Listeners::open(&config).await?;
-        let (saved, sessions) = fd_store::receive([&config.http_listen[..], &config.https.listen].concat()).await;
-        let http_listeners = ports::bind_all(&config.http_listen, "sources and listeners", "--http-listen").await?;
+        let (saved, sessions) =
+            fd_store::receive([&config.http_listen[..], &config.https.listen, &config.rtmp_listen].concat()).await;
+        let listeners = autoradio_http::Listeners {
+            http: ports::bind_all(&config.http_listen, "sources and listeners", "--http-listen").await?,
+            rtmp: ports::bind_all(&config.rtmp_listen, "RTMP sources", "--rtmp-listen").await?,
+        };
         let found = identity::find(&config, &start).await?;
         // Skip the version probe after a handover: it would delay listeners, and the first release has no handover.
         if saved.revision == 0 {
@@ -120,7 +124,7 @@ impl Node {
             client_port::start(&node.context, client_listeners);
             fd_store::catch_up(&node.context, &saved).await;
             node.context.http.access.restore_sessions(sessions);
-            startup::start(&node.context, http_listeners, saved).await
+            startup::start(&node.context, listeners, saved).await
         };
         if let Err(error) = started.await {
             node.stop().await;

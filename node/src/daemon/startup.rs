@@ -7,7 +7,6 @@ use autoradio_etcd::backup;
 use autoradio_http::handover::HandoverState;
 use autoradio_icecast::Inlets;
 use autoradio_placement::Load;
-use tokio::net::TcpListener;
 
 use super::StartError;
 use crate::{context::Context, status};
@@ -15,7 +14,7 @@ use crate::{context::Context, status};
 /// Starts all subsystems, with the HTTP server on the given listeners. Each stops with `context.stop`.
 pub(super) async fn start(
     context: &Context,
-    listeners: Vec<TcpListener>,
+    listeners: autoradio_http::Listeners,
     saved: HandoverState,
 ) -> Result<(), StartError> {
     let failed = |part, error: &dyn std::error::Error| StartError::Part { part, reason: error.to_string() };

@@ -21,6 +21,7 @@ use crate::support::{TIMEOUT, eventually};
 mod access;
 mod conversion;
 mod intro;
+mod rtmp;
 mod service;
 mod shoutcast;
 use service::Service;

@@ -42,6 +42,8 @@ pub struct DjState {
     pub listen_urls: Vec<String>,
     /// The mount's URL at one node, if `listen_urls` use the cluster's domain.
     pub node_url: String,
+    /// The server URLs for RTMP encoders. Empty if RTMP is off.
+    pub rtmp_urls: Vec<String>,
     /// The current and the next periods in which the DJ may send; empty if there is no restriction. A period without
     /// an end lasts until `u64::MAX`.
     pub periods: Vec<Range<u64>>,
@@ -91,6 +93,7 @@ impl DjSession {
             codec: playing.codec,
             listen_urls: playing.listen_urls,
             node_url: playing.node_url,
+            rtmp_urls: playing.rtmp_urls,
             periods,
         })
     }

@@ -19,7 +19,7 @@ use rustls::ServerConfig;
 use super::{
     connection::{self, ConnectionOutcome, OpenFuture},
     port::Port,
-    shoutcast_source,
+    rtmp_source, shoutcast_source,
     socket::Socket,
     state::ServerState,
     tls, tls_detection,
@@ -37,6 +37,7 @@ pub(crate) enum Service {
     },
     /// A port for SHOUTcast sources. Holds the port number.
     Shoutcast(u16),
+    Rtmp,
 }
 
 /// Creates the connection limiter that all of the node's listen addresses share. At the limit, it evicts a client that
@@ -85,6 +86,12 @@ pub(crate) async fn accept(state: ServerState, limiter: ConnectionLimiter, liste
                     spawn(&state, from, permit, Box::pin(served));
                     continue;
                 }
+            }
+            Service::Rtmp => {
+                let stream = Transport::Plain(Socket::new(stream));
+                let served = Box::pin(rtmp_source::serve(state.clone(), stream, from, permit.clone()));
+                continue_in_task(&state, from, permit, Box::pin(ready(Ok(ConnectionOutcome::TakenOver(served)))));
+                continue;
             }
             Service::Shoutcast(port) => {
                 let stream = Transport::Plain(Socket::new(stream));

@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, io, net::SocketAddr, os::fd::OwnedFd, sync::Arc
 use autoradio_runtime::connection_limits::{ConnectionLimiter, ConnectionPermit};
 use autoradio_stream::logs::LiveMount;
 
-use super::{plain_stream, request::HandlerFuture, socket::Socket, source, state::ServerState, transport::Transport};
+use super::{
+    plain_stream, request::HandlerFuture, rtmp_source, socket::Socket, source, state::ServerState, transport::Transport,
+};
 use crate::{
     context::Context,
     handover::{Connection, HandoverState, Role, decode},
@@ -65,7 +67,10 @@ fn resume_one(
             spawn(ctx, limiter, from, plain_stream::resume(state, live, stream, decode(&connection.state)?))
         }
         Role::Source => {
-            let served = source::resume(state, live.clone(), stream, decode(&connection.state)?);
+            let served: HandlerFuture = match decode(&connection.state) {
+                Ok(rtmp) => Box::pin(rtmp_source::resume(state, live.clone(), stream, rtmp)),
+                Err(_not_rtmp) => Box::pin(source::resume(state, live.clone(), stream, decode(&connection.state)?)),
+            };
             spawn(ctx, limiter, from, |permit| {
                 Box::pin(async move {
                     let _permit = permit;

@@ -25,7 +25,7 @@ const NEIGHBOURS: usize = 4;
 /// The service behind a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Service {
-    /// HTTP, HTTPS or an extra port, for sources and listeners.
+    /// HTTP, HTTPS, RTMP or an extra port, for sources and listeners.
     Front,
     /// The local Icecast.
     Icecast,
@@ -57,7 +57,7 @@ pub fn probes(view: &ClusterView) -> Vec<Probe> {
         let Some(report) = view.loads.get(&member.id) else { continue };
         let mut ports = vec![(Service::Front, member.public.http_port)];
         let https = Url::parse(&report.load.https.url).ok().and_then(|url| url.port_or_known_default());
-        ports.extend(https.map(|port| (Service::Front, port)));
+        ports.extend(https.into_iter().chain(report.load.rtmp_port).map(|port| (Service::Front, port)));
         ports.extend(report.load.extra_ports.iter().map(|port| (Service::Front, *port)));
         if report.load.icecast == "running" {
             ports.push((Service::Icecast, member.public.icecast_port));

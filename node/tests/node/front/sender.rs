@@ -22,7 +22,7 @@ use crate::support::{Cluster, eventually};
 
 /// A sender that accepts encoders on a local port.
 pub(super) struct Studio {
-    at: std::net::SocketAddr,
+    pub(super) at: std::net::SocketAddr,
     status: Arc<watch::Sender<Status>>,
     stop: CancellationToken,
     task: JoinHandle<Result<(), SendError>>,

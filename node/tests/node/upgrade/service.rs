@@ -19,6 +19,7 @@ use crate::support::free_addr;
 /// A daemon under the test's supervision. Dropping it kills the process.
 pub(super) struct Service {
     pub(super) http: SocketAddr,
+    pub(super) rtmp: SocketAddr,
     pub(super) clients: SocketAddr,
     pub(super) stored: Option<OwnedFd>,
     /// All notifications that the daemon has sent.
@@ -40,14 +41,15 @@ impl Service {
     fn new(name: &str, peer_url: &str, all: &str) -> Self {
         let (dir, http, clients) = (tempfile::tempdir().expect("a folder"), free_addr(), free_addr());
         let notify = UnixDatagram::bind(dir.path().join("notify")).expect("a socket");
+        let rtmp = free_addr();
         let options = format!(
             "run --name={name} --icecast=off --liquidsoap=off --public-ip=127.0.0.1 --http-listen={http} \
              --dns-listen=127.0.0.1:0 --listen-client-urls=http://{clients} --listen-peer-urls={peer_url} \
-             --initial-advertise-peer-urls={peer_url} --initial-cluster={all}"
+             --initial-advertise-peer-urls={peer_url} --initial-cluster={all} --rtmp-listen={rtmp}"
         );
         let options = options.split(' ').map(str::to_owned).collect();
         let mut service =
-            Self { http, clients, stored: None, notifications: String::new(), options, notify, child: None, dir };
+            Self { http, rtmp, clients, stored: None, notifications: String::new(), options, notify, child: None, dir };
         service.start();
         service
     }
