@@ -19,7 +19,7 @@ pub(crate) const BLOCK_SAMPLES: u32 = 1024;
 pub(crate) const RATES_HZ: [u32; 13] =
     [96_000, 88_200, 64_000, 48_000, 44_100, 32_000, 24_000, 22_050, 16_000, 12_000, 11_025, 8_000, 7_350];
 /// Channel counts by channel configuration. For configuration 0 the layout is in the payload, which is not parsed here.
-const CHANNELS: [u8; 8] = [0, 1, 2, 3, 4, 5, 6, 8];
+pub(crate) const CHANNELS: [u8; 8] = [0, 1, 2, 3, 4, 5, 6, 8];
 
 /// Recognizes ADTS frame headers.
 #[derive(Debug, Default)]

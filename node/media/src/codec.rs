@@ -18,6 +18,8 @@ pub enum Container {
     /// Any other format. Its bytes are passed through and may be split anywhere.
     #[default]
     Bytes,
+    /// MPEG-TS.
+    Ts,
 }
 
 impl Container {
@@ -33,6 +35,7 @@ impl Container {
             }
             "video/webm" | "audio/webm" | "video/x-matroska" | "audio/x-matroska" => Self::WebM,
             "audio/flac" | "audio/x-flac" => Self::Flac,
+            "video/mp2t" => Self::Ts,
             _ => Self::Bytes,
         }
     }

@@ -11,7 +11,10 @@ use crate::{
     ogg::{self, Codec},
     sync::{Codec as _, HeaderMatch},
     track::Packet,
-    webm::{cluster, setup::Setup},
+    webm::{
+        cluster,
+        setup::{Setup, TrackEntry},
+    },
 };
 
 const STREAMINFO_BYTES: usize = 34;
@@ -30,8 +33,8 @@ pub(crate) struct Demuxer {
 }
 
 #[derive(Debug)]
-struct Stream {
-    track: Arc<Track>,
+pub(crate) struct Stream {
+    pub(crate) track: Arc<Track>,
     /// Used to compute packet durations.
     codec: Codec,
     /// Ogg's serial, or WebM's track number.
@@ -72,20 +75,15 @@ impl Demuxer {
     pub(crate) fn audio(&mut self, container: Container, data: &Bytes) -> Option<(Arc<Track>, Vec<Packet>)> {
         let packets = match container {
             Container::Mp3 | Container::Adts => return self.packed(container, data),
-            Container::Bytes => return None,
+            Container::Ts | Container::Bytes => return None,
             Container::Flac => vec![data.clone()],
             Container::Ogg => ogg::packets(data, u32::try_from(self.stream.as_ref()?.id).ok()?),
             Container::WebM => cluster::packets(data, self.stream.as_ref()?.id),
         };
-        let Stream { track, codec, .. } = self.stream.as_ref()?;
-        let timed = |data: Bytes| {
-            // Count a Vorbis packet as half its own block size. This gives the same total as the exact rule, which
-            // would need the previous packet's block size.
-            let samples = u32::try_from(codec.units_of(&[&data], codec.block(&data))).ok()?;
-            (samples > 0 && !data.is_empty()).then_some(Packet { data, samples })
-        };
+        let stream = self.stream.as_ref()?;
+        let timed = |data: Bytes| Some(Packet { samples: stream.samples(&data)?, data });
         let packets: Vec<_> = packets.into_iter().filter_map(timed).collect();
-        (!packets.is_empty()).then(|| (track.clone(), packets))
+        (!packets.is_empty()).then(|| (stream.track.clone(), packets))
     }
 
     fn packed(&mut self, container: Container, data: &Bytes) -> Option<(Arc<Track>, Vec<Packet>)> {
@@ -135,14 +133,26 @@ impl Stream {
                     _ => None,
                 }
             }
-            Container::WebM => match Setup::of_header(header)?.only_track()? {
-                (id, "A_OPUS", [head, _]) => Self::opus(head, id),
-                (id, "A_FLAC", [private, _]) => Self::flac(private.get(AT_STREAMINFO.0..)?, id),
-                (id, "A_VORBIS", [first, setup]) => Self::vorbis(first, setup, id),
-                _ => None,
-            },
-            Container::Mp3 | Container::Adts | Container::Bytes => None,
+            Container::WebM => Self::of_matroska(Setup::of_header(header)?.only_track()?),
+            Container::Mp3 | Container::Adts | Container::Ts | Container::Bytes => None,
         }
+    }
+
+    pub(crate) fn of_matroska(entry: TrackEntry<'_>) -> Option<Self> {
+        match entry {
+            (id, "A_OPUS", [head, _]) => Self::opus(head, id),
+            (id, "A_FLAC", [private, _]) => Self::flac(private.get(AT_STREAMINFO.0..)?, id),
+            (id, "A_VORBIS", [first, setup]) => Self::vorbis(first, setup, id),
+            _ => None,
+        }
+    }
+
+    /// The number of samples per channel in a packet, or `None` if it has no audio.
+    pub(crate) fn samples(&self, packet: &[u8]) -> Option<u32> {
+        // Count a Vorbis packet as half its own block size. This gives the same total as the exact rule, which would
+        // need the previous packet's block size.
+        let samples = u32::try_from(self.codec.units_of(&[packet], self.codec.block(packet))).ok()?;
+        (samples > 0 && !packet.is_empty()).then_some(samples)
     }
 
     fn new(id: u64, codec: Codec, config: Vec<u8>) -> Option<Self> {

@@ -32,7 +32,7 @@ pub enum UnplayableError {
     FileFormat(String),
     /// No frames of any supported codec were found.
     #[error(
-        "no audio found in the stream; send MP3 or AAC (ADTS), or Ogg, WebM or FLAC with their headers, and do not mix formats"
+        "no audio found in the stream; send MP3 or AAC (ADTS), or Ogg, WebM or FLAC with their headers, and do not mix formats; video needs MPEG-TS, Matroska or WebM with regular key frames"
     )]
     NoFrames,
     /// The stream must be converted to the mount's format, and the conversion failed.
@@ -56,12 +56,13 @@ fn is_passthrough(content_type: &str) -> bool {
 }
 
 /// The MIME type to use for each container when the source announced a wrong one.
-const TYPES: [(Container, &str); 5] = [
+const TYPES: [(Container, &str); 6] = [
     (Container::Mp3, "audio/mpeg"),
     (Container::Adts, "audio/aac"),
     (Container::Ogg, "application/ogg"),
     (Container::WebM, "video/webm"),
     (Container::Flac, "audio/flac"),
+    (Container::Ts, "video/mp2t"),
 ];
 
 /// The result of format detection.
@@ -208,8 +209,10 @@ impl Detector {
         // Ignore the byte count of the pass-through parser, because that parser accepts any bytes as frames.
         let is_passthrough = is_passthrough(&self.announced.content_type);
         let bytes_to_beat = if is_passthrough { 0 } else { self.announced.bytes };
-        // Do not mistake an unknown video container for audio just because it embeds complete MP3 or AAC frames.
-        let is_video = is_passthrough && self.announced.content_type.trim().to_ascii_lowercase().starts_with("video/");
+        // Do not mistake a video container for audio just because it embeds complete MP3 or AAC frames.
+        let announced = self.announced.content_type.trim().to_ascii_lowercase();
+        let is_video =
+            (is_passthrough && announced.starts_with("video/")) || Container::of_mime(&announced) == Container::Ts;
         let is_embedded = |other: &Candidate| is_video && other.parser.skipped_bytes() > 0;
         let confirmed = self
             .others

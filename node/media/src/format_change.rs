@@ -10,6 +10,7 @@ use crate::{
     mp3::MpegAudio,
     ogg::{Codec, streams},
     sync::{Codec as _, HeaderMatch},
+    ts,
     webm::setup::Setup,
 };
 
@@ -22,7 +23,7 @@ pub enum Change {
     Format,
     /// The sample rate of MP3 or AAC changed, or the channel count of AAC changed. The frame headers signal the change.
     Frames,
-    /// The codec changes in an Ogg stream, or anything changes in a WebM or FLAC stream. WebM and FLAC allow only one
+    /// The codec changes in Ogg or MPEG-TS, or anything changes in a WebM or FLAC stream. WebM and FLAC allow only one
     /// header per stream.
     Stream,
 }
@@ -47,6 +48,7 @@ impl Change {
                 let (before, after) = (Setup::of_header(before)?, Setup::of_header(after)?);
                 (before != after).then_some(Self::Stream)
             }
+            Container::Ts => ts::Header::decode(before)?.change_to(&ts::Header::decode(after)?),
             Container::Flac => (before != after).then_some(Self::Stream),
             Container::Mp3 | Container::Adts | Container::Bytes => None,
         }
@@ -88,7 +90,7 @@ impl Chain {
         static CRC: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
         let container = log.container(position.epoch).unwrap_or_default();
         let header = match container {
-            Container::Ogg | Container::WebM | Container::Flac => log.header_for(position),
+            Container::Ogg | Container::WebM | Container::Flac | Container::Ts => log.header_for(position),
             Container::Mp3 | Container::Adts | Container::Bytes => None,
         };
         let setup = match (&header, container) {
@@ -100,6 +102,9 @@ impl Chain {
                     .flatten()
                     .collect::<Vec<_>>(),
             ),
+            (Some(header), Container::Ts) => {
+                CRC.checksum(&ts::Header::decode(&header.data).unwrap_or_default().setup())
+            }
             (Some(header), _) => CRC.checksum(&header.data),
             (None, Container::Mp3 | Container::Adts) => {
                 let frame = log.frames().rfind(|frame| frame.position <= position && frame.kind == FrameKind::Join);

@@ -15,10 +15,11 @@ mod tests;
 
 pub use mark::SegmentMark;
 pub use opus_writer::OpusWriter;
-pub use segment::{Segment, extension};
+pub use segment::{Segment, SegmentTracks, extension};
 pub use segmenter::Segmenter;
 
-/// Segment duration in seconds, as Apple recommends. Actual segments differ by up to one packet.
+/// Segment duration in seconds, as Apple recommends. Actual segments differ by up to one packet, or in video by up
+/// to one key frame interval.
 ///
 /// A listener opens two connections per segment. Players buffer two or three segments, which is enough to bridge a node
 /// failure and the encoder's reconnect. All nodes of a cluster must use the same value.

@@ -110,7 +110,7 @@ impl Intro {
             // Drop the last cluster. It holds only silence, and may make the decoder discard samples.
             Container::WebM => drop(cuts.pop()),
             Container::Mp3 | Container::Adts | Container::Flac => {}
-            Container::Bytes => return None,
+            Container::Ts | Container::Bytes => return None,
         }
         let header = cuts.iter().find(|cut| cut.kind == FrameKind::Header).map(|cut| cut.data.clone());
         let mut intro = Self { container, header: header.unwrap_or_default(), chunks: Vec::new() };
@@ -141,7 +141,7 @@ impl Intro {
             Container::Flac => {
                 FrameHeader::parse(&cut.data).and_then(|last| (last.number + last.step()).try_into().ok()).map(at)
             }
-            Container::Mp3 | Container::Adts | Container::Bytes => Some(at(0)),
+            Container::Mp3 | Container::Adts | Container::Ts | Container::Bytes => Some(at(0)),
         }
     }
 

@@ -14,8 +14,8 @@
 mod aac_config;
 mod adts;
 mod backlog;
-pub mod buffer_size;
 mod bits;
+pub mod buffer_size;
 mod codec;
 mod dead_air;
 mod demux;

@@ -97,7 +97,7 @@ fn movie(track: &Track, duration: u32, tables: &[u8], extends: &[u8]) -> Option<
     Some(boxed(b"moov", &[&head, &boxed(b"trak", &[&track_head, &media]), extends]))
 }
 
-fn sample_entry(track: &Track) -> Option<Vec<u8>> {
+pub(crate) fn sample_entry(track: &Track) -> Option<Vec<u8>> {
     let (mut bits, config) = (16, &track.config[..]);
     let (name, specific) = match track.codec {
         AudioCodec::Vorbis => return None,
@@ -163,8 +163,8 @@ pub(crate) fn fragment(track: &Track, number: u64, start_flicks: u64, packets: &
 }
 
 /// Builds an event that carries an ID3 tag. It must precede its fragment.
-pub(crate) fn id3_event(track: &Track, number: u64, start_flicks: u64, tag: &[u8]) -> Vec<u8> {
-    let (rate, time) = (track.rate_hz.to_be_bytes(), rescale(start_flicks, track.rate_hz).to_be_bytes());
+pub(crate) fn id3_event(ticks_per_s: u32, number: u64, start_flicks: u64, tag: &[u8]) -> Vec<u8> {
+    let (rate, time) = (ticks_per_s.to_be_bytes(), rescale(start_flicks, ticks_per_s).to_be_bytes());
     let (unknown_duration, id) = ([0xff; 4], (number as u32).to_be_bytes());
     full_box(b"emsg", 1 << 24, &[&rate, &time, &unknown_duration, &id, ID3_SCHEME, b"\0", tag])
 }

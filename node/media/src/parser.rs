@@ -5,14 +5,14 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Container, Cut, adts::AdtsParser, flac::FlacParser, mp3::Mp3Parser, ogg::OggParser, raw::RawParser,
+    Container, Cut, adts::AdtsParser, flac::FlacParser, mp3::Mp3Parser, ogg::OggParser, raw::RawParser, ts::TsParser,
     webm::WebmParser,
 };
 
 #[cfg(test)]
 mod tests;
 
-/// Splits a source's bytes into frames. For any input, it never panics and buffers at most one maximum-size frame.
+/// Splits a source's bytes into frames. For any input, it never panics and its buffers are bounded.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Parser(Inner);
 
@@ -24,6 +24,7 @@ enum Inner {
     Webm(Box<WebmParser>),
     Flac(FlacParser),
     Raw(RawParser),
+    Ts(Box<TsParser>),
 }
 
 impl Parser {
@@ -36,6 +37,7 @@ impl Parser {
             Container::Ogg => Inner::Ogg(Box::default()),
             Container::WebM => Inner::Webm(Box::default()),
             Container::Flac => Inner::Flac(FlacParser::default()),
+            Container::Ts => Inner::Ts(Box::default()),
             Container::Bytes => Inner::Raw(RawParser),
         })
     }
@@ -53,6 +55,7 @@ impl Parser {
             Inner::Adts(parser) => parser.push(bytes),
             Inner::Ogg(parser) => parser.push(bytes),
             Inner::Webm(parser) => parser.push(bytes),
+            Inner::Ts(parser) => parser.push(bytes),
             Inner::Flac(parser) => parser.push(bytes),
             Inner::Raw(parser) => parser.push(bytes),
         }
@@ -65,6 +68,7 @@ impl Parser {
             Inner::Adts(parser) => parser.finish(),
             Inner::Ogg(parser) => parser.finish(),
             Inner::Webm(parser) => parser.finish(),
+            Inner::Ts(parser) => parser.finish(),
             Inner::Flac(parser) => parser.finish(),
             Inner::Raw(parser) => parser.finish(),
         }
@@ -78,6 +82,7 @@ impl Parser {
             Inner::Adts(parser) => parser.describe(),
             Inner::Ogg(parser) => parser.describe(),
             Inner::Webm(parser) => parser.describe(),
+            Inner::Ts(parser) => parser.describe(),
             Inner::Flac(parser) => parser.describe(),
             Inner::Raw(_) => String::new(),
         }
@@ -91,6 +96,7 @@ impl Parser {
             Inner::Adts(parser) => parser.skipped_bytes(),
             Inner::Ogg(parser) => parser.skipped_bytes(),
             Inner::Webm(parser) => parser.skipped_bytes(),
+            Inner::Ts(parser) => parser.skipped_bytes(),
             Inner::Flac(parser) => parser.skipped_bytes(),
             Inner::Raw(_) => 0,
         }
@@ -102,7 +108,7 @@ impl Parser {
         match &self.0 {
             Inner::Mp3(parser) => parser.is_in_tag(),
             Inner::Adts(parser) => parser.is_in_tag(),
-            Inner::Ogg(_) | Inner::Webm(_) | Inner::Flac(_) | Inner::Raw(_) => false,
+            Inner::Ogg(_) | Inner::Webm(_) | Inner::Flac(_) | Inner::Ts(_) | Inner::Raw(_) => false,
         }
     }
 
@@ -111,7 +117,7 @@ impl Parser {
         match &mut self.0 {
             Inner::Ogg(parser) => parser.take_title(),
             Inner::Flac(parser) => parser.take_title(),
-            Inner::Mp3(_) | Inner::Adts(_) | Inner::Webm(_) | Inner::Raw(_) => None,
+            Inner::Mp3(_) | Inner::Adts(_) | Inner::Webm(_) | Inner::Ts(_) | Inner::Raw(_) => None,
         }
     }
 }

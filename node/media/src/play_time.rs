@@ -1,12 +1,8 @@
-//! Estimates the play time of frames. This includes MPEG-TS and AC-3 streams, which are split into frames at arbitrary
-//! points and carry no frame durations. Files in those formats must also be read in real time. When in doubt, the play
-//! time is underestimated, so that a live source is never throttled.
+//! Estimates the play time of frames. AC-3, and MPEG-TS from an earlier release of `radioctl send`, are split at
+//! arbitrary points and carry no frame durations. Files in those formats must also be read in real time. When in doubt,
+//! the play time is underestimated, so that a live source is never throttled.
 
-use crate::{Cut, ts};
-
-/// The largest step between two MPEG-TS program clock references (PCR) that counts as play time: one second in 90 kHz
-/// ticks. References occur at least ten times per second (ISO/IEC 13818-1 §2.7.2), so a larger step is a clock jump.
-const PCR_STEP_MAX: u64 = 90_000;
+use crate::{Cut, FrameKind, ts};
 
 /// Estimates the play time of one source's frames.
 #[derive(Debug, Default)]
@@ -16,9 +12,8 @@ pub struct PlayTime(Option<Clock>);
 enum Clock {
     /// Uses the durations that the parser provides.
     Frames,
-    /// Uses the MPEG-TS program clock reference (PCR). Holds the packet identifier (PID) of the first stream that
-    /// carried a PCR, and that stream's latest PCR in 90 kHz ticks.
-    Pcr(Option<(u16, u64)>),
+    /// Uses the MPEG-TS program clock reference (PCR).
+    Pcr(ts::PcrClock),
     /// Counts AC-3 sync frames. Holds the header of the stream's first frame, which later frames must match to be
     /// counted.
     Ac3(Ac3Header),
@@ -28,13 +23,13 @@ impl PlayTime {
     /// Returns the play time of the next frame, in microseconds.
     pub fn of(&mut self, cut: &Cut) -> u32 {
         let clock = self.0.get_or_insert_with(|| match cut.data.first() {
-            _ if cut.duration_us > 0 => Clock::Frames,
-            Some(&ts::SYNC) => Clock::Pcr(None),
+            _ if cut.duration_us > 0 || cut.kind == FrameKind::Header => Clock::Frames,
+            Some(&ts::SYNC) => Clock::Pcr(ts::PcrClock::default()),
             _ => Ac3Header::of(&cut.data).map_or(Clock::Frames, Clock::Ac3),
         });
         let us = match clock {
             Clock::Frames => cut.duration_us.into(),
-            Clock::Pcr(last) => pcr_ticks(&cut.data, last) * 100 / 9,
+            Clock::Pcr(clock) => u64::from(clock.advance_us(whole_packets(&cut.data))),
             Clock::Ac3(first) => {
                 cut.data.windows(6).filter_map(Ac3Header::of).filter(|it| it == first).map(|it| it.duration_us).sum()
             }
@@ -43,25 +38,10 @@ impl PlayTime {
     }
 }
 
-/// Returns how far the clock advances in the complete packets within `bytes`.
-fn pcr_ticks(bytes: &[u8], last: &mut Option<(u16, u64)>) -> u64 {
+/// Skips the rest of the MPEG-TS packet in which `bytes` start.
+fn whole_packets(bytes: &[u8]) -> &[u8] {
     let is_aligned = |at: &usize| bytes.iter().skip(*at).step_by(ts::PACKET_BYTES).all(|byte| *byte == ts::SYNC);
-    let packets = (0..ts::PACKET_BYTES).find(is_aligned).and_then(|at| bytes.get(at..)).unwrap_or_default();
-    let mut ticks = 0;
-    for (pid, now) in packets.chunks_exact(ts::PACKET_BYTES).filter_map(pcr) {
-        let (first_pid, before) = last.get_or_insert((pid, now));
-        if pid == *first_pid {
-            ticks += now.checked_sub(std::mem::replace(before, now)).filter(|step| *step <= PCR_STEP_MAX).unwrap_or(0);
-        }
-    }
-    ticks
-}
-
-/// Returns an MPEG-TS packet's identifier (PID) and the base of its program clock reference (ISO/IEC 13818-1 §2.4.3.4).
-fn pcr(packet: &[u8]) -> Option<(u16, u64)> {
-    let &[_, high, low, control, 7..=183, flags, a, b, c, d, e, ..] = packet else { return None };
-    (control & 0x20 != 0 && flags & 0x10 != 0)
-        .then(|| (u16::from_be_bytes([high & 0x1f, low]), u64::from_be_bytes([0, 0, 0, a, b, c, d, e]) >> 7))
+    (0..ts::PACKET_BYTES).find(is_aligned).and_then(|at| bytes.get(at..)).unwrap_or_default()
 }
 
 /// The fields that are constant across the sync frames of one AC-3 or E-AC-3 substream (ATSC A/52 §5.4.1, Annex E).

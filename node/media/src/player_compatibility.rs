@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use crate::{Change, Container, Cut, FrameKind, MountLog, Parser, ogg::streams, webm::setup::Setup};
+use crate::{Change, Container, Cut, FrameKind, MountLog, Parser, ogg::streams, ts, webm::setup::Setup};
 
 /// How many frames are parsed to determine a stream's format. This is enough for the parser to synchronize.
 const FRAMES: usize = 4;
@@ -61,7 +61,8 @@ impl Format {
             "mp3" => container == Container::Mp3,
             "aac" => container == Container::Adts,
             "ogg" | "oga" | "opus" => container == Container::Ogg,
-            "webm" => container == Container::WebM,
+            "webm" | "mkv" => container == Container::WebM,
+            "ts" => container == Container::Ts,
             "flac" => matches!(container, Container::Flac | Container::Ogg),
             _ => true,
         }
@@ -77,6 +78,7 @@ impl Format {
                 format!("ogg {}", codecs.filter(|codec| !codec.is_empty()).collect::<Vec<_>>().join(" + "))
             }
             Container::WebM => Setup::of_header(header).map(|setup| setup.describe()).unwrap_or_default(),
+            Container::Ts => ts::Header::decode(header).unwrap_or_default().describe(),
             _ => {
                 let mut parser = Parser::new(&self.content_type);
                 parser.push(header);
@@ -126,7 +128,8 @@ fn format(log: &MountLog, content_type: &str) -> String {
 
 /// Returns the parser's description without the bit rate, which may change at any frame.
 fn without_bit_rate(parser: &Parser) -> String {
-    let description = parser.describe();
+    // A few frames of MPEG-TS that is passed through may or may not hold the tables that name its codecs.
+    let description = Some(parser.describe()).filter(|it| !it.starts_with("mpegts")).unwrap_or_default();
     let without = description.strip_suffix(" kbit/s").and_then(|description| description.rsplit_once(' '));
     without.map_or(description.as_str(), |(codec, _)| codec).to_owned()
 }

@@ -5,7 +5,6 @@
 //! past.
 
 mod aac;
-mod bits;
 mod ogg;
 mod packet;
 #[cfg(test)]
@@ -16,7 +15,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::{Container, Cut, FrameKind, MountLog};
+use crate::{AudioCodec, Container, Cut, FrameKind, MountLog, Track, ogg::Codec, webm::setup::vorbis_headers};
 
 use ogg::OggSilence;
 use packet::{BitRate, Packet};
@@ -24,6 +23,22 @@ use webm::WebmSilence;
 
 /// Where `STREAMINFO` starts in a native FLAC header.
 const FLAC_AT_STREAMINFO: usize = 8;
+
+/// Returns a silent packet without padding, and its play time in flicks. `example` is any packet of the track.
+pub(crate) fn packet_like(track: &Track, example: &[u8]) -> Option<(Bytes, i64)> {
+    let unpadded = BitRate::for_stream(0);
+    let packet = match track.codec {
+        AudioCodec::Mp3 => packet::mpeg(example)?,
+        AudioCodec::Aac => aac::raw(&track.config, unpadded)?,
+        AudioCodec::Opus => packet::opus(&track.config, unpadded)?,
+        AudioCodec::Flac => packet::flac(&track.config, unpadded)?,
+        AudioCodec::Vorbis => {
+            let (identification, setup) = vorbis_headers(&track.config)?;
+            packet::vorbis(&Codec::of_vorbis(identification, setup), unpadded)?
+        }
+    };
+    Some((packet.data.clone(), packet.flicks().try_into().ok()?))
+}
 
 /// Generates silent frames that continue a mount log.
 #[derive(Debug)]
@@ -56,7 +71,7 @@ impl Silence {
             Container::Flac => (header(), Frames::Same(packet::flac(header()?.get(FLAC_AT_STREAMINFO..)?, rate)?)),
             Container::Ogg => (header(), Frames::Ogg(Box::new(OggSilence::after(&header()?, rate)?))),
             Container::WebM => (header(), Frames::Webm(Box::new(WebmSilence::after(&header()?, recent.next(), rate)?))),
-            Container::Bytes => return None,
+            Container::Ts | Container::Bytes => return None,
         };
         Some(Self { header, frames })
     }

@@ -2,8 +2,8 @@
 //!
 //! Only the origin splices, so that every node holds the same bytes. If the codec setup is unchanged, the new header is
 //! dropped and all counters continue from the last frame: Ogg's serial, page sequence and granule position (with a new
-//! CRC), and WebM's time codes. Otherwise a new chain begins. Measurements show that players tolerate this
-//! (`docs/architecture.md`).
+//! CRC), WebM's time codes, and the time stamps and continuity counters of MPEG-TS. Otherwise a new chain begins.
+//! Measurements show that players tolerate this (`docs/architecture.md`).
 
 use autoradio_text::Title;
 use bytes::Bytes;
@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Container, Cut, Frame, FrameKind, LogLimits, MountLog, Position, flac::FlacSplice, ogg_splice::OggSplice,
-    webm_splice::WebmSplice,
+    ts_splice::TsSplice, webm_splice::WebmSplice,
 };
 
 #[cfg(test)]
@@ -46,6 +46,7 @@ enum Codec {
     Flac(FlacSplice),
     Ogg(Box<OggSplice>),
     Webm(Box<WebmSplice>),
+    Ts(Box<TsSplice>),
 }
 
 impl Splicer {
@@ -64,6 +65,7 @@ impl Splicer {
             Container::Ogg => Codec::Ogg(Box::new(OggSplice::new(joint, log))),
             Container::Flac => Codec::Flac(FlacSplice::new(joint, log)),
             Container::WebM => Codec::Webm(Box::new(WebmSplice::new(joint, log))),
+            Container::Ts => Codec::Ts(Box::new(TsSplice::new(joint, log))),
             Container::Mp3 | Container::Adts | Container::Bytes => Codec::Plain { joint },
         };
         Self { epoch, next_seq: 0, joint: None, codec }
@@ -113,6 +115,10 @@ impl Splicer {
             }
             Codec::Flac(splice) => {
                 let cuts = splice.push(cut).into_iter().collect();
+                (Some(splice.joint()), cuts)
+            }
+            Codec::Ts(splice) => {
+                let cuts = splice.push(cut);
                 (Some(splice.joint()), cuts)
             }
             Codec::Webm(splice) => {

@@ -1,5 +1,23 @@
-//! The framing of MPEG transport streams (ISO/IEC 13818-1).
+//! MPEG transport streams (ISO/IEC 13818-1).
+//!
+//! A single programme with H.264 is remuxed, so that every source gives the same packet identifiers (PIDs) and every
+//! frame holds whole pictures. Any other stream is only cut and timed.
 
-/// Size of a transport stream packet. Each packet starts with `SYNC`.
-pub(crate) const PACKET_BYTES: usize = 188;
-pub(crate) const SYNC: u8 = 0x47;
+mod cutter;
+pub(crate) mod frame;
+mod header;
+mod interleave;
+mod muxer;
+mod packet;
+mod parser;
+mod passthrough;
+mod pes;
+mod programme;
+mod remux;
+
+pub(crate) use header::Header;
+pub use muxer::TsMuxer;
+pub(crate) use packet::{Counters, PACKET_BYTES, SYNC, TICKS_PER_S, elapsed};
+pub(crate) use parser::TsParser;
+pub(crate) use passthrough::PcrClock;
+pub(crate) use programme::{AUDIO, VIDEO, is_video_name};

@@ -6,8 +6,9 @@
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cut, FrameKind, MountLog,
+    Container, Cut, FrameKind, MountLog,
     splice::SpliceKind,
+    video::timeline::Timeline,
     webm::{cluster, setup::Setup},
 };
 
@@ -29,6 +30,9 @@ pub(crate) struct WebmSplice {
     offset: i64,
     /// Whether a header has arrived and its first cluster is still to come.
     begins: bool,
+    /// Set if the stream has video. It then moves the clusters, instead of `offset`.
+    #[serde(default)]
+    video: Option<Timeline>,
 }
 
 impl WebmSplice {
@@ -36,13 +40,15 @@ impl WebmSplice {
         let newest = log.newest().filter(|_| joint == SpliceKind::Continued);
         let chain = newest.and_then(|newest| log.header_for(newest)).and_then(|header| Setup::of_header(&header.data));
         let end = chain.as_ref().and_then(|chain| end_of_log(log, chain));
-        Self { first: joint == SpliceKind::First, joint: None, chain, end, offset: 0, begins: false }
+        let video = newest.and_then(|_| Timeline::after(log));
+        Self { first: joint == SpliceKind::First, joint: None, chain, end, offset: 0, begins: false, video }
     }
 
     pub(crate) fn push(&mut self, cut: Cut) -> Vec<Cut> {
-        match cut.kind {
-            FrameKind::Header => self.header(cut),
-            _ => vec![self.cluster(cut)],
+        match (cut.kind, &mut self.video) {
+            (FrameKind::Header, _) => self.header(cut),
+            (_, Some(timeline)) => timeline.push(cut),
+            (_, None) => vec![self.cluster(cut)],
         }
     }
 
@@ -55,12 +61,13 @@ impl WebmSplice {
         self.begins = true;
         if setup.is_some() && setup == self.chain {
             self.joint.get_or_insert(SpliceKind::Continued);
+            self.video.iter_mut().for_each(|timeline| timeline.begin(cut.data.clone()));
             return Vec::new();
         }
         self.joint.get_or_insert(if self.first { SpliceKind::First } else { SpliceKind::NewChain });
-        let end = self.end.zip(self.chain.as_ref());
+        let end = self.video.as_ref().and_then(Timeline::end).max(self.end).zip(self.chain.as_ref());
         self.end = end.zip(setup.as_ref()).map(|((end, from), to)| to.ticks_of(end, from));
-        self.chain = setup;
+        (self.chain, self.video) = (setup, Timeline::new(Container::WebM, cut.data.clone(), self.end));
         vec![cut]
     }
 
@@ -73,7 +80,7 @@ impl WebmSplice {
         let time = time.saturating_add(self.offset).max(0);
         if let Some(setup) = &self.chain {
             let end = end(time, &cut.data, cut.duration_us, setup);
-            // Clusters may overlap when video runs ahead of audio, so keep the later end.
+            // Clusters may overlap when one track runs ahead of another, so keep the later end.
             self.end = Some(self.end.map_or(end, |before| before.max(end)));
         }
         if self.offset == 0 {

@@ -34,7 +34,7 @@ pub(super) fn signature(start: &[u8]) -> Option<Signature> {
         // The AC-3 sync word, followed by a valid bitstream version.
         [0x0b, 0x77, _, _, _, version, ..] if matches!(version >> 3, 6 | 8 | 16) => Signature::Passthrough("audio/ac3"),
         [ts::SYNC, ..] if [*start.get(ts::PACKET_BYTES)?, *start.get(2 * ts::PACKET_BYTES)?] == [ts::SYNC; 2] => {
-            Signature::Passthrough("video/mp2t")
+            Signature::Known(Container::Ts)
         }
         _ => Signature::None,
     })

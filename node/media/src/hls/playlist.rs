@@ -1,13 +1,18 @@
 //! Renders HLS media playlists and multivariant playlists.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{SEGMENT_S, Segment, extension};
-use crate::{AudioCodec, track::rescale};
+use crate::{AudioCodec, Track, track::rescale};
 
 /// The MIME type of HLS playlists.
 pub const CONTENT_TYPE: &str = "application/vnd.apple.mpegurl";
+/// The target duration of video. It must not change while a stream plays, and a segment can be one key frame interval
+/// longer than usual. This covers the recommended interval of 2 s, and OBS's default of one key frame every 8.3 s.
+const VIDEO_TARGET_S: u64 = SEGMENT_S + 2;
 
 /// The facts that a media playlist states about a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,12 +25,15 @@ pub struct Entry {
     pub duration_flicks: u64,
     /// The segment's start as Unix time, if known.
     pub wall_clock_ms: Option<u64>,
-    /// The codec, which determines the file extension.
+    /// The audio codec, which determines the file extension of an audio segment.
     pub codec: AudioCodec,
     /// The checksum of the segment. `None` marks a gap, which players must not request.
     pub checksum: Option<u32>,
     /// The checksum that names the initialization section of fragmented MP4.
     pub init: Option<u32>,
+    /// Whether the segment has a picture.
+    #[serde(default)]
+    pub is_video: bool,
 }
 
 impl From<&Segment> for Entry {
@@ -35,9 +43,10 @@ impl From<&Segment> for Entry {
             discontinuity: segment.mark.discontinuity,
             duration_flicks: segment.duration_flicks,
             wall_clock_ms: segment.mark.wall_clock_ms,
-            codec: segment.track.codec,
+            codec: segment.tracks.audio().map_or(AudioCodec::Aac, |track| track.codec),
             checksum: Some(segment.checksum),
             init: segment.init.as_ref().map(|(name, _)| *name),
+            is_video: segment.tracks.video().is_some(),
         }
     }
 }
@@ -53,7 +62,8 @@ pub fn media(folder: &str, segments: &[Segment]) -> String {
 pub fn render(folder: &str, entries: &[Entry]) -> String {
     let Some(first) = entries.first() else { return String::new() };
     let rounded_s = |entry: &Entry| rescale(entry.duration_flicks, 2).div_ceil(2);
-    let target_s = entries.iter().map(rounded_s).fold(SEGMENT_S, u64::max);
+    let usual_s = if entries.iter().any(|entry| entry.is_video) { VIDEO_TARGET_S } else { SEGMENT_S };
+    let target_s = entries.iter().map(rounded_s).fold(usual_s, u64::max);
     let version = if entries.iter().any(|entry| entry.init.is_some()) { 6 } else { 3 };
     let mut out = format!(
         "#EXTM3U\n#EXT-X-VERSION:{version}\n#EXT-X-TARGETDURATION:{target_s}\n#EXT-X-MEDIA-SEQUENCE:{}\n\
@@ -72,7 +82,8 @@ pub fn render(folder: &str, entries: &[Entry]) -> String {
         if let Some(date) = entry.wall_clock_ms.and_then(|ms| Timestamp::from_millisecond(ms.try_into().ok()?).ok()) {
             out += &format!("#EXT-X-PROGRAM-DATE-TIME:{date:.3}\n");
         }
-        let (us, extension) = (rescale(entry.duration_flicks, 1_000_000), extension(entry.codec).unwrap_or_default());
+        let us = rescale(entry.duration_flicks, 1_000_000);
+        let extension = if entry.is_video { "m4s" } else { extension(entry.codec).unwrap_or_default() };
         let (gap, query) = entry.checksum.map_or(("#EXT-X-GAP\n", String::new()), |sum| ("", format!("?v={sum}")));
         let (whole, fraction, number) = (us / 1_000_000, us % 1_000_000, entry.number);
         out += &format!("{gap}#EXTINF:{whole}.{fraction:06},\n{folder}/{number}.{extension}{query}\n");
@@ -90,18 +101,26 @@ pub fn multivariant(variants: &[(String, Vec<Segment>)]) -> String {
         let average =
             rate(segments.iter().map(|it| it.data.len()).sum(), segments.iter().map(|it| it.duration_flicks).sum());
         // After a format change, the playlist has several codecs, and CODECS must name them all.
-        let codecs: std::collections::BTreeSet<_> = segments.iter().map(sample_entry_name).collect();
-        let (codecs, average) = (Vec::from_iter(codecs).join(","), average.min(peak));
-        out += &format!("#EXT-X-STREAM-INF:BANDWIDTH={peak},AVERAGE-BANDWIDTH={average},CODECS=\"{codecs}\"\n{uri}\n");
+        let videos = segments.iter().filter_map(|it| it.tracks.video());
+        let video_codecs: BTreeSet<_> = videos.clone().map(|video| video.codec_name()).collect();
+        let audio_codecs: BTreeSet<_> =
+            segments.iter().filter_map(|it| it.tracks.audio()).map(sample_entry_name).collect();
+        let (codecs, average) =
+            (Vec::from_iter(video_codecs.into_iter().chain(audio_codecs)).join(","), average.min(peak));
+        out += &format!("#EXT-X-STREAM-INF:BANDWIDTH={peak},AVERAGE-BANDWIDTH={average},CODECS=\"{codecs}\"");
+        if let Some((width, height)) = videos.map(|video| (video.width, video.height)).max() {
+            out += &format!(",RESOLUTION={width}x{height}");
+        }
+        out += &format!("\n{uri}\n");
     }
     out
 }
 
 /// The codec's name in `CODECS`. Apple's players need the exact spelling of the MP4 sample entry.
-fn sample_entry_name(segment: &Segment) -> String {
-    match segment.track.codec {
+fn sample_entry_name(track: &Track) -> String {
+    match track.codec {
         AudioCodec::Opus => "Opus".into(),
         AudioCodec::Flac => "fLaC".into(),
-        AudioCodec::Mp3 | AudioCodec::Aac | AudioCodec::Vorbis => segment.track.codec_name(),
+        AudioCodec::Mp3 | AudioCodec::Aac | AudioCodec::Vorbis => track.codec_name(),
     }
 }

@@ -110,7 +110,7 @@ fn join(container: Container, header: &Bytes, end: StreamEnd, audio: &Bytes) -> 
             let faded = fade::flac_frame(audio.get(..len)?).map(|first| vec![first, audio.slice(len..)]);
             Some((State::Flac { next_number: end.time.try_into().ok()? }, faded.unwrap_or_else(unchanged)))
         }
-        Container::Adts | Container::Bytes => None,
+        Container::Adts | Container::Ts | Container::Bytes => None,
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::MountLog;
-use crate::{Frame, Position, Track, demux::Demuxer, hls::SegmentMark, track::Packet};
+use crate::{Container, Frame, Position, Track, demux::Demuxer, hls::SegmentMark, track::Packet};
 
 /// Maximum number of segment marks in a log. A log normally holds eight, and more only if the source keeps changing its
 /// format.
@@ -46,35 +46,38 @@ impl MountLog {
         later.filter_map(|known| known.start.continues).any(|last| last < frame.position)
     }
 
-    /// Returns the packets between two marks, or from one mark to the end. Returns `None` if frames are missing.
+    /// Returns the frames from one mark to another inclusive, or to the end. Returns `None` if frames are missing.
+    pub(crate) fn frames_between(
+        &self,
+        from: &SegmentMark,
+        to: Option<&SegmentMark>,
+    ) -> Option<Vec<(Container, Frame)>> {
+        let frames = self.frames.range(from.frame..).take_while(|frame| to.is_none_or(|to| frame.position <= to.frame));
+        let frames: Vec<_> = frames.filter(|frame| !self.is_orphaned(frame)).collect();
+        let (first, last) = (frames.first()?.position, frames.last()?.position);
+        let is_complete = first == from.frame
+            && to.is_none_or(|to| last == to.frame)
+            && frames.windows(2).all(|two| self.follows_directly(two[0].position, two[1].position));
+        is_complete
+            .then(|| frames.into_iter().map(|frame| Some((self.container(frame.position.epoch)?, frame))).collect())?
+    }
+
+    /// Returns the audio packets between two marks, or from one mark to the end. Returns `None` if frames are missing.
     pub(crate) fn packets_between(
         &self,
         from: &SegmentMark,
         to: Option<&SegmentMark>,
     ) -> Option<(Arc<Track>, Vec<Packet>)> {
-        if !self.contains(from.frame) {
-            return None;
-        }
-        let frames = self.frames.range(from.frame..).take_while(|frame| to.is_none_or(|to| frame.position <= to.frame));
-        let (mut demuxer, mut before) = (Demuxer::at(self, from.frame), None);
-        let (mut track, mut all) = (None, Vec::new());
-        for frame in frames.filter(|frame| !self.is_orphaned(frame)) {
+        let (mut demuxer, mut track, mut all) = (Demuxer::at(self, from.frame), None, Vec::new());
+        for (container, frame) in self.frames_between(from, to)? {
             let position = frame.position;
-            if before
-                .replace(position)
-                .map_or(position != from.frame, |before| !self.follows_directly(before, position))
-            {
-                return None;
-            }
-            let Some((frame_track, mut packets)) = demuxer.push(self.container(position.epoch)?, &frame) else {
-                continue;
-            };
+            let Some((frame_track, mut packets)) = demuxer.push(container, &frame) else { continue };
             if let Some(to) = to.filter(|to| to.frame == position) {
                 packets.truncate(to.packet as usize);
             }
             all.extend(packets.into_iter().skip(if position == from.frame { from.packet as usize } else { 0 }));
             track.get_or_insert(frame_track);
         }
-        track.map(|track| (track, all)).filter(|_| to.is_none_or(|to| before == Some(to.frame)))
+        track.map(|track| (track, all))
     }
 }

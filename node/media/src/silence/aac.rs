@@ -2,12 +2,10 @@
 
 use bytes::Bytes;
 
-use super::{
-    bits::{BitReader, BitWriter},
-    packet::{BitRate, Packet},
-};
+use super::packet::{BitRate, Packet};
 use crate::{
     adts::{Adts, BLOCK_SAMPLES, HEADER_BYTES, RATES_HZ},
+    bits::{BitReader, BitWriter},
     sync::{Codec as _, HeaderMatch},
 };
 

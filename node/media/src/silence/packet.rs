@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 
-use super::bits::{BitReader, BitWriter};
 use crate::{
-    Cut, FrameKind,
+    Cut, FLICKS_PER_S, FrameKind,
+    bits::{BitReader, BitWriter},
     flac::{CRC_8, CRC_16},
     mp3::MpegAudio,
     ogg::Codec,
@@ -51,6 +51,10 @@ impl Packet {
     pub(super) fn us(&self, count: u64) -> u64 {
         let us = u128::from(count) * u128::from(self.samples) * 1_000_000 / u128::from(self.rate_hz);
         u64::try_from(us).unwrap_or(u64::MAX)
+    }
+
+    pub(super) fn flicks(&self) -> u64 {
+        u64::from(self.samples) * FLICKS_PER_S / u64::from(self.rate_hz)
     }
 
     /// The packet as a frame of a stream without a container.

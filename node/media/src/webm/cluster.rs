@@ -36,16 +36,23 @@ pub(crate) struct Block {
 impl Block {
     /// Parses a complete element from a cluster whose time code is `cluster_time`.
     pub(crate) fn parse(whole: &[u8], element: Element, cluster_time: i64) -> Option<Self> {
-        let BlockInfo { time_at, track, relative, key } = BlockInfo::find(whole, element)?;
+        let BlockInfo { time_at, track, relative, key, .. } = BlockInfo::find(whole, element)?;
         Some(Self { data: whole.to_vec(), time_at, track, time: cluster_time + i64::from(relative), key })
     }
 
-    /// A SimpleBlock at time 0 with one audio packet. `None` if the track's number needs more than one byte.
+    /// A SimpleBlock at time 0 with one audio packet or key frame. `None` if the track's number needs more than one byte.
     pub(crate) fn simple(track: u64, packet: &[u8]) -> Option<Self> {
         let number = u8::try_from(track).ok().filter(|number| *number < 0x7f)?;
         let mut data = Vec::new();
         ebml::put(&mut data, id::SIMPLE_BLOCK, &[&[0x80 | number, 0, 0, FLAG_KEY], packet].concat());
         Some(Self { time_at: data.len() - packet.len() - 3, data, track, time: 0, key: true })
+    }
+
+    /// Returns this key frame with other content. `None` if the block is laced, or if `rewrite` fails.
+    pub(crate) fn rewritten(&self, rewrite: impl FnOnce(&[u8]) -> Option<Vec<u8>>) -> Option<Self> {
+        let (_, packets) = read_block(&self.data)?;
+        let [picture] = packets[..] else { return None };
+        Some(Self { time: self.time, ..Self::simple(self.track, &rewrite(picture)?)? })
     }
 
     /// Returns a copy of the block with its time set to `time`.
@@ -59,11 +66,14 @@ impl Block {
 }
 
 /// A block's header fields and the offset of its time code.
-struct BlockInfo {
+pub(crate) struct BlockInfo {
     time_at: usize,
-    track: u64,
-    relative: i16,
-    key: bool,
+    /// The offset at which the block's packets end.
+    end: usize,
+    pub(crate) track: u64,
+    /// The block's time in ticks from its cluster's time code.
+    pub(crate) relative: i16,
+    pub(crate) key: bool,
 }
 
 impl BlockInfo {
@@ -82,7 +92,7 @@ impl BlockInfo {
         let Vint::Value { value: track, len } = ebml::vint(block) else { return None };
         let &[high, low, flags] = block.get(len..len + 3)? else { return None };
         let key = key.unwrap_or(flags & FLAG_KEY != 0);
-        Some(Self { time_at: at + len, track, relative: i16::from_be_bytes([high, low]), key })
+        Some(Self { time_at: at + len, end: at + block.len(), track, relative: i16::from_be_bytes([high, low]), key })
     }
 }
 
@@ -100,17 +110,21 @@ impl Cluster {
     /// A cluster that begins with this block.
     pub(crate) fn new(block: Block, video_track: Option<u64>) -> Self {
         let join = video_track.is_none_or(|video| block.key && block.track == video);
-        // Clamp to zero, because a cluster's time code is unsigned. The block can still use a negative relative time.
-        let time = block.time.max(0);
-        let mut data = Vec::with_capacity(CLUSTER_HEAD + block.len());
+        let mut cluster = Self::empty(block.time, join);
+        cluster.push(block);
+        cluster
+    }
+
+    pub(crate) fn empty(time: i64, join: bool) -> Self {
+        // Clamp to zero, because a cluster's time code is unsigned. A block can still use a negative relative time.
+        let time = time.max(0);
+        let mut data = Vec::new();
         ebml::put_id(&mut data, id::CLUSTER);
         data.extend(ebml::size8(0));
         ebml::put_id(&mut data, id::TIMECODE);
         data.push(SIZE_OF_TIME);
         data.extend(time.to_be_bytes());
-        let mut cluster = Self { data, time, join };
-        cluster.push(block);
-        cluster
+        Self { data, time, join }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -179,17 +193,21 @@ pub(crate) fn time_range(cluster: &[u8]) -> (i64, i64) {
     times.fold((0, 0), |(earliest, latest), time| (earliest.min(time), latest.max(time)))
 }
 
+/// Parses a SimpleBlock or a BlockGroup into its header fields and its packets.
+fn read_block(whole: &[u8]) -> Option<(BlockInfo, Vec<&[u8]>)> {
+    let ebml::Head::Element(element) = ebml::head(whole) else { return None };
+    let info = BlockInfo::find(whole, element).filter(|_| matches!(element.id, id::SIMPLE_BLOCK | id::BLOCK_GROUP))?;
+    let [_, _, flags, data @ ..] = whole.get(info.time_at..info.end)? else { return None };
+    Some((info, unlace(*flags, data)?))
+}
+
+/// Returns the blocks of a rebuilt cluster, each with its packets.
+pub(crate) fn blocks(cluster: &[u8]) -> impl Iterator<Item = (BlockInfo, Vec<&[u8]>)> {
+    ebml::children(cluster.get(CLUSTER_HEAD..).unwrap_or(&[])).filter_map(|child| read_block(child.whole))
+}
+
 /// Returns the packets of one track in a rebuilt cluster.
 pub(crate) fn packets(cluster: &Bytes, track: u64) -> Vec<Bytes> {
-    let blocks = ebml::children(cluster.get(CLUSTER_HEAD..).unwrap_or(&[])).filter_map(|child| match child.id {
-        id::SIMPLE_BLOCK => Some(child.payload),
-        id::BLOCK_GROUP => ebml::children(child.payload).find(|child| child.id == id::BLOCK).map(|block| block.payload),
-        _ => None,
-    });
-    let packets = blocks.filter_map(|block| {
-        let Vint::Value { value, len } = ebml::vint(block) else { return None };
-        let [_, _, flags, data @ ..] = block.get(len..).filter(|_| value == track)? else { return None };
-        unlace(*flags, data)
-    });
-    packets.flatten().map(|packet| cluster.slice_ref(packet)).collect()
+    let packets = blocks(cluster).filter(|(block, _)| block.track == track).flat_map(|(_, packets)| packets);
+    packets.map(|packet| cluster.slice_ref(packet)).collect()
 }

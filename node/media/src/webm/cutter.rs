@@ -6,7 +6,7 @@ use super::{
     cluster::{Block, Cluster},
     setup::Setup,
 };
-use crate::{Cut, FrameKind};
+use crate::{Cut, FrameKind, h264::AvcConfig};
 
 /// Maximum duration of a cluster, unless one block is longer. It bounds a listener's wait for data, and keeps the
 /// overhead of the 22-byte cluster header under 2 kbit/s.
@@ -15,6 +15,8 @@ const CUT_US_MAX: u64 = 100_000;
 const CUT_BYTES_MAX: usize = 1024 * 1024;
 /// The largest gap between time codes that counts as a block's duration. A larger gap is a jump in the source's clock.
 const STEP_US_MAX: u64 = 10_000_000;
+/// In video, a block may be this much older than its cluster, because pictures are reordered and tracks lag.
+const VIDEO_LAG_US_MAX: u64 = 1_000_000;
 
 /// Groups blocks into clusters, each of which becomes one frame.
 #[derive(Debug, Serialize, Deserialize)]
@@ -26,6 +28,15 @@ pub(crate) struct Cutter {
     mark: i64,
     /// One entry per track that has had a block. Bounded by the number of tracks in the setup.
     seen: Vec<TrackTiming>,
+    /// Whether the stream has video and has not had a key frame yet. Earlier blocks cannot be played.
+    #[serde(default)]
+    awaits_key_frame: bool,
+    /// Whether the open cluster starts with a key frame and has no audio yet. A splice aligns the stream by that audio.
+    #[serde(default)]
+    awaits_audio: bool,
+    /// Set for H.264. Each key frame gets its parameter sets, so that another encoder can continue the stream.
+    #[serde(default)]
+    avc: Option<AvcConfig>,
 }
 
 /// The timing of a track's latest block.
@@ -39,7 +50,8 @@ struct TrackTiming {
 
 impl Cutter {
     pub(crate) fn new(setup: Setup) -> Self {
-        Self { setup, cluster: None, mark: i64::MIN, seen: Vec::new() }
+        let (awaits_key_frame, avc) = (setup.video_track().is_some(), setup.avc_config());
+        Self { setup, cluster: None, mark: i64::MIN, seen: Vec::new(), awaits_key_frame, awaits_audio: false, avc }
     }
 
     pub(crate) fn setup(&self) -> &Setup {
@@ -49,22 +61,38 @@ impl Cutter {
     /// Adds a block of a known track. If the block starts a new cluster, returns the completed previous cluster.
     pub(crate) fn push(&mut self, block: Block) -> Option<Cut> {
         let video = self.setup.video_track();
+        let is_key_frame = block.key && Some(block.track) == video;
+        self.awaits_key_frame &= !is_key_frame;
+        if self.awaits_key_frame {
+            return None;
+        }
+        let avc = self.avc.as_mut().filter(|_| is_key_frame);
+        let block = avc.and_then(|avc| block.rewritten(|picture| avc.complete_key_frame(picture))).unwrap_or(block);
+        let lag_max = self.setup.ticks(if video.is_some() { VIDEO_LAG_US_MAX } else { CUT_US_MAX });
         let full = self.cluster.as_ref().is_some_and(|cluster| {
             // With very coarse ticks the limit is 0, and every block starts a new cluster.
-            let limit = self.setup.ticks(CUT_US_MAX);
+            let limit = self.setup.ticks(if self.awaits_audio { VIDEO_LAG_US_MAX } else { CUT_US_MAX });
             let relative = block.time - cluster.time;
             !cluster.can_hold(&block)
                 || relative >= limit
-                || relative <= -limit
-                || (block.key && Some(block.track) == video)
+                || relative <= -lag_max
+                || is_key_frame
                 || cluster.len() + block.len() > CUT_BYTES_MAX
         });
-        let cut = if full { self.flush(Some(block.time)) } else { None };
-        self.update_timing(&block);
-        match &mut self.cluster {
-            Some(cluster) => cluster.push(block),
-            None => self.cluster = Some(Cluster::new(block, video)),
+        let (next, is_rewound) = match self.cluster.as_ref().filter(|_| video.is_some()) {
+            Some(cluster) if block.time - cluster.time <= -lag_max.min(i16::MAX.into()) => (block.time, true),
+            // A video cluster lasts exactly until the next one starts, so their times must increase.
+            Some(cluster) => (block.time.max(cluster.time + 1), false),
+            None => (block.time, false),
+        };
+        let cut = if full { self.flush((!is_rewound).then_some(next)) } else { None };
+        if is_rewound {
+            (self.mark, self.seen) = (i64::MIN, Vec::new());
         }
+        let is_other_than_audio = self.setup.audio().is_some_and(|(audio, ..)| audio != block.track);
+        self.awaits_audio = is_other_than_audio && (is_key_frame || (self.awaits_audio && !full));
+        self.update_timing(&block);
+        self.cluster.get_or_insert_with(|| Cluster::empty(next, is_key_frame || video.is_none())).push(block);
         cut
     }
 

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::ebml::{self, id};
-use crate::ogg::Codec;
+use crate::{aac_config::AacConfig, h264::AvcConfig, ogg::Codec};
 
 /// Default length of a tick in nanoseconds (RFC 9559 §5.1.2.9).
 const TIMECODE_SCALE: u64 = 1_000_000;
@@ -13,6 +13,9 @@ const TRACKS_MAX: usize = 32;
 const TYPE_VIDEO: u64 = 1;
 /// The WebM track type value for audio.
 const TYPE_AUDIO: u64 = 2;
+
+/// A track's number, codec id and private data. For Vorbis, the private data is the identification and setup headers.
+pub(crate) type TrackEntry<'a> = (u64, &'a str, [&'a [u8]; 2]);
 
 /// The parameters that must match for one stream to continue another. UIDs, names and muxer versions are excluded.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -89,21 +92,40 @@ impl Setup {
         self.tracks.iter().any(|track| track.number == number)
     }
 
-    /// Returns the number, codec id and private data of the only track. For Vorbis, the private data consists of the
-    /// identification and setup headers. Returns `None` if there are several tracks or the track has content encodings.
-    pub(crate) fn only_track(&self) -> Option<(u64, &str, [&[u8]; 2])> {
+    /// Returns the only track, or `None` if there are several tracks or the track has content encodings.
+    pub(crate) fn only_track(&self) -> Option<TrackEntry<'_>> {
         let [track] = &self.tracks[..] else { return None };
-        let private: [&[u8]; 2] = match &track.private {
-            Private::None => [&[], &[]],
-            Private::Whole(whole) => [whole, &[]],
-            Private::Vorbis { identification, setup } => [identification, setup],
-        };
-        track.encodings.is_empty().then_some((track.number, &track.codec, private))
+        track.entry()
+    }
+
+    fn first(&self, kind: u64) -> Option<&Track> {
+        self.tracks.iter().find(|track| track.kind == kind)
+    }
+
+    /// The first video track, unless it has content encodings.
+    pub(crate) fn video(&self) -> Option<TrackEntry<'_>> {
+        self.first(TYPE_VIDEO)?.entry()
+    }
+
+    /// The first audio track, unless it has content encodings.
+    pub(crate) fn audio(&self) -> Option<TrackEntry<'_>> {
+        self.first(TYPE_AUDIO)?.entry()
+    }
+
+    /// The width and height of the first video track, in pixels.
+    pub(crate) fn picture_size(&self) -> Option<(u16, u16)> {
+        let video = self.first(TYPE_VIDEO)?.video.as_ref()?;
+        Some((video.width.try_into().ok()?, video.height.try_into().ok()?))
+    }
+
+    /// The configuration of the first video track, if it is H.264.
+    pub(crate) fn avc_config(&self) -> Option<AvcConfig> {
+        self.first(TYPE_VIDEO)?.avc_config()
     }
 
     /// The number of the track whose key frames a listener has to wait for.
     pub(crate) fn video_track(&self) -> Option<u64> {
-        self.tracks.iter().find(|track| track.kind == TYPE_VIDEO).map(|track| track.number)
+        self.first(TYPE_VIDEO).map(|track| track.number)
     }
 
     /// Converts microseconds to ticks, rounding to the nearest.
@@ -133,20 +155,54 @@ impl Setup {
 }
 
 impl PartialEq for Track {
-    /// Compares two tracks, ignoring the Opus codec delay and input sample rate, as the Ogg splicer does. Both values
-    /// differ between encoders, and neither changes how packets are decoded.
+    /// Compares two tracks, ignoring values that differ between encoders but do not change how packets are decoded.
+    /// These are Opus's codec delay and input sample rate, and the video parameters that each key frame repeats.
     fn eq(&self, other: &Self) -> bool {
-        let decodes_alike = match (self.opus_setup(), other.opus_setup()) {
-            (Some(one), Some(another)) => one == another,
-            _ => (&self.private, self.delay_ns, &self.audio) == (&other.private, other.delay_ns, &other.audio),
-        };
+        fn compare<T: PartialEq>(one: Option<T>, other: Option<T>) -> Option<bool> {
+            Some(one? == other?)
+        }
+        let decodes_alike = compare(self.opus_setup(), other.opus_setup())
+            .or_else(|| compare(self.aac_setup(), other.aac_setup()))
+            .or_else(|| compare(self.video_setup(), other.video_setup()))
+            .unwrap_or_else(|| {
+                (&self.private, self.delay_ns) == (&other.private, other.delay_ns)
+                    && (&self.audio, &self.video) == (&other.audio, &other.video)
+            });
         decodes_alike
             && (self.number, self.kind, &self.codec) == (other.number, other.kind, &other.codec)
-            && (&self.encodings, &self.video) == (&other.encodings, &other.video)
+            && self.encodings == other.encodings
     }
 }
 
 impl Track {
+    fn entry(&self) -> Option<TrackEntry<'_>> {
+        let private: [&[u8]; 2] = match &self.private {
+            Private::None => [&[], &[]],
+            Private::Whole(whole) => [whole, &[]],
+            Private::Vorbis { identification, setup } => [identification, setup],
+        };
+        self.encodings.is_empty().then_some((self.number, &self.codec, private))
+    }
+
+    fn avc_config(&self) -> Option<AvcConfig> {
+        let (_, "V_MPEG4/ISO/AVC", [record, _]) = self.entry()? else { return None };
+        AvcConfig::parse(record)
+    }
+
+    /// The picture size and, for H.264, the size of the lengths before NAL units.
+    fn video_setup(&self) -> Option<(u64, u64, usize)> {
+        let length_bytes = match self.codec.as_str() {
+            "V_VP8" | "V_VP9" | "V_AV1" => 0,
+            _ => self.avc_config()?.length_bytes,
+        };
+        self.video.as_ref().map(|video| (video.width, video.height, length_bytes))
+    }
+
+    fn aac_setup(&self) -> Option<(AacConfig, &Option<Audio>)> {
+        let (_, "A_AAC", [config, _]) = self.entry()? else { return None };
+        Some((AacConfig::parse(config)?, &self.audio))
+    }
+
     fn opus_setup(&self) -> Option<Vec<u8>> {
         let ("A_OPUS", Private::Whole(head)) = (self.codec.as_str(), &self.private) else { return None };
         Codec::of(head).setup(std::slice::from_ref(head))
@@ -232,7 +288,7 @@ impl Private {
 
 /// Returns the first and third header in a Vorbis CodecPrivate. Its layout is the header count minus one, the
 /// Xiph-laced sizes of the first two headers, and then the headers.
-fn vorbis_headers(private: &[u8]) -> Option<(&[u8], &[u8])> {
+pub(crate) fn vorbis_headers(private: &[u8]) -> Option<(&[u8], &[u8])> {
     let (2, mut rest) = private.split_first().map(|(&count, rest)| (count, rest))? else { return None };
     let mut sizes = [0usize; 2];
     for size in &mut sizes {

@@ -16,6 +16,7 @@ mod source_slot;
 mod stored_claim;
 mod sweep;
 mod timeline;
+mod video_check;
 mod writer;
 
 pub use body::Body;

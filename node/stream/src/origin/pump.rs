@@ -21,7 +21,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{Body, ClaimStatus, Claims, HeldClaim, Writer, health::SourceHealth};
+use super::{Body, ClaimStatus, Claims, HeldClaim, Writer, health::SourceHealth, video_check::VideoCheck};
 use crate::{
     logs::{LiveMount, SourceControl, SourceHandle, WaitingSource},
     schedule::Access,
@@ -112,6 +112,7 @@ pub struct Pump {
     pace: Pacer,
     play_time: PlayTime,
     health: SourceHealth,
+    video_check: VideoCheck,
     /// When reading resumes, if the source is ahead of real time.
     resume_at: Instant,
     junk: JunkTracker,
@@ -148,6 +149,7 @@ impl Pump {
             epoch: writer.as_ref().map_or(0, Writer::epoch),
             detector: Detector::new(&origin.content_type),
             health: SourceHealth::new(claims.context().metrics.clone(), live.name().clone()),
+            video_check: VideoCheck::default(),
             waiting: writer.is_none().then(|| WaitingSource::new(&live)),
             last_buffer: live.player_buffer(None),
             regulator,

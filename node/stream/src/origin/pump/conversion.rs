@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use autoradio_machine::TRANSCODER_PRIORITY;
 use autoradio_media::{
-    Cut, FormatTracker, FrameKind, NumberedItem, Parser, StreamItem, UnplayableError,
+    Cut, Format, FormatTracker, FrameKind, NumberedItem, Parser, StreamItem, UnplayableError,
     playout::{Regulator, is_timed},
+    video::resolution,
 };
 use tokio::time::timeout;
 
@@ -180,6 +181,13 @@ impl Pump {
         }
     }
 
+    /// Describes the source's stream. Video is described by its header, because the parser that inspects a sender's
+    /// frames knows the format only after a key frame.
+    fn source_codec(&self) -> String {
+        let video = self.conversion.source.format().map(Format::describe).filter(|it| resolution(it).is_some());
+        video.or_else(|| self.parser.as_ref().map(Parser::describe)).unwrap_or_default()
+    }
+
     /// Passes an item that is ready to be played to the regulator.
     fn deliver(&mut self, item: NumberedItem) {
         if let StreamItem::Cut(cut) = &item.item {
@@ -192,11 +200,12 @@ impl Pump {
             if cut.kind == FrameKind::Header || self.codec.is_empty() {
                 self.codec = match &self.conversion.route {
                     Route::Converted(converter) => converter.codec().to_owned(),
-                    _ => self.parser.as_ref().map(Parser::describe).unwrap_or_default(),
+                    _ => self.source_codec(),
                 };
                 self.regulator.set_timed(is_timed(&self.codec));
                 self.writer.iter().for_each(|writer| writer.handle().set_codec(self.codec.clone()));
             }
+            self.video_check.push(&self.claims.context().metrics.problems, self.live.name(), &self.codec, cut);
         }
         self.regulator.push(self.live.playout_time(), item, self.last_buffer);
     }

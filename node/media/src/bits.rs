@@ -2,14 +2,14 @@
 
 /// Writes bit fields. The last byte is padded with zeros.
 #[derive(Debug, Default)]
-pub(super) struct BitWriter {
+pub(crate) struct BitWriter {
     bytes: Vec<u8>,
     len: usize,
 }
 
 impl BitWriter {
     /// Appends `value` in `width` bits. A field may be wider than 32 bits.
-    pub(super) fn put(&mut self, width: u32, value: u32) -> &mut Self {
+    pub(crate) fn put(&mut self, width: u32, value: u32) -> &mut Self {
         for at in (0..width).rev() {
             if self.len.is_multiple_of(8) {
                 self.bytes.push(0);
@@ -22,32 +22,32 @@ impl BitWriter {
         self
     }
 
-    pub(super) fn len_bytes(&self) -> usize {
+    pub(crate) fn len_bytes(&self) -> usize {
         self.bytes.len()
     }
 
-    pub(super) fn is_aligned(&self) -> bool {
+    pub(crate) fn is_aligned(&self) -> bool {
         self.len.is_multiple_of(8)
     }
 
-    pub(super) fn finish(self) -> Vec<u8> {
+    pub(crate) fn finish(self) -> Vec<u8> {
         self.bytes
     }
 }
 
 /// Reads bit fields from a byte slice.
-pub(super) struct BitReader<'a> {
+pub(crate) struct BitReader<'a> {
     bytes: &'a [u8],
     at: usize,
 }
 
 impl<'a> BitReader<'a> {
-    pub(super) fn new(bytes: &'a [u8]) -> Self {
+    pub(crate) fn new(bytes: &'a [u8]) -> Self {
         Self { bytes, at: 0 }
     }
 
     /// Reads the next `width` bits. For a wider field, returns only the last 32 bits.
-    pub(super) fn take(&mut self, width: u32) -> Option<u32> {
+    pub(crate) fn take(&mut self, width: u32) -> Option<u32> {
         (0..width).try_fold(0, |value: u32, _| {
             let bit = self.bytes.get(self.at / 8)? >> (7 - self.at % 8) & 1;
             self.at += 1;
@@ -56,7 +56,7 @@ impl<'a> BitReader<'a> {
     }
 
     /// How many bytes have been read, counting a partial one.
-    pub(super) fn position_bytes(&self) -> usize {
+    pub(crate) fn position_bytes(&self) -> usize {
         self.at.div_ceil(8)
     }
 }

@@ -1,0 +1,159 @@
+//! Converts H.264 pictures between their two framings, and keeps track of their parameter sets.
+//!
+//! MPEG-TS separates NAL units with start codes (Annex B). RTMP, Matroska and MP4 prefix each with its length.
+
+use h264_reader::{
+    nal::{NalHeader, UnitType, sps::SeqParameterSet},
+    rbsp::{BitReader, decode_nal},
+};
+use memchr::memmem;
+use mp4_atom::{Atom, Avcc};
+use serde::{Deserialize, Serialize};
+
+const START_CODE: [u8; 4] = [0, 0, 0, 1];
+/// An access unit delimiter that allows any slice type. MPEG-TS requires one before each picture.
+const DELIMITER: &[u8] = &[0x09, 0xf0];
+/// The SEI message that marks a starting point in a stream without IDR pictures.
+const RECOVERY_POINT: u8 = 6;
+/// The most parameter sets of one kind that an MP4 sample entry can hold.
+const SETS_MAX: usize = 31;
+/// Larger parameter sets are ignored. Real ones have a few dozen bytes, or a few hundred with scaling matrices.
+const SET_BYTES_MAX: usize = 1024;
+/// The most NAL units that are read from one picture. Encoders write at most one slice per network packet.
+const UNITS_MAX: usize = 8192;
+
+fn unit_type(unit: &[u8]) -> Option<UnitType> {
+    NalHeader::new(*unit.first()?).ok().map(NalHeader::nal_unit_type)
+}
+
+/// Splits Annex B data into NAL units, without the access unit delimiters.
+pub(crate) fn split_annex_b(data: &[u8]) -> Vec<&[u8]> {
+    let codes: Vec<_> = memmem::find_iter(data, &START_CODE[1..]).take(UNITS_MAX).chain([data.len()]).collect();
+    let units = codes.windows(2).filter_map(|at| {
+        let unit = data.get(at[0] + 3..at[1])?;
+        unit.get(..=unit.iter().rposition(|byte| *byte != 0)?)
+    });
+    units.filter(|unit| unit_type(unit) != Some(UnitType::AccessUnitDelimiter)).collect()
+}
+
+/// Writes one picture in Annex B framing.
+pub(crate) fn annex_b(units: &[&[u8]]) -> Vec<u8> {
+    [DELIMITER].iter().chain(units).flat_map(|unit| [&START_CODE[..], unit]).collect::<Vec<_>>().concat()
+}
+
+/// Writes one picture with a length of `length_bytes` before each NAL unit.
+pub(crate) fn length_prefixed(units: &[&[u8]], length_bytes: usize) -> Vec<u8> {
+    let mut out = Vec::with_capacity(units.iter().map(|unit| length_bytes + unit.len()).sum());
+    for unit in units {
+        out.extend_from_slice(&(unit.len() as u64).to_be_bytes()[8 - length_bytes..]);
+        out.extend_from_slice(unit);
+    }
+    out
+}
+
+/// Splits length-prefixed data into NAL units, without the access unit delimiters. `None` if a length is wrong.
+pub(crate) fn split_length_prefixed(mut data: &[u8], length_bytes: usize) -> Option<Vec<&[u8]>> {
+    let mut units = Vec::new();
+    while !data.is_empty() && units.len() < UNITS_MAX {
+        let len = data.split_off(..length_bytes)?.iter().fold(0, |len, byte| len << 8 | usize::from(*byte));
+        let unit = data.split_off(..len)?;
+        if unit_type(unit).is_some_and(|kind| kind != UnitType::AccessUnitDelimiter) {
+            units.push(unit);
+        }
+    }
+    data.is_empty().then_some(units)
+}
+
+/// Whether a decoder can start at this picture.
+pub(crate) fn is_key_frame(units: &[&[u8]]) -> bool {
+    let has_sps = units.iter().any(|unit| unit_type(unit) == Some(UnitType::SeqParameterSet));
+    units.iter().any(|unit| match (unit_type(unit), unit.get(1)) {
+        (Some(UnitType::SliceLayerWithoutPartitioningIdr), _) => true,
+        (Some(UnitType::SEI), Some(&message)) => message == RECOVERY_POINT,
+        // Broadcast encoders start an open group of pictures with a first slice of type I, which is coded as 7 or 2.
+        (Some(UnitType::SliceLayerWithoutPartitioningNonIdr), Some(0x88 | 0xb0..=0xbf)) => has_sps,
+        _ => false,
+    })
+}
+
+/// The sequence and picture parameter sets (SPS and PPS) that are in effect.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ParameterSets {
+    sequence: Vec<Vec<u8>>,
+    picture: Vec<Vec<u8>>,
+}
+
+impl ParameterSets {
+    /// Adopts the parameter sets among these NAL units.
+    pub(crate) fn update(&mut self, units: &[&[u8]]) {
+        let kinds = [(UnitType::SeqParameterSet, &mut self.sequence), (UnitType::PicParameterSet, &mut self.picture)];
+        for (kind, known) in kinds {
+            let mut found: Vec<Vec<u8>> = Vec::new();
+            for unit in units.iter().filter(|unit| unit_type(unit) == Some(kind) && unit.len() <= SET_BYTES_MAX) {
+                if found.len() < SETS_MAX && !found.iter().any(|set| set == unit) {
+                    found.push(unit.to_vec());
+                }
+            }
+            if !found.is_empty() {
+                *known = found;
+            }
+        }
+    }
+
+    pub(crate) fn is_complete(&self) -> bool {
+        !self.sequence.is_empty() && !self.picture.is_empty()
+    }
+
+    /// Puts the parameter sets before a key frame that lacks them, so that it can be decoded by itself.
+    pub(crate) fn complete<'a>(&'a self, units: Vec<&'a [u8]>) -> Vec<&'a [u8]> {
+        let has = |kind| units.iter().any(|unit| unit_type(unit) == Some(kind));
+        if has(UnitType::SeqParameterSet) && has(UnitType::PicParameterSet) {
+            return units;
+        }
+        self.sequence.iter().chain(&self.picture).map(Vec::as_slice).chain(units).collect()
+    }
+
+    /// The picture's width and height in pixels.
+    pub(crate) fn size(&self) -> Option<(u16, u16)> {
+        let payload = decode_nal(self.sequence.first()?).ok()?;
+        let (width, height) = SeqParameterSet::from_bits(BitReader::new(&*payload)).ok()?.pixel_dimensions().ok()?;
+        Some((width.try_into().ok()?, height.try_into().ok()?))
+    }
+
+    /// The decoder configuration for MP4.
+    pub(crate) fn avcc(&self) -> Option<Avcc> {
+        let first = Avcc::new(self.sequence.first()?, self.picture.first()?).ok()?;
+        Some(Avcc {
+            sequence_parameter_sets: self.sequence.clone(),
+            picture_parameter_sets: self.picture.clone(),
+            ..first
+        })
+    }
+}
+
+/// An `AVCDecoderConfigurationRecord`, as RTMP and Matroska send it before the first picture.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AvcConfig {
+    pub(crate) length_bytes: usize,
+    pub(crate) sets: ParameterSets,
+}
+
+impl AvcConfig {
+    /// Returns `None` if the record is malformed.
+    #[must_use]
+    pub fn parse(record: &[u8]) -> Option<Self> {
+        // Some encoders truncate the optional fields at the end, which are not needed here.
+        let avcc = Avcc::decode_body(&mut &[record, &[0; 4]].concat()[..]).ok().filter(|_| record.len() > 6)?;
+        let units = avcc.sequence_parameter_sets.iter().chain(&avcc.picture_parameter_sets);
+        let mut sets = ParameterSets::default();
+        sets.update(&units.map(Vec::as_slice).collect::<Vec<_>>());
+        Some(Self { length_bytes: avcc.length_size.into(), sets })
+    }
+
+    /// Returns a length-prefixed key frame with its parameter sets, or `None` if the picture is malformed.
+    pub(crate) fn complete_key_frame(&mut self, picture: &[u8]) -> Option<Vec<u8>> {
+        let units = split_length_prefixed(picture, self.length_bytes)?;
+        self.sets.update(&units);
+        Some(length_prefixed(&self.sets.complete(units), self.length_bytes))
+    }
+}

@@ -1,0 +1,37 @@
+//! Shows the problems with a video encoder's settings in the cluster status.
+
+use autoradio_machine::MountName;
+use autoradio_media::{
+    Cut,
+    video::{Monitor, Warning},
+};
+
+use crate::problems::{Problem, Problems};
+
+/// Checks one source, whether or not it is on air.
+#[derive(Default)]
+pub(super) struct VideoCheck {
+    monitor: Monitor,
+    /// The description that `monitor` was given.
+    codec: String,
+    shown: Vec<(Warning, Problem)>,
+}
+
+impl VideoCheck {
+    /// Checks the next frame of a stream with the description `codec`.
+    pub(super) fn push(&mut self, problems: &Problems, mount: &MountName, codec: &str, cut: &Cut) {
+        if self.codec != codec {
+            codec.clone_into(&mut self.codec);
+            self.monitor.set_format(codec);
+        }
+        self.monitor.push(cut);
+        let warnings = self.monitor.warnings();
+        self.shown.retain(|(shown, _)| warnings.contains(shown));
+        for warning in warnings {
+            if self.shown.iter().all(|(shown, _)| *shown != warning) {
+                let problem = problems.raise(&format!("a source of {mount} {warning}"));
+                self.shown.push((warning, problem));
+            }
+        }
+    }
+}
