@@ -35,3 +35,4 @@ mod transcoding_continuity;
 mod tree;
 mod trust;
 mod versions;
+mod video;
