@@ -17,7 +17,8 @@ const DELIMITER: &[u8] = &[0x09, 0xf0];
 const RECOVERY_POINT: u8 = 6;
 /// The most parameter sets of one kind that an MP4 sample entry can hold.
 const SETS_MAX: usize = 31;
-/// Larger parameter sets are ignored. Real ones have a few dozen bytes, or a few hundred with scaling matrices.
+/// The total size of the parameter sets of one kind, which are copied into every key frame. Real ones have a few dozen
+/// bytes, or a few hundred with scaling matrices.
 const SET_BYTES_MAX: usize = 1024;
 /// The most NAL units that are read from one picture. Encoders write at most one slice per network packet.
 const UNITS_MAX: usize = 8192;
@@ -89,8 +90,9 @@ impl ParameterSets {
         let kinds = [(UnitType::SeqParameterSet, &mut self.sequence), (UnitType::PicParameterSet, &mut self.picture)];
         for (kind, known) in kinds {
             let mut found: Vec<Vec<u8>> = Vec::new();
-            for unit in units.iter().filter(|unit| unit_type(unit) == Some(kind) && unit.len() <= SET_BYTES_MAX) {
-                if found.len() < SETS_MAX && !found.iter().any(|set| set == unit) {
+            for unit in units.iter().filter(|unit| unit_type(unit) == Some(kind)) {
+                let bytes = found.iter().map(Vec::len).sum::<usize>() + unit.len();
+                if found.len() < SETS_MAX && bytes <= SET_BYTES_MAX && !found.iter().any(|set| set == unit) {
                     found.push(unit.to_vec());
                 }
             }
@@ -155,5 +157,18 @@ impl AvcConfig {
         let units = split_length_prefixed(picture, self.length_bytes)?;
         self.sets.update(&units);
         Some(length_prefixed(&self.sets.complete(units), self.length_bytes))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parameter_sets_add_little_to_a_key_frame() {
+        let units: Vec<_> = (0..60).map(|n| [vec![0x67 + n % 2], vec![n; 999]].concat()).collect();
+        let mut sets = ParameterSets::default();
+        sets.update(&units.iter().map(Vec::as_slice).collect::<Vec<_>>());
+        assert_eq!(sets.complete(vec![&[0x65]]).concat().len(), 2_001);
     }
 }

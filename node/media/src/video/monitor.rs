@@ -70,6 +70,12 @@ impl Monitor {
         self.unsupported = codecs.find(|codec| supported.is_some_and(|it| !it.contains(codec))).map(str::to_owned);
     }
 
+    /// Whether the stream is video in MPEG-TS, Matroska or WebM.
+    #[must_use]
+    pub fn is_video(&self) -> bool {
+        self.is_video
+    }
+
     /// Measures the source's next frame.
     pub fn push(&mut self, cut: &Cut) {
         let us = u64::from(cut.duration_us);

@@ -18,6 +18,10 @@ pub(super) struct VideoCheck {
 }
 
 impl VideoCheck {
+    pub(super) fn is_video(&self) -> bool {
+        self.monitor.is_video()
+    }
+
     /// Checks the next frame of a stream with the description `codec`.
     pub(super) fn push(&mut self, problems: &Problems, mount: &MountName, codec: &str, cut: &Cut) {
         if self.codec != codec {

@@ -50,8 +50,9 @@ impl Pump {
         body: &mut Body,
         stream: &mut (impl AsyncRead + Unpin),
     ) -> Result<Option<Instant>, EndReason> {
-        let due =
-            next_read(self.claims.context().logs.running_sources(), Instant::now()).filter(|_| !body.is_unbatched);
+        // Video could fill the receive buffer between two batched reads.
+        let due = next_read(self.claims.context().logs.running_sources(), Instant::now())
+            .filter(|_| !body.is_unbatched && !self.video_check.is_video());
         for reads in 1.. {
             match read {
                 Ok(Some(data)) => match self.push_bytes(&data) {
