@@ -193,7 +193,8 @@ class ConsoleTest(support.BrowserTest):
         expect(page.get_by_role("heading", name="No access")).to_be_visible()
 
         self.cluster.radioctl("user", "delete", "vera", "--yes")
-        page.get_by_role("link", name="Files").click()
+        # The menu may be gone already, if a poll has noticed the deletion.
+        page.goto(f"{self.cluster.url()}/admin/#/files")
         expect(page.get_by_text("Your session has ended.")).to_be_visible()
 
         page.goto(f"http://{support.REMOTE_ADDRESS}/admin/")

@@ -33,7 +33,7 @@ async fn probes_do_not_count_as_listeners_and_old_links_play() {
 async fn paused_player_affects_no_others_and_skips_ahead() {
     /// The number of writes of `WRITE_BYTES` each. Their total exceeds what the node and the kernel buffer for a
     /// listener, while each write fits into the mount log.
-    const WRITES: usize = 5;
+    const WRITES: usize = 9;
     const WRITE_BYTES: usize = 6 << 20;
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
