@@ -57,6 +57,8 @@ mod ts;
 mod ts_splice;
 pub mod video;
 mod video_encoding;
+#[cfg(test)]
+mod video_testing;
 mod webm;
 mod webm_splice;
 

@@ -8,8 +8,6 @@ pub(crate) mod layout;
 mod monitor;
 pub mod mp4;
 #[cfg(test)]
-pub(crate) mod testing;
-#[cfg(test)]
 mod tests;
 pub(crate) mod timeline;
 mod track;

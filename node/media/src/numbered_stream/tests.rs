@@ -1,7 +1,7 @@
 use autoradio_skip::require_program;
 
 use super::*;
-use crate::video::testing::{check_playback, clip, cuts, log_of};
+use crate::video_testing::{check_playback, clip, cuts, log_of};
 
 const TS: &str = "video/mp2t";
 const MATROSKA: &str = "video/x-matroska";

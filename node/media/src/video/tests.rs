@@ -1,9 +1,10 @@
 use autoradio_skip::require_program;
 
-use super::{testing::*, *};
+use super::*;
 use crate::{
     AudioCodec, Container, Cut, Detector, FLICKS_PER_S, Format, FrameKind,
     hls::{SegmentTracks, playlist},
+    video_testing::*,
 };
 
 const TS: &str = "video/mp2t";
