@@ -23,7 +23,7 @@ fn picture_steps(received: &Path) -> Vec<u8> {
     let whole = received.with_extension("whole.ts");
     std::fs::write(&whole, stream).expect("the file is written");
     // A wrong continuity counter or a time stamp that goes back causes a warning.
-    let outputs = "-c copy -f null - -vf setpts=N/TB -vsync passthrough -f rawvideo -";
+    let outputs = "-c copy -f null - -vf setpts=N/TB -fps_mode passthrough -f rawvideo -";
     let output = Command::new("ffmpeg")
         .args(["-v", "warning", "-i"])
         .arg(whole)
