@@ -92,3 +92,16 @@ class ProgrammeTest(support.BrowserTest):
         page.get_by_role("button", name=re.compile("Play ben")).first.click()
         support.eventually("the recording plays", lambda: page.locator("audio").evaluate("it => it.played.length"))
         self.assert_accessible(page)
+
+        page = self.new_page()
+        page.goto(f"{self.cluster.url()}/admin/#ticket={ben['Authorization'].split()[1]}")
+        page.get_by_role("button", name="Play the show").click()
+        support.eventually("the DJ's show plays", lambda: page.locator("audio").evaluate("it => it.played.length"))
+        with page.expect_response(re.compile(f"dj/recordings/audio.from_ms={show['from_ms'] + 1000}")) as part:
+            page.get_by_label("Position in the show").fill(str(show["from_ms"] + 1000))
+        self.assertEqual(part.value.status, 200)
+        self.assert_accessible(page)
+        page.get_by_role("button", name="Download the show").click()
+        with page.expect_download() as download:
+            page.get_by_role("dialog").get_by_role("button", name="Download").click()
+        self.assertRegex(download.value.suggested_filename, r"^show-.*\.mp3$")

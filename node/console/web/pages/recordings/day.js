@@ -59,7 +59,7 @@ function downloadCard(mount, stored) {
     until.value = toLocalInput(Math.min(ms + HOUR_MS, stored.until_ms + MINUTE_MS));
   };
   suggest(stored.from_ms);
-  const element = card({ title: "Download", description: "One file for any period of up to 25 hours. Gaps are left out." },
+  const element = card({ title: "Download", description: "One file of up to 25 hours and 512 MiB. Gaps are left out." },
     form({ submit: "Download period", onSubmit, guard: false }, h("div", { class: "toolbar recordings-period" }, field("From", from), field("Until", until))));
   element.addEventListener("input", () => { suggest = () => undefined; });
   return { element, suggest: (/** @type {number} */ ms) => suggest(ms) };
@@ -115,7 +115,7 @@ export function dayView(mount, day, first, signal) {
       if (player.isPlaying) player.play(ms);
     },
   });
-  const player = new Player(mount, signal, showPosition);
+  const player = new Player(mountPath(mount, "recordings", "audio"), signal, showPosition);
   const shows = showTable(mount, mayListen ? player : null, fromMs => listing.shows.find(show => show.from_ms === fromMs));
   const showCard = card("Shows", shows.element);
 

@@ -1,6 +1,6 @@
 // Plays a recording from any time on. The node builds a file for each request, so the player fetches short parts.
 
-import { api, errorText, isAbort, mountPath } from "../../lib/api.js";
+import { api, errorText, isAbort } from "../../lib/api.js";
 import { h } from "../../lib/dom.js";
 import { toast } from "../../lib/toast.js";
 
@@ -28,16 +28,16 @@ export class Player {
   #next;
   #untilMs = Infinity;
   #pending = new AbortController();
-  #mount;
+  #path;
   #onChange;
 
   /**
-   * @param {string} mount
+   * @param {string} path The API route that serves the audio.
    * @param {AbortSignal} signal
    * @param {(timeMs?: number) => void} onChange Reports progress, and that playback has started or stopped.
    */
-  constructor(mount, signal, onChange) {
-    this.#mount = mount;
+  constructor(path, signal, onChange) {
+    this.#path = path;
     this.#onChange = onChange;
     signal.addEventListener("abort", () => this.stop());
     for (const media of this.elements) {
@@ -88,7 +88,7 @@ export class Player {
 
   /** @param {Range} part */
   #fetch(part) {
-    return api.blob(mountPath(this.#mount, "recordings", "audio"), { query: part, signal: this.#pending.signal });
+    return api.blob(this.#path, { query: part, signal: this.#pending.signal });
   }
 
   /**
