@@ -18,7 +18,7 @@ const DEFAULT_HOUR = 20;
 /** @param {Dj} dj */
 function dates({ from_ms: fromMs, until_ms: untilMs }) {
   if (untilMs !== null && untilMs <= Date.now()) return badge(`Ended ${formatDateTime(untilMs)}`, "warn");
-  return [fromMs !== null && `from ${formatDateTime(fromMs)}`, untilMs !== null && `until ${formatDateTime(untilMs)}`].filter(Boolean).join(" ") || "Unlimited";
+  return [fromMs !== null && `from ${formatDateTime(fromMs)}`, untilMs !== null && `until ${formatDateTime(untilMs)}`].filter(Boolean).join(" ") || "No end date";
 }
 
 /** @param {Dj} dj */
@@ -31,9 +31,9 @@ function slotList({ slots }) {
 function djTable(add) {
   /** @type {import("../lib/table.js").Column<Dj>[]} */
   const columns = [
-    { label: "DJ", cell: dj => [h("strong", {}, dj.name), " ", dj.on_air && badge("On air", "live")] },
+    { label: "DJ", cell: dj => [h("strong", {}, dj.name), " ", dj.on_air && badge("On air", "ok")] },
     { label: "Slots", wide: true, cell: dj => slotList(dj) },
-    { label: "Access", cell: dates },
+    { label: "Dates", cell: dates },
     { label: "Priority", numeric: true, cell: dj => dj.priority },
   ];
   if (add) columns.push({ label: "", actions: true, cell: ({ name }) => button("Add", () => add(name), { small: true, icon: "plus", ariaLabel: `Add a slot for ${name}` }) });
