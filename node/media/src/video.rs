@@ -4,6 +4,8 @@
 //! pictures and audio packets. It lasts exactly until the next frame starts, and a join point starts with a key frame.
 
 mod demux;
+#[cfg(test)]
+mod handover_tests;
 pub(crate) mod layout;
 mod monitor;
 pub mod mp4;
