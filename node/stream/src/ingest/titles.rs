@@ -8,11 +8,11 @@ use autoradio_media::Container;
 use autoradio_proto::peer::SetTitleRequest;
 use autoradio_runtime::backoff::Backoff;
 use autoradio_text::Title;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{Credentials, Ingest, IngestError};
-use crate::Context;
+use crate::{Context, schedule::EARLY_MS};
 
 /// How long the origin may take to set a title.
 const ORIGIN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -79,19 +79,21 @@ impl Ingest {
         let ctx = self.context();
         let replaced = self.inner.pending_titles.replace(mount, dj.as_deref(), &ctx.stop);
         let (pending, mut catalogs) = (replaced.clone().drop_guard(), ctx.raft.watch_catalog());
-        let is_dj_on_air = is_on_air(ctx, mount, dj.as_deref());
-        if is_dj_on_air != Some(false) && set_at_origin(ctx, mount, &title).await {
+        let (is_dj_on_air, received) = (is_on_air(ctx, mount, dj.as_deref()), Instant::now());
+        if is_dj_on_air != Some(false) && set_at_origin(ctx, mount, &title, Duration::ZERO).await {
             return;
         }
         if let (Some(false) | None, Some(live), Some(dj)) = (is_dj_on_air, ctx.logs.get(mount), &dj) {
-            // This DJ's source may wait for hours, for another source or for its slot, far beyond the timeout below.
+            // This DJ's source may wait for hours for another source, far beyond the timeout below.
             live.store_title(dj, title.clone());
         }
-        let (ingest, mount) = (self.clone(), mount.clone());
-        ctx.tasks.spawn(replaced.run_until_cancelled_owned(timeout(SOURCE_TIMEOUT, async move {
+        let (ingest, mount, wait) = (self.clone(), mount.clone(), source_timeout(ctx, mount, dj.as_deref()));
+        ctx.tasks.spawn(replaced.run_until_cancelled_owned(timeout(wait, async move {
             let (ctx, _pending) = (ingest.context(), pending);
             let mut backoff = Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1);
-            while is_on_air(ctx, &mount, dj.as_deref()) != Some(true) || !set_at_origin(ctx, &mount, &title).await {
+            while is_on_air(ctx, &mount, dj.as_deref()) != Some(true)
+                || !set_at_origin(ctx, &mount, &title, received.elapsed()).await
+            {
                 tokio::select! {
                     () = sleep(backoff.next_delay()) => {}
                     Ok(()) = catalogs.changed() => backoff.reset(),
@@ -102,6 +104,13 @@ impl Ingest {
             }
         })));
     }
+}
+
+/// A DJ with weekly slots may connect early, and possibly to another node than the one that receives the title.
+fn source_timeout(ctx: &Context, mount: &MountName, dj: Option<&str>) -> Duration {
+    let catalog = ctx.raft.catalog();
+    let has_slots = dj.and_then(|dj| catalog.mounts.get(mount)?.djs.get(dj)).is_some_and(|dj| !dj.slots.is_empty());
+    SOURCE_TIMEOUT + Duration::from_millis(if has_slots { EARLY_MS } else { 0 })
 }
 
 /// Whether the DJ's source is on air, or `None` if the mount has no claim. If `dj` is `None`, checks for any source
@@ -121,17 +130,20 @@ fn cannot_carry_titles(ctx: &Context, mount: &MountName) -> bool {
 }
 
 /// Passes a title to the mount's source, on this node or another. Returns whether a source accepted it.
-async fn set_at_origin(ctx: &Context, mount: &MountName, title: &Title) -> bool {
-    if ctx.logs.get(mount).is_some_and(|live| live.set_title(title.clone())) {
+async fn set_at_origin(ctx: &Context, mount: &MountName, title: &Title, age: Duration) -> bool {
+    let claim = ctx.raft.catalog().origins.get(mount).map(|claim| (claim.origin.node, claim.epoch));
+    let epoch = claim.map_or(0, |(_, epoch)| epoch);
+    if ctx.logs.get(mount).is_some_and(|live| live.set_title_for(epoch, age, title.clone())) {
         return true;
     }
-    let Some(origin) = ctx.raft.catalog().origins.get(mount).map(|claim| claim.origin.node) else { return false };
+    let Some((origin, _)) = claim else { return false };
     if origin == ctx.raft.node_id() {
         return false;
     }
     let forward = async {
         let mut client = ctx.peers.client_on(origin, Lane::Data).ok()?;
-        let request = SetTitleRequest { mount: mount.to_string(), title: title.encoded().to_owned() };
+        let age_ms = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
+        let request = SetTitleRequest { mount: mount.to_string(), title: title.encoded().to_owned(), epoch, age_ms };
         Some(client.set_title(request).await.ok()?.into_inner().done)
     };
     timeout(ctx.peers.request_timeout(origin, ORIGIN_TIMEOUT), forward).await.ok().flatten().unwrap_or(false)

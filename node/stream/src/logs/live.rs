@@ -33,6 +33,7 @@ mod saved;
 mod source_handle;
 #[cfg(test)]
 mod tests;
+mod titles;
 
 use copying::CopyStatus;
 pub use copying::Subscriber;
@@ -91,6 +92,7 @@ pub struct SourceControl {
 
 #[derive(Debug)]
 struct Source {
+    title_order: titles::TitleOrder,
     epoch: u64,
     /// When the source last sent data, on the mount's clock that excludes pauses of this process.
     last_byte: Duration,
@@ -355,16 +357,6 @@ impl LiveMount {
         self.codec.lock().expect(UNPOISONED).clone()
     }
 
-    /// Stores a waiting source's title until that source goes on air.
-    pub fn store_title(&self, dj: &str, title: Title) {
-        self.pending_titles.lock().expect(UNPOISONED).insert(dj.to_owned(), title);
-    }
-
-    /// Removes and returns the title that was stored for a waiting source.
-    pub fn take_title(&self, dj: &str) -> Option<Title> {
-        self.pending_titles.lock().expect(UNPOISONED).remove(dj)
-    }
-
     /// Counts a listener for as long as the guard lives.
     #[must_use]
     pub fn listen(self: &Arc<Self>) -> ListenerHandle {
@@ -399,8 +391,14 @@ impl LiveMount {
             return None;
         }
         let now = self.clock.now();
-        *source =
-            Some(Source { epoch: 0, last_byte: now, epoch_began: now, is_dead_air: false, control: control.clone() });
+        *source = Some(Source {
+            epoch: 0,
+            last_byte: now,
+            epoch_began: now,
+            is_dead_air: false,
+            control: control.clone(),
+            title_order: titles::TitleOrder::default(),
+        });
         Some(SourceHandle { live: self.clone() })
     }
 
@@ -419,13 +417,6 @@ impl LiveMount {
             |source: &Source| may_displace(source.state(now)).then(|| source.control.displace.clone());
         let displace = self.source.lock().expect(UNPOISONED).as_ref().and_then(displace_token_of);
         displace.inspect(CancellationToken::cancel).is_some()
-    }
-
-    /// Sends a title to the local source. Returns false if there is no local source or its title queue is full.
-    #[must_use]
-    pub fn set_title(&self, title: Title) -> bool {
-        let source = self.source.lock().expect(UNPOISONED);
-        source.as_ref().is_some_and(|s| s.control.titles.try_send(title).is_ok())
     }
 
     /// Disconnects the local source, if there is one.

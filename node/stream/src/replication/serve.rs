@@ -110,6 +110,7 @@ impl ReplicationService for Replication {
 
     async fn set_title(&self, request: SetTitleRequest) -> Result<SetTitleReply, Status> {
         let live = self.live(&request.mount)?;
-        Ok(SetTitleReply { done: live.is_some_and(|live| live.set_title(Title::decode(request.title.as_bytes()))) })
+        let (title, age) = (Title::decode(request.title.as_bytes()), Duration::from_millis(request.age_ms));
+        Ok(SetTitleReply { done: live.is_some_and(|live| live.set_title_for(request.epoch, age, title)) })
     }
 }

@@ -68,3 +68,17 @@ fn frames_of_a_deleted_mount_are_rejected_by_its_successor() {
     assert!(matches!(live.append(vec![frame(6)], None), Err(LogError::StaleEpoch { epoch: 6, .. })));
     live.append(vec![frame(8)], None).unwrap();
 }
+
+#[test]
+fn replaced_source_does_not_get_its_successors_title() {
+    let live = Arc::new(LiveMount::new(MountName::parse("/live").unwrap(), 1, AwakeClock::default()));
+    let (titles, mut received) = mpsc::channel(4);
+    let control =
+        SourceControl { priority: 0, titles, stop: CancellationToken::new(), displace: CancellationToken::new() };
+    for (epoch, is_accepted) in [(4, false), (5, true)] {
+        let source = live.take_source(&control).unwrap();
+        source.set_epoch(epoch);
+        assert_eq!(live.set_title_for(5, Duration::ZERO, "Show".into()), is_accepted);
+        assert_eq!(received.try_recv().is_ok(), is_accepted);
+    }
+}
