@@ -40,7 +40,7 @@ Settings:
   directory         URL of the YP directory that lists the --public mounts
   country-database  path, on each node, of the mmdb file that country rules and statistics use
   acme-eab          KEY_ID:HMAC_KEY for a CA that requires external account binding (a secret)
-  timezone          time zone of the days in statistics and reports, such as Europe/Berlin
+  timezone          time zone of DJ slots, statistics and reports, such as Europe/Berlin
   history           whether listener sessions, titles and source sessions are recorded
   history-retention how long individual sessions are kept, such as 400d or forever
   history-totals-retention

@@ -196,7 +196,7 @@ impl Setting {
             Self::Directory => "YP directory that lists the public mounts. Without it, no mount is announced",
             Self::CountryDatabase => "Path, on each node, of the mmdb file that country rules and statistics use",
             Self::AcmeEab => "Key id and HMAC key for a CA that requires external account binding",
-            Self::Timezone => "Time zone of the days in statistics and reports",
+            Self::Timezone => "Time zone of weekly DJ slots, the console, statistics and reports",
             Self::History => "Record listener sessions, titles and source sessions",
             Self::HistoryRetention => "How long individual listener sessions are kept",
             Self::HistoryTotalsRetention => "How long daily listener totals are kept",

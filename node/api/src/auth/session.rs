@@ -183,7 +183,7 @@ async fn log_out(State(api): State<Api>, parts: Parts) -> Result<Response, Probl
     let ended = match api.require_majority().await {
         Ok(()) => logins::log_out(&api.context.raft, &login).await.map_err(Problem::from),
         Err(_) => {
-            let detail = "You are logged out only in this browser and at this node. The session stays valid elsewhere, \
+            let detail = "This browser is logged out, but the session stays valid wherever else it is used, \
                           because this node cannot reach a majority of the cluster.";
             Err(no_majority(detail))
         }

@@ -32,7 +32,7 @@ function faultTolerance({ quorum, can_lose, voters }) {
   if (!quorum) return { tone: "bad", value: "No majority", hint: "Changes must wait" };
   if (can_lose > 0) return { tone: "ok", value: `Can lose ${plural(can_lose, "node")}`, hint: `${voters} voting nodes` };
   const hint = ["Join two more nodes to survive a failure", "Streams would continue, but changes need a third node"][voters - 1];
-  return { tone: "warn", value: "Cannot lose a node", hint: hint ?? "Bring back the missing nodes" };
+  return { tone: "warn", value: "No spare node", hint: hint ?? "Bring back the missing nodes" };
 }
 
 /** @param {Status} status */
