@@ -1,8 +1,8 @@
 //! Decides when the accept loop pauses, so that it accepts connections in batches.
 //!
-//! Waking the process costs more than handling a request, and each HLS listener opens two connections per segment. A
-//! node with many HLS listeners therefore accepts their connections in batches. The drawback is that if the machine
-//! loses power while a request is queued, that player waits for a timeout.
+//! Waking the process costs more than handling a request. A *poll* is a request for HLS or for the now-playing API, which
+//! clients repeat every few seconds. A node that receives many polls therefore accepts their connections in batches. The
+//! drawback is that if the machine loses power while a request is queued, that client waits for a timeout.
 
 use std::time::Duration;
 
@@ -12,25 +12,25 @@ use tokio::time::Instant;
 const BATCH: u32 = 14;
 /// The longest pause between two batches of accepted connections. With a pause this long, 1% of the HLS listeners have
 /// a request waiting in the accept queue at any time.
-const PAUSE_MAX: Duration = Duration::from_millis(40);
-/// The range of HLS requests per second in which the accept loop pauses to batch connections. Below this range,
+pub(crate) const PAUSE_MAX: Duration = Duration::from_millis(40);
+/// The range of polls per second in which the accept loop pauses to batch connections. Below this range,
 /// accepting uses almost no CPU. Above it, connections arrive in batches even without a pause.
 const RATES: std::ops::Range<u32> = 100..10_000;
 /// The period over which the rate is measured.
 const WINDOW: Duration = Duration::from_secs(1);
 
-/// Counts the connections since the accept queue was last empty, and measures the rate of HLS requests.
+/// Counts the connections since the accept queue was last empty, and measures the rate of polls.
 pub(crate) struct Batch {
     all: u32,
-    hls: u32,
-    /// The start of the measuring window, and the number of HLS requests since then.
+    polls: u32,
+    /// The start of the measuring window, and the number of polls since then.
     window: (Instant, u32),
     pause: Option<Duration>,
 }
 
 impl Batch {
     pub(crate) fn new(now: Instant) -> Self {
-        Self { all: 0, hls: 0, window: (now, 0), pause: None }
+        Self { all: 0, polls: 0, window: (now, 0), pause: None }
     }
 
     /// Counts an accepted connection.
@@ -38,23 +38,23 @@ impl Batch {
         self.all = self.all.saturating_add(1);
     }
 
-    /// Records that the last connection was an HLS request that has been answered.
-    pub(crate) fn count_hls(&mut self) {
-        self.hls = self.hls.saturating_add(1);
+    /// Records that the last connection was a poll that has been answered.
+    pub(crate) fn count_poll(&mut self) {
+        self.polls = self.polls.saturating_add(1);
     }
 
     /// Ends the batch. Call this when the accept queue is empty. Returns how long to pause before the next batch. There
-    /// is no pause unless most of this batch's connections were HLS requests.
+    /// is no pause unless most of this batch's connections were polls.
     pub(crate) fn end(&mut self, now: Instant) -> Option<Duration> {
-        let (all, hls) = (std::mem::take(&mut self.all), std::mem::take(&mut self.hls));
-        let (took, count) = (now - self.window.0, self.window.1.saturating_add(hls));
+        let (all, polls) = (std::mem::take(&mut self.all), std::mem::take(&mut self.polls));
+        let (took, count) = (now - self.window.0, self.window.1.saturating_add(polls));
         self.window.1 = count;
         if took >= WINDOW {
             let rate = (f64::from(count) / took.as_secs_f64()) as u32;
             self.pause = RATES.contains(&rate).then(|| PAUSE_MAX.min(Duration::from_secs(BATCH.into()) / rate));
             self.window = (now, 0);
         }
-        self.pause.filter(|_| hls > all / 2)
+        self.pause.filter(|_| polls > all / 2)
     }
 }
 
@@ -63,10 +63,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_frequent_hls_requests_are_batched() {
+    fn only_frequent_polls_are_batched() {
         let mut now = Instant::now();
         let mut batch = Batch::new(now);
-        for (what, after_ms, all, hls, pause_ms) in [
+        for (what, after_ms, all, polls, pause_ms) in [
             ("a few listeners", 1_000, 50, 50, None),
             ("a thousand", 1_000, 333, 333, Some(40)),
             ("a batch with one other request", 40, 14, 13, Some(40)),
@@ -77,7 +77,7 @@ mod tests {
             ("requests from an hour ago", 3_600_000, 5_000, 5_000, None),
         ] {
             now += Duration::from_millis(after_ms);
-            (batch.all, batch.hls) = (all, hls);
+            (batch.all, batch.polls) = (all, polls);
             assert_eq!(batch.end(now), pause_ms.map(Duration::from_millis), "{what}");
         }
     }

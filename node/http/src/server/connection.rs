@@ -1,13 +1,18 @@
 //! Reads the requests of one connection or HTTP/2 stream, and dispatches them.
 
-use std::{net::SocketAddr, pin::Pin, sync::Arc, time::Duration};
+use std::{
+    net::SocketAddr,
+    pin::Pin,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use autoradio_icy::{
     forwarded::{Client, is_trusted},
     head::{HeadResult, MAX_HEAD_BYTES, RequestHead, parse_head, parse_head_with_charset},
     paths::API_PREFIX,
     proxy_protocol::{Preamble, preamble},
-    response_heads::{RefusalReason, refusal},
+    response_heads::{RefusalReason, Response, refusal},
     route::Route,
 };
 use autoradio_runtime::{connection_limits::ConnectionPermit, date};
@@ -18,6 +23,7 @@ use tokio::io::AsyncReadExt;
 use super::{
     ConnectionError, auth, dispatch, hls,
     pages::{Prepared, api_refusal},
+    poll_batching::{DriverSwitch, PollDetector, is_polled},
     request::{HandlerFuture, Request, close_with},
     short_responses,
     state::ServerState,
@@ -34,8 +40,8 @@ const HEAD_BYTES: usize = 1024;
 pub(crate) enum ConnectionOutcome {
     /// The connection is closed.
     Closed,
-    /// The connection was closed after an HLS response. The player will soon open another.
-    ClosedAfterHls,
+    /// The connection was closed after an HLS or now-playing response. The client will soon open another.
+    ClosedAfterPoll,
     /// A handler has taken over the connection.
     TakenOver(HandlerFuture),
 }
@@ -54,7 +60,7 @@ pub(crate) async fn finish(from: SocketAddr, opening: OpenFuture) {
     let opened = opening.await;
     let served = match opened {
         Ok(ConnectionOutcome::TakenOver(served)) => served.await,
-        Ok(ConnectionOutcome::Closed | ConnectionOutcome::ClosedAfterHls) => Ok(()),
+        Ok(ConnectionOutcome::Closed | ConnectionOutcome::ClosedAfterPoll) => Ok(()),
         Err(error) => Err(error),
     };
     if let Err(error) = served {
@@ -95,7 +101,7 @@ async fn open_http2(
     if let Route::Hls(mount, resource) = route {
         return Box::pin(hls::serve(&state, request, mount, resource))
             .await
-            .map(|()| ConnectionOutcome::ClosedAfterHls);
+            .map(|()| ConnectionOutcome::ClosedAfterPoll);
     }
     match dispatch::short_response(&state, &request, &route).await? {
         Prepared::Short(response) => request.respond(&response).await.map(|()| ConnectionOutcome::Closed),
@@ -139,6 +145,7 @@ async fn read_requests(
 ) -> Result<ConnectionOutcome, ConnectionError> {
     let (ctx, mut read, mut idle) = (state.context(), BytesMut::new(), None);
     let mut idle_timeout = Duration::ZERO;
+    let (mut polls, mut switch) = (PollDetector::default(), DriverSwitch::new(state.batch_driver()));
     for number in 1..=short_responses::REQUESTS_MAX {
         if number == 2 && !read.is_empty() {
             yield_to_accept_loop().await;
@@ -176,28 +183,36 @@ async fn read_requests(
         });
         let mut request = Request::new(ctx, (stream, &peer, permit), head, read.split_off(body_offset));
         if let Route::Hls(mount, resource) = route {
+            switch.set_batched(&mut request.stream, false)?;
             return Box::pin(hls::serve(&state, request, mount, resource))
                 .await
-                .map(|()| ConnectionOutcome::ClosedAfterHls);
+                .map(|()| ConnectionOutcome::ClosedAfterPoll);
         }
         let response = match dispatch::short_response(&state, &request, &route).await? {
             Prepared::Short(response) => response,
             Prepared::Long(page) => {
+                switch.set_batched(&mut request.stream, false)?;
                 let handler = dispatch::start_handler(state.clone(), request, route, read, page);
                 return Ok(ConnectionOutcome::TakenOver(handler));
             }
         };
         idle_timeout = short_responses::idle_timeout_after(&route);
         if number == short_responses::REQUESTS_MAX || !request.is_keep_alive(ctx) {
-            request.respond(&response).await?;
-            break;
+            return respond_and_close(request, &response).await;
         }
         // Reset the idle time, so that it counts from now and not from the first request.
         drop(request.permit.begin_request());
         request.respond_keep_alive(&response).await?;
+        switch.set_batched(&mut request.stream, polls.record(&request.head.path, Instant::now()))?;
         (stream, permit, read) = (request.stream, request.permit, request.rest);
     }
     Ok(ConnectionOutcome::Closed)
+}
+
+async fn respond_and_close(request: Request, response: &Response) -> Result<ConnectionOutcome, ConnectionError> {
+    let is_poll = is_polled(&request.head.path);
+    request.respond(response).await?;
+    Ok(if is_poll { ConnectionOutcome::ClosedAfterPoll } else { ConnectionOutcome::Closed })
 }
 
 /// Yields once, which moves the connection into its own task. Until a new connection first waits, it runs inside the

@@ -33,6 +33,7 @@ mod pages;
 mod plain_stream;
 mod player;
 mod playlist;
+mod poll_batching;
 mod port;
 mod request;
 mod resume;

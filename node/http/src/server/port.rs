@@ -74,9 +74,9 @@ impl<'a> Port<'a> {
         }
     }
 
-    /// Records that the last connection was an HLS request that has been answered.
-    pub(crate) fn count_hls(&mut self) {
-        self.batch.count_hls();
+    /// Records that the last connection was a poll that has been answered.
+    pub(crate) fn count_poll(&mut self) {
+        self.batch.count_poll();
     }
 
     fn try_accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
