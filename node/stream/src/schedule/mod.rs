@@ -4,7 +4,7 @@ mod rules;
 
 use autoradio_machine::Dj;
 use jiff::tz::TimeZone;
-pub use rules::{Access, EARLY_MS, access, periods};
+pub use rules::{Access, EARLY_MS, access, is_about_to_outrank, periods};
 
 /// The cluster's time zone is missing from this node's time zone database.
 #[derive(Debug, thiserror::Error)]

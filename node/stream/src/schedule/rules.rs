@@ -53,6 +53,17 @@ pub fn access(dj: &Dj, zone: &TimeZone, now_ms: u64) -> Access {
     }
 }
 
+/// How long a DJ who connected early may need to claim the mount when their slot starts.
+const CLAIM_DELAY_MS: u64 = 600;
+
+/// Whether the slot of `dj` has just started, so that a waiting source of this `rank` would be replaced at once.
+#[must_use]
+pub fn is_about_to_outrank(dj: &Dj, rank: (i32, Option<u64>), zone: &TimeZone, now_ms: u64) -> bool {
+    // Look ahead too, because the previous slot may have ended by another node's clock.
+    let start_ms = access(dj, zone, now_ms.saturating_add(CLAIM_DELAY_MS / 2)).slot_start_ms();
+    start_ms.is_some_and(|start_ms| now_ms < start_ms + CLAIM_DELAY_MS) && (dj.priority, start_ms) > rank
+}
+
 /// The current and the next periods in which `dj` may send, in milliseconds since 1970. Slots that touch or overlap
 /// form one period. A period without a start begins at 0, and a period without an end lasts until `u64::MAX`.
 #[must_use]
@@ -135,6 +146,25 @@ mod tests {
 
     fn ms(utc: &str) -> u64 {
         format!("2027-{utc}Z").parse::<Timestamp>().unwrap().as_millisecond().unsigned_abs()
+    }
+
+    #[test]
+    fn waiting_source_yields_only_at_the_start_of_a_higher_ranking_slot() {
+        let start_ms = ms("03-23T19:00");
+        for (rank, now_ms, expected) in [
+            ((0, None), start_ms - 1_000, false),
+            ((0, None), start_ms - 100, true),
+            ((0, None), start_ms + 500, true),
+            ((0, None), start_ms + 1_000, false),
+            ((1, None), start_ms, false),
+            ((0, Some(start_ms)), start_ms, false),
+        ] {
+            assert_eq!(
+                is_about_to_outrank(&dj("Tue 20:00-22:00"), rank, &berlin(), now_ms),
+                expected,
+                "{rank:?} {now_ms}"
+            );
+        }
     }
 
     #[test]

@@ -54,6 +54,15 @@ impl Pump {
         }
     }
 
+    /// Whether another DJ's slot is starting. This source would otherwise be on air for an instant between two shows.
+    pub(super) async fn yields_to_next_slot(&mut self, catalog: &Catalog) -> bool {
+        let Some(mount) = catalog.mounts.get(self.live.name()) else { return false };
+        let Some(scheduled) = mount.djs.values().find(|dj| !dj.slots.is_empty()) else { return false };
+        let Some(zone) = self.time_zone(scheduled).await else { return false };
+        let now_ms = self.claims.context().peers.keyring().time().now_ms();
+        mount.djs.values().any(|dj| schedule::is_about_to_outrank(dj, self.origin.rank(), &zone, now_ms))
+    }
+
     /// Whether the source is waiting for its DJ's slot.
     pub(super) fn is_early(&self) -> bool {
         self.schedule.access == Access::Early

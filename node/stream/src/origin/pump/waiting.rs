@@ -86,6 +86,7 @@ impl Pump {
         if self.is_early() {
             return self.regulator.cover();
         }
+        let yields = !catalog.origins.contains_key(self.live.name()) && self.yields_to_next_slot(catalog).await;
         let (name, view) = (self.live.name(), self.claims.context().view.now());
         let present = catalog.origins.get(name);
         // A source that sends dead air may take an unclaimed mount, but never replaces other audio.
@@ -99,7 +100,7 @@ impl Pump {
             BEFORE_FALLBACK
         });
         let is_low = self.live.deficit().is_none_or(|deficit| deficit >= limit) && !self.live.is_behind(&view);
-        if is_low || may_return(&view, name, present, &self.origin) {
+        if is_low || (!yields && may_return(&view, name, present, &self.origin)) {
             let urgency = if is_low && self.live.deficit().is_some() { Urgency::BuffersLow } else { Urgency::Normal };
             match seize(&self.claims, &self.live, (&self.origin, &self.seat), urgency).await {
                 Ok((handle, held)) => {
