@@ -8,6 +8,7 @@ use autoradio_media::{
     playout::{TOLERANCE_US, duration},
 };
 use autoradio_placement::fallback::has_audio_for;
+use autoradio_runtime::aligned;
 use autoradio_stream::{logs::LiveMount, origin::SenderProgress};
 use tokio::time::{sleep, timeout};
 
@@ -133,6 +134,8 @@ impl Feed {
         };
         if lead_us() >= TOLERANCE_US {
             sleep(duration(lead_us() - TOLERANCE_US / 2)).await;
+        } else if reader.should_batch() {
+            aligned::sleep(STEP).await;
         }
         reader.wait_for_frames().await?;
         self.take(duration(TOLERANCE_US - lead_us()))

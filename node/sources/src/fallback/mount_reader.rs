@@ -22,6 +22,9 @@ const IDLE_MAX: Duration = Duration::from_secs(2);
 /// The maximum size of one read.
 const READ_BYTES: usize = 256 * 1024;
 
+/// A log with this many readers is read at intervals. Waking each reader for each frame would cost most of their CPU time.
+const BATCHED_READERS_MIN: usize = 16;
+
 /// A cursor in another mount's log.
 pub(super) struct MountReader {
     live: Arc<LiveMount>,
@@ -90,6 +93,11 @@ impl MountReader {
         let Some((after, header, available_us)) = found else { return deficit };
         (self.after, self.header) = (Some(after), header);
         duration(wanted_us - available_us)
+    }
+
+    /// Whether to let frames accumulate before the next read.
+    pub(super) fn should_batch(&self) -> bool {
+        self.live.reader_count() >= BATCHED_READERS_MIN && self.live.newest() <= self.after
     }
 
     /// Waits until there is a frame to read. `None` if the other mount has stalled.

@@ -332,6 +332,12 @@ impl LiveMount {
         self.appended.subscribe()
     }
 
+    /// The number of tasks that each append wakes.
+    #[must_use]
+    pub fn reader_count(&self) -> usize {
+        self.appended.receiver_count()
+    }
+
     /// The position of the newest frame.
     #[must_use]
     pub fn newest(&self) -> Option<Position> {
