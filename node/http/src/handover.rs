@@ -5,7 +5,7 @@
 //! that an unreadable entry does not affect the others.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     net::{SocketAddr, TcpListener},
     os::fd::{AsFd, OwnedFd},
@@ -153,12 +153,11 @@ impl Handover {
 }
 
 fn save(mut parked: Vec<ParkedConnection>, logs: &MountLogs, revision: Revision) -> io::Result<HandoverState> {
-    let mut mounts = BTreeMap::new();
-    for live in parked.iter().filter_map(|parked| logs.get(&parked.connection.mount)) {
-        if !mounts.contains_key(live.name()) {
-            mounts.insert(live.name().clone(), encode(&live.save())?);
-        }
-    }
+    let names: BTreeSet<_> = parked.iter().map(|parked| &parked.connection.mount).collect();
+    let in_use: Vec<_> = names.into_iter().filter_map(|name| logs.get(name)).collect();
+    autoradio_stream::shrink_for_handover(&in_use);
+    let mounts =
+        in_use.iter().map(|live| Ok((live.name().clone(), encode(&live.save())?))).collect::<io::Result<_>>()?;
     parked.sort_by_key(|parked| parked.connection.role);
     let (connections, sockets) = parked.into_iter().map(|parked| (parked.connection, parked.socket)).unzip();
     Ok(HandoverState { revision, mounts, connections, sockets, listening: Vec::new() })

@@ -23,6 +23,7 @@ pub mod schedule;
 mod show_tracker;
 
 pub use context::Context;
+pub use memory_limit::shrink_for_handover;
 pub use metrics::Metrics;
 pub use replication::Replication;
 

@@ -22,6 +22,8 @@ const PROBLEM_TTL: Duration = Duration::from_secs(30);
 const PLAYABLE: Floor = Floor { log_us: 24_000_000, seals: 4, segments: 4 };
 /// Enough for replication and for viewers that are already connected. HLS stalls.
 const BARE: Floor = Floor { log_us: 3_000_000, seals: 2, segments: 1 };
+/// The most video that a process hands to its successor. All listeners wait while the two processes copy it.
+const HANDOVER_BYTES_MAX: usize = 64 << 20;
 /// Each step lowers the size limit of the buffers by one part in this many.
 const STEP_DIVISOR: usize = 16;
 
@@ -57,6 +59,18 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
             }
         }
         ctx.metrics.buffer_bytes.set(gauge(used));
+    }
+}
+
+/// Drops the oldest video of mounts that are about to be handed over, so that copying it does not stall the listeners.
+pub fn shrink_for_handover<'a>(mounts: impl IntoIterator<Item = &'a Arc<LiveMount>>) {
+    let video: Vec<_> = mounts.into_iter().filter(|live| live.has_video_log()).cloned().collect();
+    // The next process builds its HLS segments from the logs.
+    video.iter().for_each(|live| live.forget_window());
+    if bytes_of(&video) > HANDOVER_BYTES_MAX && shrink(&video, HANDOVER_BYTES_MAX) == Shortage::Severe {
+        tracing::warn!(
+            "too much video to hand over, so HLS viewers may stall; drain this node before the next restart"
+        );
     }
 }
 
@@ -108,6 +122,15 @@ mod tests {
         };
         live.append((0..48).map(frame).collect(), None).unwrap();
         live
+    }
+
+    #[test]
+    fn handover_takes_a_bounded_amount_of_video() {
+        let mounts = [mount(750_000), mount(2_500_000)];
+        shrink_for_handover(&mounts[..1]);
+        assert_eq!(mounts[0].with_log(|log| log.frames().count()), 48);
+        shrink_for_handover(&mounts);
+        assert!((HANDOVER_BYTES_MAX / 2..=HANDOVER_BYTES_MAX).contains(&bytes_of(&mounts)));
     }
 
     #[test]

@@ -13,6 +13,11 @@ fn is_video(log: &MountLoad) -> bool {
 }
 
 impl LiveMount {
+    /// Whether this node's own log shows that the mount carries video.
+    pub(crate) fn has_video_log(&self) -> bool {
+        is_video(&self.load())
+    }
+
     /// Whether the mount carries video. Without a report from its origin, the other nodes' reports decide.
     pub(crate) fn is_video(&self, view: &ClusterView) -> bool {
         let name = self.name();

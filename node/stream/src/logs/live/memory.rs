@@ -1,6 +1,6 @@
 //! The memory that a mount's buffers use, and how they shrink.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use autoradio_media::MountLog;
 
@@ -20,6 +20,11 @@ impl LiveMount {
     /// Counts the window's segments as one of this mount's buffers.
     pub(in crate::logs) fn set_window(&self, window: &Arc<Window>) {
         *self.window.lock().expect(UNPOISONED) = Arc::downgrade(window);
+    }
+
+    /// Stops counting and shrinking the HLS segments.
+    pub(crate) fn forget_window(&self) {
+        *self.window.lock().expect(UNPOISONED) = Weak::new();
     }
 
     fn window(&self) -> Option<Arc<Window>> {
