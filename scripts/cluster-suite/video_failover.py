@@ -1,8 +1,10 @@
 """HLS players of a video mount while nodes die. The encoder sends RTMP to `radioctl send`."""
 
 import argparse
+import collections
 import itertools
 import re
+import statistics
 import time
 from pathlib import Path
 
@@ -107,6 +109,10 @@ def video_failover(options: argparse.Namespace) -> None:
         late_stalls = stalls_during(players, VIEWERS_POWER_CUT_S)
         testbed("kill", "client")
         pictures, lost, repeated, offset_ms = inspect(recording)
+        log = cluster.log("hls.js").read_text()
+    downloads_ms = [int(it) for it in re.findall(r"DOWNLOADED in (\d+)", log)]
+    errors = collections.Counter(re.findall(r'"ERROR (\w+)', log))
+    print(f"hls.js downloaded a segment in {statistics.mean(downloads_ms):.0f} ms on average; errors: {dict(errors)}")
     tables.header("deaths with a stall", "of the origin", "of the viewer's node")
     for player in players:
         tables.row(player.name, *(f"{stalled[player.name, role]} of {options.deaths}" for role in ROLES))

@@ -19,6 +19,9 @@ PAGE = """<video autoplay></video><script src="HLS_JS"></script><script>
 const video = document.querySelector("video"), hls = new Hls({ enableWorker: false });
 video.onwaiting = () => video.played.length && console.log("STALLED");
 video.ontimeupdate = () => console.log("PLAYING");
+hls.on(Hls.Events.ERROR, (_, { details }) => console.log(`ERROR ${details}`));
+hls.on(Hls.Events.FRAG_LOADED, (_, { frag: { stats: { loading } } }) =>
+  console.log(`DOWNLOADED in ${Math.round(loading.end - loading.first)} ms`));
 hls.loadSource(location.hash.slice(1));
 hls.attachMedia(video);
 </script>"""

@@ -187,7 +187,7 @@ fn http_listen(options: &Options, facts: &HostFacts) -> Result<Vec<SocketAddr>, 
     if options.http_listen.is_empty() {
         return Ok(wildcard_addresses(facts, 80));
     }
-    addresses("http-listen", &options.http_listen).map(|given| activated(facts, given))
+    addresses("http-listen", 80, &options.http_listen).map(|given| activated(facts, given))
 }
 
 /// The IPv4 and IPv6 wildcard addresses for a port. A machine may have only IPv6.
@@ -198,7 +198,7 @@ fn wildcard_addresses(facts: &HostFacts, port: u16) -> Vec<SocketAddr> {
 }
 
 fn rtmp_listen(options: &Options) -> Result<Vec<SocketAddr>, ConfigError> {
-    if options.rtmp_listen == ["none"] { Ok(Vec::new()) } else { addresses("rtmp-listen", &options.rtmp_listen) }
+    if options.rtmp_listen == ["none"] { Ok(Vec::new()) } else { addresses("rtmp-listen", 1935, &options.rtmp_listen) }
 }
 
 fn dns_listen(options: &Options, facts: &HostFacts, public_ips: &[IpAddr]) -> Result<Vec<SocketAddr>, ConfigError> {
@@ -206,7 +206,7 @@ fn dns_listen(options: &Options, facts: &HostFacts, public_ips: &[IpAddr]) -> Re
         return Ok(Vec::new());
     }
     if !options.dns_listen.is_empty() {
-        return addresses("dns-listen", &options.dns_listen);
+        return addresses("dns-listen", 53, &options.dns_listen);
     }
     // Avoid the wildcard: on a host with several addresses, UDP responses could leave from the wrong one.
     let here: Vec<IpAddr> = public_ips.iter().copied().filter(|ip| facts.local_ips.contains(ip)).collect();
@@ -218,9 +218,16 @@ fn dns_listen(options: &Options, facts: &HostFacts, public_ips: &[IpAddr]) -> Re
     Ok(ips.into_iter().map(|ip| SocketAddr::new(ip, 53)).collect())
 }
 
-pub(super) fn addresses(option: &'static str, given: &[String]) -> Result<Vec<SocketAddr>, ConfigError> {
+pub(super) fn addresses(
+    option: &'static str,
+    usual_port: u16,
+    given: &[String],
+) -> Result<Vec<SocketAddr>, ConfigError> {
     let parse = |text: &String| {
-        text.parse().map_err(|_| invalid_option(option, text, "expected ADDR:PORT, such as 0.0.0.0:80 or [::]:80"))
+        let port = text.trim_start_matches(':').parse().unwrap_or(usual_port);
+        text.parse().map_err(|_| {
+            invalid_option(option, text, format!("expected ADDR:PORT, such as 0.0.0.0:{port} or [::]:{port}"))
+        })
     };
     given.iter().filter(|text| !text.is_empty()).map(parse).collect()
 }

@@ -120,6 +120,7 @@ fn each_wrong_option_says_what_would_be_right() {
     insta::assert_snapshot!(error("--https-cert-file=a"), @"--https-cert-file: --https-key-file is also required");
     insta::assert_snapshot!(error("--hold=soon"), @r#"--hold "soon": give a duration, such as 30s, 2m or 500ms"#);
     insta::assert_snapshot!(error("--icecast=icecast2"), @r#"--icecast "icecast2": expected auto, off, or the program's absolute path"#);
+    assert!(error("--rtmp-listen=yes").contains("0.0.0.0:1935"));
     insta::assert_snapshot!(error("--http-listen=80"), @r#"--http-listen "80": expected ADDR:PORT, such as 0.0.0.0:80 or [::]:80"#);
     insta::assert_snapshot!(error("--initial-cluster=a"), @r#"--initial-cluster "a": give name=http://host:2380"#);
     insta::assert_snapshot!(error("--initial-cluster=a=http://a:1,a=http://b:1"), @r#"--initial-cluster "a=http://b:1": each name and each URL may appear only once"#);

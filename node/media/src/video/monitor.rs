@@ -33,7 +33,7 @@ pub enum Warning {
     Codec(String),
     /// Key frames are more than [`KEY_FRAME_INTERVAL_MAX_S`] apart.
     #[error(
-        "sends key frames more than {KEY_FRAME_INTERVAL_MAX_S} s apart, which is too long for HLS; set the encoder's keyframe interval to 2 s (OBS: Settings > Output > Keyframe Interval; ffmpeg: -g with twice the frame rate)"
+        "sends key frames more than {KEY_FRAME_INTERVAL_MAX_S} s apart or no picture at all, which stalls HLS; check the video input, and set the encoder's keyframe interval to 2 s (OBS: Settings > Output > Keyframe Interval; ffmpeg: -g with twice the frame rate)"
     )]
     KeyFrameInterval,
     /// The bit rate is above [`BITRATE_MAX`].

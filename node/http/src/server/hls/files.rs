@@ -271,7 +271,7 @@ fn unsupported_codec(window: &Window) -> RefusalReason {
         (window.live().name(), window.live().with_log(Format::of).map(|it| it.name()).unwrap_or_default());
     let why = if resolution(&format).is_some() || format.starts_with("video/") {
         format!(
-            "HLS carries H.264, VP9 and AV1 video with AAC or Opus, and {mount} uses another codec; set the encoder to H.264 and AAC"
+            "HLS carries H.264, VP9 and AV1 video with AAC or Opus, and {mount} uses another codec; set the encoder to H.264 and AAC, or reconnect it if it connected before an upgrade"
         )
     } else {
         format!(
