@@ -12,7 +12,7 @@ use tokio::time::Instant;
 const BATCH: u32 = 14;
 /// The longest pause between two batches of accepted connections. With a pause this long, 1% of the HLS listeners have
 /// a request waiting in the accept queue at any time.
-pub(crate) const PAUSE_MAX: Duration = Duration::from_millis(40);
+const PAUSE_MAX: Duration = Duration::from_millis(40);
 /// The range of polls per second in which the accept loop pauses to batch connections. Below this range,
 /// accepting uses almost no CPU. Above it, connections arrive in batches even without a pause.
 const RATES: std::ops::Range<u32> = 100..10_000;

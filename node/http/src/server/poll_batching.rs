@@ -21,8 +21,10 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{accept_batching::PAUSE_MAX, transport::Transport};
+use super::transport::Transport;
 
+/// The pause between two batches. It is short beside the time for which the responses are cached.
+const PAUSE: Duration = Duration::from_millis(100);
 /// A connection that polls more often belongs to a proxy or a load test, whose throughput the pauses would limit.
 const POLL_INTERVAL_MIN: Duration = Duration::from_secs(1);
 
@@ -71,7 +73,7 @@ impl BatchDriver {
 }
 
 fn drive(handle: &OnceLock<Handle>, stop: &CancellationToken) -> io::Result<()> {
-    let runtime = Builder::new_current_thread().enable_io().on_thread_park(|| std::thread::sleep(PAUSE_MAX)).build()?;
+    let runtime = Builder::new_current_thread().enable_io().on_thread_park(|| std::thread::sleep(PAUSE)).build()?;
     handle.get_or_init(|| runtime.handle().clone());
     runtime.block_on(stop.cancelled());
     Ok(())
