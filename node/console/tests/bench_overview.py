@@ -7,23 +7,25 @@ import support
 
 MOUNTS = int(os.environ["BENCH_MOUNTS"])
 PLAYING = int(os.environ["BENCH_PLAYING"])
-LOADS = 5
+LOADS = 9
 # radioctl must finish each batch within the harness's timeout.
 BATCH_MOUNTS = 100
+# Each load gets a new window, and Chromium keeps both cores busy for a while after opening one.
+WINDOW_OPENING_MS = 3000
 GOAL_BYTES = 300_000
 GOAL_MS = 1000
-# Chromium's emulation: latency in milliseconds, and throughput in bytes per second or -1 for no limit.
+# Chromium's emulation: latency in milliseconds, and throughput in bytes per second.
 NETWORKS = {
-    "loopback": {"latency": 0, "downloadThroughput": -1, "uploadThroughput": -1},
+    "loopback": None,
     "20 Mbit/s, 30 ms": {"latency": 30, "downloadThroughput": 2_500_000, "uploadThroughput": 625_000},
 }
 # Resolves after the first frame that shows the mounts, the nodes and the chart.
 RENDERED = """window.rendered = new Promise(resolve => {
     const parts = ["[aria-label=Mounts] tbody tr", "[aria-label=Nodes] tbody tr", ".chart-line"];
-    const check = () => parts.every(part => document.querySelector(part))
-        ? setTimeout(() => resolve(performance.now()))
-        : requestAnimationFrame(check);
-    check();
+    new MutationObserver(() => {
+        if (!parts.every(part => document.querySelector(part))) return;
+        requestAnimationFrame(() => setTimeout(() => resolve(performance.now())));
+    }).observe(document, { childList: true, subtree: true });
     setTimeout(() => resolve(Infinity), 30000);
 })"""
 
@@ -41,16 +43,18 @@ class OverviewBenchmark(support.BrowserTest):
             self.cluster.radioctl("apply", "--file", "-", stdin="".join(tables))
 
     def load(self, cookies, network):
-        """Returns the bytes received, including headers, and the milliseconds until the overview is rendered."""
-        page, sizes = self.new_page(storage_state=cookies), []
-        devtools = page.context.new_cdp_session(page)
-        devtools.on("Network.loadingFinished", lambda event: sizes.append(event["encodedDataLength"]))
-        devtools.send("Network.enable")
-        devtools.send("Network.emulateNetworkConditions", {"offline": False, **network})
+        """Returns the bytes received, with 300 per header, and the milliseconds until the overview is rendered."""
+        page = self.new_page(storage_state=cookies)
+        if network:
+            devtools = page.context.new_cdp_session(page)
+            devtools.send("Network.enable")
+            devtools.send("Network.emulateNetworkConditions", {"offline": False, **network})
         page.add_init_script(RENDERED)
+        page.wait_for_timeout(WINDOW_OPENING_MS)
         page.goto(f"{self.cluster.url()}/admin/", wait_until="commit")
         rendered_ms = page.evaluate("rendered")
-        page.close()
+        sizes = page.evaluate("performance.getEntries().map(entry => entry.transferSize ?? 0)")
+        page.context.close()
         return sum(sizes), rendered_ms
 
     def test_overview(self):

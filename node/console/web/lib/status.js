@@ -42,6 +42,7 @@ const events = new EventTarget();
 let latest;
 /** @type {unknown} */
 let failure;
+let firstPoll = Promise.resolve();
 
 /** The latest status, if one has arrived. */
 export const clusterStatus = () => latest;
@@ -49,7 +50,7 @@ export const clusterStatus = () => latest;
 export const statusFailure = () => failure;
 
 /** @param {AbortSignal} signal */
-export async function refreshStatus(signal) {
+async function refreshStatus(signal) {
   try {
     latest = await api.get("status", { signal });
     failure = undefined;
@@ -60,10 +61,19 @@ export async function refreshStatus(signal) {
   events.dispatchEvent(new Event("change"));
 }
 
+/**
+ * Waits for the first status, and requests it again if the first poll failed.
+ * @param {AbortSignal} signal
+ */
+export async function awaitStatus(signal) {
+  await firstPoll;
+  if (!latest) await refreshStatus(signal);
+}
+
 /** @param {AbortSignal} signal */
 export function watchStatus(signal) {
   latest = failure = undefined;
-  refreshStatus(signal);
+  firstPoll = refreshStatus(signal);
   repeat(POLL_INTERVAL_MS, signal, () => refreshStatus(signal));
 }
 

@@ -4,7 +4,7 @@ import { api, errorText } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
 import { formatBitrate, formatDuration, formatNumber, plural } from "../lib/format.js";
 import { mountHref } from "../lib/page.js";
-import { clusterStatus, onStatus, refreshStatus, statusFailure } from "../lib/status.js";
+import { awaitStatus, clusterStatus, onStatus, statusFailure } from "../lib/status.js";
 import { table } from "../lib/table.js";
 import { announce } from "../lib/toast.js";
 import { badge, card, meter, notice, pageHeader, stat } from "../lib/ui.js";
@@ -115,7 +115,7 @@ export default async function render(page) {
   const [stats, health] = [h("div", { class: "stats" }), h("span")];
   const [mounts, nodes, problems, chart] = [mountTable(10), nodeTable(), problemCard(), listenerChart(page)];
   /** @type {[MountRow[], unknown]} */
-  let [rows] = await Promise.all([api.all("mounts", { signal }), clusterStatus() ?? refreshStatus(signal)]);
+  let [rows] = await Promise.all([api.all("mounts", { signal }), awaitStatus(signal)]);
   if (!clusterStatus()) throw new Error(errorText(statusFailure()));
 
   let previousHealth = clusterStatus()?.health;

@@ -6,7 +6,7 @@ import { field, form, select } from "../../lib/form.js";
 import { formatDateTime } from "../../lib/format.js";
 import { urlPath } from "../../lib/page.js";
 import { canEdit } from "../../lib/session.js";
-import { clusterStatus, refreshStatus } from "../../lib/status.js";
+import { awaitStatus, clusterStatus } from "../../lib/status.js";
 import { card, copyField, notice } from "../../lib/ui.js";
 import { hasVideo } from "../parts/ffmpeg.js";
 
@@ -56,7 +56,7 @@ function cards(mount, query) {
 
 /** @param {import("./mount.js").MountView} view */
 export async function shareTab({ mount, page }) {
-  if (!clusterStatus()) await refreshStatus(page.signal);
+  await awaitStatus(page.signal);
   if (!mount.settings.private) return [h("div", { class: "columns level" }, cards(mount, ""))];
   if (!canEdit(mount.name)) return [notice("info", "This mount is private. Ask an operator for a signed link.")];
   const [expiry, links] = [h("div", { "aria-live": "polite" }), h("div", { class: "columns level" })];
