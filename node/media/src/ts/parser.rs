@@ -74,7 +74,8 @@ impl TsParser {
         }
         let rest = std::mem::take(&mut self.held);
         self.skipped += rest.len() as u64;
-        self.finish_mode(!rest.is_empty(), &mut cuts);
+        // Junk at the end may have replaced packets, whether or not it has been skipped yet.
+        self.finish_mode(!rest.is_empty() || self.stride.is_none(), &mut cuts);
         cuts
     }
 

@@ -63,6 +63,16 @@ fn every_format_continues_in_sync_after_a_reconnect() {
 }
 
 #[test]
+fn length_of_trailing_junk_does_not_change_the_frames() {
+    if !require_program("ffmpeg") {
+        return;
+    }
+    let stream = clip(&format!("{H264} -f mpegts"));
+    let with_junk = |bytes| cuts(TS, &[&stream[..], &vec![0; bytes]].concat());
+    assert!((200..2_000).step_by(200).all(|bytes| with_junk(bytes) == with_junk(1)));
+}
+
+#[test]
 fn sender_that_resumes_at_any_frame_changes_no_byte() {
     if !require_program("ffmpeg") {
         return;
