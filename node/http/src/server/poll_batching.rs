@@ -40,13 +40,15 @@ pub(crate) struct PollDetector {
 }
 
 impl PollDetector {
-    /// Records a request, and returns whether the next one may wait for a batch.
+    /// Records a request, and returns whether the next one may wait for a batch. That takes two polls in a row, because a
+    /// page that is loading and a proxy both mix polls with other requests.
     pub(crate) fn record(&mut self, path: &str, now: Instant) -> bool {
-        is_polled(path) && self.last_poll.replace(now).is_none_or(|last| now >= last + POLL_INTERVAL_MIN)
+        let previous = std::mem::replace(&mut self.last_poll, is_polled(path).then_some(now));
+        previous.zip(self.last_poll).is_some_and(|(previous, this)| this >= previous + POLL_INTERVAL_MIN)
     }
 }
 
-/// The IO driver for polling clients. Its thread starts with the first poll, and ends when the node stops.
+/// The IO driver for polling clients. Its thread starts with the first such client, and ends when the node stops.
 pub(crate) struct BatchDriver {
     start: Once,
     handle: Arc<OnceLock<Handle>>,
@@ -160,11 +162,12 @@ mod tests {
     fn only_slow_polls_are_batched() {
         let (mut detector, start) = (PollDetector::default(), Instant::now());
         for (at_ms, path, expected) in [
-            (0, "/api/nowplaying/live_mp3", true),
+            (0, "/api/nowplaying/live_mp3", false),
             (5_000, "/api/nowplaying_static/live_mp3.json", true),
             (5_010, "/api/nowplaying", false),
             (9_000, "/api/v1/status", false),
-            (10_000, "/api/nowplaying", true),
+            (10_000, "/api/nowplaying", false),
+            (15_000, "/api/nowplaying", true),
         ] {
             assert_eq!(detector.record(path, start + Duration::from_millis(at_ms)), expected, "{at_ms}");
         }

@@ -250,24 +250,22 @@ async fn connection_that_has_polled_can_still_play_a_stream() {
     let station = Station::start().await;
     let mounted = create(station.context(), "/live", MountSettings::default()).await;
     let mut sender = source(station.context(), &mounted, "/live", "").await;
-    sender.write_all(&frames(0..50)).await.unwrap();
-    wait_for_frames(station.context()).await;
-    // The first poll only starts the driver for polling clients.
-    for _ in 0..3 {
-        let (mut client, connection) = h2::client::handshake(station.connect("h2").await).await.unwrap();
-        let _connection = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(connection));
-        let mut http1 = station.connect("http/1.1").await;
-        for path in ["/api/nowplaying", "/live"] {
-            let request = Request::get(format!("https://radio.test{path}")).body(()).unwrap();
-            let response = timeout(TIMEOUT, client.send_request(request, true).unwrap().0).await.unwrap().unwrap();
-            assert_eq!(response.status(), 200);
-            assert!(!timeout(TIMEOUT, response.into_body().data()).await.unwrap().unwrap().unwrap().is_empty());
+    let (mut client, connection) = h2::client::handshake(station.connect("h2").await).await.unwrap();
+    let _connection = tokio_util::task::AbortOnDropHandle::new(tokio::spawn(connection));
+    let mut http1 = station.connect("http/1.1").await;
+    for path in ["/api/nowplaying"; 3].into_iter().chain(["/live"]) {
+        sender.write_all(&frames(0..50)).await.unwrap();
+        // Faster polls are not batched.
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+        let request = Request::get(format!("https://radio.test{path}")).body(()).unwrap();
+        let response = timeout(TIMEOUT, client.send_request(request, true).unwrap().0).await.unwrap().unwrap();
+        assert_eq!(response.status(), 200);
+        assert!(!timeout(TIMEOUT, response.into_body().data()).await.unwrap().unwrap().unwrap().is_empty());
 
-            http1.write_all(format!("GET {path} HTTP/1.1\r\nHost: radio.test\r\n\r\n").as_bytes()).await.unwrap();
-            let mut received = Vec::new();
-            while !received.ends_with(b" 200 OK\r\n") {
-                received.push(timeout(TIMEOUT, http1.read_u8()).await.unwrap().unwrap());
-            }
+        http1.write_all(format!("GET {path} HTTP/1.1\r\nHost: radio.test\r\n\r\n").as_bytes()).await.unwrap();
+        let mut received = Vec::new();
+        while !received.ends_with(b" 200 OK\r\n") {
+            received.push(timeout(TIMEOUT, http1.read_u8()).await.unwrap().unwrap());
         }
     }
     station.cluster.shutdown().await;
