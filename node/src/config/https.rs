@@ -25,7 +25,7 @@ pub(super) fn resolve(options: &Options, facts: &HostFacts, http: &[SocketAddr])
     let listen = match options.https_listen.as_slice() {
         [] => http.iter().map(|http| SocketAddr::new(http.ip(), PORT)).collect::<BTreeSet<_>>().into_iter().collect(),
         [none] if none == "none" => Vec::new(),
-        given => addresses("https-listen", 443, given)?,
+        given => addresses("https-listen", PORT, given)?,
     };
     let given = |path: &Option<PathBuf>| path.clone().filter(|path| !path.as_os_str().is_empty());
     let files = match (given(&options.https_cert_file), given(&options.https_key_file)) {

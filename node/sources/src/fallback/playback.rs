@@ -86,6 +86,7 @@ pub(super) async fn play_fallbacks(
         }
         let (titles, _) = mpsc::channel(1);
         let seat = SourceControl {
+            connected: Instant::now(),
             priority: FALLBACK_PRIORITY,
             titles,
             stop: stop.child_token(),

@@ -39,6 +39,7 @@ impl Puller<'_> {
         let Fetch { station, mut bytes, titles, title_sender: told, mut failure, copy_task: _copying } = fetch;
         let ctx = self.ctx().clone();
         let seat = SourceControl {
+            connected: tokio::time::Instant::now(),
             priority: RELAY_PRIORITY,
             titles: told,
             stop: self.stop.child_token(),

@@ -31,7 +31,16 @@ pub(super) enum Start {
 /// Creates a source's control channels, and the queue through which its pump receives titles.
 pub(super) fn new_seat(ctx: &Context, priority: i32) -> (SourceControl, mpsc::Receiver<Title>) {
     let (titles, receiver) = mpsc::channel(TITLES_MAX);
-    (SourceControl { priority, titles, stop: ctx.stop.child_token(), displace: CancellationToken::new() }, receiver)
+    (
+        SourceControl {
+            connected: tokio::time::Instant::now(),
+            priority,
+            titles,
+            stop: ctx.stop.child_token(),
+            displace: CancellationToken::new(),
+        },
+        receiver,
+    )
 }
 
 /// A source that was accepted, but whose client has not received the response yet.

@@ -12,13 +12,10 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{Credentials, Ingest, IngestError};
-use crate::{Context, schedule::EARLY_MS};
+use crate::{Context, logs::TITLE_LEAD_MAX, schedule::EARLY_MS};
 
 /// How long the origin may take to set a title.
 const ORIGIN_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a title waits for its source to go on air. Encoders send their first title while they connect, and
-/// automation software sends it even earlier.
-const SOURCE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The initial and the maximum delay between attempts to set a waiting title.
 const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
@@ -110,7 +107,7 @@ impl Ingest {
 fn source_timeout(ctx: &Context, mount: &MountName, dj: Option<&str>) -> Duration {
     let catalog = ctx.raft.catalog();
     let has_slots = dj.and_then(|dj| catalog.mounts.get(mount)?.djs.get(dj)).is_some_and(|dj| !dj.slots.is_empty());
-    SOURCE_TIMEOUT + Duration::from_millis(if has_slots { EARLY_MS } else { 0 })
+    TITLE_LEAD_MAX + Duration::from_millis(if has_slots { EARLY_MS } else { 0 })
 }
 
 /// Whether the DJ's source is on air, or `None` if the mount has no claim. If `dj` is `None`, checks for any source

@@ -16,7 +16,10 @@ use autoradio_media::{
 use autoradio_placement::MountLoad;
 use autoradio_text::Title;
 use bytes::Bytes;
-use tokio::sync::{mpsc, watch};
+use tokio::{
+    sync::{mpsc, watch},
+    time::Instant,
+};
 use tokio_util::sync::CancellationToken;
 use tracing_mutex::stdsync::{Mutex, RwLock};
 
@@ -46,6 +49,7 @@ pub(crate) use memory::Floor;
 use playout::Playout;
 pub use source_handle::SourceHandle;
 pub use source_handle::WaitingSource;
+pub(crate) use titles::TITLE_LEAD_MAX;
 
 /// A mount is live if it has received a frame within this time.
 const LIVE_WITHIN: Duration = Duration::from_secs(2);
@@ -79,6 +83,8 @@ pub struct SourceState {
 /// The channels that control a source while it holds a mount's source slot.
 #[derive(Clone, Debug)]
 pub struct SourceControl {
+    /// When the source connected, which may be long before it goes on air.
+    pub connected: Instant,
     /// The priority in the source's claim.
     pub priority: i32,
     /// Delivers titles that are set outside the stream, such as through `/admin/metadata`.
@@ -403,7 +409,7 @@ impl LiveMount {
             epoch_began: now,
             is_dead_air: false,
             control: control.clone(),
-            title_order: titles::TitleOrder::default(),
+            title_order: titles::TitleOrder::new(control.connected),
         });
         Some(SourceHandle { live: self.clone() })
     }

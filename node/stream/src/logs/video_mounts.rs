@@ -1,6 +1,6 @@
 //! Tells video mounts from audio mounts. Video yields to audio when memory or bandwidth is short.
 
-use autoradio_media::{buffer_size::is_high_rate, video};
+use autoradio_media::{Format, buffer_size::is_high_rate, video};
 use autoradio_placement::{ClusterView, MountLoad};
 
 use super::LiveMount;
@@ -15,7 +15,7 @@ fn is_video(log: &MountLoad) -> bool {
 impl LiveMount {
     /// Whether this node's own log shows that the mount carries video.
     pub(crate) fn has_video_log(&self) -> bool {
-        is_video(&self.load())
+        is_video(&self.load()) || self.with_log(Format::of).is_some_and(|format| format.picture_size().is_some())
     }
 
     /// Whether the mount carries video. Without a report from its origin, the other nodes' reports decide.

@@ -73,8 +73,13 @@ fn frames_of_a_deleted_mount_are_rejected_by_its_successor() {
 fn replaced_source_does_not_get_its_successors_title() {
     let live = Arc::new(LiveMount::new(MountName::parse("/live").unwrap(), 1, AwakeClock::default()));
     let (titles, mut received) = mpsc::channel(4);
-    let control =
-        SourceControl { priority: 0, titles, stop: CancellationToken::new(), displace: CancellationToken::new() };
+    let control = SourceControl {
+        connected: Instant::now(),
+        priority: 0,
+        titles,
+        stop: CancellationToken::new(),
+        displace: CancellationToken::new(),
+    };
     for (epoch, is_accepted) in [(4, false), (5, true)] {
         let source = live.take_source(&control).unwrap();
         source.set_epoch(epoch);

@@ -7,19 +7,29 @@ use tokio::time::Instant;
 
 use super::{LiveMount, UNPOISONED};
 
+/// How long before a source connects its first title may arrive. Encoders send it while they connect, and automation
+/// software sends it even earlier.
+pub(crate) const TITLE_LEAD_MAX: Duration = Duration::from_secs(60);
+
 /// Orders the titles of one source. Titles that have waited for the source at several nodes arrive in any order.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct TitleOrder {
     /// When the newest title arrived here, and how long it had waited by then.
-    newest: Option<(Instant, Duration)>,
+    newest: (Instant, Duration),
 }
 
 impl TitleOrder {
+    /// Titles from long before `connected` belong to an earlier connection, such as a sound check.
+    pub(super) fn new(connected: Instant) -> Self {
+        Self { newest: (connected, TITLE_LEAD_MAX) }
+    }
+
     /// Records a title that has waited for `age`. Returns false if a newer title has arrived before it.
     fn record(&mut self, now: Instant, age: Duration) -> bool {
-        let is_newest = self.newest.is_none_or(|(arrived, waited)| age <= waited.saturating_add(now - arrived));
+        let (arrived, waited) = self.newest;
+        let is_newest = age <= waited.saturating_add(now - arrived);
         if is_newest {
-            self.newest = Some((now, age));
+            self.newest = (now, age);
         }
         is_newest
     }
@@ -61,10 +71,17 @@ mod tests {
 
     #[test]
     fn title_that_has_waited_does_not_replace_a_newer_one() {
-        let (mut order, start) = (TitleOrder::default(), Instant::now());
-        for (at_s, age_s, is_set) in
-            [(0, 300, true), (0, 600, false), (1, 100, true), (2, 0, true), (2, 0, true), (3, 2, false)]
-        {
+        let connected = Instant::now();
+        let (mut order, start) = (TitleOrder::new(connected), connected + Duration::from_secs(600));
+        for (at_s, age_s, is_set) in [
+            (0, 700, false),
+            (0, 300, true),
+            (0, 600, false),
+            (1, 100, true),
+            (2, 0, true),
+            (2, 0, true),
+            (3, 2, false),
+        ] {
             assert_eq!(order.record(start + Duration::from_secs(at_s), Duration::from_secs(age_s)), is_set, "{age_s}");
         }
     }
