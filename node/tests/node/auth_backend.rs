@@ -19,7 +19,7 @@ use crate::support::TIMEOUT;
 /// A request's form. The header `Authorization` is among the fields.
 pub(crate) type Form = BTreeMap<String, String>;
 
-/// Admits the password `secret` and the query `token=good`. The user `brief` gets a time limit of one second, the user
+/// Admits the password `secret` and the query `token=good`. The user `brief` gets a time limit of three seconds, the user
 /// `crash` gets status 500, and the user `hang` gets no response.
 pub(crate) struct Backend {
     pub(crate) url: String,
@@ -83,7 +83,8 @@ async fn respond(mut stream: TcpStream, forms: watch::Sender<Vec<Form>>) {
         "hang" => return std::future::pending().await,
         "crash" => "500 Internal Server Error",
         "spent" => "200 OK\r\nicecast-auth-user: 1\r\nicecast-auth-timelimit: 0",
-        "brief" => "200 OK\r\nicecast-auth-user: 1\r\nicecast-auth-timelimit: 1",
+        // Icecast counts whole seconds, and responds with 404 if the limit expires before its first write.
+        "brief" => "200 OK\r\nicecast-auth-user: 1\r\nicecast-auth-timelimit: 3",
         _ if form["pass"] == "secret" || form["mount"].contains("token=good") => "200 OK\r\nicecast-auth-user: 1",
         _ => "200 OK\r\nicecast-auth-message: unknown",
     };
