@@ -45,8 +45,16 @@ pub(super) async fn resume_after(live: &LiveMount, after: Position, subscriber_l
     {
         return recent.max(after);
     }
-    if live.source().is_some() {
-        live.set_needs_merge(true);
+    if let Some(source) = live.source() {
+        // Share a merge epoch that has just begun for another subscriber. A second one would end its Ogg chain after one
+        // page, and ffmpeg gives such a chain wrong time stamps.
+        let has_just_begun = |log: &MountLog| {
+            log.epoch_start(source.epoch).is_some_and(|start| start.continues.is_none())
+                && log.newest().is_none_or(|newest| newest.epoch < source.epoch)
+        };
+        if !live.with_log(has_just_begun) {
+            live.set_needs_merge(true);
+        }
         if let Ok(Some(first)) = timeout(MERGE_TIMEOUT, next_merge_point(live, merge)).await {
             return first.before().max(after);
         }
