@@ -130,8 +130,7 @@ pub fn route(head: &RequestHead) -> Route {
     route_among(head, &|_| false)
 }
 
-/// Like [`route`], but an existing mount takes precedence over a built-in page with the same path. Such a mount was
-/// created before the page was added.
+/// Like [`route`], but an existing mount takes precedence over a built-in page with the same path.
 #[must_use]
 pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -> Route {
     let is_built_in = |path: &str| {

@@ -98,7 +98,7 @@ pub use origin::{
 pub use quota::{Admission, INTERNAL_RESERVE_BYTES, QUOTA_DEFAULT_BYTES, StoreSize};
 pub use refusal::Refusal;
 pub use relay::Relay;
-pub use reserved::{RESERVED_FOLDERS, RESERVED_PAGES, RESERVED_SUFFIXES, is_built_in_path};
+pub use reserved::{RESERVED_FOLDERS, RESERVED_SUFFIXES, UNRESERVED_PAGES, is_built_in_path};
 pub use response::{ApplyResult, Response};
 pub use rules::Rules;
 pub use schema::changes_configuration;

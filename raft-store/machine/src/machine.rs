@@ -14,7 +14,6 @@ use crate::{
     budget::Budget,
     first_release, member,
     mvcc::Mvcc,
-    rules,
     schema::{self, KeyKind},
     span::Span,
     txn, values,
@@ -190,7 +189,8 @@ impl Machine {
 
     pub(crate) fn check_put(&self, key: &[u8], value: &[u8], lease: LeaseId) -> Result<(), Refusal> {
         if let KeyKind::Mount(name) = schema::kind(key)?
-            && rules::rejects_mount_path(self.level, name.as_str())
+            && self.level < Level::THIRD
+            && name.check_not_reserved().is_err()
         {
             return Err(schema::invalid(key, format!("{name} is used by the node itself; choose another path")));
         }

@@ -35,27 +35,3 @@ impl Rules {
         std::iter::once(first).chain(second)
     }
 }
-
-/// Whether `apply` rejects a mount at this path.
-///
-/// Below level 3, `apply` rejects the paths that were reserved before that level was introduced. Existing logs contain
-/// such rejected writes, so this list must never change. The paths that are reserved today are in `reserved.rs`.
-pub(crate) fn rejects_mount_path(level: Level, path: &str) -> bool {
-    const FOLDERS: [&str; 11] = [
-        "/_stream",
-        "/admin",
-        "/admin.cgi",
-        "/metrics",
-        "/healthz",
-        "/status.json",
-        "/status-json.xsl",
-        "/.well-known",
-        "/api",
-        "/static",
-        "/favicon.ico",
-    ];
-    const SUFFIXES: [&str; 4] = [".m3u", ".m3u8", ".pls", ".xspf"];
-    level < Level::THIRD
-        && (FOLDERS.iter().any(|folder| crate::reserved::is_within(path, folder))
-            || SUFFIXES.iter().any(|suffix| path.ends_with(suffix)))
-}

@@ -13,8 +13,8 @@ pub const HEALTH_PATH: &str = "/healthz";
 /// The path of the web console.
 pub const CONSOLE_PATH: &str = "/admin/";
 
-/// Paths that are reserved although no route uses them.
-pub const UNUSED_RESERVED_PATHS: [&str; 5] = ["/.well-known", "/debug", "/favicon.ico", "/readyz", "/robots.txt"];
+/// Built-in paths that no route uses.
+pub const UNUSED_BUILT_IN_PATHS: [&str; 4] = ["/.well-known", "/favicon.ico", "/readyz", "/robots.txt"];
 
 /// One route.
 #[derive(Clone, Copy, Debug)]

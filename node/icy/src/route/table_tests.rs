@@ -6,7 +6,7 @@ use crate::{
     head::{HeadResult, parse_head},
     paths::STREAM_PREFIX,
 };
-use autoradio_machine::{Catalog, Mount, MountName, RESERVED_FOLDERS, RESERVED_PAGES, RESERVED_SUFFIXES};
+use autoradio_machine::{Catalog, Mount, MountName, RESERVED_FOLDERS, RESERVED_SUFFIXES, UNRESERVED_PAGES};
 
 use super::*;
 use crate::{alias, route::Route};
@@ -32,7 +32,8 @@ route, `/server_version.xsl` or `/auth.xsl` takes precedence over the route.
 
 ## Reserved paths
 
-A new mount cannot have a reserved path. A mount that was created before its path was reserved keeps working.
+A mount cannot have a reserved path. No release adds to this list. A mount at the path of another page, such as
+`/player.js`, replaces that page.
 
 ";
 
@@ -64,7 +65,6 @@ fn reference_page() -> String {
     page += NOTES;
     for (label, paths) in [
         ("These paths and everything below them", &RESERVED_FOLDERS[..]),
-        ("Exactly these paths", &RESERVED_PAGES[..]),
         ("Paths that end in", &RESERVED_SUFFIXES[..]),
     ] {
         page += &format!("- {label}: `{}`\n", paths.join("`, `"));
@@ -85,7 +85,7 @@ fn reference_page_is_current() {
 /// The reserved paths must not grow, because any other path may already be a mount.
 #[test]
 fn routes_use_exactly_the_reserved_paths() {
-    let mut paths = BTreeSet::from(UNUSED_RESERVED_PATHS.map(str::to_owned));
+    let mut paths = BTreeSet::from(UNUSED_BUILT_IN_PATHS.map(str::to_owned));
     paths.insert(STREAM_PREFIX.to_owned());
     let mut suffixes = BTreeSet::new();
     // Skip aliases and public panel pages. Their paths are not reserved, so a mount may use them.
@@ -105,7 +105,7 @@ fn routes_use_exactly_the_reserved_paths() {
             _ => {}
         }
     }
-    let reserved: BTreeSet<_> = RESERVED_FOLDERS.into_iter().chain(RESERVED_PAGES).map(str::to_owned).collect();
+    let reserved: BTreeSet<_> = RESERVED_FOLDERS.into_iter().chain(UNRESERVED_PAGES).map(str::to_owned).collect();
     assert_eq!(paths, reserved);
     assert_eq!(suffixes, BTreeSet::from(RESERVED_SUFFIXES.map(str::to_owned)));
 }

@@ -172,8 +172,9 @@ fn an_edit_of_the_webhooks_keeps_unknown_fields_of_the_others() {
 #[test]
 fn a_reserved_path_is_rejected_only_for_a_new_mount() {
     let mut run = cluster();
-    let page = Command::Put(put("autoradio/mounts/player.js", &mount(json!({}))));
-    let user = Command::Put(put(OWN, &mount(json!({"fallback": ["/player.js"]}))));
+    run.raise(Level::THIRD);
+    let page = Command::Put(put("autoradio/mounts/metrics", &mount(json!({}))));
+    let user = Command::Put(put(OWN, &mount(json!({"fallback": ["/metrics"]}))));
     assert!(run.machine.check_values(&page).is_err() && run.machine.check_values(&user).is_err());
     run.ok(page.clone());
     assert_eq!((run.machine.check_values(&page), run.machine.check_values(&user)), (Ok(()), Ok(())));
