@@ -27,7 +27,7 @@ pub use command::{
 };
 pub use refusal::AuthRefusal;
 
-use crate::{LogIndex, Machine, Rules, ranges::Ranges, span::Span};
+use crate::{LogIndex, Machine, Rules, own_keys::Protection, ranges::Ranges, span::Span};
 
 /// The name of the user that must exist before auth is enabled, and of the role that permits everything.
 pub const ROOT: &str = "root";
@@ -133,12 +133,12 @@ impl Auth {
     }
 
     /// The key ranges that the user's roles grant access to: write access if `write` is true, read access otherwise.
-    fn allowed(&self, user: &User, write: bool) -> Vec<Cow<'_, Ranges>> {
-        if self.rules == Rules::FirstRelease {
+    fn allowed(&self, user: &User, write: bool, protection: Protection) -> Vec<Cow<'_, Ranges>> {
+        if !protection.is_complete() {
             let permissions = user.roles.iter().filter_map(|role| self.state.roles.get(role)).flatten();
             let mut ranges = Ranges::default();
             for ((start, end), _) in permissions.filter(|(_, kind)| if write { kind.writes() } else { kind.reads() }) {
-                self.rules.spans(Span { start, end }).for_each(|span| ranges.add(span.start, span.end));
+                protection.spans(Span { start, end }).for_each(|span| ranges.add(span.start, span.end));
             }
             return vec![Cow::Owned(ranges)];
         }

@@ -44,8 +44,13 @@ impl Level {
     /// settings for the console and the public page. Earlier versions would admit a DJ at any time, and would keep a
     /// restricted `/metrics` public.
     pub const SEVENTH: Self = Self(7);
+    /// Protects uploaded files from ranges over all keys, and gives mounts and DJs identities. Earlier versions would
+    /// delete the files, and could not read recordings or history records that carry an identity.
+    ///
+    /// No release has this level yet, so all changes up to the next release share it.
+    pub const EIGHTH: Self = Self(8);
     /// The highest level that this version supports.
-    pub const LATEST: Self = Self::SEVENTH;
+    pub const LATEST: Self = Self::EIGHTH;
 
     /// The level after this one.
     #[must_use]

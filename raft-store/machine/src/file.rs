@@ -1,6 +1,6 @@
 //! Audio files and cover images uploaded to the cluster, stored as keys below `autoradio-files/`.
 //!
-//! Files are stored in ordinary keys, so they are replicated, backed up and counted towards the quota. The keys are
+//! Files are stored in keys, so they are replicated, backed up and counted towards the quota. The keys are
 //! outside `autoradio/`, so that listing that prefix does not return megabytes of audio. A file's chunks are written
 //! first and its name last, so a file is either complete or absent.
 //!

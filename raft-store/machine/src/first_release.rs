@@ -57,17 +57,6 @@ impl Machine {
     }
 }
 
-/// Splits a key range in two at the start of the internal keys. This is needed because a range includes internal keys
-/// only if it starts at one.
-pub(crate) fn split_at_internal_keys(span: Span<'_>) -> (Span<'_>, Option<Span<'_>>) {
-    let own = schema::ROOT.as_bytes();
-    if span.start < own && (span.end == [0] || span.end > own) {
-        (Span { end: own, ..span }, Some(Span { start: own, ..span }))
-    } else {
-        (span, None)
-    }
-}
-
 pub(crate) fn check_txn_size(txn: &TxnRequest) -> Result<(), Refusal> {
     fn within(txn: &TxnRequest, left: usize) -> bool {
         let Some(left) = left.checked_sub(txn.compare.len().max(txn.success.len()).max(txn.failure.len())) else {

@@ -36,6 +36,7 @@ mod mount_rights;
 mod mvcc;
 mod new_cluster;
 mod origin;
+mod own_keys;
 mod quota;
 mod range;
 mod ranges;

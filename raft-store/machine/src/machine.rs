@@ -205,7 +205,7 @@ impl Machine {
             return Err(Refusal::EmptyKey);
         }
         let (mut deleted_keys, mut prev_kvs) = (Vec::new(), Vec::new());
-        let spans = self.rules.spans(Span { start: &request.key, end: &request.range_end });
+        let spans = self.protection().spans(Span { start: &request.key, end: &request.range_end });
         for pair in spans.flat_map(|span| self.store.newest(span)) {
             budget.charge_key()?;
             if request.prev_kv {
@@ -228,7 +228,7 @@ impl Machine {
         while let Some(txn) = left.pop() {
             let mut succeeded = true;
             for compare in &txn.compare {
-                succeeded = succeeded && txn::holds(&self.store, compare, self.rules, budget)?;
+                succeeded = succeeded && txn::holds(&self.store, compare, self.protection(), budget)?;
             }
             paths.push(succeeded);
             let inner = branch(txn, succeeded).iter().filter_map(|op| if let Op::Txn(t) = op { Some(t) } else { None });
@@ -258,7 +258,7 @@ impl Machine {
         let mut responses = Vec::new();
         for op in branch(request, succeeded) {
             responses.push(match op {
-                Op::Range(range) => Response::Range(self.store.range(range, budget)?),
+                Op::Range(range) => Response::Range(self.store.range(range, self.protection(), budget)?),
                 Op::Put(put) => self.put(put, budget)?,
                 Op::Delete(delete) => self.delete(delete, budget)?,
                 Op::Txn(inner) => self.txn(inner, paths, budget)?,

@@ -16,8 +16,13 @@ use imbl::OrdMap;
 
 pub(crate) use self::version::{Pair, Version};
 use crate::{
-    Event, EventKind, KeyValue, LeaseId, RangeRequest, RangeResponse, Refusal, Revision, Value, budget::Budget,
-    file::is_file_chunk, quota::VERSION_BYTES, range::select, schema, span::Span,
+    Event, EventKind, KeyValue, LeaseId, RangeRequest, RangeResponse, Refusal, Revision, Value,
+    budget::Budget,
+    file::is_file_chunk,
+    own_keys::{OWN_PREFIXES, Protection},
+    quota::VERSION_BYTES,
+    range::select,
+    span::Span,
 };
 
 /// The revision of an empty store, as in etcd.
@@ -130,10 +135,9 @@ impl Mvcc {
         self.live.len() + self.tombstones.len()
     }
 
-    /// The number of existing keys, excluding internal ones.
+    /// The number of existing keys, excluding those that the cluster owns.
     pub(crate) fn keys(&self) -> usize {
-        let own = Span { start: schema::ROOT.as_bytes(), end: schema::ROOT_END };
-        self.live.len() - self.newest(own).count()
+        self.live.len() - OWN_PREFIXES.iter().flat_map(|own| self.newest(own.keys)).count()
     }
 
     pub(crate) fn current(&self) -> Revision {
@@ -202,19 +206,24 @@ impl Mvcc {
     }
 
     /// Reads a range, and charges the budget for the keys scanned and the bytes returned.
-    pub(crate) fn range(&self, request: &RangeRequest, budget: &mut Budget) -> Result<RangeResponse, Refusal> {
+    pub(crate) fn range(
+        &self,
+        request: &RangeRequest,
+        protection: Protection,
+        budget: &mut Budget,
+    ) -> Result<RangeResponse, Refusal> {
         if request.key.is_empty() {
             return Err(Refusal::EmptyKey);
         }
         self.check_revision(request.revision)?;
-        let span = Span { start: &request.key, end: &request.range_end };
+        let spans = protection.spans(Span { start: &request.key, end: &request.range_end });
         // Treat a request for the current revision as a read of the newest state, which is faster. Paginating clients
         // pass that revision explicitly.
         let is_now = request.revision <= 0 || (request.revision == self.current && self.pending.is_empty());
         if is_now {
-            select(self.newest(span).map(Some), request, budget)
+            select(spans.flat_map(|span| self.newest(span)).map(Some), request, budget)
         } else {
-            select(self.at(span, request.revision), request, budget)
+            select(spans.flat_map(|span| self.at(span, request.revision)), request, budget)
         }
     }
 

@@ -15,7 +15,7 @@ use crate::{
     auth::Auth,
     machine::{Lease, branch},
     mvcc::Mvcc,
-    schema,
+    own_keys::{OWN_PREFIXES, Protection},
     span::Span,
 };
 
@@ -34,9 +34,8 @@ impl Machine {
     ) -> Self {
         let mut leases: BTreeMap<_, _> =
             ttls.into_iter().map(|(id, ttl_s)| (id, Lease { ttl_s, keys: OrdSet::new() })).collect();
-        let (own, all) =
-            (Span { start: schema::ROOT.as_bytes(), end: schema::ROOT_END }, Span { start: b"", end: b"\0" });
-        for pair in store.newest(own).chain(store.newest(all)) {
+        let spans = OWN_PREFIXES.iter().map(|own| own.keys).chain([Span { start: b"", end: b"\0" }]);
+        for pair in spans.flat_map(|span| store.newest(span)) {
             if let Some(lease) = leases.get_mut(&pair.version.lease) {
                 lease.keys.insert(pair.key.clone());
             }
@@ -75,7 +74,7 @@ impl Machine {
     /// # Errors
     /// The errors of [`Machine::range`], and also `TooManyKeys` and `AnswerTooLarge`.
     pub fn range_within(&self, request: &RangeRequest, mut budget: Budget) -> Result<RangeResponse, Refusal> {
-        self.store.range(request, &mut budget)
+        self.store.range(request, Protection::COMPLETE, &mut budget)
     }
 
     /// If a delete covers more than `keys` keys, returns a delete of only the first `keys`.
@@ -133,7 +132,7 @@ impl Machine {
         let mut responses = Vec::new();
         for op in branch(request, succeeded) {
             responses.push(match op {
-                Op::Range(range) => Response::Range(self.store.range(range, budget)?),
+                Op::Range(range) => Response::Range(self.store.range(range, Protection::COMPLETE, budget)?),
                 Op::Txn(inner) => self.read_path(inner, paths, budget)?,
                 Op::Put(_) | Op::Delete(_) => return Err(Refusal::NotReadOnly),
             });
@@ -178,8 +177,7 @@ impl Machine {
         self.leases.iter().map(|(id, lease)| LeaseInfo { id: *id, ttl_s: lease.ttl_s }).collect()
     }
 
-    /// The number of keys, excluding the internal keys under `autoradio/`. A range request for all keys also excludes
-    /// the internal keys.
+    /// The number of keys, excluding those that the cluster owns, as in a range request for all keys.
     #[must_use]
     pub fn keys_count(&self) -> usize {
         self.store.keys()

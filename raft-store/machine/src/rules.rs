@@ -1,15 +1,15 @@
 //! Which rules `apply` uses for a log entry.
 //!
-//! An entry must give the same result in every version (invariant 6). Normally the cluster's [`Level`] selects the
+//! An entry must give the same result in every version (invariant 6). Normally the cluster's [`crate::Level`] selects the
 //! rules. The first release had no feature levels, and used different rules. Its entries are therefore marked when its
 //! data folder is opened, and they keep the mark when they are replicated.
 
-use crate::{Budget, Level, span::Span};
+use crate::Budget;
 
 /// The rules that were in force when an entry was committed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Rules {
-    /// The rules of the [`Level`] that the cluster had when the entry was committed.
+    /// The rules of the [`crate::Level`] that the cluster had when the entry was committed.
     #[default]
     OfLevel,
     /// The rules of the first release: see `first_release.rs`.
@@ -24,14 +24,5 @@ impl Rules {
 
     pub(crate) fn budget(self) -> Budget {
         if self.has_limits() { Budget::COMMAND } else { Budget::new(usize::MAX, usize::MAX) }
-    }
-
-    /// Splits `span` into the key ranges that it covers under these rules, in key order.
-    pub(crate) fn spans(self, span: Span<'_>) -> impl Iterator<Item = Span<'_>> {
-        let (first, second) = match self {
-            Self::OfLevel => (span, None),
-            Self::FirstRelease => crate::first_release::split_at_internal_keys(span),
-        };
-        std::iter::once(first).chain(second)
     }
 }

@@ -2,13 +2,12 @@
 
 use std::ops::Bound;
 
-use crate::{alarm::is_internal_key, schema};
+use crate::own_keys::OWN_PREFIXES;
 
 /// A range of keys, as in etcd. An empty `end` means the single key `start`. An `end` of one zero byte means all keys
 /// from `start` on.
 ///
-/// The internal keys below `autoradio/` are included only in ranges that start there. A read, delete, watch, comparison
-/// or permission over all keys therefore covers only clients' keys. etcd likewise hides its internal data from ranges.
+/// The keys that the cluster owns are included only in ranges that start at their prefix: see `own_keys.rs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Span<'a> {
     /// The first key.
@@ -26,20 +25,24 @@ impl<'a> Span<'a> {
             [0] => key >= self.start,
             end => key >= self.start && key < end,
         };
-        inside && (is_internal_key(self.start) || !is_internal_key(key))
+        let mut prefixes = OWN_PREFIXES.iter().map(|own| own.keys.start);
+        inside && prefixes.all(|prefix| self.start.starts_with(prefix) || !key.starts_with(prefix))
     }
 
-    /// Splits the span into one or two contiguous ranges that hold the same keys.
+    /// Splits the span into contiguous ranges that hold the same keys.
     pub fn parts(self) -> impl Iterator<Item = Self> {
-        let own = schema::ROOT.as_bytes();
-        let reaches = |key: &[u8]| self.end == [0] || self.end > key;
-        let (first, second) = if self.start < own && reaches(own) {
-            let behind = Self { start: schema::ROOT_END, end: self.end };
-            (Self { end: own, ..self }, reaches(schema::ROOT_END).then_some(behind))
-        } else {
-            (self, None)
-        };
-        std::iter::once(first).chain(second)
+        let mut rest = Some(self);
+        std::iter::from_fn(move || {
+            let span = rest.take()?;
+            let Some(own) = OWN_PREFIXES.iter().find(|own| span.crosses(own.keys.start)) else { return Some(span) };
+            rest = span.crosses(own.keys.end).then_some(Self { start: own.keys.end, ..span });
+            Some(Self { end: own.keys.start, ..span })
+        })
+    }
+
+    /// Whether the span starts before `key` and ends after it.
+    pub(crate) fn crosses(&self, key: &[u8]) -> bool {
+        self.start < key && (self.end == [0] || self.end > key)
     }
 
     /// The bounds of a contiguous span. An end below the start gives an empty range, because `BTreeMap::range` would
@@ -66,11 +69,15 @@ mod tests {
 
     #[test]
     fn internal_keys_are_only_in_ranges_that_start_there() {
-        let words: [&[u8]; 12] = [
+        let words: [&[u8]; 16] = [
             b"",
             b"\0",
             b"a",
             b"autoradio",
+            b"autoradio-files",
+            b"autoradio-files/",
+            b"autoradio-files/a",
+            b"autoradio-files0",
             b"autoradio.",
             b"autoradio/",
             b"autoradio/a",
@@ -85,7 +92,8 @@ mod tests {
                 let span = Span { start, end };
                 for key in words {
                     let plain = has(span, key);
-                    let hidden = key.starts_with(b"autoradio/") && !start.starts_with(b"autoradio/");
+                    let is_hidden_by = |own: &[u8]| key.starts_with(own) && !start.starts_with(own);
+                    let hidden = is_hidden_by(b"autoradio/") || is_hidden_by(b"autoradio-files/");
                     assert_eq!(span.contains(key), plain && !hidden, "{span:?} {key:?}");
                     let in_parts = span.parts().filter(|part| has(*part, key)).count();
                     assert_eq!(in_parts, usize::from(plain && !hidden), "{span:?} {key:?}");

@@ -8,10 +8,11 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use crate::{
-    Compare, CompareResult, CompareTarget, Op, Refusal, Rules, TxnRequest,
+    Compare, CompareResult, CompareTarget, Level, Op, Refusal, Rules, TxnRequest,
     budget::Budget,
     first_release,
     mvcc::{Mvcc, Pair},
+    own_keys::Protection,
     ranges::Ranges,
     span::Span,
 };
@@ -108,7 +109,10 @@ fn check_intervals(ops: &[Op], rules: Rules) -> Result<WriteSet<'_>, Refusal> {
     let mut written = WriteSet::default();
     for op in ops {
         if let Op::Delete(d) = op {
-            rules.spans(Span { start: &d.key, end: &d.range_end }).for_each(|it| written.deletes.add(it.start, it.end));
+            // This check has no state, so it cannot depend on the level.
+            Protection::of(rules, Level::FIRST)
+                .spans(Span { start: &d.key, end: &d.range_end })
+                .for_each(|it| written.deletes.add(it.start, it.end));
         }
     }
     for op in ops {
@@ -129,9 +133,14 @@ fn check_intervals(ops: &[Op], rules: Rules) -> Result<WriteSet<'_>, Refusal> {
 }
 
 /// Whether a comparison holds for every key of its range.
-pub(crate) fn holds(store: &Mvcc, compare: &Compare, rules: Rules, budget: &mut Budget) -> Result<bool, Refusal> {
+pub(crate) fn holds(
+    store: &Mvcc,
+    compare: &Compare,
+    protection: Protection,
+    budget: &mut Budget,
+) -> Result<bool, Refusal> {
     let mut any = false;
-    let spans = rules.spans(Span { start: &compare.key, end: &compare.range_end });
+    let spans = protection.spans(Span { start: &compare.key, end: &compare.range_end });
     for pair in spans.flat_map(|span| store.newest(span)) {
         budget.charge_key()?;
         any = true;

@@ -81,8 +81,9 @@ impl Machine {
 
     fn check_range(&self, who: &CallerIdentity, key: &[u8], end: &[u8], write: bool) -> Result<(), Refusal> {
         let Some(user) = self.restricted_user(who)? else { return Ok(()) };
-        let allowed = self.auth.allowed(&user, write);
-        let is_covered = self.rules.spans(Span { start: key, end }).all(|span| cover(&allowed, span.start, span.end));
+        let allowed = self.auth.allowed(&user, write, self.protection());
+        let is_covered =
+            self.protection().spans(Span { start: key, end }).all(|span| cover(&allowed, span.start, span.end));
         if is_covered { Ok(()) } else { Err(denied(AuthRefusal::Denied)) }
     }
 
@@ -235,7 +236,7 @@ impl Machine {
         }
         let Some(lease) = self.leases.get(&id).filter(|lease| !lease.keys.is_empty()) else { return Ok(()) };
         match self.restricted_user(who)? {
-            Some(user) if !cover_keys(&self.auth.allowed(&user, write), &lease.keys) => {
+            Some(user) if !cover_keys(&self.auth.allowed(&user, write, self.protection()), &lease.keys) => {
                 Err(denied(AuthRefusal::Denied))
             }
             _ => Ok(()),

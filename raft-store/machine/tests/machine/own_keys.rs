@@ -1,8 +1,8 @@
-//! A range over all keys covers clients' keys, but not the internal keys below `autoradio/`.
+//! A range over all keys covers clients' keys, but not the keys that the cluster owns.
 
 use autoradio_machine::{
-    Access, AuthCommand, CallerIdentity, Command, CompareResult, CompareTarget, EventKind, Op, Permission,
-    PermissionKind, PutRequest, RangeRequest, Refusal, Response,
+    Access, AuthCommand, CallerIdentity, Command, CompareResult, CompareTarget, EventKind, FileName, Level, Op,
+    Permission, PermissionKind, PutRequest, RangeRequest, Refusal, Response, StoredFile, put_file_chunk,
 };
 
 use crate::{Run, bytes, cluster, compare, delete, get, put, txn};
@@ -78,10 +78,12 @@ fn transactions_and_comparisons_skip_internal_keys() {
     assert_eq!((left.count, run.machine.catalog().mounts.len()), (0, 1));
 }
 
-#[test]
-fn full_permission_covers_only_client_keys() {
-    let mut run = filled();
-    let permission = |key, end| Permission { kind: PermissionKind::ReadWrite, key: bytes(key), range_end: bytes(end) };
+fn permission(key: &str, end: &str) -> Permission {
+    Permission { kind: PermissionKind::ReadWrite, key: bytes(key), range_end: bytes(end) }
+}
+
+/// Enables auth, and returns a user who has a permission on all keys.
+fn application(run: &mut Run) -> CallerIdentity {
     let auth = AuthCommand::All(vec![
         AuthCommand::UserAdd { name: "root".into(), password_hash: None },
         AuthCommand::UserGrant { user: "root".into(), role: "root".into() },
@@ -92,7 +94,38 @@ fn full_permission_covers_only_client_keys() {
         AuthCommand::Enable,
     ]);
     run.ok(Command::Auth(auth));
-    let who = CallerIdentity::User { name: "app".into(), auth_revision: run.machine.auth_revision() };
+    CallerIdentity::User { name: "app".into(), auth_revision: run.machine.auth_revision() }
+}
+
+/// Below level 8, the entries of earlier releases must keep their results.
+#[test]
+fn uploaded_files_are_protected_from_level_eight_on() {
+    for (level, is_protected) in [(Level::SEVENTH, false), (Level::EIGHTH, true)] {
+        let (mut run, name) = (filled(), "night.mp3".parse::<FileName>().unwrap());
+        run.raise(level);
+        let (who, file) = (application(&mut run), StoredFile { content: 1, bytes: 2 });
+        run.ok(put_file_chunk(1, 0, bytes("ab")));
+        run.ok(name.put(file));
+        assert_eq!(run.keys(&get("\0", "\0")), ["a", "autoradio", "autoradio0", "b"]);
+        assert_eq!((run.machine.keys_count(), run.machine.history(b"\0", b"\0", 2, 0).unwrap().len()), (4, 4));
+        assert_eq!(run.keys(&get("autoradio-files/", "autoradio-files0")).len(), 2);
+        for access in [Access::Read(&name.key(), b""), Access::Write(b"autoradio-files/", b"\0")] {
+            assert_eq!(run.machine.permit(&who, access).is_err(), is_protected);
+        }
+        assert!(run.machine.permit(&who, Access::Write(b"\0", b"\0")).is_ok());
+        let covered = if is_protected { 4 } else { 6 };
+        let response = run.ok(txn(vec![], vec![Op::Range(get("\0", "\0")), Op::Delete(delete("\0", "\0"))], vec![]));
+        let Response::Txn { responses, .. } = response else { panic!("{response:?}") };
+        let [Response::Range(read), Response::Delete { deleted, .. }] = &responses[..] else { panic!("{responses:?}") };
+        assert_eq!((read.count, *deleted), (covered, covered));
+        assert_eq!(run.machine.file(&name).and_then(|file| run.machine.file_chunks(file)).is_some(), is_protected);
+    }
+}
+
+#[test]
+fn full_permission_covers_only_client_keys() {
+    let mut run = filled();
+    let who = application(&mut run);
     let may = |run: &Run, access| run.machine.permit(&who, access).is_ok();
     assert!(may(&run, Access::Write(b"\0", b"\0")) && may(&run, Access::Read(b"a", b"c")));
     assert!(!may(&run, Access::Read(b"autoradio/mounts/live", b"")), "a mount holds a password hash");
