@@ -246,7 +246,7 @@ pub(crate) enum Command {
     File(FileCommand),
     #[command(flatten)]
     History(autoradio_history_cli::HistoryCommand),
-    /// List or download a mount's recordings
+    /// List, download or reassign a mount's recordings
     #[command(subcommand)]
     Recording(crate::recording::RecordingCommand),
     /// Inspect how listeners are assigned to nodes

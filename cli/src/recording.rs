@@ -1,4 +1,4 @@
-//! The commands `recording list` and `recording get`. Notices go to standard error.
+//! The `recording` commands. Notices go to standard error.
 
 use std::{
     io::{self, BufWriter, IsTerminal, Write},
@@ -8,10 +8,10 @@ use std::{
 
 use autoradio_history_cli::{Calendar, TIMES};
 use autoradio_proto::admin::{
-    GetRecordingReply, GetRecordingRequest, ListRecordingsRequest, RecordedFrames, get_recording_reply::Item,
-    recorded_frame::Kind, recordings_client::RecordingsClient,
+    GetRecordingReply, GetRecordingRequest, ListRecordingsRequest, ReassignRecordingsRequest, RecordedFrames,
+    get_recording_reply::Item, recorded_frame::Kind, recordings_client::RecordingsClient,
 };
-use autoradio_recording_cli::{Download, Listing};
+use autoradio_recording_cli::{Download, Listing, Reassigned};
 use clap::{Args, Subcommand};
 use tokio::time::Instant;
 use tonic::{Response, Streaming};
@@ -47,6 +47,23 @@ pub(crate) enum RecordingCommand {
         "{TIMES}\n\nExample: radioctl recording get /live.mp3 --from \"yesterday 20:00\" --duration 1h > show.mp3"
     ))]
     Get(GetArgs),
+    /// Give the recordings of a deleted mount to the mount that has its name now, or the shows of a deleted DJ to a DJ
+    #[command(
+        after_help = "The mount's listeners can then rewind the recordings, and its operators can download them.\n\n\
+        Example: radioctl recording reassign /live.mp3 5f0c9a3be1d2478a"
+    )]
+    Reassign {
+        /// The mount's name
+        mount: String,
+        /// The id of the earlier mount or DJ, from radioctl recording list
+        id: String,
+        /// The DJ who gets the shows
+        #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+        dj: Option<String>,
+        /// Take the recordings or shows away again
+        #[arg(long)]
+        undo: bool,
+    },
 }
 
 /// The options of `recording get`.
@@ -113,7 +130,23 @@ impl Session {
                 patient.list_recordings(client, request, &calendar).await
             }
             RecordingCommand::Get(args) => patient.get_recording(client, args, &calendar).await,
+            RecordingCommand::Reassign { mount, id, dj, undo } => {
+                let reassigned = Reassigned { mount: mount.clone(), id: id.clone(), dj: dj.clone(), undo: *undo };
+                patient.reassign(client, reassigned).await
+            }
         }
+    }
+
+    async fn reassign(
+        &self,
+        mut client: RecordingsClient<Connection>,
+        result: Reassigned,
+    ) -> Result<Outcome, CliError> {
+        let Reassigned { mount, id, dj, undo } = result.clone();
+        let (what, deadline) = (format!("recording reassign {mount}"), Instant::now() + self.timeout);
+        let request = ReassignRecordingsRequest { mount, id, dj: dj.unwrap_or_default(), undo };
+        self.await_response(&what, Effect::Changes, deadline, client.reassign(request)).await?;
+        Ok(self.format_outcome(|| render::reassigned(&result), || &result))
     }
 
     async fn list_recordings(

@@ -5,4 +5,4 @@
 mod listing;
 
 pub use autoradio_recording_file::{Download, DownloadError, Written};
-pub use listing::{Interval, Listing, Show, Span};
+pub use listing::{Interval, Listing, Reassigned, Show, Span};

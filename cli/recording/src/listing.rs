@@ -1,4 +1,4 @@
-//! The result of `radioctl recording list`, as it appears in JSON output.
+//! The results of `radioctl recording list` and `reassign`, as they appear in JSON output.
 
 use autoradio_history_cli::Calendar;
 use autoradio_proto::admin::ListRecordingsReply;
@@ -48,6 +48,8 @@ pub struct Span {
     pub is_archived: bool,
     /// The number of copies, including the archive's.
     pub copies: u32,
+    /// The id of the mount that played the audio, unless the audio belongs to the current mount.
+    pub earlier_mount_id: Option<String>,
 }
 
 /// One source session.
@@ -60,6 +62,21 @@ pub struct Show {
     pub interval: Interval,
     /// How much of the show is stored.
     pub recorded_ms: u64,
+    /// The id of the DJ, if the show belongs to none of the current DJs.
+    pub earlier_dj_id: Option<String>,
+}
+
+/// A change of whom recordings or shows belong to.
+#[derive(Clone, Debug, Serialize)]
+pub struct Reassigned {
+    /// The mount's name.
+    pub mount: String,
+    /// The id of the earlier mount or DJ.
+    pub id: String,
+    /// The DJ, if shows were reassigned.
+    pub dj: Option<String>,
+    /// Whether the data was taken away again.
+    pub undo: bool,
 }
 
 impl Listing {
@@ -78,11 +95,13 @@ impl Listing {
             nodes: span.nodes,
             is_archived: span.is_archived,
             copies: span.copies,
+            earlier_mount_id: Some(span.earlier_mount_id).filter(|id| !id.is_empty()),
         });
         let shows = reply.shows.into_iter().map(|show| Show {
             interval: interval(show.from_ms, show.until_ms),
             dj: Some(show.dj).filter(|dj| !dj.is_empty()),
             recorded_ms: show.recorded_ms,
+            earlier_dj_id: Some(show.earlier_dj_id).filter(|id| !id.is_empty()),
         });
         Self {
             mount: mount.to_owned(),

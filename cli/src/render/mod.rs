@@ -41,7 +41,7 @@ pub(crate) use members_and_backups::{left, nodes, recovery, removed, restored};
 pub(crate) use mount::{created, list, reset, show};
 pub(crate) use ops::{applied, event, findings, hooks};
 pub(crate) use playing::{impaired_mounts, playing_sentence};
-pub(crate) use recordings::{recording_gap, recording_warning, recordings, written_recording};
+pub(crate) use recordings::{reassigned, recording_gap, recording_warning, recordings, written_recording};
 pub(crate) use route::route;
 pub(crate) use status::status;
 pub(crate) use token::tokens;

@@ -1,10 +1,10 @@
-//! Text output of `recording list` and `recording get`.
+//! Text output of the `recording` commands.
 
 use std::time::Duration;
 
 use autoradio_history_cli::Calendar;
 use autoradio_proto::admin::RecordingGap;
-use autoradio_recording_cli::{Interval, Listing, Show, Span, Written};
+use autoradio_recording_cli::{Interval, Listing, Reassigned, Show, Span, Written};
 use autoradio_text::shell;
 
 use super::{
@@ -53,7 +53,41 @@ pub(crate) fn recordings(listing: &Listing, calendar: &Calendar, style: OutputSt
         };
         text += &format!("\n{}", table(style, &columns("RECORDED", "DJ"), listing.shows.iter().map(show).collect()));
     }
-    format!("{text}\n{state}")
+    format!("{text}\n{}{state}", earlier_owners(listing, calendar))
+}
+
+/// For each deleted mount or DJ: the times of their recordings, and the command that reassigns them.
+fn earlier_owners(listing: &Listing, calendar: &Calendar) -> String {
+    let spans = listing.spans.iter().map(|span| (&span.earlier_mount_id, None, &span.interval));
+    let shows = listing.shows.iter().map(|show| (&show.earlier_dj_id, show.dj.as_deref(), &show.interval));
+    let mut earlier: Vec<(&String, Option<&str>, u64, u64)> = Vec::new();
+    for (id, dj, time) in spans.chain(shows).filter_map(|(id, dj, time)| Some((id.as_ref()?, dj, time))) {
+        match earlier.iter_mut().find(|(known, ..)| *known == id) {
+            Some((.., until_ms)) => *until_ms = time.until_ms.max(*until_ms),
+            None => earlier.push((id, dj, time.from_ms, time.until_ms)),
+        }
+    }
+    let describe = |(id, dj, from_ms, until_ms): (&String, Option<&str>, u64, u64)| {
+        let times = format!("from {} to {}", calendar.local(from_ms), calendar.local(until_ms));
+        let command = format!("radioctl recording reassign {} {}", shell::quote(&listing.mount), shell::quote(id));
+        match dj {
+            Some(dj) => format!(
+                "The shows of {} {times} belong to a deleted DJ. To give them to a DJ: {command} --dj NAME\n",
+                sanitize::line(dj)
+            ),
+            None => format!(
+                "The recordings {times} belong to an earlier mount, so only owners can get them. To give them to the \
+                 mount that has this name: {command}\n"
+            ),
+        }
+    };
+    earlier.into_iter().map(describe).collect()
+}
+
+pub(crate) fn reassigned(Reassigned { mount, id, dj, undo }: &Reassigned) -> String {
+    let (what, holder) = dj.as_ref().map_or(("recordings", mount), |dj| ("shows", dj));
+    let verb = if *undo { "no longer belong" } else { "now belong" };
+    format!("The {what} with the id {} {verb} to {}.\n", sanitize::line(id), sanitize::line(holder))
 }
 
 pub(crate) fn recording_warning(warning: &str) -> String {

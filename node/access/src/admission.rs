@@ -19,9 +19,9 @@ use crate::{
     backend::Backends,
     countries::{self, Countries},
     keys::{Keys, Login},
-    link::{EXPIRES, LinkError, SIGNATURE},
+    link::{EXPIRES, LinkError, SIGNATURE, subject},
     review,
-    rules::{Rules, backend::Caller, has_rules, hash_id, verify_md5},
+    rules::{Rules, backend::Caller, has_rules, hash_id, is_open, verify_md5},
     sessions::{self, Sessions},
 };
 
@@ -104,9 +104,19 @@ impl Access {
     /// Whether the mount, or a mount from which it is derived, has access rules.
     #[must_use]
     pub fn is_protected(&self, applicant: &Applicant<'_>) -> bool {
-        let inherits = |catalog: &Catalog| Rules::new(catalog, applicant.mount, None).any(has_rules);
-        has_rules(applicant.settings)
-            || (applicant.settings.transcode.is_some() && self.0.ctx.raft.with_catalog(inherits))
+        has_rules(applicant.settings) || self.0.ctx.raft.with_catalog(|catalog| !is_open(catalog, applicant.mount))
+    }
+
+    /// Checks an admitted request again, after it has waited for its audio.
+    ///
+    /// # Errors
+    /// The rules have changed, and no longer admit the listener.
+    pub fn check_again(&self, applicant: &Applicant<'_>, pass: &Pass) -> Result<(), Denial> {
+        if !self.is_protected(applicant) {
+            return Ok(());
+        }
+        let (catalog, grant) = (self.0.ctx.raft.catalog(), pass.grant().unwrap_or_default());
+        Rules::new(&catalog, applicant.mount, self.keys(&catalog).map(|keys| keys.id)).permit(&grant.proofs)
     }
 
     /// Applies all listener rules except those that need an authentication backend. This function contacts no backend
@@ -143,6 +153,7 @@ impl Access {
             self.count(applicant, Denial::TimeUp);
             return Err(Denial::TimeUp);
         }
+        self.check_again(applicant, &pass).inspect_err(|denial| self.count(applicant, *denial))?;
         Ok(pass)
     }
 
@@ -192,10 +203,8 @@ impl Access {
         let (catalog, now_ms) = (self.0.ctx.raft.catalog(), now_ms());
         let keys = self.keys(&catalog);
         let rules = Rules::new(&catalog, applicant.mount, keys.as_ref().map(|keys| keys.id));
-        if rules.mounts.is_empty() {
-            // The mount was deleted after the caller looked it up.
-            return Err(Denial::Revoked);
-        }
+        // Ask for no credentials if none would help.
+        rules.permit_if(&|_| true)?;
         rules.check_country(|| self.0.countries.of(applicant.ip()))?;
         let (link, login) = (verify_link(applicant, &rules, keys.as_deref(), now_ms), applicant.login(keys.as_deref()));
         let (mut proofs, mut backends) = (Vec::from_iter(link.clone().ok()), Vec::new());
@@ -253,11 +262,15 @@ fn verify_link(
     let (signature, expires) =
         (signature.ok_or(Denial::NoLink)?, applicant.head.parameter(EXPIRES).unwrap_or_default());
     let keys = keys.ok_or(Denial::Link(LinkError::WrongSignature))?;
-    for (mount, _) in &rules.mounts {
-        match keys.link.verify(mount.as_str(), expires, signature, now_ms / 1_000) {
-            Ok(()) => return Ok(Proof::Link { mount: (*mount).clone(), key_id: keys.id }),
-            Err(LinkError::Expired) => return Err(Denial::Link(LinkError::Expired)),
-            Err(LinkError::WrongSignature) => {}
+    let ids: Vec<_> = rules.mounts.iter().map_while(|(name, _)| Some(rules.catalog.identity(name)?.own.id)).collect();
+    for (first, (mount, _)) in rules.mounts.iter().enumerate() {
+        let ids = ids.get(first..).unwrap_or_default();
+        for only in (0..=ids.len()).map(|count| &ids[..count]) {
+            match keys.link.verify(&subject(mount, only), expires, signature, now_ms / 1_000) {
+                Ok(()) => return Ok(Proof::Link { mount: (*mount).clone(), key_id: keys.id, only: only.to_vec() }),
+                Err(LinkError::Expired) => return Err(Denial::Link(LinkError::Expired)),
+                Err(LinkError::WrongSignature) => {}
+            }
         }
     }
     Err(Denial::Link(LinkError::WrongSignature))

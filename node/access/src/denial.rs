@@ -40,6 +40,9 @@ pub enum Denial {
     /// The listener's credentials do not satisfy the mount's current rules.
     #[error("you no longer have access to this stream")]
     Revoked,
+    /// The mount inherited its rules from a mount that was deleted.
+    #[error("this stream is closed, because its source was deleted")]
+    Closed,
     /// The listener has reached the time limit.
     #[error("the maximum listening time is over")]
     TimeUp,
@@ -63,7 +66,7 @@ impl Denial {
             Self::BackendRejected => "backend_rejected",
             Self::BackendFailed => "backend_failed",
             Self::Busy => "busy",
-            Self::Revoked => "revoked",
+            Self::Revoked | Self::Closed => "revoked",
             Self::TimeUp => "time_limit",
             Self::QueryTooLong => "query_too_long",
         }
@@ -77,9 +80,13 @@ impl From<Denial> for RefusalReason {
             Denial::NoLogin | Denial::WrongLogin | Denial::BackendRejected => Self::Unauthorized,
             Denial::NoCountryDatabase | Denial::BackendFailed | Denial::Busy => Self::Busy(denial.to_string()),
             Denial::QueryTooLong => Self::Other(400, denial.to_string()),
-            Denial::Banned | Denial::Country | Denial::NoLink | Denial::Link(_) | Denial::Revoked | Denial::TimeUp => {
-                Self::Other(403, denial.to_string())
-            }
+            Denial::Banned
+            | Denial::Country
+            | Denial::NoLink
+            | Denial::Link(_)
+            | Denial::Revoked
+            | Denial::Closed
+            | Denial::TimeUp => Self::Other(403, denial.to_string()),
         }
     }
 }

@@ -3,7 +3,10 @@
 //! A link is a listener URL with the query `expires=TIME&signature=HEX`. `TIME` is in Unix seconds. `HEX` is the
 //! HMAC-SHA256 of the text `TIME:MOUNT`. The key of the HMAC is the cluster's link key as text, exactly as `radioctl`
 //! prints it. The signature covers neither the host nor the scheme, so a link is valid at every node.
+//!
+//! An operator's link also signs the ids of the mounts that the operator may open: see [`subject`].
 
+use autoradio_machine::{MountName, UniqueId};
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use ring::hmac;
 
@@ -52,6 +55,15 @@ impl LinkKey {
             .map_err(|_| LinkError::WrongSignature)?;
         if now_unix_s < expires_unix_s { Ok(()) } else { Err(LinkError::Expired) }
     }
+}
+
+/// The text that stands for a mount in a signature.
+///
+/// Without `ids`, the link opens any mount of this name, and all its sources. Otherwise it opens only the mounts with
+/// these ids: the mount itself, followed by its nearest sources.
+#[must_use]
+pub fn subject(mount: &MountName, ids: &[UniqueId]) -> String {
+    ids.iter().filter(|id| !id.is_none()).fold(mount.to_string(), |text, id| format!("{text} {id}"))
 }
 
 fn message(mount: &str, expires_unix_s: u64) -> String {

@@ -10,7 +10,7 @@ use tokio::{task::spawn_blocking, time::sleep};
 
 use crate::{
     Access, BanIndex, Denial,
-    rules::{Rules, has_rules},
+    rules::{Rules, is_open},
 };
 
 /// How often time limits and the expiry of bans are checked.
@@ -50,7 +50,7 @@ pub(crate) fn start(access: &Access) {
 }
 
 fn has_any_rules(catalog: &Catalog) -> bool {
-    !catalog.bans.is_empty() || catalog.mounts.values().any(|mount| has_rules(mount))
+    !catalog.bans.is_empty() || catalog.mounts.keys().any(|mount| !is_open(catalog, mount))
 }
 
 impl Reviewer {
@@ -83,6 +83,7 @@ impl Reviewer {
         }
         let are_same_rules = are_same_bans
             && catalog.mounts.ptr_eq(&known.mounts)
+            && catalog.identities.ptr_eq(&known.identities)
             && catalog.accounts.ptr_eq(&known.accounts)
             && catalog.link_key == known.link_key
             && countries_version == self.countries_version;
@@ -101,6 +102,10 @@ impl Reviewer {
             // Skip a listener who connected after the catalog was read, because newer rules may have admitted them. The
             // next review checks that listener.
             if (self.read_ms..=now_ms + CLOCK_STEP_MS).contains(&session.since_ms) {
+                return Some(0);
+            }
+            // The listeners of a deleted mount are disconnected with its log.
+            if !self.catalog.mounts.contains_key(mount) {
                 return Some(0);
             }
             match access.check_connected(&Rules::new(&self.catalog, mount, key_id), session, now_ms) {

@@ -8,7 +8,7 @@ mod tests;
 
 use std::sync::Arc;
 
-use autoradio_machine::{Catalog, ListenerAccount, MD5_PREFIX, Mount, MountName};
+use autoradio_machine::{Audio, AudioCaller, AudioRefusal, Catalog, ListenerAccount, MD5_PREFIX, Mount, MountName};
 use autoradio_placement::seeded_hash::hash;
 use autoradio_stream::logs::{Grant, Proof};
 use data_encoding::HEXLOWER;
@@ -31,6 +31,13 @@ pub(crate) enum Country {
 /// Whether the mount's own settings require each listener to be checked or recorded.
 pub(crate) fn has_rules(mount: &Mount) -> bool {
     mount.has_listener_rules() || mount.auth_remove_url.is_some()
+}
+
+/// Whether anyone may listen to the mount without being checked or recorded.
+#[must_use]
+pub(crate) fn is_open(catalog: &Catalog, mount: &MountName) -> bool {
+    catalog.permit_audio(AudioCaller::Anyone, Audio::Live(mount)).is_ok()
+        && catalog.ruling_mounts(mount).iter().all(|(_, mount)| mount.auth_remove_url.is_none())
 }
 
 pub(crate) fn needs_credentials(mount: &Mount) -> bool {
@@ -83,8 +90,9 @@ impl<'a> Rules<'a> {
     pub(crate) fn is_satisfied(&self, index: usize, proofs: &[Proof]) -> bool {
         let (name, mount) = self.mounts[index];
         let satisfies = |proof: &Proof| match proof {
-            Proof::Link { mount: signed, key_id } => {
+            Proof::Link { mount: signed, key_id, only } => {
                 mount.private
+                    && (only.is_empty() || only.contains(&self.catalog.mount_id(name)))
                     && self.key_id == Some(*key_id)
                     && self.mounts[..=index].iter().any(|(name, _)| *name == signed)
             }
@@ -99,6 +107,21 @@ impl<'a> Rules<'a> {
         !needs_credentials(mount) || proofs.iter().any(satisfies)
     }
 
+    /// Checks that a listener with these proofs may get the mount's audio.
+    pub(crate) fn permit(&self, proofs: &[Proof]) -> Result<(), Denial> {
+        self.permit_if(&|index| self.is_satisfied(index, proofs))
+    }
+
+    pub(crate) fn permit_if(&self, is_satisfied: &dyn Fn(usize) -> bool) -> Result<(), Denial> {
+        let (mount, _) = self.mounts.first().ok_or(Denial::Revoked)?;
+        self.catalog.permit_audio(AudioCaller::Listener(is_satisfied), Audio::Live(mount)).map_err(|refusal| {
+            match refusal {
+                AudioRefusal::SourceDeleted(_) => Denial::Closed,
+                _ => Denial::Revoked,
+            }
+        })
+    }
+
     /// The end of the listening time for a listener who started at `since_ms`. The result is never later than
     /// `granted_ms`, which is the end that was set at admission.
     pub(crate) fn ends_ms(&self, since_ms: u64, granted_ms: Option<u64>) -> Option<u64> {
@@ -109,9 +132,7 @@ impl<'a> Rules<'a> {
     /// Checks an admitted listener's credentials and time limit. Returns the end of the listening time, if there is a
     /// limit.
     pub(crate) fn check_grant(&self, grant: &Grant, now_ms: u64) -> Result<Option<u64>, Denial> {
-        if !(0..self.mounts.len()).all(|index| self.is_satisfied(index, &grant.proofs)) {
-            return Err(Denial::Revoked);
-        }
+        self.permit(&grant.proofs)?;
         match self.ends_ms(grant.since_ms, grant.ends_ms) {
             Some(ends_ms) if ends_ms <= now_ms => Err(Denial::TimeUp),
             ends_ms => Ok(ends_ms),

@@ -87,7 +87,7 @@ fn describe(name: &str, dj: &Dj, on_air: bool) -> DjInfo {
     DjInfo { name: name.to_owned(), priority: dj.priority, from_ms: dj.from_ms, until_ms: dj.until_ms, on_air, slots }
 }
 
-fn no_dj(mount: &MountName, dj: &str) -> Status {
+pub(super) fn no_dj(mount: &MountName, dj: &str) -> Status {
     Status::not_found(format!("{mount} has no dj {dj}; list them with: radioctl dj list {}", shell::quote(mount)))
 }
 

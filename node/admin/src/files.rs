@@ -3,7 +3,7 @@
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
     COVER_BYTES_MAX, Command, DeleteRequest, FILE_BYTES_MAX, FILE_CHUNK_BYTES, FileName, Machine, Mount, MountName, Op,
-    StoredFile, TxnRequest, check_audio, image_type, put_file_chunk,
+    StoredFile, TxnRequest, check_addressable, check_audio, image_type, put_file_chunk,
 };
 use autoradio_proto::admin::{FileInfo, PutFileRequest};
 use autoradio_text::shell;
@@ -47,6 +47,7 @@ pub(super) async fn put(raft: &RaftHandle, asker: &Requester, request: PutFileRe
         )));
     }
     if offset == 0 {
+        check_addressable(&name.to_string()).map_err(Status::invalid_argument)?;
         check_content(&name, &data, bytes).map_err(Status::invalid_argument)?;
     }
     let end = offset.saturating_add(data.len());

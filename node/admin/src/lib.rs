@@ -37,6 +37,7 @@ pub use etag::{ETag, IfMatch};
 pub use listening::upkeep::maintain_listener_access;
 pub use ops::authorize_apply;
 pub use panel::panels;
+pub use recordings::download::{DownloadPermit, RecordingDownload};
 pub use service::AdminService;
 pub use trust::trust_service;
 pub use users::PeopleService;

@@ -126,7 +126,7 @@ async fn recordings(
     login: DjLogin,
     Query(paging): Query<Paging>,
 ) -> Result<Json<Page<RecordedShow>>, Problem> {
-    let shows = session(&api, &login)?.shows().await?;
+    let shows = session(&api, &login)?.shows().await;
     Ok(Json(paging.page(shows, |show| show.from_ms.to_string())?))
 }
 
@@ -145,6 +145,7 @@ async fn audio(
     Query(query): Query<AudioQuery>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let requester = session(&api, &login)?.permit_download(query.from_ms..query.until_ms).await?;
-    audio_file(&api, &requester, login.mount.as_str(), &query, &headers).await
+    let (session, mount) = (session(&api, &login)?, login.mount.to_string());
+    let download = session.download(query.from_ms..query.until_ms);
+    audio_file(&api, download, move || login.is_current(), (&mount, &query), &headers).await
 }

@@ -1,9 +1,7 @@
 //! Extracts the caller's credentials from a request and its connection. The services on the client port and on the
 //! admin socket share this code.
 
-use autoradio_machine::{
-    Caller, CallerIdentity, Credentials, LogIndex, Machine, MountName, Refusal, Right, login::SecretHash,
-};
+use autoradio_machine::{Caller, CallerIdentity, Credentials, LogIndex, MountName, login::SecretHash};
 use autoradio_runtime::input;
 use axum::http::{
     Extensions, HeaderMap,
@@ -54,8 +52,6 @@ pub struct Requester {
     /// The log entry that issued the token. The token is unknown on this node until that entry is applied.
     pub(crate) token_index: LogIndex,
     pub(crate) from: String,
-    /// For a caller who logged in with a mount's password: the mounts that they may use.
-    scope: Option<Vec<MountName>>,
 }
 
 impl Requester {
@@ -120,25 +116,10 @@ impl Requester {
         Self { credentials: Credentials::Trusted(name.into()), from: from.into(), ..Self::default() }
     }
 
-    /// Limits a trusted caller to these mounts: see [`Right`].
+    /// A control panel at the address `from` that has presented the password of `mount`.
     #[must_use]
-    pub fn limited_to(self, mounts: Vec<MountName>) -> Self {
-        Self { scope: Some(mounts), ..self }
-    }
-
-    /// If the caller logged in with a mount's password, rejects any right that goes beyond the mounts of that login.
-    /// While auth is disabled, such a caller may still refer to any other mount, as in Icecast, because mounts then
-    /// have no separate owners.
-    pub(crate) fn permit_in_scope(&self, machine: &Machine, mount: &MountName, right: &Right) -> Result<(), Refusal> {
-        match (&self.scope, right) {
-            (None, _) => Ok(()),
-            (Some(own), Right::UseMount(other))
-                if !machine.auth_enabled() || own.iter().any(|it| it.as_str() == other) =>
-            {
-                Ok(())
-            }
-            (Some(_), _) => Err(right.denied(mount)),
-        }
+    pub fn panel(mount: MountName, from: impl Into<String>) -> Self {
+        Self { credentials: Credentials::Panel(mount), from: from.into(), ..Self::default() }
     }
 
     /// Combines the verified identity with the caller's address and the current time.

@@ -9,7 +9,7 @@ const PROBLEMS_WITHHELD: &str = "Some problems are shown only by radioctl status
 /// Whether the mount must be omitted from pages that need no login.
 #[must_use]
 pub fn is_hidden(catalog: &Catalog, name: &MountName) -> bool {
-    catalog.ruling_mounts(name).iter().any(|(_, mount)| mount.hidden)
+    catalog.ruling_mounts(name).iter().any(|(_, mount)| mount.hidden) || catalog.is_closed(name)
 }
 
 /// Whether the mount's plain URL is not enough to listen: listeners need an account, a signed link or the approval of

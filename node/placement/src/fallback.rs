@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, collections::BTreeSet, iter::successors, sync::Arc, time::Duration};
 
-use autoradio_machine::{Catalog, Claim, Fallback, Mount, MountName, NodeId, SharedMap};
+use autoradio_machine::{Audio, AudioCaller, Catalog, Claim, Fallback, Mount, MountName, NodeId, SharedMap};
 
 use crate::{
     ClusterView,
@@ -89,13 +89,15 @@ pub fn is_programme(claim: &Claim) -> bool {
     !claim.origin.is_fallback() || claim.origin.user_agent.parse() != Ok(Fallback::Silence)
 }
 
-/// Whether `other` has audio that `mount` can play as its fallback. Audio from a fallback of `other` counts too, unless
+/// Whether `other` has audio that `mount` can and may play as its fallback. Audio from a fallback of `other` counts too, unless
 /// the fallbacks of `other` could lead back to `mount`. Such a loop would make the two mounts repeat each other's audio
 /// forever.
 #[must_use]
 pub fn has_audio_for(view: &ClusterView, catalog: &Catalog, other: &MountName, mount: &MountName) -> bool {
     let Some(claim) = catalog.origins.get(other).filter(|claim| is_programme(claim)) else { return false };
-    is_received(view, other, claim.epoch) && !(claim.origin.is_fallback() && may_lead_to(catalog, other, mount))
+    is_received(view, other, claim.epoch)
+        && !(claim.origin.is_fallback() && may_lead_to(catalog, other, mount))
+        && catalog.permit_audio(AudioCaller::Fallback(mount), Audio::Live(other)).is_ok()
 }
 
 /// Whether `target` is a direct or indirect fallback of `start`. Returns true if the search exceeds [`CHAIN_MAX`]

@@ -1,6 +1,6 @@
 //! The contents of a recording file in memory.
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, UniqueId};
 use autoradio_media::{
     EpochStart, Frame, FrameKind,
     hls::{SegmentMark, playlist::Entry},
@@ -17,6 +17,8 @@ pub(crate) struct Description {
     pub keep_s: u64,
     pub is_fallback: bool,
     pub is_for_rewind: bool,
+    #[serde(default, skip_serializing_if = "UniqueId::is_none")]
+    pub mount_id: UniqueId,
 }
 
 impl Description {
@@ -34,6 +36,7 @@ impl Description {
             is_fallback: self.is_fallback,
             is_for_rewind: self.is_for_rewind,
             is_open: false,
+            mount_id: self.mount_id,
         }
     }
 }

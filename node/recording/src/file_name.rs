@@ -2,7 +2,7 @@
 
 use std::{fmt, ops::RangeInclusive};
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, Recording, UniqueId};
 use autoradio_media::Position;
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
 
@@ -69,11 +69,17 @@ pub(crate) struct FileInfo {
     /// Whether the mount had `rewind` but no `record`. Such files are not archived.
     pub is_for_rewind: bool,
     pub is_open: bool,
+    /// The mount that played the frames. Other mounts may have had its name.
+    pub mount_id: UniqueId,
 }
 
 impl FileInfo {
     pub(crate) fn day(&self) -> Day {
         day_of(self.start_ms)
+    }
+
+    pub(crate) fn recording(&self) -> Recording {
+        Recording { mount_id: self.mount_id, start_ms: self.start_ms }
     }
 
     pub(crate) fn last(&self) -> Position {
@@ -93,6 +99,7 @@ impl FileInfo {
     pub(crate) fn parse(name: &str) -> Option<Self> {
         let is_open = name.ends_with(OPEN_EXTENSION);
         let stem = name.strip_suffix(if is_open { OPEN_EXTENSION } else { EXTENSION })?;
+        let (stem, mount_id) = stem.split_once('-').unwrap_or((stem, "0"));
         let (numbers, flags) = stem.rsplit_once('_')?;
         let numbers: Vec<u64> = numbers.split('_').map(|number| number.parse().ok()).collect::<Option<_>>()?;
         let [start_ms, duration_ms, epoch, first_seq, last_seq, after_epoch, after_seq, keep_s, bytes] =
@@ -109,6 +116,7 @@ impl FileInfo {
             is_fallback: flags.starts_with('f'),
             is_for_rewind: flags.ends_with('w'),
             is_open,
+            mount_id: mount_id.parse().ok()?,
         };
         (first_seq <= last_seq && last_seq < u64::MAX && file.to_string() == name).then_some(file)
     }
@@ -121,7 +129,11 @@ impl fmt::Display for FileInfo {
         write!(f, "{start_ms}_{duration_ms}_{epoch}_{first_seq}_{last_seq}_{}_{}", after.epoch, after.seq)?;
         let source = if self.is_fallback { 'f' } else { 's' };
         let purpose = if self.is_for_rewind { 'w' } else { 'r' };
-        write!(f, "_{keep_s}_{bytes}_{source}{purpose}{}", if self.is_open { OPEN_EXTENSION } else { EXTENSION })
+        write!(f, "_{keep_s}_{bytes}_{source}{purpose}")?;
+        if !self.mount_id.is_none() {
+            write!(f, "-{}", self.mount_id)?;
+        }
+        f.write_str(if self.is_open { OPEN_EXTENSION } else { EXTENSION })
     }
 }
 
@@ -136,7 +148,17 @@ mod tests {
         assert_eq!((file.end_ms, file.continues), (1_798_404_900_012, Some(Position { epoch: 70, seq: 3 })));
         assert_eq!((file.to_string().as_str(), day_folder(file.day()).as_str()), (name, "2026-12-27"));
         assert_eq!(parse_day_folder("2026-12-27"), Some(file.day()));
-        for other in ["", "notes.txt", "../1_1_1_1_1_0_0_1_1_sr.rec", "1_1_1_9_1_0_0_1_1_sr.rec", "1_1_sr.rec"] {
+        let with_id = FileInfo { mount_id: UniqueId(0xab), ..file };
+        assert_eq!(with_id.to_string(), name.replace(".rec", "-00000000000000ab.rec"));
+        assert_eq!(FileInfo::parse(&with_id.to_string()), Some(with_id));
+        for other in [
+            "",
+            "1_1_1_1_1_0_0_1_1_sr-ab.rec",
+            "notes.txt",
+            "../1_1_1_1_1_0_0_1_1_sr.rec",
+            "1_1_1_9_1_0_0_1_1_sr.rec",
+            "1_1_sr.rec",
+        ] {
             assert_eq!(FileInfo::parse(other), None, "{other}");
         }
     }

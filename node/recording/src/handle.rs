@@ -16,7 +16,7 @@ use crate::{
     block::RecordedMark,
     error::RecordingError,
     peer_service,
-    read::{self, Download, RewindCache},
+    read::{self, Download, Filter, RewindCache},
     record,
     shared::{Context, Shared},
     upkeep,
@@ -56,20 +56,25 @@ impl Recordings {
     }
 
     /// Lists the spans and gaps of a mount's recording. The caller adds the shows.
-    pub fn list<'a>(&'a self, mount: &'a MountName, from_ms: u64, until_ms: u64) -> BoxFuture<'a, ListRecordingsReply> {
-        Box::pin(read::list(&self.shared, mount, from_ms, until_ms))
+    pub fn list<'a>(
+        &'a self,
+        mount: &'a MountName,
+        range_ms: (u64, u64),
+        filter: Filter<'a>,
+    ) -> BoxFuture<'a, ListRecordingsReply> {
+        Box::pin(read::list(&self.shared, mount, range_ms, filter))
     }
 
     /// Starts to read the frames of a time range. Fails if nothing was recorded then, or if the node is busy.
-    pub fn download(
-        &self,
+    pub fn download<'a>(
+        &'a self,
         mount: MountName,
-        from_ms: u64,
-        until_ms: u64,
-    ) -> BoxFuture<'_, Result<Download, RecordingError>> {
+        range_ms: (u64, u64),
+        filter: Filter<'a>,
+    ) -> BoxFuture<'a, Result<Download, RecordingError>> {
         Box::pin(async move {
             let permit = self.downloads.clone().try_acquire_owned().map_err(|_| RecordingError::Busy(DOWNLOADS_MAX))?;
-            Download::start(self.shared.clone(), mount, (from_ms, until_ms), permit).await
+            Download::start(self.shared.clone(), mount, range_ms, filter, permit).await
         })
     }
 

@@ -27,5 +27,5 @@ pub use error::RecordingError;
 pub use format::FormatError;
 pub use handle::Recordings;
 pub use metrics::Metrics;
-pub use read::Download;
+pub use read::{Download, Filter};
 pub use shared::Context;

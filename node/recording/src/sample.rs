@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, UniqueId};
 use autoradio_media::{EpochStart, Frame, FrameKind, Position};
 use prometheus_client::metrics::counter::Counter;
 use tempfile::TempDir;
@@ -31,7 +31,14 @@ pub(crate) fn frame(seq: u64) -> Frame {
 /// A file with one block for each of the frames from 0 to `last_seq`.
 pub(crate) fn contents(last_seq: u64) -> Contents {
     let epoch = EpochStart { epoch: EPOCH, content_type: "audio/mpeg".into(), continues: None };
-    let description = Description { mount: mount(), epoch, keep_s: 86_400, is_fallback: false, is_for_rewind: false };
+    let description = Description {
+        mount: mount(),
+        epoch,
+        keep_s: 86_400,
+        is_fallback: false,
+        is_for_rewind: false,
+        mount_id: UniqueId::NONE,
+    };
     let block = |seq| Block {
         start_us: START_US + seq * SECOND_US,
         duration_us: SECOND_US,

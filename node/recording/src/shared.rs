@@ -14,7 +14,7 @@ use autoradio_cluster::{
     raft::RaftHandle,
     view::ViewHandle,
 };
-use autoradio_machine::{MountName, NodeId, hex_id};
+use autoradio_machine::{MountName, NodeId, UniqueId, hex_id};
 use autoradio_placement::ClusterView;
 use autoradio_proto::peer::{RecordingReply, RecordingRequest, recording_request::What};
 use autoradio_runtime::supervisor::Supervisor;
@@ -28,7 +28,7 @@ use crate::{
     locked::Locked,
     metrics::Metrics,
     rules::{
-        retention::{ClockGuard, Retention, SHORTENING_DELAY, Settings},
+        retention::{ClockGuard, Retention, Retentions, SHORTENING_DELAY, Settings},
         space,
     },
 };
@@ -153,12 +153,18 @@ impl Shared {
             || !Settings::of_recorded(&self.ctx.raft.catalog()).is_empty()
     }
 
-    pub(crate) fn retention(&self, mount: &MountName) -> Retention {
-        let settings = Settings::lookup(&self.ctx.raft.catalog(), mount);
+    pub(crate) fn retention(&self, mount: &MountName) -> Retentions {
+        let catalog = self.ctx.raft.catalog();
+        let settings = Settings::lookup(&catalog, mount);
         let since = self.settings_since.with(|all| all.get(mount).copied());
         let is_confirmed = since.is_some_and(|(known, since)| known == settings && since.elapsed() >= SHORTENING_DELAY);
-        let newest = self.own_summary().get(mount).and_then(|days| days.values().next_back().copied());
-        Retention { settings, is_confirmed, last_keep_s: newest.map_or(0, |day| day.last_keep_s) }
+        let identity = catalog.identity(mount).map(|it| it.own.clone()).unwrap_or_default();
+        let mut retentions = Retentions::new(Retention { settings, is_confirmed, last_keep_s: 0 }, identity);
+        let (summary, mut newest) = (self.own_summary(), BTreeMap::<&UniqueId, &u64>::new());
+        // Later days replace earlier ones.
+        newest.extend(summary.get(mount).into_iter().flatten().flat_map(|(_, day)| &day.last_keep_s));
+        newest.into_iter().for_each(|(id, keep_s)| retentions.note_newest(*id, *keep_s));
+        retentions
     }
 
     /// Measures the space that recordings may still use, and updates [`Health::is_full`]. Blocks.

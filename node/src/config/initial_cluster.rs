@@ -49,6 +49,7 @@ pub(super) fn find_self(
             "use 1 to 63 letters, digits, dashes or dots, because the name is used in DNS",
         ));
     }
+    autoradio_machine::check_addressable(&name).map_err(|reason| invalid_option("name", &name, reason))?;
     let by_name = list.iter().find(|(known, _)| *known == name);
     let urls = match (by_name, by_url) {
         // This node's entry, or an entry that has no name yet.

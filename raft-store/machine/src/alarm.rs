@@ -93,7 +93,8 @@ pub(crate) fn is_internal(command: &Command) -> bool {
         | Command::MemberLevel { .. }
         | Command::Raise { .. }
         | Command::List(_)
-        | Command::Login(_) => true,
+        | Command::Login(_)
+        | Command::Reassign(_) => true,
         Command::As(attributed) => is_internal(&attributed.command),
     }
 }

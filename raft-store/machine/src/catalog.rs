@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::{
     ACME_CHALLENGE_KEY, Accounts, Ban, Bans, Event, EventKind, HOOKS_KEY, Hook, KeyValue, LinkKey, ListenerAccount,
-    Member, Mount, MountName, NodeId, Origin, Revision, Settings, Transcoding, dns,
+    Member, Mount, MountIdentity, MountName, NodeId, Origin, Revision, Settings, Transcoding, dns, identity,
     listening::ListeningKey,
     login::{self, Logins},
     mvcc::{Mvcc, Pair},
@@ -26,8 +26,11 @@ pub struct Catalog {
     pub members: SharedMap<NodeId, Arc<Member>>,
     /// The current claim of each mount that has one.
     pub origins: SharedMap<MountName, Claim>,
-    /// The revision at which each mount was created. It distinguishes a recreated mount from the deleted one.
+    /// The revision at which each mount was created, or last got a new id. It distinguishes a mount and its audio from
+    /// an earlier mount of the same name.
     pub created: SharedMap<MountName, u64>,
+    /// Read these through [`Catalog::identity`].
+    pub identities: SharedMap<MountName, Arc<MountIdentity>>,
     /// The configured webhooks.
     pub hooks: Arc<[Hook]>,
     /// The node that transcodes each transcoded mount.
@@ -59,7 +62,7 @@ pub struct Claim {
 }
 
 impl Catalog {
-    /// The revision at which a mount was created; 0 if there is no such mount.
+    /// The value of [`Catalog::created`](Self#structfield.created) for a mount; 0 if there is no such mount.
     #[must_use]
     pub fn created(&self, mount: &MountName) -> u64 {
         self.created.get(mount).copied().unwrap_or(0)
@@ -77,7 +80,8 @@ impl Catalog {
                     let (mounts, created) = (&mut self.mounts, &mut self.created);
                     match put.and_then(|kv| Some((Mount::from_json(&kv.value).ok()?, kv.create_revision))) {
                         Some((mount, revision)) => {
-                            created.insert(name.clone(), revision.unsigned_abs());
+                            let started = self.identities.get(&name).map_or(0, |identity| identity.started);
+                            created.insert(name.clone(), revision.unsigned_abs().max(started));
                             mounts.insert(name, Arc::new(mount));
                         }
                         None => {
@@ -119,10 +123,24 @@ impl Catalog {
                 KeyKind::Setting(None) if login::is_login_key(&event.kv.key) => {
                     self.logins.apply(&event.kv.key, put.map(|kv| &kv.value[..]));
                 }
-                KeyKind::Setting(None) => self.apply_listening_event(&event.kv.key, put.map(|kv| &kv.value[..])),
+                KeyKind::Setting(None) => match identity::mount_in(&event.kv.key) {
+                    Some(name) => self.apply_identity_event(name, put.map(|kv| &kv.value[..])),
+                    None => self.apply_listening_event(&event.kv.key, put.map(|kv| &kv.value[..])),
+                },
                 KeyKind::Job(None) | KeyKind::Foreign => {}
             }
         }
+    }
+
+    fn apply_identity_event(&mut self, name: MountName, value: Option<&[u8]>) {
+        let Some(identity) = value.and_then(|value| MountIdentity::from_json(value).ok()) else {
+            self.identities.remove(&name);
+            return;
+        };
+        if self.created.get(&name).is_some_and(|created| *created < identity.started) {
+            self.created.insert(name.clone(), identity.started);
+        }
+        self.identities.insert(name, Arc::new(identity));
     }
 
     /// Applies a change of a listener account, a ban or the link secret. `value` is `None` if the key was deleted.

@@ -79,6 +79,8 @@ pub enum Command {
     List(crate::ListWrite),
     /// Create or remove console sessions, login links or API tokens.
     Login(crate::login::LoginCommand),
+    /// Give the data of an earlier mount or DJ to a current one.
+    Reassign(crate::Reassignment),
 }
 
 impl Command {

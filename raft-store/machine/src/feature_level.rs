@@ -106,10 +106,12 @@ impl Command {
             | Self::Raise { .. } => Level::FIRST,
             Self::List(_) => Level::FIFTH,
             Self::Login(_) => Level::SEVENTH,
-            Self::As(asked) if matches!(asked.caller.who, CallerIdentity::Login { .. }) => {
-                asked.command.level().max(Level::SEVENTH)
-            }
-            Self::As(asked) => asked.command.level(),
+            Self::Reassign(_) => Level::EIGHTH,
+            Self::As(asked) => asked.command.level().max(match asked.caller.who {
+                CallerIdentity::Nobody | CallerIdentity::User { .. } | CallerIdentity::Trusted { .. } => Level::FIRST,
+                CallerIdentity::Login { .. } => Level::SEVENTH,
+                CallerIdentity::Panel { .. } => Level::EIGHTH,
+            }),
         }
     }
 }
@@ -161,6 +163,9 @@ impl Machine {
                 if self.level < Level::THIRD && to >= Level::THIRD {
                     self.store.erase_old_content();
                     self.audit.redact_entries();
+                }
+                if self.level < Level::EIGHTH && to >= Level::EIGHTH {
+                    self.migrate_identities();
                 }
                 self.level = self.level.max(to);
                 Ok(Response::Done)

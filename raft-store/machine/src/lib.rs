@@ -8,6 +8,7 @@
 //! (`docs/architecture.md`).
 
 mod alarm;
+mod audio_access;
 mod audit;
 mod auth;
 mod budget;
@@ -22,6 +23,7 @@ mod file;
 mod first_release;
 mod history;
 mod hook;
+mod identity;
 mod ids;
 mod job;
 mod kv;
@@ -37,6 +39,7 @@ mod mvcc;
 mod new_cluster;
 mod origin;
 mod own_keys;
+mod path_segment;
 mod quota;
 mod range;
 mod ranges;
@@ -57,6 +60,7 @@ mod value;
 mod values;
 
 pub use alarm::{Alarm, AlarmKind};
+pub use audio_access::{Audio, AudioCaller, AudioRefusal, Recording};
 pub use audit::AuditEntry;
 pub use auth::{
     Access, AttributedCommand, AuthCommand, AuthRefusal, AuthToken, Caller, CallerIdentity, Credentials, Permission,
@@ -78,6 +82,7 @@ pub use file::{
 };
 pub use history::{EtcdState, Record, StoredRecord};
 pub use hook::{HOOKS_KEY, Hook, Topic};
+pub use identity::{Identity, MountIdentity, Reassignment, UniqueId};
 pub use ids::{ClusterId, LeaseId, LogIndex, NodeId, Revision, hex_id};
 pub use job::{
     ACME_CHALLENGE_KEY, TRANSCODERS_PREFIX, Transcoder, Transcoding, claim_transcoding, release_transcoding,
@@ -96,6 +101,7 @@ pub use mount_rights::Right;
 pub use origin::{
     FALLBACK_PRIORITY, ORIGINS_PREFIX, Origin, RELAY_PRIORITY, SenderTurn, claim_origin, origin_key, release_origin,
 };
+pub use path_segment::check_addressable;
 pub use quota::{Admission, INTERNAL_RESERVE_BYTES, QUOTA_DEFAULT_BYTES, StoreSize};
 pub use refusal::Refusal;
 pub use relay::Relay;

@@ -77,7 +77,15 @@ impl Machine {
         let checked = self.check_level(command).and_then(|()| command.inner().check_with_rules(self.rules));
         let result = checked.and_then(|()| self.execute(index, command));
         let events = match &result {
-            Ok(_) => self.commit(),
+            Ok(_) => {
+                match command {
+                    // These commands write identities themselves, and change no mount.
+                    _ if matches!(command.inner(), Command::Raise { .. } | Command::Reassign(_)) => {}
+                    Command::As(attributed) => self.update_identities(Some(&attributed.caller)),
+                    _ => self.update_identities(None),
+                }
+                self.commit()
+            }
             Err(_) => {
                 self.store.rollback();
                 Vec::new()
@@ -129,6 +137,7 @@ impl Machine {
             Command::Raise { to } => self.raise(*to),
             Command::List(write) => self.write_list(write),
             Command::Login(command) => self.execute_login(command),
+            Command::Reassign(request) => self.reassign(request),
             Command::Auth(change) => {
                 self.auth.change(index, change)?;
                 self.end_user_sessions(change);

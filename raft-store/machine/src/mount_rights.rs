@@ -8,7 +8,9 @@
 //! removed. The set of fields read here is therefore frozen, and adding a field needs a new feature level.
 
 mod fifth_level;
+mod panel;
 
+pub(crate) use fifth_level::ListenerRules;
 use serde::{Deserialize, de::DeserializeOwned};
 
 use crate::{
@@ -28,6 +30,9 @@ pub enum Right {
     SharedPath,
     /// The right to make another mount play or list the named mount. Requires read access to the named mount.
     UseMount(String),
+    /// The right to play the audio of the named mount, which has listener rules, to the listeners of another mount.
+    /// Requires read access to the named mount, or its password.
+    PassOnAudio(String),
     /// The right to make a change that causes the cluster to create the named mount. Requires write access to that
     /// mount.
     CreateMount(String),
@@ -51,7 +56,7 @@ impl Right {
                 "SHOUTcast players use this path for other mounts; only an owner or an operator of all mounts may use it"
                     .to_owned()
             }
-            Self::UseMount(other) => format!("using {other} requires read permission for that mount; log in as its operator or an owner"),
+            Self::UseMount(other) | Self::PassOnAudio(other) => format!("using {other} requires read permission for that mount; log in as its operator or an owner"),
             Self::AuthUrl => "only an owner may set an auth URL, because the nodes connect to it".to_owned(),
             Self::SourcePort => "only an owner may turn on SHOUTcast sources or change their port, because every node opens that port".to_owned(),
             Self::ManyFallbacks => "the fallbacks lead to too many other mounts; only an owner or an operator of all mounts may set them".to_owned(),
@@ -127,10 +132,8 @@ fn is_shared_path(path: &str) -> bool {
 
 impl Machine {
     /// Calls `permit` for each right that the command's changes of mounts need, on either branch of a transaction.
-    ///
-    /// # Errors
-    /// The first error of `permit`; `Invalid` for a value from which the rights cannot be determined.
-    pub fn each_mount_right(
+    /// Fails with `Invalid` for a value from which the rights cannot be determined.
+    fn each_mount_right(
         &self,
         command: &Command,
         mut permit: impl FnMut(&MountName, &Right) -> Result<(), Refusal>,
@@ -165,12 +168,23 @@ impl Machine {
     /// Checks that `who` has the rights for all changes of mounts in a command.
     ///
     /// # Errors
-    /// [`Refusal::MountRight`], or as [`Machine::each_mount_right`].
+    /// [`Refusal::MountRight`]; `Invalid` for a value from which the rights cannot be determined.
     pub fn permit_mount_changes(&self, who: &CallerIdentity, command: &Command) -> Result<(), Refusal> {
-        if self.permit(who, Access::Root).is_ok() {
+        if self.is_owner(who) {
             return Ok(());
         }
         self.each_mount_right(command, |mount, right| self.permit_right(who, mount, right))
+    }
+
+    /// Whether the caller may do everything.
+    #[must_use]
+    pub fn is_owner(&self, who: &CallerIdentity) -> bool {
+        !matches!(who, CallerIdentity::Panel { .. }) && self.permit(who, Access::Root).is_ok()
+    }
+
+    /// Whether `who` has [`Right::PassOnAudio`].
+    pub(crate) fn may_pass_on(&self, who: &CallerIdentity, protected: &str) -> bool {
+        self.check_right(who, &Right::PassOnAudio(protected.to_owned())).is_ok()
     }
 
     /// Checks that `who` may use one right for `mount`.
@@ -178,19 +192,25 @@ impl Machine {
     /// # Errors
     /// [`Refusal::MountRight`]; an [`AuthRefusal`] if the caller is not logged in.
     pub fn permit_right(&self, who: &CallerIdentity, mount: &MountName, right: &Right) -> Result<(), Refusal> {
+        self.check_right(who, right).map_err(|refusal| match refusal {
+            Refusal::Auth(AuthRefusal::Denied) => right.denied(mount),
+            other => other,
+        })
+    }
+
+    fn check_right(&self, who: &CallerIdentity, right: &Right) -> Result<(), Refusal> {
+        if let CallerIdentity::Panel { mount, .. } = who {
+            return self.has_panel_right(mount, right).then_some(()).ok_or(AuthRefusal::Denied.into());
+        }
         let key = |path: &str| format!("{MOUNTS_PREFIX}{path}").into_bytes();
-        let permitted = match right {
+        match right {
             Right::PrivateAddresses | Right::AuthUrl | Right::SourcePort => self.permit(who, Access::Root),
             // `0` is the byte after `/`, so this range covers all mounts.
             Right::StreamId | Right::SharedPath | Right::ManyFallbacks => {
                 self.permit(who, Access::Write(&key("/"), &key("0")))
             }
-            Right::UseMount(other) => self.permit(who, Access::Read(&key(other), b"")),
+            Right::UseMount(other) | Right::PassOnAudio(other) => self.permit(who, Access::Read(&key(other), b"")),
             Right::CreateMount(other) => self.permit(who, Access::Write(&key(other), b"")),
-        };
-        permitted.map_err(|refusal| match refusal {
-            Refusal::Auth(AuthRefusal::Denied) => right.denied(mount),
-            other => other,
-        })
+        }
     }
 }

@@ -275,6 +275,11 @@ impl Mvcc {
         self.write(key, tombstone);
     }
 
+    /// The keys that have pending changes.
+    pub(crate) fn pending(&self) -> &[Bytes] {
+        &self.pending
+    }
+
     /// Adds a key to the pending changes unless it is listed already, and returns its index.
     fn mark_pending(&mut self, key: &Bytes) -> u32 {
         if let Some(place) = self.pending_indexes.get(key) {

@@ -35,6 +35,7 @@ impl Machine {
         // read the state.
         self.member_levels = OrdMap::unit(first.id, self.level);
         self.trust = Arc::default();
+        self.update_identities(None);
         self.commit();
         // Drop the node leases, which have no keys any more.
         let kept = self.leases.into_iter().filter(|(_, lease)| lease.keys.iter().any(|key| !is_internal_key(key)));

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountName, Op, PutRequest, Refusal, Setting, TxnRequest, dns,
+    Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountIdentity, MountName, Op, PutRequest, Refusal, Setting,
+    TxnRequest, dns, identity,
     listening::ListeningKey,
     schema::{self, KeyKind},
 };
@@ -45,6 +46,7 @@ impl Machine {
             return self.check_list_write(write);
         }
         self.check_dns_records(command)?;
+        self.check_new_names(command)?;
         command.each_put(&mut |put| match schema::kind(&put.key) {
             _ if put.ignore_value => Ok(()),
             Ok(KeyKind::Mount(name)) => self.check_mount(&name, &put.value),
@@ -55,6 +57,12 @@ impl Machine {
 
     /// Checks a put below `autoradio/cluster/`.
     fn check_setting(&self, setting: Option<Setting>, put: &PutRequest) -> Result<(), Refusal> {
+        if identity::mount_in(&put.key).is_some() {
+            return Err(schema::invalid(
+                &put.key,
+                "the cluster writes this key itself; see radioctl recording reassign",
+            ));
+        }
         let needed = match ListeningKey::of(&put.key) {
             // Reject a plain put, because only `Command::List` enforces the limits and checks that an account's mount
             // exists.
@@ -94,6 +102,9 @@ pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
         }
         KeyKind::Setting(_) if key == HOOKS_KEY.as_bytes() => {
             Hook::list_from_json(value).map(drop).map_err(|reason| schema::invalid(key, reason))
+        }
+        KeyKind::Setting(_) if identity::mount_in(key).is_some() => {
+            MountIdentity::from_json(value).map(drop).map_err(|error| schema::invalid(key, error.to_string()))
         }
         KeyKind::Setting(_) => {
             let checked = match ListeningKey::of(key) {

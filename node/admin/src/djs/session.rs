@@ -2,21 +2,24 @@
 
 use std::{net::IpAddr, ops::Range};
 
-use autoradio_cluster::caller::Requester;
 use autoradio_machine::MountName;
 use autoradio_placement::log_holders::LogHolders;
-use autoradio_proto::admin::{DjInfo, ListRecordingsRequest, RecordedShow, recordings_server::Recordings};
+use autoradio_proto::admin::{DjInfo, RecordedShow};
 use autoradio_stream::{
     ingest::{Credentials, IngestError},
     schedule::{self, Access},
 };
 use autoradio_text::Title;
-use tonic::{Request, Status};
+use tonic::Status;
 
 use crate::{
     context::{Context, NodeHandle},
+    recordings::{
+        self, Show,
+        download::{self, Downloader, RecordingDownload},
+    },
     replies,
-    service::{AdminService, view_now},
+    service::view_now,
 };
 
 /// A DJ's view of their mount.
@@ -52,7 +55,6 @@ pub struct DjState {
 /// Acts for a DJ whose session the caller has verified. Every call works without a majority.
 pub struct DjSession {
     context: Context,
-    admin: AdminService,
     mount: MountName,
     name: String,
     from: IpAddr,
@@ -64,7 +66,7 @@ impl DjSession {
     /// # Errors
     /// The node is not running.
     pub fn new(node: &NodeHandle, mount: MountName, name: String, from: IpAddr) -> Result<Self, Status> {
-        Ok(Self { context: node.context()?, admin: AdminService::new(node.clone()), mount, name, from })
+        Ok(Self { context: node.context()?, mount, name, from })
     }
 
     /// Reports whether the DJ is on air, and when they may send.
@@ -116,30 +118,27 @@ impl DjSession {
     }
 
     /// Lists the DJ's own shows of which audio is stored, newest first.
-    ///
-    /// # Errors
-    /// The mount was deleted.
-    pub async fn shows(&self) -> Result<Vec<RecordedShow>, Status> {
-        let mut request =
-            Request::new(ListRecordingsRequest { mount: self.mount.to_string(), from_ms: 0, until_ms: 0 });
-        request.extensions_mut().insert(self.requester());
-        let shows = Recordings::list(&self.admin, request).await?.into_inner().shows;
-        Ok(shows.into_iter().rev().filter(|show| show.dj == self.name).collect())
+    pub async fn shows(&self) -> Vec<RecordedShow> {
+        self.own_shows().await.into_iter().map(|(show, _)| show).collect()
     }
 
-    /// Checks that the DJ may download a range of the mount's recording. Returns the requester for that one download.
+    /// Starts to download a range of the mount's recording.
     ///
     /// # Errors
     /// The range does not lie within one of the DJ's own shows.
-    pub async fn permit_download(&self, range_ms: Range<u64>) -> Result<Requester, Status> {
-        if !is_within_a_show(&range_ms, &self.shows().await?) {
+    pub async fn download(&self, range_ms: Range<u64>) -> Result<RecordingDownload, Status> {
+        let shows = self.own_shows().await;
+        let Some((_, id)) = shows.iter().find(|(show, _)| is_within(&range_ms, show)) else {
             return Err(Status::permission_denied("a DJ can download only a range within one of their own shows"));
-        }
-        Ok(self.requester())
+        };
+        let caller = Downloader::Dj { name: self.name.clone(), show: *id };
+        Box::pin(download::open(&self.context, caller, self.mount.clone(), (range_ms.start, range_ms.end))).await
     }
 
-    fn requester(&self) -> Requester {
-        Requester::trusted(format!("DJ {}", self.name), self.from.to_string())
+    async fn own_shows(&self) -> Vec<Show> {
+        let (_, shows) = Box::pin(recordings::list(&self.context, &self.mount, (0, u64::MAX), false)).await;
+        let catalog = self.context.raft.catalog();
+        shows.into_iter().rev().filter(|(_, id)| catalog.is_show_of(&self.mount, &self.name, *id)).collect()
     }
 }
 
@@ -147,9 +146,8 @@ fn deleted() -> Status {
     Status::unauthenticated("this DJ's account was deleted")
 }
 
-/// An empty range is not within any show, because the Recordings service takes an end of 0 to mean "until now".
-fn is_within_a_show(range_ms: &Range<u64>, shows: &[RecordedShow]) -> bool {
-    !range_ms.is_empty() && shows.iter().any(|show| show.from_ms <= range_ms.start && range_ms.end <= show.until_ms)
+fn is_within(range_ms: &Range<u64>, show: &RecordedShow) -> bool {
+    !range_ms.is_empty() && show.from_ms <= range_ms.start && range_ms.end <= show.until_ms
 }
 
 #[cfg(test)]
@@ -163,7 +161,7 @@ mod tests {
         for (start, end, expected) in
             [(10, 20, true), (31, 39, true), (9, 20, false), (10, 21, false), (10, 40, false), (10, 0, false)]
         {
-            assert_eq!(is_within_a_show(&(start..end), &shows), expected, "{start}..{end}");
+            assert_eq!(shows.iter().any(|show| is_within(&(start..end), show)), expected, "{start}..{end}");
         }
     }
 }

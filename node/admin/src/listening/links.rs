@@ -4,7 +4,8 @@ use std::ops::RangeInclusive;
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
-    Command, CompareResult, CompareTarget, LINK_KEY, Level, LinkKey, MountName, Op, PutRequest, Right, TxnRequest,
+    Audio, AudioCaller, Command, CompareResult, CompareTarget, LINK_KEY, Level, LinkKey, MountName, Op, PutRequest,
+    Right, TxnRequest,
 };
 use autoradio_proto::admin::{CreateLinkReply, LinkSecretRequest};
 use tonic::Status;
@@ -39,18 +40,24 @@ pub(crate) async fn create(
     if ruling.is_empty() {
         return Err(no_mount(mount.as_str()));
     }
-    // A link to a transcoding mount also satisfies the listener rules of its source mounts, so the caller needs the
-    // right to use each protected source mount.
-    for (source, _) in ruling.iter().skip(1).filter(|(_, settings)| settings.has_listener_rules()) {
-        let permitted = raft.permit_right(caller, mount, &Right::UseMount(source.to_string())).await;
-        permitted.map_err(|refusal| from_refusal(&refusal))?;
-    }
+    // A link satisfies the rules of the mount's sources too, so it gives away their audio.
+    let reach = raft.read_as(caller, |machine, who| {
+        let account = AudioCaller::Account(machine, who);
+        catalog.permit_audio(account, Audio::Live(mount)).map_err(|refusal| refusal.on(mount))?;
+        let is_usable = |(name, _): &&(&MountName, _)| {
+            *name == mount || machine.permit_right(who, mount, &Right::PassOnAudio(name.to_string())).is_ok()
+        };
+        Ok((!machine.is_owner(who)).then(|| ruling.iter().take_while(is_usable).count()))
+    });
+    let reach = reach.await.map_err(|refusal| from_refusal(&refusal))?;
+    let ids: Vec<_> = ruling.iter().take(reach.unwrap_or(0)).map(|(name, _)| catalog.mount_id(name)).collect();
     let key = match &catalog.link_key {
         Some(key) => key.clone(),
         None => ensure_secret(raft).await?,
     };
     let expires_s = now_ms(raft).div_ceil(1_000) + valid_s;
-    let query = autoradio_access::link::LinkKey::new(key.as_str()).sign(mount.as_str(), expires_s);
+    let query = autoradio_access::link::LinkKey::new(key.as_str())
+        .sign(&autoradio_access::link::subject(mount, &ids), expires_s);
     let url = replies::urls(&view_now(context), mount).into_iter().next();
     let url = url.ok_or_else(|| Status::unavailable("no node has opened its HTTP port yet; try again"))?;
     let private = ruling.iter().any(|(_, settings)| settings.private);

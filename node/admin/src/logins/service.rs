@@ -121,7 +121,9 @@ fn link_subject(machine: &Machine, who: &CallerIdentity) -> Result<Subject, Stat
         CallerIdentity::User { name, .. } | CallerIdentity::Trusted { name } => Ok(Subject::OwnerLink(name.clone())),
         CallerIdentity::Nobody => Ok(Subject::OwnerLink("owner".into())),
         // The link's session would outlive the login that issued it.
-        CallerIdentity::Login { .. } => Err(Status::permission_denied("only radioctl console can create a login link")),
+        CallerIdentity::Login { .. } | CallerIdentity::Panel { .. } => {
+            Err(Status::permission_denied("only radioctl console can create a login link"))
+        }
     }
 }
 

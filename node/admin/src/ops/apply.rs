@@ -197,8 +197,8 @@ async fn assign_passwords(steps: &mut [Step]) -> Result<(), Status> {
 async fn write(context: &Context, caller: &Requester, catalog: &Catalog, steps: &[Step]) -> Result<(), Status> {
     let mut txn = TxnRequest::default();
     for Step { name, mount, .. } in steps {
-        let created = CompareTarget::Create(catalog.created(name).cast_signed());
-        txn.compare.push(mounts::compare(name.key(), CompareResult::Equal, created));
+        let exists = if catalog.mounts.contains_key(name) { CompareResult::Greater } else { CompareResult::Equal };
+        txn.compare.push(mounts::compare(name.key(), exists, CompareTarget::Create(0)));
         txn.compare.push(mounts::unchanged_since(name.key(), catalog.revision));
         txn.success.push(match mount {
             Some(mount) => mounts::put(name, mount),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use autoradio_cluster::{caller::Requester, password};
 use autoradio_http::panel::rules::ADMIN;
-use autoradio_machine::{Catalog, Mount, MountName};
+use autoradio_machine::{Mount, MountName};
 use tonic::Status;
 
 use super::{PanelRequest, no_source};
@@ -30,16 +30,6 @@ fn unauthenticated() -> Status {
     )
 }
 
-/// The mounts that a caller with this mount's password may refer to: mounts with the same password, mounts that this
-/// mount's settings already name, and mounts that are transcoded from this mount.
-fn scope_of(catalog: &Catalog, name: &MountName, mount: &Mount) -> Vec<MountName> {
-    let is_related = |other: &Mount| {
-        other.password_hash == mount.password_hash || other.transcode.as_ref().is_some_and(|made| made.source == *name)
-    };
-    let related = catalog.mounts.iter().filter(|(_, other)| is_related(other)).map(|(name, _)| name);
-    related.chain(mount.named_mounts()).cloned().collect()
-}
-
 /// Checks the request's password against the mount `only`, or against all mounts if that is `None`.
 pub(super) async fn login(call: &PanelRequest, only: Option<&MountName>) -> Result<Login, Status> {
     let by_query = || call.head.parameter("pass").map(|password| (ADMIN.to_owned(), password.to_owned()));
@@ -59,9 +49,8 @@ pub(super) async fn login(call: &PanelRequest, only: Option<&MountName>) -> Resu
         }
         let right = password::check(&mount.password_hash, &password, Some(from.ip())).await;
         if right.map_err(|busy| Status::unavailable(busy.to_string()))? {
-            let scope = scope_of(&call.view.catalog, name, mount);
             return Ok(Login {
-                asker: Requester::trusted(format!("panel of {name}"), from.to_string()).limited_to(scope),
+                asker: Requester::panel((*name).clone(), from.to_string()),
                 mounts: user_mounts()
                     .filter(|(_, other)| other.password_hash == mount.password_hash)
                     .map(|(name, _)| (*name).clone())

@@ -111,8 +111,12 @@ fn disposition(name: &str, is_attachment: bool) -> String {
 
 impl TemporaryFile {
     /// Responds with the file, or with the part that the request's `Range` header selects. Without `request`,
-    /// ranges are not offered.
-    pub(super) async fn respond(self, request: Option<&HeaderMap>) -> Result<Response, Problem> {
+    /// ranges are not offered. The response breaks off when `is_permitted` returns false.
+    pub(super) async fn respond(
+        self,
+        request: Option<&HeaderMap>,
+        is_permitted: impl Fn() -> bool + Send + 'static,
+    ) -> Result<Response, Problem> {
         let Self { mut file, mut space, name, content_type, is_attachment } = self;
         let bytes = file.metadata().await.map_err(temporary_file_problem)?.len();
         space.grow_to(bytes)?;
@@ -130,8 +134,9 @@ impl TemporaryFile {
             range.as_ref().map(|it| [(header::CONTENT_RANGE, format!("bytes {}-{}/{bytes}", it.start, it.end - 1))]);
         let Range { start, end } = range.unwrap_or(0..bytes);
         file.seek(SeekFrom::Start(start)).await.map_err(temporary_file_problem)?;
-        let chunks = ReaderStream::with_capacity(file.take(end - start), READ_BYTES).inspect(move |_| {
+        let chunks = ReaderStream::with_capacity(file.take(end - start), READ_BYTES).map(move |chunk| {
             let _held_until_the_end = &space;
+            if is_permitted() { chunk } else { Err(io::ErrorKind::PermissionDenied.into()) }
         });
         let headers = [
             (header::CONTENT_TYPE, content_type.to_owned()),
@@ -146,6 +151,9 @@ impl TemporaryFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Keeps the tests that use `SPACE_MIB` apart.
+    static SPACE: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
     #[test]
     fn ranges_are_clamped_to_the_file() {
@@ -165,8 +173,22 @@ mod tests {
         assert_eq!(disposition("a\"\r\n/é.mp3", true), "attachment; filename=\"a_____.mp3\"");
     }
 
+    #[tokio::test]
+    async fn response_breaks_off_when_its_permission_ends() {
+        let _space = SPACE.lock().await;
+        let mut file = tempfile::tempfile().unwrap();
+        io::Write::write_all(&mut file, &vec![0; 3 * READ_BYTES]).unwrap();
+        let (space, name) = (Reservation::default(), "a.mp3".into());
+        let file = TemporaryFile { file: file.into(), space, name, content_type: "audio/mpeg", is_attachment: true };
+        let checks = std::cell::Cell::new(0);
+        let response = file.respond(None, move || checks.replace(checks.get() + 1) == 0).await.unwrap();
+        let chunks = response.into_body().into_data_stream().map(|chunk| chunk.is_ok());
+        assert_eq!(chunks.take(2).collect::<Vec<_>>().await, [true, false]);
+    }
+
     #[test]
     fn space_is_limited_and_freed() {
+        let _space = SPACE.blocking_lock();
         let largest = FILE_MIB_MAX << 20;
         let [mut first, mut second, mut third] = <[Reservation; 3]>::default();
         assert_eq!(first.grow_to(largest + 1).unwrap_err().status(), StatusCode::BAD_REQUEST);

@@ -2,20 +2,26 @@
 
 use std::io::BufWriter;
 
-use autoradio_cluster::caller::Requester;
+use autoradio_admin::RecordingDownload;
 use autoradio_proto::admin::{
-    GetRecordingRequest, ListRecordingsReply, ListRecordingsRequest, get_recording_reply::Item,
-    recordings_server::Recordings,
+    GetRecordingReply, GetRecordingRequest, ListRecordingsReply, ListRecordingsRequest, ReassignRecordingsRequest,
+    get_recording_reply::Item, recordings_server::Recordings,
 };
 use autoradio_recording_file::{Download, DownloadError};
-use axum::{extract::State, http::HeaderMap, response::Response};
-use futures_util::TryStreamExt;
+use axum::{
+    extract::State,
+    http::{HeaderMap, StatusCode},
+    response::Response,
+};
+use futures_util::{TryStreamExt, stream::BoxStream};
 use jiff::{Timestamp, tz::TimeZone};
 use serde::Deserialize;
-use utoipa::IntoParams;
+use tonic::Status;
+use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
+    change::Writer,
     download::{Binary, Reservation, TemporaryFile, blocking, in_time, temporary_file_problem},
     params::MountPath,
 };
@@ -25,7 +31,10 @@ use crate::{
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
-    OpenApiRouter::default().routes(routes!(list_recordings)).routes(routes!(download_recording))
+    OpenApiRouter::default()
+        .routes(routes!(list_recordings))
+        .routes(routes!(download_recording))
+        .routes(routes!(reassign_recordings))
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -49,6 +58,36 @@ async fn list_recordings(
     let [from_ms, until_ms] = [range.from_ms, range.until_ms].map(Option::unwrap_or_default);
     let request = ListRecordingsRequest { mount: mount.name(), from_ms, until_ms };
     Ok(Json(api.admin.list(login.request(request)).await?.into_inner()))
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct RecordingReassignment {
+    /// A span's `earlier_mount_id`, or with `dj` a show's `earlier_dj_id`.
+    id: String,
+    /// The DJ who gets the shows.
+    dj: Option<String>,
+    /// Takes the recordings or shows away again.
+    #[serde(default)]
+    undo: bool,
+}
+
+/// Reassign the recordings of an earlier mount, or the shows of an earlier DJ
+///
+/// The mount's listeners can then rewind the recordings, and its operators can download them.
+#[utoipa::path(
+    post, path = "/mounts/{mount}/recordings/reassign", tag = "recordings", params(MountPath),
+    request_body = RecordingReassignment, responses((status = 204, description = "Reassigned"))
+)]
+async fn reassign_recordings(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Path(mount): Path<MountPath>,
+    Json(RecordingReassignment { id, dj, undo }): Json<RecordingReassignment>,
+) -> Result<StatusCode, Problem> {
+    let request = ReassignRecordingsRequest { mount: mount.name(), id, dj: dj.unwrap_or_default(), undo };
+    api.admin.reassign(login.request(request)).await?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 /// The time range of an audio file.
@@ -82,29 +121,40 @@ async fn download_recording(
     Query(query): Query<AudioQuery>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    audio_file(&api, &login.requester(), &mount.name(), &query, &headers).await
+    let (mount, AudioQuery { from_ms, until_ms, .. }) = (mount.name(), &query);
+    let request = login.request(GetRecordingRequest { mount: mount.clone(), from_ms: *from_ms, until_ms: *until_ms });
+    audio_file(&api, api.admin.download(request), move || login.is_current(), (&mount, &query), &headers).await
 }
 
-/// Responds with the audio that `mount` played in a time range, if `requester` may download it.
+/// Responds with a download as one file. The response breaks off when the login or the permission ends.
 pub(crate) async fn audio_file(
     api: &Api,
-    requester: &Requester,
-    mount: &str,
-    query: &AudioQuery,
+    download: impl Future<Output = Result<RecordingDownload, Status>>,
+    is_logged_in: impl Fn() -> bool + Send + 'static,
+    (mount, query): (&str, &AudioQuery),
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
-    in_time(Box::pin(build(api, requester, mount, query))).await?.respond(Some(headers)).await
-}
-
-async fn build(api: &Api, requester: &Requester, mount: &str, query: &AudioQuery) -> Result<TemporaryFile, Problem> {
-    let AudioQuery { from_ms, until_ms, download: is_attachment } = *query;
-    if until_ms <= from_ms || u128::from(until_ms - from_ms) > Download::DURATION_MAX.as_millis() {
+    if query.until_ms <= query.from_ms
+        || u128::from(query.until_ms - query.from_ms) > Download::DURATION_MAX.as_millis()
+    {
         let hours = Download::DURATION_MAX.as_secs() / 3_600;
         return Err(Problem::invalid(format!("until_ms must be after from_ms, by at most {hours} hours")));
     }
-    let mut request = tonic::Request::new(GetRecordingRequest { mount: mount.to_owned(), from_ms, until_ms });
-    request.extensions_mut().insert(requester.clone());
-    let mut replies = api.admin.get(request).await?.into_inner();
+    let built = in_time(async {
+        let RecordingDownload { replies, permit } = download.await?;
+        Ok((Box::pin(build(api, replies, mount, query)).await?, permit))
+    });
+    let (file, permit) = built.await?;
+    file.respond(Some(headers), move || is_logged_in() && permit.check().is_ok()).await
+}
+
+async fn build(
+    api: &Api,
+    mut replies: BoxStream<'static, Result<GetRecordingReply, Status>>,
+    mount: &str,
+    query: &AudioQuery,
+) -> Result<TemporaryFile, Problem> {
+    let AudioQuery { from_ms, until_ms, download: is_attachment } = *query;
     let mut download = blocking(move || Download::new(from_ms..until_ms)).await?.map_err(download_problem)?;
     let (mut space, mut bytes) = (Reservation::default(), 0);
     while let Some(reply) = replies.try_next().await? {

@@ -115,7 +115,9 @@ async fn download_report(
     file.flush().await.map_err(temporary_file_problem)?;
     let content_type = if name.ends_with(".csv") { "text/csv; charset=utf-8" } else { "text/plain; charset=utf-8" };
     // A report of the current month changes between requests, so parts of it would not fit together.
-    TemporaryFile { file, space, name, content_type, is_attachment: true }.respond(None).await
+    TemporaryFile { file, space, name, content_type, is_attachment: true }
+        .respond(None, move || login.is_current())
+        .await
 }
 
 /// Check a royalty report for missing data

@@ -88,11 +88,7 @@ impl RaftHandle {
     /// # Errors
     /// [`Refusal::MountRight`]; `InvalidToken`.
     pub async fn permit_right(&self, requester: &Requester, mount: &MountName, right: &Right) -> Result<(), Refusal> {
-        let permit = |machine: &Machine, who: &CallerIdentity| {
-            machine.permit_right(who, mount, right)?;
-            requester.permit_in_scope(machine, mount, right)
-        };
-        self.read_as(requester, permit).await
+        self.read_as(requester, |machine, who| machine.permit_right(who, mount, right)).await
     }
 
     /// Identifies the caller, and checks their permissions and the values that they write. Commands from every
@@ -106,8 +102,8 @@ impl RaftHandle {
                 machine.permit_command(&who, command)?;
                 value_check::check(machine, command)?;
                 machine.permit_mount_changes(&who, command)?;
-                machine.each_mount_right(command, |mount, right| requester.permit_in_scope(machine, mount, right))?;
-                Ok(who)
+                machine.permit_audio_changes(&who, command)?;
+                Ok(who.at_level(machine.level()))
             })
         };
         let who = match authorise() {

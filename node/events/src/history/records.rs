@@ -133,6 +133,8 @@ pub struct Source {
     pub kind: SourceKind,
     /// The DJ's login name. It is empty unless the kind is [`SourceKind::Dj`].
     pub dj: String,
+    /// The DJ's id. DJs have none below feature level 8.
+    pub dj_id: Option<autoradio_machine::UniqueId>,
     /// The encoder's user agent, the fallback's name or the transcoder's input mount.
     pub agent: String,
 }

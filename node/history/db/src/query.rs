@@ -158,6 +158,8 @@ pub struct SourceRow {
     pub open: bool,
     /// The DJ and the kind of source.
     pub source: Source,
+    /// The DJ's id, if the DJ had one.
+    pub dj_id: Option<u64>,
 }
 
 /// The layout of a report.

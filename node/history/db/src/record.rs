@@ -39,7 +39,7 @@ impl Record {
         let texts = match &mut record.detail {
             Detail::Connection(c) => vec![&mut c.player, &mut c.country, &mut c.transport],
             Detail::Play(t) => vec![&mut t.text, &mut t.title, &mut t.artist, &mut t.album, &mut t.label, &mut t.isrc],
-            Detail::Source(s) => vec![&mut s.dj, &mut s.kind, &mut s.agent],
+            Detail::Source(s) | Detail::Show(s, _) => vec![&mut s.dj, &mut s.kind, &mut s.agent],
         };
         for text in texts.into_iter().chain([&mut record.mount]) {
             let end = (0..=MAX_TEXT_BYTES).rev().find(|end| text.is_char_boundary(*end.min(&text.len())));
@@ -58,6 +58,8 @@ pub enum Detail {
     Play(Track),
     /// A source on air.
     Source(Source),
+    /// A DJ on air, with the DJ's id. Nodes write such records from feature level 8 on.
+    Show(Source, u64),
 }
 
 /// A listener's connection to one node. Queries merge consecutive connections into sessions.

@@ -196,9 +196,9 @@ fn report(
 
 fn sources(reader: &Reader, selection: &Selection, warnings: Vec<String>, sink: &Sink) -> db::Result<()> {
     let mut reply = SourceSessionsReply { sessions: Vec::new(), warnings };
-    for SourceRow { start_ms, end_ms, source, .. } in reader.sources(selection)? {
+    for SourceRow { start_ms, end_ms, source, dj_id, .. } in reader.sources(selection)? {
         let (start_ms, end_ms) = (unsigned(start_ms), unsigned(end_ms));
-        reply.sessions.push(SourceSession { kind: source.kind, dj: source.dj, start_ms, end_ms });
+        reply.sessions.push(SourceSession { kind: source.kind, dj: source.dj, start_ms, end_ms, dj_id });
         if reply.sessions.len() == ROWS_PER_MESSAGE {
             sink.send(&mem::take(&mut reply))?;
         }

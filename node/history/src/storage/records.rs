@@ -31,7 +31,11 @@ pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Rec
             isrc: play.isrc,
         }),
         Subject::Source(source) => {
-            Detail::Source(Source { dj: source.dj, kind: source.kind.as_str().into(), agent: source.agent })
+            let stored = Source { dj: source.dj, kind: source.kind.as_str().into(), agent: source.agent };
+            match source.dj_id {
+                Some(id) => Detail::Show(stored, id.0),
+                None => Detail::Source(stored),
+            }
         }
     };
     let (start_ms, end_ms) = (start_ms.cast_signed(), end_ms.map(u64::cast_signed));

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_events::history::{Observer, PartGuard, Play, Source, SourceKind};
-use autoradio_machine::{Fallback, Mount, MountName, Origin};
+use autoradio_machine::{Fallback, Mount, MountName, Origin, UniqueId};
 use autoradio_media::{FrameKind, MountLog, Position};
 use autoradio_placement::playing::{Kind, kind_of};
 use autoradio_runtime::aligned;
@@ -128,7 +128,8 @@ fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previou
         let sample = Sample {
             audio_ms,
             titles: if is_silence { vec![(Title::default(), 0)] } else { titles },
-            source: (origin.node == ctx.raft.node_id()).then(|| source_of(settings, origin)),
+            source: (origin.node == ctx.raft.node_id())
+                .then(|| source_of(settings, origin, catalog.dj_id(mount, &origin.dj))),
             connected_ms: origin.since_ms,
         };
         tracker.update(&Poll { history, mount, previous_ms, now_ms }, sample);
@@ -155,7 +156,7 @@ fn titles_after(log: &MountLog, seen: Option<Position>) -> Vec<(Title, u64)> {
     titles
 }
 
-fn source_of(mount: &Mount, origin: &Origin) -> Source {
+fn source_of(mount: &Mount, origin: &Origin, dj_id: Option<UniqueId>) -> Source {
     let (kind, agent) = match kind_of(mount, origin) {
         (Kind::Transcoder, input) => (SourceKind::Transcoder, input),
         (Kind::Fallback, name) => (SourceKind::Fallback, name),
@@ -163,7 +164,7 @@ fn source_of(mount: &Mount, origin: &Origin) -> Source {
         (Kind::Dj, _) => (SourceKind::Dj, origin.user_agent.as_str()),
         (Kind::Source | Kind::Nothing, _) => (SourceKind::Source, origin.user_agent.as_str()),
     };
-    Source { kind, dj: origin.dj.clone(), agent: sanitize::line(&redact::urls_in(agent)) }
+    Source { kind, dj: origin.dj.clone(), dj_id, agent: sanitize::line(&redact::urls_in(agent)) }
 }
 
 fn play_of(title: &Title) -> Play {
@@ -193,7 +194,8 @@ mod tests {
         history.start(0);
         for &(second, titles, is_origin) in steps {
             let now_ms = second * 1_000;
-            let source = is_origin.then(|| Source { kind: SourceKind::Dj, dj: "ann".into(), agent: String::new() });
+            let source =
+                is_origin.then(|| Source { kind: SourceKind::Dj, dj: "ann".into(), dj_id: None, agent: String::new() });
             let titles = titles.iter().map(|&(title, age_ms)| (title.into(), age_ms)).collect();
             let sample = Sample { audio_ms: now_ms, titles, source, connected_ms: None };
             let poll = Poll { history: &history, mount: &mount, previous_ms: now_ms - 1_000, now_ms };

@@ -62,8 +62,8 @@ type IndexCell = Arc<OnceCell<(Instant, Result<Arc<Index>, RefusalReason>)>>;
 
 #[derive(Default)]
 struct Caches {
-    /// The indexes by recorded mount and rewind time.
-    indexes: BTreeMap<(MountName, u32), IndexCell>,
+    /// The indexes by recorded mount, its [`autoradio_machine::Catalog::created`] and rewind time.
+    indexes: BTreeMap<(MountName, u64, u32), IndexCell>,
     /// Recently read segments, newest first.
     segments: VecDeque<(MountName, Instant, Segment)>,
     budgets: Budgets,
@@ -82,6 +82,7 @@ pub(crate) struct Past<'a> {
     shared: &'a Shared,
     /// The mount whose recordings hold the segments.
     source: MountName,
+    created: u64,
     rewind_s: u32,
     client: IpAddr,
     now_ms: u64,
@@ -128,7 +129,7 @@ impl Shared {
 }
 
 impl Caches {
-    fn index(&mut self, key: (MountName, u32)) -> IndexCell {
+    fn index(&mut self, key: (MountName, u64, u32)) -> IndexCell {
         let cell = self.indexes.entry(key).or_default();
         if cell.get().is_some_and(|(read, _)| read.elapsed() >= REFRESH_INTERVAL) {
             *cell = IndexCell::default();
@@ -167,8 +168,9 @@ impl<'a> Past<'a> {
     /// Returns `None` if the mount cannot be rewound.
     pub(crate) fn of(ctx: &'a Context, mount: &MountName, settings: &Mount, client: IpAddr) -> Option<Self> {
         let rewind_s = rewind_s(settings)?;
-        let source = segment_source(ctx, &ctx.raft.catalog(), mount);
-        Some(Self { shared: &ctx.rewind.0, source, rewind_s, client, now_ms: ctx.peers.keyring().time().now_ms() })
+        let (catalog, now_ms) = (ctx.raft.catalog(), ctx.peers.keyring().time().now_ms());
+        let source = segment_source(ctx, &catalog, mount);
+        Some(Self { shared: &ctx.rewind.0, created: catalog.created(&source), source, rewind_s, client, now_ms })
     }
 
     /// The playlist of the whole rewind time, or with the parameter `ago`, a short playlist that lags by that many
@@ -225,7 +227,7 @@ impl<'a> Past<'a> {
     }
 
     async fn index(&self) -> Result<Arc<Index>, RefusalReason> {
-        let cell = self.shared.caches().index((self.source.clone(), self.rewind_s));
+        let cell = self.shared.caches().index((self.source.clone(), self.created, self.rewind_s));
         let load = || async {
             let window = Duration::from_secs(self.rewind_s.into());
             let marks = self.read(self.shared.recordings.marks(&self.source, window)).await;

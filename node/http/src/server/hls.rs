@@ -47,6 +47,7 @@ pub(crate) async fn serve(
         let newcomer = arrival.is_some().then_some(client_group);
         let (checksum, ago) = (head.parameter("v"), head.parameter("ago"));
         let file = FileRequest { ctx, applicant: &applicant, newcomer, checksum, ago }.find(resource).await?;
+        ctx.access.check_again(&applicant, &pass)?;
         // Admit the player only after a successful response. A player that was rejected because the log lags must still
         // count as new when it retries.
         if let Some(bandwidth) = arrival {

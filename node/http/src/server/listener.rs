@@ -103,7 +103,7 @@ pub(crate) struct Listener {
     mount: MountName,
     listening: ListenerHandle,
     progress: Progress,
-    /// The listener's entry in the mount's listener list. `None` for a probe request.
+    /// The listener's entry in the mount's listener list. `None` for a transcoder.
     attendance: Option<ListenerRegistration>,
     /// When the listener joined this mount in this process.
     joined_at: Instant,
@@ -134,7 +134,11 @@ impl Listener {
             ctx.raft.with_catalog(|catalog| catalog.mounts.get(&mount).is_some_and(|it| it.intro.is_some()));
         Box::new(Self {
             _departure: (is_person && has_intro).then(|| DepartureGuard::new(delivery, &mount, &progress.session)),
-            attendance: is_person.then(|| ctx.logs.audience().register(&mount, progress.session.clone())),
+            attendance: match (is_person, &permit) {
+                (true, _) => Some(ctx.logs.audience().register(&mount, progress.session.clone())),
+                (false, Some(_)) => Some(ctx.logs.audience().register_probe(&mount, progress.session.clone())),
+                (false, None) => None,
+            },
             mount,
             listening,
             progress,

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use autoradio_machine::{Catalog, MountName};
+use autoradio_machine::{Audio, AudioCaller, Catalog, MountName};
 
 /// The maximum number of mounts for which Icecast asks the daemon whether to admit a listener. Icecast 2.4 runs a
 /// thread for each such mount. During a reload, new listeners wait up to 85 ms per thread (measured with 2.4.4).
@@ -27,7 +27,8 @@ pub(crate) fn offered(catalog: &Catalog) -> BTreeSet<MountName> {
 
 fn has_no_rules(catalog: &Catalog, name: &MountName) -> bool {
     // `auth_remove_url` counts as a rule, because that backend would not be notified when a listener leaves Icecast.
-    catalog.ruling_mounts(name).iter().all(|(_, mount)| !mount.has_listener_rules() && mount.auth_remove_url.is_none())
+    catalog.permit_audio(AudioCaller::Anyone, Audio::Live(name)).is_ok()
+        && catalog.ruling_mounts(name).iter().all(|(_, mount)| mount.auth_remove_url.is_none())
 }
 
 /// The mounts on which Icecast can enforce bans. `None` means all mounts, either because there are no bans or because

@@ -2,6 +2,7 @@
 
 use std::{fs, path::Path};
 
+use autoradio_machine::UniqueId;
 use autoradio_media::{
     AudioCodec, Frame, FrameKind, Position,
     hls::{SegmentMark, playlist::Entry},
@@ -59,21 +60,24 @@ fn copy_tree(from: &Path, to: &Path) {
     }
 }
 
-/// With `AUTORADIO_WRITE_FIXTURES=1`, this test writes the fixture of a new version. It never replaces one.
+/// With `AUTORADIO_WRITE_FIXTURES=1`, this test writes the fixtures that are missing. It never replaces one.
 #[test]
 fn fixture_of_every_version_opens_whole() {
-    let current = format!("fixtures/v{VERSION}");
-    if std::env::var_os("AUTORADIO_WRITE_FIXTURES").is_some() && !Path::new(&current).exists() {
+    let mut with_id = sample();
+    with_id.description.mount_id = UniqueId(0x0123_4567_89ab_cdef);
+    let versions = (1..=VERSION).map(|version| (format!("v{version}"), sample()));
+    for (name, expected) in versions.chain([("v1-mount-id".to_owned(), with_id)]) {
+        let fixture = Path::new("fixtures").join(&name);
+        if std::env::var_os("AUTORADIO_WRITE_FIXTURES").is_some() && !fixture.exists() {
+            let (folder, store) = store();
+            store.put(&expected).unwrap();
+            copy_tree(&folder.path().join("recordings/mounts"), &fixture);
+        }
         let (folder, store) = store();
-        store.put(&sample()).unwrap();
-        copy_tree(&folder.path().join("recordings/mounts"), Path::new(&current));
-    }
-    for version in 1..=VERSION {
-        let (folder, store) = store();
-        copy_tree(Path::new(&format!("fixtures/v{version}")), &folder.path().join("recordings/mounts"));
-        let [file] = files(&store)[..] else { panic!("version {version} has one file") };
-        let (expected, data) = (sample(), store.verify(&mount(), &file).unwrap());
-        assert_eq!(Records::intact(&data).unwrap().contents().unwrap(), expected, "version {version}");
+        copy_tree(&fixture, &folder.path().join("recordings/mounts"));
+        let [file] = files(&store)[..] else { panic!("{name} has one file") };
+        let data = store.verify(&mount(), &file).unwrap();
+        assert_eq!(Records::intact(&data).unwrap().contents().unwrap(), expected, "{name}");
         assert_eq!(file, expected.description.file(&expected.blocks[0], &expected.blocks[3], data.len() as u64));
     }
 }

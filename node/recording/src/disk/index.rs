@@ -6,7 +6,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, UniqueId};
 use autoradio_placement::seeded_hash::mix;
 
 use super::store::Store;
@@ -16,26 +16,27 @@ use crate::file_name::{Day, FileInfo};
 const SETTLE_TIME: Duration = Duration::from_secs(2);
 
 /// The files of one mount that start on one day.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DaySummary {
     /// Changes when a file is created, finished or deleted, but not while an open file grows.
     pub digest: u64,
     /// The size of the finished files.
     pub bytes: u64,
-    /// The earliest end and the shortest retention time of the finished files. `None` if there are none.
-    pub oldest: Option<(u64, u64)>,
-    /// The retention time of the newest file.
-    pub last_keep_s: u64,
+    /// For each mount id, the earliest end and the shortest retention time of the finished files.
+    pub oldest: BTreeMap<UniqueId, (u64, u64)>,
+    /// For each mount id, the retention time of the newest file.
+    pub last_keep_s: BTreeMap<UniqueId, u64>,
 }
 
 impl DaySummary {
     fn add(&mut self, file: &FileInfo) {
         let end = if file.is_open { 0 } else { file.bytes };
         let digest = [file.epoch, file.first_seq, file.start_ms, end].into_iter().fold(0, |hash, it| mix(hash ^ it));
-        (self.digest, self.last_keep_s) = (self.digest.wrapping_add(digest), file.keep_s);
+        self.digest = self.digest.wrapping_add(digest);
+        self.last_keep_s.insert(file.mount_id, file.keep_s);
         if !file.is_open {
-            let (end_ms, keep_s) = self.oldest.unwrap_or((u64::MAX, u64::MAX));
-            self.oldest = Some((end_ms.min(file.end_ms), keep_s.min(file.keep_s)));
+            let (end_ms, keep_s) = self.oldest.entry(file.mount_id).or_insert((u64::MAX, u64::MAX));
+            (*end_ms, *keep_s) = (file.end_ms.min(*end_ms), file.keep_s.min(*keep_s));
             self.bytes = self.bytes.saturating_add(file.bytes);
         }
     }
@@ -67,9 +68,9 @@ impl Index {
                     _ => store.finished(&mount, day)?.iter().for_each(|file| files.add(file)),
                 }
                 if is_settled {
-                    self.folders.insert(key, (modified, files));
+                    self.folders.insert(key, (modified, files.clone()));
                 }
-                if files.oldest.is_some() {
+                if !files.oldest.is_empty() {
                     summary.entry(mount.clone()).or_default().insert(day, files);
                 }
             }

@@ -2,7 +2,7 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, Recording};
 use autoradio_media::{Format, Frame, FrameKind, video::KEY_FRAME_INTERVAL_MAX_S};
 use autoradio_proto::admin::{
     GetRecordingReply, RecordedFrame, RecordedFrames, RecordingGap, RecordingStart, get_recording_reply::Item,
@@ -13,7 +13,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::{
     cursor::Cursor,
-    locate::{all_holders, locate},
+    locate::{Filter, all_holders, locate},
 };
 use crate::{block::Block, error::RecordingError, rules::timeline::Run, shared::Shared};
 
@@ -25,6 +25,8 @@ pub struct Download {
     shared: Arc<Shared>,
     mount: MountName,
     range_ms: (u64, u64),
+    /// The earliest recording of each mount id.
+    recordings: Vec<Recording>,
     runs: std::vec::IntoIter<Run>,
     /// The run that was begun last, without its files.
     run: Option<Run>,
@@ -55,17 +57,28 @@ impl Download {
         shared: Arc<Shared>,
         mount: MountName,
         range_ms: (u64, u64),
+        filter: Filter<'_>,
         permit: OwnedSemaphorePermit,
     ) -> Result<Self, RecordingError> {
-        let found = locate(&shared, &all_holders(&shared), &mount, range_ms.0, range_ms.1).await;
+        let found = locate(&shared, &all_holders(&shared), &mount, range_ms, filter).await;
         if found.runs.is_empty() {
             let note =
                 if found.warnings.is_empty() { String::new() } else { format!(" ({})", found.warnings.join("; ")) };
             return Err(RecordingError::NotFound { mount, note });
         }
         let output = Output { items: found.warnings.into_iter().map(Item::Warning).collect(), ..Output::default() };
+        let mut recordings: Vec<_> =
+            found.runs.iter().flat_map(|run| &run.files).map(|it| it.file.recording()).collect();
+        recordings.sort_unstable_by_key(|it| (it.mount_id, it.start_ms));
+        recordings.dedup_by_key(|it| it.mount_id);
         let runs = found.runs.into_iter();
-        Ok(Self { shared, mount, range_ms, runs, run: None, cursor: None, output, _permit: permit })
+        Ok(Self { shared, mount, range_ms, recordings, runs, run: None, cursor: None, output, _permit: permit })
+    }
+
+    /// The origins of the audio, so that the caller can repeat its permission check.
+    #[must_use]
+    pub fn recordings(&self) -> &[Recording] {
+        &self.recordings
     }
 
     /// Returns the next response, or `None` at the end. Fails if no copy of some frames can be read.

@@ -1,9 +1,9 @@
 //! Builds the response of `radioctl recording list`.
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, Recording};
 use autoradio_proto::admin::{ListRecordingsReply, RecordingGap, RecordingSpan};
 
-use super::locate::{all_holders, locate};
+use super::locate::{Filter, all_holders, locate};
 use crate::{
     file_name::timestamp,
     rules::{
@@ -17,9 +17,16 @@ use crate::{
 /// Maximum number of spans in a response. Only a source that keeps disconnecting causes so many.
 const SPANS_MAX: usize = 20_000;
 
-pub(crate) async fn list(shared: &Shared, mount: &MountName, from_ms: u64, until_ms: u64) -> ListRecordingsReply {
-    let mut found = locate(shared, &all_holders(shared), mount, from_ms, until_ms).await;
-    let (mut spans, mut gaps) = summarize(&found.runs, from_ms, until_ms);
+pub(crate) async fn list(
+    shared: &Shared,
+    mount: &MountName,
+    (from_ms, until_ms): (u64, u64),
+    filter: Filter<'_>,
+) -> ListRecordingsReply {
+    let mut found = locate(shared, &all_holders(shared), mount, (from_ms, until_ms), filter).await;
+    let catalog = shared.ctx.raft.catalog();
+    let earlier_id = |recording: Recording| (!catalog.owns(mount, recording)).then_some(recording.mount_id);
+    let (mut spans, mut gaps) = summarize(&found.runs, from_ms, until_ms, earlier_id);
     if let Some(end_ms) = spans.get(SPANS_MAX).map(|first_omitted| first_omitted.from_ms) {
         spans.truncate(SPANS_MAX);
         gaps.retain(|(from_ms, _)| *from_ms < end_ms);
@@ -40,6 +47,7 @@ pub(crate) async fn list(shared: &Shared, mount: &MountName, from_ms: u64, until
             nodes,
             is_archived: span.holders.contains(&Holder::Archive),
             copies: u32::try_from(span.holders.len()).unwrap_or(u32::MAX),
+            earlier_mount_id: span.earlier_id.map(|id| id.to_string()).unwrap_or_default(),
         }
     };
     ListRecordingsReply {
@@ -47,6 +55,6 @@ pub(crate) async fn list(shared: &Shared, mount: &MountName, from_ms: u64, until
         gaps: gaps.into_iter().map(|(from_ms, until_ms)| RecordingGap { from_ms, until_ms }).collect(),
         shows: Vec::new(),
         warnings: found.warnings,
-        keep_s: Settings::lookup(&shared.ctx.raft.catalog(), mount).record_s,
+        keep_s: Settings::lookup(&catalog, mount).record_s,
     }
 }

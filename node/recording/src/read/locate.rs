@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use autoradio_machine::{MountName, NodeId};
+use autoradio_machine::{MountName, NodeId, Recording};
 use autoradio_placement::eligibility::is_alive;
 use autoradio_proto::peer::{RecordingDays, RecordingRead, recording_request::What};
 use futures_util::future::join_all;
@@ -19,6 +19,9 @@ use crate::{
     },
     shared::{Shared, node_name},
 };
+
+/// Selects the recordings that a reader may get.
+pub type Filter<'a> = &'a (dyn Fn(Recording) -> bool + Sync);
 
 /// The files of one holder that start on some days.
 pub(crate) async fn files_on(
@@ -73,8 +76,8 @@ pub(super) async fn locate(
     shared: &Shared,
     holders: &[Holder],
     mount: &MountName,
-    from_ms: u64,
-    until_ms: u64,
+    (from_ms, until_ms): (u64, u64),
+    filter: Filter<'_>,
 ) -> Located {
     let view = &shared.ctx.view.now();
     let search = |holder: Holder| async move {
@@ -97,7 +100,7 @@ pub(super) async fn locate(
     }
     // Include the neighbouring files, because a later epoch determines where the previous one ends.
     let near = from_ms.saturating_sub(MARGIN_MS)..=until_ms.saturating_add(MARGIN_MS);
-    files.retain(|stored| near.contains(&stored.file.start_ms));
+    files.retain(|stored| near.contains(&stored.file.start_ms) && filter(stored.file.recording()));
     let mut runs = runs(files);
     runs.retain(|run| run.start_ms < until_ms && run.end_ms > from_ms);
     Located { runs, warnings }

@@ -9,5 +9,6 @@ mod rewind;
 pub(crate) use cursor::Cursor;
 pub use download::Download;
 pub(crate) use listing::list;
+pub use locate::Filter;
 pub(crate) use locate::files_on;
 pub(crate) use rewind::RewindCache;

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_machine::MountName;
+use autoradio_machine::{Audio, AudioCaller, MountName};
 use autoradio_media::{LogLimits, MountLog};
 
 use super::{
@@ -44,6 +44,8 @@ struct Marks {
 
 #[derive(Debug, Default)]
 struct MountCache {
+    /// The mount's [`autoradio_machine::Catalog::created`].
+    created: u64,
     /// Concurrent requests wait for one refresh.
     marks: tokio::sync::Mutex<Marks>,
     runs: Locked<Arc<Vec<Run>>>,
@@ -63,11 +65,24 @@ fn likely_holders(shared: &Shared, mount: &MountName) -> Vec<Holder> {
         .collect()
 }
 
+/// Finds the recordings that the mount's listeners may get. The caller has checked the listener against the rules.
+async fn locate_for_listeners(shared: &Shared, mount: &MountName, range_ms: (u64, u64)) -> Arc<Vec<Run>> {
+    let catalog = shared.ctx.raft.catalog();
+    let is_permitted = |recording| {
+        catalog.permit_audio(AudioCaller::Listener(&|_| true), Audio::Recorded(mount, &[recording])).is_ok()
+    };
+    Arc::new(locate(shared, &likely_holders(shared, mount), mount, range_ms, &is_permitted).await.runs)
+}
+
 impl RewindCache {
-    fn of(&self, mount: &MountName) -> Arc<MountCache> {
+    fn of(&self, shared: &Shared, mount: &MountName) -> Arc<MountCache> {
+        let created = shared.ctx.raft.with_catalog(|catalog| catalog.created(mount));
         self.0.with(|mounts| {
-            mounts.retain(|_, (used, _)| used.elapsed() < IDLE_TIMEOUT);
-            let (used, cache) = mounts.entry(mount.clone()).or_insert_with(|| (Instant::now(), Arc::default()));
+            mounts.retain(|name, (used, cache)| {
+                used.elapsed() < IDLE_TIMEOUT && (name != mount || cache.created == created)
+            });
+            let new = || (Instant::now(), Arc::new(MountCache { created, ..MountCache::default() }));
+            let (used, cache) = mounts.entry(mount.clone()).or_insert_with(new);
             *used = Instant::now();
             cache.clone()
         })
@@ -79,7 +94,7 @@ impl RewindCache {
         mount: &MountName,
         window: Duration,
     ) -> Result<Arc<Vec<RecordedMark>>, RecordingError> {
-        let cache = self.of(mount);
+        let cache = self.of(shared, mount);
         cache.marks.lock().await.refresh(shared, mount, window, &cache.runs).await
     }
 
@@ -91,11 +106,10 @@ impl RewindCache {
         to: &RecordedMark,
     ) -> Result<MountLog, RecordingError> {
         let (first, last) = (from.mark.frame, to.mark.frame);
-        let mut runs = self.of(mount).runs.with(|runs| runs.clone());
+        let mut runs = self.of(shared, mount).runs.with(|runs| runs.clone());
         if ![from, to].into_iter().all(|mark| runs.iter().any(|run| is_in(mark, run))) {
-            let holders = likely_holders(shared, mount);
             let range_ms = (from.time_ms.saturating_sub(60_000), to.time_ms.saturating_add(60_000));
-            runs = Arc::new(locate(shared, &holders, mount, range_ms.0, range_ms.1).await.runs);
+            runs = locate_for_listeners(shared, mount, range_ms).await;
         }
         let mut log = MountLog::new(SEGMENT_LIMITS);
         for run in runs.iter().filter(|run| (first.epoch..=last.epoch).contains(&run.epoch)) {
@@ -149,7 +163,7 @@ impl Marks {
             return Ok(self.all.clone());
         }
         let from_ms = shared.now_ms().saturating_sub(u64::try_from(window.as_millis()).unwrap_or(u64::MAX));
-        let runs = Arc::new(locate(shared, &likely_holders(shared, mount), mount, from_ms, u64::MAX).await.runs);
+        let runs = locate_for_listeners(shared, mount, (from_ms, u64::MAX)).await;
         let (mut used, mut all, mut failure) = (Vec::new(), Vec::new(), None);
         for run in runs.iter() {
             let mut marks = BTreeMap::new();

@@ -137,11 +137,13 @@ impl Writer {
         let mut result = if std::mem::take(&mut self.needs_recovery) { shared.store.recover() } else { Ok(()) };
         shared.measure_room()?;
         let is_full = shared.health.with(|health| health.is_full);
-        let mut former = std::mem::take(&mut self.tracks);
+        let (mut former, catalog) = (std::mem::take(&mut self.tracks), shared.ctx.raft.catalog());
         for (mount, settings) in mounts.iter().filter(|_| !is_full) {
             let mut track = former.remove(mount).unwrap_or_else(|| Track::new(shared.store.clone(), mount.clone()));
-            let tick = Tick { now_us: shared.now_ms().saturating_mul(1_000), settings: *settings, is_last };
-            let written = match shared.ctx.logs.get(mount) {
+            let now_us = shared.now_ms().saturating_mul(1_000);
+            let tick = Tick { now_us, settings: *settings, mount_id: catalog.mount_id(mount), is_last };
+            // The log of an earlier mount of this name must not be recorded under the new mount's id.
+            let written = match shared.ctx.logs.get(mount).filter(|live| live.created() == catalog.created(mount)) {
                 Some(live) => track.write(&live, tick),
                 None => track.finish().map(|()| 0),
             };

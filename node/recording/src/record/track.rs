@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, UniqueId};
 use autoradio_stream::logs::LiveMount;
 
 use super::capture::{Bookmark, Captured, capture};
@@ -34,6 +34,7 @@ const HISTORY_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Tick {
     pub now_us: u64,
     pub settings: Settings,
+    pub mount_id: UniqueId,
     /// Whether recording ends after this write, so that nothing may be deferred.
     pub is_last: bool,
 }
@@ -83,6 +84,7 @@ impl Track {
                 epoch,
                 keep_s: tick.settings.keep_s(),
                 is_for_rewind: tick.settings.record_s == 0,
+                mount_id: tick.mount_id,
             };
             let duration_us = block.duration_us;
             written += self.append(description, block, start_us, is_untimed)?;
@@ -182,7 +184,10 @@ mod tests {
     ) -> Result<u64, RecordingError> {
         live.append(frames.map(frame).collect(), None).unwrap();
         let settings = Settings { record_s: 60, rewind_s: 0 };
-        track.write(live, Tick { now_us: START_US + at_s * SECOND_US, settings, is_last: true })
+        track.write(
+            live,
+            Tick { now_us: START_US + at_s * SECOND_US, settings, mount_id: UniqueId::NONE, is_last: true },
+        )
     }
 
     /// Asserts that the files hold each frame up to `last_seq` once.

@@ -2,7 +2,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use autoradio_machine::{Catalog, Mount, MountName};
+use autoradio_machine::{Catalog, Identity, Mount, MountName, UniqueId};
+
+use crate::file_name::FileInfo;
 
 /// A shorter `record` setting applies to existing recordings only after it has been in force for this long.
 pub(crate) const SHORTENING_DELAY: Duration = Duration::from_secs(24 * 3_600);
@@ -85,6 +87,36 @@ impl Retention {
     }
 }
 
+/// The retention rules for all recordings under one name. A mount's settings do not apply to the recordings of an
+/// earlier mount, which keep the retention time that they had.
+#[derive(Clone, Debug, Default, Hash)]
+pub(crate) struct Retentions {
+    pub own: Retention,
+    earlier: Retention,
+    /// The identity of the current mount. The default stands for a mount without an id.
+    identity: Identity,
+}
+
+impl Retentions {
+    pub(crate) fn new(own: Retention, identity: Identity) -> Self {
+        Self { own, earlier: Retention::default(), identity }
+    }
+
+    /// Notes the retention time of the newest file with an id.
+    pub(crate) fn note_newest(&mut self, id: UniqueId, keep_s: u64) {
+        let retention = if self.identity.owns(id) { &mut self.own } else { &mut self.earlier };
+        retention.last_keep_s = retention.last_keep_s.max(keep_s);
+    }
+
+    pub(crate) fn of(&self, id: UniqueId) -> Retention {
+        if self.identity.owns(id) { self.own } else { self.earlier }
+    }
+
+    pub(crate) fn expiry_ms(&self, file: &FileInfo) -> u64 {
+        self.of(file.mount_id).expiry_ms(file.end_ms, file.keep_s)
+    }
+}
+
 /// Compares the wall clock with the monotonic clock.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ClockGuard {
@@ -142,6 +174,17 @@ mod tests {
         assert_eq!(kept_s(0, 0, true, 100), 100);
         assert_eq!(kept_s(0, 0, true, 500), 500, "the setting was raised before it was cleared");
         assert_eq!(kept_s(0, 5, true, 5), 100, "a remaining rewind setting does not shorten the retention");
+    }
+
+    #[test]
+    fn new_mount_does_not_shorten_the_retention_of_an_earlier_one() {
+        let own = Retention { settings: Settings { record_s: 10, rewind_s: 0 }, is_confirmed: true, last_keep_s: 0 };
+        let (current, earlier) = (UniqueId::NONE, UniqueId(7));
+        let mut retentions = Retentions::new(own, Identity::default());
+        retentions.note_newest(earlier, 500);
+        retentions.note_newest(current, 10);
+        let expiry_ms = |mount_id| retentions.expiry_ms(&FileInfo { keep_s: 100, mount_id, ..FileInfo::default() });
+        assert_eq!([current, earlier].map(expiry_ms), [10_000, 500_000]);
     }
 
     #[test]

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use autoradio_machine::{Recording, UniqueId};
+
 use super::{clock::GAP_MS, copies::Holder, timeline::Run};
 
 /// A time without gaps for which the same places hold a copy.
@@ -11,10 +13,17 @@ pub(crate) struct Span {
     pub until_ms: u64,
     pub bytes: u64,
     pub holders: BTreeSet<Holder>,
+    /// The id of the mount that played the audio, unless the audio belongs to the current mount.
+    pub earlier_id: Option<UniqueId>,
 }
 
 /// The spans and the gaps of a recording, limited to the time from `from_ms` to `until_ms`.
-pub(crate) fn summarize(runs: &[Run], from_ms: u64, until_ms: u64) -> (Vec<Span>, Vec<(u64, u64)>) {
+pub(crate) fn summarize(
+    runs: &[Run],
+    from_ms: u64,
+    until_ms: u64,
+    earlier_id: impl Fn(Recording) -> Option<UniqueId>,
+) -> (Vec<Span>, Vec<(u64, u64)>) {
     let (mut spans, mut gaps, mut before) = (Vec::<Span>::new(), Vec::new(), None::<&Run>);
     for run in runs {
         let gap = before.and_then(|before| run.gap_after(before));
@@ -22,8 +31,12 @@ pub(crate) fn summarize(runs: &[Run], from_ms: u64, until_ms: u64) -> (Vec<Span>
             gap.map(|(from, until)| (from.max(from_ms), until.min(until_ms))).filter(|(from, until)| from < until),
         );
         let mut may_join = gap.is_none() && before.is_some_and(|before| before.end_ms < run.start_ms + GAP_MS);
-        for span in spans_of(run, from_ms, until_ms) {
-            match spans.last_mut().filter(|last| may_join && last.holders == span.holders) {
+        let earlier_id = run.files.first().and_then(|stored| earlier_id(stored.file.recording()));
+        for span in spans_of(run, from_ms, until_ms).into_iter().map(|span| Span { earlier_id, ..span }) {
+            match spans
+                .last_mut()
+                .filter(|last| may_join && last.holders == span.holders && last.earlier_id == earlier_id)
+            {
                 Some(last) => (last.until_ms, last.bytes) = (span.until_ms.max(last.until_ms), last.bytes + span.bytes),
                 None => spans.push(span),
             }
@@ -57,7 +70,7 @@ fn spans_of(run: &Run, from_ms: u64, until_ms: u64) -> Vec<Span> {
         let end_ms = time_ms.min(run.end_ms).min(until_ms);
         if end_ms > start_ms && !holders.is_empty() {
             let bytes = u64::try_from(bytes * u128::from(end_ms - start_ms) / duration_ms.max(1)).unwrap_or(u64::MAX);
-            spans.push(Span { from_ms: start_ms, until_ms: end_ms, bytes, holders });
+            spans.push(Span { from_ms: start_ms, until_ms: end_ms, bytes, holders, earlier_id: None });
             start_ms = end_ms;
         }
         for (holder, change) in changes {
@@ -79,7 +92,7 @@ mod tests {
             stored.file.is_open = true;
             stored
         }));
-        let (spans, gaps) = summarize(&runs(files), 10_000, u64::MAX);
+        let (spans, gaps) = summarize(&runs(files), 10_000, u64::MAX, |_| None);
         let spans: Vec<_> = spans.iter().map(|it| (it.from_ms, it.until_ms, it.holders.len(), it.bytes)).collect();
         assert_eq!(spans, [(10_000, 70_000, 2, 6_000), (70_000, 100_000, 1, 3_000), (200_000, 220_000, 2, 2_000)]);
         assert_eq!(gaps, [(100_000, 200_000)]);

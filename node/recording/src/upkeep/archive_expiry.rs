@@ -5,15 +5,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, UniqueId};
 use autoradio_placement::eligibility::is_alive;
 
 use super::{forecast::PendingSetting, rounds::next_round};
 use crate::{
-    archive::ArchivedRecordings,
-    error::RecordingError,
-    notice::Notice,
-    rules::retention::{Retention, Settings},
+    archive::ArchivedRecordings, error::RecordingError, file_name::Day, notice::Notice, rules::retention::Settings,
     shared::Shared,
 };
 
@@ -75,27 +72,33 @@ async fn shortening_problem(
     let Some(pending) = PendingSetting::of(shared, mount) else { return Ok(None) };
     for day in archive.days(mount).await?.into_iter().take(SHORTENING_DAYS) {
         let files = archive.files_of(mount, day).await?;
-        if pending.deletes_any(files.iter().map(|file| (file.end_ms, file.keep_s))) {
+        if pending.deletes_any(files.iter().map(|file| (file.mount_id, (file.end_ms, file.keep_s)))) {
             return Ok(Some(pending.problem(mount, "recordings in the archive")));
         }
     }
     Ok(None)
 }
 
-/// Deletes the expired files of the oldest days, up to the first day that has none.
+/// Deletes the expired files of the oldest days, up to the first day on which the newest mount of this name has none.
 async fn sweep_mount(shared: &Shared, archive: &ArchivedRecordings, mount: &MountName) -> Result<(), RecordingError> {
-    let (days, mut last_keep_s) = (archive.days(mount).await?, 0);
-    if let Some(day) = days.last().copied().filter(|_| shared.retention(mount).settings.record_s == 0) {
-        last_keep_s = archive.files_of(mount, day).await?.into_iter().max().map_or(0, |newest| newest.keep_s);
-    }
-    for day in days {
-        let mut files = archive.files_of(mount, day).await?;
-        let (retention, (now_ms, clock)) = (shared.retention(mount), shared.checked_time());
-        let retention = Retention { last_keep_s: retention.last_keep_s.max(last_keep_s), ..retention };
-        let is_empty = files.is_empty();
-        files.retain(|file| retention.expiry_ms(file.end_ms, file.keep_s) <= now_ms);
-        let overdue_ms = files.iter().map(|file| now_ms - retention.expiry_ms(file.end_ms, file.keep_s)).max();
-        if !is_empty && !overdue_ms.is_some_and(|overdue_ms| clock.allows_deletion(overdue_ms)) {
+    let (days, mut newest_keep_s) = (archive.days(mount).await?, BTreeMap::new());
+    let Some(last_day) = days.last() else { return Ok(()) };
+    let newest = archive.files_of(mount, *last_day).await?.into_iter().max();
+    newest_keep_s.extend(newest.map(|file| (file.mount_id, file.keep_s)));
+    for (index, day) in days.iter().enumerate() {
+        let mut files = archive.files_of(mount, *day).await?;
+        let (mut retention, (now_ms, clock)) = (shared.retention(mount), shared.checked_time());
+        for id in files.iter().map(|file| file.mount_id) {
+            if retention.of(id).settings.record_s == 0 && !newest_keep_s.contains_key(&id) {
+                let keep_s = last_keep_s(archive, mount, &days[index..], id).await?;
+                newest_keep_s.insert(id, keep_s);
+            }
+        }
+        newest_keep_s.iter().for_each(|(id, keep_s)| retention.note_newest(*id, *keep_s));
+        let has_newest_mount = files.iter().any(|file| newest.is_none_or(|newest| newest.mount_id == file.mount_id));
+        files.retain(|file| retention.expiry_ms(file) <= now_ms);
+        let overdue_ms = files.iter().map(|file| now_ms - retention.expiry_ms(file)).max();
+        if overdue_ms.map_or(has_newest_mount, |overdue_ms| !clock.allows_deletion(overdue_ms)) {
             break;
         }
         for file in files {
@@ -104,4 +107,19 @@ async fn sweep_mount(shared: &Shared, archive: &ArchivedRecordings, mount: &Moun
         }
     }
     Ok(())
+}
+
+/// The retention time of the newest file with this mount id.
+async fn last_keep_s(
+    archive: &ArchivedRecordings,
+    mount: &MountName,
+    days: &[Day],
+    id: UniqueId,
+) -> Result<u64, RecordingError> {
+    for day in days.iter().rev() {
+        if let Some(newest) = archive.files_of(mount, *day).await?.into_iter().filter(|it| it.mount_id == id).max() {
+            return Ok(newest.keep_s);
+        }
+    }
+    Ok(0)
 }

@@ -83,7 +83,7 @@ async fn round(
     let Some(archive) = ArchivedRecordings::open(shared).await? else { return Ok(()) };
     let mut result = Ok(());
     for (mount, days) in summary.iter() {
-        for (day, files) in days.iter().filter(|(_, files)| files.oldest.is_some()) {
+        for (day, files) in days.iter().filter(|(_, files)| !files.oldest.is_empty()) {
             let key = (mount.clone(), *day);
             let known = schedules.get(&key).copied().filter(|known| known.digest == files.digest);
             if known.is_some_and(|known| Instant::now() < known.at) {
@@ -123,7 +123,7 @@ impl Mover<'_> {
         let (shared, mount) = (self.shared, self.mount.clone());
         let (retention, now_ms) = (shared.retention(self.mount), shared.now_ms());
         let mut files = shared.on_disk(move |store| store.finished(&mount, day)).await?;
-        files.retain(|file| !file.is_for_rewind && retention.expiry_ms(file.end_ms, file.keep_s) > now_ms);
+        files.retain(|file| !file.is_for_rewind && retention.expiry_ms(file) > now_ms);
         let days: BTreeSet<_> = files.iter().flat_map(|file| days_around(file.start_ms, file.end_ms)).collect();
         let Some((first, last)) = days.first().copied().zip(days.last().copied()) else {
             return Ok(ControlFlow::Continue(()));
@@ -137,7 +137,7 @@ impl Mover<'_> {
                 return Ok(ControlFlow::Break(()));
             }
             let is_unarchived = !missing(&file, &self.archived).is_empty();
-            let is_in_rewind = retention.settings.can_rewind_to(file.end_ms, now_ms);
+            let is_in_rewind = retention.of(file.mount_id).settings.can_rewind_to(file.end_ms, now_ms);
             let is_left_to_others = is_unarchived && missing(&file, self.archived.iter().chain(&elsewhere)).is_empty();
             if is_left_to_others || (is_in_rewind && !is_unarchived) {
                 continue;

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, UniqueId};
 
 use crate::{
-    rules::retention::{Retention, SHORTENING_DELAY},
+    rules::retention::{Retentions, SHORTENING_DELAY},
     shared::Shared,
 };
 
 /// A `record` setting that does not apply to existing recordings yet. It may be shorter than the previous one.
 pub(super) struct PendingSetting {
-    retention: Retention,
+    retention: Retentions,
     delay: Duration,
     applies_ms: u64,
 }
@@ -24,9 +24,9 @@ impl PendingSetting {
         Some(Self { retention: shared.retention(mount), delay, applies_ms })
     }
 
-    /// Whether the setting will delete one of the files early. Each pair holds a file's end and retention time.
-    pub(super) fn deletes_any(&self, files: impl IntoIterator<Item = (u64, u64)>) -> bool {
-        self.retention.deletes_any_early(files, self.applies_ms)
+    /// Whether the setting will delete one of the files early. Each item holds a file's mount id, end and retention time.
+    pub(super) fn deletes_any(&self, files: impl IntoIterator<Item = (UniqueId, (u64, u64))>) -> bool {
+        files.into_iter().any(|(id, file)| self.retention.of(id).deletes_any_early([file], self.applies_ms))
     }
 
     /// The status line for `what`, such as "recordings".

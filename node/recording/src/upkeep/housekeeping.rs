@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Instant};
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, UniqueId};
 
 use super::{
     forecast::{PendingSetting, approximately},
@@ -67,7 +67,7 @@ impl Housekeeper {
         let shortening = summary.iter().find_map(|(mount, days)| {
             let pending = PendingSetting::of(shared, mount)?;
             pending
-                .deletes_any(days.values().filter_map(|day| day.oldest))
+                .deletes_any(days.values().flat_map(|day| day.oldest.clone()))
                 .then(|| pending.problem(mount, "recordings"))
         });
         self.shortening.set(problems, shortening);
@@ -103,16 +103,17 @@ fn bytes_of(summary: &Summary, mount: &MountName) -> u64 {
 
 fn expire(shared: &Shared, summary: &Summary, mount: &MountName) -> Result<(), RecordingError> {
     let (retention, (now_ms, clock)) = (shared.retention(mount), shared.checked_time());
-    let is_expired = |(end_ms, keep_s)| retention.expiry_ms(end_ms, keep_s) <= now_ms;
+    let is_expired =
+        |(id, (end_ms, keep_s)): (&UniqueId, &(u64, u64))| retention.of(*id).expiry_ms(*end_ms, *keep_s) <= now_ms;
     let mut expired = Vec::new();
-    for (day, _) in summary.get(mount).into_iter().flatten().filter(|(_, day)| day.oldest.is_some_and(is_expired)) {
+    for (day, _) in summary.get(mount).into_iter().flatten().filter(|(_, day)| day.oldest.iter().any(is_expired)) {
         let files = shared.store.finished(mount, *day)?;
-        expired.extend(files.into_iter().filter(|file| is_expired((file.end_ms, file.keep_s))));
+        expired.extend(files.into_iter().filter(|file| retention.expiry_ms(file) <= now_ms));
         if expired.len() >= DELETIONS_MAX {
             break;
         }
     }
-    let overdue_ms = expired.iter().map(|file| now_ms - retention.expiry_ms(file.end_ms, file.keep_s)).max();
+    let overdue_ms = expired.iter().map(|file| now_ms - retention.expiry_ms(file)).max();
     if overdue_ms.is_some_and(|overdue_ms| clock.allows_deletion(overdue_ms)) {
         for file in expired.iter().take(DELETIONS_MAX) {
             shared.store.delete(mount, file)?;

@@ -22,7 +22,7 @@ use crate::{
     read::{Cursor, files_on},
     rules::{
         copies::{EarlierNode, Holder, StoredFile, is_needed_here, missing, nodes_before, replacements},
-        retention::{Retention, Settings},
+        retention::{Retentions, Settings},
     },
     shared::{PeerState, Shared},
 };
@@ -46,7 +46,7 @@ struct Job {
     earlier: Vec<EarlierNode>,
     /// The reachable nodes with files on this day or an adjacent day, and the digests of those days.
     holders: Vec<(NodeId, [Option<u64>; 3])>,
-    retention: Retention,
+    retention: Retentions,
     can_write: bool,
     /// Whether archived files of this day may be needed on the nodes for rewind.
     is_in_rewind: bool,
@@ -115,7 +115,7 @@ fn jobs(shared: &Shared) -> Vec<Job> {
         let mut nodes: Vec<_> = reachable.filter_map(|(node, peer)| Some((*node, peer.mounts.get(mount)?))).collect();
         nodes.push((view.me, &own_days));
         let retention = shared.retention(mount);
-        let rewind_s = retention.settings.rewind_s;
+        let rewind_s = retention.own.settings.rewind_s;
         let is_archived_for_rewind = rewind_s > 0 && view.settings.archive.is_some();
         let rewind_days =
             (day_of(now_ms.saturating_sub(rewind_s * 1_000))..=day_of(now_ms)).filter(|_| is_archived_for_rewind);
@@ -126,7 +126,7 @@ fn jobs(shared: &Shared) -> Vec<Job> {
             let holders = nodes.iter().map(|(node, days)| (*node, around.map(|day| days.get(&day).copied())));
             let holders = holders.filter(|(node, digests)| *node == view.me || *digests != [None; 3]).collect();
             let (mount, earlier, is_in_rewind) = (mount.clone(), earlier.clone(), rewind_days.contains(&day));
-            jobs.push(Job { mount, day, earlier, holders, retention, can_write, is_in_rewind });
+            jobs.push(Job { mount, day, earlier, holders, retention: retention.clone(), can_write, is_in_rewind });
         }
     }
     jobs.sort_by_key(|job| Reverse(job.day));
@@ -193,7 +193,7 @@ impl Job {
         let now_ms = shared.now_ms();
         let is_wanted = |file: &FileInfo, own: &[FileInfo], all: &[StoredFile]| {
             file.day() == self.day
-                && self.retention.expiry_ms(file.end_ms, file.keep_s) > now_ms
+                && self.retention.expiry_ms(file) > now_ms
                 && !missing(file, own).is_empty()
                 && is_needed_here(file, &self.earlier, all)
         };
@@ -204,7 +204,7 @@ impl Job {
             let listed = self.files_on(shared, Holder::Archive).await;
             result = Ok(listed.is_ok() || !self.is_in_rewind);
             for stored in listed.into_iter().flatten() {
-                match self.retention.settings.can_rewind_to(stored.file.end_ms, now_ms) {
+                match self.retention.of(stored.file.mount_id).settings.can_rewind_to(stored.file.end_ms, now_ms) {
                     true => others.push(stored),
                     false => archived.push(stored.file),
                 }

@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, UniqueId};
 use serde::{Deserialize, Serialize};
 
 /// The conditions under which a listener was admitted to a mount with access rules.
@@ -33,6 +33,9 @@ pub enum Proof {
         mount: MountName,
         /// Identifies the secret that signed the link.
         key_id: u64,
+        /// The ids of the only mounts that the link opens. Empty if it has no such limit.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        only: Vec<UniqueId>,
     },
     /// A listener account.
     Account {

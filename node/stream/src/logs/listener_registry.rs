@@ -88,6 +88,8 @@ struct Entry {
     /// The version of the access rules against which the listener was last checked, and the time at which that check
     /// expires.
     reviewed: (u64, u64),
+    /// Whether the connection is a probe, which only the access rules see.
+    is_probe: bool,
 }
 
 /// This node's listeners. Cheap to clone.
@@ -145,8 +147,17 @@ impl Drop for ListenerRegistration {
 impl Audience {
     /// Adds a listener to the registry until the returned guard is dropped.
     pub fn register(&self, mount: &MountName, session: Arc<Session>) -> ListenerRegistration {
+        self.add(mount, session, false)
+    }
+
+    /// Like [`Self::register`], for a probe request. It is neither listed nor moved, but access rules disconnect it.
+    pub fn register_probe(&self, mount: &MountName, session: Arc<Session>) -> ListenerRegistration {
+        self.add(mount, session, true)
+    }
+
+    fn add(&self, mount: &MountName, session: Arc<Session>, is_probe: bool) -> ListenerRegistration {
         let ((sender, command), key) = (oneshot::channel(), (mount.clone(), session.id));
-        let entry = Entry { session, command: Some(sender), reviewed: (0, 0) };
+        let entry = Entry { session, command: Some(sender), reviewed: (0, 0), is_probe };
         self.0.entries.lock().expect(UNPOISONED).insert(key.clone(), entry);
         ListenerRegistration { audience: self.clone(), key, command, pending: None }
     }
@@ -161,9 +172,9 @@ impl Audience {
     #[must_use]
     pub fn list(&self, mount: &MountName, after: u64) -> ListenersReply {
         let range = (Excluded((mount.clone(), after)), Included((mount.clone(), u64::MAX)));
-        let info = |(_, entry): (_, &Entry)| entry.session.info();
+        let info = |(_, entry): (_, &Entry)| (!entry.is_probe).then(|| entry.session.info());
         let listeners: Vec<_> =
-            self.0.entries.lock().expect(UNPOISONED).range(range).take(PAGE_SIZE).map(info).collect();
+            self.0.entries.lock().expect(UNPOISONED).range(range).filter_map(info).take(PAGE_SIZE).collect();
         ListenersReply { more: listeners.len() == PAGE_SIZE, listeners, ..ListenersReply::default() }
     }
 
@@ -178,7 +189,7 @@ impl Audience {
     #[must_use]
     pub fn move_all(&self, from: &MountName, to: MountName, mut may_move: impl FnMut(&Session) -> bool) -> u32 {
         let range = (from.clone(), 0)..=(from.clone(), u64::MAX);
-        self.command(range, &ListenerCommand::MoveTo(to), |_, entry| may_move(&entry.session))
+        self.command(range, &ListenerCommand::MoveTo(to), |_, entry| !entry.is_probe && may_move(&entry.session))
     }
 
     /// Checks the listeners against version `version` of the access rules. `allowed_until` returns the time up to which

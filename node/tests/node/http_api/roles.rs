@@ -81,6 +81,7 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET reports/{kind}/summary?month=2025-01", Viewer, 200, ""),
     ("GET mounts/{mount}/recordings", Viewer, 200, ""),
     ("GET mounts/{mount}/recordings/audio?from_ms=1&until_ms=2", Operator, 404, ""),
+    ("POST mounts/{mount}/recordings/reassign", Owner, 404, r#"{"id": "1"}"#),
     ("GET events?types=status", Viewer, 200, ""),
     ("GET dj", Dj, 200, ""),
     ("PUT dj/title", Dj, 204, r#"{"title": "A song"}"#),

@@ -8,7 +8,7 @@ use crate::{
     PermissionKind, Setting, TrustCommand,
     alarm::is_internal_key,
     auth::Auth,
-    dns,
+    dns, identity,
     listening::ListeningKey,
     schema::{self, KeyKind},
 };
@@ -35,6 +35,7 @@ impl Machine {
                 Command::Auth(command) => auth_changes(&self.auth, command),
                 Command::Trust(command) => trust_change(command).into_iter().collect(),
                 Command::Alarm { alarm, active } => vec![alarm_change(*alarm, *active)],
+                Command::Reassign(request) => vec![request.audit_change()],
                 _ => Vec::new(),
             },
             _ => Vec::new(),
@@ -50,7 +51,10 @@ impl Audit {
             return self.record(&attributed.caller, std::iter::once(list_summary(before.level, events)), 1);
         }
         // Describe the changes lazily, because a command may change 100,000 keys.
-        let is_audited = |event: &Event| before.level < Level::SEVENTH || logins::is_audited(event);
+        let is_audited = |event: &Event| {
+            (before.level < Level::SEVENTH || logins::is_audited(event))
+                && (before.level < Level::EIGHTH || identity::mount_in(&event.kv.key).is_none())
+        };
         let internal = events.iter().filter(|event| is_internal_key(&event.kv.key) && is_audited(event));
         let count = before.changes.len() + internal.clone().count();
         self.record(

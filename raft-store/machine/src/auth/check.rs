@@ -51,7 +51,7 @@ impl Machine {
         let name = match who {
             CallerIdentity::Login { hash, .. } => return self.restricted_login(hash),
             _ if !self.auth.state.enabled => return Ok(None),
-            CallerIdentity::Trusted { .. } => return Ok(None),
+            CallerIdentity::Trusted { .. } | CallerIdentity::Panel { .. } => return Ok(None),
             CallerIdentity::Nobody => return Err(denied(AuthRefusal::UserEmpty)),
             CallerIdentity::User { auth_revision, .. } if *auth_revision < self.auth.state.revision => {
                 return Err(denied(AuthRefusal::OldRevision));
@@ -91,7 +91,7 @@ impl Machine {
         let is_root = match who {
             CallerIdentity::Login { hash, .. } => self.restricted_login(hash)?.is_none(),
             _ if !self.auth.state.enabled => true,
-            CallerIdentity::Trusted { .. } => true,
+            CallerIdentity::Trusted { .. } | CallerIdentity::Panel { .. } => true,
             CallerIdentity::Nobody => return Err(denied(AuthRefusal::UserEmpty)),
             CallerIdentity::User { name, .. } => {
                 self.auth_user(name).ok_or(denied(AuthRefusal::UserNotFound))?.is_root()
@@ -104,7 +104,7 @@ impl Machine {
         match who {
             CallerIdentity::Login { hash, .. } => self.restricted_login(hash).map(drop),
             _ if !self.auth.state.enabled => Ok(()),
-            CallerIdentity::Trusted { .. } => Ok(()),
+            CallerIdentity::Trusted { .. } | CallerIdentity::Panel { .. } => Ok(()),
             CallerIdentity::Nobody => Err(denied(AuthRefusal::UserEmpty)),
             // Deny a name that belongs to no user. Such a name can come from a client certificate.
             CallerIdentity::User { name, .. } if self.auth_user(name).is_none() => Err(denied(AuthRefusal::Denied)),
@@ -122,6 +122,9 @@ impl Machine {
         match credentials {
             Credentials::None => Ok(CallerIdentity::Nobody),
             Credentials::Trusted(name) => Ok(CallerIdentity::Trusted { name: name.clone() }),
+            Credentials::Panel(mount) => {
+                Ok(CallerIdentity::Panel { mount: mount.clone(), name: format!("panel of {mount}") })
+            }
             Credentials::CommonName(name) => Ok(user(name)),
             Credentials::Login(hash) => {
                 let name = self.catalog.logins.audit_name(hash).ok_or(denied(AuthRefusal::InvalidToken))?;

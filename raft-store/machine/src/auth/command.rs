@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Command, login::SecretHash};
+use crate::{Command, MountName, login::SecretHash};
 
 /// Length of [`TokenHash`].
 pub const TOKEN_HASH_BYTES: usize = 32;
@@ -25,6 +25,8 @@ pub enum Credentials {
     Trusted(String),
     /// The hash of the secret of a console session or an API token.
     Login(SecretHash),
+    /// A control panel that has presented this mount's password.
+    Panel(MountName),
 }
 
 /// The caller's identity at the time the entry was proposed.
@@ -53,15 +55,34 @@ pub enum CallerIdentity {
         /// The name shown in the audit log.
         name: String,
     },
+    /// A control panel that has presented a mount's password. The node limits it to the mounts with that password, and
+    /// [`crate::Right`] limits what it may do to other mounts. Needs [`crate::Level::EIGHTH`].
+    Panel {
+        /// The mount whose password was presented.
+        mount: MountName,
+        /// The name shown in the audit log.
+        name: String,
+    },
 }
 
 impl CallerIdentity {
+    /// The identity that a log entry can hold at `level`.
+    #[must_use]
+    pub fn at_level(self, level: crate::Level) -> Self {
+        match self {
+            Self::Panel { name, .. } if level < crate::Level::EIGHTH => Self::Trusted { name },
+            other => other,
+        }
+    }
+
     /// The name shown in the audit log.
     #[must_use]
     pub fn name(&self) -> &str {
         match self {
             Self::Nobody => "nobody",
-            Self::User { name, .. } | Self::Trusted { name } | Self::Login { name, .. } => name,
+            Self::User { name, .. } | Self::Trusted { name } | Self::Login { name, .. } | Self::Panel { name, .. } => {
+                name
+            }
         }
     }
 }
@@ -73,7 +94,7 @@ pub struct Caller {
     pub who: CallerIdentity,
     /// The client's address or socket.
     pub from: String,
-    /// Unix time in milliseconds, by the clock of the node that received the request. Used only for display.
+    /// Unix time in milliseconds, by the clock of the node that received the request. It decides nothing.
     pub at_ms: u64,
 }
 

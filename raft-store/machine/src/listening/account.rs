@@ -34,7 +34,7 @@ pub struct ListenerAccount {
 }
 
 impl ListenerAccount {
-    /// Checks that a player can send this name with Basic authentication.
+    /// Checks that a player can send this name with Basic authentication, and that a URL can contain it.
     ///
     /// # Errors
     /// A message that describes the valid names.
@@ -44,7 +44,7 @@ impl ListenerAccount {
                 "a listener's name must be 1 to {NAME_BYTES_MAX} bytes without colons or control characters"
             ));
         }
-        Ok(())
+        crate::check_addressable(name)
     }
 
     /// Checks the format of the hash. The hash's cost parameters are checked separately, by the node that proposes the

@@ -30,7 +30,7 @@ pub(super) struct GuardedSettings {
 
 #[derive(Default, Deserialize, PartialEq)]
 #[serde(default)]
-struct ListenerRules {
+pub(crate) struct ListenerRules {
     private: bool,
     require_account: bool,
     auth_url: Option<String>,
@@ -78,7 +78,7 @@ impl Machine {
         if is_looser || after.fallback != before.fallback {
             let granted = if is_looser { None } else { self.protected_fallbacks(mount, before) }.unwrap_or_default();
             match self.protected_fallbacks(mount, after) {
-                Some(reached) => rights.extend(reached.difference(&granted).cloned().map(Right::UseMount)),
+                Some(reached) => rights.extend(reached.difference(&granted).cloned().map(Right::PassOnAudio)),
                 None => rights.push(Right::ManyFallbacks),
             }
         }

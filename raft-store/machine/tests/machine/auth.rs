@@ -11,7 +11,7 @@ pub(crate) fn by(run: &Run, user: &str, command: Command) -> Command {
     as_caller(who, command)
 }
 
-fn as_caller(who: CallerIdentity, command: Command) -> Command {
+pub(crate) fn as_caller(who: CallerIdentity, command: Command) -> Command {
     Command::As(Box::new(AttributedCommand { caller: Caller { who, from: "test".into(), at_ms: 1 }, command }))
 }
 

@@ -10,6 +10,7 @@ mod costs;
 mod faults;
 mod files;
 mod first_release;
+mod identities;
 mod listening;
 mod logins;
 mod model;

@@ -36,6 +36,7 @@ fn kind(command: &Command) -> &'static str {
         Command::Raise { .. } => "Raise",
         Command::List(_) => "List",
         Command::Login(_) => "Login",
+        Command::Reassign(_) => "Reassign",
     }
 }
 

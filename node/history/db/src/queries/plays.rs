@@ -122,7 +122,7 @@ fn count_audiences(
 
 pub(crate) fn sources(db: &Connection, selection: &Selection) -> Result<Vec<SourceRow>> {
     selection.check()?;
-    let mut timeline = Timeline::<Source>::new();
+    let mut timeline = Timeline::<(Source, Option<u64>)>::new();
     scan::parts(db, &widened(selection), |part| {
         timeline.push(part);
         if timeline.count() > MAX_SOURCE_ROWS {
@@ -132,8 +132,14 @@ pub(crate) fn sources(db: &Connection, selection: &Selection) -> Result<Vec<Sour
         }
         Ok(ControlFlow::Continue(()))
     })?;
-    let touches = |entry: &Entry<Source>| entry.start_ms < selection.until_ms && entry.end_ms > selection.from_ms;
-    let into_row =
-        |Entry { mount, start_ms, end_ms, open, subject }| SourceRow { mount, start_ms, end_ms, open, source: subject };
+    let touches = |entry: &Entry<_>| entry.start_ms < selection.until_ms && entry.end_ms > selection.from_ms;
+    let into_row = |Entry { mount, start_ms, end_ms, open, subject: (source, dj_id) }| SourceRow {
+        mount,
+        start_ms,
+        end_ms,
+        open,
+        source,
+        dj_id,
+    };
     Ok(timeline.finish().into_iter().filter(touches).map(into_row).collect())
 }

@@ -20,7 +20,8 @@ pub(crate) trait Subject {
     fn absorb(&mut self, _later: &Self) {}
 }
 
-impl Subject for Source {
+/// A source, with its DJ's id.
+impl Subject for (Source, Option<u64>) {
     fn is_same(&self, other: &Self) -> bool {
         self == other
     }

@@ -35,12 +35,14 @@ pub(crate) fn put(db: &Connection, writer: WriterId, seq: u64, record: &Record) 
             (Kind::Connection, vec![&numbers[0], &numbers[1], &c.bytes_per_second, &c.player, &c.country, &c.transport])
         }
         Detail::Play(t) => (Kind::Play, vec![&t.text, &t.title, &t.artist, &t.album, &t.label, &t.isrc]),
-        Detail::Source(s) => (Kind::Source, vec![&s.dj, &s.kind, &s.agent]),
+        Detail::Source(s) | Detail::Show(s, _) => (Kind::Source, vec![&s.dj, &s.kind, &s.agent]),
     };
     let head = [writer as i64, record.id as i64, seq as i64, kind as i64, class, crc.into()];
     let mut values: Vec<&dyn ToSql> = Vec::with_capacity(COLUMNS);
     values.extend(head.iter().map(|number| number as &dyn ToSql));
     values.extend([&record.mount as &dyn ToSql, &record.start_ms, &record.end_ms]);
+    let dj_id = if let Detail::Show(_, id) = record.detail { Some(id as i64) } else { None };
+    values.extend(dj_id.as_ref().map(|id| id as &dyn ToSql));
     values.resize(FIRST_COLUMN[kind as usize], &Null);
     values.extend(own);
     values.resize(COLUMNS, &Null);
@@ -60,6 +62,11 @@ pub(crate) fn source(row: &Row<'_>, first: usize) -> Result<Source> {
     Ok(Source { dj: row.get(first)?, kind: row.get(first + 1)?, agent: row.get(first + 2)? })
 }
 
+/// Reads the column `listener`, in which a source keeps its DJ's id.
+pub(crate) fn dj_id(row: &Row<'_>, column: usize) -> Result<Option<u64>> {
+    Ok(row.get::<_, Option<i64>>(column)?.map(|id| id as u64))
+}
+
 /// Reads a whole row. SQLite has no checksums, so the row's own keeps damage from spreading to other nodes.
 fn from_row(row: &Row<'_>) -> Result<(u64, Record)> {
     let unsigned = |column: usize| row.get::<_, i64>(column).map(|number| number as u64);
@@ -73,7 +80,10 @@ fn from_row(row: &Row<'_>) -> Result<(u64, Record)> {
             transport: row.get(14)?,
         }),
         1 => Detail::Play(track(row, FIRST_COLUMN[1])?),
-        2 => Detail::Source(source(row, FIRST_COLUMN[2])?),
+        2 => match dj_id(row, FIRST_COLUMN[0])? {
+            Some(id) => Detail::Show(source(row, FIRST_COLUMN[2])?, id),
+            None => Detail::Source(source(row, FIRST_COLUMN[2])?),
+        },
         kind => return Err(Error::Damaged(format!("a record has the unknown kind {kind}"))),
     };
     let record = Record { id: unsigned(1)?, mount: row.get(6)?, start_ms: row.get(7)?, end_ms: row.get(8)?, detail };

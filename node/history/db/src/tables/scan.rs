@@ -24,7 +24,7 @@ static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| {
     let own = [
         "listener, bytes, bytes_per_second, player, country, transport",
         "text, title, artist, album, label, isrc",
-        "dj, source_kind, agent",
+        "dj, source_kind, agent, listener",
     ];
     own.map(|columns| {
         let heartbeat = "max(start_ms, (SELECT heartbeat_ms FROM writers WHERE writers.id = records.writer))";
@@ -121,10 +121,10 @@ impl Stored for Track {
     }
 }
 
-impl Stored for Source {
+impl Stored for (Source, Option<u64>) {
     const KIND: Kind = Kind::Source;
     fn read(row: &Row<'_>) -> Result<Self> {
-        records::source(row, OWN)
+        Ok((records::source(row, OWN)?, records::dj_id(row, OWN + 3)?))
     }
 }
 

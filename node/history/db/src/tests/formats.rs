@@ -51,6 +51,28 @@ fn current_version_has_fixtures() {
     assert!(day == fixture(&format!("v{version}.day")), "the format of daily totals has changed");
 }
 
+/// With `AUTORADIO_WRITE_FIXTURES=1`, this test writes its fixture if it is missing.
+#[test]
+fn shows_keep_their_dj_ids_and_stay_apart() {
+    let with_id = |start_ms, id| {
+        let Detail::Source(source) = show("ann", 0, 0).detail else { panic!("a show is a source") };
+        record(start_ms, HOUR, Detail::Show(source, id))
+    };
+    let node = Node::with([show("ann", T0, HOUR), with_id(T0 + HOUR, u64::MAX), with_id(T0 + 2 * HOUR, 7)]);
+    if std::env::var_os("AUTORADIO_WRITE_FIXTURES").is_some()
+        && let Ok(mut file) = fs::File::create_new("fixtures/v1-dj-ids.batch")
+    {
+        file.write_all(&node.reader.batch(1, 0, 10).unwrap().unwrap().encode().unwrap()).unwrap();
+    }
+    let mut copy = Node::new(3);
+    copy.store.apply(&Batch::decode(&fixture("v1-dj-ids.batch")).unwrap()).unwrap();
+    for node in [node, copy] {
+        node.reader.check().unwrap();
+        let ids: Vec<_> = node.reader.sources(&range(T0, T0 + DAY)).unwrap().iter().map(|row| row.dj_id).collect();
+        assert_eq!(ids, [None, Some(u64::MAX), Some(7)]);
+    }
+}
+
 #[test]
 fn fixtures_of_every_version_open_whole_and_accept_writes() {
     for version in 1..=MIGRATIONS.len() {

@@ -1,0 +1,248 @@
+//! Keeps the identities in step with the mounts. This runs in `apply` after every command, so it covers every way of
+//! changing a mount. Its results are replicated state and must not change.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use serde::{Deserialize, de::IgnoredAny};
+
+use super::{FallbackGrant, Identity, MountIdentity, UniqueId, key, mount_in};
+use crate::{
+    Caller, Level, MOUNTS_PREFIX, Machine, MountName, SharedMap, Span, mount_rights::ListenerRules, origin_key, values,
+};
+
+type Identities = SharedMap<MountName, Arc<MountIdentity>>;
+
+/// Maximum length of a chain of transcoding mounts that is followed. It bounds the cost of `apply`, and is far more
+/// than the chains that radioctl accepts.
+const CHAIN_MAX: usize = 64;
+
+/// The part of a mount that is read here. It is separate from [`crate::Mount`], which later versions may extend.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Settings {
+    djs: BTreeMap<String, IgnoredAny>,
+    hidden: bool,
+    fallback: Vec<String>,
+    transcode: Option<Transcode>,
+}
+
+#[derive(Deserialize)]
+struct Transcode {
+    source: MountName,
+}
+
+/// A mount, followed by the existing mounts from which it is transcoded.
+struct Chain<'a>(Vec<(&'a MountName, &'a MountIdentity)>);
+
+impl<'a> Chain<'a> {
+    fn of(all: &'a Identities, name: &MountName) -> Self {
+        let (mut chain, mut next) = (Vec::new(), all.get_key_value(name));
+        while let Some((name, identity)) =
+            next.filter(|(name, _)| chain.len() < CHAIN_MAX && chain.iter().all(|(seen, _)| seen != name))
+        {
+            chain.push((name, &**identity));
+            next = identity.source.as_ref().and_then(|source| all.get_key_value(source));
+        }
+        Self(chain)
+    }
+
+    /// Whether the chain has this mount, and not just another one of the same name.
+    fn contains(&self, name: &MountName, identity: &MountIdentity) -> bool {
+        self.0.iter().any(|(own_name, own)| *own_name == name && own.created == identity.created)
+    }
+
+    /// Whether the chain ends at a mount whose source has unknown rules.
+    fn is_cut_off(&self) -> bool {
+        let is_missing = |source: &MountName| self.0.iter().all(|(name, _)| *name != source);
+        self.0.last().is_some_and(|(_, last)| !last.was_source_open && last.source.as_ref().is_some_and(is_missing))
+    }
+
+    fn inherits_guard(&self) -> bool {
+        self.is_cut_off() || self.0.iter().skip(1).any(|(_, source)| source.is_guarded)
+    }
+}
+
+impl Machine {
+    /// Writes the identities that the pending changes affect. `caller` is `None` for a node's own command.
+    pub(crate) fn update_identities(&mut self, caller: Option<&Caller>) {
+        if self.level < Level::EIGHTH {
+            return;
+        }
+        // A deleted identity key counts as a change too, so that the identity is written again.
+        let mount_of = |key: &[u8]| match key.starts_with(MOUNTS_PREFIX.as_bytes()) {
+            true => MountName::from_key(MOUNTS_PREFIX, key).ok(),
+            false => key.starts_with(super::PREFIX.as_bytes()).then(|| mount_in(key))?,
+        };
+        let changed: BTreeSet<_> = self.store.pending().iter().filter_map(|key| mount_of(key)).collect();
+        if changed.is_empty() {
+            return;
+        }
+        let (before, at_ms) = (self.catalog.identities.clone(), caller.map_or(0, |caller| caller.at_ms));
+        let mut after = before.clone();
+        for name in &changed {
+            match self.next_identity(name, before.get(name).map(|it| &**it), at_ms) {
+                Some(identity) => after.insert(name.clone(), identity.into()),
+                None => after.remove(name),
+            };
+        }
+        let is_link_broken = |name| {
+            let is_same =
+                |old: &MountIdentity, new: &MountIdentity| old.created == new.created && old.source == new.source;
+            before.get(name).is_some_and(|old| after.get(name).is_none_or(|new| !is_same(old, new)))
+        };
+        let mut written = changed.clone();
+        if changed.iter().any(is_link_broken) {
+            let affected =
+                before.keys().filter_map(|name| Some((name, self.after_loss(name, &before, &after, at_ms)?)));
+            for (name, identity) in affected.collect::<Vec<_>>() {
+                after.insert(name.clone(), identity.into());
+                written.insert(name.clone());
+            }
+        }
+        for name in &written {
+            let Some(mut identity) = after.get(name).map(|it| MountIdentity::clone(it)) else {
+                self.store.delete(&key(name));
+                continue;
+            };
+            self.grant_new_fallbacks(name, &mut identity, &after, caller);
+            if before.get(name).is_some_and(|old| old.started != identity.started && old.created == identity.created) {
+                // As for a deleted mount, the claim ends with the mount's log.
+                self.store.delete(&origin_key(name));
+            }
+            self.put_identity(name, &identity);
+        }
+    }
+
+    /// Gives the existing mounts and DJs their identities, when the cluster reaches [`Level::EIGHTH`]. They keep the
+    /// data that is stored under their names, and their fallbacks.
+    pub(crate) fn migrate_identities(&mut self) {
+        let names_below = |prefix: &str| {
+            let (start, end) = (format!("{prefix}/"), format!("{prefix}0"));
+            let pairs = self.store.newest(Span { start: start.as_bytes(), end: end.as_bytes() });
+            pairs.filter_map(|pair| MountName::from_key(prefix, pair.key).ok()).collect::<Vec<_>>()
+        };
+        // An import from etcd keeps the identities, but starts at the first level.
+        let (imported, mut all) = (self.catalog.identities.clone(), Identities::new());
+        for name in names_below(MOUNTS_PREFIX) {
+            let identity = self.next_identity(&name, imported.get(&name).map(|it| &**it), 0);
+            all.extend(identity.map(|identity| (name, Arc::new(identity))));
+        }
+        for name in names_below(super::PREFIX).iter().filter(|name| !all.contains_key(*name)) {
+            self.store.delete(&key(name));
+        }
+        let mut deleted_ms = BTreeMap::new();
+        for entry in self.audit().filter(|entry| entry.action == "mount deleted") {
+            deleted_ms.entry(entry.target.clone()).or_insert(entry.at_ms);
+        }
+        for (name, identity) in &all {
+            let (mut identity, chain) = (MountIdentity::clone(identity), Chain::of(&all, name));
+            if imported.get(name).is_none_or(|it| it.created != identity.created) {
+                identity.own.earlier.extend((!chain.is_cut_off()).then_some(UniqueId::NONE));
+                let deletions = chain.0.iter().filter_map(|(name, _)| deleted_ms.get(name.as_str()));
+                identity.migrated_from_ms = deletions.copied().max().unwrap_or(0);
+                for (dj, identity) in &mut identity.djs {
+                    identity.earlier.insert(UniqueId::of_dj_name(dj));
+                }
+            }
+            self.grant_new_fallbacks(name, &mut identity, &all, None);
+            self.put_identity(name, &identity);
+        }
+    }
+
+    pub(super) fn put_identity(&mut self, name: &MountName, identity: &MountIdentity) {
+        let (key, value) = (key(name), values::json(identity));
+        if self.store.get(&key).is_none_or(|stored| *stored.value != value || stored.version.lease != 0) {
+            self.store.put(&key, value, 0);
+        }
+    }
+
+    fn new_identity(&self, name: &str, at_ms: u64) -> Identity {
+        let numbers = [self.cluster_id.unwrap_or_default(), self.pending_revision(), at_ms];
+        Identity { id: UniqueId::derive(numbers, name), earlier: BTreeSet::new() }
+    }
+
+    fn pending_revision(&self) -> u64 {
+        self.store.current().unsigned_abs() + 1
+    }
+
+    fn settings(&self, name: &MountName) -> Settings {
+        self.store.get(&name.key()).and_then(|pair| serde_json::from_slice(pair.value).ok()).unwrap_or_default()
+    }
+
+    /// The identity that matches a mount's stored settings, or `None` if there is no such mount.
+    fn next_identity(&self, name: &MountName, old: Option<&MountIdentity>, at_ms: u64) -> Option<MountIdentity> {
+        let (stored, settings) = (self.store.get(&name.key())?, self.settings(name));
+        let created = stored.version.create_revision.unsigned_abs();
+        let mut identity = old.filter(|old| old.created == created).cloned().unwrap_or_else(|| MountIdentity {
+            own: self.new_identity(name.as_str(), at_ms),
+            created,
+            started: created,
+            ..MountIdentity::default()
+        });
+        identity.djs.retain(|dj, _| settings.djs.contains_key(dj));
+        for dj in settings.djs.into_keys() {
+            identity.djs.entry(dj).or_insert_with_key(|dj| self.new_identity(&format!("{name} {dj}"), at_ms));
+        }
+        let rules = serde_json::from_slice::<ListenerRules>(stored.value);
+        identity.is_guarded = settings.hidden || !rules.is_ok_and(|rules| rules == ListenerRules::default());
+        let source = settings.transcode.map(|transcode| transcode.source);
+        identity.was_source_open &= source == identity.source;
+        identity.source = source;
+        identity.fallbacks.retain(|other, _| settings.fallback.iter().any(|it| it == other.as_str()));
+        Some(identity)
+    }
+
+    /// The new identity of a mount that has lost a source or a fallback; `None` if it is not affected.
+    fn after_loss(
+        &self,
+        name: &MountName,
+        before: &Identities,
+        after: &Identities,
+        at_ms: u64,
+    ) -> Option<MountIdentity> {
+        let (old, current) = (before.get(name)?, after.get(name)?);
+        if old.created != current.created || (old.source.is_none() && current.fallbacks.is_empty()) {
+            return None;
+        }
+        let mut new = MountIdentity::clone(current);
+        let is_deleted =
+            |(name, old): &(&MountName, &MountIdentity)| after.get(*name).is_none_or(|it| it.created != old.created);
+        let (had, has) = (Chain::of(before, name), Chain::of(after, name));
+        if old.source == new.source && had.0.get(1).is_some_and(is_deleted) {
+            new.was_source_open = !had.inherits_guard();
+        }
+        // The mount's log and recordings hold audio that its new rules may not protect, so it starts afresh.
+        let is_restarted = had.0.iter().any(|(name, source)| source.is_guarded && !has.contains(name, source));
+        if is_restarted {
+            (new.own, new.started) = (self.new_identity(name.as_str(), at_ms), self.pending_revision());
+        }
+        for (fallback, grant) in &mut new.fallbacks {
+            if is_restarted || Chain::of(before, fallback).0.iter().any(is_deleted) {
+                *grant = FallbackGrant::Mounts(BTreeSet::new());
+            }
+        }
+        (new != **current).then_some(new)
+    }
+
+    /// Records the protected audio that `caller` may pass on through each fallback that the mount has gained.
+    fn grant_new_fallbacks(
+        &self,
+        name: &MountName,
+        identity: &mut MountIdentity,
+        all: &Identities,
+        caller: Option<&Caller>,
+    ) {
+        let restricted = caller.map(|caller| &caller.who).filter(|who| !self.is_owner(who));
+        for fallback in self.settings(name).fallback.iter().filter_map(|it| MountName::parse(it).ok()) {
+            identity.fallbacks.entry(fallback).or_insert_with_key(|fallback| {
+                let Some(who) = restricted else { return FallbackGrant::Any };
+                let chain = Chain::of(all, fallback);
+                let reached = chain.0.iter().map(|(name, _)| *name).chain([fallback]);
+                FallbackGrant::Mounts(reached.filter(|it| self.may_pass_on(who, it.as_str())).cloned().collect())
+            });
+        }
+    }
+}
