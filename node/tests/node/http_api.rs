@@ -1,5 +1,6 @@
 //! Tests the HTTP API below `/api/v1/`.
 
+mod audio_access;
 mod editing;
 mod live;
 mod roles;
