@@ -7,8 +7,8 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_machine::{Claim, MountName, NodeId, SharedMap, Topic, hex_id};
-use autoradio_placement::{ClusterView, eligibility::is_alive, label::node_label};
+use autoradio_machine::{Claim, MountName, NodeId, Origin, SharedMap, Topic, hex_id};
+use autoradio_placement::{ClusterView, eligibility::is_alive, label::node_label, seeded_hash::mix};
 use autoradio_text::Title;
 
 use super::{Details, Event};
@@ -19,6 +19,9 @@ const CONFIRM_MS: u64 = 2_000;
 /// How long a node may need to detect an event. A node rebuilds its view at least twice a second, so a load report sent
 /// this long after an event shows that its sender has detected the event too.
 const SEEN_MS: u64 = 500;
+/// How many of a mount's ended claims are remembered. Only a claim from before a partition can return, and few others
+/// end during one.
+const ENDED_CLAIMS_MAX: usize = 16;
 
 /// An event that another node is expected to announce.
 #[derive(Clone, Debug)]
@@ -41,6 +44,9 @@ enum Presence {
 pub struct Announcer {
     /// The claims in the previous view. `None` until this node is ready, so that catching up produces no events.
     origins: Option<SharedMap<MountName, Claim>>,
+    /// How often each of a mount's newest claims has ended, by epoch. A claim expires while its node is cut off, and
+    /// returns with the same epoch.
+    endings: BTreeMap<MountName, BTreeMap<u64, u32>>,
     titles: BTreeMap<MountName, Title>,
     nodes: BTreeMap<NodeId, Presence>,
     /// Events that another node is expected to announce. Each event stays here for at most three seconds. By then the
@@ -89,21 +95,43 @@ impl Announcer {
         let before = self.origins.take().unwrap_or_else(|| now.clone());
         // Emit no events for a source that claims its mount again after an upgrade or a lost lease, because that source
         // never went off air.
+        let without_epoch = |claim: &Claim| Origin { epoch: None, ..Origin::clone(&claim.origin) };
         for (mount, old) in before.iter() {
-            if now.get(mount).is_some_and(|new| new.epoch != old.epoch && new.origin == old.origin) {
+            if now.get(mount).is_some_and(|new| new.epoch != old.epoch && without_epoch(new) == without_epoch(old)) {
                 now.insert(mount.clone(), old.clone());
             }
         }
         self.origins = Some(now.clone());
+        self.endings.retain(|mount, _| view.catalog.mounts.contains_key(mount) || before.contains_key(mount));
         let mut events = Vec::new();
         for (topic, these, others) in [(Topic::SourceDown, &before, &now), (Topic::SourceUp, &now, &before)] {
             for (mount, claim) in these.iter().filter(|(_, claim)| !claim.origin.is_fallback()) {
                 if others.get(mount).is_none_or(|other| other.epoch != claim.epoch) {
-                    events.push(source_event(view, topic, mount, claim));
+                    events.push(source_event(view, topic, mount, claim, self.source_id(topic, mount, claim)));
                 }
             }
         }
         events
+    }
+
+    /// The id of the time on air that begins or ends with this event. Every node that saw the same claims derives the
+    /// same id.
+    fn source_id(&mut self, topic: Topic, mount: &MountName, claim: &Claim) -> String {
+        let endings = self.endings.entry(mount.clone()).or_default();
+        let earlier = endings.get(&claim.epoch).copied().unwrap_or(0);
+        if topic == Topic::SourceDown {
+            endings.insert(claim.epoch, earlier.saturating_add(1));
+            if endings.len() > ENDED_CLAIMS_MAX {
+                endings.pop_first();
+            }
+        }
+        let id = match claim.origin.epoch {
+            // A node may choose the same epoch for several mounts.
+            Some(_) => format!("{}-{}", claim.epoch, digest(mount)),
+            // The epoch is a store revision, which is unique. Nodes that cannot choose epochs send this id too.
+            None => claim.epoch.to_string(),
+        };
+        if earlier == 0 { id } else { format!("{id}-{earlier}") }
     }
 
     /// Returns the title events of the mounts whose origin is this node. Every node remembers the titles of all mounts,
@@ -121,7 +149,7 @@ impl Announcer {
             if claim.origin.node == view.me {
                 let details =
                     Details { mount: Some(mount.to_string()), title: Some(log.title.clone()), ..Details::default() };
-                let id = format!("{}-{}", log.epoch, log.seq);
+                let id = format!("{}-{}-{}", log.epoch, log.seq, digest(mount));
                 events.push(Event { event: Topic::Title, id, node: node_label(view, view.me), details });
             }
         }
@@ -158,7 +186,12 @@ fn is_ready(view: &ClusterView, node: NodeId) -> bool {
     is_alive(view, node) && view.loads.get(&node).is_some_and(|report| report.load.ready)
 }
 
-fn source_event(view: &ClusterView, event: Topic, mount: &MountName, claim: &Claim) -> Event {
+/// Stands for the mount in an id. Unlike the path, it is short and safe in a receiver's file names and keys.
+fn digest(mount: &MountName) -> String {
+    format!("{:016x}", mount.as_str().bytes().fold(0, |hash, byte| mix(hash ^ u64::from(byte))))
+}
+
+fn source_event(view: &ClusterView, event: Topic, mount: &MountName, claim: &Claim, id: String) -> Event {
     let origin = &claim.origin;
     let details = Details {
         mount: Some(mount.to_string()),
@@ -167,5 +200,5 @@ fn source_event(view: &ClusterView, event: Topic, mount: &MountName, claim: &Cla
         dj: Some(origin.dj.clone()).filter(|dj| !dj.is_empty()),
         ..Details::default()
     };
-    Event { event, id: claim.epoch.to_string(), node: node_label(view, origin.node), details }
+    Event { event, id, node: node_label(view, origin.node), details }
 }

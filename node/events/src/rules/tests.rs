@@ -1,7 +1,12 @@
 //! Runs three announcers against the same cluster view.
 
+use std::{collections::BTreeSet, sync::Arc};
+
 use autoradio_machine::Topic::{NodeDown, NodeUp, SourceDown, SourceUp, Title};
-use autoradio_placement::{ClusterView, example::Example};
+use autoradio_placement::{
+    ClusterView,
+    example::{Example, name},
+};
 
 use super::*;
 
@@ -64,5 +69,67 @@ fn pause_is_ignored_and_last_node_announces_the_others_down() {
     for (now_ms, age_ms, count) in [(9_000, 9_000, 0), (10_000, 0, 0), (13_000, 3_000, 0), (15_000, 5_000, 2)] {
         (example.report(1).age_ms, example.report(2).age_ms) = (age_ms, age_ms);
         assert_eq!(announcers.poll(&example, &[3], now_ms), vec![(3, NodeDown); count]);
+    }
+}
+
+/// Puts a source on air at node 1, with an epoch that the node has chosen.
+fn claim(example: &mut Example, path: &str, epoch: u64) {
+    example.on_air(path, 1, epoch, 1, &[1]);
+    Arc::make_mut(&mut example.view.catalog.origins.get_mut(&name(path)).unwrap().origin).epoch = Some(epoch);
+}
+
+fn ids(announcer: &mut Announcer, view: &ClusterView) -> Vec<String> {
+    announcer.poll(view, 0).iter().map(|it| format!("{:?} {}", it.event, it.id)).collect()
+}
+
+#[test]
+fn mounts_with_the_same_epoch_have_different_ids() {
+    for has_majority in [true, false] {
+        let (mut example, mut announcer) = (Example::nodes(1), Announcer::default());
+        example.view.quorum = has_majority;
+        let mut all = ids(&mut announcer, &example.view());
+        for path in (0..100).map(|n| format!("/{n}.mp3")) {
+            claim(&mut example, &path, 7);
+            example.log(&path, 1, 7, 1).title = "One".into();
+        }
+        all.extend(ids(&mut announcer, &example.view()));
+        example.view.catalog.origins.clear();
+        all.extend(ids(&mut announcer, &example.view()));
+        assert_eq!((all.len(), BTreeSet::from_iter(&all).len()), (300, 300));
+    }
+}
+
+#[test]
+fn both_sides_of_a_partition_give_an_event_the_same_id() {
+    let mut example = Example::nodes(2);
+    let mut announcers = [Announcer::default(), Announcer::default()];
+    let mut on_each_side = |example: &Example| {
+        [1_u8, 2].map(|me| {
+            let mut view = ClusterView { me: me.into(), quorum: false, ..example.view() };
+            view.loads.retain(|node, _| *node == u64::from(me));
+            ids(&mut announcers[usize::from(me) - 1], &view)
+        })
+    };
+    on_each_side(&example);
+    claim(&mut example, "/chosen", 7);
+    example.on_air("/stored", 1, 5, 1, &[1]);
+    let [one, other] = on_each_side(&example);
+    assert_eq!(one, other);
+    assert_eq!(one[1], "SourceUp 5", "a node that cannot choose epochs sends the revision");
+}
+
+#[test]
+fn claim_that_returns_gets_a_new_id_and_a_renewed_claim_keeps_its_id() {
+    let (mut example, mut announcer) = (Example::nodes(1), Announcer::default());
+    let (mut starts, mut poll) = (BTreeSet::new(), |example: &Example| ids(&mut announcer, &example.view()).concat());
+    poll(&example);
+    for _ in 0..3 {
+        claim(&mut example, "/a", 7);
+        let start = poll(&example);
+        claim(&mut example, "/a", 9);
+        assert_eq!(poll(&example), "", "the same source under a new claim");
+        example.view.catalog.origins.clear();
+        assert_eq!(poll(&example), start.replace("SourceUp", "SourceDown"));
+        assert!(starts.insert(start), "{starts:?}");
     }
 }
