@@ -5,8 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_machine::Mount;
 use autoradio_proto::admin::SettingChange;
+use autoradio_settings::{Kind, Setting};
 use autoradio_text::redact;
 use serde_json::Value;
+
+/// The settings that every listener sees. A query in one of their URLs is no secret.
+const PUBLIC_TEXTS: [&str; 4] = ["title", "description", "genre", "url"];
 
 pub(super) fn difference(old: &Mount, new: &Mount) -> Vec<SettingChange> {
     let [old, new] = [old, new].map(|mount| {
@@ -18,9 +22,15 @@ pub(super) fn difference(old: &Mount, new: &Mount) -> Vec<SettingChange> {
     let change = |name: &String| {
         let [old, new] =
             [&old, &new].map(|all| all.get(name).map(|value| redacted(name, value.clone())).unwrap_or_default());
-        SettingChange { name: name.trim_end_matches("_ms").trim_end_matches("_s").replace('_', "-"), old, new }
+        let shown = setting(name).map_or_else(|| name.trim_end_matches("_ms").replace('_', "-"), |it| it.name.into());
+        SettingChange { name: shown, old, new }
     };
     names.into_iter().map(change).collect()
+}
+
+/// The setting that is stored in this field. `None` for a member of a group, which is shown under its field's name.
+fn setting(field: &str) -> Option<&'static Setting> {
+    autoradio_settings::ALL.iter().find(|setting| setting.field == field)
 }
 
 /// Collects the values that are set, under dotted names such as `relay.urls`.
@@ -39,12 +49,15 @@ fn flatten(name: &str, value: Value, into: &mut BTreeMap<String, Value>) {
 }
 
 fn redacted(name: &str, mut value: Value) -> String {
-    redact::json(name, &mut value);
+    let may_have_login = value.as_str().is_some_and(|text| text.contains('@'));
+    if may_have_login || !PUBLIC_TEXTS.contains(&name) {
+        redact::json(name, &mut value);
+    }
     format_value(name, &value)
 }
 
 fn format_value(name: &str, value: &Value) -> String {
-    if let Some(seconds) = value.as_u64().filter(|_| name.ends_with("_s")) {
+    if let (Some(seconds), Some(Setting { kind: Kind::LongDuration(_), .. })) = (value.as_u64(), setting(name)) {
         return autoradio_machine::format_time(seconds.saturating_mul(1_000));
     }
     match (value, value.as_u64().filter(|_| name.ends_with("_ms"))) {
@@ -73,5 +86,32 @@ mod tests {
         let found = difference(&mount("one", Some(2_000)), &mount("two", None));
         let found: Vec<_> = found.iter().map(|it| format!("{} {}>{}", it.name, it.old, it.new)).collect();
         assert_eq!(found, ["burst 2s>", "relay.urls http://…@b.test/c?…>http://…@b.test/c?…"]);
+    }
+
+    /// Programs read these names and values, so they must not change.
+    #[test]
+    fn names_and_values_are_those_of_the_releases() {
+        let stored = serde_json::json!({
+            "username": "anna", "password_hash": "x", "burst_ms": 1_500, "hold_ms": 120_000, "max_listeners": 1_000,
+            "public": true, "title": "A", "description": "http://u:p@b.test/", "genre": "C", "url": "http://d.test/?e#f",
+            "charset": "windows-1251", "source_timeout_ms": 60_000, "chain": true, "sid": 1,
+            "fallback": ["/a", "silence"], "fallback_after_ms": 500, "silence_after_ms": 3_000, "hls_aac": true,
+            "variants": ["/b"], "max_listen_time_ms": 60_000, "record_s": 86_400, "rewind_s": 60,
+            "relay": {"urls": ["http://g.test/h"], "on_demand": true, "allow_private": true},
+            "transcode": {"source": "/c", "codec": "mp3", "bitrate_kbit_per_s": 64, "samplerate_hz": 44_100,
+                "channels": 2, "quality": 3, "stereo_mode": "stereo"},
+        });
+        let found = difference(&Mount::default(), &serde_json::from_value(stored).unwrap());
+        let found: Vec<_> = found.iter().map(|it| format!("{}={}", it.name, it.new)).collect();
+        assert_eq!(
+            found.join(" "),
+            "burst=1500ms chain=true charset=windows-1251 description=http://…@b.test/ fallback=/a, silence \
+             fallback-after=500ms genre=C hls-aac=true hold=120s max-listen-time=60s max-listeners=1000 \
+             password-hash=(hidden) public=true record=1d relay.allow-private=true relay.on-demand=true \
+             relay.urls=http://g.test/h rewind=1m sid=1 silence-after=3s source-timeout=60s title=A \
+             transcode.bitrate-kbit-per-s=64 transcode.channels=2 transcode.codec=mp3 transcode.quality=3 \
+             transcode.samplerate-hz=44100 transcode.source=/c transcode.stereo-mode=stereo url=http://d.test/?e#f \
+             username=anna variants=/b"
+        );
     }
 }
