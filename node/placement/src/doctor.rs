@@ -101,7 +101,21 @@ impl Finding {
     }
 }
 
-/// Runs all checks. `delegation` is the result of looking up the cluster's domain in public DNS; `None` without a
+/// Reports whether the client port needs a login. An open port is only a note, because it is the default.
+#[must_use]
+pub fn check_authentication(is_enabled: bool) -> Finding {
+    if is_enabled {
+        return Finding::ok("access", "Port 2379 needs a login.");
+    }
+    Finding::note(
+        "access",
+        "Authentication is disabled, so anyone who can connect to port 2379 is an owner of the cluster. By default, \
+         that is every local account on every node.",
+        "Run radioctl auth enable. Programs that use port 2379 then need a user: see radioctl user add.",
+    )
+}
+
+/// Runs the checks of the cluster and its nodes. `delegation` is the result of looking up the cluster's domain in public DNS; `None` without a
 /// domain.
 #[must_use]
 pub fn diagnose(

@@ -7,7 +7,7 @@ use autoradio_dns::lookup;
 use autoradio_machine::NodeId;
 use autoradio_placement::{
     ClusterView,
-    doctor::{Delegation, Diagnostics, DiagnosticsResult, Finding, diagnose},
+    doctor::{Delegation, Diagnostics, DiagnosticsResult, Finding, check_authentication, diagnose},
     eligibility::is_alive,
     label::node_label,
 };
@@ -40,7 +40,8 @@ pub(super) async fn run(context: &Context, resolver: &str) -> Result<DoctorReply
         Some(found.unwrap_or_else(|_| Err("timed out".into())))
     };
     let (nodes, outside) = tokio::join!(nodes, outside);
-    let findings = diagnose(&view, &nodes.into_iter().collect(), outside.as_ref());
+    let mut findings = diagnose(&view, &nodes.into_iter().collect(), outside.as_ref());
+    findings.push(check_authentication(context.raft.read(|machine| machine.auth_enabled())));
     let info = |Finding { topic, severity, text, fix: cure }| FindingInfo {
         topic: topic.into(),
         severity: word(&severity),
