@@ -159,6 +159,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
         &[
             "history-cli",
             "recording-cli",
+            "icy",
             "machine",
             "media",
             "proto",

@@ -2,6 +2,10 @@
 //!
 //! The module `plan` turns the file into a plan, and the module `run` applies the plan to the cluster.
 
+mod advice;
+#[cfg(test)]
+mod advice_tests;
+mod alias;
 mod config;
 mod disk;
 mod document;

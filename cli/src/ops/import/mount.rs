@@ -197,7 +197,8 @@ impl<'a> Converter<'a> {
             Some(_) => return,
         };
         self.must_change(&format!(
-            "all listeners must log in, although {reason}; to allow listening without a login, use radioctl edit-mount"
+            "all listeners must log in, although {reason}; to allow listening without a login, run radioctl edit-mount \
+             MOUNT --clear require-account --clear auth-url"
         ));
     }
 

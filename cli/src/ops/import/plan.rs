@@ -9,6 +9,7 @@ use prost::Message;
 
 use super::{
     Remarks,
+    alias::{self, Alias},
     config::{Config, WILDCARDS, path},
     disk::Disk,
     document, dropped,
@@ -26,6 +27,7 @@ pub(super) struct Plan {
     pub(super) http_ports: BTreeSet<u16>,
     pub(super) directory: Option<String>,
     pub(super) bans: BTreeSet<BanTarget>,
+    pub(super) aliases: Vec<Alias>,
     pub(super) remarks: Remarks,
     /// One note for each kind of XML element or attribute that the import ignored.
     pub(super) dropped: Vec<String>,
@@ -53,9 +55,9 @@ impl Plan {
         plan.directory = server::directory(root, &mut plan.remarks);
         plan.bans = server::bans(root, &disk, &mut plan.remarks);
         plan.http_ports = config.sockets.http_ports;
-        server::aliases(root, &mut plan.remarks);
+        plan.aliases = alias::read(root);
         if plan.directory.is_some() {
-            plan.remarks.notes.push("The directory lists only mounts with <public>1</public>, and only if the cluster has a domain. An encoder cannot make its mount public; use edit-mount --public.".into());
+            plan.remarks.notes.push("The directory lists only mounts with <public>1</public>, and only if the cluster has a domain. An encoder cannot make its mount public; use radioctl edit-mount MOUNT --public.".into());
         }
         if config.names.iter().all(|name| name.contains(WILDCARDS)) {
             plan.remarks.must_change.push("The file lists no mounts, so the nodes reject every encoder. Import again, and name each mount with --mount.".into());

@@ -330,7 +330,9 @@ impl Import<'_> {
     }
 
     fn into_report(self) -> ImportReport {
-        let Plan { mounts, left_out, mut remarks, dropped, next_step, .. } = self.plan;
+        let Plan { mounts, left_out, aliases, mut remarks, dropped, next_step, .. } = self.plan;
+        let served = mounts.iter().map(|it| &it.name).chain(self.existing.keys()).map(String::as_str).collect();
+        remarks.must_change.extend(aliases.iter().map(|alias| alias.required_change(&served)));
         for mut mount in mounts {
             remarks.notes.append(&mut mount.remarks.notes);
             remarks.must_change.append(&mut mount.remarks.must_change);

@@ -1,4 +1,4 @@
-//! Converts the server-wide settings other than sockets: directories, address lists and aliases.
+//! Converts the server-wide settings other than sockets: directories and address lists.
 
 use std::collections::BTreeSet;
 
@@ -48,23 +48,6 @@ pub(super) fn unsupported_restriction(root: Element<'_>) -> Option<String> {
         "the <listen-socket> in line {} restricts which listeners may connect to its port; {advice}",
         socket.line()
     ))
-}
-
-/// For each alias, tells the user which URL its listeners must use instead, as a required change. The aliases
-/// themselves are reported as not imported.
-pub(super) fn aliases(root: Element<'_>, remarks: &mut Remarks) {
-    for alias in
-        children(root, "paths").flat_map(Element::children).filter(|it| matches!(it.name(), "alias" | "resource"))
-    {
-        match (alias.attribute("source"), alias.attribute("destination").or(alias.attribute("dest"))) {
-            // A node serves its status page at the same path.
-            (Some("/"), Some("/status.xsl")) => alias.mark_used(&["source", "destination", "dest"]),
-            (Some(source), Some(destination)) if source != destination => remarks
-                .must_change
-                .push(format!("Links to the alias {source} (line {}) must use {destination} instead.", alias.line())),
-            _ => {}
-        }
-    }
 }
 
 /// The message that tells the operator what to do after the import.

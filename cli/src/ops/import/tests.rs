@@ -206,7 +206,7 @@ fn everything_unused_is_named_with_its_line_and_without_secrets() {
     for expected in [
         "line 1: <playlistlog> in <logging> is not",
         "line 2: <ssl-certificate> in <paths> is not",
-        "alias /old (line 2) must use /a",
+        "line 2: <alias source=\"/old\"",
         "line 3: <admin-password> in",
         "line 3: <role type=\"static\"> in",
         "line 4: the attribute colour of <mount>",
