@@ -9,6 +9,8 @@ tests:
         values: 1x20 0x20
       - series: 'autoradio_problems{job="autoradio", instance="host1"}'
         values: 0x20 1x20
+      - series: 'autoradio_mount_warnings{job="autoradio", instance="host1"}'
+        values: 0x20 1x20
       - series: 'autoradio_raft_leaders_seen_total{job="autoradio", instance="host1"}'
         values: 1x20 2+1x20
       - series: 'autoradio_mount_source_up{job="autoradio", instance="host1", mount="/live.ogg"}'
@@ -46,6 +48,7 @@ tests:
           - {labels: '{alertname="AutoradioAllNodesDown"}', value: 1}
           - {labels: '{alertname="AutoradioNoMajority"}', value: 1}
           - {labels: '{alertname="AutoradioDegraded"}', value: 1}
+          - {labels: '{alertname="AutoradioMountWarning"}', value: 1}
           - {labels: '{alertname="AutoradioLeaderFlaps"}', value: 1}
           - {labels: '{alertname="AutoradioSourceLost"}', value: 1}
           - {labels: '{alertname="AutoradioGaps"}', value: 1}

@@ -26,6 +26,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The cluster reports a problem. Run radioctl doctor."
+      - alert: AutoradioMountWarning
+        expr: max by (job) (autoradio_mount_warnings) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A mount or its source has a problem. Run radioctl status."
       - alert: AutoradioLeaderFlaps
         expr: max by (job) (increase(autoradio_raft_leaders_seen_total[15m])) > 4
         for: 1m

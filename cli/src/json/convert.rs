@@ -88,6 +88,7 @@ impl From<wire::MountInfo> for Mount {
             listen_urls: it.listen_urls,
             source_url: non_empty(it.source_url),
             rtmp_urls: it.rtmp_urls,
+            warnings: it.warnings,
         }
     }
 }

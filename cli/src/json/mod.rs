@@ -142,6 +142,8 @@ pub(crate) struct Mount {
     source_url: Option<String>,
     /// The server URLs for RTMP encoders. Empty if RTMP is off.
     rtmp_urls: Vec<String>,
+    /// One sentence for each problem of the mount or its source.
+    warnings: Vec<String>,
 }
 
 /// What a mount's listeners hear.

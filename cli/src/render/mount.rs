@@ -65,6 +65,7 @@ pub(crate) fn show(mount: &MountInfo) -> String {
         rows.push(("copies at", if mount.followers.is_empty() { "-".into() } else { mount.followers.join(", ") }));
     }
     rows.push(("listeners", count(mount.listeners)));
+    rows.extend(mount.warnings.iter().map(|warning| ("warning", warning.clone())));
     out += &pairs(&rows);
     out += "\nSettings\n";
     let mut settings = vec![("user", mount.username.clone())];

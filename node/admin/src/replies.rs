@@ -12,6 +12,7 @@ use autoradio_placement::{
     label::{compare_names, node_label, sorted_labels},
     link::{self, peer_status},
     log_holders::{LogHolders, NodeLog},
+    mount_warnings,
     playing::{Playing, playing},
     reach::{BlockedPort, find_blocked},
     rejected_sources,
@@ -39,7 +40,7 @@ pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
         voters: u32::try_from(view.voters.len()).unwrap_or(u32::MAX),
         answered_by: node_label(view, view.me),
         revision: view.catalog.revision,
-        problems: health.problems,
+        problems: health.messages(),
         without_majority: without_majority(view),
         rejected_sources: rejected_sources::sentences(view),
     }
@@ -47,8 +48,12 @@ pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
 
 /// All mounts, sorted by name.
 pub(super) fn mounts(view: &ClusterView) -> Vec<MountInfo> {
-    let logs = LogHolders::of(view);
-    view.catalog.mounts.iter().map(|(name, mount)| self::mount(view, &logs, name, mount)).collect()
+    let (logs, mut warnings) = (LogHolders::of(view), mount_warnings::by_mount(view));
+    view.catalog
+        .mounts
+        .iter()
+        .map(|(name, mount)| mount_with(view, &logs, name, mount, warnings.remove(name)))
+        .collect()
 }
 
 fn node(view: &ClusterView, closed: &[BlockedPort], link_problems: &[link::Problem], member: &Member) -> NodeInfo {
@@ -100,6 +105,16 @@ fn node(view: &ClusterView, closed: &[BlockedPort], link_problems: &[link::Probl
 
 /// The state and settings of one mount.
 pub(super) fn mount(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, mount: &Mount) -> MountInfo {
+    mount_with(view, logs, name, mount, mount_warnings::by_mount(view).remove(name))
+}
+
+fn mount_with(
+    view: &ClusterView,
+    logs: &LogHolders<'_>,
+    name: &MountName,
+    mount: &Mount,
+    warnings: Option<Vec<String>>,
+) -> MountInfo {
     let claim = view.catalog.origins.get(name);
     let (fallback, source) = match claim.map(|claim| &claim.origin) {
         Some(origin) if origin.is_fallback() => (Some(origin), None),
@@ -135,6 +150,7 @@ pub(super) fn mount(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName,
             .map_or_else(String::new, url_at_node(name)),
         listen_urls: urls,
         rtmp_urls: rtmp_urls(view),
+        warnings: warnings.unwrap_or_default(),
         playing: Some(playing_to_wire(playing(view, logs, name, mount))),
     }
 }

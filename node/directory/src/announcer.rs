@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use autoradio_events::http_client::{FORM, HttpClient, Post, PostError};
 use autoradio_machine::MountName;
 use autoradio_runtime::aligned;
-use autoradio_stream::problems::Problem;
+use autoradio_stream::problems::{Problem, Scope};
 use autoradio_text::redact;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
@@ -94,10 +94,11 @@ impl Announcer<'_> {
         Ok(plan.actions.len())
     }
 
-    fn show(&mut self, problems: Vec<String>) {
-        self.shown.retain(|text, _| problems.contains(text));
-        for text in problems {
-            self.shown.entry(text).or_insert_with_key(|text| self.ctx.problems.raise(text));
+    fn show(&mut self, problems: Vec<(Option<MountName>, String)>) {
+        self.shown.retain(|text, _| problems.iter().any(|(_, current)| current == text));
+        for (mount, text) in problems {
+            let scope = mount.map_or(Scope::Node, Scope::Mount);
+            self.shown.entry(text).or_insert_with_key(|text| self.ctx.problems.raise_for(scope, text));
         }
     }
 

@@ -1,6 +1,6 @@
 //! A changeable entry in `radioctl status`.
 
-use autoradio_stream::problems::{Problem, Problems};
+use autoradio_stream::problems::{Problem, Problems, Scope};
 
 /// Shows at most one problem. A message is logged only when it changes.
 #[derive(Debug, Default)]
@@ -11,7 +11,7 @@ impl Notice {
     pub(crate) fn set(&mut self, problems: &Problems, message: Option<String>) {
         if self.0.as_ref().map(|(shown, _)| shown) != message.as_ref() {
             self.0 = message.map(|message| {
-                let problem = problems.raise(&message);
+                let problem = problems.raise_for(Scope::Node, &message);
                 (message, problem)
             });
         }

@@ -141,7 +141,7 @@ pub fn status(view: &ClusterView) -> Status {
     let alive_nodes = || nodes.iter().filter(|n| n.is_alive);
     let cluster = ClusterStatus {
         health: health.status,
-        problems: public_problems(&view.catalog, health.problems),
+        problems: public_problems(&view.catalog, health.messages()),
         revision: view.catalog.revision,
         leader: view.leader.map(|id| node_label(view, id)),
         has_quorum: view.quorum,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use autoradio_runtime::backoff::Backoff;
+use autoradio_stream::problems::Scope;
 use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::{
     sync::watch,
@@ -56,7 +57,7 @@ impl Reloads {
                 if std::mem::replace(&mut was_retried, true) && problem.is_none() {
                     let log = ctx.config.data_dir.join("icecast/error.log");
                     let message = format!("Icecast has not loaded its new configuration; see {}", log.display());
-                    problem = Some(ctx.problems.raise(&message));
+                    problem = Some(ctx.problems.raise_for(Scope::Node, &message));
                 }
                 self.text.send_modify(|_| {});
             }

@@ -125,6 +125,7 @@ pub fn diagnose(
 ) -> Vec<Finding> {
     let health = health(view);
     let mut findings: Vec<_> = health.problems.iter().map(|text| Finding::problem("cluster", text, "")).collect();
+    findings.extend(health.mount_warnings.iter().map(|warning| Finding::note("mounts", &warning.text, "")));
     findings.push(match health.fault_tolerance.can_lose {
         0 => Finding::note(
             "cluster",

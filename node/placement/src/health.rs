@@ -14,7 +14,8 @@ use crate::{
     label::{members_by_name, node_label, node_labels},
     link,
     membership::{FaultTolerance, fault_tolerance_of},
-    reach, transcode,
+    mount_warnings::{self, MountWarning},
+    reach,
 };
 
 /// A node counts as just started for this many seconds, because it may not have received every peer's report yet. Peers
@@ -55,10 +56,20 @@ impl std::fmt::Display for HealthStatus {
 pub struct Health {
     /// The overall status.
     pub status: HealthStatus,
-    /// The problems with their fixes, most serious first, in one or two sentences each.
+    /// The problems of the cluster and its nodes with their fixes, most serious first, in one or two sentences each.
     pub problems: Vec<String>,
+    /// The problems of mounts, which have no effect on `status`.
+    pub mount_warnings: Vec<MountWarning>,
     /// How many voter failures the cluster can survive.
     pub fault_tolerance: FaultTolerance,
+}
+
+impl Health {
+    /// Everything that a status lists: the cluster's problems, then the warnings of mounts.
+    #[must_use]
+    pub fn messages(&self) -> Vec<String> {
+        self.problems.iter().chain(self.mount_warnings.iter().map(|warning| &warning.text)).cloned().collect()
+    }
 }
 
 /// Evaluates the health of the cluster in a view.
@@ -113,19 +124,14 @@ pub fn public_health(view: &ClusterView) -> Health {
         node_problems(view, *id, &mut problems);
     }
     problems.extend(link::problems(view, &closed).into_iter().map(|problem| problem.text));
-    problems.extend(transcode::problems(view));
     let status = match (view.quorum, problems.is_empty()) {
         (false, _) => HealthStatus::Unavailable,
         (true, true) => HealthStatus::Healthy,
         (true, false) => HealthStatus::Degraded,
     };
-    // Refused sources are added after the status is decided, so that a misconfigured encoder does not degrade the
-    // cluster.
-    let refused = |mount| Some(format!("The source of {mount} was refused: {}.", view.refused(mount)?));
-    problems.extend(view.catalog.mounts.keys().filter_map(refused));
     // Redact URLs, because problems quote errors of other programs and servers, which may contain secrets.
     let problems = problems.iter().map(|problem| redact::urls_in(problem)).collect();
-    Health { status, problems, fault_tolerance }
+    Health { status, problems, mount_warnings: mount_warnings::all(view), fault_tolerance }
 }
 
 /// A sentence that describes what still works and what does not while the cluster has no majority (invariant 5).
@@ -205,7 +211,8 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
         problems.push(format!("{name}'s clock is {skew}. Enable time synchronization: timedatectl set-ntp true."));
     }
     problems.extend(dns_problem(view, id, &report.load.dns).map(|problem| format!("{name} {problem}")));
-    problems.extend(report.load.mount_problems.iter().map(|problem| format!("{name}: {problem}.")));
+    let own = report.load.problems.iter().filter(|problem| !mount_warnings::concerns_a_mount(problem));
+    problems.extend(own.map(|problem| format!("{name}: {problem}.")));
     let icecast = report.load.icecast.as_str();
     if !matches!(icecast, "" | "off" | "running") {
         problems.push(format!("Icecast on {name} is not running: {icecast}. The node's own port is not affected."));

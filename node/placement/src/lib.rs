@@ -31,6 +31,7 @@ pub mod link;
 pub mod load_change;
 pub mod log_holders;
 pub mod membership;
+pub mod mount_warnings;
 pub mod own_address;
 pub mod playing;
 pub mod reach;

@@ -24,7 +24,7 @@ pub fn status_line(view: &ClusterView) -> String {
     let listeners = view.loads.get(&view.me).map_or(0, |own| own.load.listeners);
     parts.push(format!("{listeners} listener{}", if listeners == 1 { "" } else { "s" }));
     parts.extend(playing(view));
-    parts.extend(health.problems.into_iter().take(1));
+    parts.extend(health.messages().into_iter().take(1));
     parts.join(" · ")
 }
 

@@ -148,9 +148,12 @@ pub struct Load {
     /// omitted.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub replication_lag_ms: BTreeMap<NodeId, u32>,
+    /// Problems of the node, one sentence each. Earlier releases also list the problems of mounts here.
+    #[serde(rename = "mount_problems", skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<String>,
     /// Problems of mounts on the node, one sentence each, such as dead air or a fallback file that cannot be prepared.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub mount_problems: Vec<String>,
+    pub mount_warnings: Vec<(MountName, String)>,
     /// Mistakes in the node's configuration, one sentence each. Not for public pages.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub config_mistakes: Vec<String>,

@@ -232,7 +232,8 @@ fn logs(registry: &mut Registry, view: &ClusterView, names: &[&MountName], mount
 fn cluster_health(registry: &mut Registry, view: &ClusterView) {
     let health = health(view);
     let gauge = |count: usize| ConstGauge::new(number(count as u64));
-    registry.register("problems", "Problems listed by radioctl status", gauge(health.problems.len()));
+    registry.register("problems", "Problems of the cluster and its nodes", gauge(health.problems.len()));
+    registry.register("mount_warnings", "Problems of mounts and their sources", gauge(health.mount_warnings.len()));
     registry.register(
         "voters_spare",
         "Voters that may fail before the majority is lost",

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     context::Context,
     logs::{Floor, LiveMount},
-    problems::Problem,
+    problems::{Problem, Scope},
 };
 
 /// The buffers can exceed the limit by what arrives in this time.
@@ -49,7 +49,11 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
             let (video, audio): (Vec<_>, Vec<_>) = all.iter().cloned().partition(|live| live.is_video(&view));
             if let Some(largest) = video.iter().max_by_key(|live| live.buffer_bytes().iter().sum::<usize>()) {
                 let shortage = shrink(&video, limit.saturating_sub(bytes_of(&audio)));
-                let raise = || ctx.metrics.problems.raise(&explain(shortage, ctx.buffer_memory_mib, largest.name()));
+                let raise = || {
+                    ctx.metrics
+                        .problems
+                        .raise_for(Scope::Node, &explain(shortage, ctx.buffer_memory_mib, largest.name()))
+                };
                 match &mut shown {
                     Some((known, at, _)) if *known == shortage => *at = Instant::now(),
                     Some((known, ..)) if *known > shortage => {}

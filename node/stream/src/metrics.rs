@@ -14,7 +14,7 @@ pub struct Metrics {
     pub sources_silent_total: Counter,
     /// Times that a source of a mount with `--silence-after` stayed connected but stopped sending.
     pub sources_frozen_total: Counter,
-    /// Current problems with mounts on this node.
+    /// Current problems of this node and of its mounts.
     pub problems: Problems,
     /// Current mistakes in this node's configuration. They are separate from other problems, because public pages must
     /// not show them.

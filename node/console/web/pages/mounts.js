@@ -4,7 +4,7 @@ import { ApiError, api, mountPath } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
 import { mountHref } from "../lib/page.js";
 import { canEdit } from "../lib/session.js";
-import { card, emptyState, linkButton, pageHeader, tabs } from "../lib/ui.js";
+import { card, emptyState, linkButton, notice, pageHeader, tabs } from "../lib/ui.js";
 import { djsTab } from "./mounts/djs.js";
 import { encoderTab } from "./mounts/encoder.js";
 import { fallbackTab } from "./mounts/fallback.js";
@@ -81,8 +81,14 @@ async function renderMount(page, name) {
   const description = h("span", { class: "row" });
   view.watch(({ playing, settings }) =>
     patch(description, stateBadge(playing.kind, playing.impaired), settings.title && h("span", { class: "mounts-name" }, settings.title)));
+  const warnings = h("div", { class: "notices" });
+  view.watch(mount => {
+    warnings.hidden = !mount.warnings?.length;
+    patch(warnings, mount.warnings?.map(text => notice("warn", text)));
+  });
   page.root.append(
     pageHeader(name, { description }),
+    warnings,
     tabs("Mount", shown.map(tab => ({ label: tab.label, href: mountHref(name, tab.name), current: tab === current }))),
     ...await current.render(view));
 }

@@ -61,7 +61,8 @@ pub(crate) enum Action {
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
     pub(crate) actions: Vec<(MountName, Action)>,
-    pub(crate) problems: Vec<String>,
+    /// Each message with the mount that it concerns, if any.
+    pub(crate) problems: Vec<(Option<MountName>, String)>,
 }
 
 /// The announcer's in-memory state. It holds only timers, so a node that takes over can start with an empty schedule.
@@ -144,7 +145,7 @@ impl Schedule {
         due.sort_by_key(|(due_ms, _, action)| (!matches!(action, Action::Remove(_)), *due_ms));
         let actions = due.into_iter().take(REQUESTS_MAX).map(|(_, name, action)| (name.clone(), action)).collect();
         let mut problems = self.failures(&on_air);
-        problems.extend(self.obstacle(view, role, if room == 0 { unlisted.len() } else { 0 }));
+        problems.extend(self.obstacle(view, role, if room == 0 { unlisted.len() } else { 0 }).map(|text| (None, text)));
         Plan { actions, problems }
     }
 
@@ -168,7 +169,7 @@ impl Schedule {
     }
 
     /// Returns one problem message for each distinct reason why requests for the mounts in `on_air` fail.
-    fn failures(&self, on_air: &BTreeMap<MountName, Broadcast>) -> Vec<String> {
+    fn failures(&self, on_air: &BTreeMap<MountName, Broadcast>) -> Vec<(Option<MountName>, String)> {
         let mut by_reason: BTreeMap<&str, (&MountName, usize)> = BTreeMap::new();
         for (name, timers) in self.timers.iter().filter(|(name, _)| on_air.contains_key(*name)) {
             if let Some(reason) = &timers.failure {
@@ -177,7 +178,8 @@ impl Schedule {
         }
         let describe = |(reason, (first, count)): (&str, (&MountName, usize))| {
             let more = if count > 1 { format!(" and {} more", count - 1) } else { String::new() };
-            format!("cannot announce {first}{more} to the directory {}: {reason}", redact::origin(&self.directory))
+            let directory = redact::origin(&self.directory);
+            (Some(first.clone()), format!("cannot announce {first}{more} to the directory {directory}: {reason}"))
         };
         by_reason.into_iter().take(FAILURES_SHOWN_MAX).map(describe).collect()
     }

@@ -66,7 +66,7 @@ impl Simulation {
                 requests.push(format!("{verb}@{now_s}"));
                 self.schedule.record(&mount, &action, outcome, now_ms);
             }
-            self.problems = plan.problems;
+            self.problems = plan.problems.into_iter().map(|(_, text)| text).collect();
         }
         requests
     }

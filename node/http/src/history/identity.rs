@@ -8,6 +8,7 @@ use autoradio_machine::MountName;
 use autoradio_media::MountLog;
 use autoradio_runtime::aligned;
 use autoradio_stream::logs::MountLogs;
+use autoradio_stream::problems::Scope;
 
 use super::player_family;
 use crate::context::Context;
@@ -65,7 +66,7 @@ async fn keep_current(ctx: &Context, anonymizer: &Anonymizer) {
             Ok(()) => problem = None,
             Err(error) => {
                 let message = format!("the listener history waits for its hash key, which cannot be stored: {error}");
-                problem.get_or_insert_with(|| ctx.claims.context().metrics.problems.raise(&message));
+                problem.get_or_insert_with(|| ctx.claims.context().metrics.problems.raise_for(Scope::Node, &message));
             }
         }
         aligned::sleep(POLL_INTERVAL).await;

@@ -11,6 +11,7 @@ use std::{
 use autoradio_machine::Revision;
 use autoradio_placement::extra_ports::{Protocol, WantedPorts};
 use autoradio_runtime::{connection_limits::ConnectionLimiter, inherited, port_owner};
+use autoradio_stream::problems::Scope;
 use autoradio_watched::WatchReceiverExt;
 use socket2::{Domain, SockRef, Socket, Type};
 use tokio::{
@@ -150,7 +151,7 @@ async fn bind_with_retries(ctx: &Context, interface: Interface, protocol: Protoc
             };
             let reason = port_owner::explain(address, error).await;
             let message = format!("cannot listen on {address} for {purpose}: {reason}; retrying until it succeeds");
-            problem = Some(ctx.claims.context().metrics.problems.raise(&message));
+            problem = Some(ctx.claims.context().metrics.problems.raise_for(Scope::Node, &message));
         }
         sleep(RETRY_INTERVAL).await;
     }

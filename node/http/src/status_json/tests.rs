@@ -52,7 +52,7 @@ fn hidden_mount_is_named_nowhere() {
     it.on_air("/studio", 2, 8, 1, &[2, 3]);
     it.mount("/studio").hidden = true;
     it.mount("/studio.aac").transcode = Some(Transcode::new(name("/studio"), Codec::Aac));
-    it.load(1).mount_problems = vec!["/studio is silent".into(), "/a.mp3 is silent".into()];
+    it.load(1).mount_warnings = ["/studio", "/a.mp3"].map(|path| (name(path), format!("{path} is silent"))).into();
     let origin = Arc::make_mut(&mut it.view.catalog.origins.get_mut(&name("/a.mp3")).unwrap().origin);
     (origin.priority, origin.source, origin.user_agent) = (FALLBACK_PRIORITY, "/studio".into(), "/studio".into());
     let page = status_json(&it.view);

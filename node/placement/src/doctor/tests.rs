@@ -82,3 +82,15 @@ fn served_ports_are_probed_in_shared_address_families() {
     let tried: Vec<_> = probes(&it.view).iter().map(|probe| probe.address.to_string()).collect();
     assert_eq!(tried, ["192.0.2.2:80", "192.0.2.2:443", "192.0.2.2:8000"]);
 }
+
+#[test]
+fn neither_an_open_client_port_nor_a_mount_fails_the_checks() {
+    let (open, closed) = (check_authentication(false), check_authentication(true));
+    assert!(open.text.contains("every local account") && open.fix.contains("radioctl auth enable"), "{open:?}");
+    assert_eq!((open.severity, closed.severity), (Severity::Note, Severity::Ok));
+    let mut cluster = Example::nodes(1);
+    cluster.load(1).mount_warnings = vec![(crate::example::name("/a"), "/a is silent".into())];
+    let findings = diagnose(&cluster.view, &BTreeMap::new(), None);
+    let about_mount = findings.iter().filter(|it| it.text.contains("/a is silent"));
+    assert_eq!(about_mount.map(|it| it.severity).collect::<Vec<_>>(), [Severity::Note]);
+}

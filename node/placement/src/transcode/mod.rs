@@ -6,7 +6,7 @@ mod problems;
 
 pub use leases::{Lease, lease, provisional_revision};
 pub use placement::{Job, Vacancy, by_lease, check, claim_delay, is_gone, vacancies};
-pub use problems::problems;
+pub(crate) use problems::missing_encoders;
 
 use std::collections::BTreeSet;
 

@@ -2,14 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use autoradio_machine::{Codec, MountName, NodeId};
+use autoradio_machine::{Codec, MountName};
 
-use crate::{ClusterView, eligibility::is_alive, label::node_label};
+use crate::{ClusterView, eligibility::is_alive, mount_warnings::MountWarning};
 
-/// One sentence for each required codec that no node can encode, and one for each node that reports a transcoder
-/// failure.
-#[must_use]
-pub fn problems(view: &ClusterView) -> Vec<String> {
+/// One warning for each required codec that no node can encode.
+pub(crate) fn missing_encoders(view: &ClusterView) -> Vec<MountWarning> {
     let reachable = || view.loads.iter().filter(|(node, _)| is_alive(view, **node));
     let mut unsupported: BTreeMap<&str, Vec<&MountName>> = BTreeMap::new();
     for (name, mount) in view.catalog.mounts.iter() {
@@ -28,13 +26,10 @@ pub fn problems(view: &ClusterView) -> Vec<String> {
                 "install liquidsoap on a node (apt install liquidsoap); the node detects it within a minute".to_owned()
             }
         };
-        format!("{first}{more} cannot be transcoded: no node encodes {codec}; {advice}.")
+        let text = format!("{first}{more} cannot be transcoded: no node encodes {codec}; {advice}.");
+        MountWarning { mounts: mounts.into_iter().cloned().collect(), text }
     };
-    let mut found: Vec<String> = unsupported.into_iter().map(describe_missing).collect();
-    let describe_failure = |(node, text): (NodeId, &str)| format!("{}: {text}.", node_label(view, node));
-    let reported = reachable().map(|(node, report)| (*node, report.load.transcoder.problem.as_str()));
-    found.extend(reported.filter(|(_, problem)| !problem.is_empty()).map(describe_failure));
-    found
+    unsupported.into_iter().map(describe_missing).collect()
 }
 
 /// A hint for codecs that need liquidsoap's ffmpeg support.
@@ -51,6 +46,7 @@ mod tests {
 
     #[test]
     fn missing_encoder_is_reported_with_its_fix() {
+        let problems = |view: &ClusterView| missing_encoders(view).into_iter().map(|it| it.text).collect::<Vec<_>>();
         let mut cluster = Example::nodes(2);
         cluster.mount("/live");
         for path in ["/a", "/b"] {
@@ -67,7 +63,5 @@ mod tests {
         assert!(problems(&cluster.view)[0].contains("ffmpeg"));
         cluster.load(2).transcoder.codecs.insert("aac".into());
         assert_eq!(problems(&cluster.view), [] as [String; 0]);
-        cluster.load(2).transcoder.problem = "/a is not made: it ended".into();
-        assert_eq!(problems(&cluster.view), ["host2: /a is not made: it ended."]);
     }
 }

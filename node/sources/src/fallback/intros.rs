@@ -13,7 +13,7 @@ use std::{
 use autoradio_machine::{ContentId, FileName, MountName, Rendition, Value};
 use autoradio_media::{Intro, IntroMismatch, VideoTarget, video};
 use autoradio_runtime::aligned;
-use autoradio_stream::problems::Problem;
+use autoradio_stream::problems::{Problem, Scope};
 use tokio::task::spawn_blocking;
 
 use super::renditions::turn;
@@ -85,7 +85,9 @@ pub(super) async fn reconcile(ctx: &Context) {
                 && let Err(error) = loaded.and_then(|intro| check(ctx, mount, &intro.audio))
             {
                 let message = format!("cannot use file:{name} as the intro of {mount}: {error}");
-                let problem = before.remove(&message).unwrap_or_else(|| ctx.problems.raise(&message));
+                let problem = before
+                    .remove(&message)
+                    .unwrap_or_else(|| ctx.problems.raise_for(Scope::Mount(mount.clone()), &message));
                 problems.insert(message, problem);
             }
         }

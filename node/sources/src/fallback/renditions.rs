@@ -12,7 +12,7 @@ use autoradio_machine::{Catalog, Command, FileName, Machine, MountName, Renditio
 use autoradio_media::Format;
 use autoradio_placement::fallback;
 use autoradio_runtime::{aligned, backoff::Backoff};
-use autoradio_stream::problems::Problem;
+use autoradio_stream::problems::{Problem, Scope};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -105,7 +105,9 @@ impl Attempts {
 
     fn show(&mut self, ctx: &Context, message: Option<String>) {
         if self.problem.as_ref().map(|(shown, _)| shown) != message.as_ref() {
-            self.problem = message.map(|message| (message.clone(), ctx.problems.raise(&message)));
+            self.problem = message.map(|message| {
+                (message.clone(), ctx.problems.raise_for(Scope::Mount(self.wanted.mount.clone()), &message))
+            });
         }
     }
 }

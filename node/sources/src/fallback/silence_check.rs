@@ -7,7 +7,7 @@ use crate::Context;
 use autoradio_machine::{Fallback, MountName};
 use autoradio_media::{Format, FrameKind, MountLog, Silence};
 use autoradio_runtime::aligned;
-use autoradio_stream::problems::Problem;
+use autoradio_stream::problems::{Problem, Scope};
 
 /// How often this node's mount logs are checked. Mounts without a log on this node are not visited.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -29,7 +29,7 @@ pub(super) async fn watch(ctx: &Context) {
                 && let Some(message) = live.with_log(|log| problem(name, log))
             {
                 let shown = before.remove(name).filter(|(shown, _)| *shown == message);
-                let raise = || (message.clone(), ctx.problems.raise(&message));
+                let raise = || (message.clone(), ctx.problems.raise_for(Scope::Mount(name.clone()), &message));
                 problems.insert(name.clone(), shown.unwrap_or_else(raise));
             }
         }

@@ -15,7 +15,7 @@ use autoradio_placement::{
 use autoradio_stream::{
     mount_index::{Dependents, Mounts, changes},
     origin::Claims,
-    problems::Problem,
+    problems::{Problem, Scope},
 };
 use tokio::{
     task::JoinHandle,
@@ -121,7 +121,10 @@ impl Reconciler {
             return tracing::warn!(source = %job.source, %why, "liquidsoap keeps exiting; starting a separate process for each output");
         }
         for mount in job.outputs.into_keys() {
-            let problem = ctx.problems.raise(&format!("cannot transcode {mount} on this node: liquidsoap {why}"));
+            let problem = ctx.problems.raise_for(
+                Scope::Mount(mount.clone()),
+                &format!("cannot transcode {mount} on this node: liquidsoap {why}"),
+            );
             self.failed.insert(mount, (Instant::now() + RETRY_AFTER, problem));
         }
     }

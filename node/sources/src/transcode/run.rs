@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use autoradio_media::is_video_only;
 use autoradio_runtime::{address::reachable, backoff::Backoff, child::Password};
+use autoradio_stream::problems::Scope;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use super::{job::Outputs, liquidsoap::Liquidsoap, titles};
@@ -64,10 +65,13 @@ async fn wait_for_audio(ctx: &Context, outputs: &Outputs) {
     if !lacks_audio(ctx, outputs) {
         return;
     }
-    let _problem = ctx.problems.raise(&format!(
-        "cannot transcode {}: its source sends video without audio; add an audio track in the encoder",
-        outputs.source()
-    ));
+    let _problem = ctx.problems.raise_for(
+        Scope::Mount(outputs.source().clone()),
+        &format!(
+            "cannot transcode {}: its source sends video without audio; add an audio track in the encoder",
+            outputs.source()
+        ),
+    );
     while lacks_audio(ctx, outputs) {
         sleep(POLL_INTERVAL).await;
     }

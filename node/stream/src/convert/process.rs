@@ -13,7 +13,7 @@ use tokio::{
 };
 
 use super::{choose_encoding, rules::Target};
-use crate::problems::{Problem, Problems};
+use crate::problems::{Problem, Problems, Scope};
 
 /// Makes ffmpeg start after the first frames. By default it would first read five seconds of audio.
 const INPUT_OPTIONS: &str = "-probesize 32 -analyzeduration 1";
@@ -81,7 +81,7 @@ impl Process {
         let chosen = choose_encoding(vec![encodings.clone()], wanted.as_ref(), encode_silence).await?;
         let (encoding, format) = chosen.ok_or("ffmpeg produced no audio")?;
         let problem = wanted.as_ref().filter(|wanted| !wanted.is_compatible_with(&format)).map(|wanted| {
-            self.problems.raise(&format!(
+            self.problems.raise_for(Scope::Mount(self.mount.clone()), &format!(
                 "ffmpeg cannot reproduce the codec setup of {} ({}), so some listeners must reconnect when a converted \
                  source goes on air; use the same encoder settings for all sources, or use MP3 or AAC",
                 self.mount,

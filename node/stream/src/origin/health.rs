@@ -11,7 +11,10 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::silence_meter::SilenceMeter;
-use crate::{Metrics, problems::Problem};
+use crate::{
+    Metrics,
+    problems::{Problem, Scope},
+};
 
 /// The minimum time without data before a source counts as frozen. Some encoders pause almost this long between writes.
 const FROZEN_MIN: Duration = Duration::from_millis(3_500);
@@ -116,7 +119,7 @@ impl SourceHealth {
 
     fn raise(&self, fault: &Fault, after: Duration) -> Problem {
         let (metrics, mount) = (&self.metrics, &self.mount);
-        metrics.problems.raise(&match fault {
+        let message = match fault {
             Fault::Silent => {
                 metrics.sources_silent_total.inc();
                 format!("a source of {mount} has been silent for more than {after:?}; check its encoder's audio input")
@@ -128,6 +131,7 @@ impl SourceHealth {
                 )
             }
             Fault::Unknown(why) => format!("silence on {mount} cannot be detected: {why}"),
-        })
+        };
+        metrics.problems.raise_for(Scope::Mount(mount.clone()), &message)
     }
 }

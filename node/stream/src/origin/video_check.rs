@@ -6,7 +6,7 @@ use autoradio_media::{
     video::{Monitor, Warning},
 };
 
-use crate::problems::{Problem, Problems};
+use crate::problems::{Problem, Problems, Scope};
 
 /// Checks one source, whether or not it is on air.
 #[derive(Default)]
@@ -33,7 +33,8 @@ impl VideoCheck {
         self.shown.retain(|(shown, _)| warnings.contains(shown));
         for warning in warnings {
             if self.shown.iter().all(|(shown, _)| *shown != warning) {
-                let problem = problems.raise(&format!("a source of {mount} {warning}"));
+                let problem =
+                    problems.raise_for(Scope::Mount(mount.clone()), &format!("a source of {mount} {warning}"));
                 self.shown.push((warning, problem));
             }
         }

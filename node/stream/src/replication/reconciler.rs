@@ -16,7 +16,10 @@ use super::{
     spare_connections::keep_open,
     video_pause::{Lags, VideoPause},
 };
-use crate::{context::Context, problems::Problem};
+use crate::{
+    context::Context,
+    problems::{Problem, Scope},
+};
 
 /// How often each replicated mount log is checked against the distribution tree and against the other nodes' copies.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(2);
@@ -107,7 +110,8 @@ impl VideoState {
         followers.values_mut().filter(|follower| follower.is_video()).for_each(Follower::unsubscribe);
         self.problem.get_or_insert_with(|| {
             ctx.metrics.video_pauses_total.inc();
-            ctx.metrics.problems.raise(
+            ctx.metrics.problems.raise_for(
+                Scope::Node,
                 "replication of video is paused, because audio from other nodes arrived late; add bandwidth between \
                  the nodes, or lower the video's bit rate",
             )

@@ -1,6 +1,6 @@
 //! What status views show of a mount, and what a node does without a majority.
 
-use autoradio_proto::admin::{GetMountRequest, Playing, RelaySettings};
+use autoradio_proto::admin::{GetMountRequest, Playing, RelaySettings, StatusRequest};
 use tokio::net::TcpListener;
 
 use super::{sender::frames, *};
@@ -75,5 +75,29 @@ async fn a_node_that_restarts_alone_becomes_ready() {
     wait_for_page(cluster.context(0), &mounted, "/healthz", " 200 ").await;
     wait_for_page(cluster.context(0), &mounted, "/status.json", "configuration changes need both nodes").await;
     assert_eq!(playing_when(cluster.context(0), "/live", |_| true).await.reason, "no source is connected");
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_problem_of_a_mount_is_its_warning_on_every_node_and_the_cluster_stays_healthy() {
+    let cluster = Cluster::start(2).await;
+    let settings = MountSettings { silence_after_ms: Some(1_000), ..Default::default() };
+    let mounted = create(cluster.context(0), "/live", settings).await;
+    create(cluster.context(0), "/other", MountSettings::default()).await;
+    // The source stays connected, and sends nothing more.
+    let mut sender = source(cluster.context(1), &mounted, "/live", "").await;
+    sender.write_all(&frames(0..40)).await.unwrap();
+    for context in cluster.running() {
+        let warned = async || {
+            let status = admin(context).await.status(StatusRequest {}).await.ok()?.into_inner();
+            (status.health == "healthy" && !status.problems.is_empty()).then_some(status)
+        };
+        let status = eventually("a healthy cluster shows a warning", warned).await;
+        assert!(status.problems[0].contains("/live"), "{status:?}");
+        assert_eq!((&status.mounts[0].warnings, status.mounts[1].warnings.len()), (&status.problems, 0));
+        wait_for_page(context, &mounted, "/metrics", "autoradio_mount_warnings 1").await;
+        wait_for_page(context, &mounted, "/metrics", "autoradio_problems 0").await;
+        wait_for_page(context, &mounted, "/healthz", " 200 ").await;
+    }
     cluster.shutdown().await;
 }

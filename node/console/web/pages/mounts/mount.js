@@ -25,6 +25,7 @@
  * @property {string[]} followers
  * @property {string[]} listen_urls One with the cluster's domain, or else one per node.
  * @property {string[]} [rtmp_urls]
+ * @property {string[]} [warnings]
  * @property {string} node_url
  * @property {Playing} playing
  */
