@@ -71,6 +71,9 @@ const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 /// The width in columns that is assumed if the terminal does not report its size.
 const DEFAULT_WIDTH: u16 = 80;
 
+/// The environment variables that radioctl reads, without `AUTORADIO_`.
+const VARIABLES: [&str; 8] = ["ADMIN_SOCKET", "CACERT", "CERT", "KEY", "PASSWORD", "SERVER", "TO", "USER"];
+
 fn main() -> ExitCode {
     if let Some(dir) = generate::requested_dir() {
         return generate::write(dir)
@@ -99,7 +102,17 @@ fn check_failed(error: &dyn std::error::Error) -> Exit {
     outcome.exit
 }
 
+/// Rejects the variables that cannot be used. Ignoring one could send the command to another cluster.
+fn check_environment() -> Result<(), String> {
+    let mut names = VARIABLES.iter().map(|name| format!("AUTORADIO_{name}"));
+    match names.find(|name| std::env::var_os(name).is_some_and(|value| value.to_str().is_none())) {
+        Some(name) => Err(format!("the environment variable {name} is not valid UTF-8; correct it, or unset it")),
+        None => autoradio_runtime::environment::check_stack_size(),
+    }
+}
+
 fn run(args: Args) -> Result<Exit, CliError> {
+    check_environment().map_err(CliError::Usage)?;
     if args.output == Output::Csv && !matches!(args.command, Command::History(_)) {
         return Err(CliError::Usage("only stats, history and report support -o csv: use -o json".into()));
     }
@@ -185,7 +198,7 @@ fn format_error(exit: Exit, message: &str, output: Output) -> String {
 
 /// Handles a clap error, which is either a usage error or a request for help or the version.
 fn report_clap_error(error: &clap::Error) -> Exit {
-    if error.use_stderr() && wants_json(std::env::args()) {
+    if error.use_stderr() && wants_json(std::env::args_os().map(|word| word.to_string_lossy().into_owned())) {
         let message = error.to_string();
         let message = message.trim().trim_start_matches("error: ");
         let _ = writeln!(io::stderr(), "{}", format_error(Exit::Usage, message, Output::Json));

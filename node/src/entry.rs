@@ -2,6 +2,7 @@
 
 use std::{process::ExitCode, time::Duration};
 
+use autoradio_runtime::environment;
 use autoradio_text::{redact, sanitize};
 use autoradio_watchdog::{self as watchdog, Timeouts};
 use clap::Parser;
@@ -28,6 +29,10 @@ pub fn main() -> ExitCode {
             "cannot use the descriptors announced by LISTEN_FDS: {error}; check what sets that variable"
         ));
         return ExitCode::FAILURE;
+    }
+    if let Err(reason) = environment::check_stack_size().and_then(|()| environment::check_worker_threads()) {
+        log::print_error(reason);
+        return ExitCode::from(USAGE_ERROR);
     }
     autoradio_cluster::tls::install_provider();
     let layers = match Layers::read() {

@@ -120,7 +120,8 @@ pub async fn run(command: CliCommand, shutdown: &Shutdown) -> anyhow::Result<Exi
         && let Some(reply) = call_daemon(path, &start, &config.given).await?
     {
         // Only a client prints the warnings. A daemon has already logged them.
-        reply.warnings.iter().chain(&ignored_options(std::env::args().skip(2))).for_each(log::print_error);
+        let words = std::env::args_os().skip(2).map(|word| word.to_string_lossy().into_owned());
+        reply.warnings.iter().chain(&ignored_options(words)).for_each(log::print_error);
         print_result(&reply, &start);
         return Ok(ExitCode::SUCCESS);
     }

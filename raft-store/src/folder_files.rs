@@ -40,7 +40,8 @@ impl Files for FolderFiles {
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
-        let name = |path: &Path| path.file_name().map(|name| name.to_string_lossy().into_owned());
+        // A name that is not UTF-8 is not one of ours.
+        let name = |path: &Path| path.file_name()?.to_str().map(str::to_owned);
         fs::read_dir(&self.dir)?.filter_map(|entry| entry.map(|entry| name(&entry.path())).transpose()).collect()
     }
 

@@ -69,8 +69,31 @@ pub(crate) fn remove_leftovers(dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
+/// Rejects the files that make sled panic: those that it takes for a blob or a snapshot, and whose name is not UTF-8.
+fn check_names(dir: &Path) -> io::Result<()> {
+    for (folder, prefix) in [(dir.join("blobs"), ""), (dir.to_owned(), "snap.")] {
+        let entries = match fs::read_dir(&folder) {
+            // sled creates a missing folder, or reports the damage.
+            Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => continue,
+            entries => entries?,
+        };
+        for entry in entries {
+            let name = entry?.file_name();
+            if name.to_str().is_none() && name.as_encoded_bytes().starts_with(prefix.as_bytes()) {
+                let path = folder.join(name);
+                return Err(io::Error::other(format!(
+                    "{path:?} does not belong to the log; move it out of the folder"
+                )));
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Opens the sled database. Fails with `InUse` if another process keeps it locked.
 pub(crate) fn open_sled(dir: &Path) -> Result<sled::Db, StoreError> {
+    check_names(dir)
+        .map_err(|source| StoreError::Io { what: format!("opening the log in {}", dir.display()), source })?;
     let start = Instant::now();
     loop {
         let config = sled::Config::new()

@@ -12,6 +12,7 @@ pub mod child;
 pub mod connection_limits;
 pub mod date;
 pub mod duration_metric;
+pub mod environment;
 pub mod fd_bundle;
 pub mod hardware;
 pub mod inherited;

@@ -62,9 +62,23 @@ impl Layers {
     /// `autoradio.toml` is unreadable or invalid.
     pub fn read() -> Result<Self, String> {
         let typed = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
-        let variables = std::env::vars_os();
-        let variables = variables.filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-        Self::of(typed, variables.collect())
+        let (mut environment, mut unreadable) = (BTreeMap::new(), Vec::new());
+        for (name, value) in std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value))) {
+            match value.into_string() {
+                Ok(value) => drop(environment.insert(name, value)),
+                Err(_) => unreadable.extend(variable_names::not_utf_8(&name)),
+            }
+        }
+        // The argument is not shown, because it may be a secret.
+        let changed = std::env::args_os().enumerate().skip(1).filter(|(_, word)| word.to_str().is_none());
+        unreadable.extend(changed.map(|(number, _)| {
+            Warning::mistake(format!(
+                "argument {number} is not valid UTF-8, so its invalid bytes are read as U+FFFD, even in a path; use a UTF-8 name"
+            ))
+        }));
+        let mut sources = Self::of(typed, environment)?.sources;
+        sources.files.warnings.extend(unreadable);
+        Ok(sources.merge())
     }
 
     fn of(typed: Vec<String>, environment: BTreeMap<String, String>) -> Result<Self, String> {

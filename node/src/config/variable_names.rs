@@ -89,6 +89,12 @@ pub(super) fn in_environment(name: &str) -> Option<Warning> {
     is_close.then(|| Warning::mistake(format!("the environment variable {name} is ignored, because {reason}")))
 }
 
+/// The warning for a variable whose value is not UTF-8, if the daemon would have used that variable.
+pub(super) fn not_utf_8(name: &str) -> Option<Warning> {
+    let text = format!("the environment variable {name} is ignored, because its value is not valid UTF-8");
+    (has_prefix(name) && (is_known(name) || ENVIRONMENT_ONLY.contains(&name))).then(|| Warning::mistake(text))
+}
+
 /// If `name` is a variable of radioctl or etcd, returns the reason why the daemon ignores it.
 fn other_reader(name: &str) -> Option<&'static str> {
     let is_in = |list: &str, rest: &str| list.split(' ').any(|known| known == rest);

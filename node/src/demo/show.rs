@@ -147,7 +147,7 @@ impl Demo {
                 if !killed && began.elapsed() >= limit / 3 {
                     killed = true;
                     self.kill_origin();
-                } else if !restarted && began.elapsed() >= limit * 2 / 3 {
+                } else if !restarted && began.elapsed() >= limit / 3 * 2 {
                     restarted = true;
                     self.restart().await?;
                 }

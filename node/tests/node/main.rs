@@ -16,6 +16,7 @@ mod levels;
 mod listener_accounts;
 mod logins;
 mod members_and_backups;
+mod odd_input;
 mod people;
 mod process;
 mod settings;

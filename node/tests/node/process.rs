@@ -32,7 +32,7 @@ impl Drop for Daemon {
     }
 }
 
-fn wait<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
+pub(crate) fn wait<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + TIMEOUT * 2;
     loop {
         if let Some(found) = check() {

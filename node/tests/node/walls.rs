@@ -311,3 +311,21 @@ fn rules_modules_use_no_clock_files_or_runtime() {
         }
     }
 }
+
+/// `env::args` and `env::vars` panic on bytes that are not UTF-8. Clippy does not forbid them, because test tools may
+/// use them.
+#[test]
+fn the_product_reads_arguments_and_variables_as_bytes() {
+    let mut sources = Vec::new();
+    for folder in ["cli", "node", "proto", "raft-store"] {
+        files(&root().join(folder), &mut sources);
+    }
+    let is_tool =
+        |path: &Path| path.starts_with("node/system") || path.iter().any(|it| it == "tests" || it == "examples");
+    sources.retain(|path| !is_tool(path.strip_prefix(root()).unwrap()));
+    assert!(sources.len() > 500, "{}", sources.len());
+    for path in sources {
+        let text = fs::read_to_string(&path).unwrap();
+        assert!(!text.contains("env::args()") && !text.contains("env::vars()"), "{path:?}: use args_os or vars_os");
+    }
+}

@@ -114,7 +114,7 @@ fn names(dir: &Path, now: DateTime) -> io::Result<Vec<String>> {
         Err(error) => return Err(error),
     };
     let names: io::Result<Vec<String>> =
-        entries.map(|entry| entry.map(|entry| entry.file_name().to_string_lossy().into_owned())).collect();
+        entries.filter_map(|entry| entry.map(|entry| entry.file_name().into_string().ok()).transpose()).collect();
     let mut names = names?;
     names.retain(|name| name.starts_with(PREFIX) && name.ends_with(SUFFIX));
     let now = name(now);
