@@ -15,7 +15,7 @@ use autoradio_machine::{Catalog, Mount, MountName};
 use autoradio_runtime::{backoff::Backoff, connection_limits::FairLimiter};
 use autoradio_stream::{
     logs::{Departure, Grant},
-    problems::Problem,
+    problems::{Problem, Scope},
 };
 use autoradio_text::redact;
 use tokio::{
@@ -131,7 +131,11 @@ impl Queue {
             "{mount}: {effect}, because requests to the authentication backend at {origin} fail: {cause}; check \
              that server and the mount's {option}"
         );
-        let first = || Failure { last: Instant::now(), has_recovered: false, _problem: ctx.problems.raise(&message) };
+        let first = || Failure {
+            last: Instant::now(),
+            has_recovered: false,
+            _problem: ctx.problems.raise(Scope::Mount(mount.clone()), &message),
+        };
         self.failure.lock().expect(UNPOISONED).get_or_insert_with(first).repeat();
     }
 

@@ -13,7 +13,7 @@ use std::{
 
 use arc_swap::ArcSwapOption;
 use autoradio_runtime::aligned;
-use autoradio_stream::problems::Problem;
+use autoradio_stream::problems::{Problem, Scope};
 use maxminddb::{LookupResult, PathElement::Key, Reader, WithinOptions};
 use tokio::{
     task::{JoinHandle, spawn_blocking},
@@ -114,9 +114,9 @@ impl Loader {
             self.reload(countries).await;
         }
         let message = self.describe_problem(access);
-        if message.as_ref() != self.problem.as_ref().map(|(message, _)| message) {
-            self.problem = message.map(|message| {
-                let problem = ctx.problems.raise(&message);
+        if message.as_ref().map(|(_, message)| message) != self.problem.as_ref().map(|(message, _)| message) {
+            self.problem = message.map(|(scope, message)| {
+                let problem = ctx.problems.raise(scope, &message);
                 (message, problem)
             });
         }
@@ -145,22 +145,24 @@ impl Loader {
         }
     }
 
-    fn describe_problem(&self, access: &Access) -> Option<String> {
+    fn describe_problem(&self, access: &Access) -> Option<(Scope, String)> {
         let effect = match access.0.countries.database.load().as_ref() {
             Some(_) => "the previous database stays in use",
             None => "mounts with --allow-countries reject all listeners, and --deny-countries has no effect",
         };
         if !self.path.is_empty() {
             let (path, error) = (&self.path, self.error.as_ref()?);
-            return Some(format!(
+            let message = format!(
                 "cannot load the country database {path}: {error}; {effect}; install an mmdb file there that the node can read"
-            ));
+            );
+            return Some((Scope::Node, message));
         }
         let catalog = access.0.ctx.raft.catalog();
         let (mount, _) = catalog.mounts.iter().find(|(_, mount)| has_country_rules(mount))?;
-        Some(format!(
+        let message = format!(
             "{mount} has country rules, but no country database is set; {effect}; run radioctl cluster set country-database PATH"
-        ))
+        );
+        Some((Scope::Mount(mount.clone()), message))
     }
 }
 

@@ -98,7 +98,7 @@ impl Announcer<'_> {
         self.shown.retain(|text, _| problems.iter().any(|(_, current)| current == text));
         for (mount, text) in problems {
             let scope = mount.map_or(Scope::Node, Scope::Mount);
-            self.shown.entry(text).or_insert_with_key(|text| self.ctx.problems.raise_for(scope, text));
+            self.shown.entry(text).or_insert_with_key(|text| self.ctx.problems.raise(scope, text));
         }
     }
 

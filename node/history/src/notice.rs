@@ -11,7 +11,7 @@ impl Notice {
     pub(crate) fn set(&mut self, problems: &Problems, message: Option<String>) {
         if self.0.as_ref().map(|(shown, _)| shown) != message.as_ref() {
             self.0 = message.map(|message| {
-                let problem = problems.raise_for(Scope::Node, &message);
+                let problem = problems.raise(Scope::Node, &message);
                 (message, problem)
             });
         }

@@ -57,7 +57,7 @@ impl Reloads {
                 if std::mem::replace(&mut was_retried, true) && problem.is_none() {
                     let log = ctx.config.data_dir.join("icecast/error.log");
                     let message = format!("Icecast has not loaded its new configuration; see {}", log.display());
-                    problem = Some(ctx.problems.raise_for(Scope::Node, &message));
+                    problem = Some(ctx.problems.raise(Scope::Node, &message));
                 }
                 self.text.send_modify(|_| {});
             }

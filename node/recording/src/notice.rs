@@ -1,19 +1,24 @@
 //! A line in `radioctl status` whose text can change.
 
-use autoradio_stream::problems::{Problem, Problems};
+use autoradio_stream::problems::{Problem, Problems, Scope};
 
 /// Shows at most one problem. Only the first text of a problem is logged, because later texts just update its figures.
 #[derive(Debug, Default)]
 pub(crate) struct Notice(Option<(String, Problem)>);
 
 impl Notice {
+    /// Shows or clears a problem of this node.
     pub(crate) fn set(&mut self, problems: &Problems, text: Option<String>) {
-        if self.0.as_ref().map(|(shown, _)| shown) == text.as_ref() {
+        self.set_scoped(problems, text.map(|text| (Scope::Node, text)));
+    }
+
+    pub(crate) fn set_scoped(&mut self, problems: &Problems, problem: Option<(Scope, String)>) {
+        if self.0.as_ref().map(|(shown, _)| shown) == problem.as_ref().map(|(_, text)| text) {
             return;
         }
         let is_new = self.0.is_none();
-        self.0 = text.map(|text| {
-            let problem = if is_new { problems.raise(&text) } else { problems.show(&text) };
+        self.0 = problem.map(|(scope, text)| {
+            let problem = if is_new { problems.raise(scope, &text) } else { problems.show(scope, &text) };
             (text, problem)
         });
     }

@@ -29,7 +29,7 @@ impl Mistakes {
         let more = self.texts.len().saturating_sub(SHOWN_MAX);
         let summary = (more > 0).then(|| format!("the log lists {more} more mistakes in the configuration"));
         let texts = self.texts.iter().take(SHOWN_MAX).chain(&summary);
-        self.shown = texts.map(|text| problems.show_for(Scope::Node, text.trim_end_matches('.'))).collect();
+        self.shown = texts.map(|text| problems.show(Scope::Node, text.trim_end_matches('.'))).collect();
     }
 }
 

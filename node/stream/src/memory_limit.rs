@@ -50,9 +50,7 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
             if let Some(largest) = video.iter().max_by_key(|live| live.buffer_bytes().iter().sum::<usize>()) {
                 let shortage = shrink(&video, limit.saturating_sub(bytes_of(&audio)));
                 let raise = || {
-                    ctx.metrics
-                        .problems
-                        .raise_for(Scope::Node, &explain(shortage, ctx.buffer_memory_mib, largest.name()))
+                    ctx.metrics.problems.raise(Scope::Node, &explain(shortage, ctx.buffer_memory_mib, largest.name()))
                 };
                 match &mut shown {
                     Some((known, at, _)) if *known == shortage => *at = Instant::now(),

@@ -33,28 +33,17 @@ pub struct Problem {
 impl Problems {
     /// Logs a problem and shows it until the guard is dropped. The message must not end in a full stop. For a mount, it
     /// must name the mount.
-    pub fn raise_for(&self, scope: Scope, message: &str) -> Problem {
+    pub fn raise(&self, scope: Scope, message: &str) -> Problem {
         tracing::warn!("{message}");
-        self.show_for(scope, message)
+        self.show(scope, message)
     }
 
-    /// Like [`Self::raise_for`], for a problem that the caller has already logged.
+    /// Like [`Self::raise`], for a problem that the caller has already logged.
     #[must_use]
-    pub fn show_for(&self, scope: Scope, message: &str) -> Problem {
+    pub fn show(&self, scope: Scope, message: &str) -> Problem {
         let entry = Arc::new((scope, message.to_owned()));
         add(&mut self.0.lock().expect(UNPOISONED), &entry);
         Problem { _entry: entry }
-    }
-
-    /// [`Self::raise_for`] with [`Scope::Node`].
-    pub fn raise(&self, message: &str) -> Problem {
-        self.raise_for(Scope::Node, message)
-    }
-
-    /// [`Self::show_for`] with [`Scope::Node`].
-    #[must_use]
-    pub fn show(&self, message: &str) -> Problem {
-        self.show_for(Scope::Node, message)
     }
 
     /// The problems of the node itself, oldest first, limited to the number that a load report carries.
@@ -101,8 +90,8 @@ mod tests {
     #[test]
     fn cleared_problems_are_neither_shown_nor_kept() {
         let problems = Problems::default();
-        let _standing = problems.raise_for(Scope::Node, "standing");
-        (0..1_000).for_each(|_| drop(problems.raise_for(Scope::Node, "cleared")));
+        let _standing = problems.raise(Scope::Node, "standing");
+        (0..1_000).for_each(|_| drop(problems.raise(Scope::Node, "cleared")));
         assert_eq!(problems.all(), ["standing"]);
         assert!(problems.0.lock().unwrap().len() < 10);
     }
@@ -110,8 +99,8 @@ mod tests {
     #[test]
     fn problems_of_mounts_never_crowd_out_those_of_the_node() {
         let (problems, mount) = (Problems::default(), MountName::parse("/a").unwrap());
-        let _many: Vec<_> = (0..99).map(|_| problems.show_for(Scope::Mount(mount.clone()), "/a is silent")).collect();
-        let _disk = problems.show_for(Scope::Node, "the disk is full");
+        let _many: Vec<_> = (0..99).map(|_| problems.show(Scope::Mount(mount.clone()), "/a is silent")).collect();
+        let _disk = problems.show(Scope::Node, "the disk is full");
         assert_eq!(problems.of_node(), ["the disk is full"]);
         assert_eq!(problems.of_mounts(), vec![(mount, "/a is silent".to_owned()); REPORTED_MAX]);
     }

@@ -66,7 +66,7 @@ async fn keep_current(ctx: &Context, anonymizer: &Anonymizer) {
             Ok(()) => problem = None,
             Err(error) => {
                 let message = format!("the listener history waits for its hash key, which cannot be stored: {error}");
-                problem.get_or_insert_with(|| ctx.claims.context().metrics.problems.raise_for(Scope::Node, &message));
+                problem.get_or_insert_with(|| ctx.claims.context().metrics.problems.raise(Scope::Node, &message));
             }
         }
         aligned::sleep(POLL_INTERVAL).await;

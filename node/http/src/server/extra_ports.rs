@@ -151,7 +151,7 @@ async fn bind_with_retries(ctx: &Context, interface: Interface, protocol: Protoc
             };
             let reason = port_owner::explain(address, error).await;
             let message = format!("cannot listen on {address} for {purpose}: {reason}; retrying until it succeeds");
-            problem = Some(ctx.claims.context().metrics.problems.raise_for(Scope::Node, &message));
+            problem = Some(ctx.claims.context().metrics.problems.raise(Scope::Node, &message));
         }
         sleep(RETRY_INTERVAL).await;
     }

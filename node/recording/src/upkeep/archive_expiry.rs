@@ -7,6 +7,7 @@ use std::{
 
 use autoradio_machine::{MountName, UniqueId};
 use autoradio_placement::eligibility::is_alive;
+use autoradio_stream::problems::Scope;
 
 use super::{forecast::PendingSetting, rounds::next_round};
 use crate::{
@@ -43,7 +44,7 @@ pub(super) async fn run(shared: &Shared) {
             continue;
         }
         swept_settings = settings;
-        let failure = sweep(shared).await.map(|text| shortening.set(&shared.ctx.problems, text)).err();
+        let failure = sweep(shared).await.map(|text| shortening.set_scoped(&shared.ctx.problems, text)).err();
         (last_sweep, has_failed) = (Some(Instant::now()), failure.is_some());
         shared.ctx.metrics.archive_errors.inc_by(has_failed.into());
         let text = |error| format!("cannot delete expired recordings from the archive: {error}");
@@ -52,7 +53,7 @@ pub(super) async fn run(shared: &Shared) {
 }
 
 /// Returns the announcement of the first mount whose shortened setting will delete archived files.
-async fn sweep(shared: &Shared) -> Result<Option<String>, RecordingError> {
+async fn sweep(shared: &Shared) -> Result<Option<(Scope, String)>, RecordingError> {
     let Some(archive) = ArchivedRecordings::open(shared).await? else { return Ok(None) };
     let mut shortening = None;
     for mount in archive.mounts().await? {
@@ -68,7 +69,7 @@ async fn shortening_problem(
     shared: &Shared,
     archive: &ArchivedRecordings,
     mount: &MountName,
-) -> Result<Option<String>, RecordingError> {
+) -> Result<Option<(Scope, String)>, RecordingError> {
     let Some(pending) = PendingSetting::of(shared, mount) else { return Ok(None) };
     for day in archive.days(mount).await?.into_iter().take(SHORTENING_DAYS) {
         let files = archive.files_of(mount, day).await?;

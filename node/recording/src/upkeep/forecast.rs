@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::{MountName, UniqueId};
+use autoradio_stream::problems::Scope;
 
 use crate::{
     rules::retention::{Retentions, SHORTENING_DELAY},
@@ -30,9 +31,12 @@ impl PendingSetting {
     }
 
     /// The status line for `what`, such as "recordings".
-    pub(super) fn problem(&self, mount: &MountName, what: &str) -> String {
+    pub(super) fn problem(&self, mount: &MountName, what: &str) -> (Scope, String) {
         let time = approximately(self.delay);
-        format!("{mount}: --record was shortened, so older {what} will be deleted in {time}; raise it to keep them")
+        let text = format!(
+            "{mount}: --record was shortened, so older {what} will be deleted in {time}; raise it to keep them"
+        );
+        (Scope::Mount(mount.clone()), text)
     }
 }
 

@@ -70,7 +70,7 @@ impl Housekeeper {
                 .deletes_any(days.values().flat_map(|day| day.oldest.clone()))
                 .then(|| pending.problem(mount, "recordings"))
         });
-        self.shortening.set(problems, shortening);
+        self.shortening.set_scoped(problems, shortening);
         let damaged = shared.store.sweep_damaged()?;
         let text = || {
             format!(

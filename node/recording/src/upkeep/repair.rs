@@ -84,7 +84,7 @@ pub(super) async fn run(shared: &Shared) {
         }
         let text = outcomes.iter().find_map(|((mount, _), outcome)| {
             let (_, reason) = outcome.failure.as_ref().filter(|(since, _)| since.elapsed() >= FAILURE_SHOWN_AFTER)?;
-            Some(format!("{mount}: cannot update this node's copy of the recordings: {reason}"))
+            Some(format!("cannot update this node's copy of the recordings of {mount}: {reason}"))
         });
         notice.set(&shared.ctx.problems, text);
     }

@@ -87,7 +87,7 @@ pub(super) async fn reconcile(ctx: &Context) {
                 let message = format!("cannot use file:{name} as the intro of {mount}: {error}");
                 let problem = before
                     .remove(&message)
-                    .unwrap_or_else(|| ctx.problems.raise_for(Scope::Mount(mount.clone()), &message));
+                    .unwrap_or_else(|| ctx.problems.raise(Scope::Mount(mount.clone()), &message));
                 problems.insert(message, problem);
             }
         }

@@ -106,7 +106,7 @@ impl Attempts {
     fn show(&mut self, ctx: &Context, message: Option<String>) {
         if self.problem.as_ref().map(|(shown, _)| shown) != message.as_ref() {
             self.problem = message.map(|message| {
-                (message.clone(), ctx.problems.raise_for(Scope::Mount(self.wanted.mount.clone()), &message))
+                (message.clone(), ctx.problems.raise(Scope::Mount(self.wanted.mount.clone()), &message))
             });
         }
     }

@@ -29,7 +29,7 @@ pub(super) async fn watch(ctx: &Context) {
                 && let Some(message) = live.with_log(|log| problem(name, log))
             {
                 let shown = before.remove(name).filter(|(shown, _)| *shown == message);
-                let raise = || (message.clone(), ctx.problems.raise_for(Scope::Mount(name.clone()), &message));
+                let raise = || (message.clone(), ctx.problems.raise(Scope::Mount(name.clone()), &message));
                 problems.insert(name.clone(), shown.unwrap_or_else(raise));
             }
         }

@@ -121,7 +121,7 @@ impl Reconciler {
             return tracing::warn!(source = %job.source, %why, "liquidsoap keeps exiting; starting a separate process for each output");
         }
         for mount in job.outputs.into_keys() {
-            let problem = ctx.problems.raise_for(
+            let problem = ctx.problems.raise(
                 Scope::Mount(mount.clone()),
                 &format!("cannot transcode {mount} on this node: liquidsoap {why}"),
             );

@@ -65,7 +65,7 @@ async fn wait_for_audio(ctx: &Context, outputs: &Outputs) {
     if !lacks_audio(ctx, outputs) {
         return;
     }
-    let _problem = ctx.problems.raise_for(
+    let _problem = ctx.problems.raise(
         Scope::Mount(outputs.source().clone()),
         &format!(
             "cannot transcode {}: its source sends video without audio; add an audio track in the encoder",

@@ -81,7 +81,7 @@ impl Process {
         let chosen = choose_encoding(vec![encodings.clone()], wanted.as_ref(), encode_silence).await?;
         let (encoding, format) = chosen.ok_or("ffmpeg produced no audio")?;
         let problem = wanted.as_ref().filter(|wanted| !wanted.is_compatible_with(&format)).map(|wanted| {
-            self.problems.raise_for(Scope::Mount(self.mount.clone()), &format!(
+            self.problems.raise(Scope::Mount(self.mount.clone()), &format!(
                 "ffmpeg cannot reproduce the codec setup of {} ({}), so some listeners must reconnect when a converted \
                  source goes on air; use the same encoder settings for all sources, or use MP3 or AAC",
                 self.mount,

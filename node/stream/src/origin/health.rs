@@ -132,6 +132,6 @@ impl SourceHealth {
             }
             Fault::Unknown(why) => format!("silence on {mount} cannot be detected: {why}"),
         };
-        metrics.problems.raise_for(Scope::Mount(mount.clone()), &message)
+        metrics.problems.raise(Scope::Mount(mount.clone()), &message)
     }
 }

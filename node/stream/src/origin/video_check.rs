@@ -33,8 +33,7 @@ impl VideoCheck {
         self.shown.retain(|(shown, _)| warnings.contains(shown));
         for warning in warnings {
             if self.shown.iter().all(|(shown, _)| *shown != warning) {
-                let problem =
-                    problems.raise_for(Scope::Mount(mount.clone()), &format!("a source of {mount} {warning}"));
+                let problem = problems.raise(Scope::Mount(mount.clone()), &format!("a source of {mount} {warning}"));
                 self.shown.push((warning, problem));
             }
         }

@@ -110,7 +110,7 @@ impl VideoState {
         followers.values_mut().filter(|follower| follower.is_video()).for_each(Follower::unsubscribe);
         self.problem.get_or_insert_with(|| {
             ctx.metrics.video_pauses_total.inc();
-            ctx.metrics.problems.raise_for(
+            ctx.metrics.problems.raise(
                 Scope::Node,
                 "replication of video is paused, because audio from other nodes arrived late; add bandwidth between \
                  the nodes, or lower the video's bit rate",
