@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_machine::MountName;
-use autoradio_text::redact;
+use autoradio_machine::{Audio, AudioCaller, AudioRefusal, Catalog, Fallback, Mount, MountName};
+use autoradio_text::{redact, shell};
 
 use crate::{
     ClusterView,
@@ -54,8 +54,34 @@ pub fn all(view: &ClusterView) -> Vec<MountWarning> {
         let text = format!("The source of {mount} was refused: {}.", view.refused(mount)?);
         Some(MountWarning { mounts: vec![mount.clone()], text })
     }));
+    for (name, mount) in &view.catalog.mounts {
+        let texts = withheld_audio(&view.catalog, name, mount);
+        warnings.extend(texts.map(|text| MountWarning { mounts: vec![name.clone()], text }));
+    }
     // Warnings quote errors of other programs and servers, which may contain secrets.
     warnings.into_iter().map(|it| MountWarning { text: redact::urls_in(&it.text), ..it }).collect()
+}
+
+/// Explains why a mount is closed, and why it does not play some of its fallbacks.
+fn withheld_audio<'a>(catalog: &'a Catalog, name: &'a MountName, mount: &'a Mount) -> impl Iterator<Item = String> {
+    let closed = mount.transcode.as_ref().and_then(|_| match catalog.permit_audio(AudioCaller::Listener(&|_| true), Audio::Live(name)) {
+        Err(AudioRefusal::SourceDeleted(source)) => Some(format!(
+            "{name} is closed, because its source {source} does not exist and may have been private; create that mount, \
+             or choose another source with radioctl edit-transcoding-mount."
+        )),
+        _ => None,
+    });
+    let fallbacks = mount.fallback.iter().filter_map(move |fallback| {
+        let Fallback::Mount(other) = fallback else { return None };
+        let refusal = catalog.permit_audio(AudioCaller::Fallback(name), Audio::Live(other));
+        let Err(AudioRefusal::Protected(protected)) = refusal else { return None };
+        Some(format!(
+            "{name} does not play its fallback {other}, because {protected} has listener rules. To pass that audio on, \
+             run radioctl edit-mount {} --clear fallback as an owner, and set the fallback again.",
+            shell::quote(name)
+        ))
+    });
+    closed.into_iter().chain(fallbacks)
 }
 
 /// The texts of [`all`] for each mount that has a warning.
@@ -108,6 +134,7 @@ mod tests {
         for fault in faults {
             let mut cluster = Example::nodes(2);
             cluster.mount("/a");
+            cluster.mount("/live");
             fault(&mut cluster);
             assert_only_warns(&cluster, "/a");
         }

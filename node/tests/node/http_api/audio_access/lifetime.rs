@@ -58,6 +58,8 @@ async fn copy_is_closed_with_its_source_and_reopens_without_the_old_audio() {
         assert_eq!([station.get(&anyone, &path).await.0, station.get(&member, &path).await.0], [403, 403], "{path}");
     }
     assert!(!station.get(&anyone, "/status.json").await.1.contains(COPY));
+    let shown = owner.call("GET mounts/dj%2Fcopy").await.expect(200);
+    assert!(shown["warnings"].to_string().contains("/dj/copy is closed"), "{shown}");
     station.create(PRIVATE, json!({})).await;
     assert!(station.get(&anyone, "/status.json").await.1.contains(COPY));
     assert_eq!(station.rewind(&anyone, COPY).await, None);
@@ -88,6 +90,8 @@ async fn new_rule_ends_probes_fallbacks_and_links_that_predate_it() {
     let metrics = station.get(&anyone, "/metrics").await.1;
     assert!(metrics.contains(r#"autoradio_access_disconnected_total{reason="revoked"} 1"#), "a rule closed the probe");
     eventually("the fallback stops", async || (!is_playing()).then_some(())).await;
+    let shown = station.owner.call("GET mounts/dj%2Fbackup").await.expect(200);
+    assert!(shown["warnings"].to_string().contains("does not play its fallback /open"), "{shown}");
     assert_eq!(station.open(&linked, "/dj/low", "").await.1, 403);
     station.owner.send("PATCH mounts/open", json!({ "clear": ["private"] })).await.expect(200);
     station.owner.send("PATCH mounts/dj%2Flow", json!({ "settings": { "private": true } })).await.expect(200);
