@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Fills a cluster for a release's fixtures: populate.sh accepted, then (after a snapshot) populate.sh tail.
-# radioctl and etcdctl must reach a node of that release. Source logins are appended to ./logins.
+# radioctl and etcdctl must reach a node of that release, whose address is $NODE. Source logins are appended to ./logins,
+# and the variables that reports.txt uses to ./variables.
 set -euo pipefail
 
 has() { radioctl "$@" --help >/dev/null 2>&1; }
@@ -30,11 +31,110 @@ txn() { printf '%s\n' '' "$@" '' '' | etcdctl txn --interactive=false; }
 # A short silent WAV file.
 sound() { ffmpeg -v error -nostdin -y -f lavfi -i anullsrc=r=8000:cl=mono -t "$2" -bitexact "$1"; }
 
+# remember NAME VALUE: sets a variable for the next stage and for reports.txt.
+remember() {
+    [[ -n $2 && $2 != null ]] || { echo "no value for $1" >&2 && exit 1; }
+    printf '%s=%q\n' "$1" "$2" >>variables
+    export "$1=$2"
+}
+
+now_ms() { date +%s%3N; }
+
+# session JSON: logs in to the console, and prints the cookie.
+session() {
+    curl --silent --show-error --fail --output /dev/null --dump-header - --json "$1" "http://$NODE/api/v1/session" |
+        sed -n 's/^set-cookie: \([^;]*\);.*/\1/Ip'
+}
+
+api_token() { radioctl -o json api-token create "$@" | jq --raw-output .token; }
+
+# show MOUNT USER PASSWORD TITLE: sends four seconds of noise with a title, to one listener who has a signed link.
+show() {
+    local encoder query
+    query=$(radioctl -o json link "$1" | jq --raw-output .link.query)
+    ffmpeg -v error -nostdin -re -f lavfi -i anoisesrc=r=22050:d=4 -b:a 16k -write_xing 0 -id3v2_version 0 -f mp3 \
+        -content_type audio/mpeg -flush_packets 1 "icecast://$2:$3@$NODE$1" &
+    encoder=$!
+    until radioctl check --mount "$1" >/dev/null; do
+        kill -0 "$encoder"
+        sleep 0.1
+    done
+    curl --silent --show-error --fail --user "$2:$3" --get --data-urlencode "song=$4" \
+        "http://$NODE/admin/metadata?mode=updinfo&mount=$1"
+    # curl exits with 28 at its time limit.
+    curl --silent --fail --location --max-time 2 --output /dev/null --user-agent VLC/3.0 "http://$NODE$1?$query" || (($? == 28))
+    wait "$encoder"
+}
+
+# Listener rules, DNS records, weekly slots, covers and console logins.
+console_and_rules() {
+    radioctl cluster set timezone Europe/Berlin
+    radioctl cluster set station-name 'Radio X'
+    radioctl cluster set insecure-logins true
+    radioctl cluster set history-retention 500d
+    ffmpeg -v error -nostdin -y -f lavfi -i color=red:s=16x16 -frames:v 1 cover.png
+    radioctl put-file cover.png
+    radioctl edit-mount /live.mp3 --cover file:cover.png
+    radioctl create-mount /hidden.mp3 --hidden --intro file:kept.wav --max-listen-time 2h --convert-sources
+    radioctl create-mount /backend.mp3 --auth-url http://client/add --auth-remove-url http://client/remove
+    remember MEMBERS_PASSWORD "$(password create-mount /members.mp3 --private --record 3650d --rewind 1h)"
+    radioctl listener add /members.mp3 lena --password-from - <<<lena-password
+    radioctl ban add 203.0.113.0/24 --reason flooding --until 30d
+    radioctl ban add --user-agent streamripper
+    radioctl dns add www A 192.0.2.80
+    radioctl dns add @ MX 10 mail.example.org --ttl 1h
+    remember LINK "$(radioctl -o json link /members.mp3 --expires 7d | jq --raw-output .link.query)"
+    remember DORA_PASSWORD "$(password dj create /members.mp3 dora --priority 7)"
+    remember OWNER_TOKEN "$(api_token --role owner --name deploy)"
+    remember VIEWER_TOKEN "$(api_token --role viewer --name prometheus --expires 90d)"
+    remember REVOKED_TOKEN "$(api_token --role owner --name revoked)"
+    remember OPERATOR_COOKIE "$(session "{\"username\":\"op\",\"password\":\"$(<op.password)\"}")"
+    remember DJ_COOKIE "$(session "{\"username\":\"dora\",\"password\":\"$DORA_PASSWORD\",\"mount\":\"/members.mp3\"}")"
+}
+
+# Records a private mount, and two mounts that are then deleted.
+first_shows() {
+    local mount shows=()
+    remember FROM_MS "$(($(now_ms) - 60000))"
+    for mount in /gone.mp3 /again.mp3; do
+        show "$mount" source "$(password create-mount "$mount" --private --record 3650d)" "First - $mount" &
+        shows+=($!)
+    done
+    show /members.mp3 source "$MEMBERS_PASSWORD" 'Automation - Song é'
+    for pid in "${shows[@]}"; do wait "$pid"; done
+    radioctl delete-mount /gone.mp3 --yes
+    radioctl delete-mount /again.mp3 --yes
+}
+
+# Records a DJ's show, and a new mount that has a deleted mount's name.
+later_shows() {
+    show /again.mp3 source "$(password create-mount /again.mp3 --record 3650d)" 'Second - /again.mp3' &
+    show /members.mp3 dora "$DORA_PASSWORD" 'Dora - Live'
+    wait $!
+    # The node ends a play and a source session a moment after the source has left.
+    sleep 5
+    remember UNTIL_MS "$(now_ms)"
+    remember FROM "$(date --utc --date "@$((FROM_MS / 1000))" +%FT%TZ)"
+    remember UNTIL "$(date --utc --date "@$((UNTIL_MS / 1000))" +%FT%TZ)"
+    remember MONTH "$(TZ=Europe/Berlin date +%Y-%m)"
+}
+
+console_and_rules_tail() {
+    radioctl create-transcoding-mount /members.opus --source /members.mp3 --codec opus --bitrate 48
+    radioctl dj edit /members.mp3 dora --slot 'Tue 20:00-22:00' --slot 'Sat 23:00-01:00'
+    radioctl listener add /members.mp3 ben
+    radioctl listener delete /members.mp3 ben --yes
+    radioctl dns add @ TXT 'v=spf1 -all'
+    radioctl api-token revoke revoked
+    remember OPERATOR_TOKEN "$(api_token --role operator --prefix /dj/ --name scheduler)"
+    remember OWNER_COOKIE "$(session "{\"link\":\"$(radioctl console | sed -n 's/.*#link=\([^ ]*\).*/\1/p' | head -n 1)\"}")"
+}
+
 accepted() {
     login /live.mp3 source create-mount /live.mp3 --title 'Radio "X" é' --genre jazz --burst 3s --hold 45s --max-listeners 77
     login /dj/show.mp3 anna create-mount /dj/show.mp3 --username anna --public
-    # This path became a built-in route after the first release.
-    login /player.js source create-mount /player.js
+    # This path became a built-in route after the first release. Releases with a console reject it.
+    has console || login /player.js source create-mount /player.js
     radioctl create-mount /deleted.mp3
     radioctl delete-mount /deleted.mp3 --yes
     password user add op --role operator --prefix /dj/ >op.password
@@ -59,6 +159,10 @@ accepted() {
         radioctl put-file kept.wav --name deleted.wav
         radioctl create-mount /night.mp3 --fallback file:kept.wav,silence
     fi
+    if has console; then
+        console_and_rules
+        first_shows
+    fi
 }
 
 log_tail() {
@@ -72,6 +176,10 @@ log_tail() {
         radioctl put-file tail.wav
         radioctl delete-file deleted.wav --yes
         radioctl cluster set dns-ttl 20s
+    fi
+    if has console; then
+        later_shows
+        console_and_rules_tail
     fi
 
     # A release may write these to its log and reject them only when it applies them. They must stay rejected.
@@ -100,6 +208,10 @@ log_tail() {
     # Its revision shows whether any rejected write was applied.
     etcdctl --user app:app-password put app/last value
 }
+
+touch variables
+# shellcheck source=/dev/null
+. ./variables
 
 case ${1:-} in
 accepted) accepted ;;

@@ -87,6 +87,20 @@ impl Cluster {
         Credentials { mount: mount.into(), username: text("/mount/username"), password: text("/password") }
     }
 
+    /// Adds a DJ to a mount on node `n`.
+    #[must_use]
+    pub fn create_dj(&self, n: usize, mount: &str, name: &str) -> Credentials {
+        let reply = self.json(n, &["dj", "create", mount, name]);
+        let password = reply["dj"]["password"].as_str().expect("the DJ is created").to_owned();
+        Credentials { mount: mount.into(), username: name.into(), password }
+    }
+
+    /// The query of a signed link to a mount, with its question mark.
+    #[must_use]
+    pub fn link_query(&self, n: usize, mount: &str) -> String {
+        format!("?{}", self.json(n, &["link", mount])["link"]["query"].as_str().expect("the link is created"))
+    }
+
     /// The node that holds a mount's source, as node `n` sees it.
     #[must_use]
     pub fn origin(&self, n: usize, mount: &str) -> Option<String> {

@@ -17,7 +17,7 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::{Release, http, parcel, read, read_json, write, write_json};
-use crate::{Cluster, Encoding, TIMEOUT, wait_until};
+use crate::{Cluster, Credentials, Encoding, TIMEOUT, wait_until};
 
 const ARCHIVE: &str = "handover.tar.xz";
 
@@ -83,7 +83,11 @@ fn park(binaries: &Path, folder: &Path) {
     cluster.supervise(1);
     cluster.init();
     super::wait_healthy(&cluster, 1);
-    let clients: Vec<Client> = Encoding::ALL.into_iter().flat_map(|encoding| connect(&cluster, encoding)).collect();
+    let mut clients: Vec<_> =
+        Encoding::ALL.into_iter().flat_map(|encoding| connect_public(&cluster, encoding)).collect();
+    if super::has_command(&cluster, 1, "link") {
+        clients.extend(connect_private(&cluster));
+    }
     let (state, sockets) = parcel::open(&cluster.hand_over(1));
     let mut index = Index { recorded_at_s: super::now_s(), listening: Vec::new(), connections: Vec::new() };
     for mut socket in sockets.into_iter().map(TcpStream::from) {
@@ -104,22 +108,37 @@ fn park(binaries: &Path, folder: &Path) {
     copy_folder(&cluster.data_dir(1), &folder.join("data"));
 }
 
-/// Connects a source that stops in the middle of its stream, and two listeners. One listener gets the plain stream, and
-/// the other gets a rewritten stream.
-fn connect(cluster: &Cluster, encoding: Encoding) -> Vec<Client> {
+/// Connects a source and two listeners. One listener gets the plain stream, and the other gets a rewritten stream.
+fn connect_public(cluster: &Cluster, encoding: Encoding) -> Vec<Client> {
+    let login = cluster.create_mount(1, &format!("/live.{}", encoding.ending()));
+    let rewritten = match encoding {
+        Encoding::Mp3 | Encoding::Aac => ("icy", "", "Icy-MetaData: 1"),
+        Encoding::Vorbis | Encoding::Opus | Encoding::WebM => ("browser", "", "User-Agent: Mozilla/5.0"),
+    };
+    connect(&login, encoding, [("plain", "", "User-Agent: test"), rewritten])
+}
+
+/// Connects a DJ to a private, recorded mount, a listener with a signed link, and a listener with an account.
+fn connect_private(cluster: &Cluster) -> Vec<Client> {
+    let mount = "/private.mp3";
+    super::shell_ok(cluster, 1, &format!("radioctl create-mount {mount} --private --record 1d"));
+    super::shell_ok(cluster, 1, &format!("radioctl listener add {mount} lena --password-from - <<<lena-password"));
+    let (query, account) = (cluster.link_query(1, mount), http::basic_auth("lena", "lena-password"));
+    let listeners = [("link", query.as_str(), "User-Agent: test"), ("account", "", account.as_str())];
+    connect(&cluster.create_dj(1, mount, "anna"), Encoding::Mp3, listeners)
+}
+
+/// Connects a source that stops in the middle of its stream, and listeners that each have a name, a query and a header.
+fn connect(login: &Credentials, encoding: Encoding, listeners: [(&str, &str, &str); 2]) -> Vec<Client> {
     let (ending, media_type) = (encoding.ending(), encoding.mime());
-    let login = cluster.create_mount(1, &format!("/live.{ending}"));
     let mut audio = encode(encoding);
     let unsent = audio.split_off(audio.len() * 3 / 5);
     let mut stream = http::source(&login.mount, &login.username, &login.password, media_type).expect("it is accepted");
     stream.write_all(&audio).expect("the source is connected");
-    let mut clients = vec![Client { name: format!("source.{ending}"), stream, unsent }];
-    let rewritten = match encoding {
-        Encoding::Mp3 | Encoding::Aac => ("icy", "Icy-MetaData: 1"),
-        Encoding::Vorbis | Encoding::Opus | Encoding::WebM => ("browser", "User-Agent: Mozilla/5.0"),
-    };
-    for (kind, header) in [("plain", "User-Agent: test"), rewritten] {
-        let (stream, _) = wait_until("a listener", TIMEOUT, || http::listener(&login.mount, &[header]));
+    let mut clients = vec![Client { name: format!("source-{}.{ending}", login.username), stream, unsent }];
+    for (kind, query, header) in listeners {
+        let path = format!("{}{query}", login.mount);
+        let (stream, _) = wait_until("a listener", TIMEOUT, || http::listener(&path, &[header]));
         stream.peek(&mut [0]).expect("the listener receives audio");
         clients.push(Client { name: format!("listener-{kind}.{ending}"), stream, unsent: Vec::new() });
     }

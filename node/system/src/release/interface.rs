@@ -8,7 +8,7 @@ use std::{collections::BTreeSet, io::Read, path::Path};
 use serde_json::Value;
 
 use super::{
-    Release, http, input, lines,
+    Release, http, lines,
     reflection::{Grpc, Schema},
     shell, write,
 };
@@ -39,7 +39,7 @@ pub fn record(release: &Release, binaries: &Path) {
         probes.extend(["AUTORADIO", "ETCD"].map(|prefix| format!("variable {prefix}_{name} --{flag}")));
     }
     probes.extend(station.schema.keys().cloned());
-    probes.extend(listed_probes(release));
+    probes.extend(release.sections("probes.txt"));
     let mut text =
         format!("# The interface of release {}. Written by scripts/record-release; do not edit.\n", release.commit);
     let mut global = station.observe("help radioctl");
@@ -67,16 +67,6 @@ pub fn check_old_radioctl(release: &Release, binaries: &Path) {
     station.cluster.install(1, Some(binaries.to_owned()));
     let lost = station.lost_facts(release);
     assert!(lost.is_empty(), "radioctl of {} fails with this version:\n{}", release.commit, lost.join("\n"));
-}
-
-/// The probes in `probes.txt`, from the first section through the section of this release.
-fn listed_probes(release: &Release) -> Vec<String> {
-    let later: Vec<_> = Release::all().into_iter().skip_while(|other| other.commit != release.commit).skip(1).collect();
-    let is_later = |line: &String| later.iter().any(|other| *line == format!("[{}]", other.commit));
-    let lines = lines(&input("probes.txt")).into_iter();
-    let own_prefix = format!("only {} ", release.commit);
-    let lines = lines.take_while(|line| !is_later(line)).map(|line| line.trim_start_matches(&own_prefix).to_owned());
-    lines.filter(|line| !line.starts_with('[') && !line.starts_with("only ")).collect()
 }
 
 impl Station {

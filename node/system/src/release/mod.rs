@@ -1,4 +1,4 @@
-//! Released versions, and fixtures that their real binaries wrote (`docs/operating/upgrades.md`).
+//! Released versions, and fixtures that their real binaries wrote (`docs/testing.md`).
 //!
 //! `scripts/record-release` calls the `record` function of each submodule with a release's binaries. The tests in
 //! `tests/system/releases.rs` run the current build on the results.
@@ -49,6 +49,17 @@ impl Release {
     #[must_use]
     pub fn fixture(&self, name: &str) -> PathBuf {
         input(&self.commit).join(name)
+    }
+
+    /// The lines of an input file that apply to this release: all sections through `[COMMIT]`. A line that starts with
+    /// `only COMMIT` applies to that release alone.
+    fn sections(&self, name: &str) -> Vec<String> {
+        let later: Vec<_> = Self::all().into_iter().skip_while(|other| other.commit != self.commit).skip(1).collect();
+        let is_later = |line: &String| later.iter().any(|other| *line == format!("[{}]", other.commit));
+        let own_prefix = format!("only {} ", self.commit);
+        let lines = lines(&input(name)).into_iter().take_while(|line| !is_later(line));
+        let lines = lines.map(|line| line.trim_start_matches(&own_prefix).to_owned());
+        lines.filter(|line| !line.starts_with('[') && !line.starts_with("only ")).collect()
     }
 }
 
@@ -120,13 +131,19 @@ fn turn_clock_back(cluster: &mut Cluster, recorded_at_s: u64) {
     cluster.set_clock(1, &format!("{:+}", recorded_at_s.cast_signed() - now_s().cast_signed()));
 }
 
-/// Waits until node `n` reports a healthy cluster.
+/// Waits until node `n` reports a healthy cluster. The hosts run without Liquidsoap, which some versions count as a problem
+/// if a mount needs it.
 pub fn wait_healthy(cluster: &Cluster, n: usize) {
-    wait_until(&format!("host{n} is healthy"), TIMEOUT, || (cluster.status(n)["health"] == "healthy").then_some(()));
+    wait_until(&format!("host{n} is healthy"), TIMEOUT, || {
+        let status = cluster.status(n);
+        let lacks_only_liquidsoap = matches!(&status["problems"].as_array()?[..],
+            [problem] if problem.as_str()?.contains("install liquidsoap"));
+        (status["health"] == "healthy" || lacks_only_liquidsoap).then_some(())
+    });
 }
 
-/// Runs a shell command on host `n`, where `radioctl` and `etcdctl` talk to the host's node. Returns the exit code,
-/// standard output and standard error. All hosts share one working directory, [`work_dir`].
+/// Runs a shell command on host `n`, where `radioctl` and `etcdctl` talk to the host's node, and `$NODE` is its address.
+/// Returns the exit code, standard output and standard error. All hosts share one working directory, [`work_dir`].
 #[must_use]
 pub fn shell(cluster: &Cluster, n: usize, command: &str) -> (i32, String, String) {
     let radioctl = cluster.program(n, "radioctl");
@@ -135,6 +152,7 @@ pub fn shell(cluster: &Cluster, n: usize, command: &str) -> (i32, String, String
         format!("--chdir={}", work_dir(cluster).display()),
         format!("PATH={binaries}:{}", std::env::var("PATH").expect("PATH is set")),
         format!("AUTORADIO_ADMIN_SOCKET={}", cluster.socket(n).display()),
+        format!("NODE={}", Host::Node(n).ip()),
         "AUTORADIO_ENVIRONMENT_FILES=none".to_owned(),
         "ETCDCTL_API=3".to_owned(),
         "ETCDCTL_COMMAND_TIMEOUT=30s".to_owned(),
@@ -152,6 +170,12 @@ pub fn shell_ok(cluster: &Cluster, n: usize, command: &str) -> String {
     let (code, out, err) = shell(cluster, n, command);
     assert_eq!(code, 0, "{command} on host{n}: {out}{err}");
     out
+}
+
+/// Whether the radioctl of host `n` has a command.
+#[must_use]
+pub fn has_command(cluster: &Cluster, n: usize, command: &str) -> bool {
+    cluster.radioctl(n, &[command, "--help"]).0 == 0
 }
 
 /// The working directory of [`shell`].

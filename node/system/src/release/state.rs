@@ -1,7 +1,9 @@
-//! Stored state: a data folder with a snapshot and a log tail, a backup, and what the release reported about them.
+//! Stored state: a data folder with a snapshot, a log tail, the history and recordings, a backup, and what the release
+//! reported about them.
 
 use std::{collections::BTreeMap, io::Write, path::Path};
 
+use base64::Engine;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -16,10 +18,13 @@ const STATE: &str = "state.json";
 const AS_ROOT: &str = "export ETCDCTL_USER=root:root-password";
 
 /// Fields that describe the responding node rather than stored state.
-const VOLATILE: [&str; 2] = ["header", "ready"];
+const VOLATILE: [&str; 3] = ["answered_by", "header", "ready"];
 
 /// The stored fields of a mount in radioctl's output. The others describe what is on air.
 const STORED_IN_MOUNT: [&str; 3] = ["name", "username", "settings"];
+
+/// The fields of an etcd key that change when its value is written again.
+const WRITTEN_IN_KEY: [&str; 3] = ["value", "mod_revision", "version"];
 
 /// What a node reported about its stored state.
 #[derive(Debug, Serialize, Deserialize)]
@@ -27,6 +32,9 @@ pub struct State {
     recorded_at_s: u64,
     /// The store's revision when the state was recorded. The commands get it as `$REVISION`.
     revision: u64,
+    /// The `NAME=value` lines that `populate.sh` left for the commands: cookies, tokens and times.
+    #[serde(default)]
+    variables: Vec<String>,
     /// Mount, user and password of each source.
     logins: Vec<[String; 3]>,
     /// The output of commands that must give the same result in a cluster restored from a backup.
@@ -49,7 +57,7 @@ pub fn record(release: &Release, binaries: &Path) {
     let snapshot = workload::write_until_snapshot(&cluster, 1, 0);
     populate(&cluster, "tail");
     assert_eq!(workload::newest_snapshot(&cluster, 1), snapshot, "the rejected writes are in the log tail");
-    write_json(&release.fixture(STATE), &State::of(&cluster));
+    write_json(&release.fixture(STATE), &State::of(release, &cluster, 1));
     shell_ok(&cluster, 1, "mkdir backup && radioctl backup >backup/backup");
     assert_eq!(cluster.terminate(1), 0);
     super::pack(&work_dir(&cluster).join("backup"), &release.fixture(BACKUP));
@@ -92,10 +100,10 @@ pub fn check_backup(release: &Release) {
 }
 
 impl State {
-    /// Runs the commands of `reports.txt` on host 1, after both stages of [`populate`].
+    /// Runs the release's commands of `reports.txt` on host `n`, after both stages of [`populate`].
     #[must_use]
-    pub fn of(cluster: &Cluster) -> Self {
-        let header = shell_ok(cluster, 1, &format!("{AS_ROOT}; etcdctl get app/last -w json"));
+    pub fn of(release: &Release, cluster: &Cluster, n: usize) -> Self {
+        let header = shell_ok(cluster, n, &format!("{AS_ROOT}; etcdctl get app/last -w json"));
         let header: Value = serde_json::from_str(&header).expect("JSON");
         let login = |line: String| -> [String; 3] {
             line.split(' ').map(str::to_owned).collect::<Vec<_>>().try_into().expect("mount, user and password")
@@ -103,16 +111,14 @@ impl State {
         let mut state = Self {
             recorded_at_s: super::now_s(),
             revision: header["header"]["revision"].as_u64().expect("a revision"),
+            variables: lines(&work_dir(cluster).join("variables")),
             logins: lines(&work_dir(cluster).join("logins")).into_iter().map(login).collect(),
             everywhere: BTreeMap::new(),
             same_cluster: BTreeMap::new(),
         };
-        for line in lines(&input("reports.txt")) {
+        for line in release.sections("reports.txt") {
             let (scope, command) = line.split_once(' ').expect("a scope and a command");
-            let output = match state.report(cluster, 1, command) {
-                Err(error) if error.contains("unrecognized subcommand") => continue,
-                output => output.unwrap_or_else(|error| panic!("{command}: {error}")),
-            };
+            let output = state.report(cluster, n, command).unwrap_or_else(|error| panic!("{command}: {error}"));
             match scope {
                 "everywhere" => state.everywhere.insert(command.into(), output),
                 "same-cluster" => state.same_cluster.insert(command.into(), output),
@@ -156,7 +162,8 @@ impl State {
     }
 
     fn report(&self, cluster: &Cluster, n: usize, command: &str) -> Result<Value, String> {
-        let (code, out, err) = shell(cluster, n, &format!("{AS_ROOT} REVISION={}; {command}", self.revision));
+        let variables = format!("{AS_ROOT} REVISION={} {}", self.revision, self.variables.join(" "));
+        let (code, out, err) = shell(cluster, n, &format!("{variables}; {command}"));
         if code != 0 {
             return Err(format!("exit code {code}: {err}"));
         }
@@ -180,14 +187,26 @@ fn remove_volatile(value: &mut Value) {
     }
 }
 
-/// Lists where `current` lacks or contradicts `recorded`. Objects may gain fields. Lists must keep their length, except
-/// for the audit log, which is sorted newest first and may grow.
+/// The JSON object that an etcd key holds.
+fn stored_object(key: &Value) -> Option<Value> {
+    let bytes = base64::engine::general_purpose::STANDARD.decode(key["value"].as_str()?).ok()?;
+    serde_json::from_slice(&bytes).ok().filter(Value::is_object)
+}
+
+/// Lists where `current` lacks or contradicts `recorded`. Objects may gain fields, also those that a migration rewrites in
+/// an etcd key. Lists must keep their length, except for the audit log, which is sorted newest first and may grow.
 fn differences(recorded: &Value, current: &Value, path: &str, found: &mut Vec<String>) {
     match (recorded, current) {
         (Value::Object(fields), Value::Object(_)) => {
-            fields
-                .iter()
-                .for_each(|(name, value)| differences(value, &current[name], &format!("{path}.{name}"), found));
+            let migrated = stored_object(recorded).zip(stored_object(current)).filter(|(old, new)| old != new);
+            if let Some((old, new)) = &migrated {
+                differences(old, new, &format!("{path}.value"), found);
+            }
+            for (name, value) in fields {
+                if migrated.is_none() || !WRITTEN_IN_KEY.contains(&name.as_str()) {
+                    differences(value, &current[name], &format!("{path}.{name}"), found);
+                }
+            }
         }
         (Value::Array(old), Value::Array(new))
             if old.len() == new.len() || path.ends_with(".entries") && old.len() < new.len() =>
@@ -220,5 +239,14 @@ mod tests {
         assert_eq!(count(&recorded, &json!({"kvs": [{"key": "b"}], "entries": [2, 1]})), 1);
         assert_eq!(count(&recorded, &json!({"kvs": [{"key": "b"}, {"key": "a"}], "entries": [2]})), 2);
         assert_eq!(count(&recorded, &json!({"entries": [2, 9, 1]})), 2);
+    }
+
+    #[test]
+    fn a_key_may_be_written_again_only_to_add_fields() {
+        let key = |version: u32, value: &str| json!({"version": version, "value": base64::engine::general_purpose::STANDARD.encode(value)});
+        let recorded = key(1, r#"{"a":1}"#);
+        assert_eq!(count(&recorded, &key(2, r#"{"a":1,"b":2}"#)), 0);
+        assert_eq!(count(&recorded, &key(2, r#"{"a":2,"b":2}"#)), 1);
+        assert_eq!(count(&recorded, &key(2, r#"{"a":1}"#)), 1);
     }
 }

@@ -22,10 +22,11 @@ fn checksums(cluster: &Cluster, n: usize) -> String {
 #[test]
 #[ignore = "needs root, network namespaces and earlier releases"]
 fn a_cluster_of_each_release_keeps_its_state() {
-    for (_, binaries) in releases() {
+    for (release, binaries) in releases() {
         let mut cluster = old_cluster(3, &binaries);
         ["accepted", "tail"].into_iter().for_each(|stage| populate(&cluster, stage));
-        let state = State::of(&cluster);
+        // Each node is compared with itself, because two nodes' copies of a recording have slightly different times.
+        let states = [1, 2, 3].map(|n| State::of(&release, &cluster, n));
         (1..=3).for_each(|n| assert_eq!(cluster.terminate(n), 0));
         for n in 1..=3 {
             cluster.install(n, None);
@@ -33,10 +34,10 @@ fn a_cluster_of_each_release_keeps_its_state() {
         }
         for n in 1..=3 {
             wait_healthy(&cluster, n);
-            state.assert_kept(&cluster, n);
+            states[n - 1].assert_kept(&cluster, n);
         }
         cluster.testbed.enter(Host::Client);
-        state.assert_sources_play();
+        states[0].assert_sources_play();
         shell_ok(&cluster, 1, "radioctl auth disable");
         (1..=3).for_each(|n| every_command(&cluster, n, n));
         wait_alike(&cluster, 3);
