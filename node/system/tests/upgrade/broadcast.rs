@@ -2,7 +2,11 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use autoradio_system::{Cluster, Encoding, Host, Job, Recording, TIMEOUT, packets, wait_until};
+use autoradio_system::{
+    Cluster, Credentials, Encoding, Host, Job, Recording, TIMEOUT, packets,
+    release::{has_command, shell_ok},
+    wait_until,
+};
 
 /// The length of each source's audio file. It must outlast any test, because a source that ends fails the test.
 const FILE_SECONDS: u32 = 600;
@@ -18,35 +22,54 @@ struct Stream {
     listeners: Vec<Recording>,
 }
 
+/// The mount that a DJ sends to. It is private and recorded, if the cluster's version has these features.
+const DJ_MOUNT: &str = "/dj.mp3";
+
 pub(crate) struct Broadcast(Vec<Stream>);
 
+/// Creates a mount. Returns the source's login, and the query that its listeners need.
+fn create(cluster: &Cluster, mount: &str) -> (Credentials, String) {
+    let login = cluster.create_mount(1, mount);
+    if mount != DJ_MOUNT {
+        return (login, String::new());
+    }
+    let mut query = String::new();
+    if has_command(cluster, 1, "link") {
+        shell_ok(cluster, 1, &format!("radioctl edit-mount {mount} --private --record 1d"));
+        query = cluster.link_query(1, mount);
+    }
+    (cluster.create_dj(1, mount, "anna"), query)
+}
+
 impl Broadcast {
-    /// Starts three sources: ffmpeg sending to the first host, ffmpeg sending to the last host, and the first host's
-    /// version of `radioctl send` sending to the first host.
+    /// Starts four sources: ffmpeg sending to the first host, ffmpeg sending to the last host, the first host's version
+    /// of `radioctl send` sending to the first host, and a DJ's ffmpeg sending to the last host.
     pub(crate) fn start(cluster: &Cluster, hosts: usize) -> Self {
         let studio = cluster.testbed.folder("studio");
         let [mp3, opus] = [Encoding::Mp3, Encoding::Opus].map(|encoding| encoding.make_file(&studio, FILE_SECONDS));
         let ffmpeg = |n: usize, format: &str, encoding: Encoding| {
             format!(
                 "ffmpeg -v error -nostdin -re -i $FILE -c copy {format} -content_type {} -flush_packets 1 \
-                 icecast://source:$AUTORADIO_PASSWORD@host{n}$MOUNT",
+                 icecast://$LOGIN:$AUTORADIO_PASSWORD@host{n}$MOUNT",
                 encoding.mime()
             )
         };
         let send = format!("{} send $MOUNT $FILE --to host1", cluster.program(1, "radioctl").display());
+        let ffmpeg_mp3 = |n: usize| ffmpeg(n, "-write_xing 0 -id3v2_version 0 -f mp3", Encoding::Mp3);
         let streams = [
-            ("/ffmpeg.mp3", Encoding::Mp3, &mp3, ffmpeg(1, "-write_xing 0 -id3v2_version 0 -f mp3", Encoding::Mp3)),
+            ("/ffmpeg.mp3", Encoding::Mp3, &mp3, ffmpeg_mp3(1)),
             ("/ffmpeg.opus", Encoding::Opus, &opus, ffmpeg(hosts, "-page_duration 100000 -f ogg", Encoding::Opus)),
             ("/send.mp3", Encoding::Mp3, &mp3, send),
+            (DJ_MOUNT, Encoding::Mp3, &mp3, ffmpeg_mp3(hosts)),
         ];
         let start = |(mount, encoding, file, command): (&'static str, Encoding, &PathBuf, String)| {
-            let (password, name) = (cluster.create_mount(1, mount).password, &mount[1..]);
-            let script =
-                format!("export AUTORADIO_PASSWORD={password} MOUNT={mount} FILE={}; exec {command}", file.display());
+            let ((Credentials { username, password, .. }, query), name) = (create(cluster, mount), &mount[1..]);
+            let login = format!("LOGIN={username} AUTORADIO_PASSWORD={password}");
+            let script = format!("export {login} MOUNT={mount} FILE={}; exec {command}", file.display());
             let source = cluster.testbed.spawn(Host::Client, &format!("source-{name}.log"), &["bash", "-c", &script]);
             let listen = |n: usize| {
                 wait_until(&format!("{mount} is on air at host{n}"), TIMEOUT, || cluster.origin(n, mount));
-                Recording::start(&cluster.testbed, &format!("at{n}-{name}"), Host::Node(n), mount)
+                Recording::start(&cluster.testbed, &format!("at{n}-{name}"), Host::Node(n), &format!("{mount}{query}"))
             };
             Stream { mount, encoding, file: file.clone(), source, listeners: (1..=hosts).map(listen).collect() }
         };

@@ -2,10 +2,12 @@
 
 use std::path::PathBuf;
 
+use autoradio_etcd::backup;
+use autoradio_machine::Level;
 use autoradio_system::{
     Cluster, TIMEOUT,
     release::{
-        shell_ok, state, wait_healthy,
+        shell_ok, state, wait_healthy, work_dir,
         workload::{every_command, move_leader, newest_snapshot, wait_alike, write_until_snapshot},
     },
     wait_until,
@@ -32,12 +34,20 @@ fn replace(cluster: &mut Cluster, hosts: usize, n: usize, binaries: Option<PathB
     (1..=hosts).for_each(|n| wait_healthy(cluster, n));
 }
 
+/// The cluster's feature level, from a backup of node `n`.
+fn feature_level(cluster: &Cluster, n: usize) -> Level {
+    shell_ok(cluster, n, "radioctl backup >backup");
+    let file = std::fs::read(work_dir(cluster).join("backup")).expect("the backup is written");
+    backup::read(&file).expect("the backup is valid").level()
+}
+
 fn upgrade_on_air(hosts: usize) {
     for binaries in rolling_releases() {
         let mut cluster = old_cluster(hosts, &binaries);
         let mut broadcast = Broadcast::start(&cluster, hosts);
-        let mut round = 0;
+        let (old_level, mut round) = (feature_level(&cluster, 1), 0);
         for upgraded in 1..=hosts {
+            assert_eq!(feature_level(&cluster, 1), old_level, "the level stays while a node runs the old version");
             replace(&mut cluster, hosts, upgraded, None);
             broadcast.assert_playing();
             // The last host runs the old version until the last step.
@@ -52,6 +62,9 @@ fn upgrade_on_air(hosts: usize) {
                 println!("{upgraded} of {hosts} nodes upgraded, host{leader} leads: same state, audio flows");
             }
         }
+        let is_raised = || (1..=hosts).all(|n| feature_level(&cluster, n) == Level::LATEST).then_some(());
+        wait_until("the cluster has the feature level of this build", TIMEOUT, is_raised);
+        println!("feature level {old_level} became {}", Level::LATEST);
         broadcast.assert_lossless();
     }
 }
