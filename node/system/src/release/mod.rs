@@ -9,6 +9,7 @@ pub mod interface;
 mod parcel;
 mod reflection;
 pub mod state;
+pub mod values;
 pub mod workload;
 
 use std::{

@@ -1,6 +1,6 @@
 //! The current build against the fixtures of every release. No earlier version is built or run.
 
-use autoradio_system::release::{Release, handover, interface, state};
+use autoradio_system::release::{Release, handover, interface, state, values};
 
 fn for_each(releases: impl IntoIterator<Item = Release>, check: fn(&Release)) {
     let checked = releases.into_iter().inspect(|release| println!("release {}", release.commit)).inspect(check).count();
@@ -29,4 +29,10 @@ fn handed_over_connections_resume_at_the_next_byte() {
 #[ignore = "needs root and network namespaces"]
 fn every_public_name_still_works() {
     for_each(Release::all(), interface::check);
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn json_events_webhooks_metrics_and_exit_codes_keep_their_values() {
+    values::check();
 }
