@@ -3,7 +3,6 @@
 
 use std::{collections::BTreeMap, io::Write, path::Path};
 
-use base64::Engine;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -22,9 +21,6 @@ const VOLATILE: [&str; 3] = ["answered_by", "header", "ready"];
 
 /// The stored fields of a mount in radioctl's output. The others describe what is on air.
 const STORED_IN_MOUNT: [&str; 3] = ["name", "username", "settings"];
-
-/// The fields of an etcd key that change when its value is written again.
-const WRITTEN_IN_KEY: [&str; 3] = ["value", "mod_revision", "version"];
 
 /// What a node reported about its stored state.
 #[derive(Debug, Serialize, Deserialize)]
@@ -187,26 +183,14 @@ fn remove_volatile(value: &mut Value) {
     }
 }
 
-/// The JSON object that an etcd key holds.
-fn stored_object(key: &Value) -> Option<Value> {
-    let bytes = base64::engine::general_purpose::STANDARD.decode(key["value"].as_str()?).ok()?;
-    serde_json::from_slice(&bytes).ok().filter(Value::is_object)
-}
-
-/// Lists where `current` lacks or contradicts `recorded`. Objects may gain fields, also those that a migration rewrites in
-/// an etcd key. Lists must keep their length, except for the audit log, which is sorted newest first and may grow.
+/// Lists where `current` lacks or contradicts `recorded`. Objects may gain fields. Lists must keep their length, except
+/// for the audit log, which is sorted newest first and may grow.
 fn differences(recorded: &Value, current: &Value, path: &str, found: &mut Vec<String>) {
     match (recorded, current) {
         (Value::Object(fields), Value::Object(_)) => {
-            let migrated = stored_object(recorded).zip(stored_object(current)).filter(|(old, new)| old != new);
-            if let Some((old, new)) = &migrated {
-                differences(old, new, &format!("{path}.value"), found);
-            }
-            for (name, value) in fields {
-                if migrated.is_none() || !WRITTEN_IN_KEY.contains(&name.as_str()) {
-                    differences(value, &current[name], &format!("{path}.{name}"), found);
-                }
-            }
+            fields
+                .iter()
+                .for_each(|(name, value)| differences(value, &current[name], &format!("{path}.{name}"), found));
         }
         (Value::Array(old), Value::Array(new))
             if old.len() == new.len() || path.ends_with(".entries") && old.len() < new.len() =>
@@ -239,14 +223,5 @@ mod tests {
         assert_eq!(count(&recorded, &json!({"kvs": [{"key": "b"}], "entries": [2, 1]})), 1);
         assert_eq!(count(&recorded, &json!({"kvs": [{"key": "b"}, {"key": "a"}], "entries": [2]})), 2);
         assert_eq!(count(&recorded, &json!({"entries": [2, 9, 1]})), 2);
-    }
-
-    #[test]
-    fn a_key_may_be_written_again_only_to_add_fields() {
-        let key = |version: u32, value: &str| json!({"version": version, "value": base64::engine::general_purpose::STANDARD.encode(value)});
-        let recorded = key(1, r#"{"a":1}"#);
-        assert_eq!(count(&recorded, &key(2, r#"{"a":1,"b":2}"#)), 0);
-        assert_eq!(count(&recorded, &key(2, r#"{"a":2,"b":2}"#)), 1);
-        assert_eq!(count(&recorded, &key(2, r#"{"a":1}"#)), 1);
     }
 }
