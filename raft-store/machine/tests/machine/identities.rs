@@ -28,7 +28,7 @@ fn copy_of(source: &str) -> Value {
 }
 
 fn with_djs(names: &[&str]) -> Value {
-    json!({"djs": names.iter().map(|dj| (dj.to_string(), json!({"password_hash": "x"}))).collect::<serde_json::Map<_, _>>()})
+    json!({"djs": names.iter().map(|dj| (dj.to_string(), json!({"password_hash": "$argon2id$x"}))).collect::<serde_json::Map<_, _>>()})
 }
 
 fn with_mounts(mut run: Run, mounts: &[(&str, Value)]) -> Run {

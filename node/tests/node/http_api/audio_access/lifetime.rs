@@ -57,11 +57,12 @@ async fn copy_is_closed_with_its_source_and_reopens_without_the_old_audio() {
     for path in paths.map(|path| station.fill(path, COPY)) {
         assert_eq!([station.get(&anyone, &path).await.0, station.get(&member, &path).await.0], [403, 403], "{path}");
     }
-    assert!(!station.get(&anyone, "/status.json").await.1.contains(COPY));
+    let is_listed = async || station.get(&anyone, "/status.json").await.1.contains(COPY);
+    eventually("the copy is hidden", async || (!is_listed().await).then_some(())).await;
     let shown = owner.call("GET mounts/dj%2Fcopy").await.expect(200);
     assert!(shown["warnings"].to_string().contains("/dj/copy is closed"), "{shown}");
     station.create(PRIVATE, json!({})).await;
-    assert!(station.get(&anyone, "/status.json").await.1.contains(COPY));
+    eventually("the copy is listed", async || is_listed().await.then_some(())).await;
     assert_eq!(station.rewind(&anyone, COPY).await, None);
     assert!(station.context().http.logs.get(&COPY.parse().unwrap()).is_none_or(|log| log.newest().is_none()));
     owner.call(&station.fill(DOWNLOAD, COPY)).await.expect(200);
@@ -78,7 +79,7 @@ async fn new_rule_ends_probes_fallbacks_and_links_that_predate_it() {
     station.feed("/dj/low", "source", &copy).await;
     let (anyone, panel) = (station.anonymous(), station.with_password(Kind::Panel, "source", &backup).await);
     assert_eq!(station.get(&panel, "/admin/fallbacks?mount=/dj/backup&fallback=/open").await.0, 200);
-    let is_playing = || station.context().raft.catalog().origins.contains_key(&"/dj/backup".parse().unwrap());
+    let is_playing = || station.context().raft.catalog().origins.keys().any(|it| it.as_str() == "/dj/backup");
     eventually("the fallback plays", async || is_playing().then_some(())).await;
     let operator = station.user(Kind::OtherOperator, "operator", "/dj/").await;
     let linked = station.link_holder(&operator.api, "/dj/low").await;
