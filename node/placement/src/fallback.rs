@@ -109,11 +109,7 @@ fn may_lead_to(catalog: &Catalog, start: &MountName, target: &MountName) -> bool
             return true;
         }
         let Some(mount) = catalog.mounts.get(name) else { continue };
-        let fallbacks = mount.fallback.iter().filter_map(|fallback| match fallback {
-            Fallback::Mount(other) => Some(other),
-            Fallback::File(_) | Fallback::Silence => None,
-        });
-        let inputs = fallbacks.chain(mount.transcode.as_ref().map(|transcode| &transcode.source));
+        let inputs = mount.fallback_mounts().chain(mount.transcode.as_ref().map(|transcode| &transcode.source));
         open.extend(inputs.filter(|input| seen.insert(*input)));
     }
     false
@@ -124,11 +120,7 @@ fn may_lead_to(catalog: &Catalog, start: &MountName, target: &MountName) -> bool
 /// # Errors
 /// A message that names the problem and its fix.
 pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), String> {
-    let other = mount.fallback.iter().filter_map(|fallback| match fallback {
-        Fallback::Mount(other) => Some(other),
-        Fallback::File(_) | Fallback::Silence => None,
-    });
-    for other in other {
+    for other in mount.fallback_mounts() {
         if other == name {
             return Err(format!("{name} cannot be its own fallback"));
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_machine::{Audio, AudioCaller, AudioRefusal, Catalog, Fallback, Mount, MountName};
+use autoradio_machine::{Audio, AudioCaller, AudioRefusal, Catalog, Mount, MountName};
 use autoradio_text::{redact, shell};
 
 use crate::{
@@ -71,8 +71,7 @@ fn withheld_audio<'a>(catalog: &'a Catalog, name: &'a MountName, mount: &'a Moun
         )),
         _ => None,
     });
-    let fallbacks = mount.fallback.iter().filter_map(move |fallback| {
-        let Fallback::Mount(other) = fallback else { return None };
+    let fallbacks = mount.fallback_mounts().filter_map(move |other| {
         let refusal = catalog.permit_audio(AudioCaller::Fallback(name), Audio::Live(other));
         let Err(AudioRefusal::Protected(protected)) = refusal else { return None };
         Some(format!(

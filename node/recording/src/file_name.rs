@@ -79,7 +79,7 @@ impl FileInfo {
     }
 
     pub(crate) fn recording(&self) -> Recording {
-        Recording { mount_id: self.mount_id, start_ms: self.start_ms }
+        Recording { mount_id: self.mount_id, start_ms: self.start_ms, is_fallback: self.is_fallback }
     }
 
     pub(crate) fn last(&self) -> Position {

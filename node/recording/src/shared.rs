@@ -14,7 +14,7 @@ use autoradio_cluster::{
     raft::RaftHandle,
     view::ViewHandle,
 };
-use autoradio_machine::{MountName, NodeId, UniqueId, hex_id};
+use autoradio_machine::{Identity, MountName, NodeId, UniqueId, hex_id};
 use autoradio_placement::ClusterView;
 use autoradio_proto::peer::{RecordingReply, RecordingRequest, recording_request::What};
 use autoradio_runtime::supervisor::Supervisor;
@@ -28,7 +28,7 @@ use crate::{
     locked::Locked,
     metrics::Metrics,
     rules::{
-        retention::{ClockGuard, Retention, Retentions, SHORTENING_DELAY, Settings},
+        retention::{ClockGuard, Retention, Retentions, SHORTENING_DELAY, Settings, identity_of},
         space,
     },
 };
@@ -96,8 +96,9 @@ pub(crate) struct Shared {
     pub health: Locked<Health>,
     pub summary: Locked<Arc<Summary>>,
     pub peer_states: Locked<BTreeMap<NodeId, PeerState>>,
-    /// The settings of each recorded mount, and since when this process has seen them.
-    pub settings_since: Locked<BTreeMap<MountName, (Settings, Instant)>>,
+    /// The settings and the identity of each recorded mount, and since when this process has seen them. Reassigned
+    /// recordings change the identity, so they get the same delay as a shortened setting.
+    pub settings_since: Locked<BTreeMap<MountName, (Settings, Identity, Instant)>>,
     clock_guard: Locked<ClockGuard>,
     pub started: Instant,
     disk_jobs: Arc<Semaphore>,
@@ -156,9 +157,12 @@ impl Shared {
     pub(crate) fn retention(&self, mount: &MountName) -> Retentions {
         let catalog = self.ctx.raft.catalog();
         let settings = Settings::lookup(&catalog, mount);
-        let since = self.settings_since.with(|all| all.get(mount).copied());
-        let is_confirmed = since.is_some_and(|(known, since)| known == settings && since.elapsed() >= SHORTENING_DELAY);
-        let identity = catalog.identity(mount).map(|it| it.own.clone()).unwrap_or_default();
+        let identity = identity_of(&catalog, mount);
+        let is_confirmed = self.settings_since.with(|all| {
+            all.get(mount).is_some_and(|known| {
+                (known.0, &known.1) == (settings, &identity) && known.2.elapsed() >= SHORTENING_DELAY
+            })
+        });
         let mut retentions = Retentions::new(Retention { settings, is_confirmed, last_keep_s: 0 }, identity);
         let (summary, mut newest) = (self.own_summary(), BTreeMap::<&UniqueId, &u64>::new());
         // Later days replace earlier ones.

@@ -3,10 +3,11 @@
 //! Every way of hearing, copying, storing, linking or downloading audio calls [`Catalog::permit_audio`]. Access that
 //! lasts calls it again while it lasts. The test module `http_api::audio_access` of the daemon crosses every way with every kind of caller.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use crate::{
-    Access, CallerIdentity, Catalog, Command, Fallback, Machine, Mount, MountName, Refusal, UniqueId,
+    Access, CallerIdentity, Catalog, Command, Machine, Mount, MountName, Refusal, UniqueId,
+    mount_rights::ListenerRules,
     schema::{self, KeyKind},
 };
 
@@ -17,6 +18,10 @@ pub enum Audio<'a> {
     Live(&'a MountName),
     /// Audio that was recorded under this name, by the current mount or by an earlier one.
     Recorded(&'a MountName, &'a [Recording]),
+    /// Only the audio that the mount takes from its fallbacks. Whoever admits listeners to the mount gives it away.
+    Fallbacks(&'a MountName),
+    /// Only the audio that the mount took from fallbacks that it no longer has.
+    PastFallbacks(&'a MountName),
 }
 
 /// The origin of recorded audio.
@@ -26,6 +31,8 @@ pub struct Recording {
     pub mount_id: UniqueId,
     /// When the audio starts, in milliseconds since 1970.
     pub start_ms: u64,
+    /// Whether the mount played a fallback.
+    pub is_fallback: bool,
 }
 
 /// A caller who wants audio.
@@ -63,6 +70,11 @@ pub enum AudioRefusal {
         "{0} has listener rules, so its audio requires permission for that mount; log in as its operator or an owner"
     )]
     Protected(MountName),
+    /// The audio may come from a protected fallback that this mount no longer has.
+    #[error(
+        "{0} may hold audio from an earlier fallback with listener rules; log in as an owner or an operator of all mounts"
+    )]
+    PastFallback(MountName),
     /// The recording belongs to an earlier mount or another DJ.
     #[error("the recording belongs to another mount or DJ; an owner can download or reassign it")]
     NotOwn,
@@ -82,8 +94,9 @@ impl AudioRefusal {
 impl Catalog {
     /// Decides whether `caller` may get `audio`.
     ///
-    /// The caller must satisfy the mount and every mount from which it is transcoded. A fallback is checked where its
-    /// audio enters the mount, with that mount as the caller. A variant is a mount of its own, and is checked as such.
+    /// The caller must satisfy the mount and every mount from which it is transcoded. Anybody but a listener must also
+    /// satisfy the mounts that its fallbacks lead to. Listeners need not, because a fallback is checked where its audio
+    /// enters the mount, with that mount as the caller. A variant is a mount of its own, and is checked as such.
     ///
     /// # Errors
     /// [`AudioRefusal`].
@@ -91,28 +104,76 @@ impl Catalog {
         if matches!(caller, AudioCaller::Account(machine, who) if machine.is_owner(who)) {
             return Ok(());
         }
-        let (Audio::Live(name) | Audio::Recorded(name, _)) = audio;
+        let (Audio::Live(name) | Audio::Recorded(name, _) | Audio::Fallbacks(name) | Audio::PastFallbacks(name)) =
+            audio;
         let ruling = self.ruling_mounts(name);
         if ruling.is_empty() {
             return Err(AudioRefusal::NoMount(name.clone()));
         }
-        if matches!(audio, Audio::Recorded(_, recordings) if !recordings.iter().all(|it| self.owns(name, *it))) {
-            return Err(AudioRefusal::NotOwn);
-        }
-        match (caller, audio) {
-            // A show is the DJ's own audio, so no listener rule applies to it.
-            (AudioCaller::Dj { name: dj, show }, Audio::Recorded(..)) => {
-                return self.is_show_of(name, dj, show).then_some(()).ok_or(AudioRefusal::NotOwn);
+        let needs_mount = match audio {
+            Audio::Live(_) => true,
+            Audio::Recorded(_, recordings) => {
+                self.check_holder(caller, name, recordings)?;
+                // A show is the DJ's own audio, so the mount's listener rules do not apply to it.
+                !matches!(caller, AudioCaller::Dj { .. })
             }
-            (AudioCaller::Account(machine, who), Audio::Recorded(..)) if !machine.is_operator(who, name) => {
-                return Err(AudioRefusal::NotOperator(name.clone()));
+            Audio::Fallbacks(_) | Audio::PastFallbacks(_) => false,
+        };
+        if needs_mount {
+            self.missing_source(&ruling).map_or(Ok(()), |source| Err(AudioRefusal::SourceDeleted(source.clone())))?;
+            for (index, (protected, _)) in ruling.iter().enumerate().filter(|(_, (_, it))| it.has_listener_rules()) {
+                self.check_rules(caller, name, protected, index)?;
             }
-            _ => {}
         }
-        if let Some(source) = self.missing_source(&ruling) {
-            return Err(AudioRefusal::SourceDeleted(source.clone()));
+        let (player, with_current, with_past) = match (caller, audio) {
+            (AudioCaller::Anyone | AudioCaller::Listener(_), _) => return Ok(()),
+            (_, Audio::Live(_) | Audio::Fallbacks(_)) => (Some(name), true, false),
+            (_, Audio::PastFallbacks(_)) => (Some(name), false, true),
+            (_, Audio::Recorded(_, recordings)) if recordings.iter().any(|it| it.is_fallback) => {
+                (Some(name), true, true)
+            }
+            (AudioCaller::Dj { .. }, _) => return Ok(()),
+            // A recording does not show when the mount's source played a fallback.
+            _ => (ruling.get(1).map(|(source, _)| *source), true, true),
+        };
+        for (other, mount) in player.into_iter().flat_map(|player| self.behind_rules(player)) {
+            if with_current && mount.has_listener_rules() && ruling.iter().all(|(own, _)| *own != other) {
+                self.check_rules(caller, name, other, usize::MAX)?;
+            }
+            let is_exempt = || matches!(caller, AudioCaller::Account(machine, who) if machine.operates_all_mounts(who));
+            if with_past && self.identity(other).is_some_and(|it| it.had_protected_fallback) && !is_exempt() {
+                return Err(AudioRefusal::PastFallback(other.clone()));
+            }
         }
-        let satisfies = |index: usize, protected: &MountName| match caller {
+        Ok(())
+    }
+
+    /// Checks that recordings belong to the mount, and that a user or a DJ is entitled to the mount's recordings.
+    fn check_holder(
+        &self,
+        caller: AudioCaller<'_>,
+        name: &MountName,
+        recordings: &[Recording],
+    ) -> Result<(), AudioRefusal> {
+        match caller {
+            _ if !recordings.iter().all(|it| self.owns(name, *it)) => Err(AudioRefusal::NotOwn),
+            AudioCaller::Dj { name: dj, show } if !self.is_show_of(name, dj, show) => Err(AudioRefusal::NotOwn),
+            AudioCaller::Account(machine, who) if !machine.is_operator(who, name) => {
+                Err(AudioRefusal::NotOperator(name.clone()))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks that a caller who wants the audio of `name` satisfies `protected`, from which that audio may come.
+    fn check_rules(
+        &self,
+        caller: AudioCaller<'_>,
+        name: &MountName,
+        protected: &MountName,
+        index: usize,
+    ) -> Result<(), AudioRefusal> {
+        let is_satisfied = match caller {
             AudioCaller::Anyone | AudioCaller::Dj { .. } => false,
             AudioCaller::Listener(satisfies) => satisfies(index),
             AudioCaller::Fallback(player) => {
@@ -123,11 +184,22 @@ impl Catalog {
                 machine.may_pass_on(who, protected.as_str()) || machine.is_operator(who, protected)
             }
         };
-        let mut protected = ruling.iter().enumerate().filter(|(_, (_, mount))| mount.has_listener_rules());
-        match protected.find(|(index, (name, _))| !satisfies(*index, name)) {
-            Some((_, (name, _))) => Err(AudioRefusal::Protected((*name).clone())),
-            None => Ok(()),
+        if is_satisfied { Ok(()) } else { Err(AudioRefusal::Protected(protected.clone())) }
+    }
+
+    /// The mounts whose audio can reach `start` through sources and fallbacks without becoming public on the way.
+    fn behind_rules<'a>(&'a self, start: &'a MountName) -> Vec<(&'a MountName, &'a Arc<Mount>)> {
+        let (mut found, mut seen, mut open) = (Vec::new(), BTreeSet::new(), vec![start]);
+        while let Some(next) = open.pop() {
+            let ruling = self.ruling_mounts(next);
+            if ruling.iter().any(|(_, mount)| mount.has_listener_rules()) {
+                for (name, mount) in ruling.into_iter().filter(|(name, _)| seen.insert(*name)) {
+                    open.extend(mount.fallback_mounts());
+                    found.push((name, mount));
+                }
+            }
         }
+        found
     }
 
     /// Whether a recording belongs to the mount that has this name now.
@@ -159,34 +231,42 @@ impl Machine {
         !matches!(who, CallerIdentity::Panel { .. }) && self.permit(who, Access::Write(&mount.key(), b"")).is_ok()
     }
 
-    /// Checks that `who` may get the audio that a command makes a mount play, transcode or record. The check runs
-    /// before the command is proposed. It may become stricter, so `apply` must not repeat it.
+    /// Checks that `who` may get the audio that a command makes a mount play, transcode, record or serve to more
+    /// listeners. The check runs before the command is proposed. It may become stricter, so `apply` must not repeat it.
     ///
     /// # Errors
     /// [`Refusal::MountRight`].
     pub fn permit_audio_changes(&self, who: &CallerIdentity, command: &Command) -> Result<(), Refusal> {
+        let permit = |changed: &MountName, audio: Audio<'_>| match self
+            .catalog
+            .permit_audio(AudioCaller::Account(self, who), audio)
+        {
+            Ok(()) | Err(AudioRefusal::NoMount(_)) => Ok(()),
+            Err(refusal) => Err(refusal.on(changed)),
+        };
+        if let Command::List(write) = command {
+            return write.opened_mount().map_or(Ok(()), |mount| permit(mount, Audio::Fallbacks(mount)));
+        }
         command.each_put(&mut |put| {
             let Ok(KeyKind::Mount(name)) = schema::kind(&put.key) else { return Ok(()) };
             let Ok(after) = Mount::from_json(&put.value) else { return Ok(()) };
+            let rules = |json: &[u8]| serde_json::from_slice::<ListenerRules>(json).ok();
+            if self.store.get(&put.key).is_some_and(|stored| rules(stored.value) != rules(&put.value)) {
+                permit(&name, Audio::PastFallbacks(&name))?;
+            }
             let before = self.catalog.mounts.get(&name).cloned().unwrap_or_default();
             let known: Vec<_> = used_audio(&name, &before).collect();
-            let added = used_audio(&name, &after).filter(|used| !known.contains(used));
-            for (_, other) in added.filter(|(_, other)| self.catalog.mounts.contains_key(*other)) {
-                let permitted = self.catalog.permit_audio(AudioCaller::Account(self, who), Audio::Live(other));
-                permitted.map_err(|refusal| refusal.on(&name))?;
-            }
-            Ok(())
+            let mut added = used_audio(&name, &after).filter(|used| !known.contains(used));
+            added.try_for_each(|(_, other)| permit(&name, Audio::Live(other)))
         })
     }
 }
 
 /// The mounts whose audio a mount copies or stores, each with the setting that causes it.
 fn used_audio<'a>(name: &'a MountName, mount: &'a Mount) -> impl Iterator<Item = (&'static str, &'a MountName)> {
-    let fallbacks = mount.fallback.iter().filter_map(|fallback| match fallback {
-        Fallback::Mount(other) => Some(("fallback", other)),
-        Fallback::File(_) | Fallback::Silence => None,
-    });
-    fallbacks
+    mount
+        .fallback_mounts()
+        .map(|other| ("fallback", other))
         .chain(mount.transcode.as_ref().map(|transcode| ("transcode", &transcode.source)))
         .chain(mount.record_s.map(|_| ("record", name)))
         .chain(mount.rewind_s.map(|_| ("rewind", name)))

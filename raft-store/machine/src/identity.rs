@@ -3,6 +3,7 @@
 //! From [`crate::Level::EIGHTH`] on, `apply` keeps one [`MountIdentity`] per mount, under
 //! `autoradio/cluster/identities/PATH`. No client can write these keys.
 
+mod graph;
 mod reassign;
 mod update;
 
@@ -85,7 +86,7 @@ impl Identity {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum FallbackGrant {
-    /// An owner added the fallback.
+    /// An owner or an operator of all mounts added the fallback.
     Any,
     /// The audio of these mounts.
     Mounts(BTreeSet<MountName>),
@@ -100,18 +101,22 @@ pub struct MountIdentity {
     djs: BTreeMap<String, Identity>,
     /// The revision at which the mount's key was created.
     created: u64,
-    /// The revision from which the mount has its id. It is later than `created` if the mount has lost a guarded source.
+    /// The revision from which the mount has its id. It is later than `created` if the mount has lost a protected or
+    /// hidden source.
     pub(crate) started: u64,
     /// Recordings without an id that start before this time belong to a deleted mount.
     migrated_from_ms: u64,
-    /// Whether the mount's own settings hide it or have listener rules.
-    is_guarded: bool,
+    /// Whether the mount's own settings have listener rules.
+    is_protected: bool,
+    is_hidden: bool,
     /// The mount from which this one is transcoded.
     source: Option<MountName>,
     /// Whether `source` passed on no rules when it was last deleted.
     was_source_open: bool,
     /// Has an entry for each mount among the fallbacks.
     fallbacks: BTreeMap<MountName, FallbackGrant>,
+    /// Whether the mount's log and recordings may hold protected audio from a fallback that it no longer has.
+    pub(crate) had_protected_fallback: bool,
 }
 
 impl MountIdentity {

@@ -295,11 +295,14 @@ impl Mount {
         }
     }
 
+    /// The mounts among the fallbacks, in order.
+    pub fn fallback_mounts(&self) -> impl Iterator<Item = &MountName> {
+        self.fallback.iter().filter_map(|it| if let Fallback::Mount(name) = it { Some(name) } else { None })
+    }
+
     /// The other mounts that this mount's settings refer to.
     pub fn named_mounts(&self) -> impl Iterator<Item = &MountName> {
-        let fallbacks =
-            self.fallback.iter().filter_map(|it| if let Fallback::Mount(name) = it { Some(name) } else { None });
-        fallbacks.chain(&self.variants).chain(self.transcode.as_ref().map(|transcode| &transcode.source))
+        self.fallback_mounts().chain(&self.variants).chain(self.transcode.as_ref().map(|transcode| &transcode.source))
     }
 
     /// Checks the settings and the DJs. The API calls this before it proposes a change, also in a dry run.

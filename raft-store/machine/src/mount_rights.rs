@@ -182,6 +182,10 @@ impl Machine {
         !matches!(who, CallerIdentity::Panel { .. }) && self.permit(who, Access::Root).is_ok()
     }
 
+    pub(crate) fn operates_all_mounts(&self, who: &CallerIdentity) -> bool {
+        self.check_right(who, &Right::ManyFallbacks).is_ok()
+    }
+
     /// Whether `who` has [`Right::PassOnAudio`].
     pub(crate) fn may_pass_on(&self, who: &CallerIdentity, protected: &str) -> bool {
         self.check_right(who, &Right::PassOnAudio(protected.to_owned())).is_ok()

@@ -72,6 +72,7 @@ async fn define_role(context: &Context, caller: &Requester, role: &Role) -> Resu
 }
 
 fn check_token_request(name: &str, valid_s: u64) -> Result<(), Status> {
+    autoradio_machine::check_addressable(name).map_err(Status::invalid_argument)?;
     if name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
         let text = format!("a token's name must have at most {NAME_BYTES_MAX} bytes and no control characters");
         return Err(Status::invalid_argument(text));

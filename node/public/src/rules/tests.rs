@@ -78,12 +78,12 @@ fn hidden_and_protected_mounts_and_their_copies_are_not_listed() {
 }
 
 #[test]
-fn transcoders_in_a_loop_or_without_input_are_still_listed() {
+fn transcoders_in_a_loop_are_listed_but_not_one_whose_source_is_unknown() {
     let mut cluster = cluster(&[]);
     for (mount, source) in [("/a", "/b"), ("/b", "/a"), ("/c", "/deleted")] {
         transcode(&mut cluster, mount, source);
     }
-    assert_eq!(stations(&cluster, None).all().iter().map(|it| it.mounts.len()).collect::<Vec<_>>(), [1, 1, 1]);
+    assert_eq!(stations(&cluster, None).all().iter().map(|it| it.mounts.len()).collect::<Vec<_>>(), [1, 1]);
 }
 
 #[test]

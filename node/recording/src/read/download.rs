@@ -25,7 +25,7 @@ pub struct Download {
     shared: Arc<Shared>,
     mount: MountName,
     range_ms: (u64, u64),
-    /// The earliest recording of each mount id.
+    /// For each mount id, the earliest recording of a source and of a fallback.
     recordings: Vec<Recording>,
     runs: std::vec::IntoIter<Run>,
     /// The run that was begun last, without its files.
@@ -69,8 +69,8 @@ impl Download {
         let output = Output { items: found.warnings.into_iter().map(Item::Warning).collect(), ..Output::default() };
         let mut recordings: Vec<_> =
             found.runs.iter().flat_map(|run| &run.files).map(|it| it.file.recording()).collect();
-        recordings.sort_unstable_by_key(|it| (it.mount_id, it.start_ms));
-        recordings.dedup_by_key(|it| it.mount_id);
+        recordings.sort_unstable_by_key(|it| (it.mount_id, it.is_fallback, it.start_ms));
+        recordings.dedup_by_key(|it| (it.mount_id, it.is_fallback));
         let runs = found.runs.into_iter();
         Ok(Self { shared, mount, range_ms, recordings, runs, run: None, cursor: None, output, _permit: permit })
     }

@@ -62,7 +62,8 @@ pub(crate) struct Retention {
     pub settings: Settings,
     /// Whether the settings have been unchanged for [`SHORTENING_DELAY`].
     pub is_confirmed: bool,
-    /// The retention time of the mount's newest file. It applies after `record` is cleared or the mount is deleted.
+    /// The retention time of the mount's newest file. It applies until `record` is confirmed, and after `record` is
+    /// cleared or the mount is deleted.
     pub last_keep_s: u64,
 }
 
@@ -71,7 +72,7 @@ impl Retention {
     pub(crate) fn expiry_ms(&self, end_ms: u64, keep_s: u64) -> u64 {
         let keep_s = match (self.settings.record_s, self.is_confirmed) {
             (0, _) => keep_s.max(self.last_keep_s).max(self.settings.rewind_s),
-            (_, false) => keep_s.max(self.settings.keep_s()),
+            (_, false) => keep_s.max(self.last_keep_s).max(self.settings.keep_s()),
             (_, true) => self.settings.keep_s(),
         };
         end_ms.saturating_add(keep_s.saturating_mul(1_000))
@@ -87,13 +88,18 @@ impl Retention {
     }
 }
 
+/// A mount's identity. The default stands for a mount that is deleted or has no id.
+pub(crate) fn identity_of(catalog: &Catalog, mount: &MountName) -> Identity {
+    catalog.identity(mount).map(|it| it.own.clone()).unwrap_or_default()
+}
+
 /// The retention rules for all recordings under one name. A mount's settings do not apply to the recordings of an
 /// earlier mount, which keep the retention time that they had.
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Retentions {
     pub own: Retention,
     earlier: Retention,
-    /// The identity of the current mount. The default stands for a mount without an id.
+    /// The identity of the current mount.
     identity: Identity,
 }
 
@@ -154,6 +160,7 @@ mod tests {
     fn longer_setting_applies_at_once_and_shorter_setting_after_the_delay() {
         assert_eq!(kept_s(500, 0, false, 100), 500);
         assert_eq!(kept_s(10, 0, false, 10), 100);
+        assert_eq!(kept_s(10, 0, false, 500), 500, "the mount that recorded the file had raised its setting");
         assert_eq!(kept_s(10, 0, true, 10), 10);
         assert_eq!(kept_s(10, 30, true, 30), 30, "rewind needs the audio");
     }

@@ -19,7 +19,7 @@ pub(super) struct PendingSetting {
 
 impl PendingSetting {
     pub(super) fn of(shared: &Shared, mount: &MountName) -> Option<Self> {
-        let (_, since) = shared.settings_since.with(|known| known.get(mount).copied())?;
+        let since = shared.settings_since.with(|known| known.get(mount).map(|(_, _, since)| *since))?;
         let delay = SHORTENING_DELAY.checked_sub(since.elapsed())?;
         let applies_ms = shared.now_ms().saturating_add(delay.as_secs() * 1_000);
         Some(Self { retention: shared.retention(mount), delay, applies_ms })

@@ -14,7 +14,7 @@ use crate::{
     error::RecordingError,
     notice::Notice,
     rules::{
-        retention::Settings,
+        retention::{Settings, identity_of},
         space::{Growth, full_within},
     },
     shared::Shared,
@@ -88,11 +88,14 @@ impl Housekeeper {
 }
 
 fn note_settings(shared: &Shared) {
-    let recorded = Settings::of_recorded(&shared.ctx.raft.catalog());
+    let catalog = shared.ctx.raft.catalog();
+    let recorded = Settings::of_recorded(&catalog);
     shared.settings_since.with(|known| {
-        known.retain(|mount, (settings, _)| recorded.get(mount) == Some(&*settings));
+        known.retain(|mount, (settings, identity, _)| {
+            recorded.get(mount) == Some(&*settings) && identity_of(&catalog, mount) == *identity
+        });
         for (mount, settings) in recorded {
-            known.entry(mount).or_insert((settings, Instant::now()));
+            known.entry(mount).or_insert_with_key(|mount| (settings, identity_of(&catalog, mount), Instant::now()));
         }
     });
 }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use autoradio_machine::{Catalog, Claim, Fallback, FileName, Mount, MountName, SharedMap};
+use autoradio_machine::{Catalog, Claim, FileName, Mount, MountName, SharedMap};
 use autoradio_placement::fallback::is_programme;
 use autoradio_stream::mount_index::{Dependents, Mounts, changes};
 
@@ -35,7 +35,7 @@ impl Candidates {
     ) -> BTreeSet<MountName> {
         let mut due = std::mem::take(&mut self.in_use);
         for change in changes(&self.mounts, &catalog.mounts) {
-            self.by_fallback_mount.update(&change, fallback_mounts);
+            self.by_fallback_mount.update(&change, Mount::fallback_mounts);
             if change.new.is_some_and(|mount| mount.files().next().is_some()) {
                 self.with_files.insert(change.name.clone());
             } else {
@@ -83,18 +83,11 @@ impl Candidates {
     }
 }
 
-fn fallback_mounts(mount: &Mount) -> impl Iterator<Item = &MountName> {
-    mount.fallback.iter().filter_map(|fallback| match fallback {
-        Fallback::Mount(other) => Some(other),
-        Fallback::File(_) | Fallback::Silence => None,
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use std::{iter::empty, sync::Arc};
 
-    use autoradio_machine::{Claim, FALLBACK_PRIORITY, Origin};
+    use autoradio_machine::{Claim, FALLBACK_PRIORITY, Fallback, Origin};
 
     use super::*;
 

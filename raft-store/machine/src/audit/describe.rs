@@ -5,7 +5,7 @@ use autoradio_text::redact;
 use super::{Audit, Change, difference::difference, logins};
 use crate::{
     Alarm, AttributedCommand, AuthCommand, Command, Event, EventKind, KeyValue, Level, Machine, Permission,
-    PermissionKind, Setting, TrustCommand,
+    PermissionKind, Reassignment, Setting, TrustCommand,
     alarm::is_internal_key,
     auth::Auth,
     dns, identity,
@@ -35,7 +35,7 @@ impl Machine {
                 Command::Auth(command) => auth_changes(&self.auth, command),
                 Command::Trust(command) => trust_change(command).into_iter().collect(),
                 Command::Alarm { alarm, active } => vec![alarm_change(*alarm, *active)],
-                Command::Reassign(request) => vec![request.audit_change()],
+                Command::Reassign(request) => vec![reassignment_change(request)],
                 _ => Vec::new(),
             },
             _ => Vec::new(),
@@ -89,6 +89,13 @@ fn trust_change(command: &TrustCommand) -> Option<Change> {
         TrustCommand::Join(_) | TrustCommand::EndTls { .. } => return None,
     };
     Some(Change { action: action.into(), target, old: String::new(), new: new.into() })
+}
+
+fn reassignment_change(request: &Reassignment) -> Change {
+    let (data, id) = (if request.dj.is_some() { "shows" } else { "recordings" }, request.id.to_string());
+    let target = request.dj.iter().fold(request.mount.to_string(), |mount, dj| format!("{mount} {dj}"));
+    let (old, new) = if request.undo { (id, String::new()) } else { (String::new(), id) };
+    Change { action: format!("{data} reassigned"), target, old, new }
 }
 
 fn alarm_change(alarm: Alarm, active: bool) -> Change {

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::{MountIdentity, UniqueId};
-use crate::{Machine, MountName, Refusal, Response, audit::Change, schema};
+use crate::{Machine, MountName, Refusal, Response, schema};
 
 /// Maximum number of earlier ids of one mount or DJ. It keeps the identity of a mount with 200 DJs below 300 kB.
 const EARLIER_IDS_MAX: usize = 64;
@@ -20,15 +20,6 @@ pub struct Reassignment {
     pub id: UniqueId,
     /// Whether the data is taken away again.
     pub undo: bool,
-}
-
-impl Reassignment {
-    pub(crate) fn audit_change(&self) -> Change {
-        let (action, id) = (if self.dj.is_some() { "shows" } else { "recordings" }, self.id.to_string());
-        let target = self.dj.iter().fold(self.mount.to_string(), |mount, dj| format!("{mount} {dj}"));
-        let (old, new) = if self.undo { (id, String::new()) } else { (String::new(), id) };
-        Change { action: format!("{action} reassigned"), target, old, new }
-    }
 }
 
 impl Machine {

@@ -8,16 +8,15 @@ use std::{
 
 use serde::{Deserialize, de::IgnoredAny};
 
-use super::{FallbackGrant, Identity, MountIdentity, UniqueId, key, mount_in};
-use crate::{
-    Caller, Level, MOUNTS_PREFIX, Machine, MountName, SharedMap, Span, mount_rights::ListenerRules, origin_key, values,
+use super::{
+    FallbackGrant, Identity, MountIdentity, UniqueId,
+    graph::{Chain, Identities, reach},
+    key, mount_in,
 };
-
-type Identities = SharedMap<MountName, Arc<MountIdentity>>;
-
-/// Maximum length of a chain of transcoding mounts that is followed. It bounds the cost of `apply`, and is far more
-/// than the chains that radioctl accepts.
-const CHAIN_MAX: usize = 64;
+use crate::{
+    Caller, CallerIdentity, Level, MOUNTS_PREFIX, Machine, MountName, Span, mount_rights::ListenerRules, origin_key,
+    values,
+};
 
 /// The part of a mount that is read here. It is separate from [`crate::Mount`], which later versions may extend.
 #[derive(Default, Deserialize)]
@@ -32,37 +31,6 @@ struct Settings {
 #[derive(Deserialize)]
 struct Transcode {
     source: MountName,
-}
-
-/// A mount, followed by the existing mounts from which it is transcoded.
-struct Chain<'a>(Vec<(&'a MountName, &'a MountIdentity)>);
-
-impl<'a> Chain<'a> {
-    fn of(all: &'a Identities, name: &MountName) -> Self {
-        let (mut chain, mut next) = (Vec::new(), all.get_key_value(name));
-        while let Some((name, identity)) =
-            next.filter(|(name, _)| chain.len() < CHAIN_MAX && chain.iter().all(|(seen, _)| seen != name))
-        {
-            chain.push((name, &**identity));
-            next = identity.source.as_ref().and_then(|source| all.get_key_value(source));
-        }
-        Self(chain)
-    }
-
-    /// Whether the chain has this mount, and not just another one of the same name.
-    fn contains(&self, name: &MountName, identity: &MountIdentity) -> bool {
-        self.0.iter().any(|(own_name, own)| *own_name == name && own.created == identity.created)
-    }
-
-    /// Whether the chain ends at a mount whose source has unknown rules.
-    fn is_cut_off(&self) -> bool {
-        let is_missing = |source: &MountName| self.0.iter().all(|(name, _)| *name != source);
-        self.0.last().is_some_and(|(_, last)| !last.was_source_open && last.source.as_ref().is_some_and(is_missing))
-    }
-
-    fn inherits_guard(&self) -> bool {
-        self.is_cut_off() || self.0.iter().skip(1).any(|(_, source)| source.is_guarded)
-    }
 }
 
 impl Machine {
@@ -89,14 +57,15 @@ impl Machine {
             };
         }
         let is_link_broken = |name| {
-            let is_same =
-                |old: &MountIdentity, new: &MountIdentity| old.created == new.created && old.source == new.source;
+            let is_same = |old: &MountIdentity, new: &MountIdentity| {
+                old.created == new.created && old.source == new.source && old.fallbacks.len() == new.fallbacks.len()
+            };
             before.get(name).is_some_and(|old| after.get(name).is_none_or(|new| !is_same(old, new)))
         };
         let mut written = changed.clone();
         if changed.iter().any(is_link_broken) {
             let affected =
-                before.keys().filter_map(|name| Some((name, self.after_loss(name, &before, &after, at_ms)?)));
+                before.keys().filter_map(|name| Some((name, self.after_loss(name, (&before, &after), caller)?)));
             for (name, identity) in affected.collect::<Vec<_>>() {
                 after.insert(name.clone(), identity.into());
                 written.insert(name.clone());
@@ -108,6 +77,7 @@ impl Machine {
                 continue;
             };
             self.grant_new_fallbacks(name, &mut identity, &after, caller);
+            identity.had_protected_fallback &= Chain::of(&after, name).is_protected();
             if before.get(name).is_some_and(|old| old.started != identity.started && old.created == identity.created) {
                 // As for a deleted mount, the claim ends with the mount's log.
                 self.store.delete(&origin_key(name));
@@ -117,7 +87,7 @@ impl Machine {
     }
 
     /// Gives the existing mounts and DJs their identities, when the cluster reaches [`Level::EIGHTH`]. They keep the
-    /// data that is stored under their names, and their fallbacks.
+    /// data that is stored under their names, and the protected audio that their fallbacks reach now.
     pub(crate) fn migrate_identities(&mut self) {
         let names_below = |prefix: &str| {
             let (start, end) = (format!("{prefix}/"), format!("{prefix}0"));
@@ -127,8 +97,11 @@ impl Machine {
         // An import from etcd keeps the identities, but starts at the first level.
         let (imported, mut all) = (self.catalog.identities.clone(), Identities::new());
         for name in names_below(MOUNTS_PREFIX) {
-            let identity = self.next_identity(&name, imported.get(&name).map(|it| &**it), 0);
-            all.extend(identity.map(|identity| (name, Arc::new(identity))));
+            let Some(mut identity) = self.next_identity(&name, imported.get(&name).map(|it| &**it), 0) else {
+                continue;
+            };
+            self.grant_new_fallbacks(&name, &mut identity, &all, None);
+            all.insert(name, Arc::new(identity));
         }
         for name in names_below(super::PREFIX).iter().filter(|name| !all.contains_key(*name)) {
             self.store.delete(&key(name));
@@ -146,8 +119,14 @@ impl Machine {
                 for (dj, identity) in &mut identity.djs {
                     identity.earlier.insert(UniqueId::of_dj_name(dj));
                 }
+                // The authors of these fallbacks are unknown.
+                for (fallback, grant) in &mut identity.fallbacks {
+                    let is_protected = |name: &&MountName| all.get(*name).is_some_and(|it| it.is_protected);
+                    *grant = FallbackGrant::Mounts(
+                        reach(&all, fallback).into_iter().filter(is_protected).cloned().collect(),
+                    );
+                }
             }
-            self.grant_new_fallbacks(name, &mut identity, &all, None);
             self.put_identity(name, &identity);
         }
     }
@@ -187,7 +166,8 @@ impl Machine {
             identity.djs.entry(dj).or_insert_with_key(|dj| self.new_identity(&format!("{name} {dj}"), at_ms));
         }
         let rules = serde_json::from_slice::<ListenerRules>(stored.value);
-        identity.is_guarded = settings.hidden || !rules.is_ok_and(|rules| rules == ListenerRules::default());
+        identity.is_protected = !rules.is_ok_and(|rules| rules == ListenerRules::default());
+        identity.is_hidden = settings.hidden;
         let source = settings.transcode.map(|transcode| transcode.source);
         identity.was_source_open &= source == identity.source;
         identity.source = source;
@@ -199,30 +179,44 @@ impl Machine {
     fn after_loss(
         &self,
         name: &MountName,
-        before: &Identities,
-        after: &Identities,
-        at_ms: u64,
+        (before, after): (&Identities, &Identities),
+        caller: Option<&Caller>,
     ) -> Option<MountIdentity> {
         let (old, current) = (before.get(name)?, after.get(name)?);
-        if old.created != current.created || (old.source.is_none() && current.fallbacks.is_empty()) {
+        if old.created != current.created || (old.source.is_none() && old.fallbacks.is_empty()) {
             return None;
         }
         let mut new = MountIdentity::clone(current);
-        let is_deleted =
-            |(name, old): &(&MountName, &MountIdentity)| after.get(*name).is_none_or(|it| it.created != old.created);
+        let is_deleted = |name: &MountName| {
+            before.get(name).is_some_and(|old| after.get(name).is_none_or(|it| it.created != old.created))
+        };
         let (had, has) = (Chain::of(before, name), Chain::of(after, name));
-        if old.source == new.source && had.0.get(1).is_some_and(is_deleted) {
-            new.was_source_open = !had.inherits_guard();
-        }
-        // The mount's log and recordings hold audio that its new rules may not protect, so it starts afresh.
-        let is_restarted = had.0.iter().any(|(name, source)| source.is_guarded && !has.contains(name, source));
-        if is_restarted {
-            (new.own, new.started) = (self.new_identity(name.as_str(), at_ms), self.pending_revision());
+        if old.source == new.source && old.source.as_ref().is_some_and(is_deleted) {
+            new.was_source_open = !had.is_cut_off() && had.guarded_sources().next().is_none();
         }
         for (fallback, grant) in &mut new.fallbacks {
-            if is_restarted || Chain::of(before, fallback).0.iter().any(is_deleted) {
-                *grant = FallbackGrant::Mounts(BTreeSet::new());
+            let reached = reach(before, fallback);
+            if reached.iter().any(|it| is_deleted(it)) {
+                let kept = reached.into_iter().filter(|it| !is_deleted(it) && current.is_granted(fallback, it));
+                *grant = FallbackGrant::Mounts(kept.cloned().collect());
             }
+        }
+        if had.guarded_sources().any(|(name, source)| !has.contains(name, source)) {
+            // The mount's log and recordings hold audio that its new rules may not protect, so it starts afresh.
+            new.own = self.new_identity(name.as_str(), caller.map_or(0, |caller| caller.at_ms));
+            (new.started, new.had_protected_fallback) = (self.pending_revision(), false);
+            if had.is_protected() && !has.is_protected() {
+                new.fallbacks.values_mut().for_each(|grant| *grant = FallbackGrant::Mounts(BTreeSet::new()));
+            }
+        } else if had.is_protected() {
+            let kept = reach(after, name);
+            let is_lost = |it: &&MountName| {
+                before.get(*it).is_some_and(|it| it.is_protected) && (!kept.contains(*it) || is_deleted(it))
+            };
+            // An operator who manages both mounts keeps the right to the audio.
+            let manages = |it: &str| self.restricted(caller).is_some_and(|who| self.may_pass_on(who, it));
+            let mut lost = reach(before, name).into_iter().filter(is_lost);
+            new.had_protected_fallback |= lost.any(|it| !(manages(it.as_str()) && manages(name.as_str())));
         }
         (new != **current).then_some(new)
     }
@@ -235,14 +229,17 @@ impl Machine {
         all: &Identities,
         caller: Option<&Caller>,
     ) {
-        let restricted = caller.map(|caller| &caller.who).filter(|who| !self.is_owner(who));
         for fallback in self.settings(name).fallback.iter().filter_map(|it| MountName::parse(it).ok()) {
             identity.fallbacks.entry(fallback).or_insert_with_key(|fallback| {
-                let Some(who) = restricted else { return FallbackGrant::Any };
-                let chain = Chain::of(all, fallback);
-                let reached = chain.0.iter().map(|(name, _)| *name).chain([fallback]);
+                let Some(who) = self.restricted(caller) else { return FallbackGrant::Any };
+                let reached = reach(all, fallback).into_iter();
                 FallbackGrant::Mounts(reached.filter(|it| self.may_pass_on(who, it.as_str())).cloned().collect())
             });
         }
+    }
+
+    /// The caller, unless they may change every mount.
+    fn restricted<'a>(&self, caller: Option<&'a Caller>) -> Option<&'a CallerIdentity> {
+        caller.map(|caller| &caller.who).filter(|who| !self.operates_all_mounts(who))
     }
 }

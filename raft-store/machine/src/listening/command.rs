@@ -59,6 +59,11 @@ impl ListWrite {
         self.mount.as_ref()
     }
 
+    /// The mount that gains accounts or passwords, if any.
+    pub(crate) fn opened_mount(&self) -> Option<&MountName> {
+        self.mount().filter(|_| self.entries.values().any(Option::is_some))
+    }
+
     fn writes(&self) -> impl Iterator<Item = (Bytes, Option<&Bytes>)> {
         let prefix = self.mount.as_ref().map_or_else(|| ban::PREFIX.to_owned(), account::prefix);
         self.entries.iter().map(move |(name, value)| (Bytes::from(format!("{prefix}{name}")), value.as_ref()))

@@ -229,6 +229,6 @@ fn window_of_history_reads_a_bounded_amount_of_content() {
     for number in 0..20 {
         run.ok(put_file_chunk(1, number, vec![0; 256 << 10].into()));
     }
-    let (events, through) = run.machine.history_window(b"\0", b"\0", 1, run.machine.revision()).unwrap();
+    let (events, through) = run.machine.history_window(b"autoradio-files/", b"\0", 1, run.machine.revision()).unwrap();
     assert_eq!((events.len(), through), (4, events[3].kv.mod_revision));
 }

@@ -108,7 +108,7 @@ fn copy_that_leaves_a_private_source_leaves_its_audio_behind() {
     let mounts = [("/a", json!({"private": true})), ("/b", json!({})), ("/c", json!({})), ("/low", copy_of("/a"))];
     for settings in [copy_of("/b"), json!({})] {
         let mut run = with_mounts(cluster(), &mounts);
-        let old = Recording { mount_id: id(&run, "/low"), start_ms: 0 };
+        let old = Recording { mount_id: id(&run, "/low"), start_ms: 0, is_fallback: false };
         run.ok(write("/low", settings));
         assert!(is_public(&run, "/low") && !run.machine.catalog().owns(&name("/low"), old));
         let public_id = id(&run, "/low");
@@ -127,10 +127,10 @@ fn fallback_plays_protected_audio_only_if_its_author_had_the_right() {
         assert!(may_play(&run, "/dj/a", "/dj/b"), "{user}");
         run.ok(write("/main", json!({"private": true})));
         run.ok(write("/dj/b", copy_of("/main")));
-        assert_eq!(may_play(&run, "/dj/a", "/dj/b"), user == "root", "{user}");
+        assert_eq!(may_play(&run, "/dj/a", "/dj/b"), keeps_playing, "{user}");
         // An owner's edit of another setting grants nothing. Adding the fallback again does.
         run.ok(write("/dj/a", json!({"fallback": ["/dj/b"], "genre": "jazz"})));
-        assert_eq!(may_play(&run, "/dj/a", "/dj/b"), user == "root", "{user}");
+        assert_eq!(may_play(&run, "/dj/a", "/dj/b"), keeps_playing, "{user}");
         run.ok(write("/dj/a", json!({})));
         let again = run.apply(by(&run, user, write("/dj/a", json!({"fallback": ["/dj/b"]}))));
         assert_eq!([again.result.is_ok(), may_play(&run, "/dj/a", "/dj/b")], [keeps_playing; 2], "{user}");
@@ -138,6 +138,57 @@ fn fallback_plays_protected_audio_only_if_its_author_had_the_right() {
         run.ok(write("/main", json!({"private": true})));
         assert!(!may_play(&run, "/dj/a", "/dj/b"), "a new mount of the same name is another mount");
     }
+}
+
+#[test]
+fn audio_is_followed_through_present_and_past_fallbacks() {
+    let private = |fallback: &[&str]| json!({"private": true, "fallback": fallback});
+    let mut run = with_mounts(station(), &[("/main", private(&[])), ("/dj/b", private(&[])), ("/dj/c", private(&[]))]);
+    let who = CallerIdentity::User { name: "dj".into(), auth_revision: run.machine.auth_revision() };
+    let may_change = |run: &Run, command: Command| run.machine.permit_audio_changes(&who, &command).is_ok();
+    let downloads = |run: &Run| {
+        [false, true].map(|is_fallback| {
+            let audio = [Recording { mount_id: id(run, "/dj/b"), start_ms: 0, is_fallback }];
+            run.machine
+                .catalog()
+                .permit_audio(AudioCaller::Account(&run.machine, &who), Audio::Recorded(&name("/dj/b"), &audio))
+                .is_ok()
+        })
+    };
+    let account = ListenerAccount::default();
+    let changes = |run: &Run| {
+        let add = Command::List(ListWrite::accounts(&name("/dj/b"), 0, [("anna", Some(&account))]));
+        [write("/dj/b", json!({"private": true, "record_s": 60})), write("/dj/low", copy_of("/dj/b")), add]
+            .map(|it| may_change(run, it))
+    };
+    run.ok(by(&run, "dj", write("/dj/a", json!({"fallback": ["/dj/b"]}))));
+    run.ok(by(&run, "dj", write("/dj/b", private(&["/dj/c"]))));
+    run.ok(by(&run, "dj", write("/dj/b", private(&[]))));
+    assert!(may_change(&run, write("/dj/b", json!({}))), "the operator manages both mounts");
+    assert_eq!((may_play(&run, "/dj/a", "/dj/b"), downloads(&run), changes(&run)), (true, [true; 2], [true; 3]));
+    run.ok(write("/dj/b", private(&["/main"])));
+    assert_eq!((may_play(&run, "/dj/a", "/dj/b"), downloads(&run), changes(&run)), (false, [true, false], [false; 3]));
+    run.ok(by(&run, "dj", write("/dj/b", private(&[]))));
+    assert_eq!((may_play(&run, "/dj/a", "/dj/b"), downloads(&run), changes(&run)), (true, [true, false], [true; 3]));
+    assert!(!may_change(&run, write("/dj/b", json!({}))), "the rewind would publish the fallback's audio");
+    run.ok(write("/dj/b", json!({})));
+    assert_eq!(downloads(&run), [true; 2]);
+}
+
+#[test]
+fn fallback_survives_changes_of_other_mounts() {
+    let private = json!({"private": true});
+    let copy = |source| json!({"transcode": {"source": source, "codec": "mp3"}, "fallback": ["/backup"]});
+    let mut run = with_mounts(cluster(), &[("/a", private.clone()), ("/b", private), ("/open", json!({}))]);
+    run.ok(write("/backup", json!({"private": true, "transcode": {"source": "/open", "codec": "mp3"}})));
+    run.ok(write("/low", copy("/a")));
+    for change in [write("/low", copy("/b")), remove("/open"), write("/open", json!({}))] {
+        run.ok(change);
+        assert!(may_play(&run, "/low", "/backup"));
+    }
+    run.ok(remove("/b"));
+    run.ok(write("/b", json!({})));
+    assert!(!may_play(&run, "/low", "/backup"), "the mount has become public");
 }
 
 #[test]
@@ -170,7 +221,7 @@ fn existing_mounts_and_djs_keep_their_data_at_the_upgrade() {
         (write("/orphan", copy_of("/gone")), 1_000),
         (remove("/reused"), 5_000),
         (write("/reused", json!({"private": true})), 6_000),
-        (write("/b", json!({"fallback": ["/reused"]})), 6_000),
+        (write("/b", json!({"fallback": ["/reused", "/a"]})), 6_000),
     ] {
         run.ok(owner(command, at_ms));
     }
@@ -178,7 +229,7 @@ fn existing_mounts_and_djs_keep_their_data_at_the_upgrade() {
     let created = run.machine.catalog().created;
     run.raise(Level::EIGHTH);
     let owns = |run: &Run, path, start_ms| {
-        run.machine.catalog().owns(&name(path), Recording { mount_id: UniqueId::NONE, start_ms })
+        run.machine.catalog().owns(&name(path), Recording { mount_id: UniqueId::NONE, start_ms, is_fallback: false })
     };
     let paths = ["/a", "/reused", "/low", "/orphan"];
     assert_eq!(
@@ -190,6 +241,8 @@ fn existing_mounts_and_djs_keep_their_data_at_the_upgrade() {
     assert_eq!(catalog.created, created, "no stream restarts");
     run.ok(Command::Reassign(Reassignment { mount: name("/reused"), dj: None, id: UniqueId::NONE, undo: false }));
     assert!(owns(&run, "/reused", 4_000));
+    run.ok(write("/a", json!({"private": true})));
+    assert!(!may_play(&run, "/b", "/a"), "a panel may have set this fallback while it was public");
     run.ok(remove("/a"));
     run.ok(write("/a", with_djs(&["anna"])));
     assert!(
