@@ -108,6 +108,8 @@ first_shows() {
 
 # Records a DJ's show, and a new mount that has a deleted mount's name.
 later_shows() {
+    # 51ec895f lists recordings that are less than 3 s apart as one span, even if they belong to different mounts.
+    sleep 4
     show /again.mp3 source "$(password create-mount /again.mp3 --record 3650d)" 'Second - /again.mp3' &
     show /members.mp3 dora "$DORA_PASSWORD" 'Dora - Live'
     wait $!
