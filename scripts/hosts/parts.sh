@@ -56,6 +56,8 @@ part_install() {
     all_healthy
     await 2 "$LOG | grep using" 'public-ip 192.0.2.2: .* default route.*speed of eth0.*max-clients'
     await 2 'ps -o user:20= -C icecast2' '^autoradio$'
+    follow docs/getting-started.md 'Enable authentication'
+    await 2 '! etcdctl get --prefix autoradio/' 'user name is empty'
 }
 
 part_air() {
@@ -151,6 +153,8 @@ do_what_is_mentioned() {
     await 1 'timeout 3 radioctl status --watch || [ $? = 124 ]' host2
     await 1 'timeout 3 radioctl events & sleep 1; curl -s --max-time 1 -o /dev/null http://host2/live.mp3 || wait' listener-in
     run 1 'radioctl check'
+    run 1 'radioctl show-mount /live.mp3'
+    run 1 'radioctl auth disable'
     run 1 'radioctl --server 127.0.0.1 list-mounts' /live.mp3
     run 1 'cp /etc/icecast2/icecast.xml . && radioctl import icecast.xml --dry-run'
     run 1 'radioctl dj create /live.mp3 anna && radioctl dj edit /live.mp3 anna --priority 5 && radioctl dj delete --yes /live.mp3 anna'
