@@ -32,6 +32,19 @@ async fn broadcast(context: &Context, mounted: &MountLogin) -> AbortOnDropHandle
     }))
 }
 
+/// Waits until `context` has the origin's report of the source. Until then, the node may show a title from another
+/// node's log, which has no start time and is not added to the history.
+async fn wait_for_report(context: &Context, origin: &Context) {
+    let (mount, origin) =
+        ("/live.mp3".parse::<autoradio_machine::MountName>().expect("the name is valid"), origin.raft.node_id());
+    eventually("the origin reports its source", async || {
+        let view = context.view.now();
+        let (claim, log) = (view.catalog.origins.get(&mount)?, view.loads.get(&origin)?.load.mounts.get(&mount)?);
+        (claim.origin.node == origin && log.live && log.epoch >= claim.epoch).then_some(())
+    })
+    .await;
+}
+
 async fn set_title(context: &Context, mounted: &MountLogin, query: &str) {
     let target = format!("/admin/metadata?mode=updinfo&mount=/live.mp3&{query}");
     wait_for_page(context, mounted, &target, "successful").await;
@@ -56,6 +69,7 @@ async fn recent_songs_are_the_same_on_every_node_and_outlive_the_origin() {
     let (origin, late) = ((leader + 1) % 3, (leader + 2) % 3);
     cluster.stop(late).await;
     let source = broadcast(cluster.context(origin), &mounted).await;
+    wait_for_report(cluster.context(leader), cluster.context(origin)).await;
     set_title(cluster.context(origin), &mounted, "song=Ann+-+One").await;
     let mut events = send(
         cluster.context(leader),
@@ -75,6 +89,7 @@ async fn recent_songs_are_the_same_on_every_node_and_outlive_the_origin() {
     cluster.stop(origin).await;
     drop(source);
     let _source = broadcast(cluster.context(late), &mounted).await;
+    wait_for_report(cluster.context(leader), cluster.context(late)).await;
     set_title(cluster.context(late), &mounted, "song=Three").await;
     assert_eq!(start_times(cluster.context(leader), &["Three", "Two", "One"]).await[1..], times);
 
