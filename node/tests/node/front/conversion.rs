@@ -114,8 +114,11 @@ async fn listener_keeps_its_format_when_a_source_at_another_node_sends_another()
             let mut player = Player::connect(first, mount).await;
             drop(source);
             wait_until_free(cluster, mount).await;
-            drop(play(second, &mounted, mount, &show).await);
-            player.read_until(1_900 + 950 * u32::try_from(songs.len()).unwrap()).await;
+            let (dj, count) = (play(second, &mounted, mount, &show).await, u32::try_from(songs.len()).unwrap());
+            // Each song needs its own ffmpeg, and a source that has ended has only 3 s left. So stay for the last start.
+            player.read_until(2_200 + 1_000 * (count - 1)).await;
+            drop(dj);
+            player.read_until(1_900 + 950 * count).await;
             assert_eq!(player.formats, [format]);
             assert!(player.cuts.iter().filter(|cut| cut.kind == FrameKind::Header).count() <= 1, "{mount}");
             assert!(player.hears_dj().await, "{mount}");
