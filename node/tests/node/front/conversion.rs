@@ -57,10 +57,16 @@ impl Player {
         Self { stream, icy, parser, tracker, formats: Vec::new(), cuts: Vec::new(), titles: String::new() }
     }
 
+    fn received_ms(&self) -> u32 {
+        self.cuts.iter().map(|cut| cut.duration_us).sum::<u32>() / 1_000
+    }
+
     async fn read_until(&mut self, total_ms: u32) {
-        while self.cuts.iter().map(|cut| cut.duration_us).sum::<u32>() < total_ms * 1_000 {
+        while self.received_ms() < total_ms {
             let mut bytes = BytesMut::with_capacity(4_096);
-            let count = timeout(TIMEOUT, self.stream.read_buf(&mut bytes)).await.expect("audio arrives");
+            let Ok(count) = timeout(TIMEOUT, self.stream.read_buf(&mut bytes)).await else {
+                panic!("only {} of {total_ms} ms of {:?} arrived", self.received_ms(), self.formats);
+            };
             assert!(count.is_ok_and(|count| count > 0), "the listener was disconnected: {:?}", self.formats);
             let bytes = bytes.freeze();
             for part in self.icy.as_mut().map_or_else(|| vec![Part::Audio(bytes.clone())], |icy| icy.push(&bytes)) {
@@ -112,6 +118,9 @@ async fn listener_keeps_its_format_when_a_source_at_another_node_sends_another()
             let show = join_all(songs.iter().map(|options| encode(DJ, options))).await.concat();
             let source = play(first, &mounted, mount, &station).await;
             let mut player = Player::connect(first, mount).await;
+            // The second node learns the mount's format from its copy of the audio.
+            let mut second_player = Player::connect(second, mount).await;
+            second_player.read_until(1).await;
             drop(source);
             wait_until_free(cluster, mount).await;
             let (dj, count) = (play(second, &mounted, mount, &show).await, u32::try_from(songs.len()).unwrap());
