@@ -27,7 +27,7 @@ LISTENER_CPU_PERCENT = 0.00135
 LISTENER_MEMORY_MB = 0.00125
 HLS_CPU_FACTOR = 2.1
 
-# Not measured. What admission reserves for headers and retransmissions (node/placement/src/bandwidth.rs).
+# Not measured. What admission reserves for headers and retransmissions (node/cluster/placement/src/bandwidth.rs).
 LISTENER_OVERHEAD = 1.1
 # A node keeps this much audio of each mount (docs/reference/limits.md), so a higher bit rate needs more memory.
 LOG_SECONDS = 48

@@ -1,7 +1,7 @@
 """Benchmarks of whole clusters on the testbed. Each scenario prints its figures as a Markdown table.
 
 AUTORADIO_BIN_DIR names a folder with autoradio-node and radioctl, and AUTORADIO_SIMULATION the program of
-node/placement/examples/sizing.rs; otherwise they are built. AUTORADIO_TESTBED_LOGS names a folder for the nodes' logs.
+node/cluster/placement/examples/sizing.rs; otherwise they are built. AUTORADIO_TESTBED_LOGS names a folder for the nodes' logs.
 """
 
 import argparse

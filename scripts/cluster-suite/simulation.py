@@ -1,4 +1,4 @@
-"""Runs node/placement/examples/sizing.rs, and applies the measured costs to its counts."""
+"""Runs node/cluster/placement/examples/sizing.rs, and applies the measured costs to its counts."""
 
 import json
 import os

@@ -10,34 +10,43 @@ use std::{
 const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
     ("proto", &[]),
     ("raft-store/watched", &[]),
-    ("node/text", &[]),
+    ("node/common/text", &[]),
     ("raft-store/machine", &["text"]),
     ("raft-store/bolt", &[]),
     ("raft-store", &["machine", "watched"]),
-    ("node/settings", &["machine", "proto", "text"]),
-    ("node/media", &["text"]),
-    ("node/icy", &["machine", "text"]),
-    ("node/placement", &["icy", "machine", "text"]),
-    ("node/runtime", &["text"]),
-    ("node/watchdog", &["runtime", "text"]),
-    ("node/demo", &["runtime"]),
-    ("node/cluster", &["machine", "placement", "proto", "runtime", "store", "text", "watched"]),
-    ("node/directory", &["cluster", "events", "icy", "machine", "placement", "runtime", "stream", "text"]),
-    ("node/dns", &["machine", "placement", "runtime", "watched"]),
-    ("node/etcd", &["bolt", "cluster", "machine", "placement", "proto", "runtime", "store", "watched"]),
-    ("node/https", &["cluster", "machine", "placement", "runtime", "text", "watched"]),
+    ("node/common/settings", &["machine", "proto", "text"]),
+    ("node/streaming/media", &["text"]),
+    ("node/streaming/icy", &["machine", "text"]),
+    ("node/cluster/placement", &["icy", "machine", "text"]),
+    ("node/common/runtime", &["text"]),
+    ("node/common/watchdog", &["runtime", "text"]),
+    ("node/streaming/demo", &["runtime"]),
+    ("node/cluster/core", &["machine", "placement", "proto", "runtime", "store", "text", "watched"]),
+    ("node/streaming/directory", &["cluster", "events", "icy", "machine", "placement", "runtime", "stream", "text"]),
+    ("node/cluster/dns", &["machine", "placement", "runtime", "watched"]),
+    ("node/cluster/etcd", &["bolt", "cluster", "machine", "placement", "proto", "runtime", "store", "watched"]),
+    ("node/web/https", &["cluster", "machine", "placement", "runtime", "text", "watched"]),
     (
-        "node/stream",
+        "node/streaming/stream",
         &["cluster", "icy", "machine", "media", "placement", "proto", "runtime", "store", "text", "watched"],
     ),
-    ("node/sources", &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text", "watched"]),
-    ("node/icecast", &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text", "watched"]),
-    ("node/events", &["cluster", "icy", "machine", "placement", "runtime", "text", "watched"]),
-    ("node/access", &["cluster", "events", "icy", "machine", "placement", "proto", "runtime", "stream", "text"]),
-    ("node/archive", &["cluster", "placement", "skip", "text"]),
-    ("node/history/db", &[]),
     (
-        "node/history",
+        "node/streaming/sources",
+        &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text", "watched"],
+    ),
+    (
+        "node/streaming/icecast",
+        &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text", "watched"],
+    ),
+    ("node/records/events", &["cluster", "icy", "machine", "placement", "runtime", "text", "watched"]),
+    (
+        "node/streaming/access",
+        &["cluster", "events", "icy", "machine", "placement", "proto", "runtime", "stream", "text"],
+    ),
+    ("node/records/archive", &["cluster", "placement", "skip", "text"]),
+    ("node/records/history-db", &[]),
+    (
+        "node/records/history",
         &[
             "archive",
             "cluster",
@@ -51,9 +60,9 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
             "watched",
         ],
     ),
-    ("node/recording", &["archive", "cluster", "machine", "media", "placement", "proto", "runtime", "stream"]),
+    ("node/records/recording", &["archive", "cluster", "machine", "media", "placement", "proto", "runtime", "stream"]),
     (
-        "node/http",
+        "node/web/http",
         &[
             "rtmp",
             "recording",
@@ -74,7 +83,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
         ],
     ),
     (
-        "node/admin",
+        "node/cluster/admin",
         &[
             "rtmp",
             "history",
@@ -96,9 +105,9 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
             "text",
         ],
     ),
-    ("node/recording/file", &["media", "proto"]),
+    ("node/records/recording-file", &["media", "proto"]),
     (
-        "node/api",
+        "node/web/api",
         &[
             "admin",
             "cluster",
@@ -116,8 +125,11 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
             "watched",
         ],
     ),
-    ("node/console", &[]),
-    ("node/public", &["cluster", "http", "icy", "machine", "media", "placement", "proto", "runtime", "stream", "text"]),
+    ("node/web/console", &[]),
+    (
+        "node/web/public",
+        &["cluster", "http", "icy", "machine", "media", "placement", "proto", "runtime", "stream", "text"],
+    ),
     (
         "node",
         &[
@@ -150,8 +162,8 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
             "watched",
         ],
     ),
-    ("node/rtmp", &["media"]),
-    ("node/send", &["icy", "machine", "media", "placement", "rtmp", "runtime"]),
+    ("node/streaming/rtmp", &["media"]),
+    ("node/streaming/send", &["icy", "machine", "media", "placement", "rtmp", "runtime"]),
     ("cli/history", &["proto", "text"]),
     ("cli/recording", &["history-cli", "proto", "recording-file"]),
     (
@@ -171,8 +183,8 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
             "watched",
         ],
     ),
-    ("node/system/check", &[]),
-    ("node/system/faulty-disk", &[]),
+    ("node/testing/check", &[]),
+    ("node/testing/faulty-disk", &[]),
 ];
 
 fn root() -> PathBuf {
@@ -321,7 +333,7 @@ fn the_product_reads_arguments_and_variables_as_bytes() {
         files(&root().join(folder), &mut sources);
     }
     let is_tool =
-        |path: &Path| path.starts_with("node/system") || path.iter().any(|it| it == "tests" || it == "examples");
+        |path: &Path| path.starts_with("node/testing") || path.iter().any(|it| it == "tests" || it == "examples");
     sources.retain(|path| !is_tool(path.strip_prefix(root()).unwrap()));
     assert!(sources.len() > 500, "{}", sources.len());
     for path in sources {

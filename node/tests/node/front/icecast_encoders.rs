@@ -12,7 +12,7 @@ use super::*;
 use crate::support::free_port_pair;
 
 const ACCEPTED: &str = "OK2\r\nicy-caps:11\r\n\r\n";
-const LOOP_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/demo/src/assets/loop.mp3");
+const LOOP_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/streaming/demo/src/assets/loop.mp3");
 
 /// A real Icecast whose SHOUTcast mount is `/live`. It stops when it is dropped.
 struct Icecast {
