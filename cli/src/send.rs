@@ -12,8 +12,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use autoradio_runtime::watched::WatchExt;
 use autoradio_send::{Input, Options, SendError, Status};
-use autoradio_watched::WatchExt;
 use tokio::{
     net::TcpListener,
     signal::unix::{SignalKind, signal},

@@ -10,10 +10,10 @@ use autoradio_history::History;
 use autoradio_placement::bandwidth::Limit;
 use autoradio_public::Public;
 use autoradio_recording::Recordings;
+use autoradio_runtime::watched::WatchExt;
 use autoradio_runtime::{connection_limits::FairLimiter, supervisor::Supervisor};
 use autoradio_sources::FallbackFiller;
 use autoradio_stream::{Replication, ingest::Ingest, logs::MountLogs, origin::Claims};
-use autoradio_watched::WatchExt;
 use tokio::sync::watch;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 

@@ -13,10 +13,10 @@ use autoradio_machine::{Setting, Settings};
 use autoradio_proto::admin::{
     InitRequest, JoinRequest, SettingValue, SetupReply, StateRequest, setup_client::SetupClient,
 };
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use autoradio_store::StoreError;
 use autoradio_text::shell;
 use autoradio_watchdog::{self as watchdog, Shutdown, notify};
-use autoradio_watched::{WatchExt, WatchReceiverExt};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::{

@@ -1,8 +1,8 @@
 //! Handles SIGUSR2, which systemd sends for a restart (`RestartKillSignal=`). The node keeps serving until it holds the
 //! restart lock.
 
+use autoradio_runtime::watched::WatchExt;
 use autoradio_watchdog::notify;
-use autoradio_watched::WatchExt;
 use tokio::{signal::unix::Signal, sync::watch};
 
 use crate::{context::NodeState, daemon::restart_lock};

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, io, path::Path};
 
 use autoradio_machine::NodeId;
-use autoradio_watched::WatchReceiverExt;
+use autoradio_runtime::watched::WatchReceiverExt;
 use tokio::sync::watch;
 
 use crate::{Consensus, RaftStatus, files};

@@ -9,7 +9,7 @@ use std::{
 };
 
 use autoradio_machine::{Command, Level, LogIndex, Machine, NodeId, Response, Revision};
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use openraft::{

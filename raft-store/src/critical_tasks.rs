@@ -4,7 +4,7 @@
 //! therefore holds a [`CriticalTask`] guard. If a guard is dropped without `finish`, for example by a panic, the
 //! consensus stops.
 
-use autoradio_watched::WatchReceiverExt;
+use autoradio_runtime::watched::WatchReceiverExt;
 use tokio::sync::watch;
 
 /// Records the first critical task that exited unexpectedly. Clones share the same state.
@@ -63,7 +63,7 @@ impl Drop for CriticalTask {
 
 #[cfg(test)]
 mod tests {
-    use autoradio_watched::WatchExt;
+    use autoradio_runtime::watched::WatchExt;
 
     use super::*;
 

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use tokio::sync::watch;
 
 use crate::{Options, critical_tasks::CriticalTask};

@@ -7,7 +7,7 @@
 //! The entry is definitely lost only when another entry is committed at its index, or a later leader's entry is
 //! committed at a lower index. No log can contain both that committed entry and the proposed entry.
 
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 
 use crate::types::LogId;

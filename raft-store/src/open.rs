@@ -3,7 +3,7 @@
 use std::{io, path::Path, sync::Arc, thread::JoinHandle, time::Duration};
 
 use autoradio_machine::{NodeId, SnapshotError};
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use openraft::{Config, SnapshotPolicy};
 use tokio::{sync::watch, time::timeout};
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_machine::{LogIndex, Machine, SnapshotError};
-use autoradio_watched::WatchReceiverExt;
+use autoradio_runtime::watched::WatchReceiverExt;
 use crc32c::{Crc32cReader, Crc32cWriter};
 use tokio::{sync::watch, time::timeout};
 

@@ -11,7 +11,7 @@
 use std::{collections::BTreeSet, io};
 
 use autoradio_machine::LogIndex;
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 
 #[derive(Clone, Debug, Default)]

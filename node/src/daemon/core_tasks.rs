@@ -8,9 +8,9 @@ use autoradio_cluster::{
     raft, server, view,
 };
 use autoradio_placement::{ClusterView, cluster_log::ClusterLog};
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{connection_limits::ConnectionLimiter, supervisor::Supervisor};
 use autoradio_store::RaftStatus;
-use autoradio_watched::WatchReceiverExt;
 use tokio::{
     net::TcpListener,
     sync::watch::{self, error::RecvError},

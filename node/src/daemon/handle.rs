@@ -15,7 +15,7 @@ use autoradio_proto::{
     keep::keep_server::KeepServer,
 };
 use autoradio_runtime::supervisor::Supervisor;
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use prometheus_client::metrics::counter::Counter;
 use tokio::{
     sync::{Mutex, watch},

@@ -11,7 +11,7 @@ use autoradio_proto::keep::{
     BackupRequest, LeaveRequest, Piece, RecoverReply, RecoverRequest, RemoveNodeReply, RemoveNodeRequest, RestoreReply,
     Voter, keep_server::Keep,
 };
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 

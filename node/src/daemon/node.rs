@@ -15,9 +15,9 @@ use autoradio_placement::{
     reach::successor,
     settings::{initial_settings, not_stored},
 };
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{backoff::Backoff, supervisor::Supervisor};
 use autoradio_store::{Consensus, Options, Role};
-use autoradio_watched::WatchReceiverExt;
 use tokio::{
     net::TcpListener,
     sync::watch,

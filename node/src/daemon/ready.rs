@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use autoradio_machine::Catalog;
 use autoradio_runtime::backoff::Backoff;
-use autoradio_watched::WatchReceiverExt;
+use autoradio_runtime::watched::WatchReceiverExt;
 use tokio::time::sleep;
 
 use crate::context::Context;

@@ -6,8 +6,8 @@ use std::{
 };
 
 use autoradio_machine::hex_id;
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_watchdog::notify;
-use autoradio_watched::WatchReceiverExt;
 
 use super::{Bootstrap, identity};
 use crate::{config::Config, context::Context};

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use autoradio_machine::{Command, Compare, CompareResult, CompareTarget, Op, PutRequest, Setting, TxnRequest};
 use autoradio_runtime::backoff::Backoff;
+use autoradio_runtime::watched::WatchExt;
 use autoradio_watchdog::notify;
-use autoradio_watched::WatchExt;
 use bytes::Bytes;
 use tokio::{task::spawn_blocking, time::Instant};
 

@@ -4,8 +4,8 @@
 use std::net::SocketAddr;
 
 use autoradio_admin::NoNode;
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{accept_errors::AcceptErrorHandler, inherited, socket_unit};
-use autoradio_watched::WatchReceiverExt;
 use tokio::{net::TcpListener, task::JoinSet};
 
 use crate::{context::NodeState, daemon::Daemon};

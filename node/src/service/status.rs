@@ -6,9 +6,9 @@ use autoradio_placement::{
     eligibility::{IneligibleReason, eligibility},
     status_line::status_line,
 };
+use autoradio_runtime::watched::WatchExt;
 use autoradio_runtime::{port_service, socket_unit};
 use autoradio_watchdog::notify;
-use autoradio_watched::WatchExt;
 
 use crate::{
     config::{Config, ProgramMode},

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_icy::head::{HeadResult, parse_head};
 use autoradio_proto::admin::MountSettings;
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},

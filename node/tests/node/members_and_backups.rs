@@ -12,7 +12,7 @@ use autoradio_proto::{
         BackupRequest, LeaveRequest, Piece, RecoverRequest, RemoveNodeRequest, RestoreReply, keep_client::KeepClient,
     },
 };
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use tonic::{Code, Status, transport::Channel};
 
 use crate::{

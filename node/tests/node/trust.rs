@@ -14,8 +14,8 @@ use autoradio_node::{
     daemon::{Node, Start, StartError},
 };
 use autoradio_proto::peer::{ReadIndexRequest, peer_client::PeerClient};
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_store::Identity;
-use autoradio_watched::WatchReceiverExt;
 use tonic::{Code, Status};
 
 use crate::support::{config, eventually, get, put};

@@ -7,13 +7,11 @@ use std::{
 };
 
 /// The workspace crates that each crate may depend on, outside tests. Explain a new entry in `docs/architecture.md`.
-const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
+const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("proto", &[]),
-    ("raft-store/watched", &[]),
     ("node/common/text", &[]),
     ("raft-store/machine", &["text"]),
-    ("raft-store/bolt", &[]),
-    ("raft-store", &["machine", "watched"]),
+    ("raft-store", &["machine", "runtime"]),
     ("node/common/settings", &["machine", "proto", "text"]),
     ("node/streaming/media", &["text"]),
     ("node/streaming/icy", &["machine", "text"]),
@@ -21,24 +19,18 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
     ("node/common/runtime", &["text"]),
     ("node/common/watchdog", &["runtime", "text"]),
     ("node/streaming/demo", &["runtime"]),
-    ("node/cluster/core", &["machine", "placement", "proto", "runtime", "store", "text", "watched"]),
+    ("node/cluster/core", &["machine", "placement", "proto", "runtime", "store", "text"]),
     ("node/streaming/directory", &["cluster", "events", "icy", "machine", "placement", "runtime", "stream", "text"]),
-    ("node/cluster/dns", &["machine", "placement", "runtime", "watched"]),
-    ("node/cluster/etcd", &["bolt", "cluster", "machine", "placement", "proto", "runtime", "store", "watched"]),
-    ("node/web/https", &["cluster", "machine", "placement", "runtime", "text", "watched"]),
+    ("node/cluster/dns", &["machine", "placement", "runtime"]),
+    ("node/cluster/etcd", &["cluster", "machine", "placement", "proto", "runtime", "store"]),
+    ("node/web/https", &["cluster", "machine", "placement", "runtime", "text"]),
     (
         "node/streaming/stream",
-        &["cluster", "icy", "machine", "media", "placement", "proto", "runtime", "store", "text", "watched"],
+        &["cluster", "icy", "machine", "media", "placement", "proto", "runtime", "store", "text"],
     ),
-    (
-        "node/streaming/sources",
-        &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text", "watched"],
-    ),
-    (
-        "node/streaming/icecast",
-        &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text", "watched"],
-    ),
-    ("node/records/events", &["cluster", "icy", "machine", "placement", "runtime", "text", "watched"]),
+    ("node/streaming/sources", &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text"]),
+    ("node/streaming/icecast", &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text"]),
+    ("node/records/events", &["cluster", "icy", "machine", "placement", "runtime", "text"]),
     (
         "node/streaming/access",
         &["cluster", "events", "icy", "machine", "placement", "proto", "runtime", "stream", "text"],
@@ -47,18 +39,7 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
     ("node/records/history-db", &[]),
     (
         "node/records/history",
-        &[
-            "archive",
-            "cluster",
-            "events",
-            "history-db",
-            "machine",
-            "placement",
-            "proto",
-            "runtime",
-            "stream",
-            "watched",
-        ],
+        &["archive", "cluster", "events", "history-db", "machine", "placement", "proto", "runtime", "stream"],
     ),
     ("node/records/recording", &["archive", "cluster", "machine", "media", "placement", "proto", "runtime", "stream"]),
     (
@@ -79,7 +60,6 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
             "sources",
             "stream",
             "text",
-            "watched",
         ],
     ),
     (
@@ -122,7 +102,6 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
             "settings",
             "stream",
             "text",
-            "watched",
         ],
     ),
     ("node/web/console", &[]),
@@ -159,7 +138,6 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
             "store",
             "stream",
             "text",
-            "watched",
         ],
     ),
     ("node/streaming/rtmp", &["media"]),
@@ -180,7 +158,6 @@ const ALLOWED_DEPENDENCIES: [(&str, &[&str]); 41] = [
             "send",
             "settings",
             "text",
-            "watched",
         ],
     ),
     ("node/testing/check", &[]),

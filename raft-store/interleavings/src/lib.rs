@@ -5,10 +5,10 @@
 //! schedule so that it can be replayed.
 //!
 //! The modules are included by path. This crate supplies replacements for their dependencies: `crate::threads`, the
-//! database and the journal. It also aliases itself as `tokio` and `autoradio_watched`.
+//! database and the journal. It also aliases itself as `tokio` and `autoradio_runtime`.
 #![allow(dead_code, unreachable_pub, reason = "the included modules belong to another crate")]
 
-extern crate self as autoradio_watched;
+extern crate self as autoradio_runtime;
 extern crate self as tokio;
 extern crate tokio as real_tokio;
 
@@ -38,8 +38,8 @@ mod journal_over_sled;
 mod critical_tasks;
 #[path = "../../src/unsynced_appends.rs"]
 mod unsynced_appends;
-#[path = "../../watched/src/lib.rs"]
-mod watched;
+#[path = "../../../node/common/runtime/src/watched.rs"]
+pub mod watched;
 
 mod database;
 mod journal;
@@ -53,7 +53,6 @@ pub mod time;
 
 use error::{ConsensusError, StoreError};
 pub use task::spawn;
-pub use watched::{WatchExt, WatchReceiverExt};
 
 /// Replaces the store's mapping of IO errors to `StoreError`.
 mod sled_folder {

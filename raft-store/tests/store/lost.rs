@@ -13,11 +13,11 @@ use std::{
 };
 
 use autoradio_machine::{Command, Event, LogIndex, Machine, NodeId, PutRequest};
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_store::{
     BoxFuture, Cell, Consensus, Disk, Files, Identity, Observer, Options, Role, RpcKind, Storage, SyncCallback,
     Transport, TransportError, Tree, Visitor,
 };
-use autoradio_watched::WatchReceiverExt;
 use bytes::Bytes;
 
 use crate::{TIMEOUT, eventually};

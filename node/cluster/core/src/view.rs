@@ -8,8 +8,8 @@ use autoradio_placement::{
     reach::ReachabilityReport,
 };
 use autoradio_runtime::aligned;
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use autoradio_store::RaftStatus;
-use autoradio_watched::{WatchExt, WatchReceiverExt};
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;

@@ -42,8 +42,8 @@ use autoradio_placement::{
     ClusterView,
     health::{DNS_IDLE, DNS_OFF, DNS_SERVING},
 };
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{backoff::Backoff, port_owner, supervisor::Supervisor};
-use autoradio_watched::WatchReceiverExt;
 use tokio::time::timeout;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 

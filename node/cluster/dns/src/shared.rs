@@ -7,7 +7,7 @@ use std::{
 
 use autoradio_placement::ClusterView;
 use autoradio_runtime::connection_limits::ConnectionLimiter;
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

@@ -6,7 +6,7 @@
 use std::{io, net::Ipv4Addr, sync::Arc};
 
 use async_trait::async_trait;
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use hickory_server::{
     Server,
     net::runtime::Time,

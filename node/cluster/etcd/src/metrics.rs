@@ -2,8 +2,8 @@
 //! dashboards and alerts.
 
 use autoradio_machine::{Machine, Revision, hex_id};
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_store::{RaftStatus, Role};
-use autoradio_watched::WatchReceiverExt;
 use prometheus_client::{
     metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use autoradio_cluster::raft::RaftHandle;
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::time::timeout;
 use tonic::{Request, Status, metadata::MetadataMap, service::Interceptor};
 

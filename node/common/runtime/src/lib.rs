@@ -27,3 +27,4 @@ pub mod socket_unit;
 pub mod supervisor;
 pub mod tcp_info;
 pub mod uptime;
+pub mod watched;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_watched::WatchReceiverExt;
+use autoradio_runtime::watched::WatchReceiverExt;
 use jiff::Timestamp;
 use tokio::sync::broadcast;
 use tokio_util::sync::CancellationToken;

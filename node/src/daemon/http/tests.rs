@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, time::Duration};
 
-use autoradio_watched::WatchReceiverExt;
+use autoradio_runtime::watched::WatchReceiverExt;
 use axum::routing::{get, post};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},

@@ -6,13 +6,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use autoradio_runtime::{
     address::reachable,
     backoff::jittered,
     child::{LastLine, describe_exit, log_output, signal, spawn_with_parent_thread, terminate},
     port_owner,
 };
-use autoradio_watched::{WatchExt, WatchReceiverExt};
 use rustix::process::Signal;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},

@@ -10,7 +10,7 @@ use autoradio_machine::{Catalog, MountName};
 use autoradio_media::buffer_size::is_high_rate;
 use autoradio_placement::{ClusterView, fallback, settings::ClusterSettings};
 use autoradio_runtime::address::reachable;
-use autoradio_watched::WatchReceiverExt;
+use autoradio_runtime::watched::WatchReceiverExt;
 use tokio::{task::spawn_blocking, time::sleep};
 
 use super::{HOLD_MARGIN_S, SPARE_CLIENTS, feed::Target, icecast_version, reload::Reloads};

@@ -3,7 +3,7 @@
 use std::{io, net::IpAddr, time::Duration};
 
 use autoradio_machine::MountName;
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::{sync::watch, task::spawn_blocking, time::timeout};
 
 use crate::{

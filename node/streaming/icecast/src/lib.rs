@@ -44,8 +44,8 @@ pub use rules::listing::Listener;
 use std::path::Path;
 
 use autoradio_machine::MountName;
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{address::reachable, child::find};
-use autoradio_watched::WatchReceiverExt;
 
 use self::{
     child::ChildSupervisor,

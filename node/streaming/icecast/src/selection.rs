@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use autoradio_machine::{Mount, MountName, SharedMap};
 use autoradio_placement::extra_ports::WantedPorts;
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

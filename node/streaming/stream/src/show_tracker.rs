@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_placement::{log_holders::LogHolders, playing::ChangeTracker};
 use autoradio_runtime::aligned;
-use autoradio_watched::WatchReceiverExt;
+use autoradio_runtime::watched::WatchReceiverExt;
 use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;

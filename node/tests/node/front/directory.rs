@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use autoradio_icy::target::percent_decode;
 use autoradio_proto::admin::{SetSettingRequest, StatusRequest};
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use tokio::{net::TcpListener, sync::watch};
 use tokio_util::task::AbortOnDropHandle;
 

@@ -1,7 +1,7 @@
 //! The life cycle of claims, mounts and drained nodes.
 
 use autoradio_machine::{Command, DeleteRequest, MountName, Origin, PutRequest, claim_origin};
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 
 use autoradio_proto::admin::SetDrainedRequest;
 

@@ -6,7 +6,7 @@ use autoradio_proto::admin::{
     ApplyMountsRequest, AuditRequest, EditMountRequest, GetMountRequest, RelaySettings, StatusRequest, WantedMount,
     ops_client::OpsClient, people_client::PeopleClient,
 };
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use tokio::{
     net::TcpListener,
     sync::watch,

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use autoradio_node::context::Context;
 use autoradio_proto::admin::MountSettings;
+use autoradio_runtime::watched::WatchExt;
 use autoradio_send::{Input, Options, SendError, State, Status, send};
-use autoradio_watched::WatchExt;
 use base64::Engine;
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use rustls::pki_types::CertificateDer;

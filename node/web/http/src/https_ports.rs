@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use tokio::sync::watch;
 
 /// For each HTTPS listen address, the bound port or the reason why binding failed. Clones share the state.

@@ -9,7 +9,7 @@ use autoradio_placement::{
     host::node_host,
     https::{HttpsLoad, Lifetime},
 };
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use tokio::sync::watch;
 
 use crate::rules::RenewalState;

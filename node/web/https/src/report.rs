@@ -2,8 +2,8 @@
 
 use autoradio_cluster::{caller::Requester, raft::RaftError, trust::TlsMode};
 use autoradio_machine::{Command, PutRequest};
+use autoradio_runtime::watched::WatchExt;
 use autoradio_text::redact;
-use autoradio_watched::WatchExt;
 
 use crate::{
     context::Context,

@@ -4,7 +4,7 @@
 
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::Level;
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use crate::{context::Context, error::Error, rules::RenewalState, store};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use autoradio_machine::{Command, Member, MemberUpdate, PublicFace};
 use autoradio_runtime::backoff::Backoff;
-use autoradio_watched::WatchReceiverExt;
+use autoradio_runtime::watched::WatchReceiverExt;
 use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;

@@ -13,8 +13,8 @@ use std::{
 use autoradio_machine::NodeId;
 use autoradio_placement::{Load, reach::ConnectFailure};
 use autoradio_proto::peer::{LoadReport, ReportReply};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use autoradio_runtime::{backoff::Backoff, supervisor::Supervisor};
-use autoradio_watched::{WatchExt, WatchReceiverExt};
 use futures_util::future::BoxFuture;
 use tokio::sync::watch;
 use tokio_stream::{StreamExt, wrappers::WatchStream};

@@ -12,8 +12,8 @@ use std::{
 use autoradio_machine::{Catalog, NodeId};
 use autoradio_placement::link::{self, Link};
 use autoradio_proto::peer::peer_client::PeerClient;
+use autoradio_runtime::watched::WatchExt;
 use autoradio_store::Identity;
-use autoradio_watched::WatchExt;
 use tokio::sync::watch;
 use tonic::{service::interceptor::InterceptedService, transport::Channel};
 use tracing_mutex::stdsync::{Mutex, MutexGuard};

@@ -9,7 +9,7 @@ use autoradio_placement::{
     eligibility::LIVENESS_TIMEOUT_MS,
 };
 use autoradio_runtime::aligned;
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use autoradio_machine::{Command, Compare, CompareResult, CompareTarget, Op, PutRequest, Settings, TxnRequest};
 use autoradio_placement::settings::{differences, not_stored};
 use autoradio_runtime::backoff::Backoff;
-use autoradio_watched::WatchReceiverExt;
+use autoradio_runtime::watched::WatchReceiverExt;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio_util::sync::CancellationToken;

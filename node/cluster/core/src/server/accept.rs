@@ -4,11 +4,11 @@
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
 use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{
     accept_errors::AcceptErrorHandler,
     connection_limits::{ConnectionLimiter, ConnectionPermit, LogThrottle},
 };
-use autoradio_watched::WatchReceiverExt;
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::mpsc,

@@ -3,7 +3,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use ring::hkdf::{HKDF_SHA256, Prk, Salt};
 use rustls::{
     CipherSuite, ServerConfig,

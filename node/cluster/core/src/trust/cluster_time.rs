@@ -4,8 +4,8 @@
 
 use std::{sync::Arc, time::Duration};
 
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use autoradio_store::{Clock, Moment};
-use autoradio_watched::{WatchExt, WatchReceiverExt};
 use rustls_pki_types::UnixTime;
 use tokio::{sync::watch, time::timeout};
 

@@ -6,8 +6,8 @@ use std::{
 };
 
 use arc_swap::ArcSwapOption;
+use autoradio_runtime::watched::WatchExt;
 use autoradio_store::Identity;
-use autoradio_watched::WatchExt;
 use rcgen::KeyPair;
 use rustls::{
     ClientConfig, ConfigBuilder, ServerConfig,

@@ -2,12 +2,14 @@
 
 use std::io;
 
-use autoradio_bolt::Writer;
 use autoradio_machine::{LogIndex, Machine};
 use bytes::{Bytes, BytesMut};
 use sha2::{Digest, Sha256};
 
-use super::records::{self, ReadFailure};
+use super::{
+    bolt::Writer,
+    records::{self, ReadFailure},
+};
 
 /// Size of the chunks of a backup file. etcd uses the same size.
 const CHUNK_BYTES: usize = 32 << 10;

@@ -1,8 +1,10 @@
 //! Recognizes a backup by its first bytes, so that any other file is rejected before it is read in full.
 
-use autoradio_bolt::{BoltError, Reader};
-
-use super::{DIGEST_BYTES, FileError, first_format};
+use super::{
+    DIGEST_BYTES, FileError,
+    bolt::{BoltError, Reader},
+    first_format,
+};
 
 /// Number of leading bytes needed to recognize a backup. They hold both of bbolt's meta pages at the largest page size.
 pub const HEADER_BYTES: usize = 128 << 10;

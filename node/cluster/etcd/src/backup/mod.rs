@@ -3,6 +3,7 @@
 //! A backup is an etcd snapshot, which etcd's own tools accept: a bbolt database with etcd's buckets, followed by its
 //! SHA-256. State that etcd lacks goes into an extra bucket, so a restore loses nothing.
 
+mod bolt;
 mod file;
 mod first_format;
 mod header;

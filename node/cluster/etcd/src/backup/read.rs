@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_bolt::{BoltError, Reader, Writer};
 use autoradio_machine::{
     EtcdState, EventKind, KeyValue, Level, Machine, Permission, PermissionKind, Record, SnapshotError, User,
 };
@@ -11,7 +10,9 @@ use prost::Message;
 use sha2::{Digest, Sha256};
 
 use super::{
-    DIGEST_BYTES, OWN_BUCKET, OWN_KEY, first_format,
+    DIGEST_BYTES, OWN_BUCKET, OWN_KEY,
+    bolt::{BoltError, Reader, Writer},
+    first_format,
     records::{Lease, SEPARATOR, TOMBSTONE},
 };
 

@@ -2,7 +2,6 @@
 
 use std::sync::{Arc, OnceLock};
 
-use autoradio_bolt::{Pairs, SortedPairs};
 use autoradio_machine::{
     Alarm, AlarmKind, EventKind, Machine, Member, Permission, PermissionKind, Record, StoredRecord, User, Value,
 };
@@ -15,7 +14,10 @@ use bytes::Bytes;
 use prost::Message;
 use serde_json::json;
 
-use super::{OWN_BUCKET, OWN_KEY, Position};
+use super::{
+    OWN_BUCKET, OWN_KEY, Position,
+    bolt::{Pairs, SortedPairs},
+};
 
 type Pair = (Vec<u8>, Vec<u8>);
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use autoradio_history_db::{self as db, Interrupter, Reader};
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use tokio::{
     sync::{Semaphore, mpsc, oneshot, watch},
     time::timeout,

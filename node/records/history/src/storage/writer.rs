@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use autoradio_history_db::{self as db, Batch, Reader, Record, Retention, Store, WriterId};
 use autoradio_placement::history::HistoryRole;
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use tokio::sync::watch;
 
 use super::{

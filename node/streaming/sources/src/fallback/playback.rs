@@ -6,12 +6,12 @@ use autoradio_machine::{FALLBACK_PRIORITY, Fallback, Mount, MountName, Origin};
 use autoradio_media::playout::{LeadTrend, TOLERANCE_US, duration, is_timed, micros};
 use autoradio_placement::fallback::{DEAD_AIR, has_audio_for};
 use autoradio_runtime::backoff::jittered;
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_stream::{
     logs::{LiveMount, SourceControl, SourceHandle},
     origin::{ClaimError, ClaimStatus, Claims, Urgency, Writer, claim, release, take_slot},
 };
 use autoradio_text::Title;
-use autoradio_watched::WatchReceiverExt;
 use tokio::{
     sync::mpsc,
     time::{Instant, interval, sleep},

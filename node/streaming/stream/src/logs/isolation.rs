@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use autoradio_machine::MountName;
 use autoradio_placement::isolation::REPORTED_MAX;
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use tokio::sync::watch;
 
 /// The mounts that receive no audio because this node is isolated, or `None` while it is not isolated. Clones share the

@@ -10,8 +10,8 @@ use std::{
 use autoradio_icy::head::first_chars;
 use autoradio_machine::{Catalog, MountName, Origin, Relay};
 use autoradio_placement::{MountLoad, playing::ChangeTimes};
+use autoradio_runtime::watched::WatchExt;
 use autoradio_text::{Title, redact, sanitize};
-use autoradio_watched::WatchExt;
 use tokio::sync::watch;
 use tracing_mutex::stdsync::Mutex;
 

@@ -12,8 +12,8 @@ use autoradio_media::{
     playout::{PlayerBuffer, Regulator, SourceKind},
 };
 use autoradio_runtime::pace::Pacer;
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_text::Title;
-use autoradio_watched::WatchReceiverExt;
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::AsyncRead,

@@ -6,7 +6,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_media::{Container, DeadAir, Format, is_video_only};
 use autoradio_runtime::child::Ffmpeg;
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use bytes::Bytes;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},

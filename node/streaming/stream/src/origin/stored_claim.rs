@@ -7,8 +7,8 @@ use autoradio_machine::{
     Command, LeaseId, MountName, Origin, RangeRequest, Refusal, Response, Revision, claim_origin, origin_key,
     release_origin,
 };
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_store::ProposalResult;
-use autoradio_watched::WatchReceiverExt;
 use tokio::time::timeout;
 
 /// How long to wait for a node lease after the node has started or lost its lease.

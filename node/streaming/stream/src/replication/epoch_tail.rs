@@ -12,7 +12,7 @@ use autoradio_media::Position;
 use autoradio_placement::{eligibility::is_alive, lag, tail_timeouts as timeouts, takeover::HolderResponse};
 use autoradio_proto::peer::{HeadReply, HeadRequest};
 use autoradio_runtime::backoff::Backoff;
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use futures_util::future::{join_all, select_ok};
 use tokio::{
     sync::watch,

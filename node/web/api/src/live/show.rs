@@ -3,11 +3,11 @@
 use std::{pin::pin, time::Duration};
 
 use autoradio_http::Upgraded;
+use autoradio_runtime::watched::WatchExt;
 use autoradio_stream::{
     ingest::{Credentials, Publication, PublishRequest},
     origin::Body,
 };
-use autoradio_watched::WatchExt;
 use futures_util::{
     SinkExt, StreamExt,
     stream::{SplitSink, SplitStream},

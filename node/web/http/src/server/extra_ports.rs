@@ -10,9 +10,9 @@ use std::{
 
 use autoradio_machine::Revision;
 use autoradio_placement::extra_ports::{Protocol, WantedPorts};
+use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{connection_limits::ConnectionLimiter, inherited, port_owner};
 use autoradio_stream::problems::Scope;
-use autoradio_watched::WatchReceiverExt;
 use socket2::{Domain, SockRef, Socket, Type};
 use tokio::{
     task::{AbortHandle, JoinSet},

@@ -5,7 +5,7 @@ use std::time::Duration;
 use autoradio_icecast::{Icecast, State};
 use autoradio_machine::Bans;
 use autoradio_runtime::backoff::Backoff;
-use autoradio_watched::WatchReceiverExt;
+use autoradio_runtime::watched::WatchReceiverExt;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

@@ -8,11 +8,11 @@ use autoradio_icy::{
 };
 use autoradio_machine::MountName;
 use autoradio_placement::senders::{addresses, should_sender_leave};
+use autoradio_runtime::watched::WatchExt;
 use autoradio_stream::{
     ingest::Publication,
     origin::{Body, EndReason, release},
 };
-use autoradio_watched::WatchExt;
 use tokio::{
     io::{AsyncWrite, AsyncWriteExt},
     sync::watch,

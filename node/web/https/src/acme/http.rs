@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_cluster::tls::provider;
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Full, Limited};

@@ -10,7 +10,7 @@ use std::{
 };
 
 use autoradio_media::{MountLog, Position};
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::{sync::watch, time::timeout};
 
 use super::{LiveMount, UNPOISONED};

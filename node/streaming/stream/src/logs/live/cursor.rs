@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_watched::WatchExt;
+use autoradio_runtime::watched::WatchExt;
 
 use super::{Delivery, LiveMount, UNPOISONED};
 use crate::logs::Chunk;

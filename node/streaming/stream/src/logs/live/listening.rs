@@ -6,7 +6,7 @@ use std::{
 };
 
 use autoradio_media::{MountLog, Position};
-use autoradio_watched::{WatchExt, WatchReceiverExt};
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 
 use super::{ChunkFeedId, Cursor, Delivery, LiveMount, SealState, UNPOISONED};

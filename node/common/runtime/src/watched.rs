@@ -3,8 +3,8 @@
 //! tokio's `borrow` and `wait_for` return a guard of the channel's read lock. A thread that holds a guard and reads the
 //! same channel again deadlocks if a writer arrives in between. Every later reader and writer then blocks too, which
 //! can freeze a leader under ordinary writes. The methods here drop their guards before they return. Clippy forbids
-//! tokio's methods in all other crates (`disallowed-methods`).
-#![allow(clippy::disallowed_methods, reason = "this crate wraps the disallowed methods")]
+//! tokio's methods everywhere else (`disallowed-methods`).
+#![allow(clippy::disallowed_methods, reason = "this module wraps the disallowed methods")]
 
 use tokio::sync::watch::{Receiver, Sender, error::RecvError};
 

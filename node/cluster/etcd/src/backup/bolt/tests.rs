@@ -1,11 +1,11 @@
 //! Round-trip and corruption tests. Compatibility with etcd is tested with the backup code that uses this crate.
 
-use autoradio_bolt::{BoltError, Reader, Writer};
+use super::{BoltError, Reader, Writer};
 use proptest::{collection::btree_map, prelude::*};
 
 type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
-fn boxed(pairs: Pairs) -> autoradio_bolt::Pairs {
+fn boxed(pairs: Pairs) -> super::Pairs {
     Box::new(pairs)
 }
 

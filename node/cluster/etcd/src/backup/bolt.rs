@@ -8,13 +8,15 @@
 //! hold the first key of each child page. Data that does not fit into one page continues on the following pages
 //! (*overflow*). A value may itself be a bucket.
 //!
-//! The crate does no IO and reads no clock.
+//! The module does no IO and reads no clock.
 
 mod page;
 mod reader;
+#[cfg(test)]
+mod tests;
 mod tree;
 mod writer;
 
-pub use reader::{BoltError, Bucket, Reader};
-pub use tree::{Pairs, SortedPairs};
-pub use writer::Writer;
+pub(crate) use reader::{BoltError, Reader};
+pub(crate) use tree::{Pairs, SortedPairs};
+pub(crate) use writer::Writer;

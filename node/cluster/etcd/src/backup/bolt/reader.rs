@@ -1,7 +1,7 @@
 //! Reads a database from untrusted bytes. Every offset is bounds-checked, and a traversal visits at most as many pages
 //! as the file has.
 
-use crate::page::{
+use super::page::{
     BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, MAGIC, META_BYTES, VERSION, checksum,
 };
 
@@ -35,7 +35,7 @@ pub enum BoltError {
 
 /// A read-only view of a database in memory.
 #[derive(Clone, Copy, Debug)]
-pub struct Reader<'a> {
+pub(crate) struct Reader<'a> {
     file: &'a [u8],
     page_bytes: usize,
     root: u64,
@@ -45,7 +45,7 @@ pub struct Reader<'a> {
 
 /// A named collection of key-value pairs in a database.
 #[derive(Clone, Copy, Debug)]
-pub struct Bucket<'a> {
+pub(crate) struct Bucket<'a> {
     reader: Reader<'a>,
     root: Page<'a>,
 }
@@ -92,7 +92,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// [`BoltError`] if neither meta page is valid or the file is truncated.
-    pub fn new(file: &'a [u8]) -> Result<Self, BoltError> {
+    pub(crate) fn new(file: &'a [u8]) -> Result<Self, BoltError> {
         // The second meta page starts one page into the file. The first meta page, which gives the page size, may be
         // corrupt, so try every page size.
         let offsets = std::iter::once(0).chain(PAGE_BYTES);
@@ -116,13 +116,13 @@ impl<'a> Reader<'a> {
 
     /// The id of the last transaction that wrote the database.
     #[must_use]
-    pub fn transaction(&self) -> u64 {
+    pub(crate) fn transaction(&self) -> u64 {
         self.transaction
     }
 
     /// The total size of all pages.
     #[must_use]
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.pages * self.page_bytes as u64
     }
 
@@ -130,7 +130,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// [`BoltError`] if a page is corrupt.
-    pub fn bucket(&self, name: &str) -> Result<Option<Bucket<'a>>, BoltError> {
+    pub(crate) fn bucket(&self, name: &str) -> Result<Option<Bucket<'a>>, BoltError> {
         let root = Bucket { reader: *self, root: self.page(self.root)? };
         for element in root.elements() {
             let Element { flags, key, value } = element?;
@@ -188,7 +188,7 @@ impl<'a> Page<'a> {
 
 impl<'a> Bucket<'a> {
     /// Iterates over the pairs in key order. Nested buckets are skipped.
-    pub fn pairs(&self) -> impl Iterator<Item = Result<(&'a [u8], &'a [u8]), BoltError>> + use<'a> {
+    pub(crate) fn pairs(&self) -> impl Iterator<Item = Result<(&'a [u8], &'a [u8]), BoltError>> + use<'a> {
         self.elements().filter_map(|element| match element {
             Ok(Element { flags, key, value }) => (flags & IS_BUCKET == 0).then_some(Ok((key, value))),
             Err(damage) => Some(Err(damage)),

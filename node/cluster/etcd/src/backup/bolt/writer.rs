@@ -1,6 +1,6 @@
 //! Writes a whole database in one pass, page by page.
 
-use crate::{
+use super::{
     page::{
         BUCKET_BYTES, FREELIST, HEADER_BYTES, MAGIC, META, META_BYTES, PAGE_BYTES, VERSION, checksum, put_header,
         to_u32,
@@ -14,7 +14,7 @@ const METAS: u64 = 2;
 const FREELIST_PAGE: u64 = METAS;
 
 /// An iterator over the pages of a database, in file order. Each page is serialized on demand.
-pub struct Writer {
+pub(crate) struct Writer {
     buckets: Vec<Tree>,
     root: Tree,
     pages: u64,
@@ -26,11 +26,11 @@ pub struct Writer {
 
 impl Writer {
     /// The transaction id of a written file. A higher id shows that another program has modified the file since.
-    pub const TRANSACTION: u64 = METAS - 1;
+    pub(crate) const TRANSACTION: u64 = METAS - 1;
 
     /// Plans a database with these buckets. Their names must be unique.
     #[must_use]
-    pub fn new(mut buckets: Vec<(&str, Pairs)>) -> Self {
+    pub(crate) fn new(mut buckets: Vec<(&str, Pairs)>) -> Self {
         buckets.sort_by_key(|(name, _)| *name);
         let (mut pages, mut names) = (FREELIST_PAGE + 1, Vec::new());
         let mut trees = Vec::with_capacity(buckets.len());
@@ -48,7 +48,7 @@ impl Writer {
 
     /// The size of the whole file.
     #[must_use]
-    pub fn bytes(&self) -> u64 {
+    pub(crate) fn bytes(&self) -> u64 {
         self.pages * PAGE_BYTES as u64
     }
 

@@ -3,10 +3,10 @@
 
 use std::ops::Range;
 
-use crate::page::{BRANCH, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, PAGE_BYTES, put_header, to_u32};
+use super::page::{BRANCH, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, PAGE_BYTES, put_header, to_u32};
 
 /// The key-value pairs of a bucket, in strictly ascending key order.
-pub trait SortedPairs {
+pub(crate) trait SortedPairs {
     /// The number of pairs.
     fn count(&self) -> usize;
     /// The lengths of the key and the value at `index`.
@@ -18,7 +18,7 @@ pub trait SortedPairs {
 }
 
 /// The boxed contents of one bucket.
-pub type Pairs = Box<dyn SortedPairs + Send + Sync>;
+pub(crate) type Pairs = Box<dyn SortedPairs + Send + Sync>;
 
 impl SortedPairs for Vec<(Vec<u8>, Vec<u8>)> {
     fn count(&self) -> usize {
