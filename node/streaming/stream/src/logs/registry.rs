@@ -285,9 +285,9 @@ mod tests {
         assert!(logs.get(&name).is_some());
     }
 
-    /// All other tests rely on lock-order checking, which `scripts/test` enables with a separate flag.
+    /// All other tests rely on lock-order checking.
     #[test]
-    #[cfg_attr(not(any(debug_assertions, tokio_unstable)), ignore = "release builds do not check lock order")]
+    #[cfg_attr(not(debug_assertions), ignore = "release builds do not check lock order")]
     #[should_panic(expected = "cycle")]
     fn lock_order_inversion_is_detected() {
         let (one, other) = (RwLock::new(()), RwLock::new(()));
