@@ -21,7 +21,7 @@ pub struct ETag(String);
 impl ETag {
     fn of(value: &impl Serialize) -> Self {
         let digest = Sha256::digest(serde_json::to_vec(value).unwrap_or_default());
-        Self(format!("\"{:.24}\"", format!("{digest:x}")))
+        Self(format!("\"{}\"", digest[..12].iter().map(|byte| format!("{byte:02x}")).collect::<String>()))
     }
 
     /// The tag of a mount. Its DJs have tags of their own.

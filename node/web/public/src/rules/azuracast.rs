@@ -214,7 +214,7 @@ impl<'a> Play<'a> {
             streamer: song.map_or("", |song| song.streamer.as_str()),
             is_request: false,
             song: Track {
-                id: format!("{:x}", Md5::digest(text)),
+                id: format!("{:032x}", u128::from_be_bytes(Md5::digest(text).into())),
                 art,
                 custom_fields: [],
                 text,
