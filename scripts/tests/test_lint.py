@@ -60,6 +60,11 @@ class Lint(unittest.TestCase):
         files = {"a.mjs": UNTYPED_JAVASCRIPT, "scripts/tool": "#!/usr/bin/env node\n" + UNTYPED_JAVASCRIPT}
         self.assert_fails("tsc", files)
 
+    def test_tsc_reads_declarations(self):
+        wrong = "/** @type {Api.Count} */\nexport const count = 'one';\n"
+        result = lint({"api.d.ts": "declare namespace Api { type Count = number; }\n", "a.js": wrong})
+        self.assertIn("not assignable to type 'number'", result.stdout)
+
     def test_exempt_files_and_untyped_tests_pass(self):
         result = lint(
             {

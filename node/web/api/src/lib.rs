@@ -4,6 +4,8 @@
 //! also calls. Permissions and validation live there, not here.
 
 mod auth;
+#[cfg(test)]
+mod console_types;
 mod dj;
 mod live;
 mod openapi;
@@ -20,22 +22,25 @@ use axum::{
     routing::{any, get},
 };
 use bytes::Bytes;
+use utoipa::openapi::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 
 use crate::web::{Api, Problem};
 
 const BASE: &str = "/api/v1";
 
-/// All routes, relative to [`BASE`].
-fn routes() -> OpenApiRouter<Api> {
-    resources::routes().merge(auth::routes()).merge(dj::routes()).merge(live::routes())
+/// All routes, and the OpenAPI document that describes them.
+fn routes() -> (Router<Api>, OpenApi) {
+    let routes = resources::routes().merge(auth::routes()).merge(dj::routes()).merge(live::routes());
+    let (router, mut document) = OpenApiRouter::default().nest(BASE, routes).split_for_parts();
+    openapi::complete(&mut document);
+    (router, document)
 }
 
 /// The routes below `/api/v1/`, including the OpenAPI document that describes them.
 pub fn router(context: Context) -> Router {
     let api = Api::new(context);
-    let (router, mut document) = OpenApiRouter::default().nest(BASE, routes()).split_for_parts();
-    openapi::complete(&mut document);
+    let (router, document) = routes();
     let document = document.to_json().map(Bytes::from).map_err(|error| Problem::internal(error.to_string()));
     let document = document.map(|json| ([(header::CONTENT_TYPE, "application/json")], json));
     router

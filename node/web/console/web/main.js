@@ -18,7 +18,7 @@ const app = document.getElementById("app") ?? document.body;
 /** Exists while a user is logged in. @type {AbortController | undefined} */
 let loggedIn;
 /** Identifies the session on screen. A login in another tab replaces the cookie, and so the session. */
-let shownLogin = "";
+let shownLogin = /** @type {string | null} */ (null);
 
 /** @param {HTMLElement} page */
 function showLogin(page) {

@@ -1,4 +1,4 @@
-// The client for /api/v1/. Paths are relative to that prefix.
+// The client for /api/v1/. Paths are relative to that prefix. The namespace `Api` is in ../../api.d.ts.
 
 import { credentialsFor, failOver, isReachable, nodeBase, nodeSignal, whileTransferring } from "./connection.js";
 import { h } from "./dom.js";
@@ -12,10 +12,42 @@ const PAGE_ITEMS = 1000;
 /** The browser needs the object URL only until the download has started. */
 const OBJECT_URL_LIFETIME_MS = 60_000;
 
-/** @typedef {Record<string, string | number | boolean | null | undefined>} Query */
+/**
+ * The paths that support a method. `{}` stands for a parameter, as in the result of `apiPath`.
+ * @template {string} Method
+ * @template [Key=keyof Api.Operations]
+ * @typedef {Key extends `${Method} ${infer Path}` ? Path : never} Paths
+ */
+/**
+ * @template {string} Method
+ * @template {string} Path
+ * @typedef {Api.Operations[`${Method} ${Path}` & keyof Api.Operations]} Operation
+ */
+/**
+ * @template {readonly unknown[]} Segments
+ * @typedef {Segments extends readonly [infer First, ...infer Rest]
+ *   ? `${string extends First ? "{}" : First extends string ? First : "{}"}${Rest extends [] ? "" : `/${Joined<Rest>}`}`
+ *   : never} Joined
+ */
+/**
+ * @template {string} Method
+ * @template {string} Path
+ * @template [Parameters=Operation<Method, Path>["query"]]
+ * @typedef {Omit<Options, "query" | "body"> & {query?: {[Name in keyof Parameters]: Parameters[Name] | null}}} OptionsOf
+ */
+/**
+ * @template {string} Method
+ * @typedef {<Path extends Paths<Method>>(path: Path, options?: OptionsOf<Method, Path>)
+ *   => Promise<Operation<Method, Path>["reply"]>} Call
+ */
+/**
+ * @template {string} Method
+ * @typedef {<Path extends Paths<Method>>(path: Path, body?: Operation<Method, Path>["body"], options?: OptionsOf<Method, Path>)
+ *   => Promise<Operation<Method, Path>["reply"]>} CallWithBody
+ */
 /**
  * @typedef {object} Options
- * @property {Query} [query]
+ * @property {object} [query]
  * @property {AbortSignal} [signal]
  * @property {string | null} [etag] Sent as If-Match.
  * @property {number} [timeoutMs]
@@ -27,12 +59,10 @@ export class ApiError extends Error {
   /**
    * @param {number} status 0 if no response arrived.
    * @param {string} message
-   * @param {Record<string, any>} [problem] The RFC 9457 problem details.
    */
-  constructor(status, message, problem = {}) {
+  constructor(status, message) {
     super(message);
     this.status = status;
-    this.problem = problem;
   }
 }
 
@@ -54,17 +84,20 @@ export function isAbort(error) {
 }
 
 /**
- * The API path of a mount, or of a resource below it.
- * @param {string} mount
- * @param {(string | number)[]} segments
+ * Encodes and joins the segments of a path.
+ * @type {<const Segments extends (string | number)[]>(...segments: Segments) => Joined<Segments>}
  */
-export function mountPath(mount, ...segments) {
-  return ["mounts", mount.replace(/^\//, ""), ...segments].map(encodeURIComponent).join("/");
-}
+export const apiPath = (...segments) => /** @type {never} */ (segments.map(encodeURIComponent).join("/"));
+
+/**
+ * The API path of a mount, or of a resource below it.
+ * @type {<const Segments extends (string | number)[]>(mount: string, ...segments: Segments) => Joined<["mounts", string, ...Segments]>}
+ */
+export const mountPath = (mount, ...segments) => apiPath("mounts", mount.replace(/^\//, ""), ...segments);
 
 /**
  * @param {string} path
- * @param {Query} [query]
+ * @param {object} [query]
  */
 function url(path, query = {}) {
   const result = new URL(`${nodeBase()}/api/v1/${path}`);
@@ -77,9 +110,10 @@ function url(path, query = {}) {
 /** @param {Response} response */
 async function toError(response) {
   const isJson = response.headers.get("Content-Type")?.includes("json");
+  /** @type {Partial<Api.Problem>} */
   const problem = isJson ? await response.json() : {};
   const fallback = `The server responded with status ${response.status}. Try again in a moment.`;
-  return new ApiError(response.status, problem.detail || problem.title || fallback, problem);
+  return new ApiError(response.status, problem.detail || problem.title || fallback);
 }
 
 /**
@@ -139,29 +173,39 @@ async function exchange(method, path, options, read) {
 const transfer = (method, path, options, read) =>
   whileTransferring(() => exchange(method, path, { timeoutMs: TRANSFER_TIMEOUT_MS, ...options }, read));
 
-/** @type {(response: Response) => Promise<any>} */
+/**
+ * `never` fits the type that the caller's operation declares.
+ * @type {(response: Response) => Promise<never>}
+ */
 async function readJson(response) {
   const text = await response.text();
-  return text ? JSON.parse(text) : null;
+  return /** @type {never} */ (text ? JSON.parse(text) : null);
 }
 
-/** @type {(path: string, options?: Options) => Promise<any>} */
+/** @type {Call<"GET">} */
 const get = (path, options = {}) => exchange("GET", path, options, readJson);
 
-/** @type {(method: string) => (path: string, body?: unknown, options?: Options) => Promise<any>} */
+/** @type {<Method extends string>(method: Method) => CallWithBody<Method>} */
 const withBody = method => (path, body, options = {}) =>
   (body instanceof Blob ? transfer : exchange)(method, path, { ...options, body }, readJson);
 
-/** @type {(path: string, options?: Options) => Promise<any[]>} */
+/**
+ * The items of all pages.
+ * @template {Paths<"GET">} Path
+ * @param {Path} path
+ * @param {OptionsOf<"GET", Path>} [options]
+ * @returns {Promise<Operation<"GET", Path>["reply"] extends {items: infer Items} ? Items : never>}
+ */
 async function all(path, options = {}) {
   const items = [];
-  let cursor = null;
+  let cursor = /** @type {string | null} */ (null);
   do {
-    const page = await get(path, { ...options, query: { limit: PAGE_ITEMS, ...options.query, cursor } });
+    const query = { limit: PAGE_ITEMS, ...options.query, cursor };
+    const page = /** @type {{items: unknown[], next_cursor: string | null}} */ (await exchange("GET", path, { ...options, query }, readJson));
     items.push(...page.items);
     cursor = page.next_cursor;
   } while (cursor);
-  return items;
+  return /** @type {never} */ (items);
 }
 
 /** @param {Response} response */
@@ -171,7 +215,7 @@ function filenameOf(response) {
   return encoded ? decodeURIComponent(encoded) : /filename="?([^";]+)/i.exec(header)?.[1];
 }
 
-/** @type {(path: string, options?: Options) => Promise<void>} */
+/** @type {<Path extends Paths<"GET">>(path: Path, options?: OptionsOf<"GET", Path>) => Promise<void>} */
 function download(path, options = {}) {
   return transfer("GET", path, options, async response => {
     const href = URL.createObjectURL(await response.blob());
@@ -185,13 +229,11 @@ export const api = {
   post: withBody("POST"),
   put: withBody("PUT"),
   patch: withBody("PATCH"),
-  /** @type {(path: string, options?: Options) => Promise<any>} */
+  /** @type {Call<"DELETE">} */
   delete: (path, options = {}) => exchange("DELETE", path, options, readJson),
-  /** @type {(path: string, options?: Options) => Promise<{data: any, etag: string | null}>} */
+  /** @type {<Path extends Paths<"GET">>(path: Path, options?: OptionsOf<"GET", Path>) => Promise<{data: Operation<"GET", Path>["reply"], etag: string | null}>} */
   read: (path, options = {}) =>
     exchange("GET", path, options, async response => ({ data: await readJson(response), etag: response.headers.get("ETag") })),
-  /** @type {(path: string, options?: Options) => Promise<Blob>} */
+  /** @type {<Path extends Paths<"GET">>(path: Path, options?: OptionsOf<"GET", Path>) => Promise<Blob>} */
   blob: (path, options = {}) => transfer("GET", path, options, response => response.blob()),
-  /** @type {(method: string, path: string, options?: Options) => Promise<Response>} */
-  request: (method, path, options = {}) => exchange(method, path, options, async response => response),
 };

@@ -83,7 +83,7 @@ class SessionEnded extends Error {}
 /**
  * @param {string} node
  * @param {AbortSignal} signal
- * @returns {Promise<{node: string, renewed: import("./session.js").Session}>}
+ * @returns {Promise<{node: string, renewed: Api.Session}>}
  */
 async function probe(node, signal) {
   const response = await fetch(`${node}/api/v1/session`, { ...credentialsFor(node), cache: "no-store", signal });

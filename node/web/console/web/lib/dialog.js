@@ -5,6 +5,10 @@ import { form } from "./form.js";
 import { button } from "./ui.js";
 
 /** @typedef {import("./dom.js").Child} Child */
+/**
+ * @template T
+ * @typedef {T extends void | null ? true : T} Outcome
+ */
 
 /**
  * Opens a dialog, and resolves when it has closed.
@@ -30,9 +34,10 @@ function open(title, content) {
 
 /**
  * Resolves to the result of `onSubmit` (true if it returns nothing), or to undefined if the user cancels.
- * @param {{title: string, submit: string, onSubmit: import("./form.js").FormOptions["onSubmit"], danger?: boolean}} options
+ * @template T
+ * @param {{title: string, submit: string, onSubmit: (values: import("./form.js").Values, form: HTMLFormElement) => T, danger?: boolean}} options
  * @param {Child[]} children
- * @returns {Promise<any>}
+ * @returns {Promise<Outcome<Awaited<T>> | undefined>}
  */
 export async function formDialog({ title, submit, onSubmit, danger }, ...children) {
   /** @type {Promise<unknown>} */
@@ -54,7 +59,7 @@ export async function formDialog({ title, submit, onSubmit, danger }, ...childre
     if (element.querySelector("input, select, textarea")) cancel.autofocus = false;
     return element;
   });
-  return outcome;
+  return /** @type {never} */ (outcome);
 }
 
 /**

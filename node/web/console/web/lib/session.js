@@ -1,22 +1,9 @@
 // The current login. The server enforces its rights; the console uses them only to hide controls.
 
-/**
- * @typedef {object} Session
- * @property {string} kind
- * @property {string} name
- * @property {string | null} role
- * @property {string[]} prefixes The mounts that an operator may change.
- * @property {string | null} mount The mount of a DJ.
- * @property {string} csrf_token
- * @property {string} ticket Stands in for the cookie at other nodes, for a few minutes.
- * @property {string[]} nodes The base URLs of all nodes.
- * @property {string} timezone
- * @property {string} station_name
- */
-
-/** @type {Session} */
+/** @type {Api.Session} */
 const ANONYMOUS = {
-  kind: "", name: "", role: null, prefixes: [], mount: null, csrf_token: "", ticket: "", nodes: [], timezone: "UTC", station_name: "",
+  kind: "", name: "", role: "", prefixes: [], mount: null, csrf_token: "", ticket: "", expires_ms: null,
+  nodes: [], timezone: "UTC", station_name: "",
 };
 let current = ANONYMOUS;
 
@@ -27,7 +14,7 @@ export function session() {
   return current;
 }
 
-/** @param {Session | null} next */
+/** @param {Api.Session | null} next */
 export function setSession(next) {
   current = next ?? ANONYMOUS;
   sessionEvents.dispatchEvent(new Event("change"));

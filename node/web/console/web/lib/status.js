@@ -3,42 +3,9 @@
 import { api } from "./api.js";
 import { repeat } from "./page.js";
 
-/**
- * @typedef {object} NodeInfo
- * @property {string} id
- * @property {string} name
- * @property {string} role
- * @property {string} state "ok", "drained" or "silent" (unreachable).
- * @property {number} listeners
- * @property {number} sent_bytes_per_s
- * @property {number} bwlimit_mbit_per_s 0 if there is no limit.
- * @property {number} max_clients 0 if there is no limit.
- * @property {string} version
- * @property {number} uptime_s
- * @property {number | null} heard_ms
- */
-/**
- * @typedef {object} Status
- * @property {string} domain
- * @property {string} health
- * @property {boolean} quorum
- * @property {number} can_lose
- * @property {number} voters
- * @property {string} answered_by
- * @property {string[]} problems
- * @property {string} without_majority
- * @property {string[]} rejected_sources
- * @property {NodeInfo[]} nodes
- * @property {number} listeners
- * @property {number} mounts
- * @property {number} mounts_playing
- * @property {number} mounts_impaired
- * @property {number} now_ms
- */
-
 const POLL_INTERVAL_MS = 3000;
 const events = new EventTarget();
-/** @type {Status | undefined} */
+/** @type {Api.ClusterStatus | undefined} */
 let latest;
 /** @type {unknown} */
 let failure;

@@ -158,7 +158,7 @@ class Table {
 
 /**
  * The table appears with the first call of `update`. A cell whose content is unchanged keeps its event listeners.
- * @template [Row=any]
+ * @template Row
  * @param {TableOptions<Row>} options
  * @returns {{element: HTMLElement, update: (rows: Row[]) => void}}
  */

@@ -9,17 +9,15 @@ import { toast } from "../lib/toast.js";
 import { button, card, emptyState, pageHeader } from "../lib/ui.js";
 import { banDialog } from "./parts/ban-dialog.js";
 
-/** @typedef {{network: string, user_agent: string, until_ms: number | null, reason: string, added_ms: number}} Ban */
-
 const REFRESH_MS = 15_000;
 
-/** @param {Ban} ban */
+/** @param {Api.BanInfo} ban */
 const targetOf = ban => ban.network || ban.user_agent;
 
 /** @param {import("../lib/page.js").Page} page */
 export default async function render(page) {
   const refresh = async () => bans.update(await api.all("bans", { signal: page.signal }));
-  /** @param {Ban} ban */
+  /** @param {Api.BanInfo} ban */
   const lift = async ban => {
     const query = ban.network ? { network: ban.network } : { user_agent: ban.user_agent };
     const action = () => api.delete("bans", { query });
@@ -27,7 +25,7 @@ export default async function render(page) {
     toast(`Lifted the ban on ${targetOf(ban)}.`);
     await refresh();
   };
-  /** @type {{element: HTMLElement, update: (rows: Ban[]) => void}} */
+  /** @type {{element: HTMLElement, update: (rows: Api.BanInfo[]) => void}} */
   const bans = table({
     label: "Bans",
     key: ban => `${ban.network} ${ban.user_agent}`,

@@ -14,13 +14,11 @@ import { nextSlotStat, slotList } from "./dj/slots.js";
 import { studio } from "./dj/studio.js";
 import { encoderSettings } from "./parts/encoder-settings.js";
 
-/** @typedef {import("./dj/slots.js").DjStatus} DjStatus */
-
 const REFRESH_MS = 2000;
 
 /**
  * The DJ's state and its explanation. The browser's own connection knows it sooner than the polled status.
- * @param {DjStatus} status
+ * @param {Api.DjStatus} status
  * @param {Broadcast} broadcast
  */
 function describeState(status, { state }) {
@@ -60,7 +58,7 @@ function titleForm(broadcast, refresh) {
       { hint: "Listeners see it in their players while you are on air." }));
 }
 
-/** @param {DjStatus} status */
+/** @param {Api.DjStatus} status */
 function showEncoderSettings({ mount, name, codec, listen_urls, rtmp_urls, node_url }) {
   const settings = encoderSettings({ name: mount, codec, listen_urls, rtmp_urls, node_url }, name, "");
   return showDialog("Encoder settings", h("p", { class: "muted" }, "The password is the one with which you logged in."), settings.element);
@@ -68,7 +66,7 @@ function showEncoderSettings({ mount, name, codec, listen_urls, rtmp_urls, node_
 
 /** @param {import("../lib/page.js").Page} page */
 export default async function render(page) {
-  /** @type {DjStatus} */
+  /** @type {Api.DjStatus} */
   let status = await api.get("dj", { signal: page.signal });
   const broadcast = new Broadcast();
   const [figures, playing, slots] = [h("div", { class: "stats dj-status" }), h("div"), h("div", { class: "stack" })];

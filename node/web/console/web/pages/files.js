@@ -11,11 +11,9 @@ import { toast } from "../lib/toast.js";
 import { button, card, emptyState, pageHeader } from "../lib/ui.js";
 import { filePath, isPicture, uploadDialog } from "./parts/upload.js";
 
-/** @typedef {import("./parts/upload.js").FileInfo} FileInfo */
-
 const REFRESH_MS = 5000;
 
-/** @param {FileInfo} file */
+/** @param {Api.FileInfo} file */
 function usedBy({ name, mounts, ready }) {
   if (mounts.length === 0) return h("span", { class: "muted" }, "Not in use");
   return mounts.map(mount => h("div", {}, h("a", { href: mountHref(mount) }, mount),
@@ -38,12 +36,12 @@ export default async function render(page) {
     toast(`Deleted ${name}.`);
     await refresh();
   };
-  /** @type {import("../lib/table.js").Column<FileInfo>} */
+  /** @type {import("../lib/table.js").Column<Api.FileInfo>} */
   const actions = {
     label: "Actions", actions: true,
     cell: ({ name }) => button("Delete", () => remove(name), { kind: "danger", small: true, ariaLabel: `Delete ${name}` }),
   };
-  /** @type {{element: HTMLElement, update: (rows: FileInfo[]) => void}} */
+  /** @type {{element: HTMLElement, update: (rows: Api.FileInfo[]) => void}} */
   const files = table({
     label: "Files",
     key: file => file.name,

@@ -46,7 +46,8 @@ async function renderList(page) {
 async function loadView(page, name) {
   /** @type {((mount: Mount) => void)[]} */
   const listeners = [];
-  const read = () => api.read(mountPath(name), { signal: page.signal });
+  // The API describes each nested message as nullable, but a node always sends a mount's state and settings.
+  const read = () => /** @type {Promise<{data: Mount, etag: string | null}>} */ (api.read(mountPath(name), { signal: page.signal }));
   const { data, etag } = await read();
   /** @type {MountView} */
   const view = {

@@ -11,21 +11,17 @@ import { badge, card, meter, notice, pageHeader, stat } from "../lib/ui.js";
 import { listenerChart } from "./parts/listener-chart.js";
 import { MOUNTS_REFRESH_MS, mountTable, newMountButton } from "./parts/mount-table.js";
 
-/** @typedef {import("../lib/status.js").Status} Status */
-/** @typedef {import("../lib/status.js").NodeInfo} NodeInfo */
-/** @typedef {import("./parts/mount-table.js").MountRow} MountRow */
-
 /** Further problems are behind a disclosure, so that they do not push the rest off the screen. */
 const PROBLEMS_SHOWN = 4;
 /** One failed source can impair a thousand mounts. The table of mounts lists them all. */
 const IMPAIRED_MOUNTS_NAMED = 20;
 
-/** @param {NodeInfo} node */
+/** @param {Api.NodeInfo} node */
 const isUnreachable = node => node.state === "silent";
 
 /**
  * Whether the cluster can lose a node, and what to do if it cannot.
- * @param {Status} status
+ * @param {Api.ClusterStatus} status
  * @returns {{tone: string, value: string, hint: string}}
  */
 function faultTolerance({ quorum, can_lose, voters }) {
@@ -35,7 +31,7 @@ function faultTolerance({ quorum, can_lose, voters }) {
   return { tone: "warn", value: "No spare node", hint: hint ?? "Bring back the missing nodes" };
 }
 
-/** @param {Status} status */
+/** @param {Api.ClusterStatus} status */
 function figures(status) {
   const running = status.nodes.filter(node => !isUnreachable(node));
   const bytesPerS = running.reduce((sum, node) => sum + node.sent_bytes_per_s, 0);
@@ -49,7 +45,7 @@ function figures(status) {
   ];
 }
 
-/** @param {NodeInfo} node */
+/** @param {Api.NodeInfo} node */
 function nodeLoad(node) {
   if (isUnreachable(node)) return node.heard_ms !== null && h("span", { class: "muted small" }, `Last seen ${formatDuration(node.heard_ms)} ago`);
   const bitsPerS = 8 * node.sent_bytes_per_s;
@@ -65,7 +61,7 @@ function nodeTable() {
   return table({
     label: "Nodes",
     pageSize: 6,
-    key: (/** @type {NodeInfo} */ node) => node.id,
+    key: (/** @type {Api.NodeInfo} */ node) => node.id,
     columns: [
       { label: "Node", sort: node => node.name, cell: node => [h("strong", {}, node.name), h("div", { class: "muted small" }, node.role)] },
       { label: "State", cell: node => (isUnreachable(node) ? badge("Unreachable", "bad") : node.state === "drained" ? badge("Drained", "info") : badge("Up", "ok")) },
@@ -76,8 +72,8 @@ function nodeTable() {
 }
 
 /**
- * @param {Status} status
- * @param {MountRow[]} mounts
+ * @param {Api.ClusterStatus} status
+ * @param {Api.MountRow[]} mounts
  */
 function problemNotices(status, mounts) {
   const impaired = mounts.filter(mount => mount.impaired);
@@ -114,7 +110,7 @@ export default async function render(page) {
   const { signal } = page;
   const [stats, health] = [h("div", { class: "stats" }), h("span")];
   const [mounts, nodes, problems, chart] = [mountTable(10), nodeTable(), problemCard(), listenerChart(page)];
-  /** @type {[MountRow[], unknown]} */
+  /** @type {[Api.MountRow[], unknown]} */
   let [rows] = await Promise.all([api.all("mounts", { signal }), awaitStatus(signal)]);
   if (!clusterStatus()) throw new Error(errorText(statusFailure()));
 

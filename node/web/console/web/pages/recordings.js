@@ -10,8 +10,6 @@ import { canEdit } from "../lib/session.js";
 import { button, card, emptyState, linkButton, notice, pageHeader } from "../lib/ui.js";
 import { dayView, storedRanges } from "./recordings/day.js";
 
-/** @typedef {import("./recordings/day.js").Listing} Listing */
-
 const REFRESH_MS = 10_000;
 
 /** @param {number} ms */
@@ -20,7 +18,7 @@ const dateOf = ms => toLocalInput(ms).slice(0, 10);
 /**
  * Explains why a day has no audio, and offers the next step.
  * @param {string} mount
- * @param {Listing} all The listing without a time range.
+ * @param {Api.ListRecordingsReply} all The listing without a time range.
  * @param {(date: string) => unknown} showDate
  */
 function nothingStored(mount, { spans, keep_s: keepS, warnings }, showDate) {
@@ -56,7 +54,7 @@ export default async function render(page) {
     pending = new AbortController();
     const signal = AbortSignal.any([page.signal, pending.signal]);
     const day = { from_ms: fromLocalInput(date.value), until_ms: fromLocalInput(addDays(date.value, 1)) };
-    /** @type {(query: Partial<typeof day>) => Promise<Listing>} */
+    /** @type {(query: Partial<typeof day>) => Promise<Api.ListRecordingsReply>} */
     const list = query => api.get(mountPath(mount, "recordings"), { query, signal });
     /** @type {ReturnType<typeof dayView> | undefined} */
     let view;

@@ -10,18 +10,16 @@ import { badge, button, card, emptyState, pageHeader } from "../lib/ui.js";
 import { addSlot, editSlot } from "./schedule/dialogs.js";
 import { weekGrid } from "./schedule/grid.js";
 
-/** @typedef {import("./schedule/slots.js").Dj} Dj */
-
 const REFRESH_MS = 5000;
 const DEFAULT_HOUR = 20;
 
-/** @param {Dj} dj */
+/** @param {Api.Dj} dj */
 function dates({ from_ms: fromMs, until_ms: untilMs }) {
   if (untilMs !== null && untilMs <= Date.now()) return badge(`Ended ${formatDateTime(untilMs)}`, "warn");
   return [fromMs !== null && `from ${formatDateTime(fromMs)}`, untilMs !== null && `until ${formatDateTime(untilMs)}`].filter(Boolean).join(" ") || "No end date";
 }
 
-/** @param {Dj} dj */
+/** @param {Api.Dj} dj */
 function slotList({ slots }) {
   if (slots.length === 0) return h("span", { class: "muted" }, "None: may send at any time");
   return h("div", { class: "schedule-list" }, slots.map(slot => h("span", {}, slot)));
@@ -29,7 +27,7 @@ function slotList({ slots }) {
 
 /** @param {((dj: string) => unknown) | null} add */
 function djTable(add) {
-  /** @type {import("../lib/table.js").Column<Dj>[]} */
+  /** @type {import("../lib/table.js").Column<Api.Dj>[]} */
   const columns = [
     { label: "DJ", cell: dj => [h("strong", {}, dj.name), " ", dj.on_air && badge("On air", "ok")] },
     { label: "Slots", wide: true, cell: dj => slotList(dj) },
@@ -46,7 +44,7 @@ function djTable(add) {
  */
 async function mountSchedule(mount, page) {
   const { signal } = page;
-  /** @type {Dj[]} */
+  /** @type {Api.Dj[]} */
   let djs = [];
   /** @param {Promise<boolean>} dialog */
   const refreshAfter = async dialog => await dialog && refresh().catch(() => page.reload());

@@ -30,7 +30,7 @@ export function move() {
   const target = nodeBase() + location.hash;
   if (target === lastMove.target && performance.now() - lastMove.atMs < MOVE_TIMEOUT_MS) return;
   lastMove = { target, atMs: performance.now() };
-  const [ticket, next] = [session().ticket, location.hash.slice(1) || "/"].map(encodeURIComponent);
+  const [ticket, next] = [session().ticket ?? "", location.hash.slice(1) || "/"].map(encodeURIComponent);
   leaveFor(`${nodeBase()}/admin/#ticket=${ticket}&next=${next}`);
 }
 

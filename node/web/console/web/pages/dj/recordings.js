@@ -10,8 +10,6 @@ import { button, card, emptyState, notice } from "../../lib/ui.js";
 import { Player } from "../recordings/player.js";
 import { formatSecond } from "../recordings/timeline.js";
 
-/** @typedef {{from_ms: number, until_ms: number, recorded_ms: number}} Show */
-
 const REFRESH_MS = 60_000;
 const AUDIO_PATH = "dj/recordings/audio";
 const MINUTE_MS = 60_000;
@@ -37,7 +35,7 @@ function showPlayer(signal) {
   position.addEventListener("input", () => update());
   position.addEventListener("change", resume);
   const element = h("div", { class: "row dj-player", hidden: true }, toggle, clock, position, player.elements);
-  /** @param {Show} show */
+  /** @param {Api.RecordedShow} show */
   const play = show => {
     Object.assign(position, { min: show.from_ms, max: show.until_ms });
     element.hidden = false;
@@ -49,7 +47,7 @@ function showPlayer(signal) {
 
 /**
  * Offers the whole show, and lets the DJ choose a part of it.
- * @param {Show} show
+ * @param {Api.RecordedShow} show
  * @param {AbortSignal} signal
  */
 function download(show, signal) {
@@ -69,11 +67,11 @@ function download(show, signal) {
 /** @param {import("../../lib/page.js").Page} page */
 export function recordings({ signal, every }) {
   const [player, problem] = [showPlayer(signal), h("div")];
-  /** @type {Map<number, Show>} */
+  /** @type {Map<number, Api.RecordedShow>} */
   let shows = new Map();
-  /** A show that is on air grows, so its end is looked up at the click. @param {Show} show */
+  /** A show that is on air grows, so its end is looked up at the click. @param {Api.RecordedShow} show */
   const latest = show => shows.get(show.from_ms) ?? show;
-  /** @param {Show} show */
+  /** @param {Api.RecordedShow} show */
   const actions = show => h("div", { class: "row" },
     button("Play", () => player.play(latest(show)), { icon: "play", small: true, ariaLabel: `Play the show of ${formatDateTime(show.from_ms)}` }),
     button("Download", () => download(latest(show), signal),
@@ -81,7 +79,7 @@ export function recordings({ signal, every }) {
   const list = table({
     label: "Your recordings",
     columns: [
-      { label: "Started", cell: (/** @type {Show} */ show) => formatDateTime(show.from_ms) },
+      { label: "Started", cell: (/** @type {Api.RecordedShow} */ show) => formatDateTime(show.from_ms) },
       { label: "Length", cell: show => formatDuration(show.recorded_ms) },
       { label: "Actions", cell: actions, actions: true },
     ],
@@ -92,7 +90,7 @@ export function recordings({ signal, every }) {
   // A failure here must not keep the DJ from going on air, so it stays inside the card.
   const refresh = async () => {
     try {
-      /** @type {Show[]} */
+      /** @type {Api.RecordedShow[]} */
       const items = await api.all("dj/recordings", { signal });
       shows = new Map(items.map(show => [show.from_ms, show]));
       list.update(items);

@@ -4,26 +4,6 @@ import { h } from "../../lib/dom.js";
 import { formatDate, formatDateTime, formatDuration, formatTime } from "../../lib/format.js";
 import { badge, stat } from "../../lib/ui.js";
 
-/** @typedef {{from_ms: number, until_ms: number | null}} Period `from_ms` is 0 if the period has no start. */
-/**
- * The response of GET /api/v1/dj.
- * @typedef {object} DjStatus
- * @property {string} mount
- * @property {string} name
- * @property {string} timezone
- * @property {number} now_ms
- * @property {boolean} on_air
- * @property {boolean} may_send
- * @property {boolean} may_connect
- * @property {number} listeners
- * @property {string} title
- * @property {Period[]} next_slots
- * @property {string} codec
- * @property {string[]} [rtmp_urls]
- * @property {string[]} listen_urls
- * @property {string} node_url
- */
-
 const SHOWN_MAX = 5;
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
@@ -31,21 +11,21 @@ const DAY_MS = 24 * 60 * MINUTE_MS;
 /** @param {number} durationMs */
 const inMinutes = durationMs => formatDuration(Math.ceil(durationMs / MINUTE_MS) * MINUTE_MS);
 
-/** @param {Period} period */
+/** @param {Api.DjPeriod} period */
 function describe({ from_ms, until_ms }) {
   if (until_ms === null) return `From ${formatDateTime(from_ms)}`;
   if (!from_ms) return `Until ${formatDateTime(until_ms)}`;
   return `${formatDate(from_ms)}, ${formatTime(from_ms)} to ${until_ms - from_ms < DAY_MS ? formatTime(until_ms) : formatDateTime(until_ms)}`;
 }
 
-/** @param {DjStatus} status */
+/** @param {Api.DjStatus} status */
 export function nextSlotStat({ next_slots: [next], now_ms, may_send }) {
   if (next && next.from_ms > now_ms) return stat("Next slot in", inMinutes(next.from_ms - now_ms), formatDateTime(next.from_ms));
   if (next?.until_ms) return stat("Slot ends in", inMinutes(next.until_ms - now_ms), formatDateTime(next.until_ms));
   return stat("Next slot", may_send ? "Any time" : "None");
 }
 
-/** @param {DjStatus} status */
+/** @param {Api.DjStatus} status */
 export function slotList({ next_slots, now_ms, may_send, timezone }) {
   if (!next_slots.length) {
     return h("p", { class: "muted" }, may_send ? "You have no fixed slots, and can go on air at any time." : "You have no more slots. Ask the station for one.");

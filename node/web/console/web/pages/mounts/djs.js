@@ -13,7 +13,6 @@ import { encoderSettings } from "../parts/encoder-settings.js";
 
 /** @typedef {import("./mount.js").Mount} Mount */
 /** @typedef {import("../../lib/form.js").Values} Values */
-/** @typedef {{name: string, priority: number, from_ms: number | null, until_ms: number | null, slots: string[], on_air: boolean}} Dj */
 
 const REFRESH_MS = 5000;
 /** A new DJ takes over from the mount's own encoder, which has priority 0. */
@@ -22,7 +21,7 @@ const PRIORITY_DEFAULT = 10;
 /** @param {number | null | undefined} ms */
 const timeValue = ms => (ms ? toLocalInput(ms) : "");
 
-/** @param {Dj} [dj] */
+/** @param {Api.Dj} [dj] */
 function djFields(dj) {
   return [
     field("Weekly slots (optional)", textarea("slots", { value: dj?.slots.join("\n"), rows: 2, placeholder: "Tue 20:00-22:00" }),
@@ -37,7 +36,7 @@ function djFields(dj) {
 
 /**
  * @param {Values} values
- * @param {Dj} [dj] Its times are left alone unless they were edited, because the form drops their seconds.
+ * @param {Api.Dj} [dj] Its times are left alone unless they were edited, because the form drops their seconds.
  */
 function djBody({ slots, priority, from, until }, dj) {
   /** @type {(text: string, stored: number | null | undefined) => number | undefined} */
@@ -92,7 +91,7 @@ async function remove(mount, name) {
   if (await confirmDialog({ title: `Delete ${name}?`, text, confirm: "Delete DJ", action })) toast(`Deleted ${name}.`);
 }
 
-/** @param {Dj} dj */
+/** @param {Api.Dj} dj */
 function times({ slots, from_ms, until_ms }) {
   const period = [from_ms && `from ${formatDateTime(from_ms)}`, until_ms && `until ${formatDateTime(until_ms)}`].filter(Boolean).join(" ");
   return [h("div", {}, slots.join(", ") || "Any time"), period && h("div", { class: "muted small" }, period)];
@@ -102,7 +101,7 @@ function times({ slots, from_ms, until_ms }) {
 export async function djsTab(view) {
   const { page, mount: { name: mount } } = view;
   const refresh = async () => djs.update(await api.all(mountPath(mount, "djs"), { signal: page.signal }));
-  /** @type {import("../../lib/table.js").Column<Dj>} */
+  /** @type {import("../../lib/table.js").Column<Api.Dj>} */
   const actions = {
     label: "Actions", actions: true,
     cell: ({ name }) => h("div", { class: "row" },
@@ -110,7 +109,7 @@ export async function djsTab(view) {
       button("Edit", () => edit(mount, name).then(refresh), { small: true, ariaLabel: `Edit ${name}` }),
       button("Delete", () => remove(mount, name).then(refresh), { small: true, kind: "danger", ariaLabel: `Delete ${name}` })),
   };
-  /** @type {{element: HTMLElement, update: (rows: Dj[]) => void}} */
+  /** @type {{element: HTMLElement, update: (rows: Api.Dj[]) => void}} */
   const djs = table({
     label: "DJs",
     key: dj => dj.name,

@@ -102,7 +102,7 @@ export async function fallbackTab(view) {
       text: `If the source stops, listeners hear nothing and are then disconnected. ${mayEdit ? "Add" : "An operator can add"} a file, another mount or silence.`,
     }),
   });
-  view.watch(({ settings }) => list.update([...new Set(/** @type {string[]} */ (settings.fallback))].map((entry, index) => ({ entry, position: index + 1 }))));
+  view.watch(({ settings }) => list.update([...new Set(settings.fallback)].map((entry, index) => ({ entry, position: index + 1 }))));
   return [card({
     title: "Fallback",
     description: "While the mount has no source, listeners hear the first entry that has audio.",

@@ -13,7 +13,6 @@ import { button, card, copyField, emptyState, linkButton, showError } from "../.
 import { banDialog } from "../parts/ban-dialog.js";
 
 /** @typedef {import("./mount.js").MountView} MountView */
-/** @typedef {{id: string, ip: string, user_agent: string, connected_s: number, node: string}} Listener */
 
 const REFRESH_MS = 5000;
 /** A mount can have too many listeners to load, so the node searches them. */
@@ -22,7 +21,7 @@ const SEARCH_DELAY_MS = 250;
 
 /**
  * @param {string} mount
- * @param {Listener} listener
+ * @param {Api.Listener} listener
  */
 async function kick(mount, { id, ip }) {
   try {
@@ -51,7 +50,7 @@ async function connectedCard({ page, mount: { name } }) {
     const cut = total > items.length ? `. The list shows the ${formatNumber(items.length)} longest connections; search for others` : "";
     setText(count, `${plural(total, "listener")}${q ? " found" : ""}${cut}`);
   };
-  /** @type {{element: HTMLElement, update: (rows: Listener[]) => void}} */
+  /** @type {{element: HTMLElement, update: (rows: Api.Listener[]) => void}} */
   const listeners = table({
     label: "Listeners",
     key: listener => listener.id,
@@ -106,7 +105,7 @@ async function accountsCard(view) {
     title: `Delete ${name}?`, text: "The account's password stops working.", confirm: "Delete account",
     action: () => api.delete(mountPath(mount, "accounts", name)),
   });
-  /** @type {{element: HTMLElement, update: (rows: {name: string}[]) => void}} */
+  /** @type {{element: HTMLElement, update: (rows: Api.ListenerInfo[]) => void}} */
   const accounts = table({
     label: "Listener accounts",
     pageSize: 10,

@@ -16,7 +16,6 @@ import { needsEncoder } from "./mount.js";
 
 /** @typedef {import("./mount.js").Mount} Mount */
 /** @typedef {import("./mount.js").MountView} MountView */
-/** @typedef {{start_ms: number, text: string, dj: string, listeners: number | null}} Play */
 
 const PLAYER_SCRIPT = "/static/player.js";
 const PLAYS_SHOWN = 10;
@@ -66,7 +65,7 @@ function sourceFacts({ playing, title, listeners, codec, bitrate_bits_per_s, ori
   ]);
 }
 
-/** @param {import("./mount.js").Playing} playing */
+/** @param {Api.Playing} playing */
 function hasEncoder({ kind }) {
   return kind === "source" || kind === "dj";
 }
@@ -98,7 +97,7 @@ function recentTitles({ page, mount }) {
   const failure = h("div");
   const plays = table({
     label: "Recent titles",
-    key: (/** @type {Play} */ play) => `${play.start_ms} ${play.text}`,
+    key: (/** @type {Api.PlayInfo} */ play) => `${play.start_ms} ${play.text}`,
     columns: [
       { label: "Title", cell: play => play.text },
       { label: "DJ", cell: play => play.dj },

@@ -5,20 +5,7 @@ import { checkbox, field, input, select, textarea } from "../../lib/form.js";
 import { isOwner } from "../../lib/session.js";
 
 /**
- * @typedef {object} Setting
- * @property {string} name
- * @property {string} field
- * @property {string} kind
- * @property {string} help
- * @property {string | null} [default]
- * @property {string | null} [limits]
- * @property {string | null} [placeholder]
- * @property {number | null} [min]
- * @property {number | null} [max]
- * @property {string[]} [choices]
- * @property {boolean} [required]
- * @property {boolean} [clearable]
- * @property {Setting[]} [members]
+ * @typedef {Pick<Api.MountSetting, "name" | "field" | "kind" | "help"> & Partial<Api.MountSetting>} Setting
  */
 /**
  * @typedef {object} Editor

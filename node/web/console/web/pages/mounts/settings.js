@@ -32,7 +32,7 @@ const SECTIONS = Object.entries({
  * @param {Mount} mount
  * @param {Setting} setting
  */
-const storedValue = (mount, setting) => (setting === USERNAME ? mount.username : mount.settings[setting.field]);
+const storedValue = (mount, setting) => (setting === USERNAME ? mount.username : mount.settings[/** @type {keyof Api.MountSettings} */ (setting.field)]);
 /** @type {(first: unknown, second: unknown) => boolean} */
 const isSame = (first, second) => JSON.stringify(first) === JSON.stringify(second);
 

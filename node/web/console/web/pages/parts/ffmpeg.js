@@ -4,14 +4,7 @@ import { urlPath } from "../../lib/page.js";
 
 /**
  * The fields of a mount that determine an encoder's settings.
- * @typedef {object} Mount
- * @property {string} name
- * @property {string} codec The format on air, or "".
- * @property {string[]} listen_urls
- * @property {string[]} [rtmp_urls] Empty if no node accepts RTMP.
- * @property {string} [node_url]
- * @property {string} [username]
- * @property {Record<string, any>} [settings]
+ * @typedef {Pick<Api.MountInfo, "name" | "codec" | "listen_urls"> & Partial<Api.MountInfo>} Mount
  */
 
 /** @type {Record<string, {label: string, encoder: string, container?: string}>} */

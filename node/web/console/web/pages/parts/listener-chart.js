@@ -6,12 +6,10 @@ import { h, patch } from "../../lib/dom.js";
 import { formatNumber } from "../../lib/format.js";
 import { card, notice } from "../../lib/ui.js";
 
-/** @typedef {{from_ms: number, average_listeners: number, peak_listeners: number | null, listened_ms: number}} StatsRow */
-
 const REFRESH_MS = 60_000;
 const HOUR_MS = 3_600_000;
 
-/** @param {StatsRow | null} total */
+/** @param {Api.StatsRow | null} total */
 function summary(total) {
   if (!total?.listened_ms) return "No listening has been recorded yet. The chart fills in as people tune in.";
   const hours = formatNumber(total.listened_ms / HOUR_MS, total.listened_ms < 10 * HOUR_MS ? 1 : 0);
@@ -28,7 +26,6 @@ export function listenerChart(page, mount) {
   const [description, warnings] = [h("span", {}, "Loading…"), h("div", { class: "notices" })];
   const refresh = async () => {
     try {
-      /** @type {{rows: StatsRow[], total: StatsRow | null, coverage: {warnings: string[]} | null}} */
       const { rows, total, coverage } = await api.get("stats", { query: { mount, by: "hour" }, signal: page.signal });
       chart.update({
         series: [

@@ -7,21 +7,6 @@ import { canCreateMounts } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { badge, emptyState, linkButton } from "../../lib/ui.js";
 
-/**
- * @typedef {object} MountRow
- * @property {string} name
- * @property {string} stream_name
- * @property {string} title
- * @property {number} listeners
- * @property {string} playing
- * @property {string} playing_name
- * @property {boolean} impaired
- * @property {string} reason
- * @property {string} origin
- * @property {string} codec
- * @property {number} bitrate_bits_per_s
- */
-
 export const MOUNTS_REFRESH_MS = 3000;
 
 /**
@@ -63,7 +48,7 @@ export function newMountButton() {
  */
 const twoLines = (first, second) => [h("div", {}, first), second && h("div", { class: "muted small" }, second)];
 
-/** Mounts with a problem come first, and idle mounts last. @param {MountRow} row */
+/** Mounts with a problem come first, and idle mounts last. @param {Api.MountRow} row */
 const rank = row => (row.impaired ? 0 : row.playing === "nothing" ? 2 : 1);
 
 /** @param {number} pageSize */
@@ -71,7 +56,7 @@ export function mountTable(pageSize) {
   const mounts = table({
     label: "Mounts",
     pageSize,
-    key: (/** @type {MountRow} */ row) => row.name,
+    key: (/** @type {Api.MountRow} */ row) => row.name,
     search: row => `${row.name} ${row.stream_name} ${row.title} ${row.playing_name}`,
     columns: [
       { label: "Mount", sort: row => row.name, cell: row => twoLines(h("a", { href: mountHref(row.name) }, row.name), row.stream_name) },
@@ -95,5 +80,5 @@ export function mountTable(pageSize) {
     }),
   });
   // The order ignores listener counts, so that rows do not move under the pointer.
-  return { element: mounts.element, update: (/** @type {MountRow[]} */ rows) => mounts.update(rows.toSorted((a, b) => rank(a) - rank(b))) };
+  return { element: mounts.element, update: (/** @type {Api.MountRow[]} */ rows) => mounts.update(rows.toSorted((a, b) => rank(a) - rank(b))) };
 }

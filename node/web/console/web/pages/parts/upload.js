@@ -1,18 +1,16 @@
 // The dialog that uploads a file.
 
-import { api } from "../../lib/api.js";
+import { api, apiPath } from "../../lib/api.js";
 import { formDialog } from "../../lib/dialog.js";
 import { h, setText } from "../../lib/dom.js";
 import { checkbox, field, input } from "../../lib/form.js";
 import { formatBytes } from "../../lib/format.js";
 
-/** @typedef {{name: string, bytes: number, mounts: string[], ready: string[]}} FileInfo */
-
 /** The node enforces this limit. Checking it here saves an upload that would fail. */
 const FILE_BYTES_MAX = 64 << 20;
 
 /** @param {string} name */
-export const filePath = name => `files/${encodeURIComponent(name)}`;
+export const filePath = name => apiPath("files", name);
 /** @param {string} name */
 export const isPicture = name => /\.(png|jpe?g|webp)$/i.test(name);
 
@@ -20,7 +18,7 @@ export const isPicture = name => /\.(png|jpe?g|webp)$/i.test(name);
  * Resolves to the uploaded file, or to undefined if the user cancels.
  * @param {string} title
  * @param {{pictures: boolean}} options Whether covers are offered as well as audio.
- * @returns {Promise<FileInfo | undefined>}
+ * @returns {Promise<Api.FileInfo | undefined>}
  */
 export function uploadDialog(title, { pictures }) {
   const media = "audio/*,.mp3,.aac,.m4a,.ogg,.opus,.flac,.webm,.wav,.aiff,.mp4,.mkv,.ts";

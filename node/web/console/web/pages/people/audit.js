@@ -6,8 +6,6 @@ import { formatDateTime } from "../../lib/format.js";
 import { table } from "../../lib/table.js";
 import { button, card, emptyState } from "../../lib/ui.js";
 
-/** @typedef {{seq: number, at_ms: number, who: string, from: string, action: string, target: string, old: string, new: string}} Entry */
-
 const HOOKS_KEY = "autoradio/cluster/hooks";
 
 /**
@@ -18,7 +16,7 @@ function value(label, text) {
   return text && [h("dt", {}, label), h("dd", { class: "mono" }, text)];
 }
 
-/** @param {Entry} entry */
+/** @param {Api.AuditEntry} entry */
 function change(entry) {
   // The log describes the webhooks only as a stored key, because their URLs may be secret.
   if (entry.target === HOOKS_KEY) return h("strong", {}, "Webhooks changed");
@@ -30,7 +28,7 @@ function change(entry) {
 
 /** @param {import("../../lib/page.js").Page} page */
 export async function auditTab({ signal }) {
-  /** @type {import("../../lib/table.js").Column<Entry>[]} */
+  /** @type {import("../../lib/table.js").Column<Api.AuditEntry>[]} */
   const columns = [
     { label: "Change", cell: entry => h("div", { class: "people-text" }, change(entry)) },
     { label: "By", cell: entry => [h("div", { class: "people-text" }, entry.who), h("div", { class: "small muted people-text" }, entry.from)] },

@@ -1,6 +1,6 @@
 // The tokens with which programs use the HTTP API.
 
-import { api } from "../../lib/api.js";
+import { api, apiPath } from "../../lib/api.js";
 import { confirmDialog, formDialog, showDialog } from "../../lib/dialog.js";
 import { h } from "../../lib/dom.js";
 import { field, input, select } from "../../lib/form.js";
@@ -10,16 +10,6 @@ import { toast } from "../../lib/toast.js";
 import { button, card, copyField, emptyState } from "../../lib/ui.js";
 import { roleBadges, roleFields } from "./roles.js";
 
-/**
- * @typedef {object} Token
- * @property {string} id
- * @property {string} name
- * @property {string} role
- * @property {string} prefix
- * @property {string} created_by
- * @property {number} created_ms
- * @property {number} expires_ms 0 if the token never expires.
- */
 /** @typedef {() => Promise<void>} Refresh */
 
 const REFRESH_MS = 10_000;
@@ -29,8 +19,7 @@ const LIFETIMES = [["0", "Never"], ["7", "After 7 days"], ["30", "After 30 days"
 /** @param {Refresh} refresh */
 async function createToken(refresh) {
   /** @param {Record<string, string>} values */
-  const onSubmit = ({ days, ...values }) => api.post("api-tokens", { ...values, valid_s: Number(days) * DAY_S });
-  /** @type {{token: string} | undefined} */
+  const onSubmit = ({ days, role, ...values }) => api.post("api-tokens", { ...values, role, valid_s: Number(days) * DAY_S });
   const created = await formDialog({ title: "Create an API token", submit: "Create token", onSubmit },
     field("Name", input("name", { required: true, maxlength: 64 }), { hint: "The program that uses the token. The audit log shows this name." }),
     roleFields(),
@@ -45,12 +34,12 @@ async function createToken(refresh) {
 }
 
 /**
- * @param {Token} token
+ * @param {Api.ApiTokenInfo} token
  * @param {Refresh} refresh
  */
 async function revokeToken({ id, name }, refresh) {
   const text = "Programs that use this token will lose access at once. This cannot be undone.";
-  const action = () => api.delete(`api-tokens/${id}`);
+  const action = () => api.delete(apiPath("api-tokens", id));
   if (!await confirmDialog({ title: `Revoke ${name || id}?`, text, confirm: "Revoke token", action })) return;
   toast(`Revoked ${name || id}.`);
   await refresh();
@@ -58,7 +47,7 @@ async function revokeToken({ id, name }, refresh) {
 
 /** @param {Refresh} refresh */
 function tokensTable(refresh) {
-  /** @type {import("../../lib/table.js").Column<Token>[]} */
+  /** @type {import("../../lib/table.js").Column<Api.ApiTokenInfo>[]} */
   const columns = [
     {
       label: "Name", sort: token => token.name,

@@ -1,6 +1,6 @@
 // The users, and whether port 2379 requires a login.
 
-import { api, errorText } from "../../lib/api.js";
+import { api, apiPath, errorText } from "../../lib/api.js";
 import { confirmDialog, formDialog, showDialog } from "../../lib/dialog.js";
 import { h, patch } from "../../lib/dom.js";
 import { field, input } from "../../lib/form.js";
@@ -10,21 +10,17 @@ import { toast } from "../../lib/toast.js";
 import { badge, button, card, copyField, emptyState } from "../../lib/ui.js";
 import { roleBadges, roleFields } from "./roles.js";
 
-/** @typedef {{name: string, roles: string[], prefixes: string[], password: boolean}} User */
-/** @typedef {{user: User, password: string}} Credentials */
 /** @typedef {() => Promise<void>} Refresh */
 
 const REFRESH_MS = 10_000;
 
-/** @param {string} name */
-const userPath = name => `users/${encodeURIComponent(name)}`;
 
 /** @param {string} name */
 const isMe = name => session().kind === "user" && session().name === name;
 
 /**
  * @param {string} title
- * @param {Credentials} credentials
+ * @param {Api.UserWithPassword} credentials
  */
 function showPassword(title, { user, password }) {
   return showDialog(title,
@@ -34,8 +30,8 @@ function showPassword(title, { user, password }) {
 
 /** @param {Refresh} refresh */
 async function addUser(refresh) {
-  /** @type {Credentials | undefined} */
-  const added = await formDialog({ title: "Add a user", submit: "Add user", onSubmit: values => api.post("users", values) },
+  /** @type {Api.UserWithPassword | undefined} */
+  const added = await formDialog({ title: "Add a user", submit: "Add user", onSubmit: ({ name, role, prefix }) => api.post("users", { name, role, prefix }) },
     field("User name", input("name", { required: true, maxlength: 64, spellcheck: "false" }), { hint: "No spaces or colons. The password is generated." }),
     roleFields());
   if (added) await Promise.all([showPassword("User added", added), refresh()]);
@@ -45,8 +41,8 @@ async function addUser(refresh) {
 async function resetPassword(name) {
   const isOwn = isMe(name);
   const text = `The old password will stop working, and ${isOwn ? "your other sessions" : "their sessions"} will end.`;
-  const onSubmit = () => api.post(`${userPath(name)}/password`);
-  /** @type {Credentials | undefined} */
+  const onSubmit = () => api.post(apiPath("users", name, "password"));
+  /** @type {Api.UserWithPassword | undefined} */
   const reset = await formDialog({ title: `Reset the password of ${name}?`, submit: "Reset password", danger: true, onSubmit }, h("p", {}, text));
   if (!reset) return;
   // The reset ended this session too. Without a new one, the login page would replace the dialog with the password.
@@ -62,7 +58,7 @@ async function deleteUser(name, refresh) {
   const text = isMe(name)
     ? "This is your own account, so you will be logged out. To get back in, run radioctl console on a node."
     : "They will be logged out everywhere. API tokens that they created keep working.";
-  if (!await confirmDialog({ title: `Delete ${name}?`, text, confirm: "Delete user", action: () => api.delete(userPath(name)) })) return;
+  if (!await confirmDialog({ title: `Delete ${name}?`, text, confirm: "Delete user", action: () => api.delete(apiPath("users", name)) })) return;
   toast(`Deleted ${name}.`);
   await refresh();
 }
@@ -82,7 +78,7 @@ async function setAuth(enabled, refresh) {
 
 /** @param {Refresh} refresh */
 function usersTable(refresh) {
-  /** @type {import("../../lib/table.js").Column<User>[]} */
+  /** @type {import("../../lib/table.js").Column<Api.UserInfo>[]} */
   const columns = [
     { label: "Name", wide: true, sort: user => user.name, cell: user => [h("strong", {}, user.name), isMe(user.name) && h("span", { class: "muted" }, " (you)")] },
     { label: "Role", sort: user => user.roles.join(), cell: user => roleBadges(user.roles, user.prefixes) },

@@ -12,15 +12,13 @@ import { Player } from "./player.js";
 import { Timeline, formatSecond } from "./timeline.js";
 
 /** @typedef {import("./player.js").Range} Range */
-/** @typedef {import("./timeline.js").Show} Show */
-/** @typedef {{spans: Range[], gaps: Range[], shows: Show[], warnings: string[], keep_s: number}} Listing */
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 
 /**
  * Cuts spans to the day, and joins those that differ only in the nodes that store them.
- * @param {Listing} listing
+ * @param {Api.ListRecordingsReply} listing
  * @param {Range} day
  */
 export function storedRanges({ spans, gaps }, day) {
@@ -68,12 +66,12 @@ function downloadCard(mount, stored) {
 /**
  * @param {string} mount
  * @param {Player | null} player Null if the user may not hear the audio.
- * @param {(fromMs: number) => Show | undefined} find Returns the latest state of a show, which grows while it is on air.
+ * @param {(fromMs: number) => Api.RecordedShow | undefined} find Returns the latest state of a show, which grows while it is on air.
  */
 function showTable(mount, player, find) {
-  /** @param {Show} show */
+  /** @param {Api.RecordedShow} show */
   const name = show => show.dj || "Station's own source";
-  /** @param {Show} show */
+  /** @param {Api.RecordedShow} show */
   const actions = show => {
     const latest = () => find(show.from_ms) ?? show;
     const label = `${name(show)} at ${formatTime(show.from_ms)}`;
@@ -81,7 +79,7 @@ function showTable(mount, player, find) {
       button("Play", () => player?.play(show.from_ms, latest().until_ms), { small: true, icon: "play", ariaLabel: `Play ${label}` }),
       button("Download", () => download(mount, latest()), { small: true, icon: "download", ariaLabel: `Download ${label}` }));
   };
-  /** @type {import("../../lib/table.js").Column<Show>[]} */
+  /** @type {import("../../lib/table.js").Column<Api.RecordedShow>[]} */
   const columns = [
     { label: "Show", wide: true, cell: show => h("strong", {}, name(show)) },
     { label: "Time", cell: show => `${formatTime(show.from_ms)}–${formatTime(show.until_ms)}` },
@@ -94,9 +92,9 @@ function showTable(mount, player, find) {
 /**
  * @param {string} mount
  * @param {Range} day
- * @param {Listing} first Has audio within `day`.
+ * @param {Api.ListRecordingsReply} first Has audio within `day`.
  * @param {AbortSignal} signal
- * @returns {{element: HTMLElement, update: (listing: Listing) => void}}
+ * @returns {{element: HTMLElement, update: (listing: Api.ListRecordingsReply) => void}}
  */
 export function dayView(mount, day, first, signal) {
   let listing = first;
@@ -126,7 +124,7 @@ export function dayView(mount, day, first, signal) {
     patch(toggle, icon(player.isPlaying ? "stop" : "play"), player.isPlaying ? "Stop" : "Play");
   }
 
-  /** @param {Listing} latest */
+  /** @param {Api.ListRecordingsReply} latest */
   function update(latest) {
     const spans = storedRanges(latest, day);
     if (spans.length === 0) return;

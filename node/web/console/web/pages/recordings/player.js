@@ -32,7 +32,7 @@ export class Player {
   #onChange;
 
   /**
-   * @param {string} path The API route that serves the audio.
+   * @param {"dj/recordings/audio" | "mounts/{}/recordings/audio"} path The API route that serves the audio.
    * @param {AbortSignal} signal
    * @param {(timeMs?: number) => void} onChange Reports progress, and that playback has started or stopped.
    */

@@ -4,7 +4,6 @@ import { h, patch } from "../../lib/dom.js";
 import { formatTime, zonedParts } from "../../lib/format.js";
 
 /** @typedef {import("./player.js").Range} Range */
-/** @typedef {Range & {dj: string, recorded_ms: number}} Show */
 
 const MINUTE_MS = 60_000;
 const TICKS_MAX = 8;
@@ -69,7 +68,7 @@ export class Timeline {
   /**
    * @param {Range} period
    * @param {Range[]} spans
-   * @param {Show[]} shows
+   * @param {Api.RecordedShow[]} shows
    */
   update(period, spans, shows) {
     Object.assign(this.#slider, { min: period.from_ms, max: period.until_ms });

@@ -9,8 +9,6 @@ import { toast } from "../../lib/toast.js";
 import { encoderSettings, passwordNotice } from "../parts/encoder-settings.js";
 import { DAYS, clockOf, formatSlot, parseSlot } from "./slots.js";
 
-/** @typedef {import("./slots.js").Dj} Dj */
-
 const DAY_CHOICES = DAYS.map((name, day) => [String(day), name]);
 const NEW_SLOT_HOURS = 2;
 /** The same as on the mount's page. A DJ with a lower priority than others would stay off air in their own slot. */
@@ -43,7 +41,7 @@ function timeFields(start, end) {
 
 /**
  * Chooses one of the DJs, or names a new one.
- * @param {Dj[]} djs
+ * @param {Api.Dj[]} djs
  * @param {string | undefined} selected
  */
 function djFields(djs, selected) {
@@ -62,7 +60,7 @@ function djFields(djs, selected) {
 
 /**
  * @param {string} mount
- * @param {Dj[]} djs
+ * @param {Api.Dj[]} djs
  * @param {{day: number, hour: number, dj?: string}} preset
  */
 export async function addSlot(mount, djs, { day, hour, dj }) {
@@ -81,7 +79,7 @@ export async function addSlot(mount, djs, { day, hour, dj }) {
     h("fieldset", {}, h("legend", {}, "Days"),
       h("div", { class: "schedule-days" }, DAYS.map((name, index) => checkbox(`day${index}`, name, { checked: index === day })))),
     timeFields(clockOf(hour * 60), clockOf((hour + NEW_SLOT_HOURS) % 24 * 60)));
-  if (result?.password) {
+  if (typeof result === "object") {
     await showDialog(`Settings for ${result.dj.name}`, passwordNotice(), encoderSettings(result.mountInfo, result.dj.name, result.password).element);
   } else if (result) {
     toast("Slot added.");
@@ -90,7 +88,7 @@ export async function addSlot(mount, djs, { day, hour, dj }) {
 }
 
 /**
- * @param {Dj} dj
+ * @param {Api.Dj} dj
  * @param {string} text
  */
 export async function editSlot(dj, text) {

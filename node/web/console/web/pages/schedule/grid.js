@@ -4,7 +4,6 @@ import { h, patch } from "../../lib/dom.js";
 import { zonedParts } from "../../lib/format.js";
 import { DAYS, DAY_MINUTES, blocksByDay, clockOf } from "./slots.js";
 
-/** @typedef {import("./slots.js").Dj} Dj */
 /** @typedef {{add: (day: number, hour: number) => unknown, edit: (dj: string, slot: string) => unknown}} Actions */
 
 const HOUR_LABELS = Array.from({ length: 12 }, (_, index) => clockOf(index * 120));
@@ -38,7 +37,7 @@ function blockItem({ dj, slot, day, start, end, lane, lanes }, colour, actions) 
 
 /**
  * @param {Actions | null} actions Null if the user may not change the schedule.
- * @returns {{element: HTMLElement, update: (djs: Dj[]) => void}}
+ * @returns {{element: HTMLElement, update: (djs: Api.Dj[]) => void}}
  */
 export function weekGrid(actions) {
   const lists = DAYS.map((name, day) => {
@@ -52,7 +51,7 @@ export function weekGrid(actions) {
   const element = h("div", { class: actions ? "schedule-week editable" : "schedule-week" },
     h("div", { class: "schedule-hours", "aria-hidden": true }, HOUR_LABELS.map(label => h("span", {}, label))), columns);
 
-  /** @param {Dj[]} djs */
+  /** @param {Api.Dj[]} djs */
   function update(djs) {
     const { weekday, hour, minute } = zonedParts(Date.now());
     withProperties(element, { now: (hour * 60 + minute) / DAY_MINUTES });

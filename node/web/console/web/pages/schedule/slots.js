@@ -4,12 +4,11 @@ export const DAYS = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Sa
 export const DAY_MINUTES = 1440;
 const WEEK_MINUTES = 7 * DAY_MINUTES;
 
-/** @typedef {{mount: string, name: string, priority: number, from_ms: number | null, until_ms: number | null, on_air: boolean, slots: string[]}} Dj */
 /** @typedef {{day: number, start: string, end: string, endDay: number | null}} Slot Days count from 0 for Monday. */
 /**
  * The part of a slot that lies within one day.
  * @typedef {object} Block
- * @property {Dj} dj
+ * @property {Api.Dj} dj
  * @property {string} slot
  * @property {number} day
  * @property {number} start Minutes since midnight.
@@ -44,7 +43,7 @@ export function formatSlot({ day, start, end, endDay }) {
 }
 
 /**
- * @param {Dj} dj
+ * @param {Api.Dj} dj
  * @param {string} slot
  * @returns {Block[]}
  */
@@ -83,7 +82,7 @@ function assignLanes(blocks) {
 
 /**
  * The blocks of each day of the week, in the order of their start.
- * @param {Dj[]} djs
+ * @param {Api.Dj[]} djs
  */
 export function blocksByDay(djs) {
   const blocks = djs.flatMap(dj => dj.slots.flatMap(slot => split(dj, slot))).sort((a, b) => a.start - b.start);

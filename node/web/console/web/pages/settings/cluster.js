@@ -1,6 +1,6 @@
 // Shows and changes cluster settings.
 
-import { ApiError, api } from "../../lib/api.js";
+import { ApiError, api, apiPath } from "../../lib/api.js";
 import { confirmDialog, formDialog } from "../../lib/dialog.js";
 import { h, patch, uniqueId } from "../../lib/dom.js";
 import { field, input, select } from "../../lib/form.js";
@@ -9,18 +9,6 @@ import { toast } from "../../lib/toast.js";
 import { button, card, notice } from "../../lib/ui.js";
 import { groupsOf } from "./sections.js";
 
-/**
- * @typedef {object} Setting
- * @property {string} name
- * @property {string} value The value in force, without secrets.
- * @property {string} default
- * @property {boolean} is_default
- * @property {string} help
- * @property {string} kind
- * @property {string} limits
- * @property {boolean} secret
- * @property {string} etag
- */
 /** @typedef {() => Promise<void>} Refresh */
 
 const REFRESH_MS = 10_000;
@@ -36,7 +24,7 @@ const WARNINGS = new Map([
 ]);
 
 /**
- * @param {Setting} setting
+ * @param {Api.ClusterSetting} setting
  * @param {string} value
  */
 function describe(setting, value) {
@@ -46,17 +34,16 @@ function describe(setting, value) {
   return value;
 }
 
-/** @param {Setting} setting */
+/** @param {Api.ClusterSetting} setting */
 async function suggestionsFor({ name }) {
   if (name === "timezone") return ["UTC", ...Intl.supportedValuesOf("timeZone")];
   if (name !== "main-mount") return [];
-  /** @type {{items: {name: string}[]}} */
   const mounts = await api.get("mounts", { query: { sort: "listeners" } });
   return mounts.items.map(mount => mount.name);
 }
 
 /**
- * @param {Setting} setting
+ * @param {Api.ClusterSetting} setting
  * @param {string} label
  */
 async function valueField(setting, label) {
@@ -83,8 +70,8 @@ function warningFor(name) {
  * @param {Refresh} refresh
  */
 async function edit(name, label, refresh) {
-  const path = `settings/${name}`;
-  /** @type {Setting} */
+  const path = apiPath("settings", name);
+  /** @type {Api.ClusterSetting} */
   let setting = await api.get(path);
   /** @param {Record<string, string>} values */
   const onSubmit = ({ value }) => api.put(path, { value }, { etag: setting.etag }).catch(async error => {
@@ -102,17 +89,17 @@ async function edit(name, label, refresh) {
  * @param {Refresh} refresh
  */
 async function reset(name, refresh) {
-  /** @type {Setting} */
-  const setting = await api.get(`settings/${name}`);
+  /** @type {Api.ClusterSetting} */
+  const setting = await api.get(apiPath("settings", name));
   const outcome = setting.default ? `The value will be “${describe(setting, setting.default)}”.` : "The value will be removed.";
-  const action = () => api.put(`settings/${name}`, { value: "" }, { etag: setting.etag });
+  const action = () => api.put(apiPath("settings", name), { value: "" }, { etag: setting.etag });
   const text = `${outcome} ${WARNINGS.get(name) ?? ""}`;
   if (await confirmDialog({ title: `Reset ${name}?`, text, confirm: "Reset", action })) toast(`Reset ${name}.`);
   await refresh();
 }
 
 /**
- * @param {Setting} setting
+ * @param {Api.ClusterSetting} setting
  * @param {string} label
  * @param {Refresh} refresh
  */
@@ -135,14 +122,14 @@ function row(setting, label, refresh) {
  */
 export async function settingsTab({ signal, every }, section) {
   const load = async () => {
-    /** @type {Setting[]} */
+    /** @type {Api.ClusterSetting[]} */
     const all = await api.all("settings", { signal });
     return new Map(all.map(setting => [setting.name, setting]));
   };
   const first = await load();
   const groups = groupsOf(section, [...first.keys()]).map(group => ({ ...group, list: h("ul", { class: "settings-list" }) }));
   const refresh = async () => show(await load());
-  /** @param {Map<string, Setting>} settings */
+  /** @param {Map<string, Api.ClusterSetting>} settings */
   function show(settings) {
     for (const { labels, list } of groups) {
       patch(list, Object.entries(labels).map(([name, label]) => {

@@ -1,6 +1,6 @@
 // The webhooks.
 
-import { api } from "../../lib/api.js";
+import { api, apiPath } from "../../lib/api.js";
 import { confirmDialog, formDialog } from "../../lib/dialog.js";
 import { h } from "../../lib/dom.js";
 import { field, input, select } from "../../lib/form.js";
@@ -8,7 +8,6 @@ import { table } from "../../lib/table.js";
 import { toast } from "../../lib/toast.js";
 import { button, card, emptyState } from "../../lib/ui.js";
 
-/** @typedef {{id: number, event: string, url: string}} Hook */
 /** @typedef {() => Promise<void>} Refresh */
 
 const REFRESH_MS = 10_000;
@@ -25,7 +24,7 @@ const EVENTS = new Map([
 /** @param {Refresh} refresh */
 async function addHook(refresh) {
   const hint = "A user name, password or query in the URL is sent, but never shown again.";
-  const added = await formDialog({ title: "Add a webhook", submit: "Add webhook", onSubmit: values => api.post("hooks", values) },
+  const added = await formDialog({ title: "Add a webhook", submit: "Add webhook", onSubmit: ({ event, url }) => api.post("hooks", { event, url }) },
     field("Event", select("event", [...EVENTS])),
     field("URL", input("url", { type: "url", required: true, placeholder: "https://example.org/hook" }), { hint }));
   if (!added) return;
@@ -34,19 +33,19 @@ async function addHook(refresh) {
 }
 
 /**
- * @param {Hook} hook
+ * @param {Api.HookInfo} hook
  * @param {Refresh} refresh
  */
 async function deleteHook({ id, event, url }, refresh) {
   const text = `${url} will no longer receive ${event} events.`;
-  if (!await confirmDialog({ title: "Delete this webhook?", text, confirm: "Delete webhook", action: () => api.delete(`hooks/${id}`) })) return;
+  if (!await confirmDialog({ title: "Delete this webhook?", text, confirm: "Delete webhook", action: () => api.delete(apiPath("hooks", id)) })) return;
   toast("Deleted the webhook.");
   await refresh();
 }
 
 /** @param {import("../../lib/page.js").Page} page */
 export async function hooksTab({ signal, every }) {
-  /** @type {import("../../lib/table.js").Column<Hook>[]} */
+  /** @type {import("../../lib/table.js").Column<Api.HookInfo>[]} */
   const columns = [
     {
       label: "Event", sort: hook => hook.event,

@@ -9,7 +9,7 @@ import { button, notice } from "../../lib/ui.js";
 
 /**
  * @typedef {object} Context
- * @property {{name: string, listeners: number}[]} mounts
+ * @property {Api.MountRow[]} mounts
  * @property {URLSearchParams} query
  * @property {(changes: Record<string, string>) => void} remember
  * @property {AbortSignal} signal
@@ -32,7 +32,7 @@ function range(period, first, last) {
   return { fromMs: fromLocalInput(first), untilMs: fromLocalInput(addDays(last, 1)) };
 }
 
-/** @param {{warnings: string[]} | null} coverage */
+/** @param {Api.HistoryCoverage | null} coverage */
 export function incomplete(coverage) {
   if (!coverage?.warnings.length) return null;
   return notice("warn", h("strong", {}, "These figures may be incomplete."), coverage.warnings.map(text => h("p", {}, errorText(text))));

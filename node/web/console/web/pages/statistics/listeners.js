@@ -8,37 +8,23 @@ import { table } from "../../lib/table.js";
 import { card, emptyState, linkButton, stat } from "../../lib/ui.js";
 import { filtered, incomplete } from "./filters.js";
 
-/**
- * @typedef {object} Row
- * @property {string} key
- * @property {number} from_ms
- * @property {number} listened_ms
- * @property {number} average_listeners
- * @property {number | null} peak_listeners
- * @property {number | null} unique_listeners
- * @property {boolean} unique_is_estimate
- * @property {number} sessions
- * @property {number} mean_session_ms
- * @property {{from_s: number, sessions: number}[]} session_lengths
- */
-
 const HOUR_MS = 3_600_000;
 /** Longer periods are shown by day. */
 const BY_HOUR_MAX_MS = 8 * 24 * HOUR_MS;
 const BARS_MAX = 10;
 const countries = new Intl.DisplayNames("en", { type: "region" });
 
-/** @param {Row} row */
+/** @param {Api.StatsRow} row */
 const hours = row => formatNumber(row.listened_ms / HOUR_MS, row.listened_ms < HOUR_MS ? 2 : 1);
-/** @param {Row} row */
+/** @param {Api.StatsRow} row */
 const peak = row => (row.peak_listeners === null ? "–" : formatNumber(row.peak_listeners));
-/** @param {Row} row */
+/** @param {Api.StatsRow} row */
 const unique = row => (row.unique_listeners === null ? "–" : `${row.unique_is_estimate ? "~" : ""}${formatNumber(row.unique_listeners)}`);
 
 /**
  * Ranks rows by the time listened, and sums up those that do not fit.
  * @param {string} title
- * @param {Row[]} rows
+ * @param {Api.StatsRow[]} rows
  * @param {(key: string) => string | undefined} [name]
  */
 function shares(title, rows, name = key => key) {
@@ -50,13 +36,13 @@ function shares(title, rows, name = key => key) {
     barList(title, ranked.map(bar => ({ ...bar, text: `${formatNumber(100 * bar.value / total, 1)} %` }))));
 }
 
-/** @param {Row[]} rows */
+/** @param {Api.StatsRow[]} rows */
 function countryShares(rows) {
   if (rows.some(row => row.key)) return shares("Countries", rows, code => (/^[A-Z]{2}$/.test(code) ? countries.of(code) : code));
   return card("Countries", h("p", { class: "muted" }, "No listener's country is known. To record countries, set the cluster setting ", h("code", {}, "country-database"), "."));
 }
 
-/** @param {Row["session_lengths"]} lengths */
+/** @param {Api.StatsRow["session_lengths"]} lengths */
 function sessionLengths(lengths) {
   const bars = lengths.map(({ from_s: fromS, sessions }, index) => {
     const [from, until] = [formatDuration(fromS * 1000), lengths[index + 1] && formatDuration(lengths[index + 1].from_s * 1000)];
@@ -66,12 +52,12 @@ function sessionLengths(lengths) {
 }
 
 /**
- * @param {Row[]} rows
+ * @param {Api.StatsRow[]} rows
  * @param {"hour" | "day"} by
  */
 function figures(rows, by) {
   const list = table({
-    label: `Listeners by ${by}`, key: (/** @type {Row} */ row) => row.from_ms, pageSize: 12,
+    label: `Listeners by ${by}`, key: (/** @type {Api.StatsRow} */ row) => row.from_ms, pageSize: 12,
     columns: [
       { label: by === "hour" ? "Hour" : "Day", cell: row => (by === "hour" ? formatDateTime : formatDate)(row.from_ms), sort: row => row.from_ms },
       { label: "Hours", numeric: true, cell: hours, sort: row => row.listened_ms },
@@ -88,10 +74,10 @@ function figures(rows, by) {
 /** @param {import("./filters.js").Selection} selection */
 async function load({ mount, fromMs, untilMs, signal }) {
   const by = untilMs - fromMs <= BY_HOUR_MAX_MS ? "hour" : "day";
-  /** @type {(grouping: string) => Promise<{rows: Row[], total: Row, coverage: {warnings: string[]}}>} */
+  /** @param {Api.Operations["GET stats"]["query"]["by"]} grouping */
   const stats = grouping => api.get("stats", { signal, query: { mount: mount || null, from_ms: fromMs, until_ms: untilMs, by: grouping } });
   const { rows, total, coverage } = await stats(by);
-  if (total.listened_ms === 0 && total.sessions === 0) {
+  if (!total || (total.listened_ms === 0 && total.sessions === 0)) {
     const text = "Choose a longer period, or share the public page. New listeners appear here within a minute.";
     return [incomplete(coverage), card(null, emptyState({ icon: "chart", title: "No listeners in this period", text, action: linkButton("Open the public page", "/") }))];
   }

@@ -8,8 +8,6 @@ import { table } from "../../lib/table.js";
 import { card, emptyState } from "../../lib/ui.js";
 import { filtered, incomplete } from "./filters.js";
 
-/** @typedef {{start_ms: number, length_ms: number, text: string, album: string, dj: string, listeners: number | null}} Play */
-
 /** The largest page of the API, which holds about three days of songs. */
 const PLAYS_MAX = 1000;
 
@@ -18,7 +16,7 @@ async function load({ mount, fromMs, untilMs, signal }) {
   const query = { from_ms: fromMs, until_ms: untilMs, limit: PLAYS_MAX };
   const { items, total, coverage } = await api.get(mountPath(mount, "plays"), { signal, query });
   const list = table({
-    label: "Plays", key: (/** @type {Play} */ play) => `${play.start_ms} ${play.text}`, search: play => `${play.text} ${play.album} ${play.dj}`,
+    label: "Plays", key: (/** @type {Api.PlayInfo} */ play) => `${play.start_ms} ${play.text}`, search: play => `${play.text} ${play.album} ${play.dj}`,
     empty: emptyState({ icon: "disc", title: "No titles in this period", text: "Choose a longer period, or set the encoder to send song titles." }),
     columns: [
       { label: "Title", wide: true, cell: play => [h("strong", {}, play.text), play.album && h("div", { class: "muted small" }, play.album)], sort: play => play.text },

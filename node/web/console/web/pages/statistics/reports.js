@@ -1,6 +1,6 @@
 // Monthly reports for collecting societies.
 
-import { api } from "../../lib/api.js";
+import { api, apiPath } from "../../lib/api.js";
 import { fill, h, setText } from "../../lib/dom.js";
 import { field, form, input, select } from "../../lib/form.js";
 import { formatNumber, plural, zonedParts } from "../../lib/format.js";
@@ -9,8 +9,6 @@ import { session } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { card, notice } from "../../lib/ui.js";
 import { incomplete } from "./filters.js";
-
-/** @typedef {{mount: string, text: string, missing: string[], plays: number}} IncompletePlay */
 
 const KINDS = [
   ["plays", "All plays (CSV)", "Every play with its tags and its listeners, for a spreadsheet or any society."],
@@ -30,10 +28,10 @@ function months() {
   });
 }
 
-/** @param {{file_name: string, plays: number, incomplete_plays: number, incomplete: IncompletePlay[], coverage: {warnings: string[]}}} summary */
+/** @param {Api.ReportSummary} summary */
 function outcome({ file_name: fileName, plays, incomplete_plays: incompletePlays, incomplete: titles, coverage }) {
   const list = table({
-    label: "Titles with missing fields", key: (/** @type {IncompletePlay} */ title) => titles.indexOf(title), pageSize: 20,
+    label: "Titles with missing fields", key: (/** @type {Api.IncompletePlay} */ title) => titles.indexOf(title), pageSize: 20,
     columns: [
       { label: "Title", wide: true, cell: title => title.text },
       { label: "Mount", cell: title => title.mount },
@@ -70,9 +68,9 @@ export async function reportsView({ mounts, query, remember, signal }) {
   async function onSubmit({ month, mount, service, category, country }) {
     fill(result);
     const options = { signal, query: { month, mount: mount || null, ...(!soundExchange.hidden && { service, category, country }) } };
-    const path = `reports/${kind.value}`;
-    await api.download(path, options);
-    fill(result, outcome(await api.get(`${path}/summary`, { ...options, timeoutMs: SUMMARY_TIMEOUT_MS })));
+    const report = kind.value;
+    await api.download(apiPath("reports", report), options);
+    fill(result, outcome(await api.get(apiPath("reports", report, "summary"), { ...options, timeoutMs: SUMMARY_TIMEOUT_MS })));
   }
   return [
     card({ title: "Royalty reports", description: "Each report covers one month of the play log." },
