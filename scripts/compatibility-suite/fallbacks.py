@@ -25,12 +25,12 @@ def come_and_go(cluster, playing, format):
         return f"{FFMPEG} -re -stream_loop -1 -i {file} -c copy -f {ending} -content_type {mime} {url}"
 
     def wait_for(fallback):
-        show = f"./radioctl --socket n3.sock show-mount {live}"
+        show = f"./radioctl --socket admin3 show-mount {live}"
         require("the other one is on air", lambda: (f"{other} is heard" in output(show)) == fallback)
         time.sleep(3)
 
     stays, command = Process("other", encoder(other, tone(format, hz=1000, seconds=OTHER_S))), encoder(live, tone(format))
-    output(f"./radioctl --socket n3.sock edit-mount {live} --fallback {other}")
+    output(f"./radioctl --socket admin3 edit-mount {live} --fallback {other}")
     source = Process("live", command)
     time.sleep(8)
     for player in playing:

@@ -1,10 +1,10 @@
 """The two that are compared: three nodes, and one Icecast."""
 
 import contextlib
-import json
 import socket
 from pathlib import Path
 
+import cluster
 from process import Process, background, output, require, succeeds
 
 
@@ -54,33 +54,27 @@ class Server:
 
 
 class Cluster(Server):
-    name, url = "autoradio", "http://127.0.9.3:8080"
+    name = "autoradio"
 
     def __init__(self):
-        self.nodes = {number: self.start(number) for number in (1, 2, 3)}
-        self.origin, self.line = 1, Line(("127.0.9.1", 8080))
-
-    @staticmethod
-    def start(number):
-        ip, members = f"127.0.9.{number}", ",".join(f"n{n}=http://127.0.9.{n}:2380" for n in (1, 2, 3))
-        return Process(
-            f"n{number}",
-            f"./autoradio-node run --name n{number} --data-dir $PWD/n{number} --public-ip {ip} --peer-ip {ip} --icecast off"
-            f" --liquidsoap off --listen-peer-urls http://{ip}:2380 --initial-advertise-peer-urls http://{ip}:2380"
-            f" --listen-client-urls http://{ip}:2379 --advertise-client-urls http://{ip}:2379 --initial-cluster {members}"
-            f" --http-listen {ip}:8080 --dns-listen {ip}:5353 --admin-socket $PWD/n{number}.sock",
-        )
+        self.nodes = cluster.Cluster(3, Path.cwd(), port=8080)
+        for options in self.nodes.options.values():
+            options["dns-listen"] = "none"
+        self.nodes.form_without_tls()
+        self.url, self.origin, self.line = self.nodes.url(3), 1, Line((self.nodes.address(1), 8080))
 
     def prepare(self, mount):
-        self.nodes.update({number: self.start(number) for number, node in self.nodes.items() if node.has_ended()})
-        require("all nodes are well", lambda: succeeds("curl -sf --fail-early 'http://127.0.9.[1-3]:8080/healthz'"))
-        self.password = json.loads(output(f"./radioctl --socket n3.sock -o json create-mount {mount}"))["password"]
+        for number, node in self.nodes.processes.items():
+            if node.poll() is not None:
+                self.nodes.start(number)
+        self.nodes.wait_until_healthy()
+        self.password = self.nodes.radioctl_json("create-mount", mount, node=3)["password"]
 
     def fail(self):
         """The node that has the source dies."""
         dead, self.origin = self.origin, 3 - self.origin
-        self.line.target = (f"127.0.9.{self.origin}", 8080)
-        self.nodes[dead].kill()
+        self.line.target = (self.nodes.address(self.origin), 8080)
+        self.nodes.kill(dead)
         self.line.cut()
 
 

@@ -1,4 +1,4 @@
-//! Measures the overhead per node of a cluster with 50 nodes and 1,000 live mounts. Run it with `scripts/bench-views`;
+//! Measures the overhead per node of a cluster with 50 nodes and 1,000 live mounts. Run it with `scripts/bench views`;
 //! the results are in docs/benchmarks.md.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a benchmark measures time")]
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]

@@ -1,5 +1,5 @@
-//! Measures how the cost of store operations grows with the size of the store. Run it with `scripts/bench-growth`; the
-//! results are in docs/benchmarks.md.
+//! Measures how the cost of store operations grows with the size of the store. Run it with
+//! `scripts/bench state-size`; the results are in docs/benchmarks.md.
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a benchmark measures time")]
 #![allow(clippy::print_stdout, reason = "a benchmark prints its results")]
 

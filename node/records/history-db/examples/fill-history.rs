@@ -1,4 +1,4 @@
-//! Writes a year of invented history for `scripts/bench-history`: `fill-history FILE SESSIONS MOUNTS`.
+//! Writes a year of invented history for `scripts/bench history`: `fill-history FILE SESSIONS MOUNTS`.
 //!
 //! The year ends now. Three nodes share the listeners. Each node dies every 30 days, and leaves its connections open.
 //! The file has no daily totals. The program prints the listener hours of all sessions.

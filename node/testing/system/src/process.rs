@@ -1,5 +1,37 @@
 //! Reads the resource usage of processes, and sets the test's priority.
 
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+/// A reading of the CPU time of each thread of a process. The counter of the whole process only has a resolution of
+/// 10 ms. A thread that ends before the next reading is not counted.
+pub struct CpuTime {
+    pid: u32,
+    thread_ns: BTreeMap<PathBuf, u64>,
+}
+
+impl CpuTime {
+    /// # Panics
+    /// When there is no such process.
+    #[must_use]
+    pub fn of(pid: u32) -> Self {
+        let threads = std::fs::read_dir(format!("/proc/{pid}/task")).expect("the process lives").flatten();
+        let ns =
+            |thread: &Path| std::fs::read_to_string(thread.join("schedstat")).ok()?.split(' ').next()?.parse().ok();
+        Self { pid, thread_ns: threads.filter_map(|thread| Some((thread.path(), ns(&thread.path())?))).collect() }
+    }
+
+    /// The CPU seconds used since this reading.
+    #[must_use]
+    pub fn since_s(&self) -> f64 {
+        let more = |(thread, ns): (PathBuf, u64)| ns.saturating_sub(self.thread_ns.get(&thread).copied().unwrap_or(0));
+        Duration::from_nanos(Self::of(self.pid).thread_ns.into_iter().map(more).sum()).as_secs_f64()
+    }
+}
+
 /// The resident memory of a process, in KiB.
 ///
 /// # Panics

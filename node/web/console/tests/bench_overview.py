@@ -1,4 +1,4 @@
-"""The benchmark behind scripts/bench-console. It is not part of the tests, because it measures time."""
+"""The benchmark behind scripts/bench console. It is not part of the tests, because it measures time."""
 
 import os
 import statistics

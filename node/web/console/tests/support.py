@@ -4,23 +4,18 @@ Importing this module moves the process into a network namespace of its own, whi
 Node N listens on 127.0.0.(N+1), so each node is a separate site for the browser.
 """
 
-import contextlib
 import ctypes
-import json
+import functools
 import mimetypes
 import os
 import re
-import shlex
 import shutil
 import signal
 import subprocess
-import tempfile
-import time
 import unittest
-import urllib.error
-import urllib.request
 from pathlib import Path
 
+from cluster import CLONE_NEWNET, LIBC, Cluster, temporary, wait_until
 from playwright.sync_api import expect, sync_playwright
 
 TIMEOUT_S = 40
@@ -32,9 +27,8 @@ PHONE = {"width": 390, "height": 844}
 MARKUP = '<img src=x onerror="window.injected=1"><b>&amp;'
 WEB_FOLDERS = {"console": Path(__file__).resolve().parents[1] / "web"}
 WEB_FOLDERS["public"] = Path(__file__).resolve().parents[2] / "public" / "web"
-CLONE_NEWNET = 0x40000000
-PR_SET_PDEATHSIG = 1
-LIBC = ctypes.CDLL(None, use_errno=True)
+
+eventually = functools.partial(wait_until, timeout_s=TIMEOUT_S)
 
 
 def enter_private_network():
@@ -47,127 +41,16 @@ def enter_private_network():
     subprocess.run(["ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
 
 
-def eventually(what, condition, timeout_s=TIMEOUT_S):
-    """Returns the first true result of `condition`. A connection error or a failed command counts as false."""
-    deadline, failure = time.monotonic() + timeout_s, None
-    while time.monotonic() < deadline:
-        try:
-            if result := condition():
-                return result
-        except (OSError, CommandFailed) as error:
-            failure = error
-        time.sleep(0.1)
-    raise AssertionError(f"timed out after {timeout_s} s while waiting until {what} (last error: {failure})")
-
-
-class CommandFailed(Exception):
-    pass
-
-
-class Cluster:
-    """Nodes are numbered from 1. `close` stops every process that `spawn` started."""
-
-    def __init__(self, size):
-        self.size = size
-        self.folder = Path(tempfile.mkdtemp(prefix="autoradio-console-"))
-        self.programs = Path(os.environ["AUTORADIO_BIN_DIR"])
-        self.nodes = {}
-        self.processes = []
-
-    def address(self, node=1):
-        return f"127.0.0.{node + 1}"
-
-    def url(self, node=1):
-        return f"http://{self.address(node)}"
-
-    def spawn(self, name, *command):
-        environment = {name: value for name, value in os.environ.items() if not name.startswith("AUTORADIO_")}
-        environment["AUTORADIO_ENVIRONMENT_FILES"] = "none"
-        with (self.folder / f"{name}.log").open("a") as log:
-            process = subprocess.Popen(
-                [str(word) for word in command],
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                env=environment,
-                cwd=self.folder,
-                start_new_session=True,
-                preexec_fn=lambda: LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL),
-            )
-        self.processes.append(process)
-        return process
-
-    def start_node(self, node):
+class ConsoleCluster(Cluster):
+    def network_options(self, node):
         address = self.address(node)
-        members = ",".join(f"node{n}=http://{self.address(n)}:2380" for n in range(1, self.size + 1))
         http = f"{address}:80,{REMOTE_ADDRESS}:80" if node == 1 else f"{address}:80"
-        options = f"""--name node{node} --data-dir data{node} --admin-socket {self.folder}/admin{node}
-            --public-ip {address} --http-listen {http} --https-listen {address}:443 --dns-listen {address}:53
-            --listen-peer-urls http://{address}:2380 --initial-advertise-peer-urls http://{address}:2380
-            --listen-client-urls http://{address}:2379 --advertise-client-urls http://{address}:2379
-            --rtmp-listen {address}:1935
-            --initial-cluster {members} --icecast off --liquidsoap off --max-clients 1000"""
-        self.nodes[node] = self.spawn(f"node{node}", self.programs / "autoradio-node", "run", *shlex.split(options))
-
-    def start(self):
-        for node in range(1, self.size + 1):
-            self.start_node(node)
-        # A new cluster needs a moment to reach the feature level of this setting.
-        eventually("the cluster accepts changes", lambda: self.radioctl("cluster", "set", "public-metrics", "true"))
-        eventually("all nodes are healthy", lambda: all(self.request("/healthz", node=n)[0] == 200 for n in self.nodes))
-
-    def kill(self, node):
-        """Ends the node's process. Its connections are reset."""
-        self.stop(self.nodes[node])
+        ports = {"http-listen": http, "https-listen": f"{address}:443", "rtmp-listen": f"{address}:1935"}
+        return super().network_options(node) | ports | {"max-clients": 1000}
 
     def freeze(self, node):
         """Stops the node's process without closing its connections, as a power failure does."""
-        os.killpg(self.nodes[node].pid, signal.SIGSTOP)
-
-    def stop(self, process):
-        if process.returncode is None:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
-            process.wait(TIMEOUT_S)
-
-    def close(self):
-        for process in self.processes:
-            self.stop(process)
-        shutil.rmtree(self.folder)
-
-    def logs(self):
-        tails = ((log.name, log.read_text(errors="replace")[-3000:]) for log in sorted(self.folder.glob("*.log")))
-        return "\n".join(f"--- {name}\n{tail}" for name, tail in tails)
-
-    def radioctl(self, *arguments, node=1, stdin=""):
-        """Returns the output of radioctl, which connects to the node's admin socket."""
-        command = [self.programs / "radioctl", "--socket", self.folder / f"admin{node}", *arguments]
-        result = subprocess.run(command, input=stdin, capture_output=True, text=True, timeout=TIMEOUT_S)
-        if result.returncode != 0:
-            raise CommandFailed(f"radioctl {shlex.join(arguments)} exited with {result.returncode}: {result.stderr}")
-        return result.stdout
-
-    def radioctl_json(self, *arguments, node=1):
-        return json.loads(self.radioctl("-o", "json", *arguments, node=node))
-
-    def request(self, path, node=1, method="GET", headers=None, body=None):
-        """Returns the status, the headers and the body of a response."""
-        request = urllib.request.Request(self.url(node) + path, body, headers or {}, method=method)
-        try:
-            response = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=TIMEOUT_S)
-        except urllib.error.HTTPError as error:
-            response = error
-        with response:
-            return response.status, response.headers, response.read()
-
-    def create_mount(self, mount, *options):
-        """Returns the mount's password."""
-        return self.radioctl_json("create-mount", mount, *options)["password"]
-
-    def send_tone(self, mount, password, user="source", node=1):
-        """Sends a tone as MP3 until the returned process is stopped."""
-        command = "ffmpeg -nostdin -v warning -re -f lavfi -i sine=440 -ac 2 -b:a 64k -content_type audio/mpeg -f mp3"
-        return self.spawn("ffmpeg", *command.split(), f"icecast://{user}:{password}@{self.address(node)}:80{mount}")
+        os.killpg(self.processes[node].pid, signal.SIGSTOP)
 
     def login_link(self, node=1):
         """A one-time link that logs an owner in at this node."""
@@ -181,19 +64,18 @@ class ClusterTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = Cluster(cls.NODES)
-        cls.addClassCleanup(cls.cluster.close)
+        cls.cluster = cls.enterClassContext(temporary(ConsoleCluster, cls.NODES))
         try:
-            cls.cluster.start()
+            cls.cluster.form_without_tls()
         except AssertionError as error:
-            error.add_note(cls.cluster.logs())
+            error.add_note(cls.cluster.log_tails())
             raise
 
     def run(self, result):
         failures = len(result.failures) + len(result.errors)
         super().run(result)
         if len(result.failures) + len(result.errors) > failures:
-            print(self.cluster.logs(), flush=True)
+            print(self.cluster.log_tails(), flush=True)
 
 
 class BrowserTest(ClusterTest):

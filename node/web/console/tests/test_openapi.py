@@ -31,7 +31,7 @@ djs.values = ["ada"]
 
 [parameters]
 "path.mount" = { dictionary = "mounts", probability = 0.8 }
-"path.node" = "node1"
+"path.node" = "host1"
 
 [[operations]]
 include-path-regex = "/settings/"

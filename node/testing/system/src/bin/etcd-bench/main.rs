@@ -1,7 +1,7 @@
 //! Compares autoradio's etcd API with real etcd. Each runs as a three-member cluster on the same disk, and the two
 //! clusters get the same load in turn.
 //!
-//! `etcd-bench [--seconds N] [--rounds N] [--only MEASURE] [--side ours|etcd]`; `scripts/bench-etcd` builds and starts it.
+//! `etcd-bench [--seconds N] [--rounds N] [--only MEASURE] [--side ours|etcd]`; `scripts/bench etcd` runs it.
 //! It prints the medians of all rounds as the table in docs/benchmarks.md. Both clusters get the same generated
 //! clients.
 //! The clients share the CPUs with the servers, so the table also shows the servers' own CPU time.
@@ -15,6 +15,7 @@ mod watching;
 use std::{process::ExitCode, time::Duration};
 
 use autoradio_proto::etcd::etcdserverpb::{PutRequest, RangeRequest};
+use autoradio_system::CpuTime;
 use bytes::Bytes;
 
 use load::{Sample, connect, fill, hammer, key};
@@ -73,9 +74,9 @@ async fn run(options: &Options) {
                 } else {
                     Vec::new()
                 };
-                let before = members.cpu_time();
+                let before = members.cpu_times();
                 let sample = measured(measure, members, Duration::from_secs(options.seconds)).await;
-                let taken = members.cpu_time() - before;
+                let taken = Duration::from_secs_f64(before.iter().map(CpuTime::since_s).sum());
                 drop(others);
                 eprintln!("{round} {:>5} {measure}: {}", members.side.name(), sample.line(taken));
                 report.add(measure, members.side, sample, taken);

@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_proto::etcd::etcdserverpb::RangeRequest;
-use autoradio_system::program;
+use autoradio_system::{CpuTime, program};
 
 use crate::load::{Client, connect};
 
@@ -16,9 +16,6 @@ const PORT: u16 = 25_000;
 
 /// How long the members may take to form a cluster.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Clock ticks per second in `/proc/PID/stat`. The value is the same on every Linux system.
-const TICKS_PER_SECOND: u64 = 100;
 
 /// The implementation under test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -104,16 +101,8 @@ impl Members {
         }
     }
 
-    /// The total CPU time that the members have used so far.
-    pub(crate) fn cpu_time(&self) -> Duration {
-        let ticks = |child: &Child| {
-            let stat = std::fs::read_to_string(format!("/proc/{}/stat", child.id())).expect("the member runs");
-            // Skip the process name, which is in parentheses and may contain spaces. User and system time are the 12th
-            // and 13th fields after the name.
-            let rest = stat.rsplit(')').next().expect("there is a name").split_whitespace();
-            rest.skip(11).take(2).map(|ticks| ticks.parse::<u64>().expect("a number")).sum::<u64>()
-        };
-        Duration::from_millis(self.children.iter().map(ticks).sum::<u64>() * 1_000 / TICKS_PER_SECOND)
+    pub(crate) fn cpu_times(&self) -> Vec<CpuTime> {
+        self.children.iter().map(|child| CpuTime::of(child.id())).collect()
     }
 }
 

@@ -8,7 +8,7 @@ use crate::{
     Bench,
     crowd::Crowd,
     goals::{Goals, table},
-    server::{CpuTime, Server, ServerProcess},
+    server::{Server, ServerProcess},
 };
 
 /// The time until a mount log holds a full burst.
@@ -37,7 +37,7 @@ pub(crate) fn cost(bench: &Bench, goals: &mut Goals) {
     servers.push(running[0].icecast());
     let mut crowd = Crowd::new();
     let cores = |crowd: &mut Crowd, time: Duration| -> Vec<f64> {
-        let before: Vec<CpuTime> = servers.iter().map(Server::cpu_time).collect();
+        let before: Vec<_> = servers.iter().map(Server::cpu_time).collect();
         crowd.reset_counters();
         crowd.listen(time);
         before.iter().map(|used| used.since_s() / time.as_secs_f64()).collect()

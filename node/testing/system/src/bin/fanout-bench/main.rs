@@ -1,5 +1,5 @@
 //! Measures the cost of listeners and short responses, compared with Icecast, nginx and an earlier build.
-//! `scripts/bench` runs it in its own network namespace.
+//! `scripts/bench listeners` runs it in its own network namespace.
 //!
 //! `fanout-bench [--against FOLDER] [--only PART] [--listeners N] [--seconds N]`. On loopback, every server's CPU time
 //! includes the receive path.

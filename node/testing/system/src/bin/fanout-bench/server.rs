@@ -1,7 +1,6 @@
-//! Starts the servers under test and reads their CPU time.
+//! Starts the servers under test.
 
 use std::{
-    collections::BTreeMap,
     fs,
     io::{Read, Write},
     net::TcpStream,
@@ -12,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_system::{program, wait_until};
+use autoradio_system::{CpuTime, program, wait_until};
 use tempfile::TempDir;
 
 pub(crate) const MOUNT: &str = "/bench.mp3";
@@ -39,10 +38,6 @@ pub(crate) struct Server {
     pub(crate) port: u16,
 }
 
-/// A process id, and the CPU time of each of its threads in nanoseconds. Threads are read separately because the
-/// per-process counter only has a resolution of 10 ms.
-pub(crate) struct CpuTime(u32, BTreeMap<PathBuf, u64>);
-
 impl Server {
     pub(crate) fn cpu_time(&self) -> CpuTime {
         CpuTime::of(self.pid)
@@ -58,20 +53,6 @@ impl Server {
             stream.read_exact(&mut line).ok()?;
             line.ends_with(status.as_bytes()).then_some(())
         });
-    }
-}
-
-impl CpuTime {
-    fn of(pid: u32) -> Self {
-        let threads = fs::read_dir(format!("/proc/{pid}/task")).expect("the server lives").flatten();
-        let ns = |thread: &Path| fs::read_to_string(thread.join("schedstat")).ok()?.split(' ').next()?.parse().ok();
-        Self(pid, threads.filter_map(|thread| Some((thread.path(), ns(&thread.path())?))).collect())
-    }
-
-    /// The CPU seconds used since this reading.
-    pub(crate) fn since_s(&self) -> f64 {
-        let more = |(thread, ns): (PathBuf, u64)| ns.saturating_sub(self.1.get(&thread).copied().unwrap_or(0));
-        Self::of(self.0).1.into_iter().map(more).sum::<u64>() as f64 / 1e9
     }
 }
 

@@ -1,21 +1,19 @@
 """What mounts without audio cost."""
 
-import json
 import resource
 import subprocess
 import time
 from argparse import Namespace
-from pathlib import Path
 
 from audio import Audio
-from cluster import TIMEOUT_S, Cluster, address, hosts, namespace, run
-from meter import cpu_s, measure, measure_processes
+from cluster import TIMEOUT_S, Cluster, hosts, run
+from meter import cpu_s, descendants, measure, measure_processes
 from tables import header, row
 
 KINDS = ["plain", "silence", "chain", "relay", "transcode", "file"]
 COMMANDS = [
     *("status", "list-mounts", "list-mounts -o json", "show-mount /m1.mp3", "edit-mount /m1.mp3 --genre Jazz"),
-    *("check", f"doctor --resolver {address(1)}", "list-files", "audit", "node list", "backup"),
+    *("check", "doctor --resolver 10.77.0.1", "list-files", "audit", "node list", "backup"),
 ]
 PAGES = "/ /status.json /status-json.xsl /metrics /m1.mp3.m3u /stats /7.html /admin/stats /admin/listmounts".split()
 
@@ -23,7 +21,7 @@ PAGES = "/ /status.json /status-json.xsl /metrics /m1.mp3.m3u /stats /7.html /ad
 def no_source(options: Namespace) -> None:
     origins = {f"/m{n}.mp3": 1 + n % options.nodes for n in range(options.mounts)}
     header(f"{options.nodes} nodes", "between all nodes, kbit/s", "per mount and node, bit/s")
-    with hosts(options.nodes) as cluster, Audio() as audio:
+    with hosts(options.nodes) as cluster, Audio(cluster) as audio:
 
         def traffic_bit_per_s() -> float:
             time.sleep(5)
@@ -54,7 +52,8 @@ def settings(kind: str, n: int) -> str:
         case "chain" if n > 1:
             return f'fallback = ["/m{n - 1}.mp3", "silence"]'
         case "relay":
-            url = f"http://{address(99)}/a"
+            # No host of the testbed has this address.
+            url = "http://10.77.0.99/a"
             return f'relay = ["{url}"]\nrelay-on-demand = true\nallow-private = true\nfallback = ["silence"]'
         case "transcode" if n > 1:
             return 'transcode = { source = "/m1.mp3", codec = "mp3" }'
@@ -72,21 +71,16 @@ def measure_command(cluster: Cluster, label: str, command: list[str]) -> tuple[o
 
     node = cluster.processes[1].pid
     client_before, node_before = client_s(), cpu_s(node)
-    result = subprocess.run(["ip", "netns", "exec", namespace(1), *command], capture_output=True, timeout=5 * TIMEOUT_S)
+    result = subprocess.run([*cluster.on_host(1), *command], capture_output=True, timeout=5 * TIMEOUT_S)
     times = (f"{1000 * seconds:.0f}" for seconds in (client_s() - client_before, cpu_s(node) - node_before))
     return label, result.returncode, *times, len(result.stdout)
 
 
 def measure_commands(cluster: Cluster) -> list[tuple[object, ...]]:
-    rows = [measure_command(cluster, command, cluster.radioctl(*command.split())) for command in COMMANDS]
-    password = json.loads(run(*cluster.radioctl("reset-password", "/m1.mp3", "--yes", "-o", "json")))["password"]
+    rows = [measure_command(cluster, command, cluster.radioctl_command(*command.split())) for command in COMMANDS]
+    password = cluster.radioctl_json("reset-password", "/m1.mp3", "--yes")["password"]
     curl = ["curl", "--silent", "--fail", "--noproxy", "*", "--user", f"source:{password}"]
     return rows + [measure_command(cluster, f"GET {page}", [*curl, f"http://host1{page}"]) for page in PAGES]
-
-
-def children(pid: int) -> list[int]:
-    stats = (stat.read_text().rpartition(")") for stat in Path("/proc").glob("[0-9]*/stat"))
-    return [int(head.split()[0]) for head, _, fields in stats if int(fields.split()[1]) == pid]
 
 
 def off_air(options: Namespace) -> None:
@@ -94,12 +88,13 @@ def off_air(options: Namespace) -> None:
     header("kind", "mounts", "process", "CPU, ms per second", "memory, MB")
     for kind in options.kinds:
         with hosts(options.nodes) as cluster:
-            cluster.icecast = "auto" if options.icecast else "off"
+            for node_options in cluster.options.values():
+                node_options["icecast"] = "auto" if options.icecast else "off"
             cluster.form()
             if kind == "file":
                 tone = cluster.folder / "tone.mp3"
                 run("ffmpeg", "-loglevel", "error", "-f", "lavfi", "-i", "sine=duration=1", tone)
-                run(*cluster.radioctl("put-file", tone))
+                cluster.radioctl("put-file", tone)
             file = cluster.folder / "mounts.toml"
             with file.open("w") as toml:
                 for n in range(1, options.mounts + 1):
@@ -107,15 +102,15 @@ def off_air(options: Namespace) -> None:
             if options.commands:
                 for verb in ("apply --dry-run", "apply"):
                     commands.append(
-                        (kind, *measure_command(cluster, verb, cluster.radioctl(*verb.split(), "-f", file)))
+                        (kind, *measure_command(cluster, verb, cluster.radioctl_command(*verb.split(), "-f", file)))
                     )
-            run(*cluster.radioctl("apply", "-f", file))
+            cluster.radioctl("apply", "-f", file)
             # Fallbacks are due after two seconds, and Icecast reloads.
             time.sleep(6)
             names = {}
             for host, process in cluster.processes.items():
                 names[process.pid] = f"host{host}"
-                names |= dict.fromkeys(children(process.pid), f"a child of host{host}")
+                names |= dict.fromkeys(descendants(process.pid), f"a child of host{host}")
             for name, usage in zip(names.values(), measure_processes(names, options.seconds), strict=True):
                 row(kind, options.mounts, name, f"{10 * usage.cpu_percent:.0f}", f"{usage.memory_mb:.0f}")
             if options.commands:

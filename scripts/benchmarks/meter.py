@@ -1,6 +1,7 @@
-"""CPU time, memory and traffic of processes, read from /proc."""
+"""The one reader of the CPU time, memory and traffic of processes."""
 
-import os
+import contextlib
+import re
 import time
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -23,9 +24,30 @@ def cpu_s(pid: int) -> float:
     return time.clock_gettime(~pid << 3 | 2)
 
 
-def memory_mb(pid: int) -> float:
-    resident_pages = int(Path(f"/proc/{pid}/statm").read_text().split()[1])
-    return resident_pages * os.sysconf("SC_PAGESIZE") / 1e6
+def memory_mb(pid: int, field: str = "VmRSS") -> float:
+    """Resident memory. The field VmHWM is its peak."""
+    return int(re.findall(rf"{field}:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) * 1024 / 1e6
+
+
+def memory_with_files_mb(pid: int) -> float:
+    """Resident memory, and all memory files, whose pages need not be mapped."""
+    total_mb = memory_mb(pid)
+    for descriptor in Path(f"/proc/{pid}/fd").iterdir():
+        # A connection may close meanwhile.
+        with contextlib.suppress(FileNotFoundError):
+            if descriptor.readlink().name.startswith("memfd:"):
+                total_mb += descriptor.stat().st_size / 1e6
+    return total_mb
+
+
+def descendants(pid: int) -> list[int]:
+    children = []
+    for stat in Path("/proc").glob("[0-9]*/stat"):
+        # A process may end meanwhile.
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if int(stat.read_text().rpartition(")")[2].split()[1]) == pid:
+                children.append(int(stat.parent.name))
+    return [process for child in children for process in (child, *descendants(child))]
 
 
 def peer_bytes(pid: int) -> int:

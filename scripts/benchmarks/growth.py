@@ -81,7 +81,7 @@ def print_costs(idle: list[Usage], busy: Comparison) -> None:
     peers = len(idle) - 1
     idle_bytes_per_s = sum(usage.peer_bytes_per_s for usage in idle)
     added_bytes_per_s = sum(usage.peer_bytes_per_s for usage in busy.usage) - idle_bytes_per_s
-    print(f"\nFor scripts/cluster-suite/costs.py, from {len(idle)} nodes:")
+    print(f"\nFor scripts/benchmarks/costs.py, from {len(idle)} nodes:")
     print(f"PEER_KBIT_PER_S = {idle_bytes_per_s / 125 / len(idle) / peers:.1f}")
     print(f"PEER_CPU_PERCENT = {(fmean(usage.cpu_percent for usage in idle) - costs.IDLE_CPU_PERCENT) / peers:.3f}")
     print(f"PEER_MEMORY_MB = {(fmean(usage.memory_mb for usage in idle) - costs.IDLE_MEMORY_MB) / peers:.2f}")
@@ -89,19 +89,16 @@ def print_costs(idle: list[Usage], busy: Comparison) -> None:
 
 
 def growth(options: Namespace) -> None:
-    comparisons = []
-    header("idle nodes", "a node sends, kbit/s", "mean CPU, %", "mean memory, MB")
+    comparisons, means = [], []
+    header("idle nodes", "a node sends, kbit/s", "CPU above the first row, % of a core", "memory above it, MB")
     for size in sorted(options.sizes):
-        with hosts(size) as cluster, Audio() as audio:
+        with hosts(size) as cluster, Audio(cluster) as audio:
             cluster.form()
             time.sleep(3)
             idle = measure(cluster, options.seconds)
-            row(
-                size,
-                f"{fmean(usage.peer_bytes_per_s for usage in idle) / 125:.0f}",
-                f"{fmean(usage.cpu_percent for usage in idle):.1f}",
-                f"{fmean(usage.memory_mb for usage in idle):.0f}",
-            )
+            means.append((fmean(usage.cpu_percent for usage in idle), fmean(usage.memory_mb for usage in idle)))
+            cpu, memory = (now - first for now, first in zip(means[-1], means[0], strict=True))
+            row(size, f"{fmean(usage.peer_bytes_per_s for usage in idle) / 125:.0f}", f"{cpu:.1f}", round(memory))
             popular = [Mount("/m0.mp3", 1, cluster.hosts)]
             comparisons.append(compare(cluster, "1 mount", popular, [], audio, options.seconds))
             # The mount of rank n is heard at one node in n.

@@ -1,11 +1,10 @@
 """Runs node/cluster/placement/examples/sizing.rs, and applies the measured costs to its counts."""
 
 import json
-import os
-import subprocess
 from dataclasses import asdict, dataclass, field
 
 import costs
+from cluster import program, run
 
 KBIT_PER_S = 128
 SITE_RTT_MS = 80
@@ -66,7 +65,6 @@ def simulate(ids: list[int], mounts: list[Mount], mbit_per_s: int, sites: int = 
         "site_rtt_ms": SITE_RTT_MS,
         "listeners_roam": is_hls,
     }
-    program = os.environ["AUTORADIO_SIMULATION"]
-    outcome = json.loads(subprocess.check_output([program], input=json.dumps(scenario), text=True, timeout=TIMEOUT_S))
+    outcome = json.loads(run(program("examples/sizing"), stdin=json.dumps(scenario), timeout_s=TIMEOUT_S))
     nodes = [Work(**outcome["nodes"][str(node)], peers=len(ids) - 1, is_hls=is_hls) for node in ids]
     return Outcome(nodes, outcome["depth"], outcome["copies_between_sites"])

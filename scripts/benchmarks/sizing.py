@@ -12,7 +12,7 @@ from tables import header, row
 AUDIENCES = (1_000, 100_000, 1_000_000)
 MOUNT_COUNTS = (10, 1_000)
 MIN_NODES, MAX_NODES = 3, 50
-# About the most that scripts/bench measures on one node.
+# About the most that `scripts/bench listeners` measures on one node.
 MAX_LISTENERS_PER_NODE = 20_000
 # From this share of --bwlimit on, a node gets no new listeners.
 FULL_SHARE = 0.9
@@ -95,16 +95,16 @@ def fifty_nodes() -> Iterator[Iterable[object]]:
 
 
 def unit_costs() -> Iterator[Iterable[object]]:
-    bench = "`scripts/bench-cluster {}`".format
+    bench = "`scripts/bench {}`".format
     yield "item", "CPU, % of a core", "memory, MB", "traffic", "measured by"
-    yield "an idle cluster member", costs.IDLE_CPU_PERCENT, costs.IDLE_MEMORY_MB, "", bench("growth")
+    yield "base cost", costs.IDLE_CPU_PERCENT, costs.IDLE_MEMORY_MB, "", "assumed"
     peer_traffic = f"{costs.PEER_KBIT_PER_S} kbit/s"
     yield "each other node", costs.PEER_CPU_PERCENT, costs.PEER_MEMORY_MB, peer_traffic, bench("growth")
     yield "a mount that it holds, at 32 kbit/s", costs.STREAM_CPU_PERCENT, costs.MOUNT_MEMORY_MB, "", bench("mounts")
     copy_traffic = f"{costs.COPY_OVERHEAD} times the bit rate"
     yield "a copy that it sends", costs.STREAM_CPU_PERCENT, "", copy_traffic, f"{bench('mounts')}, `growth`"
     thousand = (rounded(1000 * cost) for cost in (costs.LISTENER_CPU_PERCENT, costs.LISTENER_MEMORY_MB))
-    yield "1,000 listeners", *thousand, "", "`scripts/bench`"
+    yield "1,000 listeners", *thousand, "", bench("listeners")
 
 
 def sizing(_: Namespace) -> None:

@@ -1,15 +1,14 @@
 """Scenarios with video: the cost of HLS viewers, and audio beside video on a link that is too slow for both."""
 
 import contextlib
-import re
 import time
 from argparse import Namespace
 from dataclasses import dataclass
 from pathlib import Path
 
 from audio import FRAME_S, Audio, Listener
-from cluster import CLIENT, Cluster, address, hosts, namespace, run, seconds_until, testbed, wait_until
-from meter import cpu_s
+from cluster import CLIENT, Cluster, hosts, namespace, run, seconds_until, testbed, wait_until
+from meter import cpu_s, memory_with_files_mb
 from tables import header, row
 from viewers import SEGMENT_S, Viewers
 
@@ -63,47 +62,36 @@ def encode_clip(folder: Path, kbit_per_s: int) -> Path:
 
 def send(cluster: Cluster, clip: Path, output: str) -> None:
     loop = ["ffmpeg", "-v", "error", "-re", "-stream_loop", -1, "-i", clip]
-    cluster.spawn(CLIENT, "encoders", *loop, "-c", "copy", *output.split())
+    cluster.spawn("encoders", *loop, "-c", "copy", *output.split(), host=CLIENT)
 
 
 def send_to_node(cluster: Cluster, clip: Path, password: str) -> None:
-    send(cluster, clip, f"-f mpegts -content_type video/mp2t icecast://source:{password}@{address(1)}:80{MOUNT}")
+    send(cluster, clip, f"-f mpegts -content_type video/mp2t icecast://source:{password}@{cluster.address()}:80{MOUNT}")
 
 
 def start_server(cluster: Cluster, name: str, clip: Path) -> int:
     """Starts a server and its encoder. Returns the server's process id."""
     host, config = SERVERS[name][0], cluster.folder / f"{name}.conf"
     if name == "autoradio":
-        cluster.hosts, cluster.options[host] = [host], ["--bwlimit", "0"]
+        cluster.hosts, cluster.options[host]["bwlimit"] = [host], 0
         cluster.form()
         send_to_node(cluster, clip, cluster.create_mounts([MOUNT])[MOUNT])
         return cluster.processes[host].pid
     if name == "MediaMTX":
         config.write_text(MEDIAMTX_CONFIG)
-        server = cluster.spawn(host, name, "env", "-C", cluster.folder, "mediamtx", config)
+        server = cluster.spawn(name, "mediamtx", config, host=host)
     else:
         config.write_text(NGINX_CONFIG.replace("FOLDER", str(cluster.folder / "hls")))
-        server = cluster.spawn(host, name, "nginx", "-e", "stderr", "-p", cluster.folder, "-c", config)
+        server = cluster.spawn(name, "nginx", "-e", "stderr", "-p", cluster.folder, "-c", config, host=host)
     wait_until(f"{name} listens", lambda: ":1935" in run("ss", "-N", namespace(host), "-ltn"))
-    send(cluster, clip, f"-f flv rtmp://{address(host)}/live/tv")
+    send(cluster, clip, f"-f flv rtmp://{cluster.address(host)}/live/tv")
     return server.pid
 
 
-def check_decodable(host: int, url: str) -> None:
+def check_decodable(cluster: Cluster, host: int, url: str) -> None:
     """Fails unless ffmpeg decodes pictures and sound from the playlist."""
-    decode = f"ffmpeg -v error -xerror -i http://{address(host)}{url} -map 0:v:0 -map 0:a:0 -t 1 -f null -"
+    decode = f"ffmpeg -v error -xerror -i http://{cluster.address(host)}{url} -map 0:v:0 -map 0:a:0 -t 1 -f null -"
     testbed("exec", "client", *decode.split())
-
-
-def memory_with_files_mb(pid: int) -> float:
-    """Resident memory, and all memory files, whose pages need not be mapped."""
-    total = int(re.findall(r"VmRSS:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) * 1024
-    for descriptor in Path(f"/proc/{pid}/fd").iterdir():
-        # A connection may close meanwhile.
-        with contextlib.suppress(FileNotFoundError):
-            if descriptor.readlink().name.startswith("memfd:"):
-                total += descriptor.stat().st_size
-    return total / 1e6
 
 
 @dataclass(frozen=True)
@@ -115,19 +103,19 @@ class Cost:
     viewer_kbit_per_s: float
 
 
-def cpu_with_one_viewer(pids: dict[str, int]) -> dict[str, float]:
+def cpu_with_one_viewer(cluster: Cluster, pids: dict[str, int]) -> dict[str, float]:
     """Without any viewer, autoradio would build no segments."""
     with contextlib.ExitStack() as stack:
         for name in pids:
-            stack.enter_context(Viewers(1, *SERVERS[name]))
+            stack.enter_context(Viewers(cluster, 1, *SERVERS[name]))
         time.sleep(SEGMENT_S / 2)
         before = {name: cpu_s(pid) for name, pid in pids.items()}
         time.sleep(3 * SEGMENT_S)
         return {name: (cpu_s(pid) - before[name]) / (3 * SEGMENT_S) for name, pid in pids.items()}
 
 
-def measure_viewers(name: str, pid: int, idle: float, options: Namespace) -> Cost:
-    with Viewers(options.viewers, *SERVERS[name]) as viewers:
+def measure_viewers(cluster: Cluster, name: str, pid: int, idle: float, options: Namespace) -> Cost:
+    with Viewers(cluster, options.viewers, *SERVERS[name]) as viewers:
         time.sleep(2 * SEGMENT_S)
         before, cpu, start, memory_mb = viewers.received_bytes(), cpu_s(pid), time.monotonic(), 0.0
         while (elapsed := time.monotonic() - start) < options.seconds:
@@ -150,9 +138,9 @@ def video(options: Namespace) -> None:
         pids = {name: start_server(cluster, name, clip) for name in options.servers}
         time.sleep(3 * SEGMENT_S)
         for name in pids:
-            check_decodable(*SERVERS[name])
-        idle = cpu_with_one_viewer(pids)
-        costs = {name: measure_viewers(name, pid, idle[name], options) for name, pid in pids.items()}
+            check_decodable(cluster, *SERVERS[name])
+        idle = cpu_with_one_viewer(cluster, pids)
+        costs = {name: measure_viewers(cluster, name, pid, idle[name], options) for name, pid in pids.items()}
     per_viewer = {name: (cost.busy - cost.idle) * 60_000 / (options.viewers - 1) for name, cost in costs.items()}
     columns = ["CPU with 1 viewer, %", f"CPU with {options.viewers}, %", "CPU ms per viewer-minute", "memory, MB"]
     header("server", *columns, "kbit/s per viewer")
@@ -188,7 +176,7 @@ def is_video_live(audio: Audio, host: int) -> bool:
 
 def video_link(options: Namespace) -> None:
     mounts = [f"/m{n}.mp3" for n in range(options.mounts)]
-    with hosts(3) as cluster, Audio() as audio:
+    with hosts(3) as cluster, Audio(cluster) as audio:
         clip = encode_clip(cluster.folder, options.video)
         cluster.form()
         passwords = cluster.create_mounts([MOUNT, *mounts])

@@ -13,9 +13,9 @@ MBIT_PER_S = {1: 100, 2: 100, 3: 10}
 
 
 def unequal(options: Namespace) -> None:
-    with hosts(3) as cluster, Audio() as audio:
+    with hosts(3) as cluster, Audio(cluster) as audio:
         for host, limit in MBIT_PER_S.items():
-            cluster.options[host] = ["--bwlimit", str(limit), "--interface", "clients"]
+            cluster.options[host] |= {"bwlimit": limit, "interface": "clients"}
             testbed(
                 "exec", host, *f"tc qdisc add dev clients root tbf rate {limit}mbit burst 64kb latency 200ms".split()
             )

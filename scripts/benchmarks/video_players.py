@@ -46,7 +46,7 @@ class Player:
 
 def logging_player(cluster: Cluster, name: str, *command: object) -> Player:
     """A player that writes PLAYING and STALLED to its log."""
-    cluster.spawn(CLIENT, name, *command)
+    cluster.spawn(name, *command, host=CLIENT)
     log, deadline = cluster.log(name).open(), 0.0
 
     def is_stalled() -> bool:
@@ -85,7 +85,7 @@ def ffmpeg(cluster: Cluster, url: str, recording: Path) -> Player:
     outputs = f"{pictures} -enc_time_base:v -1 -c:v rawvideo {sound} {recording} {pictures} -f rawvideo {progress}"
     progress.touch()
     file, start = progress.open("rb"), 0.0
-    cluster.spawn(CLIENT, "ffmpeg", *f"ffmpeg -v warning -y -i {url} {outputs}".split())
+    cluster.spawn("ffmpeg", *f"ffmpeg -v warning -y -i {url} {outputs}".split(), host=CLIENT)
 
     def is_stalled() -> bool:
         nonlocal start

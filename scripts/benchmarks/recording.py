@@ -5,7 +5,7 @@ from argparse import Namespace
 from collections.abc import Sequence
 
 from audio import Audio, bytes_per_s
-from cluster import Cluster, hosts, run
+from cluster import Cluster, hosts
 from meter import measure
 from mount_cost import ICECAST_PASSWORD, ICECAST_WARM_UP_S, start_icecast
 from tables import header, row
@@ -15,7 +15,7 @@ COPIES = 2
 
 
 def icecast_cpu_percent(mounts: Sequence[str], seconds: float, is_recorded: bool) -> float:
-    with hosts(1) as cluster, Audio() as audio:
+    with hosts(1) as cluster, Audio(cluster) as audio:
         dumps = cluster.folder / "dumps"
         dumps.mkdir()
         # Icecast runs as another user.
@@ -44,13 +44,13 @@ def recording(options: Namespace) -> None:
 
     plain, dumping = (icecast_cpu_percent(list(origins), options.seconds, is_on) for is_on in (False, True))
     report("Icecast with `dump-file`", options.mounts, plain, dumping)
-    with hosts(options.nodes) as cluster, Audio() as audio:
+    with hosts(options.nodes) as cluster, Audio(cluster) as audio:
         cluster.form()
         audio.connect_sources(origins, cluster.create_mounts(list(origins)), KBIT_PER_S)
         time.sleep(options.warm_up)
         before = measure(cluster, options.seconds)
         for mount in origins:
-            run(*cluster.radioctl("edit-mount", mount, "--record", "42d"))
+            cluster.radioctl("edit-mount", mount, "--record", "42d")
         time.sleep(options.warm_up)
         start_bytes = written_bytes(cluster)
         after = measure(cluster, options.seconds)

@@ -6,7 +6,7 @@ import time
 from argparse import Namespace
 
 from audio import FRAME_S, Audio, Listener, Reception, Source
-from cluster import CLIENT, Cluster, hosts, program, seconds_until, testbed, wait_until
+from cluster import CLIENT, Cluster, TestbedCluster, hosts, program, seconds_until, testbed, wait_until
 from meter import measure
 from tables import header, row
 
@@ -57,7 +57,7 @@ def loss(options: Namespace) -> None:
     # Host 1 has half of the sources. No listener is at its mount's origin.
     origins = {f"/m{n}.mp3": (1, 2, 1, 3)[n % 4] for n in range(options.mounts)}
     places = [(mount, (2, 3, 3, 2)[n % 4]) for n, mount in enumerate(origins)]
-    with hosts(3) as cluster, Audio() as audio:
+    with hosts(3) as cluster, Audio(cluster) as audio:
         cluster.form()
         passwords = cluster.create_mounts(list(origins))
         audio.connect_sources(origins, passwords, 32)
@@ -74,7 +74,7 @@ def loss(options: Namespace) -> None:
 class Studios:
     """One `radioctl send` per node, and a listener of every mount at every node."""
 
-    def __init__(self, cluster: Cluster, audio: Audio, passwords: dict[str, str], stall_s: float) -> None:
+    def __init__(self, cluster: TestbedCluster, audio: Audio, passwords: dict[str, str], stall_s: float) -> None:
         self.cluster, self.audio, self.stall_s = cluster, audio, stall_s
         self.mounts = list(passwords)
         self.living = list(cluster.hosts)
@@ -84,7 +84,7 @@ class Studios:
             secret = cluster.folder / f"password{host}"
             secret.write_text(password)
             command = [program("radioctl"), "send", mount, "--to", f"host{host}", "--password-file", secret]
-            sender = cluster.spawn(CLIENT, f"send{host}", *command, stdin=subprocess.PIPE)
+            sender = cluster.spawn(f"send{host}", *command, stdin=subprocess.PIPE, host=CLIENT)
             assert sender.stdin
             audio.add_source(Source(sender.stdin, 128, FRAME_S))
         for host in cluster.hosts:
@@ -127,7 +127,7 @@ class Studios:
 
 
 def send(options: Namespace) -> None:
-    with hosts(3) as cluster, Audio() as audio:
+    with hosts(3) as cluster, Audio(cluster) as audio:
         cluster.form()
         passwords = cluster.create_mounts([f"/m{host}.mp3" for host in cluster.hosts])
         delay(cluster.hosts, options.rtt, options.loss)

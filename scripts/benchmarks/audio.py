@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from typing import IO
 
-from cluster import CLIENT, TIMEOUT_S, request
+from cluster import CLIENT, TIMEOUT_S, Cluster
 
 # MPEG-1 layer III at 48 kHz: every frame lasts 24 ms and needs no padding.
 FRAME_S = 0.024
@@ -92,7 +92,8 @@ class Listener:
 class Audio:
     """Runs sources and listeners until the `with` block ends."""
 
-    def __init__(self) -> None:
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
         self.selector = selectors.EpollSelector()
         # Other threads only append to it.
         self.sources: list[Source] = []
@@ -175,7 +176,7 @@ class Audio:
         def connect(mount: str) -> None:
             login = base64.b64encode(f"source:{passwords[mount]}".encode()).decode()
             head = f"PUT {mount} HTTP/1.0\r\nAuthorization: Basic {login}\r\nContent-Type: audio/mpeg"
-            connection, status, headers = request(CLIENT, origins[mount], head)
+            connection, status, headers = self.cluster.open_stream(CLIENT, origins[mount], head)
             if status != 200:
                 raise RuntimeError(f"host{origins[mount]} refused the source of {mount}: {headers}")
             self.add_source(Source(connection, kbit_per_s, write_interval_s))
@@ -187,7 +188,8 @@ class Audio:
         """Follows redirects. A listener that is refused receives nothing."""
         for redirects in range(MAX_REDIRECTS + 1):
             try:
-                connection, status, headers = request(host if on_loopback else CLIENT, host, f"GET {mount} HTTP/1.0")
+                origin = host if on_loopback else CLIENT
+                connection, status, headers = self.cluster.open_stream(origin, host, f"GET {mount} HTTP/1.0")
             except OSError:
                 return Listener(host, 0, redirects, checks_frames)
             listener = Listener(host, status, redirects, checks_frames)

@@ -9,7 +9,7 @@ import zlib
 from concurrent.futures import Future, ThreadPoolExecutor
 from urllib.parse import urljoin, urlsplit
 
-from cluster import CLIENT, TIMEOUT_S, address, enter_network, namespace
+from cluster import CLIENT, TIMEOUT_S, Cluster, enter_network, namespace
 
 SEGMENT_S = 6
 READ_BYTES = 256 << 10
@@ -17,8 +17,8 @@ MAX_REDIRECTS = 3
 
 
 class Viewer:
-    def __init__(self, number: int, host: int, checksums: dict[str, int]) -> None:
-        self.connection = http.client.HTTPConnection(address(host), timeout=TIMEOUT_S / 3)
+    def __init__(self, number: int, address: str, checksums: dict[str, int]) -> None:
+        self.connection = http.client.HTTPConnection(address, timeout=TIMEOUT_S / 3)
         self.headers = {"User-Agent": f"viewer {number}"}
         # The checksum of each segment, shared by all viewers.
         self.checksums = checksums
@@ -80,9 +80,9 @@ class Viewer:
 class Viewers:
     """Runs viewers until the `with` block ends, and then raises the first error that any of them had."""
 
-    def __init__(self, count: int, host: int, url: str) -> None:
+    def __init__(self, cluster: Cluster, count: int, host: int, url: str) -> None:
         checksums: dict[str, int] = {}
-        self.all = [Viewer(number, host, checksums) for number in range(count)]
+        self.all = [Viewer(number, cluster.address(host), checksums) for number in range(count)]
         self.url, self.stop, self.pool = url, threading.Event(), ThreadPoolExecutor(count)
         self.results: list[Future[None]] = []
 

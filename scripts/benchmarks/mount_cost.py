@@ -5,7 +5,7 @@ from argparse import Namespace
 
 import costs
 from audio import FRAME_S, Audio, Reception, bytes_per_s
-from cluster import Cluster, hosts, request, wait_until
+from cluster import Cluster, hosts, wait_until
 from meter import Usage, measure
 from tables import header, row
 
@@ -29,20 +29,15 @@ def start_icecast(cluster: Cluster, mounts: int, more_config: str = "") -> None:
         "<security><changeowner><user>nobody</user><group>nogroup</group></changeowner></security>"
         f"{more_config}</icecast>"
     )
-    cluster.processes[1] = cluster.spawn(1, "icecast", "icecast2", "-c", config)
-
-    def responds() -> bool:
-        request(1, 1, "GET /style.css HTTP/1.0")[0].close()
-        return True
-
-    wait_until("Icecast responds", responds)
+    cluster.processes[1] = cluster.spawn("icecast", "icecast2", "-c", config)
+    wait_until("Icecast responds", lambda: cluster.request("/style.css"))
 
 
 def run_mounts(options: Namespace, writes: str, is_icecast: bool) -> tuple[list[Usage], float, int]:
     """Returns each server's usage, the audio bytes per second that the sources sent, and the listeners served."""
     size = 1 if is_icecast else 3
     origins = {f"/m{n}.mp3": 1 + n % size for n in range(options.mounts)}
-    with hosts(size) as cluster, Audio() as audio:
+    with hosts(size) as cluster, Audio(cluster) as audio:
         if is_icecast:
             start_icecast(cluster, options.mounts)
             passwords = dict.fromkeys(origins, ICECAST_PASSWORD)
@@ -85,7 +80,7 @@ def mounts(options: Namespace) -> None:
         if writes == "100ms":
             # Each mount is received by three nodes, and sent to two.
             derived = [
-                "\nFor scripts/cluster-suite/costs.py:",
+                "\nFor scripts/benchmarks/costs.py:",
                 f"STREAM_CPU_PERCENT = {(sum(cpu) - 3 * costs.IDLE_CPU_PERCENT) / 5 / options.mounts:.4f}",
                 f"MOUNT_MEMORY_MB = {(sum(memory) / 3 - costs.IDLE_MEMORY_MB) / options.mounts:.3f}",
             ]
@@ -94,7 +89,7 @@ def mounts(options: Namespace) -> None:
 
 def single(options: Namespace) -> None:
     header("one node, no listeners", "CPU, % of a core", "memory, MB")
-    with hosts(1) as cluster, Audio() as audio:
+    with hosts(1) as cluster, Audio(cluster) as audio:
         cluster.form()
         passwords = cluster.create_mounts([f"/{writes}.mp3" for writes in WRITE_INTERVALS_S])
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import tables
 import video_players
-from cluster import CLIENT, TIMEOUT_S, Cluster, address, hosts, namespace, program, run, testbed, wait_until
+from cluster import CLIENT, Cluster, TestbedCluster, hosts, namespace, program, run, testbed, wait_until
 from video_players import FRAME_RATE, NUMBER_BITS, SAMPLE_RATE, Player
 
 MOUNT = "/tv.ts"
@@ -29,8 +29,8 @@ def start_studio(cluster: Cluster, options: argparse.Namespace) -> None:
     password, file = cluster.create_mounts([MOUNT])[MOUNT], cluster.folder / "password"
     file.write_text(password)
     send = f"send {MOUNT} --to host2 --listen 127.0.0.1:1935 --password-file {file}"
-    cluster.spawn(CLIENT, "send", program("radioctl"), *send.split())
-    wait_until("radioctl listens", lambda: run("ip", "netns", "exec", namespace(CLIENT), "ss", "-Hlt", "sport", "1935"))
+    cluster.spawn("send", program("radioctl"), *send.split(), host=CLIENT)
+    wait_until("radioctl listens", lambda: run(*cluster.on_host(CLIENT), "ss", "-Hlt", "sport", "1935"))
     bars = "geq=lum='16+219*mod(floor(N/pow(2,X)),2)':cb=128:cr=128"
     picture = f"color=s={NUMBER_BITS}x2:r={FRAME_RATE},{bars},scale=160:90:flags=neighbor"
     sound = f"aevalsrc='sin(6000*t)*lt(mod(t,1),0.05)':s={SAMPLE_RATE}"
@@ -39,7 +39,7 @@ def start_studio(cluster: Cluster, options: argparse.Namespace) -> None:
     encoder = f"-c:v libx264 -preset veryfast {rate} -g {options.key_interval} -sc_threshold 0 -c:a aac -ar 48000"
     url = f"rtmp://127.0.0.1/live{MOUNT}?pass={password}"
     command = f"ffmpeg -v warning -re -f lavfi -i {picture} -f lavfi -i {sound} {encoder} -f flv {url}"
-    cluster.spawn(CLIENT, "encoder", *command.split())
+    cluster.spawn("encoder", *command.split(), host=CLIENT)
 
 
 def origin(cluster: Cluster) -> int:
@@ -48,11 +48,10 @@ def origin(cluster: Cluster) -> int:
     return int(name.removeprefix("host")) if name else 0
 
 
-def fail(cluster: Cluster, host: int, is_power_cut: bool, down_s: float) -> None:
+def fail(cluster: TestbedCluster, host: int, is_power_cut: bool, down_s: float) -> None:
     if is_power_cut:
         testbed("unplug", host)
-    cluster.processes[host].kill()
-    cluster.processes[host].wait(TIMEOUT_S)
+    cluster.kill(host)
     time.sleep(down_s)
     cluster.restore_power(host)
     wait_until("the node is back", lambda: cluster.get(host, "/healthz") and cluster.is_whole() and origin(cluster))
@@ -90,7 +89,7 @@ def video_failover(options: argparse.Namespace) -> None:
         for host in cluster.hosts if options.rtt else []:
             testbed("delay", host, options.rtt, 0, options.loss)
         with Path("/etc/netns", namespace(CLIENT), "hosts").open("a") as names:
-            names.writelines(f"{address(host)} radio.test\n" for host in cluster.hosts)
+            names.writelines(f"{cluster.address(host)} radio.test\n" for host in cluster.hosts)
         start_studio(cluster, options)
         wait_until("four segments exist", lambda: cluster.get(1, f"{MOUNT}.m3u8").count("#EXTINF") >= 4)
         url, recording = f"http://radio.test{MOUNT}.m3u8", cluster.folder / "played.nut"

@@ -1,0 +1,209 @@
+"""Runs one benchmark. Most need root. docs/benchmarks.md has the methods and the figures.
+
+Without a name, `listeners` runs. `scripts/bench NAME --help` lists a benchmark's options. The exit code is 0 if all
+goals are met. AUTORADIO_BIN_DIR names a folder with ready programs, laid out like target/release; otherwise they are
+built. AUTORADIO_TESTBED_LOGS names a folder for the nodes' logs.
+"""
+
+import argparse
+import os
+import sys
+from collections.abc import Callable, Sequence
+
+import dns
+import external
+import files
+import growth
+import history
+import mount_cost
+import nowplaying
+import off_air
+import prepare
+import recording
+import sizing
+import tables
+import tls
+import unequal
+import video
+import video_failover
+import wide_area
+from cluster import program
+from prepare import NODE
+
+# Benchmarks that parse their own arguments: the summary, and the command.
+SCRIPTS = {
+    "timing": ("the promised times of failover, restarts and fallbacks", ["scripts/test", "--release", "timing"]),
+    "build": ("the time that builds and tests take", ["scripts/bench-build"]),
+}
+# The summary, the programs, of which the first is run, and the Debian packages.
+PROGRAMS = {
+    "etcd": ("the etcd API beside etcd, with three members each", ["etcd-bench", "autoradio-node"], "etcd-server"),
+    "state-size": ("the cost of a change among 64, 1,000 and 20,000 of its kind", ["examples/growth"], ""),
+    "views": ("what 50 nodes and 1,000 mounts cost each node, beside the audio", ["examples/fifty-nodes"], ""),
+}
+
+
+def make_parser() -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(
+        prog="scripts/bench", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    benchmarks = parser.add_subparsers(required=True, dest="name", metavar="NAME")
+
+    def benchmark(
+        run: Callable[[argparse.Namespace], None],
+        summary: str,
+        seconds: int = 0,
+        packages: str = "",
+        programs: Sequence[str] = NODE,
+        is_isolated: bool = True,
+    ) -> Callable[..., object]:
+        name, formatter = run.__name__.replace("_", "-"), argparse.ArgumentDefaultsHelpFormatter
+        options = benchmarks.add_parser(name, help=summary, description=summary, formatter_class=formatter)
+        options.set_defaults(run=run, packages=packages, programs=programs, is_isolated=is_isolated)
+        options.set_defaults(has_failed=False, write=False)
+        if tables.page_with(name, 1):
+            options.add_argument("--write", action="store_true", help="replace this benchmark's tables in docs/")
+        if seconds:
+            options.add_argument("--seconds", type=float, default=seconds, help="length of each measurement")
+        return options.add_argument
+
+    summary = "listeners, short responses and DNS, beside Icecast, nginx and Knot; nine minutes"
+    option = benchmark(external.listeners, summary, 0, "icecast2 nginx ffmpeg procps", [*NODE, "fanout-bench"])
+    option("--against", metavar="REV|FOLDER", help="also measure this revision, or the programs in this folder")
+    option("--only", choices=external.PARTS, help="run one part")
+    option("--listeners", type=int, help="of the part `cost`")
+    option("--seconds", type=int, help="of the part `cost`")
+
+    benchmark(dns.dns, "DNS beside Knot, NSD, PowerDNS and BIND", 4, dns.PACKAGES, ["autoradio-node"])
+
+    option = benchmark(tls.tls, "TLS listeners, beside plain ones and nginx", 7, "nginx icecast2 openssl ffmpeg")
+    option("--listeners", type=int, default=1500, help="of 128 kbit/s")
+
+    option = benchmark(nowplaying.nowplaying, "polling the now-playing API, beside nginx", 30, "nginx openssl")
+    option("--clients", type=int, default=5000, help=f"each polls every {nowplaying.INTERVAL_S} s")
+
+    summary = "queries of a year of history; ten minutes and 3 GB in TMPDIR"
+    option = benchmark(history.history, summary, 0, "sqlite3 tzdata", [*NODE, "examples/fill-history"])
+    option("--sessions", type=int, default=10_000_000, help="of listeners")
+    option("--mounts", type=int, default=10, help="among which the sessions are spread")
+
+    option = benchmark(files.files, "memory that sound files add; three minutes and 4 GB in TMPDIR", 0, "ffmpeg")
+    option("--megabytes", type=int, default=250, help="of all files together")
+
+    option = benchmark(external.console, "size and render time of the console's overview", is_isolated=False)
+    option("--mounts", type=int, default=1000, help="on one node")
+    option("--playing", type=int, help="if not all; one has an encoder, and is the fallback of the others")
+
+    option = benchmark(wide_area.election, "time until a new leader is elected, by round trip")
+    option("--rtt", type=float, nargs="+", default=[0, 150, 260, 400], help="round trips in ms")
+    option("--rounds", type=int, default=2, help="elections per round trip")
+    option("--far-one", action="store_true", help="only host3 is distant")
+
+    option = benchmark(wide_area.loss, "mounts that are heard across distant, lossy links", seconds=20)
+    option("--mounts", type=int, default=100, help="of 32 kbit/s")
+    option("--rtt", type=float, default=150, help="round trip in ms")
+    option("--loss", type=float, default=1, help="per cent in each direction")
+
+    option = benchmark(wide_area.send, "frames that radioctl send loses or repeats while nodes die", seconds=16)
+    option("--rtt", type=float, default=150, help="round trip in ms, between the nodes and to the studio")
+    option("--loss", type=float, default=1, help="per cent in each direction")
+    option("--stall", type=float, default=0, help="seconds for which the studio's line stalls, every 15 s")
+    roles = ["follower", "leader"]
+    option("--deaths", nargs="*", choices=roles, default=roles, help="nodes that lose power, in order")
+
+    option = benchmark(video_failover.video_failover, "video players while nodes die", 0, "ffmpeg mpv chromium")
+    option("--deaths", type=int, default=30, help="of the origin, and as many of the viewers' node")
+    option("--nodes", type=int, default=3, help="cluster size")
+    option("--kbits", type=int, default=2500, help="video bit rate in kbit/s")
+    option("--key-interval", type=int, default=60, help="pictures between key frames, at 30 per second")
+    option("--rtt", type=float, default=0, help="round trip between the nodes in ms")
+    option("--loss", type=float, default=0, help="per cent in each direction, with --rtt")
+
+    option = benchmark(unequal.unequal, "listeners of a small node among large ones", seconds=15)
+    option("--listeners", type=int, default=600, help="of 128 kbit/s; they arrive within --seconds")
+
+    summary = "copies per node and traffic by cluster size, beside the simulation"
+    option = benchmark(growth.growth, summary, seconds=8, programs=[*NODE, "examples/sizing"])
+    option("--sizes", type=int, nargs="+", choices=range(3, 51), metavar="N", default=[3, 12, 25], help="3 to 50")
+    option("--mounts", type=int, default=24, help="of the second workload")
+
+    option = benchmark(off_air.no_source, "traffic between nodes for mounts that have lost their source", seconds=8)
+    option("--nodes", type=int, default=6, help="cluster size")
+    option("--mounts", type=int, default=50, help="each with a listener at every node")
+
+    option = benchmark(mount_cost.mounts, "CPU, memory and traffic of mounts on air, beside Icecast", 15, "icecast2")
+    option("--mounts", type=int, default=1000, help="of 32 kbit/s")
+    writes = list(mount_cost.WRITE_INTERVALS_S)
+    option("--writes", nargs="+", choices=writes, default=writes, help="how often a source writes")
+    option("--warm-up", type=float, default=42, help="seconds before the nodes are measured, for their logs to fill")
+
+    option = benchmark(recording.recording, "CPU that recording adds, beside Icecast's dump-file", 30, "icecast2")
+    option("--mounts", type=int, default=100, help="of 128 kbit/s")
+    option("--nodes", type=int, default=2, help="cluster size; with two nodes, each records every mount")
+    option("--warm-up", type=float, default=20, help="seconds before each measurement of the nodes")
+
+    summary = "CPU and memory for HLS viewers, beside MediaMTX and nginx-rtmp; five minutes"
+    option = benchmark(video.video, summary, 60, "ffmpeg nginx libnginx-mod-rtmp")
+    option("--viewers", type=int, default=500, help="of 2.5 Mbit/s")
+    option("--servers", nargs="+", choices=video.SERVERS, default=list(video.SERVERS), help="measured in this order")
+
+    option = benchmark(video.video_link, "audio beside video on a link that is too slow for the video", 60, "ffmpeg")
+    option("--link", type=int, default=4, help="host3's link in Mbit/s")
+    option("--video", type=int, default=6000, help="the video's kbit/s")
+    option("--mounts", type=int, default=20, help="of 128 kbit/s")
+    option("--rtt", type=float, default=0, help="round trip in ms")
+    option("--loss", type=float, default=1, help="per cent in each direction, with --rtt")
+
+    benchmark(mount_cost.single, "CPU of one node with one source and no listeners", seconds=10)
+
+    option = benchmark(off_air.off_air, "the cost of mounts that are only configured", 20, "icecast2 curl ffmpeg")
+    option("--mounts", type=int, default=10_000, help="of each kind")
+    option("--nodes", type=int, default=1, help="cluster size")
+    option("--kinds", nargs="+", choices=off_air.KINDS, default=off_air.KINDS[:-1], help="file mounts go on air")
+    option("--icecast", action="store_true", help="each node runs its Icecast")
+    option("--commands", action="store_true", help="also measure radioctl's commands and the HTTP pages")
+
+    summary = "the simulated tables of docs/operating/sizing.md; starts no nodes"
+    benchmark(sizing.sizing, summary, programs=["examples/sizing"], is_isolated=False)
+
+    for name, entry in (PROGRAMS | SCRIPTS).items():
+        benchmarks.add_parser(name, help=entry[0])
+    return parser
+
+
+def main() -> None:
+    words = sys.argv[1:]
+    if not words or (words[0].startswith("-") and words[0] not in ("-h", "--help")):
+        words.insert(0, "listeners")
+    name, *arguments = words
+    prepare.raise_open_files_limit()
+    if name in SCRIPTS:
+        return prepare.call(*SCRIPTS[name][1], *arguments)
+    if name in PROGRAMS:
+        _, programs, packages = PROGRAMS[name]
+        prepare.need("need_apt", *packages.split())
+        prepare.provide_programs(programs)
+        return prepare.call(program(programs[0]), *arguments)
+
+    options = make_parser().parse_args(words)
+    if prepare.ISOLATED not in os.environ:
+        prepare.provide_programs(options.programs)
+        match name:
+            case "listeners":
+                external.prepare_listeners(options)
+            case "video" if "MediaMTX" in options.servers:
+                prepare.provide_mediamtx()
+            case "video-failover":
+                prepare.provide_hls_js()
+        if options.is_isolated:
+            prepare.need("need_apt", "iproute2", *options.packages.split())
+            prepare.restart_isolated()
+    options.run(options)
+    if options.write:
+        tables.write(name)
+    if options.has_failed:
+        raise SystemExit("a goal was not met")
+
+
+if __name__ == "__main__":
+    main()
