@@ -68,7 +68,8 @@ def make_parser() -> argparse.ArgumentParser:
         return options.add_argument
 
     summary = "listeners, short responses and DNS, beside Icecast, nginx and Knot; nine minutes"
-    option = benchmark(external.listeners, summary, 0, "icecast2 nginx ffmpeg procps", [*NODE, "fanout-bench"])
+    programs = [*NODE, "fanout-bench", "raw-source"]
+    option = benchmark(external.listeners, summary, 0, "icecast2 nginx ffmpeg procps", programs)
     option("--against", metavar="REV|FOLDER", help="also measure this revision, or the programs in this folder")
     option("--only", choices=external.PARTS, help="run one part")
     option("--listeners", type=int, help="of the part `cost`")

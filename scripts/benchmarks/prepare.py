@@ -16,7 +16,7 @@ NODE = ("autoradio-node", "radioctl")
 # The package that builds each program. A program's name is its path in cargo's output folder.
 PACKAGES = {
     **{name: name for name in NODE},
-    **dict.fromkeys(["fanout-bench", "etcd-bench"], "autoradio-system"),
+    **dict.fromkeys(["fanout-bench", "raw-source", "etcd-bench"], "autoradio-system"),
     **dict.fromkeys(["examples/sizing", "examples/growth", "examples/fifty-nodes"], "autoradio-placement"),
     "examples/fill-history": "autoradio-history-db",
 }
