@@ -107,7 +107,7 @@ fn check_environment() -> Result<(), String> {
     let mut names = VARIABLES.iter().map(|name| format!("AUTORADIO_{name}"));
     match names.find(|name| std::env::var_os(name).is_some_and(|value| value.to_str().is_none())) {
         Some(name) => Err(format!("the environment variable {name} is not valid UTF-8; correct it, or unset it")),
-        None => autoradio_runtime::environment::check_stack_size(),
+        None => Ok(autoradio_runtime::environment::check_stack_size()?),
     }
 }
 

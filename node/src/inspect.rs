@@ -50,7 +50,7 @@ async fn examine(context: &Context) -> Diagnostics {
         open_files_wanted: ConnectionLimits::files_wanted(context.config.places.requested_listeners()),
         disk_available_bytes: space.available_bytes,
         disk_needed_bytes: space.needed_bytes,
-        icecast,
+        icecast: icecast.map(|version| version.map_err(|error| error.to_string())),
         certificates,
         ports,
         clock_ms: (asked_ms, now_ms()),

@@ -96,7 +96,7 @@ impl Demo {
             console_link: String::new(),
         };
         for (mount, form) in MOUNTS {
-            let name = MountName::parse(mount).map_err(DemoError::Admin)?;
+            let name = MountName::parse(mount).map_err(|reason| DemoError::Admin(reason.into()))?;
             demo.put_on_air(name, AudioLoop::new(form)).await?;
         }
         if let Some(node) = demo.running_node() {

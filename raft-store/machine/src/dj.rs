@@ -5,6 +5,7 @@ mod spelling;
 
 use std::ops::RangeInclusive;
 
+use autoradio_text::{InvalidValue, invalid};
 use serde::{Deserialize, Serialize};
 pub use slot::Slot;
 pub use spelling::SlotError;
@@ -38,16 +39,16 @@ impl Dj {
     ///
     /// # Errors
     /// A message that names the invalid field and its valid values.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidValue> {
         check_hash(&self.password_hash)?;
         if !Self::PRIORITIES.contains(&self.priority) {
-            return Err(format!("the priority must be {} to {}", Self::PRIORITIES.start(), Self::PRIORITIES.end()));
+            return Err(invalid!("the priority must be {} to {}", Self::PRIORITIES.start(), Self::PRIORITIES.end()));
         }
         if self.from_ms.zip(self.until_ms).is_some_and(|(from, until)| from >= until) {
             return Err("the start time must be before the end time".into());
         }
         if self.slots.len() > Slot::PER_DJ_MAX {
-            return Err(format!("a DJ can have at most {} slots", Slot::PER_DJ_MAX));
+            return Err(invalid!("a DJ can have at most {} slots", Slot::PER_DJ_MAX));
         }
         Ok(())
     }

@@ -2,6 +2,7 @@
 
 use std::{fmt, str::FromStr};
 
+use autoradio_text::{InvalidValue, invalid};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 
 use crate::{FileName, MountName};
@@ -21,16 +22,16 @@ const SILENCE: &str = "silence";
 const FILE: &str = "file:";
 
 impl FromStr for Fallback {
-    type Err = String;
+    type Err = InvalidValue;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, InvalidValue> {
         if let Some(name) = text.strip_prefix(FILE) {
             return name.parse().map(Self::File);
         }
         match text {
             SILENCE => Ok(Self::Silence),
             mount if mount.starts_with('/') => MountName::parse(mount).map(Self::Mount),
-            other => Err(format!(
+            other => Err(invalid!(
                 "{other:?} is not a valid fallback: give a mount such as /other.ogg, {FILE}NAME, or {SILENCE}"
             )),
         }
@@ -64,8 +65,8 @@ impl FileName {
     ///
     /// # Errors
     /// The prefix is missing, or the name is invalid.
-    pub fn from_reference(text: &str) -> Result<Self, String> {
-        let missing = || format!("{text:?} does not name an uploaded file: give {FILE}NAME; see radioctl list-files");
+    pub fn from_reference(text: &str) -> Result<Self, InvalidValue> {
+        let missing = || invalid!("{text:?} does not name an uploaded file: give {FILE}NAME; see radioctl list-files");
         text.strip_prefix(FILE).ok_or_else(missing)?.parse()
     }
 

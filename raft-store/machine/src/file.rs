@@ -13,6 +13,7 @@ use std::{
     str::FromStr,
 };
 
+use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -34,6 +35,14 @@ pub const FILES_BYTES_MAX: usize = 256 << 20;
 /// The largest cover image. Every visitor of the public page downloads it.
 pub const COVER_BYTES_MAX: usize = 2 << 20;
 const NAME_BYTES_MAX: usize = 128;
+
+/// The files would exceed [`FILES_BYTES_MAX`].
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "files and their transcoded copies may use at most {} MiB in total; delete a file with radioctl delete-file",
+    FILES_BYTES_MAX >> 20
+)]
+pub struct NoRoomForFiles;
 
 /// A file's name: `night.mp3`. Always valid.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,11 +73,11 @@ pub struct Rendition {
 }
 
 impl FromStr for FileName {
-    type Err = String;
+    type Err = InvalidValue;
 
-    fn from_str(name: &str) -> Result<Self, String> {
+    fn from_str(name: &str) -> Result<Self, InvalidValue> {
         if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(|c| c.is_control() || "/,".contains(c)) {
-            return Err(format!(
+            return Err(invalid!(
                 "{name:?} is not a valid file name: use 1 to {NAME_BYTES_MAX} bytes without slashes or commas"
             ));
         }
@@ -129,17 +138,17 @@ impl FileName {
 ///
 /// # Errors
 /// A message that lists the supported formats.
-pub fn check_audio(start: &[u8]) -> Result<(), &'static str> {
+pub fn check_audio(start: &[u8]) -> Result<(), InvalidValue> {
     let signatures: [&[u8]; 7] = [b"ID3", b"OggS", b"fLaC", b"RIFF", b"RF64", b"FORM", b"\x1a\x45\xdf\xa3"];
     // A recorded stream may begin in the middle of a frame, so search for a sync word.
     let has_sync = || start.windows(2).take(8_192).any(|pair| matches!(pair, [0xff, 0xe2 | 0xe3 | 0xf0..=0xfd]));
     // The same holds for MPEG-TS, whose packets of 188 bytes start with 0x47.
     let is_ts = || (0..188).any(|first| (0..5).all(|packet| start.get(first + packet * 188) == Some(&0x47)));
     let has_signature = signatures.iter().any(|mark| start.starts_with(mark)) || start.get(4..8) == Some(b"ftyp");
-    (has_signature || has_sync() || is_ts()).then_some(()).ok_or(
+    (has_signature || has_sync() || is_ts()).then_some(()).ok_or_else(|| invalid!(
         "not an audio file or a video file; supported formats are MP3, AAC, M4A, Ogg, FLAC, WAV, AIFF, MP4, Matroska, \
-         WebM and MPEG-TS",
-    )
+         WebM and MPEG-TS"
+    ))
 }
 
 /// The MIME type of a PNG, JPEG or WebP image, from the file's first 16 bytes. Other formats are not accepted as
@@ -295,16 +304,10 @@ impl Machine {
     /// Checks that `more_bytes` of files fit within [`FILES_BYTES_MAX`].
     ///
     /// # Errors
-    /// A message that gives the limit, and how to free space.
-    pub fn check_room_for_files(&self, more_bytes: usize) -> Result<(), String> {
+    /// They do not fit.
+    pub fn check_room_for_files(&self, more_bytes: usize) -> Result<(), NoRoomForFiles> {
         let used_bytes: usize = self.below(CHUNKS).iter().map(|pair| pair.whole_value.len()).sum();
-        if used_bytes.saturating_add(more_bytes) <= FILES_BYTES_MAX {
-            return Ok(());
-        }
-        Err(format!(
-            "files and their transcoded copies may use at most {} MiB in total; delete a file with radioctl delete-file",
-            FILES_BYTES_MAX >> 20
-        ))
+        if used_bytes.saturating_add(more_bytes) <= FILES_BYTES_MAX { Ok(()) } else { Err(NoRoomForFiles) }
     }
 
     /// The mounts that use this file as a fallback or as their intro.

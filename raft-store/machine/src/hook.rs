@@ -1,5 +1,6 @@
 //! Webhooks. All are stored under one key, which earlier versions treat as an unknown setting.
 
+use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -53,14 +54,14 @@ impl Hook {
     ///
     /// # Errors
     /// The JSON is invalid, there are too many webhooks, or a URL is invalid.
-    pub fn list_from_json(value: &[u8]) -> Result<Vec<Self>, String> {
+    pub fn list_from_json(value: &[u8]) -> Result<Vec<Self>, InvalidValue> {
         let hooks: Vec<Self> = serde_json::from_slice(value).map_err(|error| error.to_string())?;
         if hooks.len() > HOOKS_MAX {
-            return Err(format!("there may be at most {HOOKS_MAX} hooks; delete one first"));
+            return Err(invalid!("there may be at most {HOOKS_MAX} hooks; delete one first"));
         }
         let is_http = |url: &str| url.starts_with("http://") || url.starts_with("https://");
         if hooks.iter().any(|hook| !is_http(&hook.url) || hook.url.len() > URL_BYTES_MAX) {
-            return Err(format!(
+            return Err(invalid!(
                 "a hook's URL must start with http:// or https:// and be at most {URL_BYTES_MAX} bytes long"
             ));
         }

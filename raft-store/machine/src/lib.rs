@@ -77,8 +77,8 @@ pub use dj::{Dj, Slot, SlotError, Takeover};
 pub use fallback::Fallback;
 pub use feature_level::Level;
 pub use file::{
-    COVER_BYTES_MAX, ContentId, FILE_BYTES_MAX, FILE_CHUNK_BYTES, FILES_BYTES_MAX, FileName, Rendition, StoredFile,
-    check_audio, image_type, put_file_chunk,
+    COVER_BYTES_MAX, ContentId, FILE_BYTES_MAX, FILE_CHUNK_BYTES, FILES_BYTES_MAX, FileName, NoRoomForFiles, Rendition,
+    StoredFile, check_audio, image_type, put_file_chunk,
 };
 pub use history::{EtcdState, Record, StoredRecord};
 pub use hook::{HOOKS_KEY, Hook, Topic};

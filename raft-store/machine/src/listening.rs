@@ -14,6 +14,8 @@ pub use ban::{BANS_MAX, Ban, BanTarget, Bans, USER_AGENT_BANS_MAX};
 pub use command::ListWrite;
 pub use link_key::{LINK_KEY, LinkKey};
 
+use autoradio_text::InvalidValue;
+
 use crate::MountName;
 
 /// What a key of this module stores.
@@ -37,7 +39,7 @@ impl ListeningKey {
     }
 
     /// Checks that this version can use the key's value.
-    pub(crate) fn check(&self, value: &[u8]) -> Result<(), String> {
+    pub(crate) fn check(&self, value: &[u8]) -> Result<(), InvalidValue> {
         match self {
             Self::Account(..) => ListenerAccount::from_json(value)?.check(),
             Self::Ban(_) => Ban::from_json(value)?.check(),

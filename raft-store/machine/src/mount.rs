@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
+use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -264,8 +265,8 @@ impl Mount {
     ///
     /// # Errors
     /// The JSON is invalid or lacks a required field.
-    pub fn from_json(json: &[u8]) -> Result<Self, String> {
-        serde_json::from_slice(json).map_err(|e| format!("is not a mount's JSON: {e}"))
+    pub fn from_json(json: &[u8]) -> Result<Self, InvalidValue> {
+        serde_json::from_slice(json).map_err(|e| invalid!("is not a mount's JSON: {e}"))
     }
 
     /// Parses and checks a mount that is about to replace `stored` (empty for a new mount). An unknown field is most
@@ -273,7 +274,7 @@ impl Mount {
     ///
     /// # Errors
     /// A message that names the invalid setting and its valid values.
-    pub fn parse_for_write(json: &[u8], stored: &[u8]) -> Result<Self, String> {
+    pub fn parse_for_write(json: &[u8], stored: &[u8]) -> Result<Self, InvalidValue> {
         let mount = Self::from_json(json)?;
         mount.check()?;
         let fields: values::Object = serde_json::from_slice(json).map_err(|e| e.to_string())?;
@@ -289,7 +290,7 @@ impl Mount {
         match fields.iter().find(|(name, value)| !known.contains_key(*name) && !is_kept(*name, *value)) {
             Some((unknown, _)) => {
                 let known = known.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
-                Err(format!("has the unknown setting {unknown:?}; valid settings are {known}"))
+                Err(invalid!("has the unknown setting {unknown:?}; valid settings are {known}"))
             }
             None => Ok(mount),
         }
@@ -309,7 +310,7 @@ impl Mount {
     ///
     /// # Errors
     /// A message that names the invalid setting and its valid values.
-    pub fn check_settings(&self) -> Result<(), String> {
+    pub fn check_settings(&self) -> Result<(), InvalidValue> {
         check_duration("burst_ms", self.burst_ms, Self::BURST_MS)?;
         check_duration("hold_ms", self.hold_ms, Self::HOLD_MS)?;
         check_duration("fallback_after_ms", self.fallback_after_ms, Self::FALLBACK_AFTER_MS)?;
@@ -335,20 +336,20 @@ impl Mount {
             return Err("cover must be an http or https URL, or file:NAME".into());
         }
         if self.fallback.len() > Self::FALLBACKS_MAX {
-            return Err(format!("a mount can have at most {} fallbacks", Self::FALLBACKS_MAX));
+            return Err(invalid!("a mount can have at most {} fallbacks", Self::FALLBACKS_MAX));
         }
         if self.variants.len() > Self::VARIANTS_MAX {
-            return Err(format!("a mount can have at most {} variants", Self::VARIANTS_MAX));
+            return Err(invalid!("a mount can have at most {} variants", Self::VARIANTS_MAX));
         }
         if self.djs.len() > DJS_MAX {
-            return Err(format!("a mount can have at most {DJS_MAX} DJs"));
+            return Err(invalid!("a mount can have at most {DJS_MAX} DJs"));
         }
         if self.djs.contains_key(&self.username) {
-            return Err(format!("{} is already a DJ: the mount's own user needs a different name", self.username));
+            return Err(invalid!("{} is already a DJ: the mount's own user needs a different name", self.username));
         }
         self.djs.iter().try_for_each(|(name, dj)| {
             check_username(name)?;
-            dj.check().map_err(|reason| format!("DJ {name}: {reason}"))
+            dj.check().map_err(|reason| invalid!("DJ {name}: {reason}"))
         })?;
         self.relay.as_ref().map_or(Ok(()), Relay::check)?;
         self.transcode.as_ref().map_or(Ok(()), Transcode::check)?;
@@ -362,7 +363,7 @@ impl Mount {
     ///
     /// # Errors
     /// A message that names the invalid setting and its valid values.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidValue> {
         check_username(&self.username)?;
         check_hash(&self.password_hash)?;
         self.check_settings()
@@ -373,38 +374,38 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-pub(crate) fn check_duration(field: &str, ms: Option<u32>, valid: RangeInclusive<u32>) -> Result<(), String> {
+pub(crate) fn check_duration(field: &str, ms: Option<u32>, valid: RangeInclusive<u32>) -> Result<(), InvalidValue> {
     check_time(field, ms, valid, 1)
 }
 
-fn check_long_duration(field: &str, seconds: Option<u32>, valid: RangeInclusive<u32>) -> Result<(), String> {
+fn check_long_duration(field: &str, seconds: Option<u32>, valid: RangeInclusive<u32>) -> Result<(), InvalidValue> {
     check_time(field, seconds, valid, 1_000)
 }
 
-fn check_time(field: &str, value: Option<u32>, valid: RangeInclusive<u32>, unit_ms: u64) -> Result<(), String> {
+fn check_time(field: &str, value: Option<u32>, valid: RangeInclusive<u32>, unit_ms: u64) -> Result<(), InvalidValue> {
     if value.is_none_or(|value| valid.contains(&value)) {
         return Ok(());
     }
     let (min, max) = valid.into_inner();
     let [shortest, longest] = [min, max].map(|value| format_time(u64::from(value) * unit_ms));
-    Err(format!("{field} must be {min} to {max} ({shortest} to {longest})"))
+    Err(invalid!("{field} must be {min} to {max} ({shortest} to {longest})"))
 }
 
-fn check_text(field: &str, text: Option<&str>) -> Result<(), String> {
+fn check_text(field: &str, text: Option<&str>) -> Result<(), InvalidValue> {
     if text.is_some_and(|text| text.len() > TEXT_BYTES_MAX || text.chars().any(char::is_control)) {
-        return Err(format!("the {field} must be at most {TEXT_BYTES_MAX} bytes without control characters"));
+        return Err(invalid!("the {field} must be at most {TEXT_BYTES_MAX} bytes without control characters"));
     }
     Ok(())
 }
 
-fn check_username(user: &str) -> Result<(), String> {
+fn check_username(user: &str) -> Result<(), InvalidValue> {
     if user.is_empty() || user.len() > USERNAME_BYTES_MAX || user.chars().any(|c| c == ':' || c.is_control()) {
-        return Err(format!("the username must be 1 to {USERNAME_BYTES_MAX} bytes without a colon"));
+        return Err(invalid!("the username must be 1 to {USERNAME_BYTES_MAX} bytes without a colon"));
     }
     Ok(())
 }
 
-pub(crate) fn check_hash(hash: &str) -> Result<(), String> {
+pub(crate) fn check_hash(hash: &str) -> Result<(), InvalidValue> {
     if !HASH_PREFIXES.iter().any(|kind| hash.starts_with(kind)) || hash.len() > TEXT_BYTES_MAX {
         return Err(
             "password_hash must be a hash ($pbkdf2-sha256$… or $argon2id$…); use radioctl to set a password".into()

@@ -2,6 +2,7 @@
 
 use std::{fmt, str::FromStr, sync::Arc};
 
+use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -21,22 +22,22 @@ impl MountName {
     ///
     /// # Errors
     /// A message that names the violated rule.
-    pub fn parse(name: &str) -> Result<Self, String> {
+    pub fn parse(name: &str) -> Result<Self, InvalidValue> {
         if !name.starts_with('/') {
-            return Err(format!("{name:?} must start with a slash: /live.mp3"));
+            return Err(invalid!("{name:?} must start with a slash: /live.mp3"));
         }
         if name.len() > NAME_BYTES_MAX {
-            return Err(format!("is {} bytes long; the limit is {NAME_BYTES_MAX}", name.len()));
+            return Err(invalid!("is {} bytes long; the limit is {NAME_BYTES_MAX}", name.len()));
         }
         let is_forbidden =
             |c: char| c.is_control() || c.is_whitespace() || matches!(c, '?' | '#' | '%' | '\\' | '"' | '<' | '>');
         if let Some(c) = name.chars().find(|c| is_forbidden(*c)) {
-            return Err(format!("must not contain {c:?}; use letters, digits and .-_"));
+            return Err(invalid!("must not contain {c:?}; use letters, digits and .-_"));
         }
         for segment in name[1..].split('/') {
             match segment {
                 "" => return Err("must not have an empty path segment; use a name such as /show/live.mp3".into()),
-                "." | ".." => return Err(format!("must not contain the path segment {segment:?}")),
+                "." | ".." => return Err(invalid!("must not contain the path segment {segment:?}")),
                 _ => {}
             }
         }
@@ -56,16 +57,16 @@ impl MountName {
     }
 
     /// Parses the name from a key that starts with `prefix`, such as the key of a mount or an origin.
-    pub(crate) fn from_key(prefix: &str, key: &[u8]) -> Result<Self, String> {
+    pub(crate) fn from_key(prefix: &str, key: &[u8]) -> Result<Self, InvalidValue> {
         let name = key.strip_prefix(prefix.as_bytes()).ok_or("is not the key of a mount")?;
         Self::parse(std::str::from_utf8(name).map_err(|_| "is not UTF-8")?)
     }
 }
 
 impl FromStr for MountName {
-    type Err = String;
+    type Err = InvalidValue;
 
-    fn from_str(name: &str) -> Result<Self, String> {
+    fn from_str(name: &str) -> Result<Self, InvalidValue> {
         Self::parse(name)
     }
 }

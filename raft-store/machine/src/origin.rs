@@ -1,5 +1,6 @@
 //! Claims on mounts. Each is stored under `autoradio/origins/PATH` and attached to its node's lease.
 
+use autoradio_text::{InvalidValue, invalid};
 use serde::{Deserialize, Serialize};
 
 use bytes::Bytes;
@@ -121,11 +122,11 @@ impl Origin {
     ///
     /// # Errors
     /// The value is too long or is not valid JSON. `apply` returns these texts, so they must not change.
-    pub fn from_json(json: &[u8]) -> Result<Self, String> {
+    pub fn from_json(json: &[u8]) -> Result<Self, InvalidValue> {
         if json.len() > ORIGIN_BYTES_MAX {
-            return Err(format!("is {} bytes long; the limit is {ORIGIN_BYTES_MAX} bytes", json.len()));
+            return Err(invalid!("is {} bytes long; the limit is {ORIGIN_BYTES_MAX} bytes", json.len()));
         }
-        serde_json::from_slice(json).map_err(|e| format!("is not valid JSON for an origin: {e}"))
+        serde_json::from_slice(json).map_err(|e| invalid!("is not valid JSON for an origin: {e}"))
     }
 }
 

@@ -1,5 +1,7 @@
 //! Rejects new names that the HTTP API could not address.
 
+use autoradio_text::{InvalidValue, invalid};
+
 use crate::{AuthCommand, Command, Machine, Mount, Refusal, file, schema};
 
 /// Checks a name that becomes a segment of a URL's path. Browsers and curl remove the segments `.` and `..`, even if
@@ -7,9 +9,9 @@ use crate::{AuthCommand, Command, Machine, Mount, Refusal, file, schema};
 ///
 /// # Errors
 /// A message that asks for another name.
-pub fn check_addressable(name: &str) -> Result<(), String> {
+pub fn check_addressable(name: &str) -> Result<(), InvalidValue> {
     match name {
-        "." | ".." => Err(format!("{name:?} cannot be a name, because no URL can contain it; choose another name")),
+        "." | ".." => Err(invalid!("{name:?} cannot be a name, because no URL can contain it; choose another name")),
         _ => Ok(()),
     }
 }

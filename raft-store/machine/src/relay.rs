@@ -1,6 +1,6 @@
 //! The configuration of a relay: a mount that is pulled from another server.
 
-use autoradio_text::redact;
+use autoradio_text::{InvalidValue, invalid, redact};
 use serde::{Deserialize, Serialize};
 
 pub(crate) const URL_BYTES_MAX: usize = 1_024;
@@ -26,9 +26,9 @@ impl Relay {
     ///
     /// # Errors
     /// A message that names the violated rule, with the URL redacted.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidValue> {
         if self.urls.is_empty() || self.urls.len() > Self::URLS_MAX {
-            return Err(format!("a relay needs 1 to {} URLs", Self::URLS_MAX));
+            return Err(invalid!("a relay needs 1 to {} URLs", Self::URLS_MAX));
         }
         self.urls.iter().try_for_each(|url| check_url(url))
     }
@@ -42,10 +42,10 @@ pub(crate) fn is_http_url(url: &str) -> bool {
     !host.is_empty() && is_plain && url.len() <= URL_BYTES_MAX
 }
 
-fn check_url(url: &str) -> Result<(), String> {
+fn check_url(url: &str) -> Result<(), InvalidValue> {
     if !is_http_url(url) {
         let url = redact::url(url);
-        return Err(format!("{url:?} is not a valid stream URL; give one such as https://radio.example.org/live.mp3"));
+        return Err(invalid!("{url:?} is not a valid stream URL; give one such as https://radio.example.org/live.mp3"));
     }
     Ok(())
 }

@@ -3,6 +3,8 @@
 //! The reserved paths must never change. Any other path may be in a station's scripts, and below feature level 3
 //! `apply` rejects exactly these paths.
 
+use autoradio_text::{InvalidValue, invalid};
+
 use crate::MountName;
 
 /// Paths that are reserved together with all paths below them. New routes belong below `/api`, `/admin` or `/static`.
@@ -41,12 +43,12 @@ impl MountName {
     ///
     /// # Errors
     /// The HTTP server uses the path for a page or a playlist.
-    pub fn check_not_reserved(&self) -> Result<(), String> {
+    pub fn check_not_reserved(&self) -> Result<(), InvalidValue> {
         if is_in_reserved_folder(self.as_str()) {
-            return Err(format!("{self} is used by the node itself; choose another path"));
+            return Err(invalid!("{self} is used by the node itself; choose another path"));
         }
         match RESERVED_SUFFIXES.iter().find(|suffix| self.as_str().ends_with(*suffix)) {
-            Some(suffix) => Err(format!("{self} must not end in {suffix}, which names a mount's playlist")),
+            Some(suffix) => Err(invalid!("{self} must not end in {suffix}, which names a mount's playlist")),
             None => Ok(()),
         }
     }

@@ -305,7 +305,7 @@ impl Setting {
             Self::ArchiveEndpoint => parse::archive_endpoint(text),
             Self::ArchiveRegion => parse::region(text),
             Self::StationName => parse::station_name(text),
-            Self::MainMount => MountName::parse(text).map(|name| name.to_string()),
+            Self::MainMount => Ok(MountName::parse(text)?.to_string()),
             Self::ArchiveCredentials => parse::key_pair(text),
             Self::HistoryRetention | Self::HistoryTotalsRetention => parse::retention(text),
         }

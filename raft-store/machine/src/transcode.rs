@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use autoradio_text::{InvalidValue, invalid};
 use serde::{Deserialize, Serialize};
 
 use crate::{MountName, RELAY_PRIORITY};
@@ -112,7 +113,7 @@ impl Transcode {
     ///
     /// # Errors
     /// A message that names the invalid setting and its valid values.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidValue> {
         let (rates, qualities): (&[u32], _) = match self.codec {
             Codec::Opus => (&[8_000, 12_000, 16_000, 24_000, 48_000], None),
             Codec::Mp3 => (&[8_000, 11_025, 12_000, 16_000, 22_050, 24_000, 32_000, 44_100, 48_000], Some(0..=9)),
@@ -122,13 +123,13 @@ impl Transcode {
         };
         if let Some(rate) = self.samplerate_hz.filter(|rate| !rates.contains(rate)) {
             let known = rates.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
-            return Err(format!("{:?} does not support a sample rate of {rate} Hz; use one of {known}", self.codec));
+            return Err(invalid!("{:?} does not support a sample rate of {rate} Hz; use one of {known}", self.codec));
         }
         if self.bitrate_kbit_per_s.is_some_and(|rate| !Self::KBIT_PER_S.contains(&rate) || self.codec == Codec::Flac) {
             return Err("the bit rate must be 8 to 512 kbit/s, and cannot be set for FLAC".into());
         }
         if self.codec == Codec::Mp3 && self.bitrate_kbit_per_s.is_some_and(|rate| rate > MP3_KBIT_PER_S_MAX) {
-            return Err(format!("MP3 supports at most {MP3_KBIT_PER_S_MAX} kbit/s"));
+            return Err(invalid!("MP3 supports at most {MP3_KBIT_PER_S_MAX} kbit/s"));
         }
         if self.codec == Codec::Vorbis
             && let Some(kbit_per_s) = self.bitrate_kbit_per_s
@@ -138,7 +139,7 @@ impl Transcode {
             let bounds = if self.channels == Some(1) { 32..=240 } else { 45..=500 };
             if !bounds.contains(&kbit_per_s) || self.samplerate_hz.is_some_and(|rate| rate < 44_100) {
                 let (min, max) = (bounds.start(), bounds.end());
-                return Err(format!(
+                return Err(invalid!(
                     "Vorbis supports {min} to {max} kbit/s, at 44100 Hz or more; for other values, set a quality instead of a bit rate"
                 ));
             }
@@ -148,9 +149,9 @@ impl Transcode {
         }
         match (self.quality, qualities) {
             (Some(quality), Some(range)) if !range.contains(&quality) => {
-                Err(format!("the quality must be {} to {}", range.start(), range.end()))
+                Err(invalid!("the quality must be {} to {}", range.start(), range.end()))
             }
-            (Some(_), None) => Err(format!("{:?} has no quality setting; give a bit rate", self.codec)),
+            (Some(_), None) => Err(invalid!("{:?} has no quality setting; give a bit rate", self.codec)),
             (Some(_), Some(_)) if self.bitrate_kbit_per_s.is_some() => {
                 Err("give a bit rate or a quality, not both".into())
             }

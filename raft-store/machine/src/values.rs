@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use autoradio_text::InvalidValue;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -108,7 +109,7 @@ pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
         }
         KeyKind::Setting(_) => {
             let checked = match ListeningKey::of(key) {
-                Some(listening) => listening.check(value),
+                Some(listening) => listening.check(value).map_err(String::from),
                 None => Setting::from_key(key).and_then(|setting| setting.parse_value(value)).map(drop),
             };
             checked.map_err(|reason| schema::invalid(key, reason))
@@ -189,7 +190,7 @@ impl Machine {
         fn keep<T: Serialize>(
             stored: &[u8],
             put: &PutRequest,
-            parse: fn(&[u8]) -> Result<T, String>,
+            parse: fn(&[u8]) -> Result<T, InvalidValue>,
         ) -> Result<Bytes, Refusal> {
             let unreadable = |reason| {
                 format!("this version cannot read the stored value ({reason}); make the change on an upgraded node")

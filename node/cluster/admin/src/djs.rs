@@ -7,7 +7,7 @@ use autoradio_machine::{Dj, Mount, MountName, Slot, Takeover};
 use autoradio_placement::ClusterView;
 use autoradio_proto::admin::{DjInfo, EditDjRequest};
 use autoradio_stream::schedule::{self, Access};
-use autoradio_text::shell;
+use autoradio_text::{InvalidValue, invalid, shell};
 pub use session::{DjSession, DjState};
 use tonic::Status;
 
@@ -31,7 +31,7 @@ pub(super) async fn create(
     dj.check().map_err(Status::invalid_argument)?;
     let mount = mounts::change(raft, asker, name, |mount| {
         if mount.username == info.name || mount.djs.contains_key(&info.name) {
-            return Err(format!("{name} already has a user named {}", info.name));
+            return Err(invalid!("{name} already has a user named {}", info.name));
         }
         mount.djs.insert(info.name.clone(), dj.clone());
         mount.check_settings()
@@ -60,14 +60,14 @@ pub(super) async fn edit(
     Ok((describe(&edit.name, dj, is_on_air), mount))
 }
 
-fn apply_edit(dj: &mut Dj, edit: &EditDjRequest, slots: &[Slot]) -> Result<(), String> {
+fn apply_edit(dj: &mut Dj, edit: &EditDjRequest, slots: &[Slot]) -> Result<(), InvalidValue> {
     for field in &edit.clear {
         match field.as_str() {
             "slots" if slots.is_empty() => dj.slots.clear(),
             "from" if edit.from_ms.is_none() => dj.from_ms = None,
             "until" if edit.until_ms.is_none() => dj.until_ms = None,
-            "slots" | "from" | "until" => return Err(format!("cannot both set and clear {field}")),
-            _ => return Err(format!("cannot clear {field:?}; choose slots, from or until")),
+            "slots" | "from" | "until" => return Err(invalid!("cannot both set and clear {field}")),
+            _ => return Err(invalid!("cannot clear {field:?}; choose slots, from or until")),
         }
     }
     dj.priority = edit.priority.unwrap_or(dj.priority);
@@ -143,7 +143,7 @@ pub(super) async fn take_over(
             Some(dj) if matches!(schedule::access(dj, &zone, now_ms), Access::Open { .. }) => user,
             None if user == mount.username => "",
             _ => {
-                return Err(format!(
+                return Err(invalid!(
                     "{user} may not send to {name} now; list the DJs and their time slots with: radioctl dj list {}",
                     shell::quote(name)
                 ));

@@ -54,7 +54,8 @@ pub(super) async fn put(raft: &RaftHandle, asker: &Requester, request: PutFileRe
     if data.is_empty() || data.len() > FILE_CHUNK_BYTES || end > bytes {
         return Err(Status::invalid_argument("invalid chunk size or offset; did the file change during the upload?"));
     }
-    raft.read(|machine| machine.check_room_for_files(bytes - offset)).map_err(Status::resource_exhausted)?;
+    let room = raft.read(|machine| machine.check_room_for_files(bytes - offset));
+    room.map_err(|error| Status::resource_exhausted(error.to_string()))?;
     let content =
         if offset == 0 { getrandom::u64().map_err(|error| Status::internal(error.to_string()))? } else { upload };
     propose(raft, asker, put_file_chunk(content, offset, data)).await?;

@@ -7,7 +7,7 @@ use autoradio_machine::{
     Access, CallerIdentity, Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Machine, Mount,
     MountName, Op, PutRequest, RangeRequest, Refusal, Response, Revision, TxnRequest,
 };
-use autoradio_text::shell;
+use autoradio_text::{InvalidValue, shell};
 use bytes::Bytes;
 use tonic::Status;
 
@@ -151,7 +151,7 @@ pub(super) async fn change(
     raft: &RaftHandle,
     caller: &Requester,
     name: &MountName,
-    change: impl Fn(&mut Mount) -> Result<(), String>,
+    change: impl Fn(&mut Mount) -> Result<(), InvalidValue>,
 ) -> Result<Mount, Status> {
     try_change(raft, caller, name, |mount| change(mount).map_err(Status::invalid_argument)).await
 }

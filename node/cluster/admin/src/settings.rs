@@ -4,6 +4,7 @@ use autoradio_machine::{Mount, MountName};
 use autoradio_placement::{ClusterView, extra_ports};
 use autoradio_proto::admin::MountSettings;
 pub(super) use autoradio_settings::{clear, to_wire};
+use autoradio_text::{InvalidValue, invalid};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// The maximum length of a username, in bytes.
@@ -21,11 +22,11 @@ pub(super) fn apply(mount: &mut Mount, mut settings: MountSettings) -> Result<()
 }
 
 /// Checks that a mount's new port for SHOUTcast sources is free. `view` holds the mount as it was before the change.
-pub(super) fn check_source_port(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), String> {
+pub(super) fn check_source_port(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
     let before = view.catalog.mounts.get(name).and_then(|before| before.shoutcast_source_port());
     let Some(port) = mount.shoutcast_source_port().filter(|port| Some(*port) != before) else { return Ok(()) };
     if view.settings.extra_http_ports.contains(&port) {
-        return Err(format!("port {port} is one of the cluster's extra-http-ports; choose another --shoutcast-port"));
+        return Err(invalid!("port {port} is one of the cluster's extra-http-ports; choose another --shoutcast-port"));
     }
     extra_ports::check_free(view, port)
 }

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use autoradio_icy::shoutcast::{source_ports, title_ports};
 use autoradio_machine::{Member, Mount, MountName, SharedMap};
+use autoradio_text::{InvalidValue, invalid};
 use url::Url;
 
 use crate::{ClusterView, balance::base_url, settings::ClusterSettings};
@@ -57,7 +58,7 @@ fn wanted(view: &ClusterView) -> BTreeMap<u16, Protocol> {
 ///
 /// # Errors
 /// A message that names the node and the service.
-pub fn check_free(view: &ClusterView, port: u16) -> Result<(), String> {
+pub fn check_free(view: &ClusterView, port: u16) -> Result<(), InvalidValue> {
     let has_port = |url: &String| Url::parse(url).is_ok_and(|url| url.port_or_known_default() == Some(port));
     let conflict = |member: &Arc<Member>| {
         let https_url = view.loads.get(&member.id).map(|report| &report.load.https.url);
@@ -70,7 +71,7 @@ pub fn check_free(view: &ClusterView, port: u16) -> Result<(), String> {
             (member.client_urls.iter().any(has_port), "radioctl and the etcd API"),
         ];
         let (_, service) = services.into_iter().find(|(is_used, _)| *is_used)?;
-        Some(format!("{} already uses port {port} for {service}; choose another port", member.name))
+        Some(invalid!("{} already uses port {port} for {service}; choose another port", member.name))
     };
     view.catalog.members.values().find_map(conflict).map_or(Ok(()), Err)
 }
@@ -79,9 +80,9 @@ pub fn check_free(view: &ClusterView, port: u16) -> Result<(), String> {
 ///
 /// # Errors
 /// A node or a mount needs the port for something else.
-pub fn check_http_port(view: &ClusterView, port: u16) -> Result<(), String> {
+pub fn check_http_port(view: &ClusterView, port: u16) -> Result<(), InvalidValue> {
     match view.catalog.mounts.iter().find(|(_, mount)| mount.shoutcast_source_port() == Some(port)) {
-        Some((name, _)) => Err(format!("{name} accepts SHOUTcast sources on port {port}; choose another port")),
+        Some((name, _)) => Err(invalid!("{name} accepts SHOUTcast sources on port {port}; choose another port")),
         None => check_free(view, port),
     }
 }
@@ -134,7 +135,7 @@ mod tests {
             (2_380, "between nodes"),
             (8_001, "/a accepts SHOUTcast sources"),
         ] {
-            let error = check_http_port(&it.view, port).unwrap_err();
+            let error = check_http_port(&it.view, port).unwrap_err().to_string();
             assert!(error.contains(reason), "{error}");
         }
         assert_eq!(check_http_port(&it.view, 8_000), Ok(()));

@@ -3,6 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeSet, iter::successors, sync::Arc, time::Duration};
 
 use autoradio_machine::{Audio, AudioCaller, Catalog, Claim, Fallback, Mount, MountName, NodeId, SharedMap};
+use autoradio_text::{InvalidValue, invalid};
 
 use crate::{
     ClusterView,
@@ -119,26 +120,26 @@ fn may_lead_to(catalog: &Catalog, start: &MountName, target: &MountName) -> bool
 ///
 /// # Errors
 /// A message that names the problem and its fix.
-pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), String> {
+pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
     for other in mount.fallback_mounts() {
         if other == name {
-            return Err(format!("{name} cannot be its own fallback"));
+            return Err(invalid!("{name} cannot be its own fallback"));
         }
         if !view.catalog.mounts.contains_key(other) {
-            return Err(format!("there is no mount {other}; create it first, or use `silence` as the fallback"));
+            return Err(invalid!("there is no mount {other}; create it first, or use `silence` as the fallback"));
         }
         let settings = view.catalog.mounts.get(other);
         if settings.and_then(|other| other.relay.as_ref()).is_some_and(|relay| relay.on_demand) {
-            return Err(format!("{other} is an on-demand relay, but a fallback must be available at all times"));
+            return Err(invalid!("{other} is an on-demand relay, but a fallback must be available at all times"));
         }
         if is_transcoded_from(&view.catalog, other, name) {
-            return Err(format!("{other} is transcoded from {name}, so it has no audio when {name} has none"));
+            return Err(invalid!("{other} is transcoded from {name}, so it has no audio when {name} has none"));
         }
         let (own, theirs) = (format(view, name), format(view, other));
         if let (Some(own), Some(theirs)) = (own, theirs)
             && own != theirs
         {
-            return Err(format!(
+            return Err(invalid!(
                 "players cannot switch from {own} ({name}) to {theirs} ({other}): a fallback must have the same codec, sample rate and \
                 channels. Create one with radioctl create-transcoding-mount, or use `silence`. Video also needs the same \
                 picture size, or a file as the fallback"
@@ -260,7 +261,7 @@ mod tests {
         };
         assert_eq!((check("/b"), check("/new"), check("silence")), (Ok(()), Ok(()), Ok(())));
         for (bad, why) in [("/c", "vorbis"), ("/a", "its own"), ("/gone", "no mount")] {
-            assert!(check(bad).unwrap_err().contains(why), "{bad}");
+            assert!(check(bad).unwrap_err().to_string().contains(why), "{bad}");
         }
     }
 }

@@ -87,7 +87,7 @@ fn documented_limits_are_enforced() {
     for setting in ALL {
         let is_accepted = |value| {
             let mut mount = new_mount();
-            apply(&mut mount, only(setting, value)).and_then(|()| mount.check()).is_ok()
+            apply(&mut mount, only(setting, value)).is_ok() && mount.check().is_ok()
         };
         let (inside, outside): (Vec<Value>, Vec<Value>) = match &setting.kind {
             Kind::Duration(range) | Kind::LongDuration(range) | Kind::Count(range) | Kind::Number(range) => {

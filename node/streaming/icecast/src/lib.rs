@@ -30,7 +30,7 @@ mod version;
 pub use context::{Config, Context};
 pub use metrics::Metrics;
 pub use state::{SharedState, State};
-pub use version::icecast_version;
+pub use version::{VersionError, icecast_version};
 
 #[cfg(test)]
 mod live_tests;

@@ -3,7 +3,7 @@
 
 use crate::head::RequestHead;
 use autoradio_machine::{Catalog, Mount, MountName};
-use autoradio_text::shell;
+use autoradio_text::{InvalidValue, invalid, shell};
 
 use crate::{
     paths,
@@ -101,10 +101,10 @@ fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
 ///
 /// # Errors
 /// Another mount has the id. The message names that mount.
-pub fn check_sid(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), String> {
+pub fn check_sid(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
     let Some(sid) = mount.sid else { return Ok(()) };
     match catalog.mounts.iter().find(|(other, its)| *other != name && its.sid == Some(sid)) {
-        Some((other, _)) => Err(format!(
+        Some((other, _)) => Err(invalid!(
             "{other} already uses sid {sid}; to free this id, run radioctl edit-mount {} --clear sid",
             shell::quote(other)
         )),

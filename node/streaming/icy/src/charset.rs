@@ -1,5 +1,6 @@
 //! Detects and decodes the charset of text from encoders and playout software.
 
+use autoradio_text::{InvalidValue, invalid};
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 
@@ -12,10 +13,10 @@ pub(crate) fn by_label(name: &[u8]) -> Option<&'static Encoding> {
 ///
 /// # Errors
 /// The name is not a known charset.
-pub fn canonical(name: &str) -> Result<String, String> {
+pub fn canonical(name: &str) -> Result<String, InvalidValue> {
     let found = by_label(name.as_bytes()).map(|charset| charset.name().to_owned());
     found.ok_or_else(|| {
-        format!(
+        invalid!(
             "unknown charset {name:?}; use a name that browsers support, such as windows-1251, iso-8859-2 or shift_jis"
         )
     })

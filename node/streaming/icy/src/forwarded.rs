@@ -5,6 +5,7 @@ use std::{
     str::FromStr,
 };
 
+use autoradio_text::InvalidValue;
 use ipnet::IpNet;
 
 use crate::head::RequestHead;
@@ -14,9 +15,9 @@ use crate::head::RequestHead;
 pub struct TrustedProxy(IpNet);
 
 impl FromStr for TrustedProxy {
-    type Err = String;
+    type Err = InvalidValue;
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn from_str(text: &str) -> Result<Self, InvalidValue> {
         let network = text.trim().parse().or_else(|_| text.trim().parse::<IpAddr>().map(IpNet::from));
         network.map(Self).map_err(|_| "expected an address or a network, such as 127.0.0.1 or 10.0.0.0/8".into())
     }

@@ -5,7 +5,7 @@ pub mod table;
 use crate::paths::STREAM_PREFIX;
 use crate::{head::RequestHead, paths::encoded_path, target::percent_encode};
 use autoradio_machine::{MountName, is_built_in_path};
-use autoradio_text::{Tags, Title};
+use autoradio_text::{InvalidValue, Tags, Title};
 
 use crate::paths;
 use table::Handler;
@@ -238,7 +238,7 @@ fn split_playlist(path: &str) -> (&str, Option<PlaylistKind>) {
 }
 
 /// Parses a path as a mount name. Rejects unsafe paths first, then applies the store's rules.
-fn mount_name(path: &str) -> Result<MountName, String> {
+fn mount_name(path: &str) -> Result<MountName, InvalidValue> {
     if path.len() > MAX_MOUNT_BYTES {
         return Err("it is longer than 255 bytes".into());
     }

@@ -38,7 +38,7 @@ impl Options {
         (user, password): (String, String),
         ca: Vec<CertificateDer<'static>>,
     ) -> Result<Self, SendError> {
-        let mount = MountName::parse(mount).map_err(SendError::Usage)?;
+        let mount = MountName::parse(mount).map_err(|reason| SendError::Usage(reason.into()))?;
         let urls = urls(servers)?;
         let server = |url: &Url| {
             let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
@@ -68,7 +68,7 @@ impl Options {
     /// # Errors
     /// The mount's path is invalid.
     pub fn check_mount(mount: &str) -> Result<(), SendError> {
-        MountName::parse(mount).map(drop).map_err(SendError::Usage)
+        MountName::parse(mount).map(drop).map_err(|reason| SendError::Usage(reason.into()))
     }
 
     /// Checks the `servers` argument of [`Self::new`].

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use autoradio_text::{InvalidValue, invalid};
 use serde::{Deserialize, Serialize};
 
 use crate::{MountName, SharedMap};
@@ -38,9 +39,9 @@ impl ListenerAccount {
     ///
     /// # Errors
     /// A message that describes the valid names.
-    pub fn check_name(name: &str) -> Result<(), String> {
+    pub fn check_name(name: &str) -> Result<(), InvalidValue> {
         if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(|c| c == ':' || c.is_control()) {
-            return Err(format!(
+            return Err(invalid!(
                 "a listener's name must be 1 to {NAME_BYTES_MAX} bytes without colons or control characters"
             ));
         }
@@ -52,7 +53,7 @@ impl ListenerAccount {
     ///
     /// # Errors
     /// A message that lists the supported formats.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidValue> {
         let hash = &self.password_hash;
         let is_digest = |hex: &str| hex.len() == 32 && hex.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));
         let is_salted = SALTED_PREFIXES.iter().any(|prefix| hash.starts_with(prefix)) && hash.len() <= HASH_BYTES_MAX;
@@ -62,8 +63,8 @@ impl ListenerAccount {
         Err("the password hash must be MD5 or bcrypt, as Icecast writes them, or Argon2id or PBKDF2".into())
     }
 
-    pub(crate) fn from_json(json: &[u8]) -> Result<Self, String> {
-        serde_json::from_slice(json).map_err(|error| format!("is not a listener account's JSON: {error}"))
+    pub(crate) fn from_json(json: &[u8]) -> Result<Self, InvalidValue> {
+        serde_json::from_slice(json).map_err(|error| invalid!("is not a listener account's JSON: {error}"))
     }
 }
 

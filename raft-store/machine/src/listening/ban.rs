@@ -2,6 +2,7 @@
 
 use std::{fmt, net::IpAddr, sync::Arc};
 
+use autoradio_text::{InvalidValue, invalid};
 use ipnet::{IpNet, Ipv4Net};
 use serde::{Deserialize, Serialize};
 
@@ -55,7 +56,7 @@ impl BanTarget {
     ///
     /// # Errors
     /// The text is neither an address nor a network.
-    pub fn network(text: &str) -> Result<Self, String> {
+    pub fn network(text: &str) -> Result<Self, InvalidValue> {
         let network = text.parse::<IpAddr>().map(IpNet::from).or_else(|_| text.parse::<IpNet>()).map_err(|_| {
             format!("{text:?} is not an IP address or a network; give one such as 203.0.113.9 or 203.0.113.0/24")
         })?;
@@ -66,10 +67,10 @@ impl BanTarget {
     ///
     /// # Errors
     /// The text is empty or too long, or contains control characters.
-    pub fn user_agent(text: &str) -> Result<Self, String> {
+    pub fn user_agent(text: &str) -> Result<Self, InvalidValue> {
         let text = text.trim();
         if text.is_empty() || text.len() > USER_AGENT_BYTES_MAX || text.chars().any(char::is_control) {
-            return Err(format!("a user agent must be 1 to {USER_AGENT_BYTES_MAX} bytes without control characters"));
+            return Err(invalid!("a user agent must be 1 to {USER_AGENT_BYTES_MAX} bytes without control characters"));
         }
         Ok(Self::UserAgent(text.to_ascii_lowercase().into()))
     }
@@ -122,14 +123,14 @@ impl Ban {
     ///
     /// # Errors
     /// The reason is too long, or contains control characters.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn check(&self) -> Result<(), InvalidValue> {
         if self.reason.len() > REASON_BYTES_MAX || self.reason.chars().any(char::is_control) {
-            return Err(format!("a ban's reason must be at most {REASON_BYTES_MAX} bytes without control characters"));
+            return Err(invalid!("a ban's reason must be at most {REASON_BYTES_MAX} bytes without control characters"));
         }
         Ok(())
     }
 
-    pub(crate) fn from_json(json: &[u8]) -> Result<Self, String> {
-        serde_json::from_slice(json).map_err(|error| format!("is not a ban's JSON: {error}"))
+    pub(crate) fn from_json(json: &[u8]) -> Result<Self, InvalidValue> {
+        serde_json::from_slice(json).map_err(|error| invalid!("is not a ban's JSON: {error}"))
     }
 }

@@ -2,6 +2,8 @@
 
 use std::{fmt, ops::RangeInclusive, sync::Arc};
 
+use autoradio_text::{InvalidValue, invalid};
+
 /// The store key of the secret. Its value is the secret as text. Only owners can read it.
 pub const LINK_KEY: &str = "autoradio/cluster/link-key";
 
@@ -17,15 +19,15 @@ impl LinkKey {
     ///
     /// # Errors
     /// The secret has the wrong length, or is not printable ASCII without spaces.
-    pub fn parse(secret: &str) -> Result<Self, String> {
+    pub fn parse(secret: &str) -> Result<Self, InvalidValue> {
         if !SECRET_BYTES.contains(&secret.len()) || !secret.bytes().all(|byte| byte.is_ascii_graphic()) {
             let (min, max) = SECRET_BYTES.into_inner();
-            return Err(format!("the link secret must be {min} to {max} printable ASCII characters without spaces"));
+            return Err(invalid!("the link secret must be {min} to {max} printable ASCII characters without spaces"));
         }
         Ok(Self(secret.into()))
     }
 
-    pub(crate) fn from_value(value: &[u8]) -> Result<Self, String> {
+    pub(crate) fn from_value(value: &[u8]) -> Result<Self, InvalidValue> {
         Self::parse(&String::from_utf8_lossy(value))
     }
 

@@ -2,7 +2,7 @@
 
 use std::{ops::RangeInclusive, sync::Arc};
 
-use autoradio_text::redact;
+use autoradio_text::{InvalidValue, invalid, redact};
 
 use crate::{Catalog, ListenerAccount, Mount, MountName, mount::check_duration, relay};
 
@@ -29,16 +29,16 @@ impl Mount {
             || self.max_listen_time_ms.is_some()
     }
 
-    pub(crate) fn check_listener_rules(&self) -> Result<(), String> {
+    pub(crate) fn check_listener_rules(&self) -> Result<(), InvalidValue> {
         check_duration("max_listen_time_ms", self.max_listen_time_ms, Self::MAX_LISTEN_TIME_MS)?;
         for (field, url) in [("auth_url", &self.auth_url), ("auth_remove_url", &self.auth_remove_url)] {
             if let Some(url) = url.as_deref().filter(|url| !relay::is_http_url(url)) {
                 let url = redact::url(url);
-                return Err(format!("{field} {url:?} is not a valid URL; give one such as https://example.org/auth"));
+                return Err(invalid!("{field} {url:?} is not a valid URL; give one such as https://example.org/auth"));
             }
         }
         if self.auth_forward_headers.len() > Self::AUTH_FORWARD_HEADERS_MAX {
-            return Err(format!("auth_forward_headers can have at most {} names", Self::AUTH_FORWARD_HEADERS_MAX));
+            return Err(invalid!("auth_forward_headers can have at most {} names", Self::AUTH_FORWARD_HEADERS_MAX));
         }
         self.auth_forward_headers.iter().try_for_each(|name| check_header_name("auth_forward_headers", name))?;
         self.auth_header_prefix.iter().try_for_each(|prefix| check_header_name("auth_header_prefix", prefix))?;
@@ -50,32 +50,32 @@ impl Mount {
 }
 
 /// Checks a header's name, which may be followed by a colon and a value.
-fn check_header(field: &str, header: &str) -> Result<(), String> {
+fn check_header(field: &str, header: &str) -> Result<(), InvalidValue> {
     if header.len() > HEADER_BYTES_MAX || header.chars().any(char::is_control) {
-        return Err(format!("{field} must be at most {HEADER_BYTES_MAX} bytes without control characters"));
+        return Err(invalid!("{field} must be at most {HEADER_BYTES_MAX} bytes without control characters"));
     }
     check_header_name(field, header.split_once(':').map_or(header, |(name, _)| name))
 }
 
-fn check_header_name(field: &str, name: &str) -> Result<(), String> {
+fn check_header_name(field: &str, name: &str) -> Result<(), InvalidValue> {
     // The characters of a token: RFC 9110 §5.6.2.
     let is_token = name.bytes().all(|b| b.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&b));
     if name.is_empty() || name.len() > HEADER_BYTES_MAX || !is_token {
-        return Err(format!(
+        return Err(invalid!(
             "{field}: {name:?} is not a valid header name; use 1 to {HEADER_BYTES_MAX} letters, digits and hyphens"
         ));
     }
     Ok(())
 }
 
-fn check_countries(field: &str, codes: &[String]) -> Result<(), String> {
+fn check_countries(field: &str, codes: &[String]) -> Result<(), InvalidValue> {
     if codes.len() > Mount::COUNTRIES_MAX {
-        return Err(format!("{field} can have at most {} countries", Mount::COUNTRIES_MAX));
+        return Err(invalid!("{field} can have at most {} countries", Mount::COUNTRIES_MAX));
     }
     match codes.iter().find(|code| code.len() != 2 || !code.bytes().all(|byte| byte.is_ascii_uppercase())) {
-        Some(code) => Err(format!("{field}: {code:?} is not a country code; give two capital letters, such as DE")),
+        Some(code) => Err(invalid!("{field}: {code:?} is not a country code; give two capital letters, such as DE")),
         // Reject `UK`, because country databases use `GB` and the rule would never match.
-        None if codes.iter().any(|code| code == "UK") => Err(format!("{field}: the code of the United Kingdom is GB")),
+        None if codes.iter().any(|code| code == "UK") => Err(invalid!("{field}: the code of the United Kingdom is GB")),
         None => Ok(()),
     }
 }

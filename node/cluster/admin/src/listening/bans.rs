@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Ban, BanTarget, Bans, ListWrite};
 use autoradio_proto::admin::{AddBansReply, AddBansRequest, BanInfo};
+use autoradio_text::{InvalidValue, invalid};
 use tonic::Status;
 
 use super::{check_count, conflict, now_ms, write};
 use crate::mounts::{ATTEMPTS_MAX, current, latest};
 
-fn target(info: &BanInfo) -> Result<BanTarget, String> {
+fn target(info: &BanInfo) -> Result<BanTarget, InvalidValue> {
     match (info.network.as_str(), info.user_agent.as_str()) {
         (network, "") => BanTarget::network(network),
         ("", user_agent) => BanTarget::user_agent(user_agent),
@@ -18,10 +19,10 @@ fn target(info: &BanInfo) -> Result<BanTarget, String> {
     }
 }
 
-fn parse(info: BanInfo, now_ms: u64) -> Result<(BanTarget, Ban), String> {
+fn parse(info: BanInfo, now_ms: u64) -> Result<(BanTarget, Ban), InvalidValue> {
     let (target, ban) = (target(&info)?, Ban { added_ms: now_ms, until_ms: info.until_ms, reason: info.reason });
     if !ban.is_active(now_ms) {
-        return Err(format!(
+        return Err(invalid!(
             "the end time for the ban of {target} is in the past; specify a later time, or omit the end time"
         ));
     }

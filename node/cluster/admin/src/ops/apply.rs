@@ -12,6 +12,7 @@ use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Mo
 use autoradio_placement::{ClusterView, fallback, transcode};
 use autoradio_proto::admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount};
 use autoradio_sources::relay::rules as relay;
+use autoradio_text::InvalidValue;
 use tokio::task::spawn_blocking;
 use tonic::Status;
 
@@ -51,9 +52,9 @@ pub(super) async fn run(
     let mut steps = planned.map_err(|error| Status::internal(error.to_string()))??;
     for Step { name, mount, .. } in &steps {
         let Some(mount) = mount else { continue };
-        files::check(&context.raft, mount).map_err(|reason| invalid_mount(name, &reason))?;
+        files::check(&context.raft, mount).map_err(|reason| invalid_mount(name, reason))?;
         let supported = context.raft.read(|machine| machine.require_level(mount.level()));
-        supported.map_err(|refusal| invalid_mount(name, &refusal.to_string()))?;
+        supported.map_err(|refusal| invalid_mount(name, refusal))?;
     }
     let unchanged = wanted - steps.iter().filter(|step| step.mount.is_some()).count();
     let mut reply = ApplyMountsReply { unchanged: u32::try_from(unchanged).unwrap_or(u32::MAX), ..Default::default() };
@@ -85,7 +86,7 @@ fn transactions(mut steps: &[Step]) -> impl Iterator<Item = &[Step]> {
     })
 }
 
-fn invalid_mount(name: &MountName, reason: &str) -> Status {
+fn invalid_mount(name: &MountName, reason: impl std::fmt::Display) -> Status {
     Status::invalid_argument(format!("{name}: {reason}; nothing was changed"))
 }
 
@@ -107,17 +108,17 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
             continue;
         }
         if present.is_none() {
-            name.check_not_reserved().map_err(|reason| invalid_mount(&name, &reason))?;
+            name.check_not_reserved().map_err(|reason| invalid_mount(&name, reason))?;
         }
         let old = present.map(|mount| Mount::clone(mount)).unwrap_or_default();
         let mut new = with_wanted_settings(old.clone(), wanted, &request.known_settings)
-            .map_err(|reason| invalid_mount(&name, &reason))?;
+            .map_err(|reason| invalid_mount(&name, reason))?;
         // `radioctl listener add` turns on `require_account`. If the file omits this setting, keep the stored value, so
         // that applying the file does not open the mount to everybody.
         if wanted.settings.as_ref().is_none_or(|settings| settings.require_account.is_none()) {
             new.require_account = old.require_account;
         }
-        settings::check_source_port(view, &name, &new).map_err(|reason| invalid_mount(&name, &reason))?;
+        settings::check_source_port(view, &name, &new).map_err(|reason| invalid_mount(&name, reason))?;
         if new != old {
             let change = change(&name, if present.is_some() { "change" } else { "create" }, difference(&old, &new));
             after.catalog.mounts.insert(name.clone(), Arc::new(new.clone()));
@@ -142,7 +143,7 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
         let Err(reason) = check(&after, &sids_after, name, mount) else { continue };
         // An existing problem in an unchanged mount does not block the request.
         if view.catalog.mounts.get(name) != Some(mount) || check(view, &sids_before, name, mount).is_ok() {
-            return Err(invalid_mount(name, &reason));
+            return Err(invalid_mount(name, reason));
         }
     }
     Ok(steps)
@@ -166,7 +167,7 @@ fn shared_sids(catalog: &Catalog) -> BTreeSet<u32> {
     catalog.mounts.values().filter_map(|mount| mount.sid).filter(|sid| !seen.insert(*sid)).collect()
 }
 
-fn check(view: &ClusterView, shared_sids: &BTreeSet<u32>, name: &MountName, mount: &Mount) -> Result<(), String> {
+fn check(view: &ClusterView, shared_sids: &BTreeSet<u32>, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
     hls::check(&view.catalog, name, mount)?;
     fallback::check(view, name, mount)?;
     if mount.sid.is_some_and(|sid| shared_sids.contains(&sid)) {

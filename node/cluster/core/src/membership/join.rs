@@ -9,7 +9,7 @@ use autoradio_proto::peer::{
     ClockReply, ClockRequest, JoinMember, JoinReply, JoinRequest, join_client::JoinClient, join_server::Join,
 };
 use autoradio_store::ConsensusError;
-use autoradio_text::shell;
+use autoradio_text::{InvalidValue, shell};
 use futures_util::future::BoxFuture;
 use tonic::{Code, Request, Response, Status, transport::Channel};
 
@@ -39,7 +39,7 @@ pub enum JoinError {
         /// The member's peer URL.
         url: String,
         /// What is wrong with the URL.
-        reason: String,
+        reason: InvalidValue,
     },
     /// The member did not respond. A retry may succeed.
     #[error("cannot reach {url} ({reason}); is autoradio-node running there, and is the port open?")]

@@ -8,6 +8,7 @@ mod queue;
 use std::{collections::BTreeSet, net::IpAddr, sync::LazyLock};
 
 use autoradio_runtime::connection_limits::LogThrottle;
+use autoradio_text::InvalidValue;
 use tonic::Status;
 
 pub use self::checks::Busy;
@@ -135,7 +136,7 @@ pub async fn match_login(hashes: &[&str], password: &str, from: Option<IpAddr>) 
 ///
 /// # Errors
 /// A message that explains the problem and the accepted values.
-pub fn check_hash(hash: &str) -> Result<(), String> {
+pub fn check_hash(hash: &str) -> Result<(), InvalidValue> {
     ParsedHash::parse(hash).map(drop)
 }
 
@@ -168,13 +169,13 @@ fn looks_generated(password: &str) -> bool {
 ///
 /// # Errors
 /// Fails if the system's random number generator fails.
-pub fn random(length: usize) -> Result<String, String> {
+pub fn random(length: usize) -> Result<String, getrandom::Error> {
     let mut password = String::with_capacity(length);
     // Discard bytes above the last whole multiple of the alphabet's size, to avoid modulo bias.
     let unbiased = 256 - 256 % ALPHABET.len();
     while password.len() < length {
         let mut bytes = [0; LENGTH];
-        getrandom::fill(&mut bytes).map_err(|error| error.to_string())?;
+        getrandom::fill(&mut bytes)?;
         let unbiased = bytes.iter().map(|&byte| usize::from(byte)).filter(|&byte| byte < unbiased);
         password.extend(unbiased.map(|byte| char::from(ALPHABET[byte % ALPHABET.len()])).take(length - password.len()));
     }

@@ -12,6 +12,7 @@ use argon2::{
     Algorithm, Argon2, Block, Params, Version,
     password_hash::phc::{Output, PasswordHash, Salt},
 };
+use autoradio_text::{InvalidValue, invalid};
 use bcrypt::HashParts;
 use ring::pbkdf2;
 use subtle::ConstantTimeEq;
@@ -57,16 +58,15 @@ impl ParsedHash {
     ///
     /// # Errors
     /// A message that explains the problem and the accepted values.
-    pub(super) fn parse(text: &str) -> Result<Self, String> {
+    pub(super) fn parse(text: &str) -> Result<Self, InvalidValue> {
         if let Ok(parts) = text.parse::<HashParts>() {
             return if parts.get_cost() <= BCRYPT_COST_MAX {
                 Ok(Self::Bcrypt { hash: text.to_owned() })
             } else {
-                Err(format!("costs too much to check: the highest accepted bcrypt cost is {BCRYPT_COST_MAX}"))
+                Err(invalid!("costs too much to check: the highest accepted bcrypt cost is {BCRYPT_COST_MAX}"))
             };
         }
-        let invalid =
-            || "is not a password hash: create one with radioctl ($argon2id$… or $pbkdf2-sha256$…)".to_owned();
+        let invalid = || invalid!("is not a password hash: create one with radioctl ($argon2id$… or $pbkdf2-sha256$…)");
         let phc = Some(text).filter(|text| text.len() <= TEXT_BYTES_MAX).and_then(|text| PasswordHash::new(text).ok());
         let phc = phc.ok_or_else(invalid)?;
         let (salt, key) = (phc.salt.ok_or_else(invalid)?, phc.hash.ok_or_else(invalid)?);
@@ -83,7 +83,7 @@ impl ParsedHash {
                 let params = Params::try_from(&phc).map_err(|_| invalid())?;
                 let work = u64::from(params.m_cost()) * u64::from(params.t_cost());
                 if params.m_cost() > MEMORY_KIB_MAX || work > WORK_KIB_MAX {
-                    return Err(format!(
+                    return Err(invalid!(
                         "costs too much to check: the limit is m={MEMORY_KIB_MAX} with t={}, and the default is m={},t={},p={}",
                         WORK_KIB_MAX / u64::from(MEMORY_KIB_MAX),
                         COST.0,
@@ -195,9 +195,11 @@ mod tests {
             assert!(ParsedHash::parse(&argon2(good)).is_ok(), "{good}");
         }
         for bad in ["m=65537,t=1,p=1", "m=65536,t=4,p=1", "m=8,t=4294967295,p=1", "m=4294967295,t=1,p=1"] {
-            assert!(ParsedHash::parse(&argon2(bad)).unwrap_err().contains("costs too much"), "{bad}");
+            assert!(ParsedHash::parse(&argon2(bad)).unwrap_err().to_string().contains("costs too much"), "{bad}");
         }
-        assert!(ParsedHash::parse(&ETCD_HASH.replace("$10$", "$12$")).unwrap_err().contains("costs too much"));
+        assert!(
+            ParsedHash::parse(&ETCD_HASH.replace("$10$", "$12$")).unwrap_err().to_string().contains("costs too much")
+        );
         let rounds = |i: &str| format!("$pbkdf2-sha256$i={i},l=32${salt}${key}");
         assert!(ParsedHash::parse(&rounds("500")).is_ok());
         for bad in ["0", "501", "4294967295", "99999999999"] {

@@ -3,6 +3,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS, REQUEST_ROUND_TRIPS};
+use autoradio_text::{InvalidValue, invalid};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
@@ -47,7 +48,7 @@ const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 ///
 /// # Errors
 /// Fails if the URL is invalid.
-pub fn endpoint(url: &str) -> Result<Endpoint, String> {
+pub fn endpoint(url: &str) -> Result<Endpoint, InvalidValue> {
     Ok(url.parse::<PeerUrl>()?.endpoint().connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true))
 }
 
@@ -61,10 +62,10 @@ pub struct PeerUrl {
 }
 
 impl std::str::FromStr for PeerUrl {
-    type Err = String;
+    type Err = InvalidValue;
 
-    fn from_str(url: &str) -> Result<Self, String> {
-        let uri: Uri = url.parse().map_err(|e| format!("{e}"))?;
+    fn from_str(url: &str) -> Result<Self, InvalidValue> {
+        let uri: Uri = url.parse().map_err(|e| invalid!("{e}"))?;
         let tls = match uri.scheme_str() {
             Some("https") => true,
             Some("http") => false,
@@ -74,7 +75,7 @@ impl std::str::FromStr for PeerUrl {
         let port = uri.port_u16().unwrap_or(2380);
         // tonic always gets an `http` URI, because the connector adds TLS beneath it.
         let uri = Uri::builder().scheme("http").authority(format!("{host}:{port}")).path_and_query("/").build();
-        let uri = uri.map_err(|e| format!("{e}"))?;
+        let uri = uri.map_err(|e| invalid!("{e}"))?;
         Ok(Self {
             uri,
             host: Host::new(host.trim_matches(['[', ']']), port),

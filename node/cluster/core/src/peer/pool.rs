@@ -14,6 +14,7 @@ use autoradio_placement::link::{self, Link};
 use autoradio_proto::peer::peer_client::PeerClient;
 use autoradio_runtime::watched::WatchExt;
 use autoradio_store::Identity;
+use autoradio_text::InvalidValue;
 use tokio::sync::watch;
 use tonic::{service::interceptor::InterceptedService, transport::Channel};
 use tracing_mutex::stdsync::{Mutex, MutexGuard};
@@ -81,7 +82,7 @@ pub enum PeerError {
         /// The invalid URL.
         url: String,
         /// What is wrong with the URL.
-        reason: String,
+        reason: InvalidValue,
     },
 }
 

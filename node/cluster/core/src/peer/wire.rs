@@ -21,7 +21,7 @@ pub fn encode_result(result: &Result<Response, Refusal>) -> Vec<u8> {
 ///
 /// # Errors
 /// Fails if the bytes are malformed or have a newer format.
-pub fn decode_result(bytes: &[u8]) -> Result<Result<Response, Refusal>, String> {
+pub(crate) fn decode_result(bytes: &[u8]) -> Result<Result<Response, Refusal>, String> {
     match bytes.split_first() {
         Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|e| format!("cannot decode the response: {e}")),
         Some((&found, _)) if found > FORMAT => Err(format!(

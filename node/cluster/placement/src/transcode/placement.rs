@@ -9,6 +9,7 @@ use std::{
 use autoradio_machine::{
     Catalog, Claim, Fallback, Mount, MountName, NodeId, Origin, Revision, TRANSCODER_PRIORITY, Transcode,
 };
+use autoradio_text::{InvalidValue, invalid};
 
 use super::TranscoderLoad;
 use crate::{
@@ -167,28 +168,28 @@ pub fn claim_delay(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
 ///
 /// # Errors
 /// A message that names the problem and its fix.
-pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), String> {
+pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
     let mut transcode = mount.transcode.clone();
     for _ in 0..CHAIN_MAX {
         let Some(Transcode { source, .. }) = transcode else { return Ok(()) };
         if source == *name {
-            return Err(format!("{name} would be transcoded from itself; pass another mount to --source"));
+            return Err(invalid!("{name} would be transcoded from itself; pass another mount to --source"));
         }
         let Some(source_mount) = catalog.mounts.get(&source) else {
-            return Err(format!("there is no mount {source} to transcode {name} from; create it first"));
+            return Err(invalid!("there is no mount {source} to transcode {name} from; create it first"));
         };
         if source_mount.relay.as_ref().is_some_and(|relay| relay.on_demand) {
-            return Err(format!(
+            return Err(invalid!(
                 "{source} is an on-demand relay, which cannot be transcoded: it runs only while it has listeners"
             ));
         }
         let falls_back = |fallback: &Fallback| matches!(fallback, Fallback::Mount(other) if other == name);
         if source_mount.fallback.iter().any(falls_back) {
-            return Err(format!("{name} is a fallback of {source}, so it would transcode its own output"));
+            return Err(invalid!("{name} is a fallback of {source}, so it would transcode its own output"));
         }
         transcode = source_mount.transcode.clone();
     }
-    Err(format!(
+    Err(invalid!(
         "{name} would be transcoded through more than {CHAIN_MAX} other mounts; use the first mount of the chain as its source"
     ))
 }
@@ -329,8 +330,8 @@ mod tests {
             check(&it.view.catalog, &name(path), &mount)
         };
         assert_eq!((check(&it, "/new", "/live"), check(&it, "/new", "/a")), (Ok(()), Ok(())));
-        assert!(check(&it, "/live", "/a").unwrap_err().contains("from itself"));
-        assert!(check(&it, "/new", "/gone").unwrap_err().contains("create it first"));
+        assert!(check(&it, "/live", "/a").unwrap_err().to_string().contains("from itself"));
+        assert!(check(&it, "/new", "/gone").unwrap_err().to_string().contains("create it first"));
         (0..10).for_each(|n| {
             it.mount(&format!("/m{n}")).transcode = Some(transcoded_from(&format!("/m{}", n + 1), Codec::Mp3))
         });

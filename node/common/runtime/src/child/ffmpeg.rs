@@ -20,6 +20,26 @@ const BASE_OPTIONS: &str = "-v error -nostats -threads 1 -filter_threads 1 -prot
 /// How long ffmpeg may take to exit after its output has ended.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Why ffmpeg did not start, or did not succeed.
+#[derive(Debug, thiserror::Error)]
+pub enum FfmpegError {
+    /// The program was not found.
+    #[error("ffmpeg is not installed (apt install ffmpeg)")]
+    NotInstalled,
+    /// The process could not be created.
+    #[error("ffmpeg cannot be started: {0}")]
+    Start(std::io::Error),
+    /// The process has no pipes.
+    #[error("the pipes to ffmpeg's standard input and output are missing")]
+    NoPipes,
+    /// The process outlived its output.
+    #[error("ffmpeg did not exit after its output ended")]
+    ExitTimeout,
+    /// The process failed. The fields are how it ended, and the last line that it logged.
+    #[error("ffmpeg {0} ({1})")]
+    Failed(String, String),
+}
+
 /// A running ffmpeg process. Dropping it kills the process.
 pub struct Ffmpeg {
     child: Child,
@@ -32,24 +52,19 @@ impl Ffmpeg {
     /// Starts ffmpeg with whitespace-separated options, and returns it with its standard input and output.
     ///
     /// # Errors
-    /// A message if ffmpeg is not installed or cannot be started.
-    pub async fn start(options: &str) -> Result<(Self, ChildStdin, ChildStdout), String> {
+    /// ffmpeg is not installed or cannot be started.
+    pub async fn start(options: &str) -> Result<(Self, ChildStdin, ChildStdout), FfmpegError> {
         let options = format!("{BASE_OPTIONS} {options}");
         let found = spawn_blocking(move || {
             let options: Vec<_> = options.split_whitespace().collect();
             Some(command(&find(&ProgramMode::Auto, &[NAME])?, &options, Path::new("/"), user(&["nobody"]).as_ref()))
         });
-        let mut command = found.await.ok().flatten().ok_or("ffmpeg is not installed (apt install ffmpeg)")?;
+        let mut command = found.await.ok().flatten().ok_or(FfmpegError::NotInstalled)?;
         command.stdin(Stdio::piped());
-        let (mut child, parent_guard) =
-            spawn_with_parent_thread(command).await.map_err(|error| format!("ffmpeg cannot be started: {error}"))?;
+        let (mut child, parent_guard) = spawn_with_parent_thread(command).await.map_err(FfmpegError::Start)?;
         let (last_line, mut reader) = (LastLine::default(), JoinSet::new());
         child.stderr.take().map(|pipe| reader.spawn(log_output(NAME, pipe, last_line.clone())));
-        let (input, output) = child
-            .stdin
-            .take()
-            .zip(child.stdout.take())
-            .ok_or("the pipes to ffmpeg's standard input and output are missing")?;
+        let (input, output) = child.stdin.take().zip(child.stdout.take()).ok_or(FfmpegError::NoPipes)?;
         Ok((Self { child, last_line, reader, _parent_guard: parent_guard }, input, output))
     }
 
@@ -64,12 +79,12 @@ impl Ffmpeg {
     /// Waits for ffmpeg to exit. Call it after the output has ended.
     ///
     /// # Errors
-    /// A message with the exit status and the last line that ffmpeg logged, or a timeout.
-    pub async fn wait_for_exit(mut self) -> Result<(), String> {
+    /// ffmpeg failed, or did not exit in time.
+    pub async fn wait_for_exit(mut self) -> Result<(), FfmpegError> {
         let ended = timeout(EXIT_TIMEOUT, async { tokio::join!(self.child.wait(), self.reader.join_next()).0 }).await;
-        match ended.map_err(|_| "ffmpeg did not exit after its output ended")? {
+        match ended.map_err(|_| FfmpegError::ExitTimeout)? {
             Ok(status) if status.success() => Ok(()),
-            ended => Err(format!("ffmpeg {} ({})", describe_exit(ended), self.last_line.get())),
+            ended => Err(FfmpegError::Failed(describe_exit(ended), self.last_line.get())),
         }
     }
 }

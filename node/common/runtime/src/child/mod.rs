@@ -6,7 +6,7 @@ mod password;
 mod process;
 mod program;
 
-pub use ffmpeg::Ffmpeg;
+pub use ffmpeg::{Ffmpeg, FfmpegError};
 pub use log::{LastLine, log_output};
 pub use password::Password;
 pub use process::TERM_TIMEOUT;

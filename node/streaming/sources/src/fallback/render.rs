@@ -142,7 +142,7 @@ async fn encode_and_store(
     let mut spool = File::from_std(spool.map_err(io::Error::other).and_then(|made| made).map_err(spool_failed)?);
     let bytes = encode(original, &encoding.options, &mut spool).await?;
     let mut reservation = slots.reserve(bytes);
-    ctx.raft.read(|machine| machine.check_room_for_files(slots.reserved_bytes()))?;
+    ctx.raft.read(|machine| machine.check_room_for_files(slots.reserved_bytes())).map_err(|error| error.to_string())?;
     let content = getrandom::u64().map_err(|error| error.to_string())?;
     let store = async |command| {
         ctx.raft.propose(command).await.map_err(|error| format!("cannot store the transcoded file: {error}"))
@@ -175,7 +175,7 @@ async fn choose(wanted: &RenditionRequest, original: &[Value]) -> Result<(Encodi
     let encode_sample = |options: String| async move {
         let mut sample = Vec::new();
         encode(original, &format!("-t 2 {options}"), &mut sample).await?;
-        Ok(sample)
+        Ok::<_, String>(sample)
     };
     let chosen = choose_encoding(groups, wanted.format.as_ref(), encode_sample).await?;
     chosen.ok_or_else(|| "the file has no audio; upload another with radioctl put-file".to_owned())
@@ -215,7 +215,8 @@ fn spool_failed(error: io::Error) -> String {
 
 /// Runs ffmpeg on a file, writes the output to `result`, and returns the output's length.
 async fn encode(original: &[Value], options: &str, result: &mut (impl AsyncWrite + Unpin)) -> Result<usize, String> {
-    let (ffmpeg, mut input, output) = Ffmpeg::start(&format!("{INPUT} {options} pipe:1")).await?;
+    let options = format!("{INPUT} {options} pipe:1");
+    let (ffmpeg, mut input, output) = Ffmpeg::start(&options).await.map_err(|error| error.to_string())?;
     ffmpeg.lower_priority();
     let write = async move {
         for chunk in original {
@@ -237,5 +238,5 @@ async fn encode(original: &[Value], options: &str, result: &mut (impl AsyncWrite
     };
     let done = timeout(RUN_TIMEOUT, async { tokio::try_join!(write, read) }).await;
     let ((), bytes) = done.map_err(|_| format!("ffmpeg took more than {RUN_TIMEOUT:?}"))??;
-    ffmpeg.wait_for_exit().await.map(|()| bytes)
+    ffmpeg.wait_for_exit().await.map(|()| bytes).map_err(|error| error.to_string())
 }

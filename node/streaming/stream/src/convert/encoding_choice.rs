@@ -10,11 +10,11 @@ use autoradio_media::{Encoding, Format};
 ///
 /// # Errors
 /// The last error of `encode_sample`, if no encoding works.
-pub async fn choose_encoding<F: Future<Output = Result<Vec<u8>, String>>>(
+pub async fn choose_encoding<E, F: Future<Output = Result<Vec<u8>, E>>>(
     groups: Vec<Vec<Encoding>>,
     wanted: Option<&Format>,
     encode_sample: impl Fn(String) -> F,
-) -> Result<Option<(Encoding, Format)>, String> {
+) -> Result<Option<(Encoding, Format)>, E> {
     let (mut nearest, mut failure) = (None, None);
     for candidates in groups {
         for encoding in candidates {

@@ -96,7 +96,7 @@ impl Process {
         let Self { demuxer, inputs, outputs, .. } = self;
         let probing = if *demuxer == "mpegts" { TS_INPUT_OPTIONS } else { INPUT_OPTIONS };
         let options = format!("{probing} -f {demuxer} {TRACK_OPTIONS} {} -flush_packets 1 pipe:1", encoding.options);
-        let (ffmpeg, mut stdin, mut stdout) = Ffmpeg::start(&options).await?;
+        let (ffmpeg, mut stdin, mut stdout) = Ffmpeg::start(&options).await.map_err(|error| error.to_string())?;
         let write = async move {
             let mut data = first;
             loop {
@@ -121,14 +121,15 @@ impl Process {
         };
         let (written, read) = tokio::join!(write, read);
         // Check the exit status first, because it explains a broken pipe.
-        ffmpeg.wait_for_exit().await?;
+        ffmpeg.wait_for_exit().await.map_err(|error| error.to_string())?;
         read.and(written).map_err(|error| format!("ffmpeg stopped before the source ended: {error}"))
     }
 }
 
 /// Encodes a second of silence with the given output options.
 async fn encode_silence(options: String) -> Result<Vec<u8>, String> {
-    let (ffmpeg, mut stdin, mut stdout) = Ffmpeg::start(&format!("-f wav {TRACK_OPTIONS} {options} pipe:1")).await?;
+    let options = format!("-f wav {TRACK_OPTIONS} {options} pipe:1");
+    let (ffmpeg, mut stdin, mut stdout) = Ffmpeg::start(&options).await.map_err(|error| error.to_string())?;
     let mut encoded = Vec::new();
     let exchange = async {
         stdin.write_all(&[SAMPLE_HEADER, &[0; SAMPLE_BYTES]].concat()).await?;
@@ -137,7 +138,7 @@ async fn encode_silence(options: String) -> Result<Vec<u8>, String> {
     };
     let exchanged = timeout(SAMPLE_TIMEOUT, exchange).await;
     let exchanged = exchanged.map_err(|_| format!("ffmpeg did not encode a test sample within {SAMPLE_TIMEOUT:?}"))?;
-    ffmpeg.wait_for_exit().await?;
+    ffmpeg.wait_for_exit().await.map_err(|error| error.to_string())?;
     exchanged.map_err(|error| format!("ffmpeg did not read a test sample: {error}"))?;
     Ok(encoded)
 }

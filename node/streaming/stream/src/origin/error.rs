@@ -16,6 +16,20 @@ pub enum ClaimError {
     NotRecorded(StoreError),
 }
 
+/// Why a writer cannot continue its stream after it lost its claim.
+#[derive(Debug, thiserror::Error)]
+pub enum ReclaimError {
+    /// The last attempt to claim the mount failed.
+    #[error(transparent)]
+    Claim(ClaimError),
+    /// The cluster did not respond within this time.
+    #[error("no response within {0:?}")]
+    Timeout(std::time::Duration),
+    /// The log has another source's frames after the writer's own.
+    #[error("another source was on air meanwhile")]
+    Interrupted,
+}
+
 /// Why a source's body cannot be read any further.
 #[derive(Debug, thiserror::Error)]
 pub enum BodyError {

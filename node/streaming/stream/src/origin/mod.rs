@@ -22,7 +22,7 @@ mod writer;
 pub use body::Body;
 pub use claim::{Claims, HeldClaim, Urgency, claim, release};
 pub use epochs::highest_epoch;
-pub use error::{BodyError, ClaimError};
+pub use error::{BodyError, ClaimError, ReclaimError};
 pub use gap_filler::GapFiller;
 pub use pump::{EndReason, Login, Pump, SavedPump, source_timeout};
 pub use source_slot::{seize, take_slot};

@@ -21,7 +21,9 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::{Body, ClaimStatus, Claims, HeldClaim, Writer, health::SourceHealth, video_check::VideoCheck};
+use super::{
+    Body, ClaimStatus, Claims, HeldClaim, ReclaimError, Writer, health::SourceHealth, video_check::VideoCheck,
+};
 use crate::{
     logs::{LiveMount, SourceControl, SourceHandle, WaitingSource},
     schedule::Access,
@@ -299,7 +301,7 @@ impl Pump {
             Some(ClaimStatus::Held) => None,
             Some(ClaimStatus::Deleted) => Some(EndReason::Deleted),
             Some(ClaimStatus::Overtaken(rival)) => self.overtaken_by(&rival).await,
-            Some(ClaimStatus::Lost) => self.claim_again().await.err().map(EndReason::ClaimLost),
+            Some(ClaimStatus::Lost) => self.claim_again().await.err().map(|why| EndReason::ClaimLost(why.to_string())),
             None if self.is_needless_relay(catalog) => Some(EndReason::Overtaken),
             None => {
                 self.try_to_return(catalog).await;
@@ -341,7 +343,7 @@ impl Pump {
         (!may_send).then_some(EndReason::Revoked)
     }
 
-    async fn claim_again(&mut self) -> Result<(), String> {
+    async fn claim_again(&mut self) -> Result<(), ReclaimError> {
         let Some(writer) = &mut self.writer else { return Ok(()) };
         let claimed = writer.claim_again().await;
         self.epoch = writer.epoch();

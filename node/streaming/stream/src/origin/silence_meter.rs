@@ -5,7 +5,7 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_media::{Container, DeadAir, Format, is_video_only};
-use autoradio_runtime::child::Ffmpeg;
+use autoradio_runtime::child::{Ffmpeg, FfmpegError};
 use autoradio_runtime::watched::WatchExt;
 use bytes::Bytes;
 use tokio::{
@@ -51,7 +51,10 @@ impl SilenceMeter {
         };
         let task = tokio::spawn(async move {
             let why = match refusal {
-                None => decode(format, &mut waiting, DeadAir::after(silent), &readings).await.err(),
+                None => decode(format, &mut waiting, DeadAir::after(silent), &readings)
+                    .await
+                    .err()
+                    .map(|error| error.to_string()),
                 refusal => refusal,
             };
             readings.send_modify(|reading| *reading = Err(why.unwrap_or_else(|| "ffmpeg ended".into())));
@@ -75,7 +78,7 @@ async fn decode(
     frames: &mut mpsc::Receiver<(Bytes, OwnedSemaphorePermit)>,
     mut dead_air: DeadAir,
     readings: &watch::Sender<Reading>,
-) -> Result<(), String> {
+) -> Result<(), FfmpegError> {
     let rate_hz = DeadAir::RATE_HZ;
     let options = format!(
         "-probesize 2048 -analyzeduration 1 {format} -i pipe:0 -map 0:a:0 -ac 2 -ar {rate_hz} -f s16le -flush_packets 1 pipe:1"

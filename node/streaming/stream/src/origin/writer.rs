@@ -8,7 +8,7 @@ use autoradio_runtime::backoff::Backoff;
 use autoradio_text::Title;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{ClaimError, Claims, HeldClaim, Urgency, claim, timeline};
+use super::{ClaimError, Claims, HeldClaim, ReclaimError, Urgency, claim, timeline};
 use crate::logs::{LiveMount, SourceHandle, Tail};
 
 /// How long a node keeps trying to claim a mount again after losing its lease. A node whose process was suspended needs
@@ -220,18 +220,18 @@ impl Writer {
     /// Claims the mount again and continues the stream under a new epoch, unless another source now holds the mount.
     ///
     /// # Errors
-    /// Returns a description of why the stream cannot continue.
-    pub async fn claim_again(&mut self) -> Result<(), String> {
+    /// The stream cannot continue.
+    pub async fn claim_again(&mut self) -> Result<(), ReclaimError> {
         let before = self.held.epoch;
         let (until, mut backoff) =
             (Instant::now() + RECLAIM_TIMEOUT, Backoff::new(RECLAIM_BACKOFF.0, RECLAIM_BACKOFF.1));
         self.held = loop {
             let why = match timeout_at(until, claim(&self.claims, &self.live, &self.origin, Urgency::Normal)).await {
                 Ok(Ok(held)) => break held,
-                Ok(Err(error @ ClaimError::MountInUse)) => return Err(error.to_string()),
+                Ok(Err(error @ ClaimError::MountInUse)) => return Err(ReclaimError::Claim(error)),
                 // The node's lease may have expired without the node knowing it yet, so retry.
-                Ok(Err(error)) => error.to_string(),
-                Err(_) => format!("no response within {RECLAIM_TIMEOUT:?}"),
+                Ok(Err(error)) => ReclaimError::Claim(error),
+                Err(_) => ReclaimError::Timeout(RECLAIM_TIMEOUT),
             };
             if Instant::now() >= until || !self.live.is_in(&self.claims.context().raft.catalog()) {
                 return Err(why);
@@ -244,7 +244,7 @@ impl Writer {
         // source's frames.
         let newest = self.live.newest().map_or(0, |newest| newest.epoch);
         if newest > before {
-            return Err("another source was on air meanwhile".into());
+            return Err(ReclaimError::Interrupted);
         }
         match self.splicer.take() {
             Some(splicer) => self.resume(splicer),
