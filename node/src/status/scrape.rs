@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_http::pages::PageCache;
-use autoradio_icy::visibility::is_hidden;
 use autoradio_machine::MountName;
 use autoradio_placement::{
     ClusterView, eligibility,
@@ -13,6 +12,7 @@ use autoradio_placement::{
     link::peer_status,
     log_holders::LogHolders,
     playing::{Kind, of_active_mounts},
+    visibility::is_hidden,
 };
 use autoradio_store::Role;
 use autoradio_stream::logs::MountLogs;

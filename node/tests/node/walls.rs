@@ -14,7 +14,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("raft-store", &["machine", "runtime"]),
     ("node/common/settings", &["machine", "proto", "text"]),
     ("node/streaming/media", &["text"]),
-    ("node/streaming/icy", &["machine", "text"]),
+    ("node/streaming/icy", &["text"]),
     ("node/cluster/placement", &["icy", "machine", "text"]),
     ("node/common/runtime", &["text"]),
     ("node/common/watchdog", &["runtime", "text"]),
@@ -141,7 +141,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     ("node/streaming/rtmp", &["media"]),
-    ("node/streaming/send", &["icy", "machine", "media", "placement", "rtmp", "runtime"]),
+    ("node/streaming/send", &["icy", "media", "rtmp", "runtime", "text"]),
     ("cli/history", &["proto", "text"]),
     ("cli/recording", &["history-cli", "proto", "recording-file"]),
     (

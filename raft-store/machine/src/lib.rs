@@ -33,7 +33,6 @@ pub mod login;
 mod machine;
 mod member;
 mod mount;
-mod mount_name;
 mod mount_rights;
 mod mvcc;
 mod new_cluster;
@@ -46,7 +45,6 @@ mod ranges;
 mod reads;
 mod refusal;
 mod relay;
-mod reserved;
 mod response;
 mod rules;
 mod schema;
@@ -66,6 +64,7 @@ pub use auth::{
     Access, AttributedCommand, AuthCommand, AuthRefusal, AuthToken, Caller, CallerIdentity, Credentials, Permission,
     PermissionKind, ROOT, TOKEN_HASH_BYTES, TokenHash, User,
 };
+pub use autoradio_text::{MOUNTS_PREFIX, MountName};
 pub use budget::{Budget, KEYS_MAX, RESPONSE_BYTES_MAX};
 pub use catalog::{Catalog, Claim, SharedMap};
 pub use codec::{CodecError, hex_serde};
@@ -96,7 +95,6 @@ pub use listening::{
 pub use machine::{LeaseInfo, Machine};
 pub use member::{MEMBERS_PREFIX, Member, PublicFace};
 pub use mount::Mount;
-pub use mount_name::{MOUNTS_PREFIX, MountName};
 pub use mount_rights::Right;
 pub use origin::{
     FALLBACK_PRIORITY, ORIGINS_PREFIX, Origin, RELAY_PRIORITY, SenderTurn, claim_origin, origin_key, release_origin,
@@ -105,7 +103,6 @@ pub use path_segment::check_addressable;
 pub use quota::{Admission, INTERNAL_RESERVE_BYTES, QUOTA_DEFAULT_BYTES, StoreSize};
 pub use refusal::Refusal;
 pub use relay::Relay;
-pub use reserved::{RESERVED_FOLDERS, RESERVED_SUFFIXES, UNRESERVED_PAGES, is_built_in_path};
 pub use response::{ApplyResult, Response};
 pub use rules::Rules;
 pub use schema::changes_configuration;

@@ -4,11 +4,10 @@
 use bytes::Bytes;
 
 use crate::{
-    Event, LeaseId, MountName, Origin, Refusal, SETTINGS_PREFIX, Setting,
+    Event, LeaseId, MOUNTS_PREFIX, MountName, Origin, Refusal, SETTINGS_PREFIX, Setting,
     file::{NAMES, RENDITIONS},
     job::TRANSCODERS_PREFIX,
     member::MEMBERS_PREFIX,
-    mount_name::MOUNTS_PREFIX,
     mvcc::Mvcc,
     origin::{ORIGINS_PREFIX, origin_key},
 };

@@ -2,9 +2,8 @@
 
 use autoradio_cluster::{caller::Requester, password};
 use autoradio_http::hls::rules as hls;
-use autoradio_icy::alias;
 use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, hex_id};
-use autoradio_placement::{ClusterView, fallback, log_holders::LogHolders, transcode};
+use autoradio_placement::{ClusterView, alias, fallback, log_holders::LogHolders, transcode};
 use autoradio_proto::admin::{
     AddBansReply, AddBansRequest, AddListenersReply, AddListenersRequest, CreateDjRequest, CreateLinkReply,
     CreateLinkRequest, CreateMountReply, CreateMountRequest, DeleteBansReply, DeleteBansRequest, DeleteDjReply,

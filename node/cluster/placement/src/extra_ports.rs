@@ -3,12 +3,16 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use autoradio_icy::shoutcast::{source_ports, title_ports};
 use autoradio_machine::{Member, Mount, MountName, SharedMap};
 use autoradio_text::{InvalidValue, invalid};
 use url::Url;
 
-use crate::{ClusterView, balance::base_url, settings::ClusterSettings};
+use crate::{
+    ClusterView,
+    balance::base_url,
+    settings::ClusterSettings,
+    shoutcast_mounts::{source_ports, title_ports},
+};
 
 const DNS_PORT: u16 = 53;
 /// The default HTTPS port. It is reserved even while it is closed, because a node opens it only once it has a

@@ -1,8 +1,10 @@
 //! Decides which node does what, without IO: health, load balancing, replication trees and takeovers.
 //!
 //! Every decision is a function of a [`ClusterView`], which holds the configuration and each node's latest [`Load`].
-//! Read those two types first, then [`eligibility`] and [`balance`].
+//! Read those two types first, then [`eligibility`] and [`balance`]. The crate also derives from the configuration how
+//! clients find and see a mount: [`alias`], [`visibility`] and [`stream_info`].
 
+pub mod alias;
 pub mod audio_budget;
 pub mod balance;
 pub mod bandwidth;
@@ -40,8 +42,10 @@ pub mod rejected_sources;
 pub mod seeded_hash;
 pub mod senders;
 pub mod settings;
+pub mod shoutcast_mounts;
 pub mod song;
 pub mod status_line;
+pub mod stream_info;
 pub mod tail_timeouts;
 pub mod takeover;
 pub mod task_assignment;
@@ -49,6 +53,7 @@ pub mod transcode;
 pub mod tree;
 pub mod upstream;
 mod view;
+pub mod visibility;
 pub mod zone;
 
 pub use view::{ClusterView, Load, LoadReport, MountLoad};

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+pub use autoradio_icy::sender_messages::SOURCE_STALLED_MS;
 use autoradio_machine::{
     Claim, FALLBACK_PRIORITY, MountName, NodeId, Origin, RELAY_PRIORITY, Revision, TRANSCODER_PRIORITY,
 };
@@ -14,8 +15,6 @@ pub const HOLDER_TIMEOUT_MS: u64 = 3_000;
 /// The timeout for querying a claim's holder whose load reports had already been missing for [`HOLDER_TIMEOUT_MS`]. It
 /// is not zero, because the reports may be missing only because the querying node was suspended.
 pub const SUSPECT_HOLDER_TIMEOUT_MS: u64 = 1_000;
-/// A source has stalled after this long without data. Encoders send several times a second.
-pub const SOURCE_STALLED_MS: u64 = 3_000;
 /// When listeners' buffers are running out, a source counts as stalled after this long without data, instead of after
 /// [`SOURCE_STALLED_MS`].
 pub const URGENT_IDLE_MS: u64 = 1_000;

@@ -1,6 +1,7 @@
 //! Handling of text that comes from users, shared by the daemon and `radioctl`.
 //!
 //! - [`Title`] is a cleaned, bounded song title. Every input constructs one and every output takes one.
+//! - [`MountName`] is a valid path of a mount, and [`reserved`] lists the paths that a new mount cannot have.
 //! - [`InvalidValue`] is the error of parsers and checks.
 //! - [`file`](mod@file) decodes the files that users write, and names the line of a mistake.
 //! - [`redact`] removes secrets from URLs, messages and JSON before they are shown or logged.
@@ -9,10 +10,13 @@
 
 pub mod file;
 mod invalid_value;
+mod mount_name;
 pub mod redact;
+pub mod reserved;
 pub mod sanitize;
 pub mod shell;
 mod title;
 
 pub use invalid_value::InvalidValue;
+pub use mount_name::{MOUNTS_PREFIX, MountName};
 pub use title::{Tags, Title};

@@ -11,11 +11,14 @@ use autoradio_icy::{
     audio_info::{sample_rate_and_channels, subtype},
     paths::url_path,
     response_heads::bitrate_kbit_per_s,
+};
+use autoradio_machine::MountName;
+use autoradio_placement::{
+    ClusterView,
+    log_holders::LogHolders,
     stream_info::{self, or_placeholder},
     visibility::is_public,
 };
-use autoradio_machine::MountName;
-use autoradio_placement::{ClusterView, log_holders::LogHolders};
 use serde::{Deserialize, Serialize};
 
 /// The stored sessions, by mount.

@@ -13,11 +13,10 @@ use autoradio_icy::{
     head::bounded_text,
     media_type::ICECAST_SANDBOX_HEADERS,
     paths::{STREAM_PREFIX, url_path},
-    stream_info, visibility,
 };
 use autoradio_machine::{Catalog, Mount, MountName};
 use autoradio_media::buffer_size::is_high_rate;
-use autoradio_placement::seeded_hash::hash;
+use autoradio_placement::{seeded_hash::hash, stream_info, visibility};
 use quick_xml::{
     Writer,
     events::{BytesDecl, BytesEnd, BytesStart, BytesText, Event},

@@ -2,7 +2,6 @@
 //!
 //! The HTTP server, relays and `radioctl send` share this crate. Start with [`head::RequestHead`] and [`response_heads`].
 
-pub mod alias;
 pub mod audio_info;
 pub mod charset;
 pub mod chunked;
@@ -17,9 +16,7 @@ pub mod response_heads;
 pub mod route;
 pub mod sender_messages;
 pub mod shoutcast;
-pub mod stream_info;
 pub mod target;
-pub mod visibility;
 pub mod xml;
 
 pub use target::MAX_QUERY_PARAMETERS;

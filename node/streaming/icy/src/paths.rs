@@ -1,6 +1,6 @@
 //! The URL paths of a mount.
 
-use autoradio_machine::MountName;
+use autoradio_text::MountName;
 
 use crate::target::percent_encode;
 

@@ -33,9 +33,9 @@ pub struct ListenerResponse<'a> {
     pub date: &'a str,
     /// The media type that the source announced. It is served only if it is on the allow-list.
     pub content_type: &'a str,
-    /// The stream's details ([`crate::stream_info::of_mount`]).
+    /// The stream's details (`stream_info::of_mount`).
     pub ice: &'a BTreeMap<String, String>,
-    /// Whether the mount is offered to stream directories ([`crate::visibility::is_public`]).
+    /// Whether the mount is offered to stream directories (`visibility::is_public`).
     pub is_public: bool,
     /// Whether the stream carries a metadata block after every [`METAINT_BYTES`] of audio.
     pub icy_metadata: bool,

@@ -4,8 +4,7 @@ pub mod table;
 
 use crate::paths::STREAM_PREFIX;
 use crate::{head::RequestHead, paths::encoded_path, target::percent_encode};
-use autoradio_machine::{MountName, is_built_in_path};
-use autoradio_text::{InvalidValue, Tags, Title};
+use autoradio_text::{InvalidValue, MountName, Tags, Title, reserved::is_built_in_path};
 
 use crate::paths;
 use table::Handler;

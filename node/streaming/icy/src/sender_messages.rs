@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, fmt::Write, net::SocketAddr};
 
-use autoradio_machine::{MountName, SenderTurn};
+use autoradio_text::MountName;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -19,6 +19,8 @@ pub const OUTSIDE_SLOT: &str = "outside the DJ's time slot";
 /// Interval between a node's progress reports to a sender. If the node loses power, the sender notices only because the
 /// reports stop.
 pub const REPORT_INTERVAL_MS: u64 = 100;
+/// A source has stalled after this long without data. Encoders send several times a second.
+pub const SOURCE_STALLED_MS: u64 = 3_000;
 /// Maximum length of a report line.
 pub const REPORT_BYTES_MAX: usize = 16 * 1024;
 /// The HTTP response that accepts a connection from `radioctl send`.
@@ -70,7 +72,7 @@ pub struct Request<'a> {
     /// User and password.
     pub login: (&'a str, &'a str),
     /// The sender's id and the number of this connection.
-    pub sender: SenderTurn,
+    pub sender: (u64, u64),
     /// How the node should treat this sender.
     pub options: SenderOptions,
     /// The stream's MIME type.
@@ -91,8 +93,8 @@ impl Request<'_> {
             clean(self.host),
             basic_authorization(self.login.0, self.login.1),
             env!("CARGO_PKG_VERSION"),
-            self.sender.id,
-            self.sender.turn,
+            self.sender.0,
+            self.sender.1,
             clean(self.content_type),
         );
         if self.options != SenderOptions::default() {
@@ -115,10 +117,10 @@ pub fn login_check(mount: &MountName, host: &str, (user, password): (&str, &str)
 
 /// The sender's id and connection number, or `None` if the request is from an ordinary source.
 #[must_use]
-pub fn sender_of(head: &RequestHead) -> Option<SenderTurn> {
+pub fn sender_of(head: &RequestHead) -> Option<(u64, u64)> {
     let (id, turn) =
         head.header("autoradio-sender").filter(|_| head.has_token("upgrade", PROTOCOL))?.split_once('.')?;
-    Some(SenderTurn { id: u64::from_str_radix(id, 16).ok()?, turn: turn.parse().ok()? })
+    Some((u64::from_str_radix(id, 16).ok()?, turn.parse().ok()?))
 }
 
 /// A node's progress report to a sender. Missing fields have their defaults, so that different versions interoperate.
@@ -197,7 +199,7 @@ mod tests {
 
     #[test]
     fn sender_request_is_a_source_request_on_the_stream_path() {
-        let (mount, sender) = (MountName::parse("/live.mp3").unwrap(), SenderTurn { id: u64::MAX - 1, turn: 3 });
+        let (mount, sender) = (MountName::parse("/live.mp3").unwrap(), (u64::MAX - 1, 3));
         let ice = BTreeMap::from([("name".to_owned(), "Night\r\nHost: other".to_owned())]);
         let login = ("anna", "pass:word");
         let options = SenderOptions { is_live: true, is_resumed: false, needs_majority: true };

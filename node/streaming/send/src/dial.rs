@@ -12,7 +12,6 @@ use autoradio_icy::{
     response::ResponseHead,
     sender_messages::{Address, OUTSIDE_SLOT, Report, Request, SenderOptions, login_check},
 };
-use autoradio_machine::SenderTurn;
 use bytes::BytesMut;
 use tokio::{
     io::AsyncReadExt,
@@ -177,7 +176,7 @@ impl Dialer {
     ) -> io::Result<Result<(Link, Report), DialError>> {
         let Options { mount, user, .. } = &*self.options;
         let head = |password: &str| {
-            let sender = SenderTurn { id: self.id, turn: self.turn.fetch_add(1, Ordering::Relaxed) };
+            let sender = (self.id, self.turn.fetch_add(1, Ordering::Relaxed));
             let (host, login) = (&node.authority(), (user.as_str(), password));
             Request { mount, host, login, sender, options: self.sender_options, content_type, ice }.head()
         };

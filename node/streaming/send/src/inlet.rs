@@ -13,12 +13,12 @@ use autoradio_icy::{
         METADATA_UPDATED, RefusalReason, SOURCE_CONTINUE, SOURCE_OK, metadata, options as allowed, poke, refusal,
     },
     route::{Route, route_among},
+    sender_messages::SOURCE_STALLED_MS,
 };
 use autoradio_media::{
     StreamItem,
     icy::{IcyExtractor, Part},
 };
-use autoradio_placement::takeover::SOURCE_STALLED_MS;
 use autoradio_runtime::date;
 use bytes::{Bytes, BytesMut};
 use futures_util::{StreamExt, stream::FuturesUnordered};

@@ -1,6 +1,5 @@
 //! Renders `/status.json`. The page is public, so it leaves out hidden mounts and the addresses of sources.
 
-use autoradio_icy::visibility::{is_hidden, is_protected, is_public, public_problems};
 use autoradio_machine::{Catalog, Mount, MountName, NodeId, hex_id};
 use autoradio_placement::{
     ClusterView,
@@ -10,6 +9,7 @@ use autoradio_placement::{
     log_holders::LogHolders,
     playing::{Playing, playing},
     reach::{BlockedPort, find_blocked},
+    visibility::{is_hidden, is_protected, is_public, public_problems},
 };
 use autoradio_text::Title;
 use serde::Serialize;

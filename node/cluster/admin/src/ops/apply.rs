@@ -7,9 +7,8 @@ use std::{
 
 use autoradio_cluster::{caller::Requester, password};
 use autoradio_http::hls::rules as hls;
-use autoradio_icy::alias;
 use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, TxnRequest};
-use autoradio_placement::{ClusterView, fallback, transcode};
+use autoradio_placement::{ClusterView, alias, fallback, transcode};
 use autoradio_proto::admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount};
 use autoradio_sources::relay::rules as relay;
 use autoradio_text::InvalidValue;

@@ -2,9 +2,8 @@
 
 use autoradio_cluster::caller::Requester;
 use autoradio_http::panel::rules::icecast;
-use autoradio_icy::visibility::is_hidden;
 use autoradio_machine::{MountName, Right};
-use autoradio_placement::fallback;
+use autoradio_placement::{fallback, visibility::is_hidden};
 use autoradio_proto::peer::listeners_request::Action;
 use tonic::{Code, Status};
 

@@ -1,8 +1,9 @@
 //! SHOUTcast's status pages and `admin.cgi`. The HTTP server handles the `updinfo` mode itself.
 
 use autoradio_http::panel::rules::shoutcast;
-use autoradio_icy::{alias, visibility::is_hidden, xml::XML};
+use autoradio_icy::xml::XML;
 use autoradio_machine::MountName;
+use autoradio_placement::{alias, visibility::is_hidden};
 use tonic::{Code, Status};
 
 use super::{Page, PanelRequest, icecast, listeners, login::login};

@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_icy::visibility::is_public;
 use autoradio_machine::MountName;
-use autoradio_placement::{ClusterView, eligibility::is_alive};
+use autoradio_placement::{ClusterView, eligibility::is_alive, visibility::is_public};
 use autoradio_text::redact;
 
 use super::{

@@ -47,6 +47,16 @@ pub enum PathPattern {
     Template(&'static str),
 }
 
+impl std::fmt::Display for PathPattern {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Any => f.write_str("*"),
+            Self::Exact(path) | Self::Subtree(path) | Self::Template(path) => f.write_str(path),
+            Self::Mount(suffix) => write!(f, "/{{mount}}{suffix}"),
+        }
+    }
+}
+
 /// The code that serves a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Handler {

@@ -1,15 +1,11 @@
-//! Checks the route table against routing, the reserved paths and the reference page.
+//! Checks the route table against the reserved paths and the reference page.
 
 use std::{collections::BTreeSet, fs};
 
-use crate::{
-    head::{HeadResult, parse_head},
-    paths::STREAM_PREFIX,
-};
-use autoradio_machine::{Catalog, Mount, MountName, RESERVED_FOLDERS, RESERVED_SUFFIXES, UNRESERVED_PAGES};
+use autoradio_text::reserved::{RESERVED_FOLDERS, RESERVED_SUFFIXES, UNRESERVED_PAGES, is_built_in_path};
 
 use super::*;
-use crate::{alias, route::Route};
+use crate::paths::STREAM_PREFIX;
 
 const REFERENCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/routes.md");
 
@@ -37,14 +33,6 @@ A mount cannot have a reserved path. No release adds to this list. A mount at th
 
 ";
 
-fn path_text(route: &RouteEntry) -> String {
-    match route.path {
-        PathPattern::Any => "*".to_owned(),
-        PathPattern::Exact(path) | PathPattern::Subtree(path) | PathPattern::Template(path) => path.to_owned(),
-        PathPattern::Mount(suffix) => format!("/{{mount}}{suffix}"),
-    }
-}
-
 fn access_text(access: Access) -> &'static str {
     match access {
         Access::Anyone => "anyone",
@@ -59,7 +47,7 @@ fn access_text(access: Access) -> &'static str {
 fn reference_page() -> String {
     let mut page = INTRODUCTION.to_owned();
     for route in ROUTES {
-        let (methods, path, access) = (route.methods.join(", "), path_text(route), access_text(route.access));
+        let (methods, path, access) = (route.methods.join(", "), route.path.to_string(), access_text(route.access));
         page += &format!("| {methods} | `{path}` | {access} | {} |\n", route.summary);
     }
     page += NOTES;
@@ -90,16 +78,13 @@ fn routes_use_exactly_the_reserved_paths() {
     let mut suffixes = BTreeSet::new();
     // Skip aliases and public panel pages. Their paths are not reserved, so a mount may use them.
     for route in ROUTES.iter().filter(|route| !matches!(route.handler, Handler::Alias | Handler::PanelPage)) {
-        let path = path_text(route);
+        let path = route.path.to_string();
         match (path.strip_prefix("/{mount}"), path.split('/').nth(1)) {
             (Some(suffix), _) if suffix.starts_with('.') && !suffix.contains('/') => {
                 suffixes.insert(suffix.to_owned());
             }
             (None, Some(first)) => {
-                assert!(
-                    autoradio_machine::is_built_in_path(&path),
-                    "{path}: put new routes below /api, /admin or /static"
-                );
+                assert!(is_built_in_path(&path), "{path}: put new routes below /api, /admin or /static");
                 paths.insert(format!("/{first}"));
             }
             _ => {}
@@ -108,41 +93,4 @@ fn routes_use_exactly_the_reserved_paths() {
     let reserved: BTreeSet<_> = RESERVED_FOLDERS.into_iter().chain(UNRESERVED_PAGES).map(str::to_owned).collect();
     assert_eq!(paths, reserved);
     assert_eq!(suffixes, BTreeSet::from(RESERVED_SUFFIXES.map(str::to_owned)));
-}
-
-#[test]
-fn every_route_reaches_its_handler() {
-    let mut catalog = Catalog::default();
-    catalog.mounts.insert(MountName::parse("/a").unwrap(), Mount::default().into());
-    for (entry, method) in ROUTES.iter().flat_map(|entry| entry.methods.iter().map(move |method| (entry, method))) {
-        let mut target = path_text(entry).replace("{mount}", "a");
-        while let Some((start, end)) = target.find('{').zip(target.find('}')) {
-            target.replace_range(start..=end, "1");
-        }
-        if entry.handler == Handler::Metadata {
-            target += "?mode=updinfo&mount=/a";
-        }
-        let text = format!("{method} {target} HTTP/1.1\r\n\r\n");
-        let HeadResult::Head { mut head, .. } = parse_head(text.as_bytes()) else { panic!("{text}") };
-        let route = alias::resolve(&catalog, &mut head);
-        let is_reached = match (entry.handler, &route) {
-            (Handler::Playlist(expected), Route::Playlist { kind, .. }) => expected == *kind,
-            (Handler::Alias, Route::Listen { mount, .. } | Route::Playlist { mount, .. }) => mount.as_str() == "/a",
-            (Handler::Source, Route::Source { .. })
-            | (Handler::Listen, Route::Listen { .. })
-            | (Handler::Numbered, Route::Numbered(_))
-            | (Handler::Hls, Route::Hls(..))
-            | (Handler::Metadata, Route::Metadata { .. })
-            | (Handler::IcecastLogin, Route::IcecastLogin)
-            | (Handler::Poke, Route::Poke)
-            | (Handler::Web, Route::Web)
-            | (Handler::Console, Route::Http)
-            | (Handler::Options, Route::Options)
-            | (Handler::Page(_) | Handler::PanelPage | Handler::ShoutcastAdmin | Handler::IcecastAdmin, Route::Http) => {
-                true
-            }
-            _ => false,
-        };
-        assert!(is_reached, "{method} {target} is routed to {route:?}, not to {:?}", entry.handler);
-    }
 }

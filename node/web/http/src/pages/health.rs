@@ -1,10 +1,10 @@
 //! `/healthz`, which tells load balancers and supervisors whether this node should get listeners.
 
-use autoradio_icy::visibility::is_hidden;
 use autoradio_placement::{
     ClusterView,
     eligibility::{IneligibleReason, eligibility},
     isolation,
+    visibility::is_hidden,
 };
 use axum::{
     extract::State,

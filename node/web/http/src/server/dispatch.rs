@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use autoradio_icy::{
-    alias,
     head::RequestHead,
     response_heads::{RefusalReason, options, poke},
     route::Route,
 };
+use autoradio_placement::alias;
 use autoradio_runtime::date;
 use bytes::BytesMut;
 

@@ -1,11 +1,11 @@
 //! Title updates: Icecast's `/admin/metadata` and SHOUTcast's `/admin.cgi`.
 
 use autoradio_icy::{
-    alias,
     response_heads::{METADATA_UPDATED, RefusalReason, document, metadata},
     route, shoutcast, xml,
 };
 use autoradio_machine::MountName;
+use autoradio_placement::{alias, shoutcast_mounts};
 use autoradio_stream::ingest::{Credentials, IngestError, Purpose, TitleOutcome};
 use autoradio_text::Title;
 use socket2::SockRef;
@@ -41,7 +41,7 @@ pub(crate) async fn serve_shoutcast(
     let port = local.and_then(|address| address.as_socket()).map_or(0, |address| address.port());
     let catalog = ctx.raft.catalog();
     let selection = (head.parameter("sid").and_then(|sid| sid.parse().ok()), alias::selected_mount(&catalog, head));
-    let candidates = shoutcast::title_candidates(&catalog, port, selection, password);
+    let candidates = shoutcast_mounts::title_candidates(&catalog, port, selection, password);
     if candidates.is_empty() {
         return request.refuse(&no_such_source()).await;
     }

@@ -5,7 +5,6 @@ use autoradio_icy::{
     paths::url_path,
     response_heads::{RefusalReason, Response, document, refusal},
     route::PlaylistKind,
-    stream_info,
 };
 use autoradio_machine::{Catalog, Member, MountName, NodeId};
 use autoradio_media::playlist::{m3u, pls, xspf};
@@ -15,6 +14,7 @@ use autoradio_placement::{
     bandwidth::Room,
     extra_ports::base_url_for,
     isolation::nodes_with_audio,
+    stream_info,
 };
 
 use super::{

@@ -11,6 +11,7 @@ use autoradio_icy::{
     shoutcast::{self, Parsed},
 };
 use autoradio_machine::MountName;
+use autoradio_placement::shoutcast_mounts;
 use autoradio_runtime::connection_limits::ConnectionPermit;
 use autoradio_stream::{
     ingest::{Credentials, IngestError, PublishRequest, Publisher, Purpose},
@@ -154,7 +155,7 @@ impl Handshake<'_> {
     ) -> Result<(MountName, Credentials), IngestError> {
         let (ctx, from) = (self.ctx, self.from.ip());
         let _in_flight = permit.begin_request().ok_or(IngestError::Evicted)?;
-        let candidates = ctx.raft.with_catalog(|catalog| shoutcast::source_candidates(catalog, port, line));
+        let candidates = ctx.raft.with_catalog(|catalog| shoutcast_mounts::source_candidates(catalog, port, line));
         if let Some(((only, _), others)) = candidates.split_first()
             && others.iter().all(|(other, _)| other == only)
         {

@@ -6,7 +6,7 @@ use autoradio_icy::{
     response_heads::{RefusalReason, SOURCE_CONTINUE, SOURCE_OK, refusal},
     sender_messages::{SWITCHING_PROTOCOLS, SenderOptions, sender_of},
 };
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, SenderTurn};
 use autoradio_sources::TranscoderOutput;
 use autoradio_stream::{
     ingest::{IngestError, Publication, PublishRequest, Publisher},
@@ -93,7 +93,7 @@ async fn publish(
         content_type: head.content_type(),
         user_agent: head.user_agent().to_owned(),
         stream_info: head.ice(),
-        sender: sender_of(head),
+        sender: sender_of(head).map(|(id, turn)| SenderTurn { id, turn }),
         sender_options: SenderOptions::from_head(head),
         ..PublishRequest::new(mount.clone(), request.from, credentials)
     };

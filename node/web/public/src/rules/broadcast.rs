@@ -3,11 +3,10 @@
 use autoradio_icy::{
     paths::{HLS_PLAYLIST, url_path},
     response_heads::bitrate_kbit_per_s,
-    stream_info,
 };
 use autoradio_machine::{Catalog, Fallback, MountName, Origin};
 use autoradio_media::video;
-use autoradio_placement::{ClusterView, MountLoad, log_holders::LogHolders, playing::playing, song::Song};
+use autoradio_placement::{ClusterView, MountLoad, log_holders::LogHolders, playing::playing, song::Song, stream_info};
 use autoradio_text::{Title, sanitize};
 
 use super::{

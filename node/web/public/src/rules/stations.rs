@@ -4,9 +4,12 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_icy::visibility::{is_hidden, is_protected};
 use autoradio_machine::{Catalog, MountName};
-use autoradio_placement::{label::compare_names, seeded_hash};
+use autoradio_placement::{
+    label::compare_names,
+    seeded_hash,
+    visibility::{is_hidden, is_protected},
+};
 
 /// The smallest id that is derived from a name. Smaller ids are left to the mount setting `sid`.
 const DERIVED_ID_MIN: u32 = 1_000_000;

@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use autoradio_icy::{
     audio_info::{self, sample_rate_and_channels, subtype},
     paths::url_path,
-    stream_info::or_placeholder,
     target::percent_decode,
 };
-use autoradio_placement::{ClusterView, eligibility::is_alive};
+use autoradio_placement::{ClusterView, eligibility::is_alive, stream_info::or_placeholder};
 use jiff::Timestamp;
 use serde_json::{Number, Value};
 

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_icy::visibility::is_hidden;
-use autoradio_placement::{ClusterView, log_holders::LogHolders};
+use autoradio_placement::{ClusterView, log_holders::LogHolders, visibility::is_hidden};
 use serde_json::{Map, Value};
 
 use super::{

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_access::Applicant;
-use autoradio_icy::{paths::Resource, response_heads::RefusalReason, visibility::is_hidden};
+use autoradio_icy::{paths::Resource, response_heads::RefusalReason};
 use autoradio_machine::MountName;
 use autoradio_media::{
     FLICKS_PER_S, Format,
@@ -13,6 +13,7 @@ use autoradio_media::{
     },
     video::resolution,
 };
+use autoradio_placement::visibility::is_hidden;
 use autoradio_runtime::memory_file::MemoryFile;
 use autoradio_stream::logs::{MediaPlaylist, Window};
 use autoradio_text::shell;

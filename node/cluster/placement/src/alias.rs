@@ -1,18 +1,18 @@
 //! Alternative URLs of a mount: SHOUTcast-style links, and paths with extra slashes. A mount with the exact path takes
 //! precedence.
 
-use crate::head::RequestHead;
-use autoradio_machine::{Catalog, Mount, MountName};
-use autoradio_text::{InvalidValue, invalid, shell};
-
-use crate::{
+use autoradio_icy::{
+    head::RequestHead,
     paths,
     route::{
         Route, route_among,
         table::{self, Handler},
     },
-    visibility::is_hidden,
 };
+use autoradio_machine::{Catalog, Mount, MountName};
+use autoradio_text::{InvalidValue, invalid, shell};
+
+use crate::visibility::is_hidden;
 
 /// Routes a request, given the catalog's mounts. If the path is an alias, `head.path` becomes the canonical path.
 #[must_use]
@@ -114,8 +114,12 @@ pub fn check_sid(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(
 
 #[cfg(test)]
 mod tests {
+    use autoradio_icy::{
+        head::{HeadResult, parse_head},
+        route::table::ROUTES,
+    };
+
     use super::*;
-    use crate::head::{HeadResult, parse_head};
 
     fn resolved_mount(mounts: &[(&str, Option<u32>)], target: &str) -> Option<String> {
         let mut catalog = Catalog::default();
@@ -157,6 +161,44 @@ mod tests {
         assert_eq!(resolved_mount(&[("/a", None), ("/b", None)], "/;"), None);
         for own in ["/a;b", "/stats"] {
             assert_eq!(resolved_mount(&[("/a", None), (own, None)], own).as_deref(), Some(own));
+        }
+    }
+
+    #[test]
+    fn every_route_reaches_its_handler() {
+        let mut catalog = Catalog::default();
+        catalog.mounts.insert(MountName::parse("/a").unwrap(), Mount::default().into());
+        for (entry, method) in ROUTES.iter().flat_map(|entry| entry.methods.iter().map(move |method| (entry, method))) {
+            let mut target = entry.path.to_string().replace("{mount}", "a");
+            while let Some((start, end)) = target.find('{').zip(target.find('}')) {
+                target.replace_range(start..=end, "1");
+            }
+            if entry.handler == Handler::Metadata {
+                target += "?mode=updinfo&mount=/a";
+            }
+            let text = format!("{method} {target} HTTP/1.1\r\n\r\n");
+            let HeadResult::Head { mut head, .. } = parse_head(text.as_bytes()) else { panic!("{text}") };
+            let route = resolve(&catalog, &mut head);
+            let is_reached = match (entry.handler, &route) {
+                (Handler::Playlist(expected), Route::Playlist { kind, .. }) => expected == *kind,
+                (Handler::Alias, Route::Listen { mount, .. } | Route::Playlist { mount, .. }) => mount.as_str() == "/a",
+                (Handler::Source, Route::Source { .. })
+                | (Handler::Listen, Route::Listen { .. })
+                | (Handler::Numbered, Route::Numbered(_))
+                | (Handler::Hls, Route::Hls(..))
+                | (Handler::Metadata, Route::Metadata { .. })
+                | (Handler::IcecastLogin, Route::IcecastLogin)
+                | (Handler::Poke, Route::Poke)
+                | (Handler::Web, Route::Web)
+                | (Handler::Console, Route::Http)
+                | (Handler::Options, Route::Options)
+                | (
+                    Handler::Page(_) | Handler::PanelPage | Handler::ShoutcastAdmin | Handler::IcecastAdmin,
+                    Route::Http,
+                ) => true,
+                _ => false,
+            };
+            assert!(is_reached, "{method} {target} is routed to {route:?}, not to {:?}", entry.handler);
         }
     }
 }

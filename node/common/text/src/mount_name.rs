@@ -2,9 +2,10 @@
 
 use std::{fmt, str::FromStr, sync::Arc};
 
-use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+
+use crate::{InvalidValue, invalid};
 
 /// A mount's key is this prefix followed by its name: `autoradio/mounts/live.ogg`.
 pub const MOUNTS_PREFIX: &str = "autoradio/mounts";
@@ -57,7 +58,10 @@ impl MountName {
     }
 
     /// Parses the name from a key that starts with `prefix`, such as the key of a mount or an origin.
-    pub(crate) fn from_key(prefix: &str, key: &[u8]) -> Result<Self, InvalidValue> {
+    ///
+    /// # Errors
+    /// The key has another prefix, or the name is invalid.
+    pub fn from_key(prefix: &str, key: &[u8]) -> Result<Self, InvalidValue> {
         let name = key.strip_prefix(prefix.as_bytes()).ok_or("is not the key of a mount")?;
         Self::parse(std::str::from_utf8(name).map_err(|_| "is not UTF-8")?)
     }

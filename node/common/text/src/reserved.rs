@@ -3,9 +3,7 @@
 //! The reserved paths must never change. Any other path may be in a station's scripts, and below feature level 3
 //! `apply` rejects exactly these paths.
 
-use autoradio_text::{InvalidValue, invalid};
-
-use crate::MountName;
+use crate::{InvalidValue, MountName, invalid};
 
 /// Paths that are reserved together with all paths below them. New routes belong below `/api`, `/admin` or `/static`.
 pub const RESERVED_FOLDERS: [&str; 11] = [

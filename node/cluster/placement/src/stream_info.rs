@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::{Catalog, Mount, MountName};
 
-/// The keys of [`crate::head::RequestHead::ice`] for which a mount has a setting.
+/// The keys of [`autoradio_icy::head::RequestHead::ice`] for which a mount has a setting.
 const CONFIGURABLE_KEYS: [&str; 4] = ["name", "description", "genre", "url"];
 /// The maximum number of mounts that are searched for a setting: the mount, its transcoding input, and so on. The limit
 /// also ends the search if transcoding mounts form a loop.
 const SEARCHED_MOUNTS_MAX: usize = 8;
 
-/// The mount's stream detail for `key`, which is a key of [`crate::head::RequestHead::ice`]. The returned text is never
+/// The mount's stream detail for `key`, which is a key of [`autoradio_icy::head::RequestHead::ice`]. The returned text is never
 /// empty.
 #[must_use]
 pub fn value<'a>(catalog: &'a Catalog, name: &MountName, key: &str) -> Option<&'a str> {
