@@ -1,7 +1,7 @@
 //! Compiles the .proto files with protox: no protoc is needed.
 
 /// Internal services: between nodes, and on the admin socket.
-const INTERNAL: [&str; 2] = ["proto/peer.proto", "proto/keep.proto"];
+const INTERNAL: [&str; 2] = ["proto/peer.proto", "proto/recovery.proto"];
 
 /// Services on the client port (2379), which also offers them through reflection and as JSON.
 const CLIENTS: [&str; 18] = [

@@ -85,14 +85,14 @@ pub(super) async fn play_fallbacks(
             return;
         }
         let (titles, _) = mpsc::channel(1);
-        let seat = SourceControl {
+        let control = SourceControl {
             connected: Instant::now(),
             priority: FALLBACK_PRIORITY,
             titles,
             stop: stop.child_token(),
             displace: CancellationToken::new(),
         };
-        let Some(handle) = take_slot(&live, &seat, || live.displace(|source| Some(source.epoch) == displaced)).await
+        let Some(handle) = take_slot(&live, &control, || live.displace(|source| Some(source.epoch) == displaced)).await
         else {
             return;
         };
@@ -108,7 +108,7 @@ pub(super) async fn play_fallbacks(
         };
         let skipped = available.into_iter().take_while(|other| *other != choice.fallback).collect();
         let playing = CurrentFallback { fallback: choice.fallback.clone(), skipped, since: Instant::now() };
-        match play(ctx, claims, &live, (handle, seat), (origin, playing), choice).await {
+        match play(ctx, claims, &live, (handle, control), (origin, playing), choice).await {
             EndReason::Fallback(epoch) if !stop.is_cancelled() => held = Some(epoch),
             _ => return,
         }
@@ -120,7 +120,7 @@ async fn play(
     ctx: &Context,
     claims: &Claims,
     live: &Arc<LiveMount>,
-    (handle, seat): (SourceHandle, SourceControl),
+    (handle, control): (SourceHandle, SourceControl),
     (origin, playing): (Origin, CurrentFallback),
     mut choice: Choice,
 ) -> EndReason {
@@ -134,8 +134,8 @@ async fn play(
     let begun = tokio::select! {
         begun = begun => begun,
         // Keep the claim when a source arrives, because that source takes it over.
-        () = seat.displace.cancelled() => return EndReason::Source,
-        () = seat.stop.cancelled() => return EndReason::Source,
+        () = control.displace.cancelled() => return EndReason::Source,
+        () = control.stop.cancelled() => return EndReason::Source,
     };
     let mut writer = match begun {
         Ok(writer) => writer,
@@ -150,8 +150,8 @@ async fn play(
     let over = loop {
         tokio::select! {
             biased;
-            () = seat.displace.cancelled() => return EndReason::Source,
-            () = seat.stop.cancelled() => break EndReason::Source,
+            () = control.displace.cancelled() => return EndReason::Source,
+            () = control.stop.cancelled() => break EndReason::Source,
             _ = polls.tick() => if playing.is_over(ctx, live) { break EndReason::Fallback(writer.epoch()) },
             items = choice.feed.next(live) => {
                 let Some(items) = items else { break EndReason::Fallback(writer.epoch()) };

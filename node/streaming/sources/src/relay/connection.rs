@@ -38,7 +38,7 @@ impl Puller<'_> {
     pub(super) async fn copy_stream(&mut self, (at, fetch): OpenStream) -> NextStep {
         let Fetch { station, mut bytes, titles, title_sender: told, mut failure, copy_task: _copying } = fetch;
         let ctx = self.ctx().clone();
-        let seat = SourceControl {
+        let control = SourceControl {
             connected: tokio::time::Instant::now(),
             priority: RELAY_PRIORITY,
             titles: told,
@@ -51,7 +51,7 @@ impl Puller<'_> {
         let is_covered = self.is_fallback_playing();
         let on_air = match is_covered {
             true => None,
-            false => match seize(self.claims, &self.live, (&origin, &seat), Urgency::Normal).await {
+            false => match seize(self.claims, &self.live, (&origin, &control), Urgency::Normal).await {
                 Ok((handle, held)) => {
                     self.claimed = Some(held.epoch);
                     tracing::info!(mount = %self.name, epoch = held.epoch, url = station.url, "relay connected");
@@ -66,7 +66,7 @@ impl Puller<'_> {
         };
         let (live, began) = (self.live.clone(), Instant::now());
         let kind = if station.is_segmented { SourceKind::Segmented } else { SourceKind::Live };
-        let pump = Pump::start(self.claims.clone(), live, seat, (origin, Login::internal()), on_air, kind)
+        let pump = Pump::start(self.claims.clone(), live, control, (origin, Login::internal()), on_air, kind)
             .await
             .skip_overlap();
         let pump = if is_covered { pump.covered() } else { pump };

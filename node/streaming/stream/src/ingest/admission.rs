@@ -14,7 +14,7 @@ use tokio::time::timeout;
 
 use super::{
     Credentials, Identity, Ingest, IngestError, PublishRequest, Publisher,
-    publisher::{Start, new_seat},
+    publisher::{Start, new_control},
     rules::{self, Deferral},
 };
 use crate::{
@@ -59,18 +59,18 @@ impl Ingest {
         let live = ctx.logs.open(&request.mount, &ctx.raft.catalog());
         let is_early = identity.access == Access::Early;
         let origin = self.origin(&request, identity);
-        let (mut seat, titles) = new_seat(ctx, origin.priority);
+        let (mut control, titles) = new_control(ctx, origin.priority);
         if let Credentials::Transcoder { stop, .. } = request.credentials {
-            seat.stop = stop;
+            control.stop = stop;
         }
         let kind = rules::source_kind(&origin, request.sender_options);
         let start = if is_early {
             Start::Deferred(Deferral::UntilSlot)
         } else {
-            self.claim_or_defer(&live, (&origin, &seat), request.sender_options).await?
+            self.claim_or_defer(&live, (&origin, &control), request.sender_options).await?
         };
         let (claims, from, user_agent) = (self.claims().clone(), request.from, request.user_agent);
-        Ok(Publisher { claims, live, seat, titles, origin, login, start, kind, from, user_agent })
+        Ok(Publisher { claims, live, control, titles, origin, login, start, kind, from, user_agent })
     }
 
     /// Checks in advance whether a source would be rejected. For protocols that must respond to the client before they
@@ -204,7 +204,7 @@ impl Ingest {
     async fn claim_or_defer(
         &self,
         live: &Arc<LiveMount>,
-        (origin, seat): (&Origin, &SourceControl),
+        (origin, control): (&Origin, &SourceControl),
         options: SenderOptions,
     ) -> Result<Start, IngestError> {
         let ctx = self.context();
@@ -224,7 +224,7 @@ impl Ingest {
                 return Err(IngestError::AlreadyOnAir);
             }
         }
-        let (handle, held) = seize(self.claims(), live, (origin, seat), Urgency::Normal).await?;
+        let (handle, held) = seize(self.claims(), live, (origin, control), Urgency::Normal).await?;
         Ok(Start::OnAir(handle, held))
     }
 }

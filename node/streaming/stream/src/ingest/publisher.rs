@@ -29,7 +29,7 @@ pub(super) enum Start {
 }
 
 /// Creates a source's control channels, and the queue through which its pump receives titles.
-pub(super) fn new_seat(ctx: &Context, priority: i32) -> (SourceControl, mpsc::Receiver<Title>) {
+pub(super) fn new_control(ctx: &Context, priority: i32) -> (SourceControl, mpsc::Receiver<Title>) {
     let (titles, receiver) = mpsc::channel(TITLES_MAX);
     (
         SourceControl {
@@ -48,7 +48,7 @@ pub(super) fn new_seat(ctx: &Context, priority: i32) -> (SourceControl, mpsc::Re
 pub struct Publisher {
     pub(super) claims: Claims,
     pub(super) live: Arc<LiveMount>,
-    pub(super) seat: SourceControl,
+    pub(super) control: SourceControl,
     pub(super) titles: mpsc::Receiver<Title>,
     pub(super) origin: Origin,
     pub(super) login: Login,
@@ -68,7 +68,7 @@ impl Publisher {
 
     /// Prepares the mount log for the source's audio. Call this after the handshake, because it may wait for other nodes.
     pub async fn start(self) -> Publication {
-        let Self { claims, live, seat, titles, origin, login, start, kind, from, user_agent } = self;
+        let Self { claims, live, control, titles, origin, login, start, kind, from, user_agent } = self;
         let (mount, agent) = (live.name().clone(), user_agent.as_str());
         let (on_air, is_covered) = match start {
             Start::OnAir(handle, held) => {
@@ -88,7 +88,7 @@ impl Publisher {
                 (None, false)
             }
         };
-        let pump = Pump::start(claims.clone(), live, seat, (origin, login), on_air, kind).await;
+        let pump = Pump::start(claims.clone(), live, control, (origin, login), on_air, kind).await;
         Publication { claims, mount, from, pump: if is_covered { pump.covered() } else { pump }, titles }
     }
 }
@@ -97,8 +97,8 @@ impl Ingest {
     /// Restores a source that the previous process handed over. The source does not authenticate again.
     pub async fn resume(&self, live: Arc<LiveMount>, from: SocketAddr, saved: SavedPump) -> Publication {
         let (claims, mount) = (self.claims().clone(), live.name().clone());
-        let (seat, titles) = new_seat(self.context(), saved.origin.priority);
-        let pump = Pump::resume(claims.clone(), live, seat, saved).await;
+        let (control, titles) = new_control(self.context(), saved.origin.priority);
+        let pump = Pump::resume(claims.clone(), live, control, saved).await;
         Publication { claims, mount, from, pump, titles }
     }
 }

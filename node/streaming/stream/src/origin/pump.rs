@@ -80,7 +80,7 @@ pub struct Pump {
     origin: Origin,
     login: Login,
     schedule: ScheduleState,
-    seat: SourceControl,
+    control: SourceControl,
     /// Set while the source is on air.
     writer: Option<Writer>,
     /// Set while the source is not on air.
@@ -131,7 +131,7 @@ impl Pump {
     pub async fn start(
         claims: Claims,
         live: Arc<LiveMount>,
-        seat: SourceControl,
+        control: SourceControl,
         (origin, login): (Origin, Login),
         on_air: Option<(SourceHandle, HeldClaim)>,
         kind: SourceKind,
@@ -161,7 +161,7 @@ impl Pump {
             origin,
             login,
             schedule: ScheduleState::default(),
-            seat,
+            control,
             writer,
             next_attempt: now,
             parser: None,
@@ -222,7 +222,7 @@ impl Pump {
     ) -> EndReason {
         let raft = self.claims.context().raft.clone();
         let (mut catalogs, mut leases) = (raft.watch_catalog(), raft.watch_node_lease());
-        let stop = self.seat.stop.clone();
+        let stop = self.control.stop.clone();
         let (_counted, mut read_due) = (self.claims.context().logs.count_source(), None);
         self.last_buffer = self.buffer();
         self.check_schedule(&raft.catalog()).await;
@@ -232,7 +232,7 @@ impl Pump {
             if left.is_zero() {
                 return EndReason::TimedOut;
             }
-            let (poll, pause, aside) = (self.poll_interval().min(left), self.pause(), self.seat.displace.clone());
+            let (poll, pause, aside) = (self.poll_interval().min(left), self.pause(), self.control.displace.clone());
             tokio::select! {
                 () = sleep(pause), if !pause.is_zero() => self.note_received(),
                 read = read_at(read_due, body, stream), if pause.is_zero() => match self.process_reads(read, body, stream).await {
@@ -320,7 +320,7 @@ impl Pump {
         let now_ms = self.claims.context().peers.keyring().time().now_ms();
         let mount = catalog.mounts.get(self.live.name()).filter(|_| self.login != Login::internal());
         if let Some(priority) = mount.and_then(|mount| mount.takeover_priority(&self.origin.dj, now_ms)) {
-            (self.origin.priority, self.seat.priority) = (priority, priority);
+            (self.origin.priority, self.control.priority) = (priority, priority);
             self.writer.iter_mut().for_each(|writer| writer.raise_priority(priority));
         }
     }

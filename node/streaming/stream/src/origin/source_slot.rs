@@ -24,18 +24,18 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub async fn seize(
     claims: &Claims,
     live: &Arc<LiveMount>,
-    (origin, seat): (&Origin, &SourceControl),
+    (origin, control): (&Origin, &SourceControl),
     urgency: Urgency,
 ) -> Result<(SourceHandle, HeldClaim), ClaimError> {
     let ctx = claims.context();
     let present = ctx.raft.catalog().origins.get(live.name()).map(|claim| claim.origin.clone());
     if !present.is_some_and(|present| present.rank() < origin.rank() || has_moved(&present, origin)) {
-        let handle = free_slot(ctx, live, (origin, seat), urgency).await.ok_or(ClaimError::MountInUse)?;
+        let handle = free_slot(ctx, live, (origin, control), urgency).await.ok_or(ClaimError::MountInUse)?;
         return Ok((handle, claim(claims, live, origin, urgency).await?));
     }
     let held = claim(claims, live, origin, urgency).await?;
-    let handle = take_slot(live, seat, || {
-        live.displace(|present| present.epoch < held.epoch && present.priority <= seat.priority)
+    let handle = take_slot(live, control, || {
+        live.displace(|present| present.epoch < held.epoch && present.priority <= control.priority)
     })
     .await;
     handle.map(|handle| (handle, held)).ok_or_else(|| {
@@ -51,13 +51,13 @@ pub async fn seize(
 async fn free_slot(
     ctx: &Context,
     live: &Arc<LiveMount>,
-    (newcomer, seat): (&Origin, &SourceControl),
+    (newcomer, control): (&Origin, &SourceControl),
     urgency: Urgency,
 ) -> Option<SourceHandle> {
     let clock = ctx.logs.clock();
     let began = clock.now();
     loop {
-        if let Some(handle) = live.take_source(seat) {
+        if let Some(handle) = live.take_source(control) {
             return Some(handle);
         }
         // A stalled source keeps its connection when a waiting source replaces it.
@@ -66,7 +66,7 @@ async fn free_slot(
                 && idle >= Duration::from_millis(URGENT_IDLE_MS)
                 && !live.codec().contains("flac")
         };
-        if live.displace(|present| present.priority < seat.priority || is_idle(present.idle)) {
+        if live.displace(|present| present.priority < control.priority || is_idle(present.idle)) {
             break;
         }
         let waited = clock.now().saturating_sub(began);
@@ -84,19 +84,23 @@ async fn free_slot(
         }
         sleep(POLL_INTERVAL).await;
     }
-    take_slot(live, seat, || true).await
+    take_slot(live, control, || true).await
 }
 
 /// Waits until the mount's source slot is free, and takes it. `evict` asks the current source to disconnect, and
 /// returns false if that source must stay.
-pub async fn take_slot(live: &Arc<LiveMount>, seat: &SourceControl, evict: impl Fn() -> bool) -> Option<SourceHandle> {
+pub async fn take_slot(
+    live: &Arc<LiveMount>,
+    control: &SourceControl,
+    evict: impl Fn() -> bool,
+) -> Option<SourceHandle> {
     let taken = async {
         loop {
-            if let Some(handle) = live.take_source(seat) {
+            if let Some(handle) = live.take_source(control) {
                 return Some(handle);
             }
             if !evict() {
-                return live.take_source(seat);
+                return live.take_source(control);
             }
             sleep(POLL_INTERVAL).await;
         }

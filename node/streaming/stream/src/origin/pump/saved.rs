@@ -74,7 +74,7 @@ impl Pump {
     }
 
     /// Restores a saved pump. It continues with the next byte of the stream, under a new epoch.
-    pub async fn resume(claims: Claims, live: Arc<LiveMount>, seat: SourceControl, saved: SavedPump) -> Self {
+    pub async fn resume(claims: Claims, live: Arc<LiveMount>, control: SourceControl, saved: SavedPump) -> Self {
         let SavedPump {
             origin,
             login,
@@ -90,7 +90,7 @@ impl Pump {
             codec,
             converted,
         } = saved;
-        let fresh = Self::start(claims, live, seat, (origin, login), None, SourceKind::Live).await;
+        let fresh = Self::start(claims, live, control, (origin, login), None, SourceKind::Live).await;
         let mut pump = Self { epoch, detector, parser, header, title, icy, codec, ..fresh };
         pump.regulator.set_header(pump.header.clone());
         pump.regulator.set_timed(pump.codec.is_empty() || is_timed(&pump.codec));
@@ -101,7 +101,7 @@ impl Pump {
         let catalog = pump.claims.context().raft.catalog();
         // The source was kicked during the handover. Stop it here, because the kick would not apply to a new epoch.
         if is_on_air && catalog.mounts.get(pump.live.name()).is_some_and(|mount| mount.kicked_epoch == epoch) {
-            pump.seat.stop.cancel();
+            pump.control.stop.cancel();
         } else if is_on_air && let Some(writer) = pump.claim_after_handover().await {
             pump.resume_with(writer, splicer, joins);
         } else if pump.parser.is_some() {
@@ -115,7 +115,7 @@ impl Pump {
     async fn claim_after_handover(&self) -> Option<Writer> {
         let (deadline, mut backoff) = (Instant::now() + CLAIM_TIMEOUT, Backoff::new(CLAIM_BACKOFF.0, CLAIM_BACKOFF.1));
         loop {
-            match seize(&self.claims, &self.live, (&self.origin, &self.seat), Urgency::Normal).await {
+            match seize(&self.claims, &self.live, (&self.origin, &self.control), Urgency::Normal).await {
                 Ok((handle, held)) => {
                     return Some(Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await);
                 }

@@ -49,7 +49,7 @@ impl Pump {
         if !self.is_on_air() {
             self.origin.slot_start_ms = self.schedule.access.slot_start_ms();
             if Dj::PRIORITIES.contains(&self.origin.priority) {
-                (self.origin.priority, self.seat.priority) = (dj.priority, dj.priority);
+                (self.origin.priority, self.control.priority) = (dj.priority, dj.priority);
             }
         }
     }

@@ -35,7 +35,7 @@ impl Pump {
 
     /// Takes the source off the air in favour of another source or a fallback, and keeps its connection open.
     pub(super) fn step_aside(&mut self, why: &str) {
-        self.seat.displace = CancellationToken::new();
+        self.control.displace = CancellationToken::new();
         if self.writer.take().is_some() {
             tracing::info!(mount = %self.live.name(), epoch = self.epoch, "the source is off the air but stays connected: {why}");
         }
@@ -102,7 +102,7 @@ impl Pump {
         let is_low = self.live.deficit().is_none_or(|deficit| deficit >= limit) && !self.live.is_behind(&view);
         if is_low || (!yields && may_return(&view, name, present, &self.origin)) {
             let urgency = if is_low && self.live.deficit().is_some() { Urgency::BuffersLow } else { Urgency::Normal };
-            match seize(&self.claims, &self.live, (&self.origin, &self.seat), urgency).await {
+            match seize(&self.claims, &self.live, (&self.origin, &self.control), urgency).await {
                 Ok((handle, held)) => {
                     let writer = Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await;
                     return self.return_with(writer);
