@@ -255,8 +255,6 @@ async fn connection_that_has_polled_can_still_play_a_stream() {
     let mut http1 = station.connect("http/1.1").await;
     for path in ["/api/nowplaying"; 3].into_iter().chain(["/live"]) {
         sender.write_all(&frames(0..50)).await.unwrap();
-        // Faster polls are not batched.
-        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
         let request = Request::get(format!("https://radio.test{path}")).body(()).unwrap();
         let response = timeout(TIMEOUT, client.send_request(request, true).unwrap().0).await.unwrap().unwrap();
         assert_eq!(response.status(), 200);

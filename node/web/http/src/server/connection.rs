@@ -1,11 +1,6 @@
 //! Reads the requests of one connection or HTTP/2 stream, and dispatches them.
 
-use std::{
-    net::SocketAddr,
-    pin::Pin,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{net::SocketAddr, pin::Pin, sync::Arc, time::Duration};
 
 use autoradio_icy::{
     forwarded::{Client, is_trusted},
@@ -23,7 +18,6 @@ use tokio::io::AsyncReadExt;
 use super::{
     ConnectionError, auth, dispatch, hls,
     pages::{Prepared, api_refusal},
-    poll_batching::{DriverSwitch, PollDetector, is_polled},
     request::{HandlerFuture, Request, close_with},
     short_responses,
     state::ServerState,
@@ -145,7 +139,6 @@ async fn read_requests(
 ) -> Result<ConnectionOutcome, ConnectionError> {
     let (ctx, mut read, mut idle) = (state.context(), BytesMut::new(), None);
     let mut idle_timeout = Duration::ZERO;
-    let (mut polls, mut switch) = (PollDetector::default(), DriverSwitch::new(state.batch_driver()));
     for number in 1..=short_responses::REQUESTS_MAX {
         if number == 2 && !read.is_empty() {
             yield_to_accept_loop().await;
@@ -183,7 +176,6 @@ async fn read_requests(
         });
         let mut request = Request::new(ctx, (stream, &peer, permit), head, read.split_off(body_offset));
         if let Route::Hls(mount, resource) = route {
-            switch.set_batched(&mut request.stream, false)?;
             return Box::pin(hls::serve(&state, request, mount, resource))
                 .await
                 .map(|()| ConnectionOutcome::ClosedAfterPoll);
@@ -191,7 +183,6 @@ async fn read_requests(
         let response = match dispatch::short_response(&state, &request, &route).await? {
             Prepared::Short(response) => response,
             Prepared::Long(page) => {
-                switch.set_batched(&mut request.stream, false)?;
                 let handler = dispatch::start_handler(state.clone(), request, route, read, page);
                 return Ok(ConnectionOutcome::TakenOver(handler));
             }
@@ -203,14 +194,13 @@ async fn read_requests(
         // Reset the idle time, so that it counts from now and not from the first request.
         drop(request.permit.begin_request());
         request.respond_keep_alive(&response).await?;
-        switch.set_batched(&mut request.stream, polls.record(&request.head.path, Instant::now()))?;
         (stream, permit, read) = (request.stream, request.permit, request.rest);
     }
     Ok(ConnectionOutcome::Closed)
 }
 
 async fn respond_and_close(request: Request, response: &Response) -> Result<ConnectionOutcome, ConnectionError> {
-    let is_poll = is_polled(&request.head.path);
+    let is_poll = request.head.path.starts_with("/api/nowplaying");
     request.respond(response).await?;
     Ok(if is_poll { ConnectionOutcome::ClosedAfterPoll } else { ConnectionOutcome::Closed })
 }

@@ -1,13 +1,6 @@
 //! HTTP/2. Each stream carries one request and has its own connection permit.
 
-use std::{
-    os::fd::AsRawFd,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::{Duration, Instant},
-};
+use std::{os::fd::AsRawFd, sync::Arc, time::Duration};
 
 use autoradio_icy::{forwarded::Client, head::MAX_HEAD_BYTES};
 use autoradio_runtime::connection_limits::{ConnectionLimiter, ConnectionPermit};
@@ -19,9 +12,7 @@ use tokio::{
 };
 
 use super::{
-    ConnectionError, connection, liveness,
-    poll_batching::{DriverSwitch, PollDetector, SwitchedTransport},
-    socket_buffers,
+    ConnectionError, connection, liveness, socket_buffers,
     state::ServerState,
     transport::{Http2Stream, Transport},
 };
@@ -51,9 +42,6 @@ pub(crate) async fn serve(
     // Any request may be for video, and a request cannot change the socket that it shares.
     transport.socket().map(|socket| socket_buffers::fit_writes(socket, SEND_BUFFER_BYTES)).transpose()?;
     let socket = transport.socket().as_ref().map(AsRawFd::as_raw_fd);
-    let (mut polls, is_polling) = (PollDetector::default(), &AtomicBool::new(false));
-    let transport =
-        SwitchedTransport { stream: transport, switch: DriverSwitch::new(state.batch_driver()), is_polling };
     let handshake = h2::server::Builder::new()
         .max_concurrent_streams(STREAMS_MAX)
         .max_header_list_size(u32::try_from(MAX_HEAD_BYTES).unwrap_or(u32::MAX))
@@ -80,7 +68,6 @@ pub(crate) async fn serve(
                     if autoradio_icy::paths::resource(request.uri().path()).is_some() && !std::mem::replace(&mut is_closing, true) {
                         connection.graceful_shutdown();
                     }
-                    is_polling.store(polls.record(request.uri().path(), Instant::now()) && is_idle, Ordering::Relaxed);
                     let stream = Http2Stream::new(request, respond);
                     requests.spawn(serve_stream(state.clone(), limiter.clone(), stream, client.clone(), permit.clone()));
                 }

@@ -1,7 +1,7 @@
 //! The HTTP server: accepts connections, and serves sources, listeners and pages.
 //!
-//! Request heads are parsed by hand, because hyper rejects what real encoders send. Requests for pages are passed to
-//! hyper, together with the bytes already read.
+//! Request heads are parsed by hand, because hyper rejects what real encoders send. Most requests for pages go
+//! directly to the daemon's router. hyper serves only those HTTP/1 requests for pages whose bodies are streamed.
 //!
 //! The modules form layers, from the top:
 //!
@@ -33,7 +33,6 @@ mod pages;
 mod plain_stream;
 mod player;
 mod playlist;
-mod poll_batching;
 mod port;
 mod request;
 mod resume;

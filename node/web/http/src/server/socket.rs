@@ -77,15 +77,9 @@ impl Socket {
         unless_blocked(SockRef::from(&self.fd()?).send_vectored_with_flags(slices, flags | libc::MSG_NOSIGNAL))
     }
 
-    /// Registers the socket with the current runtime, even if it is registered with another.
-    pub(crate) fn register(&mut self) -> io::Result<()> {
-        *self = Self::Registered(TcpStream::from_std(std::mem::replace(self, Self::Closed).into_std()?)?);
-        Ok(())
-    }
-
     fn registered(&mut self) -> io::Result<Pin<&mut TcpStream>> {
         if !matches!(self, Self::Registered(_)) {
-            self.register()?;
+            *self = Self::Registered(TcpStream::from_std(std::mem::replace(self, Self::Closed).into_std()?)?);
         }
         match self {
             Self::Registered(stream) => Ok(Pin::new(stream)),

@@ -6,7 +6,7 @@ use autoradio_machine::{Mount, MountName, NodeId};
 use autoradio_placement::ClusterView;
 use autoradio_runtime::connection_limits::LogThrottle;
 
-use super::{listener::Delivery, pages::Pages, poll_batching::BatchDriver};
+use super::{listener::Delivery, pages::Pages};
 use crate::{
     context::Context,
     redirect::{Redirects, recent::RecentRedirects},
@@ -22,7 +22,6 @@ struct Inner {
     context: Context,
     pages: Pages,
     delivery: Delivery,
-    batch_driver: BatchDriver,
     limit_warning: LogThrottle,
     redirects: Redirects,
     recent_redirects: Mutex<RecentRedirects>,
@@ -35,7 +34,6 @@ impl ServerState {
                 context: context.clone(),
                 pages: Pages::new(context, pages),
                 delivery: Delivery::start(context),
-                batch_driver: BatchDriver::new(context.stop.clone()),
                 limit_warning: LogThrottle::default(),
                 redirects,
                 recent_redirects: Mutex::default(),
@@ -49,10 +47,6 @@ impl ServerState {
 
     pub(crate) fn pages(&self) -> &Pages {
         &self.inner.pages
-    }
-
-    pub(crate) fn batch_driver(&self) -> &BatchDriver {
-        &self.inner.batch_driver
     }
 
     /// The state for redirects to Icecast, used when proxying is off.

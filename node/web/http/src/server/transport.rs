@@ -89,21 +89,6 @@ impl Transport {
         }
     }
 
-    /// Moves the socket to the IO driver of the current runtime. Its descriptor stays the same.
-    pub(crate) fn register_again(&mut self) -> io::Result<()> {
-        match self {
-            Self::Plain(socket) => socket.register()?,
-            Self::Tls(connection) => {
-                // The TLS stream must hold a socket at all times.
-                let socket = connection.0.get_mut().0;
-                let placeholder = TcpStream::from_std(socket.as_fd().try_clone_to_owned()?.into())?;
-                *socket = TcpStream::from_std(std::mem::replace(socket, placeholder).into_std()?)?;
-            }
-            Self::Http2(_) => {}
-        }
-        Ok(())
-    }
-
     /// The socket, if another process could continue the connection.
     pub(crate) fn into_plain(self) -> Result<Socket, Self> {
         match self {
