@@ -15,7 +15,7 @@ use hickory_proto::{
     rr::{Name, RecordType},
     serialize::binary::{BinDecodable, BinEncodable, NameEncoding},
 };
-use hickory_server::server::RequestHandler;
+use hickory_server::{net::xfer::Protocol, server::RequestHandler};
 
 use crate::{
     exchange::exchange,
@@ -113,7 +113,7 @@ fn fill(handler: &impl RequestHandler, name: &[u8], kind: RecordType, encoding: 
     edns.set_max_payload(MAX_UDP_PAYLOAD);
     request.add_query(Question::query(Name::from_bytes(name).ok()?, kind)).set_edns(edns);
     let client = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-    Template::of(&exchange(handler, &request.to_vec().ok()?, client, encoding)?, name)
+    Template::of(&exchange(handler, &request.to_vec().ok()?, client, Protocol::Udp, encoding)?, name)
 }
 
 /// Iterates over a name and its ancestors.

@@ -12,6 +12,7 @@ use hickory_proto::{
     rr::{Name, RecordType, rdata::opt::EdnsOption},
     serialize::binary::NameEncoding,
 };
+use hickory_server::net::xfer::Protocol;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -65,7 +66,7 @@ fn cached_responses_equal_the_handlers_responses() {
         for kind in [A, AAAA, NS, SOA, TXT, MX, CNAME, SRV, CAA] {
             for (domain, is_modern) in [("radio.test.", false), ("rAdIo.TeSt.", true)] {
                 let request = request(&format!("{below}{domain}"), kind, is_modern);
-                let direct = exchange(&handler, &request, CLIENT, NameEncoding::Compressed).unwrap();
+                let direct = exchange(&handler, &request, CLIENT, Protocol::Udp, NameEncoding::Compressed).unwrap();
                 let direct = sorted(Message::from_vec(&direct).unwrap());
                 assert_eq!(sorted(respond(&mut responder, &request)), direct, "{below}{domain} {kind}");
                 assert!((0..request.len()).all(|cut| Query::parse(&request[..cut]).is_none()));
@@ -82,7 +83,7 @@ fn common_queries_are_cached() {
     assert!(![".", "test.", "xradio.test.", "a.shows.radio.test."].into_iter().any(is_cached));
     let (request, mut copied) = (request("www.radio.test.", RecordType::MX, true), Vec::new());
     Query::parse(&request).unwrap().write_response(cache.retry_over_tcp().unwrap(), &mut copied);
-    assert_eq!(Some(copied), exchange(&RetryOverTcp, &request, CLIENT, NameEncoding::Compressed));
+    assert_eq!(Some(copied), exchange(&RetryOverTcp, &request, CLIENT, Protocol::Udp, NameEncoding::Compressed));
 }
 
 #[test]

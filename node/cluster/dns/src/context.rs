@@ -14,7 +14,7 @@ pub struct Context {
     pub view: watch::Receiver<Arc<ClusterView>>,
     /// The addresses to listen on, over UDP and TCP. Empty disables DNS.
     pub listen: Vec<SocketAddr>,
-    /// The number of file descriptors for TCP connections, across all addresses. Each connection needs three.
+    /// The number of file descriptors for TCP connections, across all addresses.
     pub connections: usize,
     /// Maximum UDP responses per second to each client network; 0 for no limit.
     pub rate_limit_per_s: u32,

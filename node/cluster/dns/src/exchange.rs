@@ -1,4 +1,4 @@
-//! Runs a hickory-server request handler on an encoded UDP request, on the calling thread.
+//! Runs a hickory-server request handler on an encoded request, on the calling thread.
 
 use std::{
     net::SocketAddr,
@@ -26,12 +26,13 @@ pub(super) fn exchange(
     handler: &impl RequestHandler,
     request: &[u8],
     client: SocketAddr,
+    protocol: Protocol,
     names: NameEncoding,
 ) -> Option<Vec<u8>> {
-    let Ok(request) = Request::from_bytes(request.to_vec(), client, Protocol::Udp) else {
+    let Ok(request) = Request::from_bytes(request.to_vec(), client, protocol) else {
         return reject_malformed(request);
     };
-    let output = Output { bytes: Arc::default(), names };
+    let output = Output { bytes: Arc::default(), protocol, names };
     // The handlers do no IO, so one poll completes them.
     let handling = pin!(handler.handle_request::<_, TokioTime>(&request, output.clone()));
     let is_done = handling.poll(&mut Context::from_waker(Waker::noop())).is_ready();
@@ -50,10 +51,11 @@ fn reject_malformed(request: &[u8]) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-/// Encodes a response into memory. hickory sets TC=1 if the response exceeds the negotiated payload size.
+/// Encodes a response into memory. hickory sets TC=1 if a UDP response exceeds the negotiated payload size.
 #[derive(Clone)]
 struct Output {
     bytes: Arc<OnceLock<Vec<u8>>>,
+    protocol: Protocol,
     names: NameEncoding,
 }
 
@@ -72,10 +74,13 @@ impl ResponseHandler for Output {
     ) -> Result<ResponseInfo, NetError> {
         let mut bytes = Vec::with_capacity(MIN_UDP_PAYLOAD.into());
         let mut encoder = BinEncoder::new(&mut bytes);
-        encoder.set_max_size(response.edns().map_or(MIN_UDP_PAYLOAD, |edns| edns.max_payload()));
+        encoder.set_max_size(match self.protocol {
+            Protocol::Udp => response.edns().map_or(MIN_UDP_PAYLOAD, |edns| edns.max_payload()),
+            _ => u16::MAX,
+        });
         encoder.set_name_encoding(self.names);
         let info = response.destructive_emit(&mut encoder)?;
-        self.bytes.set(bytes).map_err(|_| NetError::from("a UDP request has only one response"))?;
+        self.bytes.set(bytes).map_err(|_| NetError::from("a request has only one response"))?;
         Ok(info)
     }
 }

@@ -1,8 +1,8 @@
 //! The authoritative DNS server for the cluster's domain, over UDP and TCP.
 //!
 //! Read [`start`] and [`Context`] first. hickory-server's request and zone handlers produce every response, from a
-//! pure function of the cluster view. hickory-server also serves TCP. UDP has a rate limit and a cache of encoded
-//! responses in front of the handlers. [`lookup`] is the DNS client of `radioctl doctor`.
+//! pure function of the cluster view. UDP has a rate limit and a cache of encoded responses in front of the handlers.
+//! [`lookup`] is the DNS client of `radioctl doctor`.
 
 mod answer_cache;
 mod context;

@@ -3,7 +3,7 @@
 
 use crate::handler::{MAX_UDP_PAYLOAD, MIN_UDP_PAYLOAD};
 
-pub(super) const HEADER_BYTES: usize = 12;
+const HEADER_BYTES: usize = 12;
 pub(super) const NAME_BYTES_MAX: usize = 255;
 /// Length of the type and class that follow a question's name.
 const AFTER_NAME_BYTES: usize = 4;
@@ -16,6 +16,11 @@ const NON_QUERY_BITS: u16 = 0xf800;
 const ECHOED_BITS: u16 = 0x0110;
 /// The DO bit, in the first byte of the OPT record's flags.
 const DNSSEC_OK: u8 = 0x80;
+
+/// Whether a message has a header and is not a response. If responses were answered, two servers could loop forever.
+pub(super) fn is_request(message: &[u8]) -> bool {
+    message.len() >= HEADER_BYTES && message[2] & 0x80 == 0
+}
 
 /// An ordinary query.
 #[derive(Debug)]

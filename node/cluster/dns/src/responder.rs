@@ -4,13 +4,14 @@ use std::{net::SocketAddr, sync::Arc};
 
 use autoradio_placement::{ClusterView, seeded_hash::Rng};
 use hickory_proto::serialize::binary::NameEncoding;
+use hickory_server::net::xfer::Protocol;
 use tokio::sync::watch;
 
 use crate::{
     answer_cache::AnswerCache,
     exchange::exchange,
     handler::RetryOverTcp,
-    query::{HEADER_BYTES, Query},
+    query::{Query, is_request},
     rate_limit::Verdict,
     shared::Shared,
     zone::seed,
@@ -39,8 +40,7 @@ impl Responder {
             metrics.dropped_total.inc();
             return false;
         }
-        // Never respond to a response, or two servers could loop forever.
-        if request.len() < HEADER_BYTES || request[2] & 0x80 != 0 {
+        if !is_request(request) {
             return false;
         }
         metrics.queries_total.inc();
@@ -60,9 +60,9 @@ impl Responder {
             }
         }
         let response = if is_limited {
-            exchange(&RetryOverTcp, request, client, NameEncoding::Compressed)
+            exchange(&RetryOverTcp, request, client, Protocol::Udp, NameEncoding::Compressed)
         } else {
-            exchange(&self.cache.handler, request, client, NameEncoding::Compressed)
+            exchange(&self.cache.handler, request, client, Protocol::Udp, NameEncoding::Compressed)
         };
         response.map(|response| out.extend(response)).is_some()
     }

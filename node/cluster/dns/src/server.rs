@@ -12,7 +12,7 @@ use tokio_util::task::TaskTracker;
 use crate::{
     shared::Shared,
     sockets::{Sockets, bind_tcp, bind_udp},
-    tcp, udp,
+    tcp_admission, udp,
 };
 
 /// Initial and maximum delay before a failed socket is reopened.
@@ -29,7 +29,7 @@ pub(super) fn serve(shared: &Arc<Shared>, sockets: Sockets, tasks: &TaskTracker)
         format!("TCP {address}"),
         sockets.tcp,
         move || bind_tcp(address),
-        tcp::serve,
+        tcp_admission::serve,
     ));
 }
 

@@ -13,8 +13,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{Context, Metrics, answer_cache::AnswerCache, rate_limit::RateLimit};
 
-/// A TCP client needs its own socket, and both ends of the loopback connection to hickory's server.
-const DESCRIPTORS_PER_CONNECTION: usize = 3;
+/// Maximum number of TCP connections. Each can hold a query and a response of 64 KiB, which adds up to 11 MiB.
+const CONNECTIONS_MAX: usize = 85;
 
 /// The zone, the limits and the counters of the running server.
 pub(super) struct Shared {
@@ -35,7 +35,7 @@ impl Shared {
             cache: Mutex::new(Arc::new(AnswerCache::new(context.view.value()))),
             limit: RateLimit::new(context.rate_limit_per_s),
             started: Instant::now(),
-            connections: ConnectionLimiter::new(context.connections / DESCRIPTORS_PER_CONNECTION),
+            connections: ConnectionLimiter::new(context.connections.min(CONNECTIONS_MAX)),
             metrics: context.metrics.clone(),
             stop,
         })

@@ -1,66 +1,70 @@
-//! DNS over TCP, served by hickory-server on a thread of its own, so that a flood cannot delay audio.
+//! Answers the queries of one TCP connection, in order. Each message follows its length in two bytes (RFC 1035 §4.2.2).
 //!
-//! hickory's listener has no connection limit and cannot close a single connection. It therefore listens on a loopback
-//! port, and [`tcp_admission`] forwards the admitted clients to it.
+//! TCP has no rate limit, because its addresses cannot be forged.
 
-use std::{io, net::Ipv4Addr, sync::Arc};
+use std::{io, net::SocketAddr, time::Duration};
 
-use async_trait::async_trait;
-use autoradio_runtime::watched::WatchExt;
-use hickory_server::{
-    Server,
-    net::runtime::Time,
-    server::{Request, RequestHandler, ResponseHandler, ResponseInfo},
-};
-use socket2::SockRef;
-use tokio::{net::TcpListener, runtime::Builder, sync::oneshot};
-
-use crate::{
-    handler::Handler,
-    shared::Shared,
-    tcp_admission::{self, IDLE_TIMEOUT},
+use autoradio_runtime::connection_limits::ConnectionPermit;
+use hickory_proto::serialize::binary::NameEncoding;
+use hickory_server::net::xfer::Protocol;
+use tokio::{
+    io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, BufWriter},
+    net::{TcpStream, tcp::ReadHalf},
+    task::coop::consume_budget,
+    time::{Instant, timeout, timeout_at},
 };
 
-/// Maximum number of responses that wait to be written to one connection. hickory writes each response before it reads
-/// the next query.
-const QUEUED_RESPONSES_MAX: usize = 2;
+use crate::{exchange::exchange, query::is_request, shared::Shared};
 
-/// Serves a listener until the server stops. Fails if a listener ends, as hickory's does on `ECONNABORTED`; the caller
-/// must then start it again.
-pub(super) async fn serve(shared: Arc<Shared>, listener: std::net::TcpListener) -> io::Result<()> {
-    let (done, ended) = oneshot::channel();
-    std::thread::Builder::new().name("dns-tcp".into()).spawn(move || {
-        let result = Builder::new_current_thread().enable_all().build().and_then(|runtime| {
-            runtime.block_on(shared.stop.run_until_cancelled(run(&shared, listener))).unwrap_or(Ok(()))
-        });
-        // Sending fails only if the waiting task was dropped.
-        drop(done.send(result));
-    })?;
-    ended.await.map_err(|_| io::Error::other("the TCP thread panicked"))?
+/// How long a client may take to send a query, or to read a response.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Serves a connection until the client closes it or times out.
+pub(super) async fn serve(
+    shared: &Shared,
+    mut stream: TcpStream,
+    client: SocketAddr,
+    permit: &ConnectionPermit,
+) -> io::Result<()> {
+    let (reader, writer) = stream.split();
+    let (mut reader, mut writer) = (BufReader::new(reader), BufWriter::new(writer));
+    let mut views = shared.views.clone();
+    let mut cache = shared.cache(&mut views);
+    let mut deadline = Instant::now() + IDLE_TIMEOUT;
+    while let Some(request) = timeout_at(deadline, read_message(&mut reader)).await?? {
+        if views.has_changed().unwrap_or(false) {
+            cache = shared.cache(&mut views);
+        }
+        if is_request(&request)
+            && let Some(response) = exchange(&cache.handler, &request, client, Protocol::Tcp, NameEncoding::Compressed)
+        {
+            shared.metrics.queries_total.inc();
+            // Record the activity, but drop the guard: a client that does not read must remain evictable.
+            drop(permit.begin_request());
+            let length = u16::try_from(response.len()).map_err(io::Error::other)?;
+            timeout(IDLE_TIMEOUT, writer.write_all(&[&length.to_be_bytes()[..], &response].concat())).await??;
+            deadline = Instant::now() + IDLE_TIMEOUT;
+        }
+        // The responses to pipelined queries share one write.
+        if !has_message(reader.buffer()) {
+            timeout(IDLE_TIMEOUT, writer.flush()).await??;
+        }
+    }
+    Ok(())
 }
 
-async fn run(shared: &Arc<Shared>, public: std::net::TcpListener) -> io::Result<()> {
-    let (public, private) = (TcpListener::from_std(public)?, TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?);
-    let server_address = private.local_addr()?;
-    // Accepted sockets inherit this option.
-    for listener in [&public, &private] {
-        SockRef::from(listener).set_tcp_nodelay(true)?;
+/// Returns `None` if the client has closed its sending side.
+async fn read_message(reader: &mut BufReader<ReadHalf<'_>>) -> io::Result<Option<Vec<u8>>> {
+    // Reading from the buffer never yields, so a client that pipelines queries would otherwise delay all others.
+    consume_budget().await;
+    if reader.fill_buf().await?.is_empty() {
+        return Ok(None);
     }
-    let mut server = Server::new(CurrentZone(shared.clone()));
-    server.register_listener(private, IDLE_TIMEOUT, QUEUED_RESPONSES_MAX);
-    tokio::select! {
-        result = server.block_until_done() => result.map_err(io::Error::other),
-        result = tcp_admission::serve(shared, &public, server_address) => result,
-    }
+    let mut message = vec![0; reader.read_u16().await?.into()];
+    reader.read_exact(&mut message).await?;
+    Ok(Some(message))
 }
 
-/// Answers each request from the newest view. TCP has no rate limit, because its addresses cannot be forged.
-struct CurrentZone(Arc<Shared>);
-
-#[async_trait]
-impl RequestHandler for CurrentZone {
-    async fn handle_request<R: ResponseHandler, T: Time>(&self, request: &Request, response: R) -> ResponseInfo {
-        self.0.metrics.queries_total.inc();
-        Handler::new(self.0.views.value()).handle_request::<R, T>(request, response).await
-    }
+fn has_message(buffer: &[u8]) -> bool {
+    buffer.split_first_chunk().is_some_and(|(length, rest)| rest.len() >= usize::from(u16::from_be_bytes(*length)))
 }

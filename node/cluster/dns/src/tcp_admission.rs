@@ -1,39 +1,47 @@
-//! Limits the TCP connections, and forwards their bytes to hickory's server unchanged.
+//! Accepts and limits the TCP connections. They have a thread of their own, so that a flood cannot delay audio.
 //!
 //! At the limit, a new client replaces a connection of the network that has the most. A client that holds many
 //! connections therefore loses only its own.
 
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{io, net::SocketAddr, sync::Arc};
 
 use autoradio_runtime::{accept_errors::AcceptErrorHandler, connection_limits::ConnectionPermit};
 use socket2::SockRef;
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt, copy},
-    net::{
-        TcpListener, TcpStream,
-        tcp::{ReadHalf, WriteHalf},
-    },
+    net::{TcpListener, TcpStream},
+    runtime::Builder,
+    sync::oneshot,
     task::{JoinSet, yield_now},
-    time::timeout,
 };
 
-use crate::shared::Shared;
+use crate::{shared::Shared, tcp};
 
-/// How long a client may take to send a query, or to read a response.
-pub(super) const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum number of response bytes that are forwarded in one write.
-const BUFFER_BYTES: usize = 8 << 10;
+/// Serves a listener until the server stops. Fails if the socket stops listening.
+pub(super) async fn serve(shared: Arc<Shared>, listener: std::net::TcpListener) -> io::Result<()> {
+    let (done, ended) = oneshot::channel();
+    std::thread::Builder::new().name("dns-tcp".into()).spawn(move || {
+        let result = Builder::new_current_thread().enable_all().build().and_then(|runtime| {
+            runtime.block_on(shared.stop.run_until_cancelled(accept(&shared, listener))).unwrap_or(Ok(()))
+        });
+        // Sending fails only if the waiting task was dropped.
+        drop(done.send(result));
+    })?;
+    ended.await.map_err(|_| io::Error::other("the TCP thread panicked"))?
+}
 
-/// Accepts clients until the future is dropped, which closes their connections. Fails if the socket stops listening.
-pub(super) async fn serve(shared: &Arc<Shared>, listener: &TcpListener, server: SocketAddr) -> io::Result<()> {
+/// Accepts clients until the future is dropped, which closes their connections.
+async fn accept(shared: &Arc<Shared>, listener: std::net::TcpListener) -> io::Result<()> {
+    let listener = TcpListener::from_std(listener)?;
+    // Accepted sockets inherit this option.
+    SockRef::from(&listener).set_tcp_nodelay(true)?;
     let (mut accept_errors, mut connections) = (AcceptErrorHandler::new("resolvers"), JoinSet::new());
     loop {
         match listener.accept().await {
             Ok((client, from)) => match shared.connections.admit(Some(from.ip())).await {
-                Ok(permit) => drop(connections.spawn(serve_client(shared.clone(), client, permit, server))),
+                Ok(permit) => drop(connections.spawn(serve_client(shared.clone(), client, from, permit))),
                 Err(_) => drop(shared.metrics.dropped_total.inc()),
             },
-            Err(error) if !SockRef::from(listener).is_listener()? => return Err(error),
+            Err(error) if !SockRef::from(&listener).is_listener()? => return Err(error),
             // Keep the listener: if file descriptors have run out, opening a new listener would fail too.
             Err(error) => accept_errors.on_error(&error).await,
         }
@@ -45,39 +53,11 @@ pub(super) async fn serve(shared: &Arc<Shared>, listener: &TcpListener, server: 
     }
 }
 
-async fn serve_client(shared: Arc<Shared>, client: TcpStream, permit: ConnectionPermit, server: SocketAddr) {
+async fn serve_client(shared: Arc<Shared>, client: TcpStream, from: SocketAddr, permit: ConnectionPermit) {
     tokio::select! {
         () = permit.evicted() => drop(shared.metrics.dropped_total.inc()),
-        result = forward(client, &permit, server) => if let Err(error) = result {
+        result = tcp::serve(&shared, client, from, &permit) => if let Err(error) = result {
             tracing::debug!(%error, "a DNS connection over TCP failed");
         },
     }
-}
-
-/// Copies bytes in both directions until the server closes the connection.
-async fn forward(mut client: TcpStream, permit: &ConnectionPermit, server: SocketAddr) -> io::Result<()> {
-    let mut server = timeout(IDLE_TIMEOUT, TcpStream::connect(server)).await??;
-    server.set_nodelay(true)?;
-    let ((mut from_client, to_client), (from_server, mut to_server)) = (client.split(), server.split());
-    let queries = async {
-        copy(&mut from_client, &mut to_server).await?;
-        // A client may close its sending side before it has read the responses.
-        to_server.shutdown().await?;
-        std::future::pending().await
-    };
-    tokio::select! {
-        result = queries => result,
-        result = forward_responses(from_server, to_client, permit) => result,
-    }
-}
-
-async fn forward_responses(mut from: ReadHalf<'_>, mut to: WriteHalf<'_>, permit: &ConnectionPermit) -> io::Result<()> {
-    let mut buffer = Vec::with_capacity(BUFFER_BYTES);
-    while timeout(IDLE_TIMEOUT, from.read_buf(&mut buffer)).await?? > 0 {
-        // Record the activity, but drop the guard: a client that does not read must remain evictable.
-        drop(permit.begin_request());
-        timeout(IDLE_TIMEOUT, to.write_all(&buffer)).await??;
-        buffer.clear();
-    }
-    Ok(())
 }

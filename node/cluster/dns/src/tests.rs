@@ -196,6 +196,26 @@ async fn tcp_queries_may_be_pipelined_and_fragmented() {
     server.stop().await;
 }
 
+#[tokio::test]
+async fn tcp_response_is_sent_while_the_next_query_is_incomplete() {
+    let server = TestServer::start();
+    let mut stream = TcpStream::connect(server.address).await.unwrap();
+    let (malformed, response) =
+        ([0, 13, 0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 9], [0, 12, 0, 2, 0x80, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
+    // An empty message and a response get no response.
+    stream.write_all(&[&[0, 0][..], &response, &malformed, &response, &malformed[..5]].concat()).await.unwrap();
+    for rest in [&malformed[5..], &[]] {
+        let mut bytes = vec![0; timeout(TIMEOUT, stream.read_u16()).await.unwrap().unwrap().into()];
+        stream.read_exact(&mut bytes).await.unwrap();
+        let metadata = Message::from_vec(&bytes).unwrap().metadata;
+        assert_eq!((metadata.id, metadata.response_code), (1, ResponseCode::FormErr));
+        stream.write_all(rest).await.unwrap();
+    }
+    assert_eq!(server.metrics.queries_total.get(), 2);
+    assert!(timeout(4 * TIMEOUT, stream.read_u8()).await.expect("an idle connection is closed").is_err());
+    server.stop().await;
+}
+
 /// Sends one query over a connection. Returns `None` if the connection is closed.
 async fn ask_over(stream: &mut TcpStream) -> Option<Message> {
     let bytes = question("radio.test.", RecordType::A).to_vec().unwrap();
