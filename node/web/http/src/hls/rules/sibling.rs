@@ -3,6 +3,7 @@
 
 use autoradio_machine::{Catalog, Codec, Mount, MountName, Transcode};
 use autoradio_media::video;
+use autoradio_text::{InvalidValue, invalid};
 
 /// The bit rate of the AAC copy that `--hls-aac` creates. AAC at this rate sounds at least as good as a typical MP3
 /// stream.
@@ -10,8 +11,8 @@ const KBIT_PER_S: u32 = 128;
 /// No password matches this hash, so only the transcoder can publish to a sibling.
 const NO_PASSWORD: &str = "$pbkdf2-sha256$none";
 
-fn sibling_name(mount: &MountName) -> Result<MountName, String> {
-    MountName::parse(&format!("{mount}.aac")).map_err(|why| format!("the name of the mount's AAC sibling {why}"))
+fn sibling_name(mount: &MountName) -> Result<MountName, InvalidValue> {
+    MountName::parse(&format!("{mount}.aac")).map_err(|why| invalid!("the name of the mount's AAC sibling {why}"))
 }
 
 /// Whether this mount is a "sibling": an AAC copy of another mount, which the cluster created for `--hls-aac`. A
@@ -53,14 +54,14 @@ pub fn segment_source(catalog: &Catalog, mount: &MountName, codec: impl FnOnce()
 ///
 /// # Errors
 /// The settings are invalid. The message says how to fix them.
-pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), String> {
+pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
     // Check only newly added variants. A variant that was deleted after it was configured is left out of the playlist,
     // and must not block other edits.
     let was_named = |variant| catalog.mounts.get(name).is_some_and(|before| before.variants.contains(variant));
     if let Some(unknown) =
         mount.variants.iter().find(|it| *it == name || !(catalog.mounts.contains_key(*it) || was_named(it)))
     {
-        return Err(format!(
+        return Err(invalid!(
             "variant {unknown} must be another existing mount that carries the same audio; create one with radioctl create-transcoding-mount"
         ));
     }
@@ -76,7 +77,7 @@ pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), S
     let sibling = sibling_name(name)?;
     match catalog.mounts.get(&sibling) {
         Some(other) if !is_aac_of(other, name) => {
-            Err(format!("--hls-aac needs to create {sibling}, but that mount already exists; delete it first"))
+            Err(invalid!("--hls-aac needs to create {sibling}, but that mount already exists; delete it first"))
         }
         _ => Ok(()),
     }
