@@ -125,6 +125,7 @@ impl Context {
             view: self.view.clone(),
             peers: self.peers.clone(),
             http: self.http.clone(),
+            etcd: self.etcd.clone(),
             https: self.https.clone(),
             history: self.history.clone(),
             recordings: self.recordings.clone(),

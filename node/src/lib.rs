@@ -1,5 +1,5 @@
 //! The `autoradio-node` daemon. It reads the configuration, wires the other crates into a node, and serves the
-//! metrics and the web pages. See `docs/architecture.md`.
+//! metrics. See `docs/architecture.md`.
 //!
 //! Start with [`config::Config`], [`daemon::Node`] and [`context::Context`]. A node is a plain value, so the demo and
 //! the tests run several in one process.
@@ -7,7 +7,7 @@
 pub mod config;
 pub mod context;
 pub mod daemon;
-pub mod demo;
+mod demo;
 mod entry;
 mod generate;
 mod inspect;

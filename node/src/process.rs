@@ -95,7 +95,7 @@ pub async fn run(command: CliCommand, shutdown: &Shutdown) -> anyhow::Result<Exi
             return Ok(ExitCode::SUCCESS);
         }
         CliCommand::Demo { seconds } => {
-            crate::demo::run(seconds).await?;
+            autoradio_demo::run::<crate::demo::InProcessNode>(seconds).await?;
             return Ok(ExitCode::SUCCESS);
         }
         CliCommand::Run(options) => {

@@ -70,8 +70,8 @@ class Lint(unittest.TestCase):
             {
                 "scripts/demo": "#!/bin/sh\n" + UNQUOTED,
                 "scripts/hosts/crowd.py": UNUSED_IMPORT,
-                "node/src/status/web/sound.js": UNTYPED_JAVASCRIPT,
-                "node/src/status/web/new.js": 'import { double } from "./sound.js";\n\nconsole.log(double(1));\n',
+                "node/web/public/web/player/sound.js": UNTYPED_JAVASCRIPT,
+                "node/web/public/web/player/a.js": 'import { double } from "./sound.js";\n\nconsole.log(double(1));\n',
                 "tests/a.py": UNTYPED_PYTHON,
                 "a.test.js": UNTYPED_JAVASCRIPT,
             }

@@ -4,23 +4,24 @@ use std::{net::SocketAddr, sync::Arc};
 
 use autoradio_admin::{self as admin, NodeHandle};
 use autoradio_cluster::tls::{ReloadableTls, TlsFileWatcher};
-use autoradio_etcd as etcd;
+use autoradio_etcd::{
+    self as etcd,
+    server::{
+        Limits, Listener, Port,
+        request_filter::{self, Names, unknown},
+    },
+};
 use axum::{
     Json, Router,
-    extract::{FromRef, State},
-    http::{HeaderMap, StatusCode, Uri, header::CONTENT_TYPE},
+    extract::State,
+    http::header::CONTENT_TYPE,
     middleware::{from_fn, from_fn_with_state},
     response::{IntoResponse, Response},
     routing::get,
 };
 use tokio::net::TcpListener;
 
-use super::{
-    StartError, cluster_tls, health,
-    http::{Limits, Listener, Port},
-    ports, process_metrics,
-    request_filter::{self, Names, is_grpc},
-};
+use super::{StartError, cluster_tls, ports, process_metrics};
 use crate::{config::Config, context::Context, status};
 
 /// Serves clients on these listeners until the node stops.
@@ -31,7 +32,7 @@ pub(super) fn start(context: &Context, listeners: Listeners) {
     let grpc = grpc.layer(from_fn_with_state(node, admin::authorize_apply));
     let calls = Arc::new(etcd::CallMetrics::new());
     let plain = Router::new()
-        .route("/health", get(health::health))
+        .route("/health", get(etcd::health_page).with_state(context.etcd.clone()))
         .route("/version", get(version))
         .route("/metrics", get(metrics))
         .with_state(PageState {
@@ -115,12 +116,6 @@ struct PageState {
     by_label: status::ByLabel,
 }
 
-impl FromRef<PageState> for Context {
-    fn from_ref(state: &PageState) -> Self {
-        state.context.clone()
-    }
-}
-
 /// Serves the HTTP server's `/metrics`, plus etcd's well-known metrics.
 async fn metrics(State(PageState { context, calls, by_label }): State<PageState>) -> Response {
     let (view, raft) = (context.view.now(), &context.raft);
@@ -138,14 +133,4 @@ async fn version() -> Response {
     let ours = env!("CARGO_PKG_VERSION");
     let (server, cluster) = (etcd::SERVER_VERSION, etcd::CLUSTER_VERSION);
     Json(serde_json::json!({ "etcdserver": server, "etcdcluster": cluster, "autoradio": ours })).into_response()
-}
-
-/// Rejects a request for an unknown path. tonic's default fallback would respond with status 200.
-pub(super) async fn unknown(uri: Uri, headers: HeaderMap) -> Response {
-    if is_grpc(&headers) {
-        let service = uri.path().trim_start_matches('/').split('/').next().unwrap_or_default();
-        let status = tonic::Status::unimplemented(format!("unknown service {service}"));
-        return status.into_http::<axum::body::Body>();
-    }
-    (StatusCode::NOT_FOUND, "404 page not found\n").into_response()
 }

@@ -11,6 +11,7 @@ use autoradio_cluster::{
     tls::{self, ReloadableTls},
     trust::{CERTIFICATE_LIFETIME, TrustError, Validity},
 };
+use autoradio_etcd::server::{Listener, Port};
 use autoradio_placement::host::url_host;
 use autoradio_runtime::backoff::Backoff;
 use rcgen::KeyPair;
@@ -20,7 +21,6 @@ use rustls::{
 };
 use tokio::net::TcpListener;
 
-use super::http::{Listener, Port};
 use crate::{config::Config, context::Context};
 
 /// How often to check whether a CA has appeared or changed.

@@ -7,13 +7,11 @@ use std::{
     time::Duration,
 };
 
-use autoradio_admin::{self as admin, NoNode};
+use autoradio_admin::{self as admin, NewCluster, NoNode};
+use autoradio_etcd::server::{self, Limits, Listener, request_filter};
 use autoradio_machine::{Machine, Settings, hex_id};
 use autoradio_placement::settings::differences;
-use autoradio_proto::{
-    admin::{SetupReply, setup_server::SetupServer},
-    keep::keep_server::KeepServer,
-};
+use autoradio_proto::admin::{SetupReply, setup_server::SetupServer};
 use autoradio_runtime::supervisor::Supervisor;
 use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use prometheus_client::metrics::counter::Counter;
@@ -24,13 +22,12 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
-    Node, Start, StartError, client_port,
+    Node, Start, StartError,
     data_dir_lock::DataDirLock,
-    http::{self, Limits, Listener},
     identity,
     join_progress::settled,
-    members_and_backups::KeepService,
-    recover::{self, NewCluster},
+    recover,
+    recovery_handle::RecoveryHandle,
     removed,
     setup::SetupService,
     socket::{self, OwnSocket},
@@ -112,15 +109,15 @@ impl Daemon {
         if let Some(listener) = listener {
             let setup = SetupServer::new(SetupService { daemon: daemon.clone() });
             let node = admin_handle(daemon.watch_context());
-            let keep = KeepServer::new(KeepService { daemon: daemon.clone() });
+            let keep = admin::keep_service(node.clone(), Box::new(RecoveryHandle(daemon.clone())));
             let services = admin::services(&node).add_service(setup).add_service(keep);
             let services = services.add_service(admin::trust_service(node));
             let router = services.prepare().into_axum_router();
-            let router = router.reset_fallback().fallback(client_port::unknown);
+            let router = router.reset_fallback().fallback(request_filter::unknown);
             let limits = Limits::with_connections(daemon.config().places.admin);
             let own = (Listener::Unix(listener), router, limits);
             daemon.supervisor().supervise("admin socket", own, |(listener, router, limits), stop| {
-                Box::pin(http::serve(listener, router.clone(), *limits, stop))
+                Box::pin(server::serve(listener, router.clone(), *limits, stop))
             });
         }
         Ok(daemon)

@@ -1,6 +1,5 @@
 //! Starts and stops a node. A node is a plain value, so the demo and the tests run several in one process.
 
-mod backup_upload;
 mod bootstrap_record;
 mod client_port;
 mod cluster_tls;
@@ -8,23 +7,19 @@ mod copied_folder_mark;
 mod core_tasks;
 mod data_dir_lock;
 mod error;
-mod etcdctl_authority;
 mod fd_store;
 mod first_release;
 mod handle;
-mod health;
-mod http;
 pub(crate) mod identity;
 mod join_progress;
 mod join_request;
-mod members_and_backups;
 mod node;
 mod ports;
 mod process_metrics;
 mod ready;
 mod recover;
+mod recovery_handle;
 mod removed;
-mod request_filter;
 pub(crate) mod restart_lock;
 mod setup;
 pub(crate) mod socket;

@@ -11,9 +11,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use autoradio_admin::NewCluster;
 use autoradio_cluster::trust::Keyring;
 use autoradio_machine::{Machine, Member, hex_id};
-use autoradio_store::{Consensus, Identity};
+use autoradio_store::Consensus;
 
 use super::{Bootstrap, StartError, identity, removed};
 use crate::config::Config;
@@ -22,14 +23,6 @@ use crate::config::Config;
 const STAGING_DIR: &str = "reborn.making";
 /// The name to which the staging directory is renamed once the new node is complete.
 const COMMITTED_DIR: &str = "reborn";
-
-/// A cluster created from existing state.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct NewCluster {
-    pub(super) identity: Identity,
-    pub(super) revision: i64,
-    pub(super) mounts: usize,
-}
 
 fn failed(dir: &Path) -> impl Fn(io::Error) -> StartError + use<> {
     let dir = dir.to_owned();
@@ -121,6 +114,7 @@ pub(super) async fn recover(config: &Config) -> Result<(NewCluster, PathBuf), St
 #[cfg(test)]
 mod tests {
     use super::*;
+    use autoradio_store::Identity;
 
     fn state(key: &str) -> Machine {
         let mut machine = Machine::default();

@@ -7,7 +7,6 @@ pub mod load;
 mod router;
 mod scrape;
 pub(crate) mod statsd;
-mod web;
 
 pub use router::router;
 pub(crate) use scrape::{ByLabel, register};

@@ -4,9 +4,14 @@ use std::sync::Arc;
 
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
 use autoradio_http::pages::{self, StatusPages};
-use autoradio_icy::route::table::{Access, Page, PathPattern, ROUTES, RouteEntry, status_pages};
+use autoradio_icy::{
+    forwarded::Client,
+    head::RequestHead,
+    route::table::{Access, Page, PathPattern, ROUTES, RouteEntry, status_pages},
+};
+use autoradio_public::Public;
 use axum::{
-    Router,
+    Extension, Router,
     extract::{Request, State},
     http::{HeaderName, HeaderValue, StatusCode, header},
     middleware::{self, Next},
@@ -18,7 +23,6 @@ use prometheus_client::registry::Registry;
 use super::{
     console,
     scrape::{self, ByLabel},
-    web,
 };
 use crate::{context::Context, metrics::Metrics};
 
@@ -56,7 +60,7 @@ pub fn router(ctx: Context) -> Router {
         .merge(console::with_panels(admin.clone()))
         .route_layer(middleware::from_fn(secure));
     routes(StatusPages::new(ctx.view, ctx.metrics.life.clone(), Some(ctx.raft), ctx.stop), &metrics)
-        .route_layer(axum::Extension(ctx.public))
+        .route_layer(Extension(ctx.public))
         .route_layer(middleware::from_fn_with_state(admin, restrict_monitoring))
         .merge(web)
 }
@@ -75,10 +79,10 @@ async fn restrict_monitoring(State(admin): State<autoradio_admin::Context>, requ
 
 fn routes(status: StatusPages, metrics_page: &MetricsPage) -> Router {
     let handler = |page| match page {
-        Page::Index => get(web::index),
+        Page::Index => get(index),
         Page::IcecastIndex => get(pages::to_front_page),
-        Page::PlayerScript => get(web::player),
-        Page::PlayerFrame => get(web::frame),
+        Page::PlayerScript => get(autoradio_public::player_script),
+        Page::PlayerFrame => get(player_frame),
         Page::Status => get(pages::status_json),
         Page::IcecastStatus => get(pages::icecast_json),
         Page::Metrics => get(metrics).with_state(metrics_page.clone()),
@@ -109,6 +113,14 @@ async fn secure(request: Request, next: Next) -> Response {
         headers.entry(name).or_insert(HeaderValue::from_static(value));
     }
     response
+}
+
+async fn index(public: Extension<Public>, client: Extension<Client>, head: Extension<RequestHead>) -> Response {
+    public.page(&client, &head)
+}
+
+async fn player_frame(public: Extension<Public>, head: Extension<RequestHead>) -> Response {
+    public.player_frame(&head)
 }
 
 async fn metrics(State(page): State<MetricsPage>) -> Response {

@@ -1,6 +1,5 @@
 use std::time::Duration;
 
-use autoradio_icy::forwarded::Client;
 use axum::body::Body;
 use http_body_util::BodyExt;
 use tokio_util::sync::CancellationToken;

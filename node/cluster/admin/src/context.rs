@@ -20,6 +20,8 @@ pub struct Context {
     pub peers: Peers,
     /// The HTTP server, which holds this node's listeners and mount logs.
     pub http: autoradio_http::Context,
+    /// The etcd API, which writes backups.
+    pub etcd: autoradio_etcd::Context,
     /// The HTTPS certificate and its renewal.
     pub https: autoradio_https::Context,
     /// The listener history and the play log.

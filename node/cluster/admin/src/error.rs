@@ -6,8 +6,7 @@ use autoradio_store::ConsensusError;
 use tonic::{Code, Status};
 
 /// The status for a failed proposal or read.
-#[must_use]
-pub fn from_raft(error: &RaftError) -> Status {
+pub(super) fn from_raft(error: &RaftError) -> Status {
     if let Some(Refusal::Auth(refusal)) = error.refusal() {
         return from_auth(refusal);
     }

@@ -14,8 +14,7 @@ use super::{
 };
 
 /// The name that etcd gives an alarm.
-#[must_use]
-pub fn name(kind: AlarmKind) -> &'static str {
+pub(crate) fn name(kind: AlarmKind) -> &'static str {
     match kind {
         AlarmKind::NoSpace => "NOSPACE",
         AlarmKind::Corrupt => "CORRUPT",

@@ -2,6 +2,7 @@
 //!
 //! Read [`add_services`] and [`Context`] first. [`WatchHub`] delivers applied events to watches. [`gateway`] is the
 //! JSON gateway, [`v2`] the supported part of the v2 API, and [`backup`] reads and writes snapshot files.
+//! [`server`] accepts the connections.
 //!
 //! Each gRPC service has its own module. `convert` and `responses` translate between etcd's messages and the state
 //! machine's, and `error` maps errors to etcd's codes.
@@ -23,6 +24,7 @@ mod event;
 mod event_batches;
 pub mod gateway;
 mod health;
+mod health_page;
 mod kv;
 mod lease;
 mod limits;
@@ -36,6 +38,7 @@ mod reauthorise;
 mod require_leader;
 mod response_budget;
 mod responses;
+pub mod server;
 mod snapshot;
 mod subscribers;
 pub mod v2;
@@ -49,9 +52,9 @@ mod watch_server;
 mod watched_keys;
 mod watcher;
 
-pub use alarms::name as alarm_name;
 pub use call_metrics::{CallMetrics, count};
 pub use context::{Config, Context};
+pub use health_page::health_page;
 pub use limits::{CLUSTER_VERSION, SERVER_VERSION};
 pub use watch_hub::WatchHub;
 pub use watch_limits::WatchLimits;

@@ -1,12 +1,20 @@
-//! The simulated encoders and listeners of `autoradio-node demo`, which count the frames that a failover loses.
+//! `autoradio-node demo`: three nodes in one process, with encoders and listeners that count the frames that a failover
+//! loses.
 //!
-//! The daemon crate runs the demo's nodes. Start with [`encoder`], [`listener`] and [`tally`].
+//! The daemon crate provides the nodes ([`node::DemoNode`]). Start with [`run`], [`encoder`], [`listener`] and [`tally`].
 
+mod admin;
 pub mod audio_loop;
 pub mod encoder;
+mod error;
 pub mod listener;
+pub mod node;
+mod show;
 pub mod table;
 pub mod tally;
 
 #[cfg(test)]
 mod tests;
+
+pub use error::DemoError;
+pub use show::run;

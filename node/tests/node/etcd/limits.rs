@@ -1,4 +1,4 @@
-//! The client port's limits on gRPC requests. The connection limits are tested in `daemon/http`.
+//! The client port's limits on gRPC requests. The connection limits are tested in `autoradio_etcd::server`.
 
 use autoradio_cluster::peer::endpoint;
 use autoradio_proto::etcd::etcdserverpb::{

@@ -12,7 +12,6 @@ use tonic::Status;
 use crate::{
     Context,
     http::{self, Site},
-    rules::cover::Cover,
     songs::Songs,
 };
 
@@ -20,15 +19,6 @@ use crate::{
 #[derive(Clone)]
 pub struct Public {
     site: Arc<Site>,
-}
-
-/// The attributes with which `/player.html` starts its player.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PlayerDefaults {
-    /// The mount to play.
-    pub mount: MountName,
-    /// The URL of the mount's cover, if it has one.
-    pub cover: Option<String>,
 }
 
 impl Public {
@@ -67,16 +57,9 @@ impl Public {
         http::front_page(&self.site, client, head)
     }
 
-    /// The player's attributes for the mount `requested`, or for the main mount if none is requested. Returns `None` if
-    /// that mount is not listed.
+    /// The response to a request for `/player.html`.
     #[must_use]
-    pub fn player_defaults(&self, requested: Option<&str>) -> Option<PlayerDefaults> {
-        let snapshot = self.site.snapshot();
-        let (_, mount) = match requested {
-            Some(requested) => snapshot.stations.with_mount(requested)?,
-            None => snapshot.stations.main()?,
-        };
-        let cover = Cover::of_mount(&snapshot.view.catalog, mount);
-        Some(PlayerDefaults { mount: mount.clone(), cover: (cover != Cover::Default).then(|| cover.url("")) })
+    pub fn player_frame(&self, head: &RequestHead) -> Response {
+        http::player_frame(&self.site, head)
     }
 }

@@ -7,13 +7,13 @@ use super::{
 };
 
 /// Number of leading bytes needed to recognize a backup. They hold both of bbolt's meta pages at the largest page size.
-pub const HEADER_BYTES: usize = 128 << 10;
+pub(super) const HEADER_BYTES: usize = 128 << 10;
 
 /// The size that a backup has according to its first [`HEADER_BYTES`].
 ///
 /// # Errors
 /// [`FileError::NotASnapshot`] if the bytes are not the start of a backup.
-pub fn declared_bytes(header: &[u8]) -> Result<u64, FileError> {
+pub(super) fn declared_bytes(header: &[u8]) -> Result<u64, FileError> {
     if first_format::is_first_format(header) {
         return first_format::layout(header).map(|(_, _, bytes)| bytes as u64).ok_or(FileError::NotASnapshot);
     }

@@ -11,12 +11,13 @@ mod nightly;
 mod read;
 mod records;
 mod stream;
+mod upload;
 
 pub use file::{Backup, BackupChunk, Position};
-pub use header::{HEADER_BYTES, declared_bytes};
 pub use nightly::{FOLDER, run_nightly_backups};
 pub use read::{FileError, read};
 pub use stream::stream;
+pub use upload::Upload;
 
 /// The backup bucket for autoradio state that has no equivalent in etcd. Its only key is `OWN_KEY`.
 const OWN_BUCKET: &str = "autoradio";

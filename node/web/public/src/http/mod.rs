@@ -1,9 +1,10 @@
-//! The HTTP handlers of the public page and the now-playing API.
+//! The HTTP handlers of the public page, the web player and the now-playing API.
 
 mod covers;
 mod events;
 mod now_playing;
 mod page;
+mod player;
 mod site;
 
 use std::sync::Arc;
@@ -17,6 +18,8 @@ use axum::{
     routing::get,
 };
 pub(crate) use page::front_page;
+pub(crate) use player::player_frame;
+pub use player::player_script;
 use serde_json::json;
 pub(crate) use site::Site;
 

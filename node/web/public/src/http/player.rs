@@ -1,27 +1,28 @@
-//! Serves the home page, the embeddable player script, and the player's iframe page.
+//! Serves the embeddable player script, and the player's iframe page.
 
 use std::sync::LazyLock;
 
-use autoradio_icy::{forwarded::Client, head::RequestHead, xml::escaped};
-use autoradio_public::Public;
+use autoradio_icy::{head::RequestHead, xml::escaped};
 use axum::{
-    Extension,
     http::header,
     response::{Html, IntoResponse, Response},
 };
 use base64::Engine;
 use sha2::{Digest, Sha256};
 
-const FRAME: &str = include_str!("web/frame.html");
+use super::Site;
+use crate::rules::cover::Cover;
+
+const FRAME: &str = include_str!("../../web/player/frame.html");
 /// The start of the player's element in [`FRAME`]. The default attributes are inserted after it.
 const FRAME_PLAYER: &str = "<autoradio-player";
 /// The player script. It is wrapped in a block, so that it adds no global names to the embedding page.
 const PLAYER: &str = concat!(
     "\"use strict\";\n{\n",
-    include_str!("web/numbered.js"),
-    include_str!("web/video.js"),
-    include_str!("web/sound.js"),
-    include_str!("web/element.js"),
+    include_str!("../../web/player/numbered.js"),
+    include_str!("../../web/player/video.js"),
+    include_str!("../../web/player/sound.js"),
+    include_str!("../../web/player/element.js"),
     "}\n"
 );
 
@@ -42,24 +43,26 @@ fn hash_of(page: &str, element: &str) -> String {
     format!("'sha256-{}'", base64::engine::general_purpose::STANDARD.encode(Sha256::digest(text)))
 }
 
-pub(super) async fn index(
-    Extension(public): Extension<Public>,
-    Extension(client): Extension<Client>,
-    Extension(head): Extension<RequestHead>,
-) -> Response {
-    public.page(&client, &head)
-}
-
-pub(super) async fn frame(Extension(public): Extension<Public>, Extension(head): Extension<RequestHead>) -> Response {
-    let mut element = FRAME_PLAYER.to_owned();
-    if let Some(defaults) = public.player_defaults(head.parameter("mount").filter(|mount| !mount.is_empty())) {
-        element += &format!(" mount=\"{}\"", escaped(defaults.mount.as_str()));
-        element.extend(defaults.cover.map(|cover| format!(" cover=\"{}\"", escaped(&cover))));
+/// The iframe page, for the requested mount or else the main mount. The player gets no attributes if that mount is not
+/// listed.
+pub(crate) fn player_frame(site: &Site, head: &RequestHead) -> Response {
+    let (snapshot, mut element) = (site.snapshot(), FRAME_PLAYER.to_owned());
+    let station = match head.parameter("mount").filter(|mount| !mount.is_empty()) {
+        Some(requested) => snapshot.stations.with_mount(requested),
+        None => snapshot.stations.main(),
+    };
+    if let Some((_, mount)) = station {
+        element += &format!(" mount=\"{}\"", escaped(mount.as_str()));
+        let cover = Cover::of_mount(&snapshot.view.catalog, mount);
+        if cover != Cover::Default {
+            element += &format!(" cover=\"{}\"", escaped(&cover.url("")));
+        }
     }
     let page = FRAME.replacen(FRAME_PLAYER, &element, 1);
     ([(header::CONTENT_SECURITY_POLICY, FRAME_POLICY.as_str())], Html(page)).into_response()
 }
 
-pub(super) async fn player() -> impl IntoResponse {
+/// Serves the player script.
+pub async fn player_script() -> impl IntoResponse {
     ([(header::CONTENT_TYPE, "text/javascript; charset=utf-8"), (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")], PLAYER)
 }

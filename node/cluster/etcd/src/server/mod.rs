@@ -1,15 +1,19 @@
 //! Serves a router over HTTP/1.1 and HTTP/2 on TCP, TLS or Unix listeners, with connection and request limits.
+//!
+//! The client port and the admin socket use this server.
 
+mod etcdctl_authority;
 mod limits;
 mod overload;
 mod request_accounting;
 mod request_deadline;
+pub mod request_filter;
 mod request_limits;
 mod transport;
 mod unread_answers;
 
-pub(super) use limits::Limits;
-pub(super) use transport::{Encrypted, Listener};
+pub use limits::Limits;
+pub use transport::Listener;
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
@@ -27,22 +31,22 @@ use tokio::time::{sleep, timeout};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use self::{
+    etcdctl_authority::AuthorityRewriter,
     limits::{DRAIN, EVICTION_GRACE, HEAD_TIMEOUT, KEEP_ALIVE, OVERFLOW_MAX},
     request_accounting::ConnectionService,
     request_limits::RequestLimiter,
     transport::{RawConnection, ReadyConnection},
     unread_answers::UnreadTracker,
 };
-use super::etcdctl_authority::AuthorityRewriter;
 
 /// Serves `router` on one listening socket until `stop` is cancelled.
-pub(super) async fn serve(listener: &Listener, router: Router, limits: Limits, stop: CancellationToken) {
+pub async fn serve(listener: &Listener, router: Router, limits: Limits, stop: CancellationToken) {
     Port::new(router, limits, stop).serve(listener).await;
 }
 
 /// A router served on several listeners that share one set of limits. Cheap to clone.
 #[derive(Clone)]
-pub(super) struct Port {
+pub struct Port {
     inner: Arc<Inner>,
 }
 
@@ -59,7 +63,9 @@ struct Inner {
 }
 
 impl Port {
-    pub(super) fn new(router: Router, limits: Limits, stop: CancellationToken) -> Self {
+    /// Creates a port that serves `router` until `stop` is cancelled.
+    #[must_use]
+    pub fn new(router: Router, limits: Limits, stop: CancellationToken) -> Self {
         let mut http = Builder::new(TokioExecutor::new());
         http.http1().timer(TokioTimer::new()).header_read_timeout(HEAD_TIMEOUT);
         http.http2()
@@ -81,7 +87,7 @@ impl Port {
     }
 
     /// Accepts connections until the node stops, then gives requests in flight a short grace period.
-    pub(super) async fn serve(&self, listener: &Listener) {
+    pub async fn serve(&self, listener: &Listener) {
         let (connections, stop) = (TaskTracker::new(), self.inner.stop.clone());
         let mut accepting = AcceptErrorHandler::new("etcd's clients and radioctl");
         while let Some(accepted) = stop.run_until_cancelled(listener.accept()).await {

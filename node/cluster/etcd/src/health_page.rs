@@ -1,7 +1,6 @@
 //! etcd's `/health`. It checks that a linearizable read succeeds. With `?serializable=true` it checks only this node.
 
 use autoradio_cluster::raft::RaftError;
-use autoradio_etcd::alarm_name;
 use axum::{
     Json,
     extract::{RawQuery, State},
@@ -10,7 +9,7 @@ use axum::{
 };
 use serde_json::json;
 
-use crate::context::Context;
+use crate::{Context, alarms::name as alarm_name};
 
 /// The query parameters of `/health`.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -29,7 +28,8 @@ impl HealthQuery {
     }
 }
 
-pub(super) async fn health(State(context): State<Context>, RawQuery(query): RawQuery) -> Response {
+/// Serves `/health`.
+pub async fn health_page(State(context): State<Context>, RawQuery(query): RawQuery) -> Response {
     let params = HealthQuery::of(&query.unwrap_or_default());
     let reason = reason(&context, &params).await;
     let (code, healthy) = if reason.is_empty() {

@@ -10,25 +10,25 @@ use autoradio_cluster::view::ViewHandle;
 use axum::{
     extract::{Request, State},
     http::{
-        HeaderMap, Method, StatusCode, Version,
+        HeaderMap, Method, StatusCode, Uri, Version,
         header::{ACCEPT_LANGUAGE, CONTENT_TYPE, HOST, ORIGIN, USER_AGENT},
     },
     middleware::Next,
     response::{IntoResponse, Response},
 };
 
-use super::http::Encrypted;
+use super::transport::Encrypted;
 
 /// gRPC's content type (<https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md>).
 const GRPC: &str = "application/grpc";
 
 /// The host names and addresses of this node. A name with a dot also covers its subdomains.
 #[derive(Clone)]
-pub(super) struct Names {
+pub struct Names {
     /// The node's own names.
-    pub(super) own: Arc<[String]>,
+    pub own: Arc<[String]>,
     /// Provides the cluster's domain.
-    pub(super) view: ViewHandle,
+    pub view: ViewHandle,
 }
 
 /// Why a request was rejected.
@@ -61,7 +61,7 @@ impl Rejection {
 }
 
 /// Middleware for the whole port that rejects requests made on behalf of a web page.
-pub(super) async fn refuse_pages(State(names): State<Names>, request: Request, next: Next) -> Response {
+pub async fn refuse_pages(State(names): State<Names>, request: Request, next: Next) -> Response {
     let encrypted = request.extensions().get::<Encrypted>().is_some();
     let info =
         RequestInfo { method: request.method(), version: request.version(), headers: request.headers(), encrypted };
@@ -72,11 +72,21 @@ pub(super) async fn refuse_pages(State(names): State<Names>, request: Request, n
 }
 
 /// Middleware for the gRPC services that rejects other protocols.
-pub(super) async fn only_grpc(request: Request, next: Next) -> Response {
+pub async fn only_grpc(request: Request, next: Next) -> Response {
     if request.version() == Version::HTTP_2 && is_grpc(request.headers()) {
         return next.run(request).await;
     }
     Rejection::NoGrpc.to_response(request.headers())
+}
+
+/// Rejects a request for an unknown path. tonic's default fallback would respond with status 200.
+pub async fn unknown(uri: Uri, headers: HeaderMap) -> Response {
+    if is_grpc(&headers) {
+        let service = uri.path().trim_start_matches('/').split('/').next().unwrap_or_default();
+        let status = tonic::Status::unimplemented(format!("unknown service {service}"));
+        return status.into_http::<axum::body::Body>();
+    }
+    (StatusCode::NOT_FOUND, "404 page not found\n").into_response()
 }
 
 /// Whether the content type is gRPC. `application/grpc-web` does not count: it is a different protocol, which browsers

@@ -1,9 +1,4 @@
-//! `autoradio-node demo`: three nodes in one process, with encoders and listeners that measure a failover.
-
-mod show;
-mod stage;
-
-pub use show::run;
+//! The demo's errors.
 
 /// Why the demo failed.
 #[derive(Debug, thiserror::Error)]
@@ -40,7 +35,7 @@ pub enum DemoError {
 
 impl DemoError {
     #[allow(clippy::needless_pass_by_value, reason = "for map_err")]
-    fn refused(status: tonic::Status) -> Self {
+    pub(crate) fn refused(status: tonic::Status) -> Self {
         Self::Admin(status.message().to_owned())
     }
 }

@@ -2,12 +2,16 @@
 
 use std::time::Duration;
 
-use autoradio_etcd::backup::{self, FileError, HEADER_BYTES};
 use autoradio_proto::keep::Piece;
 use autoradio_runtime::input::size;
 use bytes::Bytes;
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
+
+use super::{
+    FileError,
+    header::{HEADER_BYTES, declared_bytes},
+};
 
 /// How long a client may take to send one chunk.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
@@ -16,7 +20,7 @@ const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 const BACKUP_BYTES_MAX: u64 = 4 << 30;
 
 /// An upload with a valid backup header.
-pub(super) struct Upload {
+pub struct Upload {
     chunks: Streaming<Piece>,
     file: Vec<u8>,
     declared_bytes: u64,
@@ -24,20 +28,26 @@ pub(super) struct Upload {
 
 impl Upload {
     /// Receives and checks the header.
-    pub(super) async fn begin(mut chunks: Streaming<Piece>) -> Result<Self, Status> {
+    ///
+    /// # Errors
+    /// The upload stalled, or the file is not a backup or is too large.
+    pub async fn begin(mut chunks: Streaming<Piece>) -> Result<Self, Status> {
         let mut file = Vec::new();
         while file.len() < HEADER_BYTES
             && let Some(data) = next(&mut chunks).await?
         {
             file.extend_from_slice(&data);
         }
-        let declared_bytes = backup::declared_bytes(&file).map_err(|error| invalid(&error))?;
+        let declared_bytes = declared_bytes(&file).map_err(|error| invalid(&error))?;
         check_size(declared_bytes)?;
         Ok(Self { chunks, file, declared_bytes })
     }
 
     /// Receives the rest of the upload, and returns the whole file.
-    pub(super) async fn finish(mut self) -> Result<Vec<u8>, Status> {
+    ///
+    /// # Errors
+    /// The upload stalled, exceeds its declared size, or does not fit into memory.
+    pub async fn finish(mut self) -> Result<Vec<u8>, Status> {
         let no_memory = |_| {
             Status::resource_exhausted(
                 "the backup does not fit into this node's memory; raise the daemon's memory limit, or restore on a larger machine",

@@ -5,7 +5,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 
-use super::{super::request_filter::is_grpc, request_limits::Overload};
+use super::{request_filter::is_grpc, request_limits::Overload};
 
 /// Returns 503, or `ResourceExhausted` for gRPC. An evicted gRPC connection gets `Unavailable`, so the client retries
 /// at once.

@@ -15,7 +15,7 @@ use tokio::{
 use super::limits::TCP_USER_TIMEOUT;
 
 /// A listening socket.
-pub(in crate::daemon) enum Listener {
+pub enum Listener {
     /// Plain TCP.
     Tcp(TcpListener),
     /// TLS over TCP.
@@ -37,7 +37,7 @@ pub(super) enum RawConnection {
 
 /// Request extension that marks a request received over TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::daemon) struct Encrypted;
+pub(super) struct Encrypted;
 
 /// A connection that is ready for HTTP, with the caller's identity.
 pub(super) struct ReadyConnection {

@@ -6,13 +6,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_demo::{
-    audio_loop::{AudioFormat, AudioLoop},
-    encoder::{Encoder, Progress},
-    listener::{ListenerStats, listen},
-    table::{Kill, Table},
-    tally::Tally,
-};
 use autoradio_machine::MountName;
 use autoradio_runtime::open_files::{self, ConnectionLimits, DEFAULT_MAX_CLIENTS};
 use autoradio_text::sanitize;
@@ -23,11 +16,15 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{
-    DemoError,
-    stage::{DemoNode, NODES, check_ports, http_address},
+use crate::{
+    DemoError, admin,
+    audio_loop::{AudioFormat, AudioLoop},
+    encoder::{Encoder, Progress},
+    listener::{ListenerStats, listen},
+    node::{DemoNode, NODES, check_ports, http_address},
+    table::{Kill, Table},
+    tally::Tally,
 };
-use crate::daemon::Start;
 
 /// How often the table is redrawn and the origin is checked.
 const TICK: Duration = Duration::from_millis(100);
@@ -49,12 +46,12 @@ const MOUNTS: [(&str, AudioFormat); 2] = [("/demo.mp3", AudioFormat::Mp3), ("/de
 ///
 /// # Errors
 /// [`DemoError`].
-pub async fn run(seconds: Option<u64>) -> Result<(), DemoError> {
+pub async fn run<N: DemoNode>(seconds: Option<u64>) -> Result<(), DemoError> {
     // Try to raise the open-file limit. The demo also works if the system grants less.
     open_files::raise(NODES as u64 * ConnectionLimits::files_wanted(DEFAULT_MAX_CLIENTS));
     let dir = tempfile::tempdir().map_err(DemoError::Folder)?;
     check_ports().await?;
-    let mut demo = Demo::open(dir.path()).await?;
+    let mut demo = Demo::<N>::open(dir.path()).await?;
     let result = demo.play(seconds.map(Duration::from_secs)).await;
     let sum = demo.table().summary(demo.deaths);
     demo.close().await;
@@ -62,8 +59,8 @@ pub async fn run(seconds: Option<u64>) -> Result<(), DemoError> {
     result
 }
 
-struct Demo {
-    members: Vec<DemoNode>,
+struct Demo<N> {
+    members: Vec<N>,
     /// The encoder and listener tasks. Dropping the set aborts them.
     tasks: JoinSet<()>,
     stats: Vec<(MountName, ListenerStats)>,
@@ -77,16 +74,10 @@ struct Demo {
     console_link: String,
 }
 
-impl Demo {
+impl<N: DemoNode> Demo<N> {
     async fn open(dir: &std::path::Path) -> Result<Self, DemoError> {
-        let mut members: Vec<DemoNode> = (0..NODES).map(|index| DemoNode::new(index, dir)).collect();
-        let first = members.first().map(DemoNode::peer_url).unwrap_or_default();
-        for (index, member) in members.iter_mut().enumerate() {
-            let start = if index == 0 { Start::Init } else { Start::Join(first.clone()) };
-            member.start(start).await?;
-        }
         let mut demo = Self {
-            members,
+            members: (0..NODES).map(|index| N::new(index, dir)).collect(),
             tasks: JoinSet::new(),
             stats: Vec::new(),
             kills: Vec::new(),
@@ -95,19 +86,19 @@ impl Demo {
             note: None,
             console_link: String::new(),
         };
+        demo.start_nodes().await?;
         for (mount, form) in MOUNTS {
             let name = MountName::parse(mount).map_err(|reason| DemoError::Admin(reason.into()))?;
             demo.put_on_air(name, AudioLoop::new(form)).await?;
         }
         if let Some(node) = demo.running_node() {
-            demo.console_link = node.console_link().await?;
+            demo.console_link = admin::console_link(node).await?;
         }
         Ok(demo)
     }
 
     async fn put_on_air(&mut self, name: MountName, sound: AudioLoop) -> Result<(), DemoError> {
-        let Some(member) = self.members.first() else { return Ok(()) };
-        let login = member.create_mount(&name).await?;
+        let login = admin::create_mount(0, &name).await?;
         let others = || (0..NODES).filter(|index| *index != LISTENERS_NODE).map(http_address);
         let nodes = others().chain([http_address(LISTENERS_NODE)]).collect();
         let listener_nodes = [http_address(LISTENERS_NODE)].into_iter().chain(others()).collect();
@@ -149,7 +140,7 @@ impl Demo {
                     self.kill_origin();
                 } else if !restarted && began.elapsed() >= limit / 3 * 2 {
                     restarted = true;
-                    self.restart().await?;
+                    self.start_nodes().await?;
                 }
             }
             let key = match &mut keys {
@@ -164,7 +155,7 @@ impl Demo {
                     self.kill_origin();
                     Ok(())
                 }
-                Some('r') => self.restart().await,
+                Some('r') => self.start_nodes().await,
                 Some('d') => self.drain().await,
                 Some('c') => self.renew_console_link().await,
                 Some('q') => break,
@@ -182,19 +173,19 @@ impl Demo {
 
     async fn renew_console_link(&mut self) -> Result<(), DemoError> {
         let Some(node) = self.running_node() else { return Err(no_majority()) };
-        let link = timeout(COMMAND_TIMEOUT, node.console_link()).await.map_err(|_| no_majority())??;
+        let link = timeout(COMMAND_TIMEOUT, admin::console_link(node)).await.map_err(|_| no_majority())??;
         self.console_link = link;
         Ok(())
     }
 
-    /// Any running node, preferably the listeners' node.
-    fn running_node(&self) -> Option<&DemoNode> {
-        self.members.iter().rev().find(|member| member.context().is_some())
+    /// The index of any running node, preferably the listeners' node.
+    fn running_node(&self) -> Option<usize> {
+        self.members.iter().rposition(|member| member.view().is_some())
     }
 
     /// The index of the mount's origin node, as seen by a running node.
     fn origin(&self, mount: &MountName) -> Option<usize> {
-        let view = self.running_node()?.context()?.view.now();
+        let view = self.members.get(self.running_node()?)?.view()?;
         let claim = view.catalog.origins.get(mount)?;
         let name = &view.catalog.members.get(&claim.origin.node)?.name;
         self.members.iter().position(|member| member.name() == name)
@@ -203,7 +194,7 @@ impl Demo {
     fn kill_origin(&mut self) {
         let Some(origin) = self.stats.first().and_then(|(mount, _)| self.origin(mount)) else { return };
         let before = self.stats.iter().map(|(mount, stats)| (mount.to_string(), stats.counts().0)).collect();
-        let Some(member) = self.members.get_mut(origin).filter(|member| member.context().is_some()) else { return };
+        let Some(member) = self.members.get_mut(origin).filter(|member| member.view().is_some()) else { return };
         member.kill();
         self.deaths += 1;
         let kill = Kill { node: member.name().to_owned(), gap: None, before };
@@ -216,7 +207,7 @@ impl Demo {
     /// Records the failover time of each pending kill once the mount's origin is a running node again.
     fn measure_gaps(&mut self) {
         let holder = self.stats.first().and_then(|(mount, _)| self.origin(mount));
-        let lives = holder.and_then(|index| self.members.get(index)).is_some_and(|member| member.context().is_some());
+        let lives = holder.and_then(|index| self.members.get(index)).is_some_and(|member| member.view().is_some());
         if lives {
             for (kill, at) in self.kills.iter_mut().filter(|(kill, _)| kill.gap.is_none()) {
                 kill.gap = Some(at.elapsed());
@@ -224,9 +215,9 @@ impl Demo {
         }
     }
 
-    async fn restart(&mut self) -> Result<(), DemoError> {
+    async fn start_nodes(&mut self) -> Result<(), DemoError> {
         for member in &mut self.members {
-            member.start(Start::Existing).await?;
+            member.start().await?;
         }
         Ok(())
     }
@@ -237,7 +228,7 @@ impl Demo {
         let drains = self.drained.is_none();
         let Some(index) = self.drained.or_else(origin) else { return Ok(()) };
         let (Some(asked), Some(member)) = (self.running_node(), self.members.get(index)) else { return Ok(()) };
-        let done = timeout(COMMAND_TIMEOUT, asked.set_drained(member.name(), drains)).await;
+        let done = timeout(COMMAND_TIMEOUT, admin::set_drained(asked, member.name(), drains)).await;
         done.map_err(|_| no_majority())??;
         self.drained = drains.then_some(index);
         Ok(())
@@ -246,10 +237,9 @@ impl Demo {
     fn table(&self) -> Table {
         let mut table = Table::default();
         for (index, member) in self.members.iter().enumerate() {
-            let state = match member.context() {
+            let state = match member.view() {
                 None => "dead (press r to restart)".to_owned(),
-                Some(context) => {
-                    let view = context.view.now();
+                Some(view) => {
                     let role = if view.leader == Some(view.me) { "leader" } else { "running" };
                     let drained = if self.drained == Some(index) { ", drained" } else { "" };
                     let has_listener = self.stats.iter().any(|(_, stats)| stats.node() == Some(http_address(index)));
@@ -260,7 +250,7 @@ impl Demo {
             table.nodes.push((member.name().to_owned(), state));
         }
         for (mount, stats) in &self.stats {
-            let origin = self.origin(mount).and_then(|index| self.members.get(index)).filter(|s| s.context().is_some());
+            let origin = self.origin(mount).and_then(|index| self.members.get(index)).filter(|s| s.view().is_some());
             let (counts, connections) = stats.counts();
             table.mounts.push((mount.to_string(), origin.map(|member| member.name().to_owned()), counts, connections));
         }

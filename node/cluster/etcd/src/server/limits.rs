@@ -4,27 +4,27 @@ use std::time::Duration;
 
 /// The limits of one port. Tests use smaller ones.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::daemon) struct Limits {
+pub struct Limits {
     /// Maximum number of concurrent connections, over all listening sockets.
-    pub(in crate::daemon) connections: usize,
+    pub(super) connections: usize,
     /// Concurrent connections from one IPv4 address or one IPv6 site prefix.
-    pub(in crate::daemon) connections_per_address: usize,
+    pub(super) connections_per_address: usize,
     /// Concurrent streams on one HTTP/2 connection. Further requests wait in the client.
-    pub(in crate::daemon) streams: u32,
+    pub(super) streams: u32,
     /// Requests in flight, over all connections.
-    pub(in crate::daemon) requests: usize,
+    pub(super) requests: usize,
     /// Total body bytes of the requests in flight. Client-streaming requests are not counted.
-    pub(in crate::daemon) request_bytes: usize,
+    pub(super) request_bytes: usize,
     /// Timeout for a connection's first byte and its TLS handshake.
-    pub(in crate::daemon) handshake_timeout: Duration,
+    pub(super) handshake_timeout: Duration,
     /// Timeout for receiving a complete request. It does not apply to client-streaming requests.
-    pub(in crate::daemon) request_timeout: Duration,
+    pub(super) request_timeout: Duration,
     /// How long a response chunk may stay unread.
-    pub(in crate::daemon) unread_timeout: Duration,
+    pub(super) unread_timeout: Duration,
     /// A connection without a request is closed after this time.
-    pub(in crate::daemon) idle: Duration,
+    pub(super) idle: Duration,
     /// Lifetime of an overflow connection, which is accepted when all regular slots are taken.
-    pub(in crate::daemon) overflow_lifetime: Duration,
+    pub(super) overflow_lifetime: Duration,
 }
 
 impl Limits {
@@ -39,7 +39,7 @@ impl Limits {
     /// - 60 s per unread chunk: the time to read the 400 kB that may be in transit, at 50 kbit/s.
     /// - 10 min idle: twice the usual proxy timeout. Client libraries reconnect transparently.
     /// - 10 s per overflow connection: a write without a majority fails after 5 s.
-    pub(in crate::daemon) const DEFAULT: Self = Self {
+    pub(super) const DEFAULT: Self = Self {
         connections: 2_048,
         connections_per_address: 1_024,
         streams: 1_024,
@@ -53,7 +53,8 @@ impl Limits {
     };
 
     /// The default limits with a different number of connections.
-    pub(in crate::daemon) fn with_connections(connections: usize) -> Self {
+    #[must_use]
+    pub fn with_connections(connections: usize) -> Self {
         Self { connections, connections_per_address: connections.div_ceil(2), ..Self::DEFAULT }
     }
 }

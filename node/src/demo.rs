@@ -1,0 +1,148 @@
+//! The nodes of `autoradio-node demo`: each in a runtime of its own, so that it can be killed like a process.
+
+use std::{
+    path::Path,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use autoradio_demo::{
+    DemoError,
+    node::{DemoNode, address, http_address},
+};
+use autoradio_machine::Settings;
+use autoradio_placement::ClusterView;
+use autoradio_runtime::open_files::ConnectionLimits;
+use tokio::{
+    runtime::Runtime,
+    time::{sleep, timeout},
+};
+
+use crate::{
+    config::{ClusterState, Config, ProgramMode, StorageConfig},
+    daemon::{Node, Start},
+};
+
+/// Timeout for starting a node, including the wait for a killed node's files to be released.
+const START_TIMEOUT: Duration = Duration::from_secs(20);
+/// Delay between start attempts.
+const START_EVERY: Duration = Duration::from_millis(250);
+
+/// A demo node, running or killed.
+pub(crate) struct InProcessNode {
+    config: Config,
+    next_start: Start,
+    running: Option<RunningNode>,
+}
+
+struct RunningNode {
+    runtime: Runtime,
+    node: Node,
+}
+
+/// Kills the node. Simply dropping its runtime would block, which is not allowed inside an async task.
+impl Drop for InProcessNode {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+impl DemoNode for InProcessNode {
+    fn new(index: usize, dir: &Path) -> Self {
+        let (client, peer) = (address(index, 1), address(index, 2));
+        let config = Config {
+            name: format!("node{}", index + 1),
+            data_dir: dir.join(format!("node{}", index + 1)),
+            given: Settings::new(),
+            peer_listen: vec![peer],
+            client_listen: vec![client],
+            peer_urls: vec![format!("http://{peer}")],
+            client_urls: vec![format!("http://{client}")],
+            initial_cluster: Vec::new(),
+            initial_cluster_state: ClusterState::New,
+            initial_cluster_token: "autoradio-demo".into(),
+            auth_token_ttl: Duration::from_secs(300),
+            https: Default::default(),
+            http_listen: vec![http_address(index)],
+            dns_rate_limit_per_s: autoradio_dns::DEFAULT_RATE_PER_S,
+            rtmp_listen: Vec::new(),
+            dns_listen: Vec::new(),
+            icecast: ProgramMode::Off,
+            liquidsoap: ProgramMode::Off,
+            icecast_proxy: true,
+            icecast_listen: address(index, 3),
+            admin_socket: None,
+            public_ips: vec![[127, 0, 0, 1].into()],
+            max_clients: 1_000,
+            trusted_proxies: vec![],
+            places: ConnectionLimits::default(),
+            bwlimit_mbit_per_s: 100,
+            buffer_memory_mib: 512,
+            detected: Default::default(),
+            heartbeat: autoradio_store::Options::HEARTBEAT,
+            election: autoradio_store::Options::ELECTION,
+            level: autoradio_machine::Level::LATEST,
+            keeping: StorageConfig::default(),
+            reporting: Default::default(),
+            client_tls: Default::default(),
+        };
+        let next_start = if index == 0 { Start::Init } else { Start::Join(format!("http://{}", address(0, 2))) };
+        Self { config, next_start, running: None }
+    }
+
+    fn name(&self) -> &str {
+        &self.config.name
+    }
+
+    fn view(&self) -> Option<Arc<ClusterView>> {
+        self.running.as_ref().map(|running| running.node.context().view.now())
+    }
+
+    /// Retries for a while, because a killed node releases its files and ports with a delay.
+    async fn start(&mut self) -> Result<(), DemoError> {
+        if self.running.is_some() {
+            return Ok(());
+        }
+        let began = Instant::now();
+        loop {
+            let runtime = tokio::runtime::Builder::new_multi_thread()
+                .worker_threads(2)
+                .thread_name(&self.config.name)
+                .enable_all()
+                .build()
+                .map_err(DemoError::Runtime)?;
+            let starting = runtime.spawn(Node::start_as(self.config.clone(), self.next_start.clone()));
+            let reason = match timeout(START_TIMEOUT, starting).await {
+                Ok(Ok(Ok(node))) => {
+                    self.running = Some(RunningNode { runtime, node });
+                    self.next_start = Start::Existing;
+                    return Ok(());
+                }
+                Ok(Ok(Err(error))) => error.to_string(),
+                Ok(Err(error)) => error.to_string(),
+                Err(_) => "timed out".to_owned(),
+            };
+            runtime.shutdown_background();
+            if began.elapsed() >= START_TIMEOUT {
+                return Err(DemoError::Start { node: self.config.name.clone(), reason });
+            }
+            sleep(START_EVERY).await;
+        }
+    }
+
+    fn kill(&mut self) {
+        if let Some(RunningNode { runtime, node }) = self.running.take() {
+            runtime.shutdown_background();
+            drop(node);
+        }
+    }
+
+    async fn stop(&mut self) {
+        if let Some(RunningNode { runtime, node }) = self.running.take() {
+            if let Err(error) = runtime.spawn(node.stop()).await {
+                tracing::warn!(%error, "a node of the demo did not stop cleanly");
+            }
+            runtime.shutdown_background();
+        }
+    }
+}

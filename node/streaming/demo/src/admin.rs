@@ -1,0 +1,56 @@
+//! The demo's calls to the administration API of the node with a given index.
+
+use std::time::{Duration, Instant};
+
+use autoradio_machine::MountName;
+use autoradio_proto::admin::{
+    CreateConsoleLinkRequest, CreateMountRequest, SetDrainedRequest, admin_client::AdminClient,
+    logins_client::LoginsClient,
+};
+use tokio::time::sleep;
+use tonic::{
+    Code,
+    transport::{Channel, Endpoint},
+};
+
+use crate::{DemoError, node::address};
+
+/// How long a new cluster may take to support logins.
+const LOGINS_TIMEOUT: Duration = Duration::from_secs(20);
+const LOGINS_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Creates a mount through a node, as radioctl does. Returns the source's user name and password.
+pub(crate) async fn create_mount(index: usize, name: &MountName) -> Result<(String, String), DemoError> {
+    let mut admin = AdminClient::new(channel(index).await?);
+    let request = CreateMountRequest { name: name.to_string(), ..CreateMountRequest::default() };
+    let reply = admin.create_mount(request).await.map_err(DemoError::refused)?.into_inner();
+    let mount = reply.mount.ok_or_else(|| DemoError::Admin("the response has no mount".into()))?;
+    Ok((mount.username, reply.password))
+}
+
+/// Drains a node, or puts it back into service.
+pub(crate) async fn set_drained(index: usize, node: &str, drained: bool) -> Result<(), DemoError> {
+    let request = SetDrainedRequest { node: node.to_owned(), drained };
+    AdminClient::new(channel(index).await?).set_drained(request).await.map_err(DemoError::refused)?;
+    Ok(())
+}
+
+/// Creates a link that logs in to a node's console once. Waits until the new cluster supports logins.
+pub(crate) async fn console_link(index: usize) -> Result<String, DemoError> {
+    let (mut logins, began) = (LoginsClient::new(channel(index).await?), Instant::now());
+    loop {
+        match logins.create_console_link(CreateConsoleLinkRequest {}).await {
+            Err(status) if status.code() == Code::FailedPrecondition && began.elapsed() < LOGINS_TIMEOUT => {
+                sleep(LOGINS_POLL_INTERVAL).await;
+            }
+            result => return result.map(|reply| reply.into_inner().url).map_err(DemoError::refused),
+        }
+    }
+}
+
+async fn channel(index: usize) -> Result<Channel, DemoError> {
+    let url = format!("http://{}", address(index, 1));
+    let endpoint = Endpoint::from_shared(url).map_err(|e| DemoError::Admin(e.to_string()))?;
+    let endpoint = endpoint.connect_timeout(Duration::from_secs(2)).timeout(Duration::from_secs(10));
+    endpoint.connect().await.map_err(|e| DemoError::Admin(e.to_string()))
+}

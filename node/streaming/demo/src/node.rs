@@ -1,0 +1,58 @@
+//! What the demo needs from its nodes, and the ports that they use.
+
+use std::{net::SocketAddr, path::Path, sync::Arc};
+
+use autoradio_placement::ClusterView;
+use autoradio_runtime::port_owner;
+
+use crate::DemoError;
+
+/// The first port that the demo uses. Each node has a block of ten ports.
+const FIRST_PORT: u16 = 8_700;
+/// Ports used per node: HTTP, clients and peers.
+const PORTS: u16 = 3;
+pub(crate) const NODES: usize = 3;
+
+/// A node of the demo, running or killed. The daemon crate implements this trait.
+pub trait DemoNode {
+    /// Prepares the node with this index, with its data below `dir`.
+    fn new(index: usize, dir: &Path) -> Self;
+
+    /// The node's name.
+    fn name(&self) -> &str;
+
+    /// The node's view of the cluster, if the node is running.
+    fn view(&self) -> Option<Arc<ClusterView>>;
+
+    /// Starts the node, unless it is running. At their first start, node 0 creates the cluster and the others join it.
+    fn start(&mut self) -> impl Future<Output = Result<(), DemoError>>;
+
+    /// Stops the node abruptly, like `kill -9`: all its tasks stop and no peer is notified.
+    fn kill(&mut self);
+
+    /// Stops the node gracefully.
+    fn stop(&mut self) -> impl Future<Output = ()>;
+}
+
+/// The address of a node's HTTP server.
+#[must_use]
+pub fn http_address(index: usize) -> SocketAddr {
+    address(index, 0)
+}
+
+/// The address of one of a node's ports: 0 for HTTP, 1 for clients, 2 for peers.
+#[must_use]
+pub fn address(index: usize, offset: u16) -> SocketAddr {
+    let index = u16::try_from(index).unwrap_or_default();
+    ([127, 0, 0, 1], FIRST_PORT + index * 10 + offset).into()
+}
+
+/// Checks all ports before anything starts, because another demo may be using them.
+pub(crate) async fn check_ports() -> Result<(), DemoError> {
+    for addr in (0..NODES).flat_map(|index| (0..PORTS).map(move |offset| address(index, offset))) {
+        if let Err(error) = std::net::TcpListener::bind(addr) {
+            return Err(DemoError::Port { addr, reason: port_owner::explain(addr, error).await });
+        }
+    }
+    Ok(())
+}
