@@ -2,13 +2,10 @@
 
 use autoradio_cluster::{
     peer::{Envelope, Reachability},
-    trust::{EXPORTER_BYTES, EXPORTER_LABEL, JoinClaim, JoinToken, JoinVerifier, KeyProof, key_hash, now_ms, sign_key},
+    trust::{EXPORTER_BYTES, EXPORTER_LABEL, JoinClaim, JoinToken, JoinVerifier, KeyProof, key_hash, sign_key},
 };
-use autoradio_machine::{Command, MemberAdd, TrustCommand};
-use autoradio_node::{
-    config::Config,
-    daemon::{Node, Start},
-};
+use autoradio_machine::{Command, MemberAdd};
+use autoradio_node::{config::Config, daemon::Node};
 use autoradio_proto::peer::{
     CertifyRequest, HandOverRequest, JoinRequest, ReadIndexRequest, join_client::JoinClient, peer_client::PeerClient,
 };
@@ -21,7 +18,7 @@ use tonic::{
     transport::{Channel, Endpoint, Uri},
 };
 
-use crate::support::{config, eventually};
+use crate::{support::eventually, trust};
 
 /// Performs a TLS handshake without a client certificate.
 async fn handshake(at: &Config, token: &JoinToken) -> std::io::Result<TlsStream<TcpStream>> {
@@ -47,17 +44,8 @@ async fn connect(at: &Config, token: &JoinToken) -> (Channel, [u8; EXPORTER_BYTE
 }
 
 async fn first(dir: &std::path::Path) -> (Config, Node, JoinToken) {
-    let mut config = config(dir, "n0");
-    config.peer_urls[0] = config.peer_urls[0].replace("http://", "https://");
-    let node = Node::start_as(config.clone(), Start::Init).await.expect("the node starts");
-    let raft = &node.context().raft;
-    eventually("it can be written to", async || raft.barrier().await.ok()).await;
-    let ca = node.context().peers.keyring().credentials().expect("it has a certificate");
-    let token = JoinToken::create(ca.ca()).expect("tokens can be made");
-    let (now_ms, verify_key) = (now_ms(), token.verify_key());
-    let ends_ms = now_ms + 60_000;
-    let create = TrustCommand::TokenCreate { id: token.id(), verify_key, learner: false, now_ms, ends_ms };
-    raft.propose(Command::Trust(create)).await.expect("the token is made");
+    let (config, node) = trust::first(dir).await;
+    let token = trust::token(node.context(), 60_000).await;
     (config, node, token)
 }
 

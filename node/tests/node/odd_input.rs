@@ -11,16 +11,16 @@ use std::{
         process::{CommandExt, ExitStatusExt},
     },
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     thread::sleep,
     time::{Duration, Instant},
 };
 
+use autoradio_launcher::{Process, wait_until};
 use tempfile::{NamedTempFile, TempDir};
 
-use crate::process::wait;
+use crate::support::NODE;
 
-const NODE: &str = env!("CARGO_BIN_EXE_autoradio-node");
 const NOT_UTF_8: &[u8] = b"a\xff";
 /// Invalid UTF-8, nothing, characters of several bytes at every offset, and the largest numbers, durations and times.
 const VALUES: [&[u8]; 7] = [
@@ -51,25 +51,25 @@ fn values() -> impl Iterator<Item = &'static OsStr> {
 }
 
 /// A running program. Dropping it kills the process.
-struct Process {
-    child: Child,
+struct Run {
+    process: Process,
     output: NamedTempFile,
     description: String,
 }
 
-impl Process {
+impl Run {
     fn start(command: &mut Command) -> Self {
         let output = NamedTempFile::new().expect("a file can be made");
         let stream = || File::options().append(true).open(&output).expect("the file exists");
-        let child = command.stdin(Stdio::null()).stdout(stream()).stderr(stream()).spawn().expect("it starts");
-        Self { child, output, description: format!("{command:?}") }
+        let process = Process::spawn(command.stdin(Stdio::null()).stdout(stream()).stderr(stream()));
+        Self { process, output, description: format!("{command:?}") }
     }
 
     /// Waits until the program ends, has started a node, or has run for `time`. Returns its output.
     fn check(&mut self, time: Duration) -> String {
         let deadline = Instant::now() + time;
         loop {
-            let status = self.child.try_wait().expect("it is our child");
+            let status = self.process.status();
             let text = String::from_utf8_lossy(&fs::read(&self.output).expect("the file exists")).into_owned();
             let has_crashed = status.is_some_and(|it| it.signal().is_some() || it.code() == Some(101));
             assert!(!has_crashed && !text.contains("panicked"), "{}: {status:?}\n{text}", self.description);
@@ -78,13 +78,6 @@ impl Process {
             }
             sleep(Duration::from_millis(2));
         }
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _gone = self.child.kill();
-        let _gone = self.child.wait();
     }
 }
 
@@ -112,8 +105,8 @@ impl Folder {
         command
     }
 
-    fn start_node(&self, subcommand: &str) -> Process {
-        let mut node = Process::start(&mut self.node(&[subcommand], ""));
+    fn start_node(&self, subcommand: &str) -> Run {
+        let mut node = Run::start(&mut self.node(&[subcommand], ""));
         let text = node.check(START_TIMEOUT);
         assert!(text.contains(STARTED), "{text}");
         node
@@ -129,7 +122,7 @@ fn radioctl() -> PathBuf {
 }
 
 fn run(command: &mut Command, time: Duration) -> String {
-    Process::start(command).check(time)
+    Run::start(command).check(time)
 }
 
 /// Whether the calling test runs in its own network namespace. If not, this function runs it again in one.
@@ -268,14 +261,16 @@ fn init_of_a_running_daemon_and_the_demo_survive_odd_arguments() {
         return;
     }
     let folder = Folder::new();
-    let waiting = Process::start(&mut folder.node(&["run"], ""));
-    wait("the daemon waits for init", || folder.0.path().join("admin").exists().then_some(()));
+    let waiting = Run::start(&mut folder.node(&["run"], ""));
+    wait_until("the daemon waits for init", START_TIMEOUT, || folder.0.path().join("admin").exists().then_some(()));
     let text = run(folder.node(&["init", "--bwlimit=1"], "").arg("--access-log").args(values().take(1)), START_TIMEOUT);
     assert!(text.contains("already running and ignores"), "{text}");
     drop(waiting);
     let mut demo =
-        Process::start(folder.command(NODE).args(["demo", "--seconds", &u64::MAX.to_string()]).env("TMPDIR", "."));
-    wait("the demo plays", || (demo.check(COMMAND_TIME).matches("/demo.mp3").count() > 1).then_some(()));
+        Run::start(folder.command(NODE).args(["demo", "--seconds", &u64::MAX.to_string()]).env("TMPDIR", "."));
+    wait_until("the demo plays", START_TIMEOUT, || {
+        (demo.check(COMMAND_TIME).matches("/demo.mp3").count() > 1).then_some(())
+    });
 }
 
 #[test]
@@ -300,7 +295,7 @@ fn no_variable_makes_a_program_panic() {
         let odd_name = OsString::from_iter(["AUTORADIO_".as_ref(), value]);
         let variables = || group.split(' ').map(OsStr::new).chain([&*odd_name]).map(|name| (name, value));
         let folder = Folder::new();
-        let mut node = Process::start(folder.node(&["init"], "").envs(variables()));
+        let mut node = Run::start(folder.node(&["init"], "").envs(variables()));
         node.check(START_TIMEOUT);
         for line in ["status", "stats", "send /a", "--help"] {
             run(folder.command(radioctl()).args(line.split(' ')).envs(variables()), COMMAND_TIME);

@@ -3,110 +3,38 @@
 use std::{
     fs,
     io::{self, Read, Write},
-    net::{SocketAddr, TcpStream},
-    process::{Child, Command, Stdio},
+    net::TcpStream,
     thread::sleep,
-    time::{Duration, Instant},
+    time::Duration,
 };
 
+use autoradio_launcher::{LoopbackNode, Process, TIMEOUT, wait_until};
 use autoradio_proto::admin::{CreateMountRequest, MountSettings, StatusRequest, admin_client::AdminClient};
 use autoradio_runtime::open_files;
 use base64::Engine;
-use tempfile::TempDir;
+use rustix::process::Signal;
 
-use crate::support::{TIMEOUT, free_addr};
+use crate::support::NODE;
 
-/// A daemon started with `init`. Dropping it kills the process.
-struct Daemon {
-    child: Child,
-    http: SocketAddr,
-    /// The HTTP, client, peer and DNS ports.
-    ports: [SocketAddr; 4],
-    _dir: TempDir,
+/// Runs the shell code `setup` and then `init`, and waits until the node is healthy. Bindings are dropped in reverse
+/// order, so the process ends before its folder is removed.
+fn start(setup: &str) -> (LoopbackNode, Process) {
+    let node = LoopbackNode::new(NODE, "one");
+    let process = Process::spawn(&mut node.command(setup, "init"));
+    node.wait_log("created");
+    node.wait_healthy();
+    (node, process)
 }
 
-impl Drop for Daemon {
-    fn drop(&mut self) {
-        let _gone = self.child.kill();
-        let _gone = self.child.wait();
-    }
-}
-
-pub(crate) fn wait<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + TIMEOUT * 2;
-    loop {
-        if let Some(found) = check() {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "waited in vain for: {what}");
-        sleep(Duration::from_millis(50));
-    }
-}
-
-impl Daemon {
-    /// Starts the daemon with this open-file limit and these output streams.
-    fn start(files: u64, output: impl Into<Stdio>, errors: impl Into<Stdio>) -> Self {
-        Self::start_after(&format!("ulimit -n {files}"), output, errors)
-    }
-
-    /// Starts the daemon from a shell that runs the command `first` beforehand.
-    fn start_after(first: &str, output: impl Into<Stdio>, errors: impl Into<Stdio>) -> Self {
-        let dir = tempfile::tempdir().expect("a temporary folder can be made");
-        let ports @ [http, clients, peers, dns] = [(); 4].map(|()| free_addr());
-        let mut program = Command::new("bash");
-        program.args(["-c", &format!("{first} && exec \"$0\" \"$@\""), env!("CARGO_BIN_EXE_autoradio-node")]);
-        program.args([
-            "init",
-            "--name",
-            "one",
-            "--icecast",
-            "off",
-            "--public-ip",
-            "127.0.0.1",
-            "--domain",
-            "radio.test",
-        ]);
-        program.arg(format!("--http-listen={http}")).arg(format!("--dns-listen={dns}"));
-        program.arg(format!("--listen-client-urls=http://{clients}"));
-        program.arg(format!("--listen-peer-urls=http://{peers}"));
-        program.arg(format!("--initial-advertise-peer-urls=http://{peers}"));
-        program.arg("--data-dir").arg(dir.path().join("data")).arg("--admin-socket").arg(dir.path().join("admin"));
-        program.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
-        program.env("AUTORADIO_ENVIRONMENT_FILES", "none");
-        let child = program.stdin(Stdio::null()).stdout(output).stderr(errors).spawn().expect("it starts");
-        let daemon = Self { child, http, ports, _dir: dir };
-        wait("it is healthy", || daemon.get("/healthz").filter(|answer| answer.contains("200 OK")));
-        daemon
-    }
-
-    /// Sends a request to the HTTP port, and returns the response within [`TIMEOUT`].
-    fn http_request(&self, request: &str) -> io::Result<String> {
-        let mut stream = TcpStream::connect_timeout(&self.http, TIMEOUT)?;
-        stream.set_read_timeout(Some(TIMEOUT))?;
-        stream.write_all(request.as_bytes())?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer)?;
-        Ok(answer)
-    }
-
-    fn get(&self, path: &str) -> Option<String> {
-        self.http_request(&format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")).ok()
-    }
-
-    /// The problems that `radioctl status` shows.
-    fn problems(&self) -> String {
-        let status = async {
-            let mut admin =
-                AdminClient::connect(format!("http://{}", self.ports[1])).await.expect("the client port is open");
-            admin.status(StatusRequest {}).await.expect("the node reports its status").into_inner().problems.concat()
-        };
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime starts");
-        runtime.block_on(async { tokio::time::timeout(TIMEOUT, status).await }).expect("the node responds in time")
-    }
-
-    fn open_files(&self) -> usize {
-        fs::read_dir(format!("/proc/{}/fd", self.child.id())).expect("it runs").count()
-    }
+/// The problems that `radioctl status` shows.
+fn problems(node: &LoopbackNode) -> String {
+    let status = async {
+        let mut admin =
+            AdminClient::connect(format!("http://{}", node.clients)).await.expect("the client port is open");
+        admin.status(StatusRequest {}).await.expect("the node reports its status").into_inner().problems.concat()
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime starts");
+    runtime.block_on(async { tokio::time::timeout(TIMEOUT, status).await }).expect("the node responds in time")
 }
 
 /// Regression test: a stopped terminal or a hung log driver blocked the threads that logged, and so stopped the audio.
@@ -114,14 +42,16 @@ impl Daemon {
 fn unread_log_output_does_not_block_the_node() {
     let (mut reader, writer) = io::pipe().unwrap();
     let setup = "ulimit -n 4000 && export AUTORADIO_LOG_LEVEL=h2=debug";
-    let mut daemon = Daemon::start_after(setup, writer.try_clone().unwrap(), writer);
+    let node = LoopbackNode::new(NODE, "one");
+    let mut process = Process::spawn(node.command(setup, "init").stdout(writer.try_clone().unwrap()).stderr(writer));
+    node.wait_healthy();
     // Each call logs its HTTP/2 frames, which take more than 1 KiB. A pipe holds 64 KiB.
     for _ in 0..200 {
-        daemon.problems();
+        problems(&node);
     }
-    assert!(daemon.get("/healthz").unwrap().contains("200 OK"));
-    assert!(Command::new("kill").arg(daemon.child.id().to_string()).status().unwrap().success());
-    let code = wait("it ends", || daemon.child.try_wait().unwrap());
+    node.wait_healthy();
+    process.signal(Signal::TERM);
+    let code = process.wait_exit();
     assert!(code.success(), "{code}");
     let mut logged = String::new();
     reader.read_to_string(&mut logged).unwrap();
@@ -135,18 +65,15 @@ fn unread_log_output_does_not_block_the_node() {
 /// to wait for an election.
 #[test]
 fn sighup_shuts_down_cleanly_unless_ignored() {
-    let mut daemon = Daemon::start(4_000, Stdio::null(), Stdio::null());
-    let mut spared = Daemon::start_after("trap '' HUP", Stdio::null(), Stdio::null());
-    let signal = |name: &str, daemon: &Daemon| {
-        assert!(Command::new("kill").args([name, &daemon.child.id().to_string()]).status().unwrap().success());
-    };
-    signal("-HUP", &spared);
-    signal("-HUP", &daemon);
-    let code = wait("it ends", || daemon.child.try_wait().unwrap());
+    let (_node, mut process) = start("ulimit -n 4000");
+    let (node, mut spared) = start("trap '' HUP");
+    spared.signal(Signal::HUP);
+    process.signal(Signal::HUP);
+    let code = process.wait_exit();
     assert!(code.success(), "{code}");
-    assert!(spared.get("/healthz").unwrap().contains("200 OK"));
-    signal("-TERM", &spared);
-    assert!(wait("it ends", || spared.child.try_wait().unwrap()).success());
+    node.wait_healthy();
+    spared.signal(Signal::TERM);
+    assert!(spared.wait_exit().success());
 }
 
 /// Regression test: enough connections used up the descriptors that the next snapshot needed, which stopped the node.
@@ -155,29 +82,27 @@ fn full_ports_leave_descriptors_for_the_node_and_the_limit_is_reported() {
     const FILES: u64 = 900;
     const MANY: usize = 400;
     assert!(open_files::raise(4_000) > 4 * MANY as u64 + 100, "this test opens many connections itself");
-    let (mut reader, writer) = io::pipe().unwrap();
-    let mut daemon = Daemon::start(FILES, Stdio::null(), writer);
-    let status = daemon.get("/status.json").unwrap();
-    assert!(status.contains("the open-file limit is 900,") && status.contains("LimitNOFILE="), "{status}");
+    let (node, mut process) = start(&format!("ulimit -n {FILES}"));
+    let is_reported =
+        |status: &String| status.contains("the open-file limit is 900,") && status.contains("LimitNOFILE=");
+    wait_until("the status shows the limit", TIMEOUT, || node.get("/status.json").filter(is_reported));
+    let ports = [node.http, node.clients, node.peers, node.dns];
     let all: Vec<_> =
-        (0..MANY).flat_map(|_| daemon.ports.map(|port| TcpStream::connect_timeout(&port, TIMEOUT).ok())).collect();
+        (0..MANY).flat_map(|_| ports.map(|port| TcpStream::connect_timeout(&port, TIMEOUT).ok())).collect();
     // Wait until the number of open files stops growing.
     let mut before = 0;
-    let open = wait("the ports are full", || {
-        let now = daemon.open_files();
+    let (open, _) = wait_until("the ports are full", TIMEOUT, || {
+        let now = fs::read_dir(format!("/proc/{}/fd", process.0.id())).unwrap().count();
         let same = now == std::mem::replace(&mut before, now);
         sleep(Duration::from_millis(300));
         // The node accepts a connection only after one second if the client sends nothing.
         (same && now > 300).then_some(now)
     });
     assert!(open as u64 + 200 < FILES, "{open} of {FILES} are open");
-    assert!(daemon.child.try_wait().unwrap().is_none());
+    assert!(process.status().is_none());
     drop(all);
-    wait("it serves again", || daemon.get("/healthz").filter(|answer| answer.contains("200 OK")));
-    drop(daemon);
-    let mut logged = String::new();
-    reader.read_to_string(&mut logged).unwrap();
-    assert!(logged.contains("the open-file limit is 900,"), "{logged}");
+    node.wait_healthy();
+    node.wait_log("the open-file limit is 900,");
 }
 
 /// Reads until the text ends with `end`.
@@ -196,8 +121,8 @@ fn read_to(stream: &mut TcpStream, end: &str) -> String {
 #[test]
 fn process_pause_does_not_count_towards_the_hold_time() {
     const HOLD: Duration = Duration::from_secs(6);
-    let daemon = Daemon::start(4_000, Stdio::null(), Stdio::null());
-    let url = format!("http://{}", daemon.ports[1]);
+    let (node, process) = start("ulimit -n 4000");
+    let url = format!("http://{}", node.clients);
     let settings = MountSettings { hold_ms: Some(6_000), ..MountSettings::default() };
     let request =
         CreateMountRequest { name: "/live".into(), settings: Some(settings), ..CreateMountRequest::default() };
@@ -206,7 +131,7 @@ fn process_pause_does_not_count_towards_the_hold_time() {
         .block_on(async { AdminClient::connect(url).await.unwrap().create_mount(request).await.unwrap().into_inner() });
     let login = base64::engine::general_purpose::STANDARD.encode(format!("source:{}", created.password));
     let connect = |request: &str| {
-        let mut stream = TcpStream::connect_timeout(&daemon.http, TIMEOUT).unwrap();
+        let mut stream = TcpStream::connect_timeout(&node.http, TIMEOUT).unwrap();
         stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream.write_all(request.as_bytes()).unwrap();
         assert!(read_to(&mut stream, "\r\n\r\n").contains(" 200 OK"));
@@ -218,12 +143,9 @@ fn process_pause_does_not_count_towards_the_hold_time() {
     let mut listener = connect("GET /live HTTP/1.0\r\n\r\n");
     read_to(&mut listener, "first;");
     drop(source);
-    let signal = |name: &str| {
-        assert!(Command::new("kill").args([name, &daemon.child.id().to_string()]).status().unwrap().success());
-    };
-    signal("-STOP");
+    process.signal(Signal::STOP);
     sleep(HOLD + Duration::from_secs(1));
-    signal("-CONT");
+    process.signal(Signal::CONT);
     let mut source = connect(&put);
     source.write_all(b"second;").unwrap();
     assert_eq!(read_to(&mut listener, "second;"), "second;");
@@ -232,16 +154,16 @@ fn process_pause_does_not_count_towards_the_hold_time() {
 #[test]
 fn file_from_another_editor_applies_and_its_typo_is_reported_until_corrected() {
     let dir = tempfile::tempdir().unwrap();
-    let (path, log) = (dir.path().join("default"), dir.path().join("log"));
-    let start = b"\xef\xbb\xbfexport AUTORADIO_LOG_FORMAT=json  # gepr\xfcft\r\n";
-    fs::write(&path, [start, &b"AUTORADIO_BWLIMT=400\r\n"[..]].concat()).unwrap();
+    let path = dir.path().join("default");
+    let first_line = b"\xef\xbb\xbfexport AUTORADIO_LOG_FORMAT=json  # gepr\xfcft\r\n";
+    fs::write(&path, [first_line, &b"AUTORADIO_BWLIMT=400\r\n"[..]].concat()).unwrap();
     let export = format!("export AUTORADIO_ENVIRONMENT_FILES={}", path.display());
-    let daemon = Daemon::start_after(&export, Stdio::null(), fs::File::create(&log).unwrap());
+    let (node, _process) = start(&export);
     let expected = "default:2: AUTORADIO_BWLIMT is ignored, because there is no such option; the closest match is AUTORADIO_BWLIMIT";
-    wait("the status shows the typo", || daemon.problems().contains(expected).then_some(()));
-    assert!(!daemon.get("/status.json").unwrap().contains("BWLIMT"), "the public page must not show the typo");
+    wait_until("the status shows the typo", TIMEOUT, || problems(&node).contains(expected).then_some(()));
+    assert!(!node.get("/status.json").unwrap().contains("BWLIMT"), "the public page must not show the typo");
     let is_logged = |line: &str| line.starts_with('{') && line.contains(expected);
-    wait("it is logged as JSON", || fs::read_to_string(&log).unwrap().lines().any(is_logged).then_some(()));
-    fs::write(&path, start).unwrap();
-    wait("the status is clear", || (!daemon.problems().contains("BWLIMT")).then_some(()));
+    wait_until("it is logged as JSON", TIMEOUT, || node.log().lines().any(is_logged).then_some(()));
+    fs::write(&path, first_line).unwrap();
+    wait_until("the status is clear", TIMEOUT, || (!problems(&node).contains("BWLIMT")).then_some(()));
 }

@@ -1,12 +1,10 @@
 //! Clusters in this process: temporary folders, free loopback ports, no Icecast, no DNS.
 #![allow(dead_code, reason = "each module of the test uses what it needs")]
 
-use std::{
-    net::{Ipv4Addr, SocketAddr, TcpListener},
-    path::Path,
-    time::Duration,
-};
+use std::{net::Ipv4Addr, path::Path, time::Duration};
 
+use autoradio_launcher::eventually_within;
+pub(crate) use autoradio_launcher::{free_addr, free_port_pair};
 use autoradio_machine::{Command, PutRequest, RangeRequest, Setting, Settings};
 use autoradio_node::{
     config::{ClientTls, ClusterState, Config, ProgramMode, StorageConfig},
@@ -15,34 +13,12 @@ use autoradio_node::{
 };
 use autoradio_runtime::open_files::ConnectionLimits;
 use tempfile::TempDir;
-use tokio::time::Instant;
 
 /// The timeout of every wait. It is generous even for a busy machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Reserves a free port on 127.0.0.1 for this process, even while nothing listens on it. The port is below the
-/// ephemeral range, and an abstract Unix socket marks it as taken for other test processes.
-pub(crate) fn free_addr() -> SocketAddr {
-    use std::os::{linux::net::SocketAddrExt, unix::net as unix};
-    let reserve = |port: u16| {
-        let name = unix::SocketAddr::from_abstract_name(format!("autoradio-test-port-{port}")).ok()?;
-        std::mem::forget(unix::UnixDatagram::bind_addr(&name).ok()?);
-        TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok()?.local_addr().ok()
-    };
-    (20_000..32_000).skip(std::process::id() as usize * 37 % 10_000).find_map(reserve).expect("loopback has free ports")
-}
-
-/// Like [`free_addr`], but also reserves the next port.
-pub(crate) fn free_port_pair() -> SocketAddr {
-    let mut first = free_addr();
-    loop {
-        let second = free_addr();
-        if second.port() == first.port() + 1 {
-            return first;
-        }
-        first = second;
-    }
-}
+/// The daemon's program.
+pub(crate) const NODE: &str = env!("CARGO_BIN_EXE_autoradio-node");
 
 /// A node's configuration with its data below `dir`.
 pub(crate) fn config(dir: &Path, name: &str) -> Config {
@@ -86,15 +62,8 @@ pub(crate) fn config(dir: &Path, name: &str) -> Config {
 }
 
 /// Polls until `check` returns a value, and returns that value. Panics after [`TIMEOUT`].
-pub(crate) async fn eventually<T>(what: &str, mut check: impl AsyncFnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        if let Some(found) = check().await {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "not within {TIMEOUT:?}: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+pub(crate) async fn eventually<T>(what: &str, check: impl AsyncFnMut() -> Option<T>) -> T {
+    eventually_within(what, TIMEOUT, check).await
 }
 
 /// A cluster of nodes `n0`, `n1`, … in this process.
@@ -125,7 +94,8 @@ impl Cluster {
             let node = Node::start_as(config.clone(), start).await.expect("the node starts");
             cluster.configs.push(config);
             cluster.nodes.push(Some(node));
-            eventually("all nodes are ready", async || cluster.is_ready(index + 1).then_some(())).await;
+            let is_ready = async || cluster.is_ready(index + 1).then_some(());
+            eventually_within("all nodes are ready", autoradio_launcher::TIMEOUT, is_ready).await;
         }
         cluster
     }

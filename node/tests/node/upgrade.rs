@@ -160,11 +160,6 @@ async fn move_to_extra_port(service: &mut Service) {
 
 async fn assert_seamless_restart(nodes: usize, uses_extra_port: bool) {
     let mut services = Service::cluster(nodes);
-    for service in &services {
-        let request = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";
-        eventually("it is ready", async || is_ok(&mut send(service.http, request).await.ok()?).await.then_some(()))
-            .await;
-    }
     if uses_extra_port {
         move_to_extra_port(&mut services[0]).await;
     }

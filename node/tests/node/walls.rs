@@ -163,6 +163,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ),
     ("node/testing/check", &[]),
     ("node/testing/faulty-disk", &[]),
+    ("node/testing/launcher", &[]),
 ];
 
 fn root() -> PathBuf {

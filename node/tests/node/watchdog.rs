@@ -5,15 +5,16 @@
 //! killed by hand.
 
 use std::{
-    io::{BufRead, BufReader, Read},
+    io::{BufRead, BufReader},
     os::unix::{net::UnixDatagram, process::ExitStatusExt},
-    process::{Child, Command, ExitStatus, Stdio},
+    process::{Command, ExitStatus, Stdio},
     sync::{Arc, Mutex, mpsc},
     time::{Duration, Instant},
 };
 
+use autoradio_launcher::Process;
 use autoradio_watchdog::{self as watchdog, EXIT_FROZEN, Timeouts};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 
 use crate::support::TIMEOUT;
 
@@ -88,21 +89,19 @@ impl LockOwned for Arc<Mutex<()>> {
     }
 }
 
-fn start(part: &str, variables: &[(&str, &str)]) -> Child {
-    let mut child = Command::new(std::env::current_exe().expect("the test can be set up"))
+/// Starts a child, and waits until it has set up its scenario.
+fn start(part: &str, variables: &[(&str, &str)]) -> Process {
+    let mut command = Command::new(std::env::current_exe().expect("the test has a path"));
+    command
         .args(["--exact", "watchdog::the_process", "--nocapture"])
         .env(SCENARIO, part)
-        .envs(variables.iter().copied())
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .expect("the test can be set up");
-    let (stdout, (begun, has_begun)) = (child.stdout.take().expect("the test can be set up"), mpsc::channel());
+        .envs(variables.iter().copied());
+    let mut child = Process::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()));
+    let (stdout, (begun, has_begun)) = (child.0.stdout.take().expect("it is a pipe"), mpsc::channel());
     std::thread::spawn(move || {
         for line in BufReader::new(stdout).lines().map_while(Result::ok) {
             if line.contains("begun") {
-                begun.send(()).expect("the test can be set up");
+                begun.send(()).expect("the test waits");
             }
         }
     });
@@ -110,23 +109,10 @@ fn start(part: &str, variables: &[(&str, &str)]) -> Child {
     child
 }
 
-/// Waits for the child to exit, with a timeout. Returns its exit status and standard error.
-fn end(mut child: Child) -> (ExitStatus, String) {
-    let began = Instant::now();
-    while child.try_wait().expect("the test can be set up").is_none() {
-        if began.elapsed() > TIMEOUT {
-            child.kill().expect("the test can be set up");
-            panic!("it did not end");
-        }
-        std::thread::sleep(Duration::from_millis(20));
-    }
-    let mut printed = String::new();
-    child.stderr.take().expect("the test can be set up").read_to_string(&mut printed).expect("the test can be set up");
-    (child.wait().expect("the test can be set up"), printed)
-}
-
-fn signal(child: &Child, signal: Signal) {
-    kill_process(Pid::from_child(child), signal).expect("the test can be set up");
+/// Waits for the child to exit. Returns its exit status and standard error.
+fn end(mut child: Process) -> (ExitStatus, String) {
+    let status = child.wait_exit();
+    (status, std::io::read_to_string(child.0.stderr.take().expect("it is a pipe")).expect("it is text"))
 }
 
 #[test]
@@ -149,12 +135,12 @@ fn stalled_runtime_ends_the_process() {
 fn busy_or_paused_process_is_not_frozen() {
     let computes = start("all threads compute", &[]);
     let mut stopped = start("it lives", &[]);
-    signal(&stopped, Signal::STOP);
+    stopped.signal(Signal::STOP);
     std::thread::sleep(LONG);
-    signal(&stopped, Signal::CONT);
+    stopped.signal(Signal::CONT);
     std::thread::sleep(Duration::from_secs(1));
-    assert!(stopped.try_wait().unwrap().is_none(), "it goes on");
-    drop(stopped.stdin.take());
+    assert!(stopped.status().is_none(), "it goes on");
+    drop(stopped.0.stdin.take());
     for child in [computes, stopped] {
         let (status, printed) = end(child);
         assert!(status.success(), "{status:?}: {printed}");
@@ -165,11 +151,11 @@ fn busy_or_paused_process_is_not_frozen() {
 fn hung_shutdown_times_out_and_a_second_signal_ends_it_at_once() {
     let (once, twice) = (start("it does not end", &[]), start("it does not end", &[]));
     std::thread::sleep(Duration::from_millis(500));
-    signal(&once, Signal::TERM);
-    signal(&twice, Signal::TERM);
+    once.signal(Signal::TERM);
+    twice.signal(Signal::TERM);
     std::thread::sleep(Duration::from_millis(200));
     let asked = Instant::now();
-    signal(&twice, Signal::TERM);
+    twice.signal(Signal::TERM);
     let (status, printed) = end(twice);
     assert_eq!(status.signal(), Some(Signal::TERM.as_raw()), "{printed}");
     assert!(asked.elapsed() < TIMEOUTS.ending, "at once");
@@ -193,7 +179,7 @@ fn systemd_watchdog_is_pinged_only_while_healthy() {
     };
     let mut lives = start("it lives", &variables);
     (0..3).for_each(|_| expect_ping("it says that it lives"));
-    drop(lives.stdin.take());
+    drop(lives.0.stdin.take());
     assert!(end(lives).0.success());
     socket.set_nonblocking(true).unwrap();
     while socket.recv(&mut [0; 64]).is_ok() {}

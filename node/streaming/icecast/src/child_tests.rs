@@ -2,6 +2,7 @@
 
 use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt, path::Path};
 
+use autoradio_launcher::free_addr;
 use autoradio_runtime::child::TERM_TIMEOUT;
 
 use super::*;
@@ -16,10 +17,6 @@ struct Fixture {
     config: watch::Sender<String>,
     listen: SocketAddr,
     task: Option<tokio::task::JoinHandle<()>>,
-}
-
-fn free_port() -> SocketAddr {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
 }
 
 impl Fixture {
@@ -85,7 +82,7 @@ fn listen_once_started(address: SocketAddr, started: &Path) -> std::thread::Join
 
 #[tokio::test]
 async fn crash_is_reported_and_restarted() {
-    let fixture = Fixture::start("echo one; echo 'port is bad' >&2; exit 3", free_port());
+    let fixture = Fixture::start("echo one; echo 'port is bad' >&2; exit 3", free_addr());
     fixture.until("a restart", |fixture| fixture.starts.get() >= 2).await;
     fixture.until("the reason", |fixture| fixture.state.get().to_string().contains("exited with status 3")).await;
     let status = fixture.state.get().to_string();
@@ -95,7 +92,7 @@ async fn crash_is_reported_and_restarted() {
 
 #[tokio::test]
 async fn reload_sends_sighup_and_stop_sends_sigterm() {
-    let listen = free_port();
+    let listen = free_addr();
     let script = "trap 'cat icecast.xml >> hup' HUP; trap 'echo bye > term; exit 0' TERM; \
                   touch started; while :; do sleep 0.05; done";
     let fixture = Fixture::start(script, listen);
@@ -117,7 +114,7 @@ async fn reload_sends_sighup_and_stop_sends_sigterm() {
 
 #[tokio::test]
 async fn child_with_leaked_threads_is_restarted_instead_of_reloaded() {
-    let listen = free_port();
+    let listen = free_addr();
     let script = format!(
         "[ -e started ] && exec sleep 60; exec /usr/bin/python3 -c 'import _thread, signal, time\n\
          signal.signal(signal.SIGHUP, signal.SIG_IGN)\n\
@@ -137,7 +134,7 @@ async fn child_with_leaked_threads_is_restarted_instead_of_reloaded() {
 
 #[tokio::test]
 async fn child_that_ignores_sigterm_is_killed() {
-    let listen = free_port();
+    let listen = free_addr();
     let fixture = Fixture::start("trap '' TERM; touch started; while :; do sleep 0.05; done", listen);
     let port = listen_once_started(listen, &fixture.dir.path().join("icecast/started"));
     fixture.until("running", |fixture| fixture.state.get() == State::Running).await;
@@ -151,7 +148,7 @@ async fn child_that_ignores_sigterm_is_killed() {
 /// it.
 #[tokio::test]
 async fn hung_child_is_restarted() {
-    let listen = free_port();
+    let listen = free_addr();
     let script = "touch started; while :; do sleep 0.05; done";
     let fixture = Fixture::start_with_interval(script, listen, Duration::from_millis(20));
     let port = listen_once_started(listen, &fixture.dir.path().join("icecast/started"));
@@ -177,7 +174,7 @@ async fn child_is_not_started_on_a_port_in_use() {
 
 #[tokio::test]
 async fn missing_program_is_reported() {
-    let fixture = Fixture::start("exit 0", free_port());
+    let fixture = Fixture::start("exit 0", free_addr());
     fs::remove_file(fixture.dir.path().join("program")).unwrap();
     fixture.until("a reason", |fixture| matches!(fixture.state.get(), State::Restarting { .. })).await;
     fixture.stop().await;

@@ -132,7 +132,7 @@ async fn feed_reconnects_after_a_disconnect_or_a_new_type() {
 async fn feed_stops_while_icecast_is_down() {
     let (_log, next) = mpsc::channel(1);
     let tap = TestTap { content_types: vec!["audio/mpeg"], next };
-    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let closed = autoradio_launcher::free_addr();
     let target = Target::new(closed, Secrets::random().unwrap(), Counter::default());
     let stop = CancellationToken::new();
     let task = tokio::spawn(feed("/live".into(), tap, target, stop.clone()));

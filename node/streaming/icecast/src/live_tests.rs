@@ -2,12 +2,13 @@
 
 use std::{
     collections::BTreeSet,
-    net::{SocketAddr, TcpListener as StdListener},
+    net::SocketAddr,
     process::Command,
     sync::Arc,
     time::{Duration, Instant},
 };
 
+use autoradio_launcher::free_addr;
 use autoradio_placement::{ClusterView, fixture};
 use autoradio_runtime::child::ProgramMode;
 use bytes::Bytes;
@@ -111,7 +112,7 @@ async fn fed_mount_plays_and_recovers_from_a_crash() {
     if !autoradio_skip::require_program("icecast2") {
         return;
     }
-    let address = StdListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let address = free_addr();
     // The directory has mode 0700. The child's user cannot traverse it, and does not need to.
     let dir = tempfile::tempdir().unwrap();
     let secrets = Secrets::random().unwrap();

@@ -4,7 +4,7 @@ use std::{path::PathBuf, process::Output};
 
 use serde_json::Value;
 
-use crate::{cluster::Cluster, testbed::Host};
+use crate::{TIMEOUT, cluster::Cluster, testbed::Host, wait_until};
 
 /// A source login, as printed by `create-mount`.
 #[derive(Clone, Debug)]
@@ -59,6 +59,25 @@ impl Cluster {
         let status = self.status(n);
         let nodes = status["nodes"].as_array().into_iter().flatten();
         nodes.clone().find(|node| node["name"] == name).cloned().unwrap_or(Value::Null)
+    }
+
+    /// The leader's host, as node `n` sees it.
+    #[must_use]
+    pub fn leader(&self, n: usize) -> Option<usize> {
+        let status = self.status(n);
+        let leader = status["nodes"].as_array()?.iter().find(|node| node["role"] == "leader")?;
+        leader["name"].as_str()?.strip_prefix("host")?.parse().ok()
+    }
+
+    /// Waits until node `n` knows a leader, and returns the leader's host.
+    #[must_use]
+    pub fn wait_leader(&self, n: usize) -> usize {
+        wait_until(&format!("host{n} knows a leader"), TIMEOUT, || self.leader(n)).0
+    }
+
+    /// Waits until node `n` reports a healthy cluster.
+    pub fn wait_healthy(&self, n: usize) {
+        wait_until(&format!("host{n} is healthy"), TIMEOUT, || (self.status(n)["health"] == "healthy").then_some(()));
     }
 
     /// Runs etcdctl on the client host against node `n`. Returns the exit code, standard output and standard error.

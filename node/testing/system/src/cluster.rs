@@ -5,12 +5,13 @@ use std::{collections::BTreeMap, os::fd::OwnedFd, path::PathBuf, process::Stdio}
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{
+    TIMEOUT,
     ask::split_output,
     clock::Clock,
     disk::Disk,
     service_manager::ServiceManager,
     testbed::{Host, Job, Testbed, program},
-    wait::{TIMEOUT, wait_until},
+    wait_until,
 };
 
 /// A cluster on a testbed.
@@ -30,7 +31,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Runs `init` on host 1 and `join` on the other hosts, and waits until the nodes are voters.
+    /// Creates the hosts, and a cluster of all of them with [`Cluster::form`].
     #[must_use]
     pub fn up(hosts: usize) -> Self {
         Self::up_with(hosts, &["--icecast", "off"])
@@ -40,11 +41,16 @@ impl Cluster {
     #[must_use]
     pub fn up_with(hosts: usize, options: &[&str]) -> Self {
         let mut cluster = Self::idle(hosts, options);
-        cluster.init();
-        (2..=hosts).for_each(|n| cluster.join(n));
-        // Wait for at most five voters, because a cluster never has more.
-        cluster.wait_voters(1, hosts.min(5));
+        cluster.form(hosts);
         cluster
+    }
+
+    /// Runs `init` on host 1 and `join` on hosts 2 to `hosts`, and waits until the cluster has all its voters.
+    pub fn form(&mut self, hosts: usize) {
+        self.init();
+        (2..=hosts).for_each(|n| self.join(n));
+        // A fourth node stays a learner, and a cluster never has more than five voters.
+        self.wait_voters(1, if hosts == 4 { 3 } else { hosts.min(5) });
     }
 
     /// Creates the hosts without starting any node.

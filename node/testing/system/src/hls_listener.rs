@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use crate::{
     testbed::{Host, Job, Testbed},
-    wait::wait_until,
+    wait_until,
 };
 
 /// A host name that resolves to the three hosts, in order.

@@ -5,7 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use crate::{
     encoder::Encoding,
     testbed::{Host, Job, Testbed},
-    wait::wait_until,
+    wait_until,
     whole::whole_frames_len,
 };
 

@@ -14,7 +14,7 @@ use std::{
 
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-use crate::{undo::Undo, wait::wait_until};
+use crate::{undo::Undo, wait_until};
 
 /// A host of the testbed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -7,8 +7,9 @@ use std::{
 };
 
 use crate::{
+    TIMEOUT,
     testbed::{Host, Job, Testbed, program},
-    wait::{TIMEOUT, wait_until},
+    wait_until,
 };
 
 /// The interval between puts.

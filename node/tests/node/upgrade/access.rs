@@ -12,7 +12,6 @@ async fn backend_is_not_asked_again_after_a_restart_and_rules_still_apply() {
     let is_served = async |target: &str| {
         is_ok(&mut send(http, &format!("GET {target} HTTP/1.0\r\n\r\n")).await.ok()?).await.then_some(())
     };
-    eventually("it is ready", async || is_served("/healthz").await).await;
     let mp3 = numbered_frames();
     let mut sources = [Source::start(&services[0], "/a", "audio/mpeg", &mp3).await];
     let request = EditMountRequest { name: "/a".into(), settings: Some(backend.settings()), ..Default::default() };

@@ -7,9 +7,6 @@ use super::*;
 #[tokio::test]
 async fn converted_source_and_its_listener_stay_connected() {
     let mut services = Service::cluster(1);
-    let request = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";
-    eventually("it is ready", async || is_ok(&mut send(services[0].http, request).await.ok()?).await.then_some(()))
-        .await;
     let settings = MountSettings { convert_sources: Some(true), hold_ms: Some(60_000), ..Default::default() };
     let request = CreateMountRequest { name: "/a.mp3".into(), settings: Some(settings), ..Default::default() };
     let mut admin = AdminClient::connect(format!("http://{}", services[0].clients)).await.unwrap();

@@ -47,9 +47,6 @@ async fn listener_keeps_the_intro_and_its_timeline_across_restarts() {
         return;
     }
     let mut services = Service::cluster(1);
-    let request = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";
-    eventually("it is ready", async || is_ok(&mut send(services[0].http, request).await.ok()?).await.then_some(()))
-        .await;
     let Source(mut socket, rest) = Source::start(&services[0], "/a.opus", "audio/ogg", &SONG.repeat(12).into()).await;
     let sending = tokio::spawn(async move { (socket.write_all(&rest).await, socket) });
     let mut admin = AdminClient::connect(format!("http://{}", services[0].clients)).await.expect("it answers");

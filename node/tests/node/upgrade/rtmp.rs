@@ -7,9 +7,6 @@ use super::*;
 #[tokio::test]
 async fn rtmp_source_stays_connected_and_its_port_stays_open() {
     let mut services = Service::cluster(1);
-    let request = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";
-    eventually("it is ready", async || is_ok(&mut send(services[0].http, request).await.ok()?).await.then_some(()))
-        .await;
     let request = CreateMountRequest { name: "/a.mp3".into(), ..Default::default() };
     let mut admin = AdminClient::connect(format!("http://{}", services[0].clients)).await.unwrap();
     let (password, port) = (admin.create_mount(request).await.unwrap().into_inner().password, services[0].rtmp);

@@ -5,16 +5,15 @@ use std::{
     mem::MaybeUninit,
     net::SocketAddr,
     os::{fd::OwnedFd, unix::net::UnixDatagram},
-    process::{Child, Command, Stdio},
 };
 
+use autoradio_launcher::{LoopbackNode, Process, free_addr};
 use rustix::{
     net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg},
-    process::{Pid, Signal, kill_process},
+    process::Signal,
 };
-use tempfile::TempDir;
 
-use crate::support::free_addr;
+use crate::support::NODE;
 
 /// A daemon under the test's supervision. Dropping it kills the process.
 pub(super) struct Service {
@@ -24,63 +23,46 @@ pub(super) struct Service {
     pub(super) stored: Option<OwnedFd>,
     /// All notifications that the daemon has sent.
     pub(super) notifications: String,
-    options: Vec<String>,
     notify: UnixDatagram,
-    child: Option<Child>,
-    dir: TempDir,
+    process: Option<Process>,
+    node: LoopbackNode,
 }
 
 impl Service {
-    /// Starts `count` daemons as one cluster.
+    /// Starts `count` daemons as one cluster, and waits until they are healthy.
     pub(super) fn cluster(count: usize) -> Vec<Self> {
-        let peers: Vec<_> = (0..count).map(|index| (format!("n{index}"), format!("http://{}", free_addr()))).collect();
-        let all = peers.iter().map(|(name, url)| format!("{name}={url}")).collect::<Vec<_>>().join(",");
-        peers.iter().map(|(name, url)| Self::new(name, url, &all)).collect()
+        let services: Vec<_> = LoopbackNode::cluster(NODE, count).into_iter().map(Self::new).collect();
+        services.iter().for_each(|service| service.node.wait_healthy());
+        services
     }
 
-    fn new(name: &str, peer_url: &str, all: &str) -> Self {
-        let (dir, http, clients) = (tempfile::tempdir().expect("a folder"), free_addr(), free_addr());
-        let notify = UnixDatagram::bind(dir.path().join("notify")).expect("a socket");
-        let rtmp = free_addr();
-        let options = format!(
-            "run --name={name} --icecast=off --liquidsoap=off --public-ip=127.0.0.1 --http-listen={http} \
-             --dns-listen=127.0.0.1:0 --listen-client-urls=http://{clients} --listen-peer-urls={peer_url} \
-             --initial-advertise-peer-urls={peer_url} --initial-cluster={all} --rtmp-listen={rtmp}"
-        );
-        let options = options.split(' ').map(str::to_owned).collect();
+    fn new(mut node: LoopbackNode) -> Self {
+        let notify = UnixDatagram::bind(node.dir.path().join("notify")).expect("a socket");
+        let (http, rtmp, clients) = (node.http, free_addr(), node.clients);
+        node.options.push(format!("--rtmp-listen={rtmp}"));
         let mut service =
-            Self { http, rtmp, clients, stored: None, notifications: String::new(), options, notify, child: None, dir };
+            Self { http, rtmp, clients, stored: None, notifications: String::new(), notify, process: None, node };
         service.start();
         service
     }
 
     /// Starts a process, and passes it the stored descriptor if there is one.
     pub(super) fn start(&mut self) {
-        let passed = "exec 3<&0 </dev/null; export LISTEN_PID=$$ LISTEN_FDS=1 LISTEN_FDNAMES=handover;";
-        let (first, input) = match &self.stored {
-            Some(stored) => (passed, stored.try_clone().expect("a duplicate").into()),
-            None => ("", Stdio::null()),
-        };
-        let (mut program, dir) = (Command::new("sh"), self.dir.path());
-        program.args(["-c", &format!("{first} exec \"$0\" \"$@\""), env!("CARGO_BIN_EXE_autoradio-node")]);
-        program
-            .args(&self.options)
-            .arg("--data-dir")
-            .arg(dir.join("data"))
-            .arg("--admin-socket")
-            .arg(dir.join("admin"));
-        program.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
-        program.env("AUTORADIO_ENVIRONMENT_FILES", "none").env("NOTIFY_SOCKET", dir.join("notify"));
-        self.child = Some(program.stdin(input).spawn().expect("it starts"));
+        let passed = "exec 3<&0 </dev/null; export LISTEN_PID=$$ LISTEN_FDS=1 LISTEN_FDNAMES=handover";
+        let mut command = self.node.command(if self.stored.is_some() { passed } else { "" }, "run");
+        if let Some(stored) = &self.stored {
+            command.stdin(stored.try_clone().expect("a duplicate"));
+        }
+        self.process = Some(Process::spawn(command.env("NOTIFY_SOCKET", self.node.dir.path().join("notify"))));
     }
 
     pub(super) fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_child(self.child.as_ref().expect("it was started")), signal).expect("it runs");
+        self.process.as_ref().expect("it was started").signal(signal);
     }
 
     /// Reads pending notifications, and returns whether the process has exited. Panics if it exited with an error.
     pub(super) fn has_ended(&mut self) -> bool {
-        let status = self.child.as_mut().and_then(|child| child.try_wait().expect("it is our child"));
+        let status = self.process.as_mut().and_then(Process::status);
         while self.read_notification() {}
         status.inspect(|status| assert!(status.success(), "{status}")).is_some()
     }
@@ -102,13 +84,5 @@ impl Service {
         }
         self.notifications.push_str(&text);
         true
-    }
-}
-
-impl Drop for Service {
-    fn drop(&mut self) {
-        if let Some(child) = &mut self.child {
-            let _gone = (child.kill(), child.wait());
-        }
     }
 }

@@ -6,9 +6,6 @@ use crate::support::free_port_pair;
 #[tokio::test]
 async fn shoutcast_source_stays_connected_and_its_port_stays_open() {
     let mut services = Service::cluster(1);
-    let request = "GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n";
-    eventually("it is ready", async || is_ok(&mut send(services[0].http, request).await.ok()?).await.then_some(()))
-        .await;
     let mut port = free_port_pair();
     port.set_port(port.port() + 1);
     let settings =

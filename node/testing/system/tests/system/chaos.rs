@@ -56,9 +56,7 @@ fn no_promise_is_broken_under_chaos() {
     println!("AUTORADIO_CHAOS_SEED={seed} makes the same faults, though not at the same instants");
     let mut cluster = Cluster::idle(HOSTS, &["--icecast", "off"]);
     let kinds = kinds(&mut cluster);
-    cluster.init();
-    (2..=HOSTS).for_each(|n| cluster.join(n));
-    cluster.wait_voters(1, HOSTS);
+    cluster.form(HOSTS);
 
     let path = cluster.testbed.folder("chaos").join("faults");
     let faults = File::create(&path).expect("a file in the testbed's folder");

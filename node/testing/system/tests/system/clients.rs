@@ -10,13 +10,6 @@ const KILL_AFTER: &str = "acknowledged 100\n";
 /// The timeout of a client's workload, which includes an election and more than one lease TTL.
 const WORKLOAD_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// The leader according to node `n`.
-fn leader(cluster: &Cluster, n: usize) -> Option<usize> {
-    let status = cluster.status(n);
-    let name = status["nodes"].as_array()?.iter().find(|n| n["role"] == "leader")?["name"].as_str()?.to_owned();
-    name.strip_prefix("host")?.parse().ok()
-}
-
 /// Runs a client on the client's host, and kills the leader in the middle of its work.
 fn works_through_a_kill(log: &str, command: &[&str], endpoint: impl Fn(usize) -> String) {
     let mut cluster = Cluster::up(3);
@@ -29,7 +22,7 @@ fn works_through_a_kill(log: &str, command: &[&str], endpoint: impl Fn(usize) ->
         cluster.testbed.log(log).contains(text).then_some(())
     };
     wait_until("the client is at work", WORKLOAD_TIMEOUT, || wrote(&cluster, &mut client, KILL_AFTER));
-    let victim = leader(&cluster, 1).expect("a leader");
+    let victim = cluster.wait_leader(1);
     cluster.kill(victim);
     let killed = Instant::now();
     wait_until("the client has done its work", WORKLOAD_TIMEOUT, || wrote(&cluster, &mut client, "all is well\n"));
@@ -65,7 +58,7 @@ fn paused_leader_serves_no_stale_reads() {
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
     };
     for round in 1..=3 {
-        let stopped = wait_until("a leader", TIMEOUT, || leader(&cluster, 1)).0;
+        let stopped = cluster.wait_leader(1);
         let other = if stopped == 1 { 2 } else { 1 };
         assert!(etcdctl(stopped, &["put", "k", &format!("{round} before")]).is_some());
         cluster.pause(stopped);

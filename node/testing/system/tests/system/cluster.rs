@@ -25,10 +25,10 @@ fn three_nodes_join_and_agree_and_a_mount_is_everywhere() {
     (2..=3).for_each(|n| cluster.join(n));
     cluster.wait_voters(1, 3);
     // All nodes agree on the leader, the members and the cluster id.
-    let elected = leader(&cluster, 1);
+    let elected = cluster.leader(1);
     assert!(elected.is_some());
     for n in 1..=3 {
-        wait_until("the same leader", TIMEOUT, || (leader(&cluster, n) == elected).then_some(()));
+        wait_until("the same leader", TIMEOUT, || (cluster.leader(n) == elected).then_some(()));
         let status = cluster.status(n);
         let nodes = status["nodes"].as_array().expect("nodes");
         assert_eq!(nodes.len(), 3, "{status}");
@@ -73,7 +73,7 @@ fn three_nodes_join_and_agree_and_a_mount_is_everywhere() {
 fn majority_continues_without_the_leader_and_histories_converge() {
     let cluster = Cluster::up(3);
     let credentials = cluster.create_mount(1, "/live.mp3");
-    let leader = leader(&cluster, 1).expect("a leader");
+    let leader = cluster.wait_leader(1);
     let others: Vec<_> = (1..=3).filter(|n| *n != leader).collect();
     // A source and a listener on the side that will be the minority.
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &credentials, &[Host::Node(leader)]);
@@ -187,11 +187,4 @@ fn two_encoders_on_two_nodes_are_heard_on_the_third() {
     let playlist = testbed.exec(Host::Client, &["curl", "-s", "http://10.77.0.3/live.mp3.m3u"]);
     let playlist = String::from_utf8_lossy(&playlist.stdout).into_owned();
     assert_eq!(playlist.lines().filter(|l| l.starts_with("http://")).count(), 3, "{playlist}");
-}
-
-/// The host of the leader, as node `n` sees it.
-pub(crate) fn leader(cluster: &Cluster, n: usize) -> Option<usize> {
-    let status = cluster.status(n);
-    let name = status["nodes"].as_array()?.iter().find(|n| n["role"] == "leader")?["name"].as_str()?.to_owned();
-    name.strip_prefix("host")?.parse().ok()
 }

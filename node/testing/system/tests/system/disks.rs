@@ -12,8 +12,6 @@ use autoradio_system::{
     Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, Writer, raise_priority, record_time, wait_until,
 };
 
-use crate::cluster::leader;
-
 /// The goal for the write outage while a leader with a full disk transfers its leadership.
 const HANDED_OVER_MAX: Duration = Duration::from_secs(2);
 /// The size of a node's small disk: enough for its store and the reserve of free space.
@@ -129,21 +127,19 @@ fn full_disk_stops_no_stream_and_writes_resume_when_space_is_freed() {
     raise_priority();
     let mut cluster = Cluster::idle(3, &["--icecast", "off"]);
     (1..=2).for_each(|n| small_disk(&mut cluster, n));
-    cluster.init();
-    (2..=3).for_each(|n| cluster.join(n));
-    cluster.wait_voters(1, 3);
+    cluster.form(3);
     let credentials = cluster.create_mount(3, "/live.mp3");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &credentials, &[Host::Node(1)]);
     wait_until("on air at host1", TIMEOUT, || (cluster.origin(3, "/live.mp3")? == "host1").then_some(()));
     let mut listener = Recording::start(&cluster.testbed, "at1.mp3", Host::Node(1), "/live.mp3");
     listener.wait_more(40_000, TIMEOUT);
     let writer = Writer::start(&cluster.testbed, &[1, 2, 3].map(Host::Node));
-    assert_eq!(leader(&cluster, 3), Some(1));
+    assert_eq!(cluster.leader(3), Some(1));
 
     // Fill the leader's disk. Another node takes over, and writes continue.
     let since = SystemTime::now();
     fill(&cluster, 1);
-    wait_until("another leads", TIMEOUT, || leader(&cluster, 3).filter(|n| *n != 1));
+    wait_until("another leads", TIMEOUT, || cluster.leader(3).filter(|n| *n != 1));
     writer.wait_more(40);
     record_time("writes pause when the leader's disk is full", writer.longest_gap(since), HANDED_OVER_MAX);
     let healthz = cluster.testbed.exec(Host::Client, &["curl", "--silent", "--fail", "http://10.77.0.1/healthz"]);

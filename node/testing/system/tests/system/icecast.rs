@@ -38,10 +38,7 @@ fn local_icecast_plays_the_mount_and_restarts_after_a_crash() {
 #[test]
 #[ignore = "needs root, network namespaces and icecast2"]
 fn icecast_listener_starts_replication_and_keeps_it_running() {
-    // `up_with` would wait for four voters, but the fourth node stays a learner.
-    let mut cluster = Cluster::idle(4, &["--icecast", "auto"]);
-    cluster.init();
-    (2..=4).for_each(|n| cluster.join(n));
+    let cluster = Cluster::up_with(4, &["--icecast", "auto"]);
     let credentials = cluster.create_mount(1, "/live.ogg");
     let _encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Vorbis, &credentials, &[Host::Node(1)]);
     let copies = || {

@@ -11,8 +11,6 @@ use autoradio_system::{
     raise_priority, record_time, wait_until,
 };
 
-use crate::cluster::leader;
-
 const NODES: [Host; 3] = [Host::Node(1), Host::Node(2), Host::Node(3)];
 /// The goal for the write outage when a node shuts down cleanly.
 const HANDED_OVER_MAX: Duration = Duration::from_millis(300);
@@ -34,7 +32,7 @@ fn healthy(cluster: &Cluster, n: usize) {
 /// Restarts a node as `systemctl restart` does, and waits until all nodes are healthy. Returns the longest write
 /// outage.
 fn restart_cleanly(cluster: &mut Cluster, n: usize, writer: &Writer) -> Duration {
-    let (since, led) = (SystemTime::now(), leader(cluster, n) == Some(n));
+    let (since, led) = (SystemTime::now(), cluster.leader(n) == Some(n));
     let begun = Instant::now();
     assert_eq!(cluster.terminate(n), 0, "a clean end: {}", cluster.log(n));
     let stopped = begun.elapsed();
@@ -61,7 +59,7 @@ fn rolling_restart_does_not_affect_clients_of_other_nodes() {
     let mut listener = Recording::start(&cluster.testbed, "at2.mp3", Host::Node(2), "/live.mp3");
     listener.wait_more(40_000, TIMEOUT);
     let writer = Writer::start(&cluster.testbed, &NODES);
-    assert_eq!(leader(&cluster, 2), Some(1), "the founder leads: what is restarted leads at least once");
+    assert_eq!(cluster.leader(2), Some(1), "the founder leads: what is restarted leads at least once");
 
     let mut gaps = [3, 1].map(|n| restart_cleanly(&mut cluster, n, &writer)).to_vec();
     listener.wait_more(40_000, TIMEOUT);
@@ -139,7 +137,7 @@ fn sources_listeners_and_writers_continue_when_the_leader_leaves() {
     let mut listener = Recording::start(&cluster.testbed, "at3.mp3", Host::Node(3), "/live.mp3");
     listener.wait_more(40_000, TIMEOUT);
     let writer = Writer::start(&cluster.testbed, &NODES);
-    assert_eq!(leader(&cluster, 3), Some(1));
+    assert_eq!(cluster.leader(3), Some(1));
 
     let (since, begun) = (SystemTime::now(), Instant::now());
     let message = cluster.radioctl_ok(1, &["node", "leave", "--yes"]);
@@ -165,7 +163,7 @@ fn recovery_from_a_lost_majority_keeps_acknowledged_writes() {
     let mut cluster = Cluster::up(3);
     let writer = Writer::start(&cluster.testbed, &NODES);
     writer.wait_more(60);
-    assert_eq!(leader(&cluster, 1), Some(1), "who is left has all that was acknowledged");
+    assert_eq!(cluster.leader(1), Some(1), "who is left has all that was acknowledged");
     let mount = cluster.create_mount(2, "/live.mp3");
     let old = cluster.status(1)["cluster_id"].as_str().expect("an id").to_owned();
     // Recovery is refused while a majority is alive.
@@ -208,9 +206,7 @@ fn recovery_from_a_lost_majority_keeps_acknowledged_writes() {
 fn a_dead_voter_is_replaced_by_a_learner_after_a_minute() {
     /// The shortest and the longest allowed time until the leader has replaced a dead voter.
     const GRACE: (Duration, Duration) = (Duration::from_secs(55), Duration::from_secs(80));
-    let mut cluster = Cluster::idle(4, &["--icecast", "off"]);
-    cluster.init();
-    (2..=4).for_each(|n| cluster.join(n));
+    let mut cluster = Cluster::up(4);
     let role = |cluster: &Cluster, name: &str| cluster.member(1, name)["role"].clone();
     wait_until("three vote, the fourth learns", TIMEOUT, || {
         (cluster.status(1)["voters"] == 3 && role(&cluster, "host4") == "learner").then_some(())

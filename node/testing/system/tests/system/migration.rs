@@ -247,9 +247,7 @@ fn station_moves_from_icecast_unchanged_and_survives_a_node_death() {
     station.hear("Icecast", &format!("http://{SERVER}/live.mp3"), &[INTRO.0, LIVE.0]);
     station.check("Icecast", &mut live);
 
-    cluster.init();
-    (2..=3).for_each(|n| cluster.join(n));
-    cluster.wait_voters(1, 3);
+    cluster.form(3);
     import(&cluster, &file);
     icecast.terminate();
     let station = Station { testbed: &cluster.testbed, folder: folder.path() };

@@ -33,9 +33,7 @@ fn reached_at(cluster: &Cluster, id: &str) -> Option<(String, String)> {
 #[ignore = "needs root and network namespaces"]
 fn a_node_that_moved_is_found_at_its_new_address_and_a_copy_of_it_stops_both() {
     let mut cluster = Cluster::idle(4, &["--icecast", "off"]);
-    cluster.init();
-    (2..=3).for_each(|n| cluster.join(n));
-    cluster.wait_voters(1, 3);
+    cluster.form(3);
     let id = cluster.member(1, "host3")["id"].as_str().expect("an id").to_owned();
     let writer = Writer::start(&cluster.testbed, &[Host::Node(1), Host::Node(2)]);
     let since = SystemTime::now();

@@ -13,10 +13,6 @@ use crate::{
     sender::{LOG, NOISE, PROGRESS_BYTES, STEP_TIMEOUT, count, listen, origin, send},
 };
 
-fn wait_healthy(cluster: &Cluster, n: usize) {
-    wait_until("a healthy cluster", STEP_TIMEOUT, || (cluster.status(n)["health"] == "healthy").then_some(()));
-}
-
 fn wait_origin(cluster: &Cluster, seen_by: usize, mount: &str, origin: usize) {
     let is_there = || cluster.origin(seen_by, mount).filter(|name| *name == format!("host{origin}"));
     wait_until(&format!("host{seen_by} sees {mount} at host{origin}"), STEP_TIMEOUT, is_there);
@@ -68,7 +64,7 @@ fn two_nodes_lose_no_frame_when_each_loses_its_power_in_turn() {
         listener.wait_more(3 * PROGRESS_BYTES, STEP_TIMEOUT);
         cluster.testbed.script(&["heal", &dead.to_string()]);
         cluster.restart(dead);
-        wait_healthy(&cluster, dead);
+        cluster.wait_healthy(dead);
         listener.wait_more(PROGRESS_BYTES, STEP_TIMEOUT);
         assert!(listener.connected() && ffmpeg.sends(), "death {death}");
         assert_eq!(origin(&cluster, LOG), survivor, "the sender stays at a node that works");
@@ -107,7 +103,7 @@ fn node_that_reboots_alone_admits_sources_unless_they_need_a_majority() {
     assert_eq!(cluster.radioctl(1, &["create-mount", "/new"]).0, 6, "a change needs a majority");
 
     cluster.restart(2);
-    wait_healthy(&cluster, 2);
+    cluster.wait_healthy(2);
     let is_stored = || cluster.etcdctl(2, &["get", "autoradio/origins/live"]).1.contains("epoch").then_some(());
     wait_until("the provisional claim is stored", TIMEOUT, is_stored);
     assert_eq!(listener.runs().iter().filter(|run| run.tag == b'A').count(), 1, "{:?}", listener.runs());

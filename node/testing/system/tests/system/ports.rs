@@ -22,12 +22,6 @@ fn nft(cluster: &Cluster, n: usize, rule: &str) {
     assert!(done.status.success(), "nft {rule}: {}", String::from_utf8_lossy(&done.stderr));
 }
 
-fn leader(cluster: &Cluster, n: usize) -> Option<usize> {
-    let status = cluster.status(n);
-    let leads = |node: &&Value| node["role"] == "leader";
-    status["nodes"].as_array()?.iter().find(leads)?["name"].as_str()?.strip_prefix("host")?.parse().ok()
-}
-
 fn problems(cluster: &Cluster, n: usize) -> String {
     let status = cluster.status(n);
     let problems = status["problems"].as_array().into_iter().flatten().filter_map(Value::as_str);
@@ -40,7 +34,7 @@ fn problems(cluster: &Cluster, n: usize) -> String {
 #[ignore = "needs root, network namespaces and nft"]
 fn leader_behind_a_closed_port_hands_over_and_all_nodes_report_it() {
     let cluster = Cluster::up(3);
-    let shut = leader(&cluster, 1).expect("a leader");
+    let shut = cluster.wait_leader(1);
     let others: Vec<usize> = (1..=3).filter(|n| *n != shut).collect();
     let writer = Writer::start(&cluster.testbed, &others.iter().map(|n| Host::Node(*n)).collect::<Vec<_>>());
     writer.wait_more(50);
@@ -48,7 +42,7 @@ fn leader_behind_a_closed_port_hands_over_and_all_nodes_report_it() {
     let since = SystemTime::now();
     close(&cluster, shut);
     let (next, _) = wait_until("another leads", Duration::from_secs(10), || {
-        leader(&cluster, others[0]).filter(|leader| *leader != shut)
+        cluster.leader(others[0]).filter(|leader| *leader != shut)
     });
     writer.wait_more(200);
     let gap = writer.longest_gap(since);
@@ -70,14 +64,10 @@ fn leader_behind_a_closed_port_hands_over_and_all_nodes_report_it() {
         let member = cluster.member(others[0], &format!("host{shut}"));
         (member["unreached_by"].as_array().map(Vec::len) == Some(2)).then_some(())
     });
-    assert_eq!(leader(&cluster, others[1]), Some(next), "nobody has taken it back");
+    assert_eq!(cluster.leader(others[1]), Some(next), "nobody has taken it back");
 
     open(&cluster, shut);
-    for n in 1..=3 {
-        wait_until(&format!("host{n} finds nothing wrong"), Duration::from_secs(30), || {
-            (cluster.status(n)["health"] == "healthy").then_some(())
-        });
-    }
+    (1..=3).for_each(|n| cluster.wait_healthy(n));
     let keys = writer.finish();
     assert!(keys.len() > 250);
 }

@@ -29,8 +29,7 @@ fn old_cluster(hosts: usize, binaries: &Path) -> Cluster {
         cluster.install(n, Some(binaries.to_owned()));
         cluster.supervise(n);
     }
-    cluster.init();
-    (2..=hosts).for_each(|n| cluster.join(n));
+    cluster.form(hosts);
     (1..=hosts).for_each(|n| wait_healthy(&cluster, n));
     cluster
 }

@@ -38,14 +38,11 @@ async fn main() -> ExitCode {
         eprintln!("usage: soak [SECONDS], {SECONDS_MIN} at least");
         return ExitCode::from(2);
     };
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    // Make the folder readable by all, because Icecast runs as a separate user and reads its files from here.
-    std::fs::set_permissions(folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755)).expect("it is ours");
-    let mut node = Node::start(folder.path()).await;
+    let mut node = Node::start();
     println!("{:>7} {:>10} {:>6}", "time", "resident", "files");
     let life = life::begin(&node.ports);
     let Some(samples) = watch(&mut node, Duration::from_secs(seconds)).await else {
-        let log = std::fs::read_to_string(folder.path().join("node.log")).unwrap_or_default();
+        let log = node.loopback.log();
         let tail: Vec<_> = log.lines().rev().take(20).collect();
         tail.iter().rev().for_each(|line| eprintln!("{line}"));
         eprintln!("soak: the node exited");
@@ -72,7 +69,7 @@ async fn watch(node: &mut Node, length: Duration) -> Option<Vec<f64>> {
     let (began, mut samples) = (Instant::now(), Vec::new());
     for number in 1..=SAMPLES {
         tokio::time::sleep((length * number / SAMPLES).saturating_sub(began.elapsed())).await;
-        if node.has_ended() {
+        if node.process.status().is_some() {
             return None;
         }
         samples.push(resident(node));

@@ -1,14 +1,11 @@
 //! The node under test: a release build on loopback.
 
-use std::{
-    net::{SocketAddr, TcpListener},
-    path::Path,
-    process::{Child, Command},
-    time::Duration,
-};
+use std::{net::SocketAddr, os::unix::fs::PermissionsExt, time::Duration};
 
+use autoradio_launcher::{LoopbackNode, Process, free_addr};
 use autoradio_proto::admin::{CreateMountRequest, DeleteMountRequest, admin_client::AdminClient};
-use autoradio_system::{program, wait_until};
+use autoradio_system::program;
+use rustix::process::Signal;
 use tokio::time::sleep;
 use tonic::transport::{Channel, Endpoint};
 
@@ -24,57 +21,38 @@ pub(crate) struct Ports {
 
 /// A running daemon. Dropping it sends `SIGTERM`.
 pub(crate) struct Node {
-    child: Child,
+    pub(crate) process: Process,
+    pub(crate) loopback: LoopbackNode,
     pub(crate) ports: Ports,
 }
 
-fn free() -> SocketAddr {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("loopback has free ports");
-    listener.local_addr().expect("it is bound")
-}
-
 impl Node {
-    /// Creates a one-node cluster with its data below `folder`. The node runs Icecast if it is installed.
-    pub(crate) async fn start(folder: &Path) -> Self {
-        let [http, dns, clients, peers, icecast] = [(); 5].map(|()| free());
-        let log = std::fs::File::create(folder.join("node.log")).expect("a log file");
-        let child = Command::new(program("autoradio-node"))
-            .args(["init", "--name", "soak", "--peer-ip", "127.0.0.1", "--public-ip", "127.0.0.1"])
-            .args(["--domain", "radio.test", "--bwlimit", "10000", "--hold", "5s"])
-            .arg(format!("--http-listen={http}"))
-            .arg(format!("--dns-listen={dns}"))
-            .arg(format!("--listen-client-urls=http://{clients}"))
-            .arg(format!("--listen-peer-urls=http://{peers}"))
-            .arg(format!("--initial-advertise-peer-urls=http://{peers}"))
-            .arg(format!("--icecast-port={}", icecast.port()))
-            .arg("--data-dir")
-            .arg(folder.join("data"))
-            .arg("--admin-socket")
-            .arg(folder.join("admin.sock"))
-            .env("AUTORADIO_ENVIRONMENT_FILES", "none")
-            .stdout(log.try_clone().expect("a second handle"))
-            .stderr(log)
-            .spawn()
-            .expect("the node starts");
-        wait_until("the node answers", Duration::from_secs(60), || std::net::TcpStream::connect(http).ok());
-        let clients = Endpoint::from_shared(format!("http://{clients}")).expect("it is a URL");
-        let channel = clients.connect_lazy();
-        Self { child, ports: Ports { http, dns, clients, channel } }
+    /// Creates a one-node cluster. The node runs Icecast if it is installed.
+    pub(crate) fn start() -> Self {
+        let mut loopback = LoopbackNode::new(program("autoradio-node"), "soak");
+        let options = "--peer-ip=127.0.0.1 --domain=radio.test --bwlimit=10000 --hold=5s";
+        loopback.options = options.split(' ').map(String::from).collect();
+        loopback.options.push(format!("--icecast-port={}", free_addr().port()));
+        // Make the folder readable by all, because Icecast runs as a separate user and reads its files from here.
+        std::fs::set_permissions(&loopback.dir, PermissionsExt::from_mode(0o755)).expect("it is ours");
+        let process = loopback.start("init");
+        loopback.wait_healthy();
+        let clients = Endpoint::from_shared(format!("http://{}", loopback.clients)).expect("it is a URL");
+        let ports = Ports { http: loopback.http, dns: loopback.dns, channel: clients.connect_lazy(), clients };
+        Self { process, loopback, ports }
     }
 
     pub(crate) fn pid(&self) -> u32 {
-        self.child.id()
-    }
-
-    pub(crate) fn has_ended(&mut self) -> bool {
-        !matches!(self.child.try_wait(), Ok(None))
+        self.process.0.id()
     }
 }
 
 impl Drop for Node {
     fn drop(&mut self) {
-        let _signalled = Command::new("kill").args(["-TERM", &self.child.id().to_string()]).status();
-        let _ended = self.child.wait();
+        if self.process.status().is_none() {
+            self.process.signal(Signal::TERM);
+            self.process.wait_exit();
+        }
     }
 }
 

@@ -9,8 +9,6 @@ use std::{
 use autoradio_system::{Cluster, Host, Job, wait_until};
 
 use super::faults::{Fault, Kind, next};
-use crate::cluster::leader;
-
 pub(crate) const HOSTS: usize = 3;
 /// The prefix of a single fault's line in the fault log. `RECOVERED` marks the recovery.
 pub(crate) const ALONE: &str = "alone: ";
@@ -116,7 +114,7 @@ impl<'a> Nemesis<'a> {
     fn victim(&mut self) -> Option<usize> {
         let up: Vec<_> = (1..=HOSTS).filter(|n| self.is_up(*n)).collect();
         let any = *up.get(self.below(HOSTS as u64) as usize % up.len().max(1))?;
-        let led_by = if self.below(2) == 0 { leader(self.cluster, any).filter(|n| self.is_up(*n)) } else { None };
+        let led_by = if self.below(2) == 0 { self.cluster.leader(any).filter(|n| self.is_up(*n)) } else { None };
         Some(led_by.unwrap_or(any))
     }
 
@@ -211,7 +209,7 @@ impl<'a> Nemesis<'a> {
     /// Waits until all nodes agree on a leader, and returns it.
     fn wait_for_leader(&self, after: &str) -> usize {
         let (led_by, _) = wait_until(&format!("one leader to all, after: {after}"), RECOVERY_TIMEOUT, || {
-            let agreed: Vec<_> = (1..=HOSTS).map(|n| leader(self.cluster, n)).collect();
+            let agreed: Vec<_> = (1..=HOSTS).map(|n| self.cluster.leader(n)).collect();
             agreed[0].filter(|_| agreed.iter().all(|led_by| *led_by == agreed[0]))
         });
         led_by

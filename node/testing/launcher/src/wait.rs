@@ -24,3 +24,18 @@ pub fn wait_until<T>(what: &str, limit: Duration, mut probe: impl FnMut() -> Opt
         std::thread::sleep((3 * poll_start.elapsed()).clamp(PAUSE.0, PAUSE.1));
     }
 }
+
+/// Like [`wait_until`], for an asynchronous `probe`. Returns only the value.
+///
+/// # Panics
+/// After `limit`, with `what` in the message.
+pub async fn eventually_within<T>(what: &str, limit: Duration, mut probe: impl AsyncFnMut() -> Option<T>) -> T {
+    let start = Instant::now();
+    loop {
+        if let Some(found) = probe().await {
+            return found;
+        }
+        assert!(start.elapsed() < limit, "timed out after {limit:?} waiting for: {what}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}

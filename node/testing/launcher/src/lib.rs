@@ -1,0 +1,14 @@
+//! What all tests that start nodes share: free ports, daemon processes on loopback, and waits for conditions.
+//!
+//! This crate depends on no other crate of the workspace, so the tests of any crate can use it. A failed expectation
+//! panics.
+
+mod node;
+mod ports;
+mod process;
+mod wait;
+
+pub use node::LoopbackNode;
+pub use ports::{free_addr, free_port_pair};
+pub use process::Process;
+pub use wait::{TIMEOUT, eventually_within, wait_until};
