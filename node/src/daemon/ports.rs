@@ -48,16 +48,18 @@ fn bind(addr: SocketAddr) -> std::io::Result<TcpListener> {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
 
     #[tokio::test]
     async fn busy_port_is_retried_and_then_reported() {
-        let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let addr = taken.local_addr().unwrap();
-        let bound = tokio::spawn(async move { bind_all(&[addr], "peers", "--listen-peer-urls").await });
-        tokio::time::sleep(POLL_INTERVAL * 2).await;
+        let addr = autoradio_launcher::free_addr();
+        let (taken, addrs) = (std::net::TcpListener::bind(addr).unwrap(), [addr]);
+        let mut binding = std::pin::pin!(bind_all(&addrs, "peers", "--listen-peer-urls"));
+        assert!(binding.as_mut().now_or_never().is_none(), "it waits for the port");
         drop(taken);
-        let bound = bound.await.unwrap().unwrap();
+        let bound = binding.await.unwrap();
         let again = bind_all(&[addr], "peers", "--listen-peer-urls").await.unwrap_err();
         let again = again.to_string();
         assert!(again.contains("--listen-peer-urls") && again.contains("(process "), "{again}");

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use autoradio_cluster::peer::{Envelope, Lane, endpoint, wire};
+use autoradio_launcher::eventually_within;
 use autoradio_machine::{Command, Response};
 use autoradio_proto::peer::{ReadIndexRequest, peer_client::PeerClient};
 use autoradio_store::Identity;
@@ -114,16 +115,18 @@ async fn node_publishes_its_new_address_after_a_restart() {
     eventually("it has caught up", async || get(context, "meanwhile")).await;
     for context in cluster.running() {
         let me = cluster.context(moved).raft.node_id();
-        let is_updated = || context.raft.status().addresses.get(&me) == Some(&url);
-        eventually("the consensus calls it there", async || is_updated().then_some(())).await;
-        assert_eq!(context.raft.catalog().members[&me].peer_urls, [url.as_str()]);
+        let is_updated = || {
+            context.raft.status().addresses.get(&me) == Some(&url)
+                && context.raft.catalog().members[&me].peer_urls == [url.as_str()]
+        };
+        eventually("the consensus and the catalog have the new address", async || is_updated().then_some(())).await;
     }
     cluster.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_holds_a_lease_and_revokes_it_on_shutdown() {
-    let mut cluster = Cluster::start(3).await;
+    let mut cluster = Cluster::start_without_elections(3).await;
     let follower = cluster.follower().await;
     let context = cluster.context(follower);
     let lease = eventually("it has a lease", async || context.raft.node_lease()).await;
@@ -131,7 +134,9 @@ async fn node_holds_a_lease_and_revokes_it_on_shutdown() {
     let knows = |cluster: &Cluster, id| cluster.context(leader).raft.read(|m| m.leases().iter().any(|l| l.id == id));
     assert!(knows(&cluster, lease));
     cluster.stop(follower).await;
-    assert!(!knows(&cluster, lease), "a node that stops revokes its lease");
+    // The lease would expire by itself after eight to ten seconds.
+    let is_revoked = async || (!knows(&cluster, lease)).then_some(());
+    eventually_within("the stopped node's lease is revoked", Duration::from_secs(5), is_revoked).await;
     cluster.shutdown().await;
 }
 
@@ -185,7 +190,7 @@ async fn a_call_for_another_cluster_or_node_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_nodes_receive_each_others_load_reports() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start_without_elections(3).await;
     for context in cluster.running() {
         let view = context.view.now();
         assert_eq!((view.loads.len(), view.voters.len(), view.quorum), (3, 3, true));
@@ -199,7 +204,7 @@ async fn all_nodes_receive_each_others_load_reports() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leader_hands_over_on_shutdown() {
-    let mut cluster = Cluster::start(3).await;
+    let mut cluster = Cluster::start_without_elections(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
     let old = cluster.context(leader).raft.node_id();
     let context = cluster.context(follower).clone();
@@ -217,8 +222,8 @@ async fn leader_hands_over_on_shutdown() {
         }
     });
     cluster.stop(leader).await;
-    let status = cluster.context(follower).raft.status();
-    assert!(status.leader.is_some_and(|leader| leader != old), "nobody had to miss the leader first: {status:?}");
+    let successor = async || cluster.context(follower).raft.status().leader.filter(|leader| *leader != old);
+    eventually("another node leads before any election timeout", successor).await;
     stop.cancel();
     println!("the longest wait of a write while the leader was stopped: {:?}", writer.await.expect("it writes"));
     cluster.shutdown().await;
@@ -226,7 +231,7 @@ async fn leader_hands_over_on_shutdown() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn urgent_stream_reconnects_and_errors_name_the_leader() {
-    let mut cluster = Cluster::start(3).await;
+    let mut cluster = Cluster::start_without_elections(3).await;
     let (leader, asking) = (cluster.leader().await, cluster.follower().await);
     let asked = (0..3).find(|index| ![leader, asking].contains(index)).expect("there are three");
     let (leader_id, asked_id) = (cluster.context(leader).raft.node_id(), cluster.context(asked).raft.node_id());

@@ -3,7 +3,9 @@
 use std::net::SocketAddr;
 
 use autoradio_node::context::Context;
-use autoradio_proto::admin::{CreateMountRequest, DeleteMountRequest, MountSettings, admin_client::AdminClient};
+use autoradio_proto::admin::{
+    CreateMountRequest, DeleteMountRequest, EditMountRequest, MountSettings, admin_client::AdminClient,
+};
 use base64::Engine;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -210,8 +212,8 @@ async fn expect_continue_and_chunked_encoding_are_handled() {
 async fn listeners_are_held_for_a_returning_source_and_then_disconnected() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
-    let settings = MountSettings { hold_ms: Some(3_000), ..MountSettings::default() };
-    let mounted = create(context, "/live", settings).await;
+    let hold = |hold_ms| MountSettings { hold_ms: Some(hold_ms), ..MountSettings::default() };
+    let mounted = create(context, "/live", hold(600_000)).await;
     let mut sender = source(context, &mounted, "/live", "").await;
     sender.write_all(b"one;").await.unwrap();
     let (mut stream, _) = listener(context, "/live", "").await;
@@ -221,6 +223,8 @@ async fn listeners_are_held_for_a_returning_source_and_then_disconnected() {
     let mut sender = source(context, &mounted, "/live", "").await;
     sender.write_all(b"two;").await.unwrap();
     assert_eq!(read_to(&mut stream, ";").await, "two;", "in the same connection");
+    let request = EditMountRequest { name: "/live".into(), settings: Some(hold(3_000)), ..Default::default() };
+    admin(context).await.edit_mount(request).await.unwrap();
     drop(sender);
     assert_eq!(read_to(&mut stream, "never").await, "", "let go after the hold");
     assert!(round_trip(context, "GET /live HTTP/1.0\r\n\r\n").await.starts_with("HTTP/1.0 404 "));
@@ -229,7 +233,7 @@ async fn listeners_are_held_for_a_returning_source_and_then_disconnected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn title_set_at_any_node_reaches_all_nodes() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start_without_elections(3).await;
     let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
     let login = mounted.login.clone();
     let request = format!("SOURCE /live ICE/1.0\r\nAuthorization: {login}\r\nice-name: Test\r\n\r\n");
@@ -242,6 +246,7 @@ async fn title_set_at_any_node_reaches_all_nodes() {
     sender.write_all(&audio).await.unwrap();
     let context = cluster.context(1);
     eventually("the origin is known", async || (!context.raft.catalog().origins.is_empty()).then_some(())).await;
+    cluster.catch_up().await;
     let set = "GET /admin/metadata?mode=updinfo&mount=/live&song=Nina%20Simone HTTP/1.0\r\n";
     assert!(round_trip(context, &format!("{set}\r\n")).await.starts_with("HTTP/1.0 401 "));
     let taken = round_trip(context, &format!("{set}Authorization: {login}\r\n\r\n")).await;
@@ -293,18 +298,13 @@ async fn a_playlist_names_the_nodes() {
     let cluster = Cluster::start(3).await;
     create(cluster.context(0), "/live.mp3", MountSettings::default()).await;
     let context = cluster.context(1);
-    eventually("it has heard that all are well", async || {
-        let answer = round_trip(context, "GET /live.mp3.m3u HTTP/1.0\r\nHost: a\r\n\r\n").await;
-        cluster.running().all(|other| answer.contains(&http_addr(other).to_string())).then_some(())
-    })
-    .await;
     for kind in ["m3u", "pls", "xspf"] {
-        let answer = round_trip(context, &format!("GET /live.mp3.{kind} HTTP/1.0\r\nHost: a\r\n\r\n")).await;
-        assert!(answer.starts_with("HTTP/1.0 200 OK\r\n"), "{answer}");
-        for other in cluster.running() {
-            let url = format!("http://{}/live.mp3", http_addr(other));
-            assert!(answer.contains(&url), "{url} in {answer}");
-        }
+        eventually(&format!("the {kind} playlist names all nodes"), async || {
+            let answer = round_trip(context, &format!("GET /live.mp3.{kind} HTTP/1.0\r\nHost: a\r\n\r\n")).await;
+            let is_named = |other| answer.contains(&format!("http://{}/live.mp3", http_addr(other)));
+            (answer.starts_with("HTTP/1.0 200 OK\r\n") && cluster.running().all(is_named)).then_some(())
+        })
+        .await;
     }
     cluster.shutdown().await;
 }

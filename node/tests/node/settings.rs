@@ -57,6 +57,7 @@ async fn cluster_domain_overrides_each_nodes_options() {
     }
     // Change the domain at run time: set another domain, unset it, and restore the original.
     for (text, served) in [("new.test", Some("new.test.")), ("", None), ("radio.test", Some("radio.test."))] {
+        cluster.catch_up().await;
         put(cluster.context(0), "autoradio/cluster/domain", text).await;
         for (context, config) in cluster.running().zip(&cluster.configs) {
             eventually("DNS follows", async || match served {
@@ -66,8 +67,10 @@ async fn cluster_domain_overrides_each_nodes_options() {
             .await;
         }
         // Without a domain, the node releases the DNS port.
-        let address = cluster.configs[1].dns_listen[0];
-        assert!(served.is_some() || std::net::TcpListener::bind(address).is_ok(), "{text:?}");
+        if served.is_none() {
+            let address = cluster.configs[1].dns_listen[0];
+            eventually("the port is free", async || std::net::TcpListener::bind(address).ok()).await;
+        }
     }
     cluster.shutdown().await;
 }
@@ -93,8 +96,8 @@ async fn leader_stores_missing_settings_from_its_options_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dns_port_conflict_is_reported_and_dns_starts_when_it_is_free() {
-    let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("loopback has free ports");
-    let address = taken.local_addr().expect("a bound socket has an address");
+    let address = free_addr();
+    let taken = std::net::TcpListener::bind(address).expect("the port is reserved");
     let cluster = Cluster::start_with(1, |_, config| {
         config.dns_listen = vec![address];
         given(config, Setting::Domain, "radio.test");

@@ -80,6 +80,12 @@ impl Cluster {
         Self::start_with(count, |_, _| {}).await
     }
 
+    /// Like `start`, with an election timeout that is longer than [`TIMEOUT`]. The leader then changes only through a
+    /// transfer, even on a busy machine.
+    pub(crate) async fn start_without_elections(count: usize) -> Self {
+        Self::start_with(count, |_, config| config.election = (TIMEOUT * 2, TIMEOUT * 2 + config.election.1)).await
+    }
+
     /// Like `start`, but calls `change` on each node's configuration first.
     pub(crate) async fn start_with(count: usize, change: impl Fn(usize, &mut Config)) -> Self {
         let dir = tempfile::tempdir().expect("a temporary folder can be made");
@@ -134,6 +140,13 @@ impl Cluster {
         .await;
         let is_it = |node: &Option<Node>| node.as_ref().is_some_and(|node| node.context().raft.node_id() == id);
         self.nodes.iter().position(is_it).expect("the leader runs")
+    }
+
+    /// Waits until all running nodes have applied every committed write.
+    pub(crate) async fn catch_up(&self) {
+        for context in self.running() {
+            eventually("the node has caught up", async || context.raft.barrier().await.ok()).await;
+        }
     }
 
     /// The index of a running follower.

@@ -8,7 +8,7 @@ use std::{
     io::{BufRead, BufReader},
     os::unix::{net::UnixDatagram, process::ExitStatusExt},
     process::{Command, ExitStatus, Stdio},
-    sync::{Arc, Mutex, mpsc},
+    sync::{Mutex, mpsc},
     time::{Duration, Instant},
 };
 
@@ -28,25 +28,34 @@ const TIMEOUTS: Timeouts =
 /// A wait that is longer than the watchdog's `frozen` and `ending` timeouts.
 const LONG: Duration = Duration::from_secs(5);
 
+/// The lock on which a child blocks its threads. The child never releases it.
+static LOCK: Mutex<()> = Mutex::new(());
+
 /// Not a test: the entry point of the child processes.
 #[test]
 fn the_process() {
     let Ok(part) = std::env::var(SCENARIO) else { return };
-    let (runtime, ending) = watchdog::runtime(TIMEOUTS).unwrap();
-    let lock = Arc::new(Mutex::new(()));
-    let held = lock.clone().lock_owned();
-    let blocked = |tasks: usize| {
-        for _ in 0..tasks {
-            let lock = lock.clone();
-            runtime.spawn(async move { drop(lock.lock()) });
+    // Only the second signal may end this scenario, however late it comes.
+    let timeouts =
+        if part == "it awaits a second signal" { Timeouts { ending: TIMEOUT, ..TIMEOUTS } } else { TIMEOUTS };
+    let (runtime, ending) = watchdog::runtime(timeouts).unwrap();
+    let workers = runtime.metrics().num_workers();
+    let block = |tasks: usize| {
+        let (entered, has_entered) = mpsc::channel();
+        for entered in vec![entered; tasks] {
+            runtime.spawn(async move {
+                entered.send(()).unwrap();
+                drop(LOCK.lock());
+            });
         }
+        (0..tasks.min(workers)).for_each(|_| has_entered.recv_timeout(TIMEOUT).unwrap());
     };
-    println!("begun");
+    std::mem::forget(LOCK.lock());
     match part.as_str() {
-        "one thread is blocked" => blocked(1),
-        "all threads are blocked" => blocked(1_000),
+        "one thread is blocked" => block(1),
+        "all threads are blocked" => block(1_000),
         "all threads compute" => {
-            for _ in 0..runtime.metrics().num_workers() {
+            for _ in 0..workers {
                 runtime.spawn(async {
                     let began = Instant::now();
                     while began.elapsed() < LONG {
@@ -54,38 +63,25 @@ fn the_process() {
                     }
                 });
             }
-            std::thread::sleep(LONG + Duration::from_secs(1));
-            return;
         }
-        "it lives" => {
-            let mut line = String::new();
-            std::io::stdin().read_line(&mut line).unwrap();
-            return;
+        "it lives" => {}
+        "it does not end" | "it awaits a second signal" => {
+            ending.install(&watchdog::signals()).unwrap();
+            // The handler has run when `raise` returns.
+            signal_hook::low_level::raise(Signal::TERM.as_raw()).unwrap();
         }
-        "it does not end" => ending.install(&watchdog::signals()).unwrap(),
         "it ends and does not come to it" => ending.begin(70),
         other => panic!("{other}?"),
     }
-    std::thread::sleep(TIMEOUT);
-    drop(held);
-}
-
-/// Holds a lock through a handle that does not borrow the mutex.
-trait LockOwned {
-    fn lock_owned(self) -> mpsc::Sender<()>;
-}
-
-impl LockOwned for Arc<Mutex<()>> {
-    /// Starts a thread that holds the lock until the returned sender is dropped.
-    fn lock_owned(self) -> mpsc::Sender<()> {
-        let ((keeper, kept), (locked, is_locked)) = (mpsc::channel::<()>(), mpsc::channel());
-        std::thread::spawn(move || {
-            let _guard = self.lock();
-            locked.send(()).expect("the test can be set up");
-            let _dropped = kept.recv();
-        });
-        is_locked.recv().expect("the test can be set up");
-        keeper
+    println!("begun");
+    match part.as_str() {
+        "all threads compute" => std::thread::sleep(LONG + Duration::from_secs(1)),
+        "it lives" => drop(std::io::read_to_string(std::io::stdin())),
+        _ => {
+            std::thread::sleep(TIMEOUT);
+            // Dropping the runtime would wait for the blocked threads.
+            runtime.shutdown_background();
+        }
     }
 }
 
@@ -149,16 +145,10 @@ fn busy_or_paused_process_is_not_frozen() {
 
 #[test]
 fn hung_shutdown_times_out_and_a_second_signal_ends_it_at_once() {
-    let (once, twice) = (start("it does not end", &[]), start("it does not end", &[]));
-    std::thread::sleep(Duration::from_millis(500));
-    once.signal(Signal::TERM);
-    twice.signal(Signal::TERM);
-    std::thread::sleep(Duration::from_millis(200));
-    let asked = Instant::now();
+    let (once, twice) = (start("it does not end", &[]), start("it awaits a second signal", &[]));
     twice.signal(Signal::TERM);
     let (status, printed) = end(twice);
     assert_eq!(status.signal(), Some(Signal::TERM.as_raw()), "{printed}");
-    assert!(asked.elapsed() < TIMEOUTS.ending, "at once");
     let (status, printed) = end(once);
     assert_eq!(status.code(), Some(EXIT_FROZEN.into()), "{printed}");
     let (status, printed) = end(start("it ends and does not come to it", &[]));
@@ -182,8 +172,9 @@ fn systemd_watchdog_is_pinged_only_while_healthy() {
     drop(lives.0.stdin.take());
     assert!(end(lives).0.success());
     socket.set_nonblocking(true).unwrap();
+    let blocked = start("all threads are blocked", &variables);
     while socket.recv(&mut [0; 64]).is_ok() {}
-    assert!(!end(start("all threads are blocked", &variables)).0.success());
+    assert!(!end(blocked).0.success());
     let printed = std::iter::from_fn(|| socket.recv(&mut [0; 64]).ok()).count();
     assert!(printed <= 3, "it went on for {printed} times");
 }

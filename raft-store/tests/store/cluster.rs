@@ -17,6 +17,9 @@ use rustix::fs::{FlockOperation, flock};
 
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// An election timeout that a busy machine does not exceed, for tests that rely on the leader staying the same.
+pub(crate) const STEADY_ELECTION: (Duration, Duration) = (Duration::from_millis(2_500), Duration::from_secs(3));
+
 /// Polls `probe` until it returns a value, and panics on timeout.
 pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut probe: impl FnMut() -> F) -> T {
     let start = Instant::now();
@@ -146,6 +149,14 @@ impl Cluster {
     /// Starts voters 1 to `voters` and waits for a leader.
     pub(crate) async fn of(voters: NodeId) -> Self {
         Self::with(voters, 5_000).await
+    }
+
+    /// Like `of`, with [`STEADY_ELECTION`] as the election timeout.
+    pub(crate) async fn steady(voters: NodeId) -> Self {
+        let mut cluster = Self::empty(5_000);
+        cluster.adjust = |options| options.election = STEADY_ELECTION;
+        cluster.bootstrap(voters).await;
+        cluster
     }
 
     pub(crate) async fn with(voters: NodeId, snapshot_every: u64) -> Self {

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use autoradio_machine::{Command, PutRequest, Refusal};
 use autoradio_store::{ConsensusError, ProposalResult, Role, RpcKind};
 
-use crate::{Cluster, TIMEOUT, eventually};
+use crate::{Cluster, TIMEOUT, cluster::STEADY_ELECTION, eventually};
 
 /// The timeout for calls that are expected to fail.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -169,7 +169,7 @@ async fn leadership_is_handed_over_while_writes_go_on_and_none_is_lost() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transfer_to_ineligible_node_fails() {
-    let mut cluster = Cluster::of(3).await;
+    let mut cluster = Cluster::steady(3).await;
     let leader = cluster.leader().await;
     cluster.start(4).await.unwrap();
     cluster.node(leader).set_learner(4, "http://host4:2380".into(), TIMEOUT).await.unwrap();
@@ -193,8 +193,8 @@ async fn voter_with_longer_log_campaigns_at_once() {
     let mut cluster = Cluster::empty(5_000);
     // Only node 2 has a short election timeout. The others would wait for minutes.
     cluster.adjust = |options| {
-        let most = if options.dir.ends_with("2") { 401 } else { 400_000 };
-        options.election = (Duration::from_millis(400), Duration::from_millis(most));
+        let most = if options.dir.ends_with("2") { STEADY_ELECTION.1 } else { Duration::from_secs(400) };
+        options.election = (STEADY_ELECTION.0, most);
     };
     cluster.bootstrap(3).await;
     cluster.put("a", "1").await;
@@ -217,12 +217,13 @@ async fn voter_with_longer_log_campaigns_at_once() {
 /// An append that timed out after one heartbeat interval would be resent forever, and block all later entries.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_value_on_slow_link_causes_no_election() {
-    let cluster = Cluster::of(3).await;
+    let cluster = Cluster::steady(3).await;
     // Commit an entry first, because a leader that no follower has seen yet may still be replaced.
     cluster.put("a", "1").await;
     let before = cluster.leader().await;
     let term = cluster.node(before).status().term;
-    cluster.slow_down(Duration::from_millis(1_500));
+    // The value takes longer to send than the longest election timeout.
+    cluster.slow_down(STEADY_ELECTION.1);
     let large = "x".repeat(1_400_000);
     let put = PutRequest { key: "large".into(), value: large.clone().into(), ..PutRequest::default() };
     cluster.node(before).propose(&Command::Put(put), TIMEOUT).await.unwrap();
@@ -236,7 +237,7 @@ async fn large_value_on_slow_link_causes_no_election() {
 /// Without a pre-vote, the unreachable node would keep starting elections with higher terms and depose the leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unreachable_node_does_not_depose_the_leader() {
-    let cluster = Cluster::of(3).await;
+    let cluster = Cluster::steady(3).await;
     // Commit an entry first, because a leader that no follower has seen yet may still be replaced.
     cluster.put("a", "1").await;
     let leader = cluster.leader().await;
@@ -247,10 +248,11 @@ async fn unreachable_node_does_not_depose_the_leader() {
         cluster.node(closed).status().leader.is_none().then_some(())
     })
     .await;
-    // These writes take long enough for several pre-votes.
     for i in 0..100 {
         cluster.put(&format!("k{i}"), "v").await;
     }
+    // Leave time for several pre-votes.
+    tokio::time::sleep(STEADY_ELECTION.0 * 2).await;
     assert_eq!(cluster.node(closed).read_index(SHORT_TIMEOUT).await.ok(), None);
     cluster.heal();
     cluster.wait_value(closed, "k99", "v").await;
@@ -262,7 +264,7 @@ async fn unreachable_node_does_not_depose_the_leader() {
 /// learns of that term and campaigns again, the two live nodes never elect a leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leader_deposed_by_failed_election_campaigns_again() {
-    let cluster = Cluster::of(3).await;
+    let cluster = Cluster::steady(3).await;
     cluster.put("a", "1").await;
     let old = cluster.leader().await;
     let before = cluster.node(old).status().term;

@@ -10,7 +10,7 @@ use autoradio_machine::{Command, NodeId, PutRequest};
 use autoradio_store::{ConsensusError, Options, Role, StoreError};
 use faulty_disk::{Disk, Faults, MountGuard};
 
-use crate::{Cluster, TIMEOUT, eventually, rot::copy};
+use crate::{Cluster, TIMEOUT, cluster::STEADY_ELECTION, eventually, rot::copy};
 
 const MOUNT_TIMEOUT: Duration = Duration::from_secs(150);
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -150,7 +150,9 @@ async fn full_leader_transfers_and_full_majority_refuses_changes() {
 /// When too many disks are full, a new leader could not commit its first entry, so it could not serve reads.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn full_leader_without_successor_keeps_serving_reads() {
-    let Some(all) = Disks::of(3).await else { return };
+    let adjust =
+        |options: &mut Options| (options.space_reserve_bytes, options.election) = (RESERVE_BYTES, STEADY_ELECTION);
+    let Some(all) = Disks::with(3, adjust).await else { return };
     let leader = all.cluster.leader().await;
     let follower = (1..=3).find(|id| *id != leader).unwrap();
     all.set_free_space(follower, MIB).await;
@@ -159,7 +161,7 @@ async fn full_leader_without_successor_keeps_serving_reads() {
     // Keep checking for longer than a leadership transfer would take.
     let begun = Instant::now();
     while begun.elapsed() < CALL_TIMEOUT {
-        let refused = all.cluster.node(leader).propose(&put("2"), CALL_TIMEOUT).await;
+        let refused = all.cluster.node(leader).propose(&put("2"), TIMEOUT).await;
         assert!(matches!(refused, Err(ConsensusError::NoSpace(_))), "{refused:?}");
         all.cluster.node(leader).read_index(TIMEOUT).await.expect("a read");
     }

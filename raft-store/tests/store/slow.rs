@@ -2,10 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use autoradio_machine::{Command, PutRequest};
 use autoradio_store::Options;
 use faulty_disk::{Disk, Faults, MountGuard};
 
-use crate::Cluster;
+use crate::{Cluster, TIMEOUT, eventually};
 
 const MOUNT_TIMEOUT: Duration = Duration::from_secs(100);
 /// How long a test watches for unwanted elections. Several elections would fit into this time.
@@ -39,7 +40,9 @@ async fn leader_is_elected_despite_slow_syncs() {
     disk.set_faults(Faults { sync_delay: Duration::from_millis(1_500), ..Faults::default() });
     cluster.isolate(old);
     let began = Instant::now();
-    cluster.put("after", "1").await;
+    // One write takes nearly as long as an attempt of `Cluster::put` may.
+    let put = Command::Put(PutRequest { key: "after".into(), ..PutRequest::default() });
+    eventually("a put", || async { cluster.node(cluster.leader().await).propose(&put, TIMEOUT).await.ok() }).await;
     println!("writes resumed after {:?}", began.elapsed());
     disk.set_faults(Faults::default());
     for id in 1..=3 {

@@ -286,17 +286,19 @@ async fn flood_from_one_network_is_truncated_or_dropped() {
     let server = TestServer::limited_to(5);
     let request = question("radio.test.", RecordType::A).to_vec().unwrap();
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
-    let (mut whole, mut cut) = (0, 0);
     let mut buffer = [0; 1_500];
-    for _ in 0..1_000 {
+    let mut is_truncated = async |limit| {
         socket.send_to(&request, server.address).await.unwrap();
-        if let Ok(received) = timeout(Duration::from_millis(1), socket.recv(&mut buffer)).await {
-            let answer = Message::from_vec(&buffer[..received.unwrap()]).unwrap();
-            if answer.metadata.truncation { cut += 1 } else { whole += 1 }
-        }
+        let length = timeout(limit, socket.recv(&mut buffer)).await.ok()?.unwrap();
+        Some(Message::from_vec(&buffer[..length]).unwrap().metadata.truncation)
+    };
+    for _ in 0..10 {
+        assert_eq!(is_truncated(TIMEOUT).await, Some(false), "the burst is answered");
     }
-    assert!(whole >= 10, "the burst is answered: {whole}");
-    assert!(cut > 0 && server.metrics.dropped_total.get() > 0, "{whole} whole, {cut} cut");
+    let flood = async {
+        while is_truncated(Duration::from_millis(1)).await != Some(true) || server.metrics.dropped_total.get() == 0 {}
+    };
+    timeout(TIMEOUT, flood).await.expect("some responses are truncated, and some are dropped");
     server.stop().await;
 }
 
@@ -311,7 +313,7 @@ async fn port_in_use_error_names_the_process() {
 
 fn dig(server: SocketAddr, question: &[&str]) -> String {
     let mut dig = Command::new("dig");
-    dig.args([&format!("@{}", server.ip()), "-p", &server.port().to_string(), "+norecurse", "+time=2", "+tries=1"]);
+    dig.args([&format!("@{}", server.ip()), "-p", &server.port().to_string(), "+norecurse", "+time=20", "+tries=1"]);
     let output = dig.args(question).output().expect("dig is installed");
     String::from_utf8_lossy(&output.stdout).into_owned()
 }

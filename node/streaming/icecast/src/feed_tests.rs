@@ -115,15 +115,10 @@ async fn feed_reconnects_after_a_disconnect_or_a_new_type() {
         })
         .await;
     requests.until("the old connection to close", |all| all.iter().any(|c| c.ends_with("two <closed>"))).await;
-    let titles = requests.0.lock().unwrap().iter().filter(|c| c.starts_with("GET")).count();
     log.send(FeedItem::Title("in the stream".into())).await.unwrap();
     drop(log);
     timeout(TIMEOUT, task).await.expect("the feed ends when the log ends").unwrap();
-    assert_eq!(
-        requests.0.lock().unwrap().iter().filter(|c| c.starts_with("GET")).count(),
-        titles,
-        "Ogg has its own titles"
-    );
+    assert!(!requests.0.lock().unwrap().iter().any(|c| c.contains("song=in")), "Ogg has its own titles");
     assert_eq!(connections.get(), 3);
     server.abort();
 }

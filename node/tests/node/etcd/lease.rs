@@ -13,9 +13,10 @@ use crate::support::{Cluster, TIMEOUT};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leases_are_granted_renewed_queried_and_revoked_through_a_follower() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start_without_elections(3).await;
     let follower = cluster.follower().await;
     let mut client = lease(&cluster, follower);
+    let began = std::time::Instant::now();
     let granted = client.lease_grant(LeaseGrantRequest { ttl: 60, id: 0 }).await.unwrap().into_inner();
     assert!(granted.id > 0 && granted.ttl == 60);
     let exists = (Code::FailedPrecondition, "etcdserver: lease already exists".to_owned());
@@ -27,7 +28,8 @@ async fn leases_are_granted_renewed_queried_and_revoked_through_a_follower() {
     let ask = LeaseTimeToLiveRequest { id: granted.id, keys: true };
     let remaining = client.lease_time_to_live(ask).await.unwrap().into_inner();
     assert_eq!((remaining.granted_ttl, remaining.keys), (60, vec![bytes("lk")]));
-    assert!((50..=60).contains(&remaining.ttl), "{}", remaining.ttl);
+    let least = 58 - began.elapsed().as_secs().cast_signed();
+    assert!((least..=60).contains(&remaining.ttl), "{}", remaining.ttl);
     let (sender, receiver) = mpsc::channel(4);
     let mut kept = client.lease_keep_alive(ReceiverStream::new(receiver)).await.unwrap().into_inner();
     for (id, ttl) in [(granted.id, 60), (granted.id, 60), (99, 0)] {

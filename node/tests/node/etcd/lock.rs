@@ -102,7 +102,7 @@ async fn contender_that_disconnects_or_loses_its_lease_leaves_the_queue() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shutdown_ends_pending_lock_requests() {
-    let mut cluster = Cluster::start(2).await;
+    let mut cluster = Cluster::start_without_elections(2).await;
     grant(&cluster, 1).await;
     grant(&cluster, 2).await;
     locks(&cluster, 0).lock(lock("l", 1)).await.unwrap();

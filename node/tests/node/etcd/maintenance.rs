@@ -140,7 +140,7 @@ async fn corrupt_alarm_blocks_client_writes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_moves_to_the_member_that_is_named() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start_without_elections(3).await;
     let (old, target) = (cluster.leader().await, cluster.follower().await);
     let target_id = cluster.context(target).raft.node_id();
     maintenance(&cluster, old).move_leader(MoveLeaderRequest { target_id }).await.unwrap();

@@ -164,11 +164,13 @@ async fn a_watch_on_a_follower_goes_on_when_the_leader_dies() {
 async fn hasleader_calls_fail_without_a_leader() {
     let mut cluster = Cluster::start(3).await;
     let last = cluster.follower().await;
-    let (_requests, receiver) = tokio::sync::mpsc::channel(1);
-    let mut request = tonic::Request::new(tokio_stream::wrappers::ReceiverStream::new(receiver));
-    request.metadata_mut().insert("hasleader", "true".parse().unwrap());
     let mut client = super::WatchClient::new(super::channel(&cluster, last));
-    let mut answers = client.watch(request).await.expect("there is a leader").into_inner();
+    let mut answers = eventually("a watch opens while there is a leader", async || {
+        let mut request = tonic::Request::new(tokio_stream::pending::<WatchRequest>());
+        request.metadata_mut().insert("hasleader", "true".parse().unwrap());
+        client.watch(request).await.ok().map(tonic::Response::into_inner)
+    })
+    .await;
     for index in (0..3).filter(|index| *index != last) {
         cluster.stop(index).await;
     }

@@ -5,6 +5,8 @@ use super::*;
 /// The HTTP server's connection limit.
 const CONNECTIONS_MAX: usize = 2_048 + LISTENERS as usize;
 const LISTENERS: u32 = 4;
+/// How long the HTTP server keeps a connection that sends no complete request.
+const HEAD_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(15);
 
 async fn crowded() -> Cluster {
     Cluster::start_with(1, |_, config| config.max_clients = LISTENERS).await
@@ -19,7 +21,7 @@ async fn idle_connections_do_not_block_sources_or_listeners() {
     let mut sender = source(context, &mounted, "/live", "").await;
     sender.write_all(b"one;").await.unwrap();
     let (mut first, _) = listener(context, "/live", "").await;
-    let mut idle = Vec::new();
+    let (mut idle, began) = (Vec::new(), std::time::Instant::now());
     for number in 0..CONNECTIONS_MAX + 100 {
         let mut stream = TcpStream::connect(http_addr(context)).await.expect("the front answers");
         // Half of the connections send an incomplete request.
@@ -28,11 +30,10 @@ async fn idle_connections_do_not_block_sources_or_listeners() {
         }
         idle.push(stream);
     }
-    let began = std::time::Instant::now();
     let (mut second, _) = listener(context, "/live", "").await;
     let other = create(context, "/other", MountSettings::default()).await;
     source(context, &other, "/other", "").await;
-    assert!(began.elapsed() < std::time::Duration::from_secs(5), "{:?}", began.elapsed());
+    assert!(began.elapsed() < HEAD_TIMEOUT, "served only after idle connections timed out: {:?}", began.elapsed());
     // Existing connections are not evicted.
     assert_eq!(read_to(&mut first, ";").await, "one;");
     assert_eq!(read_to(&mut second, ";").await, "one;");

@@ -47,9 +47,10 @@ async fn inline_and_admin_titles_use_the_mounts_charset() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn title_waits_for_its_source_and_is_cleared_for_another() {
-    let cluster = Cluster::start(2).await;
+    let cluster = Cluster::start_without_elections(2).await;
     let (context, other) = (cluster.context(0), cluster.context(1));
     let mounted = create(context, "/live", MountSettings::default()).await;
+    cluster.catch_up().await;
     for update in ["song=Before", "song=First&url=http://a/b.jpg", "album=nothing"] {
         assert!(get_as(other, &mounted, &format!("{TITLE}&{update}")).await.contains("successful"));
     }

@@ -1,8 +1,6 @@
 //! HLS and the numbered stream, fetched from different nodes. A frame lasts 26 ms. A node accepts ten seconds of frames
 //! at once, and the rest in real time.
 
-use autoradio_proto::admin::EditMountRequest;
-
 use super::{sender::frames, *};
 
 fn numbers(body: &str) -> Vec<u32> {
@@ -134,9 +132,12 @@ async fn variants_are_listed_and_the_aac_sibling_follows_its_mount() {
     for sender in &mut senders {
         sender.write_all(&frames(0..470)).await.unwrap();
     }
-    let (_, variants) = get(context, "/live.hls/variants.m3u8", "a").await;
-    let uris: Vec<_> = variants.lines().filter(|line| !line.starts_with('#')).collect();
-    assert!(uris == ["../live.m3u8", "../low.m3u8"] && variants.contains("BANDWIDTH=127"), "{variants}");
+    let variants = eventually("both variants are listed", async || {
+        let (_, variants) = get(context, "/live.hls/variants.m3u8", "a").await;
+        variants.lines().filter(|line| !line.starts_with('#')).eq(["../live.m3u8", "../low.m3u8"]).then_some(variants)
+    })
+    .await;
+    assert!(variants.contains("BANDWIDTH=127"), "{variants}");
 
     create(context, "/b.ogg", MountSettings { hls_aac: Some(true), ..Default::default() }).await;
     let has_sibling = || context.raft.catalog().mounts.keys().any(|name| name.as_str() == "/b.ogg.aac");

@@ -310,8 +310,10 @@ async fn tls13_session_resumes_at_another_node() {
         let builder = ClientConfig::builder_with_provider(provider()).with_protocol_versions(&[version]).unwrap();
         let connector = TlsConnector::from(Arc::new(builder.with_root_certificates(roots).with_no_client_auth()));
         for (node, kind) in [(station.context(), HandshakeKind::Full), (other.context(0), at_the_other)] {
-            let socket = eventually("it listens", async || TcpStream::connect(node.config.https.listen[0]).await.ok());
-            let mut stream = connector.connect("radio.test".try_into().unwrap(), socket.await).await.unwrap();
+            // Wait until the node has loaded its certificate.
+            station.connect_to(node.config.https.listen[0], "http/1.1").await;
+            let socket = TcpStream::connect(node.config.https.listen[0]).await.unwrap();
+            let mut stream = connector.connect("radio.test".try_into().unwrap(), socket).await.unwrap();
             assert_eq!(stream.get_ref().1.handshake_kind(), Some(kind));
             stream.write_all(b"GET /live.m3u8 HTTP/1.1\r\n\r\n").await.unwrap();
             rest(stream).await;

@@ -1,6 +1,6 @@
 //! The life cycle of claims, mounts and drained nodes.
 
-use autoradio_machine::{Command, DeleteRequest, MountName, Origin, PutRequest, claim_origin};
+use autoradio_machine::{Command, DeleteRequest, MountName, Origin, PutRequest, Response, claim_origin};
 use autoradio_runtime::watched::WatchExt;
 
 use autoradio_proto::admin::SetDrainedRequest;
@@ -22,8 +22,9 @@ async fn claim_without_a_source_is_released() {
         ..Origin::default()
     };
     let mount = MountName::parse("/live").unwrap();
-    context.raft.propose(Command::Txn(claim_origin(&mount, 0, &origin, lease))).await.expect("claimed");
-    assert!(!context.raft.catalog().origins.is_empty());
+    let claim = context.raft.propose(Command::Txn(claim_origin(&mount, 0, &origin, lease))).await.expect("claimed");
+    assert!(matches!(claim.response, Response::Txn { succeeded: true, .. }), "{claim:?}");
+    cluster.catch_up().await;
     eventually("the claim is given back", async || context.raft.catalog().origins.is_empty().then_some(())).await;
     cluster.shutdown().await;
 }
@@ -32,10 +33,11 @@ async fn claim_without_a_source_is_released() {
 /// node.
 #[tokio::test(flavor = "multi_thread")]
 async fn reconnecting_source_replaces_its_own_dead_connection() {
-    let cluster = Cluster::start(2).await;
+    let cluster = Cluster::start_without_elections(2).await;
     let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
     let mut connections = Vec::new();
     for (index, payload) in [(0, "one;"), (0, "two;"), (1, "three;")] {
+        cluster.catch_up().await;
         let mut sender = source(cluster.context(index), &mounted, "/live", "User-Agent: butt 1.47\r\n").await;
         sender.write_all(payload.as_bytes()).await.unwrap();
         eventually("it is on air", async || {
@@ -103,7 +105,7 @@ async fn upload_faster_than_real_time_plays_without_gaps() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn drained_node_accepts_a_source_only_as_a_last_resort() {
-    let cluster = Cluster::start(2).await;
+    let cluster = Cluster::start_without_elections(2).await;
     let (here, other) = (cluster.context(0), cluster.context(1));
     let mounted = create(here, "/live", MountSettings::default()).await;
     let drain = async |node: &str| {

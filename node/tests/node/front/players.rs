@@ -20,8 +20,10 @@ async fn probes_do_not_count_as_listeners_and_old_links_play() {
     ] {
         assert!(head.contains(line), "{line} in {head}");
     }
-    let _person = listener(context, "/live", "Range: bytes=0-1073741822\r\n").await;
-    assert_eq!(context.http.logs.all()[0].load().listeners, 1);
+    let (mut person, _) = listener(context, "/live", "Range: bytes=0-1073741822\r\n").await;
+    read_to(&mut person, "a").await;
+    eventually("one listener is counted", async || (context.http.logs.all()[0].load().listeners == 1).then_some(()))
+        .await;
     for link in ["/live;", "/live/", "/live/;stream.mp3", "/;stream.nsv"] {
         let head = head_of(&mut send(context, &format!("GET {link} HTTP/1.1\r\n\r\n")).await).await;
         assert!(head.contains("Content-Type: audio/mpeg"), "{link}: {head}");

@@ -3,7 +3,6 @@
 use std::{collections::BTreeSet, path::PathBuf, process::Stdio};
 
 use autoradio_icy::head::basic_authorization;
-use autoradio_proto::admin::EditMountRequest;
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use serde_json::Value;
 use tokio::process::{Child, Command};

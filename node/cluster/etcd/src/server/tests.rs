@@ -144,18 +144,9 @@ async fn few_connections_with_all_the_streams_they_can_have_leave_room_for_other
 
 #[tokio::test]
 async fn request_over_the_limit_gets_503() {
-    let server = server(Limits { requests: 1, ..Limits::DEFAULT }).await;
-    let long = server.request_path("/long").await;
-    let response = timeout(TIMEOUT, async {
-        loop {
-            let mut stream = server.request_path("/").await;
-            let response = receive(&mut stream).await;
-            if !response.contains("here") {
-                break response;
-            }
-        }
-    });
-    let response = response.await.expect("the long request is counted");
+    let mut server = server(Limits { requests: 1, ..Limits::DEFAULT }).await;
+    let long = server.waiting(1).await;
+    let response = receive(&mut server.request_path("/").await).await;
     assert!(response.starts_with("HTTP/1.1 503") && response.contains("too many requests"), "{response}");
     drop(long);
     server.end().await;
@@ -193,12 +184,16 @@ async fn total_request_bytes_are_limited() {
         stream.write_all(&[head.as_bytes(), &vec![b'x'; sent]].concat()).await.expect("it reads");
         stream
     };
-    let half = post(80_000, 160_000).await;
+    let mut half = post(80_000, 160_000).await;
     let refused = timeout(TIMEOUT, async {
         loop {
             let response = receive(&mut post(30_000, 30_000).await).await;
             if !response.starts_with("HTTP/1.1 200") {
                 break response;
+            }
+            // If both bodies arrived together, the server may have rejected the partial one instead.
+            if !half.try_read(&mut [0]).is_err_and(|error| error.kind() == std::io::ErrorKind::WouldBlock) {
+                half = post(80_000, 160_000).await;
             }
         }
     });
@@ -247,7 +242,7 @@ async fn streams_of_a_connection_are_bounded_and_the_next_waits() {
 /// An HTTP/2 client can acknowledge pings forever without reading its response.
 #[tokio::test]
 async fn unread_response_holds_its_slot_until_disconnected() {
-    let untaken = Duration::from_secs(1);
+    let untaken = Duration::from_secs(5);
     let server = server(Limits { requests: 1, unread_timeout: untaken, ..Limits::DEFAULT }).await;
     let stream = TcpStream::connect(server.at).await.expect("it listens");
     let mut client = hyper::client::conn::http2::Builder::new(TokioExecutor::new());

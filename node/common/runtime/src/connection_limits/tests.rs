@@ -101,7 +101,7 @@ async fn admission_waits_for_evicted_connections_to_close() {
     assert!(entered.is_ok());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn connection_is_idle_after_timeout_without_requests() {
     let (limiter, limit) = (ConnectionLimiter::new(1), Duration::from_millis(160));
     let permit = admit(&limiter, "::1").await;

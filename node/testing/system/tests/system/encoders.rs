@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_system::{
-    Cluster, Credentials, Encoding, FfmpegLoop, Host, Job, Recording, Testbed, decoder_complaints, wait_until,
+    Cluster, Credentials, Encoding, FfmpegLoop, Host, Job, Recording, TIMEOUT, Testbed, decoder_complaints, wait_until,
 };
 
 const NODE: Host = Host::Node(1);
@@ -17,15 +17,13 @@ fn heard(name: &str, encoding: Encoding, start: impl FnOnce(&Testbed, &Credentia
     let cluster = Cluster::up(1);
     let credentials = cluster.create_mount(1, &format!("/{name}.{}", encoding.ending()));
     let mut encoder = start(&cluster.testbed, &credentials);
-    // liquidsoap needs several seconds to start.
-    let limit = Duration::from_secs(if name == "liquidsoap" { 60 } else { 20 });
-    wait_until(&format!("{name} is on air"), limit, || cluster.origin(1, &credentials.mount));
+    wait_until(&format!("{name} is on air"), TIMEOUT, || cluster.origin(1, &credentials.mount));
     let file = format!("{name}.{}", encoding.ending());
     let recording = Recording::start(&cluster.testbed, &file, NODE, &credentials.mount);
-    recording.wait_more(40_000, Duration::from_secs(25));
+    recording.wait_more(40_000, TIMEOUT);
     assert_eq!(decoder_complaints(&recording.finish(encoding)), "", "{name}");
     encoder.kill();
-    wait_until(&format!("{name} is off air"), Duration::from_secs(10), || {
+    wait_until(&format!("{name} is off air"), TIMEOUT, || {
         cluster.origin(1, &credentials.mount).is_none().then_some(())
     });
 }

@@ -1,8 +1,6 @@
 //! The local Icecast of each node.
 
-use std::time::Duration;
-
-use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, Recording, decoder_complaints, wait_until};
+use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, decoder_complaints, wait_until};
 
 #[test]
 #[ignore = "needs root, network namespaces and icecast2"]
@@ -19,13 +17,13 @@ fn local_icecast_plays_the_mount_and_restarts_after_a_crash() {
     let script = "pkill -KILL --exact icecast2 --ns $$ --nslist net";
     let kill = || cluster.testbed.exec(Host::Node(3), &["bash", "-c", script]).status.success();
     assert!(kill(), "icecast of host3 was running");
-    wait_until("status says so", Duration::from_secs(15), || {
+    wait_until("status says so", TIMEOUT, || {
         kill();
         let status = cluster.status(3);
         let node = status["nodes"].as_array()?.iter().find(|n| n["name"] == "host3")?;
         (node["icecast"].as_str()? != "running").then_some(())
     });
-    wait_until("icecast is back", Duration::from_secs(30), || {
+    wait_until("icecast is back", TIMEOUT, || {
         let status = cluster.status(3);
         let node = status["nodes"].as_array()?.iter().find(|n| n["name"] == "host3")?;
         (node["icecast"].as_str()? == "running").then_some(())
@@ -52,35 +50,35 @@ fn icecast_listener_starts_replication_and_keeps_it_running() {
         )
     };
     let only_two = || copies().filter(|copies| copies.len() == 2);
-    let (two, _) = wait_until("two copies", Duration::from_secs(20), only_two);
+    let (two, _) = wait_until("two copies", TIMEOUT, only_two);
     let away = (2..=4).find(|n| !two.contains(n)).expect("one of three has none");
 
     let url = format!("http://10.77.0.{away}:8000/live.ogg");
     answers(&cluster, &url);
     let first = Recording::at(&cluster.testbed, "first.ogg", &url);
-    first.wait_more(40_000, Duration::from_secs(20));
-    wait_until("it is copied there", Duration::from_secs(10), || copies()?.contains(&away).then_some(()));
+    first.wait_more(40_000, TIMEOUT);
+    wait_until("it is copied there", TIMEOUT, || copies()?.contains(&away).then_some(()));
     // By now the node feeds the mount to Icecast.
     let second = Recording::at(&cluster.testbed, "second.ogg", &url);
-    second.wait_more(40_000, Duration::from_secs(20));
+    second.wait_more(40_000, TIMEOUT);
     assert_eq!(decoder_complaints(&first.finish(Encoding::Vorbis)), "", "who came first");
     // About 20 s, which is longer than a node keeps replicating an unused mount.
-    second.wait_more(200_000, Duration::from_secs(90));
+    second.wait_more(200_000, TIMEOUT * 2);
     assert!(copies().is_some_and(|copies| copies.contains(&away)));
     assert_eq!(decoder_complaints(&second.finish(Encoding::Vorbis)), "", "who came later");
-    wait_until("the copy is let go", Duration::from_secs(40), only_two);
+    wait_until("the copy is let go", TIMEOUT, only_two);
 }
 
 fn heard_at_icecast(cluster: &Cluster, n: usize) {
     let url = format!("http://10.77.0.{n}:8000/live.ogg");
     answers(cluster, &url);
     let recording = Recording::at(&cluster.testbed, &format!("icecast{n}.ogg"), &url);
-    recording.wait_more(60_000, Duration::from_secs(20));
+    recording.wait_more(60_000, TIMEOUT);
     assert_eq!(decoder_complaints(&recording.finish(Encoding::Vorbis)), "", "{url}");
 }
 
 fn answers(cluster: &Cluster, url: &str) {
-    wait_until(&format!("{url} answers"), Duration::from_secs(20), || {
+    wait_until(&format!("{url} answers"), TIMEOUT, || {
         // A first listener waits for the stream to be fetched.
         let curl = ["curl", "-s", "-m", "3", "-o", "/dev/null", "-w", "%{http_code}", url];
         let got = cluster.testbed.exec(Host::Client, &curl);

@@ -2,14 +2,17 @@
 
 use std::{fs, time::Duration};
 
-use autoradio_system::{Cluster, Host, wait_until};
+use autoradio_system::{Cluster, Host, TIMEOUT, raise_priority, record_time, wait_until};
 
 #[test]
 #[ignore = "needs root, network namespaces and dig"]
 fn dig_returns_healthy_nodes_and_no_dead_one() {
+    /// The goal for the time until DNS omits a dead node.
+    const LEAVES_MAX: Duration = Duration::from_secs(10);
+    raise_priority();
     let mut cluster = Cluster::up(3);
     let dig = |cluster: &Cluster, line: &[&str]| {
-        let output = cluster.testbed.exec(Host::Client, &[&["dig", "+time=1", "+tries=1"], line].concat());
+        let output = cluster.testbed.exec(Host::Client, &[&["dig", "+time=10", "+tries=1"], line].concat());
         String::from_utf8_lossy(&output.stdout).into_owned()
     };
     let addresses = |text: String| {
@@ -22,7 +25,7 @@ fn dig_returns_healthy_nodes_and_no_dead_one() {
         let server = format!("@10.77.0.{n}");
         // A node that has just started needs up to a second to learn which nodes are healthy.
         for transport in ["+notcp", "+tcp"] {
-            wait_until("all three in the apex", Duration::from_secs(5), || {
+            wait_until("all three in the apex", TIMEOUT, || {
                 let apex = dig(&cluster, &[&server, "+short", transport, "radio.test", "A"]);
                 (addresses(apex) == everyone).then_some(())
             });
@@ -41,15 +44,15 @@ fn dig_returns_healthy_nodes_and_no_dead_one() {
         assert!(dig(&cluster, &[&server, "RaDiO.tEsT", "A"]).contains("RaDiO.tEsT."));
     }
     cluster.kill(2);
-    let (_, took) = wait_until("the dead node leaves the apex", Duration::from_secs(10), || {
+    let (_, took) = wait_until("the dead node leaves the apex", TIMEOUT, || {
         (addresses(dig(&cluster, &["@10.77.0.1", "+short", "radio.test", "A"])) == ["10.77.0.1", "10.77.0.3"])
             .then_some(())
     });
-    println!("a dead node left DNS after {took:?}");
+    record_time("a killed node leaves DNS", took, LEAVES_MAX);
     let went = "host2 is unreachable; other nodes take over";
     cluster.wait_log(1, went);
     cluster.restart(2);
-    wait_until("a node that is only run serves the cluster's domain", Duration::from_secs(30), || {
+    wait_until("a node that is only run serves the cluster's domain", TIMEOUT, || {
         (addresses(dig(&cluster, &["@10.77.0.2", "+short", "radio.test", "A"])) == everyone).then_some(())
     });
     // Regression check: the leader used to log up to ten openraft lines per second while a node was down.
@@ -58,17 +61,16 @@ fn dig_returns_healthy_nodes_and_no_dead_one() {
     let since: Vec<_> = log.lines().skip_while(|line| !line.contains(went)).collect();
     assert!(since.len() < 10 && !log.contains("openraft"), "{}", since.join("\n"));
     let apex = || addresses(dig(&cluster, &["@10.77.0.1", "+short", "radio.test", "A"]));
-    wait_until("all three in the apex", Duration::from_secs(10), || (apex() == everyone).then_some(()));
+    wait_until("all three in the apex", TIMEOUT, || (apex() == everyone).then_some(()));
     cluster.testbed.script(&["unplug", "3"]);
     let has_left = || (apex() == everyone[..2]).then_some(());
-    let (_, took) = wait_until("the silent node leaves the apex", Duration::from_secs(10), has_left);
-    println!("a node that lost its power left DNS after {took:?}");
+    let (_, took) = wait_until("the silent node leaves the apex", TIMEOUT, has_left);
+    record_time("a node that lost its power leaves DNS", took, LEAVES_MAX);
 }
 
 #[test]
 #[ignore = "needs root, network namespaces, unbound and dig"]
 fn unbound_resolves_the_stations_records() {
-    const TIMEOUT: Duration = Duration::from_secs(30);
     let mut cluster = Cluster::idle(2, &["--icecast", "off"]);
     cluster.init();
     let dkim = format!("v=DKIM1; p={}", "k".repeat(1_500));

@@ -1,11 +1,11 @@
 //! Routine administration with radioctl, and the shipped Prometheus configuration.
 
-use std::{fs, path::Path, process::Command, time::Duration};
+use std::{fs, path::Path, process::Command};
 
-use autoradio_system::{Cluster, Credentials, Encoding, FfmpegLoop, Host, Job, Recording, program, wait_until};
+use autoradio_system::{
+    Cluster, Credentials, Encoding, FfmpegLoop, Host, Job, Recording, TIMEOUT, program, wait_until,
+};
 use serde_json::{Value, json};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Writes a file in the testbed's folder, and returns its path.
 fn file(cluster: &Cluster, name: &str, text: &str) -> String {

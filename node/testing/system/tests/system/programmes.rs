@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use autoradio_system::{
     Cluster, Credentials, Encoding, Host, Recording, TIMEOUT, Tone, decoder_complaints, detect_tones, mpv_complaints,
-    record_time, wait_until,
+    raise_priority, record_time, wait_until,
 };
 use serde_json::Value;
 
@@ -214,6 +214,8 @@ fn files_are_heard_in_turn_in_each_mounts_format_when_the_origin_dies() {
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn dead_air_is_reported_and_replaced_by_the_fallback() {
+    // A source that lacks CPU time would stall, and the fallback would start once more.
+    raise_priority();
     let cluster = Cluster::up(3);
     let mounts = [Encoding::Mp3, Encoding::Opus].map(|encoding| {
         let other = mount(&cluster, &format!("/loop.{}", encoding.ending()), &[]);

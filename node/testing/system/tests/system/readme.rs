@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_system::{Host, Job, Testbed, program, wait_until};
+use autoradio_system::{Host, Job, Testbed, program, raise_priority, wait_until};
 
 /// The timeout of each wait. It is long enough for a cluster to form and play on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -151,13 +151,14 @@ fn documented_commands_start_a_station_that_survives_a_full_reboot() {
     }
     machines.look_up();
     machines.listen(2);
-    let status = machines.wait_healthy(2);
-    assert!(status.contains("3 of 3 nodes up, 1 of 1 mount on air"), "{status}");
+    let is_whole = || machines.wait_healthy(2).contains("3 of 3 nodes up, 1 of 1 mount on air").then_some(());
+    wait_until("all nodes are up and the mount is on air", TIMEOUT, is_whole);
 }
 
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
+    raise_priority();
     let testbed = Testbed::up(1);
     let line =
         block("scripts/demo").lines().next().expect("a line").split('#').next().expect("a command").trim().to_owned();
@@ -169,9 +170,10 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
     fake(&folder, "cargo", "exit 0");
     fake(&folder, "rustc", "echo rustc 1.999.0");
     // Press every key on a terminal. The last `d` requests a change while two of three nodes are dead.
-    let keys = "sleep 8; for key in d k r k k d; do printf $key; sleep 5; done; printf q";
+    let keys = "curl -sf --retry 60 --retry-delay 1 --retry-all-errors -o /dev/null http://127.0.0.1:8720/healthz; \
+                sleep 5; for key in d k r k k d; do printf $key; sleep 5; done; printf q";
     let script = format!(
-        "cd {}; export TERM=xterm CARGO_TARGET_DIR={1} PATH={1}:$PATH; ({keys}) | timeout 100 script -qec {line} /dev/null",
+        "cd {}; export TERM=xterm CARGO_TARGET_DIR={1} PATH={1}:$PATH; ({keys}) | timeout 150 script -qec {line} /dev/null",
         root().display(),
         folder.display()
     );
@@ -180,7 +182,7 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
     println!("{sum}");
     // The line starts with escape sequences that restore the terminal.
     assert!(sum.contains("3 nodes died") && sum.contains("/demo.mp3") && sum.contains("/demo.opus"), "{sum}");
-    // 38 seconds were played, and every node has died in turn.
+    // At least 35 seconds were played, and every node has died in turn.
     let heard = sum.split("played ").nth(1).and_then(|part| part.split(' ').next()?.parse::<f64>().ok());
     assert!(heard.is_some_and(|heard| heard > 15.0), "{sum}");
 

@@ -1,11 +1,9 @@
 //! With proxying off, sources and listeners use the nodes' Icecasts. `AUTORADIO_TEST_ICECAST=PROGRAM` selects another
 //! Icecast binary.
 
-use std::time::Duration;
-
-use autoradio_system::{Cluster, Credentials, Encoding, Host, Recording, Tone, detect_tones, wait_until};
-
-const TIMEOUT: Duration = Duration::from_secs(40);
+use autoradio_system::{
+    Cluster, Credentials, Encoding, Host, Recording, TIMEOUT, Tone, detect_tones, raise_priority, wait_until,
+};
 
 fn cluster(hosts: usize) -> Cluster {
     let icecast = std::env::var("AUTORADIO_TEST_ICECAST").unwrap_or_else(|_| "auto".into());
@@ -90,6 +88,8 @@ fn source_at_one_icecast_plays_at_all_and_listeners_survive_its_node() {
 #[test]
 #[ignore = "needs root, network namespaces and icecast2"]
 fn libshout_connects_on_both_ports_and_listeners_are_balanced() {
+    // A node whose load report is late would get no listeners.
+    raise_priority();
     let cluster = cluster(3);
     let [_at_front, mut at_icecast] = [("/a.ogg", 80, "/_stream"), ("/b.ogg", 8000, "")].map(|(path, port, prefix)| {
         let Credentials { password, .. } = cluster.create_mount(1, path);
