@@ -17,7 +17,7 @@ TEST_PATTERN = re.compile(r"\btest\((/.*?/|[^)]*)\)")
 EXACT_NAMES = re.compile(r"\s*test\(=[\w:]+\)(\s*\|\s*test\(=[\w:]+\))*\s*")
 # Catches the obvious mistakes only. The author of a test knows what it asserts.
 SAFETY_NAME = re.compile(
-    r"(^|::)(auth|chaos|failover|faults|fuzz|intruders|people|power|rot|secrets|trust|upgrade)::"
+    r"(^|::)(auth|chaos|failover|faults|fuzz|peer_access|people|power|rot|secrets|trust|upgrade)::"
     r"|acknowledged|doubled|duplicat|linearizab|permission|(is|none|nothing|not)_lost|loses_no"
 )
 

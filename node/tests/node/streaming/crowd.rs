@@ -23,7 +23,7 @@ async fn idle_connections_do_not_block_sources_or_listeners() {
     let (mut first, _) = listener(context, "/live", "").await;
     let (mut idle, began) = (Vec::new(), std::time::Instant::now());
     for number in 0..CONNECTIONS_MAX + 100 {
-        let mut stream = TcpStream::connect(http_addr(context)).await.expect("the front answers");
+        let mut stream = TcpStream::connect(http_addr(context)).await.expect("the HTTP port is open");
         // Half of the connections send an incomplete request.
         if number % 2 == 0 {
             stream.write_all(b"GET /live HTTP/1.1\r\n").await.expect("it is taken");

@@ -66,7 +66,7 @@ fn http_addr(context: &Context) -> SocketAddr {
 }
 
 async fn send(context: &Context, request: &str) -> TcpStream {
-    let mut stream = TcpStream::connect(http_addr(context)).await.expect("the front answers");
+    let mut stream = TcpStream::connect(http_addr(context)).await.expect("the HTTP port is open");
     stream.write_all(request.as_bytes()).await.expect("the request is taken");
     stream
 }
