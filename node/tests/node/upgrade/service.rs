@@ -39,6 +39,7 @@ impl Service {
     fn new(mut node: LoopbackNode) -> Self {
         let notify = UnixDatagram::bind(node.dir.path().join("notify")).expect("a socket");
         let (http, rtmp, clients) = (node.http, free_addr(), node.clients);
+        node.options.retain(|option| !option.starts_with("--domain"));
         node.options.push(format!("--rtmp-listen={rtmp}"));
         let mut service =
             Self { http, rtmp, clients, stored: None, notifications: String::new(), notify, process: None, node };
