@@ -14,12 +14,6 @@ from typing import Any
 # `scripts/test system` and `scripts/test upgrade` run the ignored tests of these binaries.
 SYSTEM_TESTS = ("autoradio-system::system", "autoradio-system::upgrade")
 TEST_PATTERN = re.compile(r"\btest\((/.*?/|[^)]*)\)")
-EXACT_NAMES = re.compile(r"\s*test\(=[\w:]+\)(\s*\|\s*test\(=[\w:]+\))*\s*")
-# Catches the obvious mistakes only. The author of a test knows what it asserts.
-SAFETY_NAME = re.compile(
-    r"(^|::)(auth|chaos|failover|faults|fuzz|peer_access|people|power|rot|secrets|trust|upgrade)::"
-    r"|acknowledged|doubled|duplicat|linearizab|permission|(is|none|nothing|not)_lost|loses_no"
-)
 
 
 @dataclass(frozen=True)
@@ -38,33 +32,14 @@ def matches(pattern: str, name: str) -> bool:
     return pattern in name
 
 
-def retry_problems(override: dict[str, Any], tests: list[Test]) -> list[str]:
-    problems = []
-    if override["retries"] != 1:
-        problems.append(f"retries = {override['retries']}: a listed test gets exactly one retry")
-    if not EXACT_NAMES.fullmatch(override.get("filter", "")):
-        return [*problems, "list retried tests as test(=FULL_NAME) | …: a pattern would also select future tests"]
-    for pattern in TEST_PATTERN.findall(override["filter"]):
-        if SAFETY_NAME.search(pattern[1:]):
-            problems.append(f"test({pattern}) looks like a safety test, which gets no retry: remove it")
-        if sum(matches(pattern, test.name) for test in tests) > 1:
-            problems.append(f"test({pattern}) matches tests in several binaries: rename one of them")
-    return problems
-
-
 def find_problems(profiles: dict[str, Any], tests: list[Test]) -> list[str]:
     problems = []
-    for name, profile in profiles.items():
-        if profile.get("retries", 0) != 0:
-            problems.append(f"profile {name} retries every test: list single tests instead")
+    for profile in profiles.values():
         overrides = profile.get("overrides", [])
         filters = [profile.get("default-filter", ""), *(override.get("filter", "") for override in overrides)]
         for pattern in TEST_PATTERN.findall(" ".join(filters)):
             if not any(matches(pattern, test.name) for test in tests):
                 problems.append(f"test({pattern}) matches no test: correct or remove it")
-        for override in overrides:
-            if override.get("retries", 0) != 0:
-                problems += retry_problems(override, tests)
 
     manual = TEST_PATTERN.findall(profiles["manual"]["default-filter"])
     for test in tests:

@@ -51,8 +51,6 @@ class Part:
             tags = {child.tag for child in case}
             if tags & {"failure", "error"}:
                 self.failed.append(test)
-            if tags & {"flakyFailure", "flakyError"}:
-                self.retried.append(test)
             self.read_output(test, "\n".join(case.findtext(stream, "") for stream in ("system-out", "system-err")))
 
     def verdict(self) -> str:

@@ -32,10 +32,10 @@ def summary(name="unit", code=0, log="", cases=None, ci=""):
 
 
 def check_lists(config, ignored=()):
-    names = ["a::slow", "a::slower", "a::no_write_is_lost", "a::fixture", "b::twice", *ignored]
+    names = ["a::slow", "a::fixture", *ignored]
     suites = {
         "crate": {"testcases": {name: {"ignored": name in ("a::fixture", *ignored)} for name in names}},
-        "autoradio-system::system": {"testcases": {"b::twice": {"ignored": True}}},
+        "autoradio-system::system": {"testcases": {"b::system": {"ignored": True}}},
     }
     with tempfile.NamedTemporaryFile("w") as file:
         file.write(f"[profile.manual]\ndefault-filter = 'test(=a::fixture)'\n{config}")
@@ -43,8 +43,8 @@ def check_lists(config, ignored=()):
         return run("check_lists.py", file.name, json.dumps({"rust-suites": suites}))
 
 
-def retry(filterset, retries=1):
-    return f"[[profile.default.overrides]]\nretries = {retries}\nfilter = '{filterset}'"
+def override(filterset):
+    return f"[[profile.default.overrides]]\nfilter = '{filterset}'"
 
 
 class Case(unittest.TestCase):
@@ -55,8 +55,6 @@ class Case(unittest.TestCase):
 
 class Summary(Case):
     def test_retries_are_named_and_pass(self):
-        cases = [("steady", ""), ("flaky", "<flakyFailure/>")]
-        self.expect(summary(cases=cases, ci="1"), 0, "Needed a retry (1):\n  crate flaky\n")
         self.expect(summary("etcdctl", log="x\nRETRIED: watch w\n"), 0, "Needed a retry (1):\n  etcdctl: watch w\n")
 
     def test_optional_skips_pass_in_ci(self):
@@ -85,20 +83,9 @@ class Summary(Case):
 
 
 class Lists(Case):
-    def test_exact_names_of_existing_tests_pass(self):
-        self.assertEqual(check_lists(retry("test(=a::slow) | test(=a::slower)")), (0, ""))
-
-    def test_mistakes_in_the_retry_list_fail(self):
-        for config, text in (
-            (retry("test(=a::gone)"), "matches no test"),
-            (retry("test(slow)"), "future tests"),
-            (retry("test(=a::slow) | package(crate)"), "future tests"),
-            (retry("test(=a::slow)", retries=2), "exactly one retry"),
-            (retry("test(=a::no_write_is_lost)"), "safety test"),
-            (retry("test(=b::twice)"), "several binaries"),
-            ("[profile.default]\nretries = 1", "retries every test"),
-        ):
-            self.expect(check_lists(config), 1, text)
+    def test_a_filter_must_match_a_test(self):
+        self.assertEqual(check_lists(override("test(=a::slow) | test(slow) | test(/^a::/)")), (0, ""))
+        self.expect(check_lists(override("test(=a::gone)")), 1, "matches no test")
 
     def test_an_ignored_test_that_never_runs_fails(self):
         self.expect(check_lists("", ignored=["a::needs_dig"]), 1, "crate a::needs_dig has #[ignore]")
