@@ -245,7 +245,7 @@ pub(crate) enum Command {
     #[command(flatten)]
     File(FileCommand),
     #[command(flatten)]
-    History(autoradio_history_cli::HistoryCommand),
+    History(crate::history::HistoryCommand),
     /// List, download or reassign a mount's recordings
     #[command(subcommand)]
     Recording(crate::recording::RecordingCommand),

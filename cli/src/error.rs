@@ -2,7 +2,7 @@
 
 use std::{io, net::SocketAddr, path::PathBuf, time::Duration};
 
-use autoradio_recording_cli::DownloadError;
+use autoradio_recording_file::DownloadError;
 use autoradio_send::SendError;
 use tonic::{Code, Status};
 

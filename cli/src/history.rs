@@ -1,17 +1,28 @@
 //! The commands `stats`, `history` and `report`. Results go to standard output, and notices to standard error.
 
+mod args;
+mod chart;
+mod spreadsheet;
+mod views;
+
 use std::io::{self, Write};
 
-use autoradio_history_cli::{
-    Calendar, Coverage, Figures, HistoryArgs, HistoryCommand, Play, Plays, Report, ReportArgs, ReportKind, Stats,
-    StatsArgs, TimeError, plays_csv, stats_csv,
-};
 use autoradio_proto::admin::{CalendarRequest, history_client::HistoryClient};
 use tokio::time::Instant;
 use tonic::{Response, Status, Streaming};
 
+use self::{
+    args::{HistoryArgs, ReportArgs, ReportKind, StatsArgs},
+    spreadsheet::{plays_csv, stats_csv},
+};
+pub(crate) use self::{
+    args::{HistoryCommand, TIMES},
+    chart::chart,
+    views::{Coverage, Figures, Play, Plays, Report, SessionLengths, Stats},
+};
 use crate::{
     args::Output,
+    calendar::{Calendar, TimeError},
     command::{Connection, Outcome, RESPONSE_BYTES_MAX, Session},
     error::{CliError, Effect},
     exit::Exit,

@@ -1,26 +1,29 @@
 //! The `recording` commands. Notices go to standard error.
 
+mod listing;
+
 use std::{
     io::{self, BufWriter, IsTerminal, Write},
     ops::Range,
     time::Duration,
 };
 
-use autoradio_history_cli::{Calendar, TIMES};
 use autoradio_proto::admin::{
     GetRecordingReply, GetRecordingRequest, ListRecordingsRequest, ReassignRecordingsRequest, RecordedFrames,
     get_recording_reply::Item, recorded_frame::Kind, recordings_client::RecordingsClient,
 };
-use autoradio_recording_cli::{Download, Listing, Reassigned};
+use autoradio_recording_file::Download;
 use clap::{Args, Subcommand};
 use tokio::time::Instant;
 use tonic::{Response, Streaming};
 
+pub(crate) use self::listing::{Interval, Listing, Reassigned, Show, Span};
 use crate::{
+    calendar::Calendar,
     command::{Connection, Outcome, RESPONSE_BYTES_MAX, Session},
     duration,
     error::{CliError, Effect},
-    history::notify,
+    history::{TIMES, notify},
     render,
 };
 

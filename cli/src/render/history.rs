@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use autoradio_history_cli::{Calendar, Coverage, Figures, Play, Plays, Report, SessionLengths, Stats, chart};
-
 use super::{
     OutputStyle,
     table::{
@@ -12,7 +10,12 @@ use super::{
     },
     units::{count, plural},
 };
-use crate::{duration, sanitize};
+use crate::{
+    calendar::Calendar,
+    duration,
+    history::{Coverage, Figures, Play, Plays, Report, SessionLengths, Stats, chart},
+    sanitize,
+};
 
 /// The length of the longest bar in a table of groups, in characters.
 const BAR_CHARS: f64 = 12.0;

@@ -2,16 +2,20 @@
 
 use std::time::Duration;
 
-use autoradio_history_cli::Calendar;
 use autoradio_proto::admin::RecordingGap;
-use autoradio_recording_cli::{Interval, Listing, Reassigned, Show, Span, Written};
+use autoradio_recording_file::Written;
 use autoradio_text::shell;
 
 use super::{
     OutputStyle,
     table::{Column, table},
 };
-use crate::{duration, sanitize};
+use crate::{
+    calendar::Calendar,
+    duration,
+    recording::{Interval, Listing, Reassigned, Show, Span},
+    sanitize,
+};
 
 /// Formats a play time in whole seconds.
 fn length(ms: u64) -> String {

@@ -4,13 +4,10 @@ use std::io;
 
 use autoradio_text::sanitize;
 
-use crate::views::{Figures, Play, Plays, SessionLengths, Stats};
+use super::views::{Figures, Play, Plays, SessionLengths, Stats};
 
 /// Writes one row per period or group. There is no row for the total, so that a spreadsheet can sum the columns.
-///
-/// # Errors
-/// The output cannot be written.
-pub fn stats_csv(stats: &Stats, out: impl io::Write) -> io::Result<()> {
+pub(crate) fn stats_csv(stats: &Stats, out: impl io::Write) -> io::Result<()> {
     let length_name = |it: &SessionLengths| match it.until_s {
         Some(until_s) => format!("sessions_{}_to_{until_s}_s", it.from_s),
         None => format!("sessions_from_{}_s", it.from_s),
@@ -39,10 +36,7 @@ pub fn stats_csv(stats: &Stats, out: impl io::Write) -> io::Result<()> {
 }
 
 /// Writes one row per play.
-///
-/// # Errors
-/// The output cannot be written.
-pub fn plays_csv(plays: &Plays, out: impl io::Write) -> io::Result<()> {
+pub(crate) fn plays_csv(plays: &Plays, out: impl io::Write) -> io::Result<()> {
     let header = "start length_s text artist title album label isrc dj listeners unique_listeners";
     let row = |play: &Play| {
         let tags = [&play.artist, &play.title, &play.album, &play.label, &play.isrc, &play.dj];
@@ -75,7 +69,10 @@ mod tests {
     use autoradio_proto::admin::{PlayInfo, SessionLengthCount, StatsRow};
 
     use super::*;
-    use crate::{Coverage, Grouping, calendar::tests::berlin};
+    use crate::{
+        calendar::tests::berlin,
+        history::{Coverage, args::Grouping},
+    };
 
     #[test]
     fn titles_stay_text() {

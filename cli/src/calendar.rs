@@ -8,7 +8,7 @@ use jiff::{
 
 /// Why a time or a range of time was rejected.
 #[derive(Debug, thiserror::Error)]
-pub enum TimeError {
+pub(crate) enum TimeError {
     /// This machine does not know the cluster's time zone.
     #[error("cannot load the cluster's time zone {0:?} on this machine: install or update the package tzdata")]
     UnknownZone(String),
@@ -38,25 +38,19 @@ pub enum TimeError {
 
 /// The cluster's time zone and its current time.
 #[derive(Clone, Debug)]
-pub struct Calendar {
+pub(crate) struct Calendar {
     now: ZonedDateTime,
 }
 
 impl Calendar {
     /// Creates a calendar for an IANA time zone.
-    ///
-    /// # Errors
-    /// This machine's time zone database lacks the zone.
-    pub fn new(timezone: &str, now_ms: u64) -> Result<Self, TimeError> {
+    pub(crate) fn new(timezone: &str, now_ms: u64) -> Result<Self, TimeError> {
         let zone = TimeZone::get(timezone).map_err(|_| TimeError::UnknownZone(timezone.to_owned()))?;
         Ok(Self { now: timestamp(now_ms).to_zoned_datetime(zone) })
     }
 
     /// Parses a time as users type it, and returns milliseconds since 1970.
-    ///
-    /// # Errors
-    /// The text is not a time.
-    pub fn parse_ms(&self, text: &str) -> Result<u64, TimeError> {
+    pub(crate) fn parse_ms(&self, text: &str) -> Result<u64, TimeError> {
         let time = self.parse(&text.trim().to_ascii_lowercase()).ok_or_else(|| TimeError::NotATime(text.to_owned()))?;
         Ok(millis(&time))
     }
@@ -129,20 +123,17 @@ impl Calendar {
     }
 
     /// Formats a time for people: `2026-12-27 14:00:05`.
-    #[must_use]
-    pub fn local(&self, time_ms: u64) -> String {
+    pub(crate) fn local(&self, time_ms: u64) -> String {
         self.at(time_ms).strftime("%Y-%m-%d %H:%M:%S").to_string()
     }
 
     /// The IANA name of the cluster's time zone.
-    #[must_use]
-    pub fn zone_name(&self) -> &str {
+    pub(crate) fn zone_name(&self) -> &str {
         self.now.time_zone().iana_name().unwrap_or("UTC")
     }
 
     /// Formats a time for programs: `2026-12-27T14:00:05+01:00`.
-    #[must_use]
-    pub fn rfc3339(&self, time_ms: u64) -> String {
+    pub(crate) fn rfc3339(&self, time_ms: u64) -> String {
         self.at(time_ms).strftime("%Y-%m-%dT%H:%M:%S%:z").to_string()
     }
 }

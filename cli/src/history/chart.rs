@@ -9,8 +9,7 @@ const BLOCKS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇',
 
 /// Draws one column per value, with the labels of the first and the last value below. If the values do not fit into
 /// `width` characters, a column shows the mean of several. Returns nothing if all values are zero.
-#[must_use]
-pub fn chart(values: &[f64], (first, last): (&str, &str), width: usize) -> String {
+pub(crate) fn chart(values: &[f64], (first, last): (&str, &str), width: usize) -> String {
     // The scale is labelled with at most the highest value, so that value's label is the widest.
     let margin = format!("{:.1}", values.iter().copied().fold(0.0, f64::max)).len();
     let room = width.saturating_sub(margin + 2).max(1);

@@ -7,14 +7,14 @@ use jiff::ToSpan;
 use crate::calendar::{Calendar, TimeError};
 
 /// The help text on the accepted forms of a time.
-pub const TIMES: &str = "\
+pub(crate) const TIMES: &str = "\
 Times are in the cluster's time zone (radioctl cluster set timezone NAME):
   2026-12   2026-12-27   \"2026-12-27 14:00\"   14:00   today   \"yesterday 14:00\"   now
   90m, 12h, 7d, 4w, 3mo or 1y before now; with an offset, as in 2026-12-27T14:00Z";
 
 /// The commands that read the history.
 #[derive(Debug, Subcommand)]
-pub enum HistoryCommand {
+pub(crate) enum HistoryCommand {
     /// Show listener hours, average, peak, unique listeners and session lengths
     #[command(after_help = format!("{TIMES}\n\n\
         Example: radioctl stats --mount /live.mp3 --from 7d\n\
@@ -32,7 +32,7 @@ pub enum HistoryCommand {
 
 /// The options of `stats`.
 #[derive(Debug, Args)]
-pub struct StatsArgs {
+pub(crate) struct StatsArgs {
     /// Count only this mount's listeners
     #[arg(long, value_name = "PATH")]
     pub mount: Option<String>,
@@ -50,8 +50,7 @@ pub struct StatsArgs {
 /// The grouping of statistics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
-#[expect(missing_docs, reason = "clap would print a doc comment for each value")]
-pub enum Grouping {
+pub(crate) enum Grouping {
     Hour,
     #[default]
     Day,
@@ -63,24 +62,19 @@ pub enum Grouping {
 
 impl Grouping {
     /// The value of `--by`.
-    #[must_use]
-    pub fn name(self) -> String {
+    pub(crate) fn name(self) -> String {
         format!("{self:?}").to_lowercase()
     }
 
     /// Whether the rows are periods of time.
-    #[must_use]
-    pub fn is_period(self) -> bool {
+    pub(crate) fn is_period(self) -> bool {
         matches!(self, Self::Hour | Self::Day | Self::Month)
     }
 }
 
 impl StatsArgs {
     /// Builds the request.
-    ///
-    /// # Errors
-    /// A time is not valid, or the range is empty.
-    pub fn request(&self, calendar: &Calendar) -> Result<StatsRequest, TimeError> {
+    pub(crate) fn request(&self, calendar: &Calendar) -> Result<StatsRequest, TimeError> {
         use stats_request::Grouping as Wire;
         // The default range starts with a whole period.
         let (from_ms, until_ms) =
@@ -103,7 +97,7 @@ impl StatsArgs {
 
 /// The options of `history`.
 #[derive(Debug, Args)]
-pub struct HistoryArgs {
+pub(crate) struct HistoryArgs {
     /// The mount's path
     pub mount: String,
     /// Start of the range [default: 24 hours before its end]
@@ -116,10 +110,7 @@ pub struct HistoryArgs {
 
 impl HistoryArgs {
     /// Builds the request.
-    ///
-    /// # Errors
-    /// A time is not valid, or the range is empty.
-    pub fn request(&self, calendar: &Calendar) -> Result<PlaysRequest, TimeError> {
+    pub(crate) fn request(&self, calendar: &Calendar) -> Result<PlaysRequest, TimeError> {
         let (from_ms, until_ms) =
             calendar.range(self.from.as_deref(), self.until.as_deref(), |last| last.checked_sub(24.hours()))?;
         Ok(PlaysRequest { mount: self.mount.clone(), from_ms, until_ms })
@@ -128,7 +119,7 @@ impl HistoryArgs {
 
 /// The options of `report`.
 #[derive(Debug, Args)]
-pub struct ReportArgs {
+pub(crate) struct ReportArgs {
     /// The report's layout
     #[arg(value_enum)]
     pub kind: ReportKind,
@@ -151,7 +142,7 @@ pub struct ReportArgs {
 
 /// The layout of a report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub enum ReportKind {
+pub(crate) enum ReportKind {
     /// SoundExchange's report of use, with actual total performances
     Soundexchange,
     /// Listener hours, tracks per hour and performances for PPL, as CSV
@@ -162,18 +153,14 @@ pub enum ReportKind {
 
 impl ReportArgs {
     /// The first given option that does not apply to the chosen layout.
-    #[must_use]
-    pub fn unused_option(&self) -> Option<&'static str> {
+    pub(crate) fn unused_option(&self) -> Option<&'static str> {
         let options = [("--service", &self.service), ("--category", &self.category), ("--country", &self.country)];
         let given = options.into_iter().find(|(_, value)| value.is_some());
         given.filter(|_| self.kind != ReportKind::Soundexchange).map(|(name, _)| name)
     }
 
     /// Builds the request.
-    ///
-    /// # Errors
-    /// The month is not valid, or has not begun.
-    pub fn request(&self, calendar: &Calendar) -> Result<RoyaltyReportRequest, TimeError> {
+    pub(crate) fn request(&self, calendar: &Calendar) -> Result<RoyaltyReportRequest, TimeError> {
         use royalty_report_request::Kind;
         let kind = match self.kind {
             ReportKind::Soundexchange => Kind::Soundexchange,

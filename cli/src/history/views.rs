@@ -4,11 +4,12 @@
 use autoradio_proto::admin as wire;
 use serde::Serialize;
 
-use crate::{args::Grouping, calendar::Calendar};
+use super::args::Grouping;
+use crate::calendar::Calendar;
 
 /// Where a result comes from, and whether it is complete.
 #[derive(Debug, Serialize)]
-pub struct Coverage {
+pub(crate) struct Coverage {
     /// Whether the node had all records for the range.
     pub complete: bool,
     /// Why the result may be incomplete.
@@ -21,7 +22,7 @@ pub struct Coverage {
 
 impl Coverage {
     /// Combines the coverage of a stream's messages.
-    pub fn of(messages: impl Iterator<Item = wire::HistoryCoverage>) -> Self {
+    pub(crate) fn of(messages: impl Iterator<Item = wire::HistoryCoverage>) -> Self {
         let mut all = wire::HistoryCoverage::default();
         for wire::HistoryCoverage { node, warnings, timezone } in messages {
             let new: Vec<_> = warnings.into_iter().filter(|warning| !all.warnings.contains(warning)).collect();
@@ -38,7 +39,7 @@ impl Coverage {
 
 /// The result of `stats`.
 #[derive(Debug, Serialize)]
-pub struct Stats {
+pub(crate) struct Stats {
     /// Whether the result is complete.
     #[serde(flatten)]
     pub coverage: Coverage,
@@ -54,7 +55,7 @@ pub struct Stats {
 
 /// The audience of a period or a group.
 #[derive(Debug, Serialize)]
-pub struct Figures {
+pub(crate) struct Figures {
     /// The period or group. `None` for the total, and for an unknown country.
     pub key: Option<String>,
     /// The start of the covered time, in RFC 3339.
@@ -81,7 +82,7 @@ pub struct Figures {
 
 /// The number of sessions in one range of lengths.
 #[derive(Debug, Serialize)]
-pub struct SessionLengths {
+pub(crate) struct SessionLengths {
     /// The shortest length in the range.
     pub from_s: u64,
     /// The end of the range, exclusive. `None` for the last range.
@@ -92,8 +93,7 @@ pub struct SessionLengths {
 
 impl Figures {
     /// Converts a row of a response.
-    #[must_use]
-    pub fn new(row: wire::StatsRow, calendar: &Calendar) -> Self {
+    pub(crate) fn new(row: wire::StatsRow, calendar: &Calendar) -> Self {
         let ends = row.session_lengths.iter().skip(1).map(|next| Some(next.from_s)).chain([None]);
         let lengths = row.session_lengths.iter().zip(ends);
         Self {
@@ -116,7 +116,7 @@ impl Figures {
 
 /// The result of `history`.
 #[derive(Debug, Serialize)]
-pub struct Plays {
+pub(crate) struct Plays {
     /// Whether the result is complete.
     #[serde(flatten)]
     pub coverage: Coverage,
@@ -132,7 +132,7 @@ pub struct Plays {
 
 /// One play. A tag is `None` if the source did not supply it.
 #[derive(Debug, Serialize)]
-pub struct Play {
+pub(crate) struct Play {
     /// The start, in RFC 3339.
     pub start: String,
     /// The start, in milliseconds since 1970.
@@ -161,8 +161,7 @@ pub struct Play {
 
 impl Play {
     /// Converts a play of a response.
-    #[must_use]
-    pub fn new(play: wire::PlayInfo, calendar: &Calendar) -> Self {
+    pub(crate) fn new(play: wire::PlayInfo, calendar: &Calendar) -> Self {
         Self {
             start: calendar.rfc3339(play.start_ms),
             start_ms: play.start_ms,
@@ -182,7 +181,7 @@ impl Play {
 
 /// The result of `report`.
 #[derive(Debug, Serialize)]
-pub struct Report {
+pub(crate) struct Report {
     /// Whether the result is complete.
     #[serde(flatten)]
     pub coverage: Coverage,
@@ -202,7 +201,7 @@ pub struct Report {
 
 /// A title whose plays lack required fields.
 #[derive(Debug, Serialize)]
-pub struct IncompleteTitle {
+pub(crate) struct IncompleteTitle {
     /// The mount.
     pub mount: String,
     /// The start of the first play, in RFC 3339.
@@ -217,8 +216,7 @@ pub struct IncompleteTitle {
 
 impl Report {
     /// Combines the messages of a response. Returns `None` if the final message is missing.
-    #[must_use]
-    pub fn new(month: String, messages: &[wire::RoyaltyReportReply], calendar: &Calendar) -> Option<Self> {
+    pub(crate) fn new(month: String, messages: &[wire::RoyaltyReportReply], calendar: &Calendar) -> Option<Self> {
         let last = messages.iter().find(|message| !message.file_name.is_empty())?;
         let title = |play: &wire::IncompletePlay| IncompleteTitle {
             mount: play.mount.clone(),

@@ -1,12 +1,13 @@
 //! The results of `radioctl recording list` and `reassign`, as they appear in JSON output.
 
-use autoradio_history_cli::Calendar;
 use autoradio_proto::admin::ListRecordingsReply;
 use serde::Serialize;
 
+use crate::calendar::Calendar;
+
 /// The recordings of one mount.
 #[derive(Debug, Serialize)]
-pub struct Listing {
+pub(crate) struct Listing {
     /// The mount's name.
     pub mount: String,
     /// How long recordings are kept, if the mount is being recorded.
@@ -23,7 +24,7 @@ pub struct Listing {
 
 /// A time range.
 #[derive(Debug, Serialize)]
-pub struct Interval {
+pub(crate) struct Interval {
     /// The start in RFC 3339 form.
     pub from: String,
     /// The end in RFC 3339 form.
@@ -36,7 +37,7 @@ pub struct Interval {
 
 /// A continuous recording whose copies are all in the same places.
 #[derive(Debug, Serialize)]
-pub struct Span {
+pub(crate) struct Span {
     /// The recorded time.
     #[serde(flatten)]
     pub interval: Interval,
@@ -54,7 +55,7 @@ pub struct Span {
 
 /// One source session.
 #[derive(Debug, Serialize)]
-pub struct Show {
+pub(crate) struct Show {
     /// The DJ, unless the source used the mount's own login.
     pub dj: Option<String>,
     /// The time on air.
@@ -68,7 +69,7 @@ pub struct Show {
 
 /// A change of whom recordings or shows belong to.
 #[derive(Clone, Debug, Serialize)]
-pub struct Reassigned {
+pub(crate) struct Reassigned {
     /// The mount's name.
     pub mount: String,
     /// The id of the earlier mount or DJ.
@@ -81,8 +82,7 @@ pub struct Reassigned {
 
 impl Listing {
     /// Converts a node's response.
-    #[must_use]
-    pub fn new(mount: &str, reply: ListRecordingsReply, calendar: &Calendar) -> Self {
+    pub(crate) fn new(mount: &str, reply: ListRecordingsReply, calendar: &Calendar) -> Self {
         let interval = |from_ms, until_ms| Interval {
             from: calendar.rfc3339(from_ms),
             until: calendar.rfc3339(until_ms),
