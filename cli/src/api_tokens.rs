@@ -10,6 +10,7 @@ use autoradio_proto::admin::{
     ApiTokenInfo, CreateApiTokenReply, CreateApiTokenRequest, CreateConsoleLinkRequest, ListApiTokensRequest,
     RevokeApiTokenRequest, logins_client::LoginsClient,
 };
+use autoradio_text::duration::{DurationError, SECOND};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use tonic::{Response, Status};
@@ -54,9 +55,9 @@ pub(crate) enum ApiTokenCommand {
     },
 }
 
-fn parse_lifetime(text: &str) -> Result<Duration, String> {
+fn parse_lifetime(text: &str) -> Result<Duration, DurationError> {
     match duration::parse_s(text)? {
-        0 => Err("the duration must be at least one second".into()),
+        0 => Err(DurationError::TooShort(SECOND)),
         seconds => Ok(Duration::from_secs(seconds.into())),
     }
 }

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use tonic::Status;
 
 use crate::{
+    calendar::check_future,
     command::{Admin, Outcome, Session},
-    dj::parse_time,
     error::{CliError, Effect},
     input, render,
 };
@@ -29,9 +29,9 @@ pub(crate) enum BanCommand {
     Add {
         #[command(flatten)]
         targets: BanTargets,
-        /// When the ban ends: a time such as 2026-12-31T22:00Z, or a delay such as 2h [default: never]
-        #[arg(long, value_name = "TIME", value_parser = parse_time)]
-        until: Option<u64>,
+        /// When the ban ends: a time such as "2026-12-31 22:00", or a delay such as 2h [default: never]
+        #[arg(long, value_name = "TIME", value_parser = check_future)]
+        until: Option<String>,
         /// A note shown by `ban list` and in the audit log; listeners do not see it
         #[arg(long, value_name = "TEXT")]
         reason: Option<String>,
@@ -110,7 +110,8 @@ impl Session {
     pub(crate) async fn ban(&self, command: &BanCommand) -> Result<Outcome, CliError> {
         match command {
             BanCommand::Add { targets, until, reason } => {
-                let complete = |ban| BanInfo { until_ms: *until, reason: reason.clone().unwrap_or_default(), ..ban };
+                let until_ms = self.future_ms(until.as_deref()).await?;
+                let complete = |ban| BanInfo { until_ms, reason: reason.clone().unwrap_or_default(), ..ban };
                 let reply = self.add_bans(targets.read()?.into_iter().map(complete).collect(), true).await?;
                 let to_json = || json!({"added": bans_json(&reply.added), "existing": reply.existing});
                 Ok(self.format_outcome(|| render::added_bans(&reply), to_json))

@@ -1,10 +1,18 @@
-//! Parses and formats times in the cluster's time zone.
+//! Parses and formats times in the cluster's time zone. `docs/reference/values.md` lists the forms.
 
+use autoradio_text::{
+    clock::{ClockTime, Notation},
+    duration::{DurationError, Period},
+    quantity::{Ambiguous, skip},
+};
 use jiff::{
     Span, Timestamp, ToSpan, ZonedDateTime,
     civil::{Date, DateTime, Time},
     tz::TimeZone,
 };
+
+/// A number such as `2030` is a year if it is at most this far ahead. `3600` is more likely meant as seconds.
+const YEARS_AHEAD_MAX: i16 = 100;
 
 /// Why a time or a range of time was rejected.
 #[derive(Debug, thiserror::Error)]
@@ -14,9 +22,12 @@ pub(crate) enum TimeError {
     UnknownZone(String),
     /// The text is not a time.
     #[error(
-        "{0:?} is not a valid time: give a date such as 2026-12-27, \"2026-12-27 14:00\", yesterday, or an age such as 7d"
+        "{0:?} is not a valid time: give a date such as 2026-12-27, \"2026-12-27 14:00\", today, or a duration with a unit, such as 7d"
     )]
     NotATime(String),
+    /// The text has two readings.
+    #[error("{0:?} is ambiguous: {1}")]
+    Ambiguous(String, Ambiguous),
     /// The text is not a month.
     #[error("{0:?} is not a valid month: give the year and the month, such as 2026-12")]
     NotAMonth(String),
@@ -36,6 +47,13 @@ pub(crate) enum TimeError {
     OutOfRange(#[from] jiff::Error),
 }
 
+/// The side of now on which a time lies if its text names none, as in `2h` or `14:00`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Side {
+    Past,
+    Future,
+}
+
 /// The cluster's time zone and its current time.
 #[derive(Clone, Debug)]
 pub(crate) struct Calendar {
@@ -49,38 +67,78 @@ impl Calendar {
         Ok(Self { now: timestamp(now_ms).to_zoned_datetime(zone) })
     }
 
-    /// Parses a time as users type it, and returns milliseconds since 1970.
-    pub(crate) fn parse_ms(&self, text: &str) -> Result<u64, TimeError> {
-        let time = self.parse(&text.trim().to_ascii_lowercase()).ok_or_else(|| TimeError::NotATime(text.to_owned()))?;
-        Ok(millis(&time))
+    /// The calendar of UTC, at this machine's time.
+    pub(crate) fn utc() -> Self {
+        Self { now: Timestamp::now().to_zoned_datetime(TimeZone::UTC) }
     }
 
-    fn parse(&self, text: &str) -> Option<ZonedDateTime> {
+    /// Parses a time into milliseconds since 1970. `2h` and `14:00` lie in the past.
+    pub(crate) fn parse_ms(&self, text: &str) -> Result<u64, TimeError> {
+        Ok(millis(&self.parse(text, Side::Past)?))
+    }
+
+    /// Parses a time into milliseconds since 1970. `2h` and `14:00` lie in the future.
+    pub(crate) fn parse_future_ms(&self, text: &str) -> Result<u64, TimeError> {
+        let time = self.parse(text, Side::Future)?;
+        let number = text.trim();
+        let is_near = (0..=YEARS_AHEAD_MAX).contains(&(time.year() - self.now.year()));
+        if number.len() == 4 && number.parse::<u16>().is_ok() && !is_near {
+            return Err(TimeError::Ambiguous(text.into(), Ambiguous(format!("{number}-01-01"), format!("{number}s"))));
+        }
+        time.timestamp().as_millisecond().try_into().map_err(|_| TimeError::NotATime(text.into()))
+    }
+
+    fn parse(&self, typed: &str, side: Side) -> Result<ZonedDateTime, TimeError> {
+        let text = typed.trim().to_ascii_lowercase();
+        let time = match offset(typed, side) {
+            Ok((period, side)) => self.shifted(period, side),
+            Err(DurationError::Ambiguous(readings)) => return Err(TimeError::Ambiguous(typed.into(), readings)),
+            Err(_) if text == "now" => Some(self.now.clone()),
+            Err(_) => match text.strip_suffix(" midnight") {
+                Some(day) if self.date(day).is_some() => {
+                    let readings = Ambiguous(format!("{day} 00:00"), format!("{day} 24:00"));
+                    return Err(TimeError::Ambiguous(typed.into(), readings));
+                }
+                _ => self.absolute(&text, side),
+            },
+        };
+        time.ok_or_else(|| TimeError::NotATime(typed.into()))
+    }
+
+    fn shifted(&self, period: Period, side: Side) -> Option<ZonedDateTime> {
+        let whole = |count: u128| i64::try_from(count).ok();
+        let span = Span::new().try_months(whole(period.months)?).ok()?.try_days(whole(period.days)?).ok()?;
+        let span = span.try_milliseconds(whole(period.nanoseconds / 1_000_000)?).ok()?;
+        self.now.checked_add(if side == Side::Past { span.negate() } else { span }).ok()
+    }
+
+    fn absolute(&self, text: &str, side: Side) -> Option<ZonedDateTime> {
         let (now, zone) = (&self.now, self.now.time_zone().clone());
-        if text == "now" {
-            return Some(now.clone());
-        }
-        // jiff also reads `14:00:05` as a length of time.
-        if let Some(age) = text.parse::<Span>().ok().filter(|_| !text.contains(':')) {
-            return now.checked_sub(age.abs()).ok();
-        }
         if let Ok(instant) = text.parse::<Timestamp>() {
             return Some(instant.to_zoned_datetime(zone));
         }
-        let (day, clock) = text.split_once(' ').unwrap_or((text, "0:00"));
-        let civil = match (day, clock_time(text)) {
-            // A time of day means its most recent occurrence.
-            (_, Some(time)) if time > now.time() => now.date().yesterday().ok()?.to_datetime(time),
-            (_, Some(time)) => now.date().to_datetime(time),
-            ("today", _) => now.date().to_datetime(clock_time(clock)?),
-            ("yesterday", _) => now.date().yesterday().ok()?.to_datetime(clock_time(clock)?),
-            _ => {
+        // Without a day, `2026` and `1h30` must not be taken for times of day.
+        let is_named = text.contains(':') || text.ends_with(['m', 'n', 't', '.']);
+        let civil = match (time_of_day(now.date(), text).filter(|_| is_named), side) {
+            (Some(today), Side::Past) if today > now.datetime() => today.yesterday().ok()?,
+            (Some(today), Side::Future) if today <= now.datetime() => today.tomorrow().ok()?,
+            (Some(today), _) => today,
+            (None, _) => {
                 let whole = [text.to_owned(), format!("{text}-01"), format!("{text}-01-01")];
-                let with_clock = || Some(day.parse::<Date>().ok()?.to_datetime(clock_time(clock)?));
-                whole.iter().find_map(|text| text.parse::<DateTime>().ok()).or_else(with_clock)?
+                let (day, clock) = text.split_once(' ').unwrap_or((text, "0:00"));
+                whole.iter().find_map(|text| text.parse().ok()).or_else(|| time_of_day(self.date(day)?, clock))?
             }
         };
         civil.to_zoned_datetime(zone).ok()
+    }
+
+    fn date(&self, text: &str) -> Option<Date> {
+        match text {
+            "yesterday" => self.now.date().yesterday().ok(),
+            "today" => Some(self.now.date()),
+            "tomorrow" => self.now.date().tomorrow().ok(),
+            _ => text.parse().ok(),
+        }
     }
 
     /// Parses a range, which ends now at the latest. `default_from` receives the range's last millisecond.
@@ -138,9 +196,40 @@ impl Calendar {
     }
 }
 
-/// Parses `9:30` or `14:00:05`.
-fn clock_time(text: &str) -> Option<Time> {
-    ["%H:%M:%S", "%H:%M"].into_iter().find_map(|format| Time::strptime(format, text.trim()).ok())
+/// Checks the time of a DJ or a ban before radioctl connects.
+pub(crate) fn check_future(text: &str) -> Result<String, TimeError> {
+    Calendar::utc().parse_future_ms(text).map(|_| text.to_owned())
+}
+
+/// Whether the meaning of a time depends on the time zone.
+pub(crate) fn is_local(text: &str) -> bool {
+    offset(text, Side::Future).is_err() && text.trim().parse::<Timestamp>().is_err()
+}
+
+/// Parses a distance from now: `2h`, `-2h`, `2h ago` or `in 2h`.
+fn offset(text: &str, default: Side) -> Result<(Period, Side), DurationError> {
+    let mut rest = text.trim();
+    let side = if let Some(age) = ["ago", "Ago", "AGO"].iter().find_map(|word| rest.strip_suffix(word)) {
+        rest = age;
+        Side::Past
+    } else if skip(&mut rest, &["-"]) {
+        Side::Past
+    } else if skip(&mut rest, &["in ", "In ", "IN "]) {
+        Side::Future
+    } else {
+        skip(&mut rest, &["+"]);
+        default
+    };
+    Ok((Period::parse(rest)?, side))
+}
+
+/// Parses a time on `date`, such as `14:00:05` or `2pm`. An hour alone is rejected if it may lack a `pm`.
+fn time_of_day(date: Date, mut text: &str) -> Option<DateTime> {
+    if let Some(time) = ["%H:%M:%S", "%H:%M"].into_iter().find_map(|format| Time::strptime(format, text.trim()).ok()) {
+        return Some(date.to_datetime(time));
+    }
+    let clock = ClockTime::read(&mut text).ok().filter(|it| it.has_minutes || it.notation != Notation::Short)?;
+    date.to_datetime(Time::MIN).checked_add(i64::from(clock.minutes).minutes()).ok().filter(|_| text.is_empty())
 }
 
 fn timestamp(time_ms: u64) -> Timestamp {
@@ -179,17 +268,45 @@ pub(crate) mod tests {
             ("2026-07-04T18:15Z", "2026-07-04T20:15:00+02:00"),
             ("2026-07-04 18:15:00-04:00", "2026-07-05T00:15:00+02:00"),
             ("2026-03-29 02:30", "2026-03-29T03:30:00+02:00"),
+            ("today noon", "2026-12-27T12:00:00+01:00"),
+            ("2026-07-04 8:15 PM", "2026-07-04T20:15:00+02:00"),
+            ("10pm", "2026-12-26T22:00:00+01:00"),
+            ("1.5d", "2026-12-26T09:30:00+01:00"),
+            ("P1DT2H", "2026-12-26T19:30:00+01:00"),
             ("90m", "2026-12-27T20:00:00+01:00"),
             ("-7d", "2026-12-20T21:30:00+01:00"),
             ("3 months ago", "2026-09-27T21:30:00+02:00"),
         ] {
             assert_eq!(calendar.rfc3339(calendar.parse_ms(typed).unwrap()), meant, "{typed}");
         }
-        for typed in
-            ["", "7", "soon", "2026-13", "2026-02-30", "27.12.2026", "25:00", "25:00:00", "today noon", "99999y"]
+        for typed in ["", "7", "soon", "2026-13", "2026-02-30", "27.12.2026", "25:00", "25:00:00", "today 8", "99999y"]
         {
             assert!(matches!(calendar.parse_ms(typed), Err(TimeError::NotATime(_))), "{typed}");
         }
+    }
+
+    #[test]
+    fn times_of_djs_and_bans_lie_ahead() {
+        let calendar = berlin();
+        for (typed, meant) in [
+            ("2026-11-28T19:00:30Z", "2026-11-28T20:00:30+01:00"),
+            ("0s", "2026-12-27T21:30:00+01:00"),
+            ("2h", "2026-12-27T23:30:00+01:00"),
+            ("in 2 months", "2027-02-27T21:30:00+01:00"),
+            ("2h ago", "2026-12-27T19:30:00+01:00"),
+            ("14:00", "2026-12-28T14:00:00+01:00"),
+            ("midnight", "2026-12-28T00:00:00+01:00"),
+            ("tomorrow", "2026-12-28T00:00:00+01:00"),
+            ("2027-06-30 24:00", "2027-07-01T00:00:00+02:00"),
+            ("2028", "2028-01-01T00:00:00+01:00"),
+        ] {
+            assert_eq!(calendar.rfc3339(calendar.parse_future_ms(typed).unwrap()), meant, "{typed}");
+        }
+        for typed in ["3M", "3600", "tomorrow midnight"] {
+            assert!(matches!(calendar.parse_future_ms(typed), Err(TimeError::Ambiguous(..))), "{typed}");
+        }
+        assert!(calendar.parse_future_ms("1969-01-01T00:00Z").is_err());
+        assert_eq!(["2h", "2027-06-30T20:00Z", "2027-06-30", "8pm"].map(is_local), [false, false, true, true]);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The `dj` and `source` commands.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use autoradio_machine::{Slot, SlotError};
 use autoradio_proto::admin::{
@@ -10,6 +10,7 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use crate::{
+    calendar::check_future,
     command::{Admin, Outcome, Session},
     duration,
     error::{CliError, Effect},
@@ -33,12 +34,12 @@ pub(crate) enum DjCommand {
         /// user has priority 0
         #[arg(long, value_name = "-100..100", default_value_t, allow_hyphen_values = true)]
         priority: i32,
-        /// When the DJ's access starts: a time such as 2026-12-31T22:00Z, or a delay such as 2h
-        #[arg(long, value_name = "TIME", value_parser = parse_time)]
-        from: Option<u64>,
+        /// When the DJ's access starts: a time such as "2026-12-31 22:00", or a delay such as 2h
+        #[arg(long, value_name = "TIME", value_parser = check_future)]
+        from: Option<String>,
         /// When the DJ's access ends; a connected DJ is disconnected at that time
-        #[arg(long, value_name = "TIME", value_parser = parse_time)]
-        until: Option<u64>,
+        #[arg(long, value_name = "TIME", value_parser = check_future)]
+        until: Option<String>,
         /// A weekly slot in the cluster's time zone, such as "Tue 20:00-22:00" or "Mon-Fri 7-9am"; repeatable. Without
         /// slots, the DJ may send at any time
         #[arg(long = "slot", value_name = "SLOT", value_parser = check_slot)]
@@ -84,12 +85,12 @@ pub(crate) struct DjChanges {
     /// The DJ's priority. A DJ who is on air keeps the old priority until they go off air
     #[arg(long, value_name = "-100..100", allow_hyphen_values = true)]
     priority: Option<i32>,
-    /// When the DJ's access starts: a time such as 2026-12-31T22:00Z, or a delay such as 2h
-    #[arg(long, value_name = "TIME", value_parser = parse_time)]
-    from: Option<u64>,
+    /// When the DJ's access starts: a time such as "2026-12-31 22:00", or a delay such as 2h
+    #[arg(long, value_name = "TIME", value_parser = check_future)]
+    from: Option<String>,
     /// When the DJ's access ends; a connected DJ is disconnected at that time
-    #[arg(long, value_name = "TIME", value_parser = parse_time)]
-    until: Option<u64>,
+    #[arg(long, value_name = "TIME", value_parser = check_future)]
+    until: Option<String>,
     /// Remove a restriction; repeatable. Without slots, the DJ may send at any time
     #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = ["slots", "from", "until"])]
     clear: Vec<String>,
@@ -97,6 +98,12 @@ pub(crate) struct DjChanges {
 
 fn check_slot(text: &str) -> Result<String, SlotError> {
     Slot::parse_all(&[text.to_owned()]).map(|_| text.to_owned())
+}
+
+/// The slots in their stored spelling, which nodes of every release read alike.
+fn stored_slots(texts: &[String]) -> Result<Vec<String>, CliError> {
+    let slots = Slot::parse_all(texts).map_err(|error| CliError::Usage(error.to_string()))?;
+    Ok(slots.into_iter().map(String::from).collect())
 }
 
 /// Subcommands of `source`.
@@ -119,18 +126,6 @@ pub(crate) enum SourceCommand {
         #[arg(short, long)]
         yes: bool,
     },
-}
-
-/// Parses a timestamp, or a duration from now, into milliseconds since the Unix epoch.
-pub(crate) fn parse_time(text: &str) -> Result<u64, String> {
-    let out_of_range = "the time is out of range: expected a time such as 2026-12-31T22:00Z".to_owned();
-    if let Ok(time) = text.parse::<jiff::Timestamp>() {
-        return u64::try_from(time.as_millisecond()).map_err(|_| out_of_range);
-    }
-    let delay = duration::parse(text)
-        .map_err(|_| "expected a time such as 2026-12-31T22:00Z or a delay such as 2h".to_owned())?;
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
-    u64::try_from((now + delay).as_millis()).map_err(|_| out_of_range)
 }
 
 /// JSON form of a DJ.
@@ -174,8 +169,10 @@ impl Session {
     pub(crate) async fn dj(&self, command: &DjCommand) -> Result<Outcome, CliError> {
         match command {
             DjCommand::Create { mount, name, priority, from, until, slots } => {
-                let (name, priority, slots) = (name.clone(), *priority, slots.clone());
-                let dj = DjInfo { name, priority, from_ms: *from, until_ms: *until, on_air: false, slots };
+                let (name, priority, slots) = (name.clone(), *priority, stored_slots(slots)?);
+                let (from_ms, until_ms) =
+                    (self.future_ms(from.as_deref()).await?, self.future_ms(until.as_deref()).await?);
+                let dj = DjInfo { name, priority, from_ms, until_ms, on_air: false, slots };
                 self.create_dj(mount, dj).await
             }
             DjCommand::Edit { mount, name, changes } => self.edit_dj(mount, name, changes).await,
@@ -221,9 +218,9 @@ impl Session {
             mount: mount.into(),
             name: name.into(),
             priority: changes.priority,
-            from_ms: changes.from,
-            until_ms: changes.until,
-            slots: changes.slots.clone(),
+            from_ms: self.future_ms(changes.from.as_deref()).await?,
+            until_ms: self.future_ms(changes.until.as_deref()).await?,
+            slots: stored_slots(&changes.slots)?,
             clear: changes.clear.clone(),
         };
         let call = async |mut admin: Admin| admin.edit_dj(request).await;
@@ -273,18 +270,5 @@ impl Session {
         let to_text =
             || format!("Disconnected the source of {}: {}.\n", sanitize::line(mount), sanitize::line(&source));
         Ok(self.format_outcome(to_text, || KickOutput { kicked: &source }))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn times_are_absolute_or_relative() {
-        assert_eq!(parse_time("2026-11-28T19:00:30Z"), Ok(1_795_892_430_000));
-        let (now, later) = (parse_time("0s").unwrap(), parse_time("2h").unwrap());
-        assert!((7_199_000..7_260_000).contains(&(later - now)));
-        assert!(parse_time("tomorrow").is_err());
     }
 }

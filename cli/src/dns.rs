@@ -27,7 +27,7 @@ pub(crate) enum DnsCommand {
         #[arg(required = true)]
         value: Vec<String>,
         /// How long resolvers cache the records of this name and type [default: unchanged, or 5m]
-        #[arg(long, value_name = "TIME", value_parser = parse_ttl_s)]
+        #[arg(long, value_name = "TIME", value_parser = duration::parse_s)]
         ttl: Option<u32>,
     },
     /// List the records that were added
@@ -84,11 +84,6 @@ impl Session {
             }
         }
     }
-}
-
-/// Accepts a duration, or plain seconds as in a zone file.
-fn parse_ttl_s(text: &str) -> Result<u32, String> {
-    text.parse().or_else(|_| duration::parse_s(text))
 }
 
 /// Joins the arguments of a value. Several arguments of a TXT value could be words or parts of a key, so they are

@@ -22,7 +22,7 @@ pub(crate) use self::{
 };
 use crate::{
     args::Output,
-    calendar::{Calendar, TimeError},
+    calendar::{self, Calendar, TimeError},
     command::{Connection, Outcome, RESPONSE_BYTES_MAX, Session},
     error::{CliError, Effect},
     exit::Exit,
@@ -53,6 +53,15 @@ impl Session {
             HistoryClient::new(self.connect(deadline).await?).max_decoding_message_size(RESPONSE_BYTES_MAX);
         let reply = self.await_response(what, Effect::Reads, deadline, client.calendar(CalendarRequest {})).await?;
         Ok((client, Calendar::new(&reply.timezone, reply.now_ms)?))
+    }
+
+    /// Parses the time of a DJ or a ban. Only a local time needs the cluster's time zone, which earlier releases cannot
+    /// report.
+    pub(crate) async fn future_ms(&self, text: Option<&str>) -> Result<Option<u64>, CliError> {
+        let Some(text) = text else { return Ok(None) };
+        let calendar =
+            if calendar::is_local(text) { self.calendar("read the time zone").await?.1 } else { Calendar::utc() };
+        Ok(Some(calendar.parse_future_ms(text)?))
     }
 
     /// Reads a whole stream, and passes each message to `inspect` first. The timeout applies to each message.

@@ -9,8 +9,6 @@ use clap::{
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::duration;
-
 /// The placeholder of settings whose values are URLs.
 const URL: &str = "URL";
 
@@ -70,14 +68,15 @@ impl<M: Message> FromArgMatches for Options<M> {
 }
 
 /// The options for one setting.
-fn options(setting: &Setting) -> Vec<Arg> {
+fn options(setting: &'static Setting) -> Vec<Arg> {
     let default = setting.default.map(|default| format!(" [default: {default}]")).unwrap_or_default();
     let help = format!("{}{default}", setting.help);
     let option =
         Arg::new(setting.name).long(setting.name).aliases(setting.alias).required(setting.is_required).help(&help);
     vec![match setting.kind {
-        Kind::Duration(_) => option.value_name("TIME").value_parser(duration::parse_ms),
-        Kind::LongDuration(_) => option.value_name("TIME").value_parser(duration::parse_s),
+        Kind::Duration(_) | Kind::LongDuration(_) => {
+            option.value_name("TIME").value_parser(move |text: &str| setting.kind.parse_duration(text))
+        }
         Kind::Count(_) | Kind::Number(_) => option.value_name("NUMBER").value_parser(value_parser!(u32)),
         Kind::Integer => option.value_name("NUMBER").value_parser(value_parser!(i32)).allow_hyphen_values(true),
         Kind::Switch => boolean(option).num_args(0..=1).require_equals(true).default_missing_value("true"),
@@ -246,7 +245,7 @@ mod tests {
 
     #[test]
     fn incomplete_or_invalid_options_are_rejected() {
-        for line in ["--relay-on-demand", "--allow-private", "--chain", "--sid -1", "--hold 30", "--source /a"] {
+        for line in ["--relay-on-demand", "--allow-private", "--chain", "--sid -1", "--hold 1:30", "--source /a"] {
             assert!(parse::<MountSettings>(line).is_err(), "{line}");
         }
         for line in ["--source /a", "--codec mp3", "--source /a --codec wav"] {

@@ -11,7 +11,8 @@ const INTRO: &str = "\
 
 <!-- Generated from the code. To update: UPDATE_DOCS=1 cargo test -p radioctl reference -->
 
-`radioctl COMMAND --help` prints the same information for one command. Every command accepts these options:
+`radioctl COMMAND --help` prints the same information for one command. `TIME` is a
+[duration or a point in time](values.md). Every command accepts these options:
 ";
 
 /// Escapes help text for Markdown, on one line.

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, path::Path, time::Duration};
 use autoradio_proto::admin::{
     APPLY_BYTES_MAX, ApplyMountsReply, ApplyMountsRequest, ListSettingsRequest, MountChange, SettingChange,
 };
-use autoradio_runtime::input::size;
+use autoradio_text::size;
 use prost::Message;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -72,7 +72,7 @@ fn restrict_to_old_settings(request: &mut ApplyMountsRequest) -> Result<(), CliE
 
 pub(super) fn check_size(command: &str, request: &ApplyMountsRequest) -> Result<(), CliError> {
     if request.encoded_len() > APPLY_BYTES_MAX {
-        let limit = size(APPLY_BYTES_MAX as u64);
+        let limit = size::show(APPLY_BYTES_MAX as u64);
         return Err(CliError::Usage(format!(
             "{command}: the mounts' settings exceed the limit of {limit}; split the file"
         )));

@@ -221,7 +221,7 @@ mod tests {
             ("```toml\n['/a']\n```", "code fence"),
             ("[live]", "live is not a mount"),
             ("['/a']\ntitel = 'x'", "/a: unknown setting titel; valid settings are burst"),
-            ("['/a']\nhold = 30", "missing unit"),
+            ("['/a']\nrecord = 90", r#""90s" or "90d""#),
             ("['/a']\ntranscode = { codec = 'mp3' }", "source"),
         ] {
             let error = read(file.as_bytes()).unwrap_err();

@@ -2,7 +2,7 @@
 
 use autoradio_proto::admin::{AcmeInfo, CertificateInfo, ShowCertificateReply};
 
-use super::table::pairs;
+use super::{table::pairs, users};
 
 pub(crate) fn certificate(reply: &ShowCertificateReply) -> String {
     let mut text = reply.certificate.as_ref().map_or_else(|| "This node has no HTTPS certificate.\n".into(), served);
@@ -56,8 +56,7 @@ fn filled(mut rows: Vec<(&str, String)>) -> String {
 
 /// Formats a Unix time in UTC. Returns an empty string for 0, which means none.
 fn time(seconds: i64) -> String {
-    let time = jiff::Timestamp::from_second(seconds).map_or_else(|_| "?".into(), |time| time.to_string());
-    if seconds == 0 { String::new() } else { time }
+    if seconds == 0 { String::new() } else { users::time_of_second(seconds) }
 }
 
 #[cfg(test)]

@@ -78,7 +78,10 @@ pub(crate) fn audit(entries: &[AuditEntry]) -> String {
 
 /// Formats a time as RFC 3339 in UTC.
 pub(super) fn time(at_ms: u64) -> String {
-    let seconds = i64::try_from(at_ms / 1_000).unwrap_or(i64::MAX);
+    time_of_second(i64::try_from(at_ms / 1_000).unwrap_or(i64::MAX))
+}
+
+pub(super) fn time_of_second(seconds: i64) -> String {
     // Print `?` for a time after the year 9999, which jiff cannot represent.
     jiff::Timestamp::from_second(seconds).map_or_else(|_| "?".into(), |time| time.to_string())
 }

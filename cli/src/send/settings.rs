@@ -94,7 +94,7 @@ fn is_from_drop_in(line: &Assignment, inherited: &str) -> bool {
 /// be part of the password.
 fn password(line: &Assignment) -> Result<Option<Password>, &str> {
     match (&line.value, &line.verbatim) {
-        (Err(reason), None) => Err(reason),
+        (Err(error), None) => Err(&error.reason),
         (value, verbatim) => Ok(Password::from_readings(value.iter().chain(verbatim).map(String::as_str))),
     }
 }
@@ -129,7 +129,7 @@ impl<'a> EnvFile<'a> {
 
     fn value(&self, name: &str) -> Result<Option<String>, CliError> {
         let value = self.variables.get(name).map(|line| line.value.clone()).transpose();
-        value.map_err(|reason| self.error(name, &reason))
+        value.map_err(|error| self.error(name, &error.reason))
     }
 
     fn error(&self, name: &str, reason: &str) -> CliError {

@@ -2,6 +2,10 @@
 
 use std::{net::IpAddr, path::PathBuf};
 
+use autoradio_text::{
+    duration::{self, DurationError, MILLISECOND, SECOND},
+    size::{self, SizeError},
+};
 use clap::{Args, Parser, Subcommand, ValueEnum};
 
 /// The autoradio daemon: one node of a clustered streaming server.
@@ -47,7 +51,7 @@ pub enum CliCommand {
     /// Run three nodes in one process on loopback addresses, with a stream to listen to.
     Demo {
         /// Exit after this many seconds and print the measurements.
-        #[arg(long)]
+        #[arg(long, value_parser = |text: &str| duration::parse_count(text, SECOND).map(u64::from))]
         seconds: Option<u64>,
     },
     /// Print the version.
@@ -177,14 +181,14 @@ pub struct Options {
     #[arg(long, default_value = "etcd-cluster")]
     pub initial_cluster_token: String,
     /// Milliseconds between the leader's heartbeats [default: 100].
-    #[arg(long, value_name = "MILLISECONDS")]
+    #[arg(long, value_name = "MILLISECONDS", value_parser = milliseconds)]
     pub heartbeat_interval: Option<u32>,
     /// Minimum time without a heartbeat before an election starts, in milliseconds (500 to 50000) [default: 500 plus
     /// two round trips].
-    #[arg(long, value_name = "MILLISECONDS")]
+    #[arg(long, value_name = "MILLISECONDS", value_parser = milliseconds)]
     pub election_timeout: Option<u32>,
     /// Seconds after which an unused etcd auth token expires.
-    #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, default_value_t = 300, value_parser = positive_seconds)]
     pub auth_token_ttl: u32,
     /// Address published in DNS for this node; may be repeated [default: the address of the host name or the default
     /// route].
@@ -210,7 +214,7 @@ pub struct Options {
     pub bwlimit: Option<u32>,
     /// Memory for stream buffers in MiB. Above it, the buffers of video mounts shrink [default: a quarter of the
     /// memory].
-    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_parser = positive_mib)]
     pub buffer_memory: Option<u32>,
     /// Addresses or networks of proxies whose X-Forwarded-*, Forwarded and PROXY headers are trusted.
     #[arg(long, value_delimiter = ',')]
@@ -244,7 +248,7 @@ pub struct Options {
 #[derive(Clone, Debug, Default, Args)]
 pub struct StorageOptions {
     /// Store size at which the NOSPACE alarm is raised; 0 means 2 GiB.
-    #[arg(long, value_name = "BYTES", default_value_t = 0, allow_negative_numbers = true)]
+    #[arg(long, value_name = "BYTES", default_value_t = 0, allow_negative_numbers = true, value_parser = signed_bytes)]
     pub quota_backend_bytes: i64,
     /// Compact history by age (periodic) or by number of revisions (revision).
     #[arg(long, value_name = "MODE", default_value = "periodic")]
@@ -262,4 +266,21 @@ pub struct StorageOptions {
     /// Number of nightly snapshots kept in the data directory; 0 disables them.
     #[arg(long, value_name = "NUMBER", default_value_t = super::retention::NIGHTLY_DEFAULT)]
     pub nightly_snapshots: u32,
+}
+
+fn milliseconds(text: &str) -> Result<u32, DurationError> {
+    duration::parse_count(text, MILLISECOND)
+}
+
+fn positive_seconds(text: &str) -> Result<u32, DurationError> {
+    Some(duration::parse_count(text, SECOND)?).filter(|seconds| *seconds > 0).ok_or(DurationError::TooShort(SECOND))
+}
+
+fn positive_mib(text: &str) -> Result<u32, SizeError> {
+    Some(size::parse_count(text, 1 << 20)?).filter(|mib| *mib > 0).ok_or(SizeError::TooSmall(1 << 20))
+}
+
+/// etcd takes a negative number for "no quota".
+fn signed_bytes(text: &str) -> Result<i64, SizeError> {
+    text.parse().or_else(|_| size::parse_count(text, 1))
 }

@@ -109,7 +109,9 @@ impl EnvironmentFiles {
                 self.warnings.push(Warning::note(text));
                 existing
             }
-            None => value.map_err(|reason| Warning::mistake(format!("{location}: {name} is ignored: {reason}")))?,
+            None => {
+                value.map_err(|error| Warning::mistake(format!("{location}: {name} is ignored: {}", error.reason)))?
+            }
         };
         Ok(Entry { location, name, value, was_unreadable })
     }

@@ -23,7 +23,7 @@ The daemon reads each option from the first of these sources that sets it:
 4. `/etc/autoradio/autoradio.toml`.
 
 A cluster-wide option has no TOML key. It takes effect when the cluster is created, and `radioctl cluster set` changes it
-later.
+later. [Durations and sizes](values.md) may have a unit, as in `2m` or `4GiB`.
 
 ## Commands
 

@@ -249,7 +249,8 @@ fn given(options: &Options) -> Result<Settings, ConfigError> {
         all.into_iter().filter_map(|(setting, text)| Some((setting, text?))).filter(|(_, text)| !text.is_empty());
     present
         .map(|(setting, text)| {
-            let parsed = setting.parse(&text).map_err(|reason| invalid_option(setting.name(), &text, reason))?;
+            let parsed =
+                setting.parse(&text).map_err(|error| invalid_option(setting.name(), &text, error.to_string()))?;
             Ok((setting, parsed))
         })
         .collect()

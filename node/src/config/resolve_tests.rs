@@ -115,6 +115,15 @@ fn etcd_file_configures_a_single_node_cluster() {
 }
 
 #[test]
+fn durations_and_sizes_may_have_units() {
+    let with_units = ["--buffer-memory=2 GiB", "--quota-backend-bytes=8GB", "--election-timeout=2.5s", "--hold=1m30s"];
+    let plain = ["--buffer-memory=2048", "--quota-backend-bytes=8000000000", "--election-timeout=2500", "--hold=90"];
+    assert_eq!(format!("{:?}", config(&with_units).unwrap()), format!("{:?}", config(&plain).unwrap()));
+    assert!(config(&["--buffer-memory=2G"]).unwrap_err().contains(r#""2GB" or "2GiB""#));
+    assert!(config(&["--buffer-memory=5kB"]).is_err() && config(&["--auth-token-ttl=0"]).is_err());
+}
+
+#[test]
 fn each_wrong_option_says_what_would_be_right() {
     let error = |argument: &str| config(&[argument]).unwrap_err();
     insta::assert_snapshot!(error("--https-cert-file=a"), @"--https-cert-file: --https-key-file is also required");

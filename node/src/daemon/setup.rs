@@ -18,11 +18,11 @@ impl SetupService {
     /// half-created node.
     async fn set_up(&self, start: Start, values: Vec<SettingValue>) -> Result<Response<SetupReply>, Status> {
         let checked = |SettingValue { name, value }| {
-            let setting = Setting::from_name(&name)?;
+            let setting = Setting::from_name(&name).map_err(|error| error.to_string())?;
             if setting.level() > Level::FIRST {
                 return Err(format!("{name} cannot be set yet; use radioctl cluster set once the node is running"));
             }
-            Ok((setting, setting.parse(&value)?))
+            Ok((setting, setting.parse(&value).map_err(|error| error.to_string())?))
         };
         let overrides =
             values.into_iter().map(checked).collect::<Result<_, String>>().map_err(Status::invalid_argument)?;

@@ -80,7 +80,9 @@ async fn act(daemon: &Daemon, layers: Result<Layers, String>) -> Result<(), Stri
     let layers = layers?;
     if let Ok(context) = daemon.watch_context().value() {
         return match layers.added("domain") {
-            Some(domain) => first_domain(&context, Setting::Domain.parse(domain)?).await,
+            Some(domain) => {
+                first_domain(&context, Setting::Domain.parse(domain).map_err(|error| error.to_string())?).await
+            }
             None => Ok(()),
         };
     }

@@ -41,7 +41,10 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "node/records/history",
         &["archive", "cluster", "events", "history-db", "machine", "placement", "proto", "runtime", "stream"],
     ),
-    ("node/records/recording", &["archive", "cluster", "machine", "media", "placement", "proto", "runtime", "stream"]),
+    (
+        "node/records/recording",
+        &["archive", "cluster", "machine", "media", "placement", "proto", "runtime", "stream", "text"],
+    ),
     (
         "node/web/http",
         &[

@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use autoradio_text::{InvalidValue, invalid};
 use serde::{Deserialize, Serialize};
-pub use slot::Slot;
+pub use slot::{Slot, StoredSlotError};
 pub use spelling::SlotError;
 
 use crate::mount::check_hash;

@@ -72,7 +72,7 @@ pub use command::{
     Command, Compare, CompareResult, CompareTarget, DeleteRequest, InitRequest, MemberAdd, MemberUpdate, Op,
     PutRequest, RangeRequest, RangeResponse, SortOrder, SortTarget, TxnRequest,
 };
-pub use dj::{Dj, Slot, SlotError, Takeover};
+pub use dj::{Dj, Slot, SlotError, StoredSlotError, Takeover};
 pub use fallback::Fallback;
 pub use feature_level::Level;
 pub use file::{
@@ -106,7 +106,7 @@ pub use relay::Relay;
 pub use response::{ApplyResult, Response};
 pub use rules::Rules;
 pub use schema::changes_configuration;
-pub use setting::{FOREVER, SETTINGS_PREFIX, Setting, Settings, format_time, time_ms};
+pub use setting::{FOREVER, SETTINGS_PREFIX, Setting, SettingError, Settings, format_time, time_ms};
 pub use snapshot::SnapshotError;
 pub use span::Span;
 pub use transcode::{Codec, StereoMode, TRANSCODER_PRIORITY, Transcode};

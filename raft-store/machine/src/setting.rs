@@ -4,6 +4,7 @@ mod parse;
 
 use std::{collections::BTreeMap, fmt};
 
+use autoradio_text::duration::{self, DurationError};
 use bytes::Bytes;
 
 use parse::{
@@ -17,6 +18,8 @@ use crate::{LbPolicy, Level, MountName, relay};
 
 /// A setting's key is this prefix followed by its name.
 pub const SETTINGS_PREFIX: &str = "autoradio/cluster/";
+/// The type of the settings whose values are durations.
+const DURATION: &str = "duration";
 
 /// A setting that must be the same on all nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -77,6 +80,20 @@ pub enum Setting {
     InsecureLogins,
     /// Whether `/metrics` and `/status.json` need no login.
     PublicMetrics,
+}
+
+/// Why the name or the value of a cluster setting was rejected.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SettingError {
+    /// No setting has this name.
+    #[error("unknown setting {:?}; valid settings are {}", .0, Setting::ALL.map(Setting::name).join(", "))]
+    Unknown(String),
+    /// The value is invalid. The text describes the valid values.
+    #[error("{0}")]
+    Invalid(String),
+    /// The value is a duration with two readings.
+    #[error(transparent)]
+    Ambiguous(autoradio_text::quantity::Ambiguous),
 }
 
 /// Values in the form that [`Setting::parse`] returns. An empty value explicitly selects the default. A missing entry
@@ -214,13 +231,13 @@ impl Setting {
     /// Describes the values that [`Setting::parse`] accepts, for the reference.
     #[must_use]
     pub fn type_and_limits(self) -> (&'static str, String) {
-        let ttl = |max_ms| ("duration", format!("1s to {}, whole seconds", format_time(max_ms)));
+        let ttl = |max_ms| (DURATION, format!("1s to {}, whole seconds", format_time(max_ms)));
         match self {
             Self::Domain => ("DNS name", format!("{DOMAIN_BYTES_MAX} bytes")),
             Self::Nameservers => ("list of DNS names", format!("{NAMESERVERS_MAX} items")),
             Self::DnsTtl | Self::DnsNegativeTtl => ttl(DNS_TTL_MS_MAX),
             Self::DnsNsTtl => ttl(DNS_NS_TTL_MS_MAX),
-            Self::Hold => ("duration", format!("0s to {}", format_time(HOLD_MS_MAX))),
+            Self::Hold => (DURATION, format!("0s to {}", format_time(HOLD_MS_MAX))),
             Self::LbPolicy => ("list of filters, then a policy", String::new()),
             Self::Autopilot
             | Self::SourcesNeedMajority
@@ -229,14 +246,14 @@ impl Setting {
             | Self::PublicMetrics => ("boolean", String::new()),
             Self::AcmeEmail => ("email address", format!("{WORD_BYTES_MAX} bytes")),
             Self::AcmeDirectory => ("https URL", format!("{WORD_BYTES_MAX} bytes")),
-            Self::Hsts => ("duration", format!("0s to {}", format_time(HSTS_MS_MAX))),
+            Self::Hsts => (DURATION, format!("0s to {}", format_time(HSTS_MS_MAX))),
             Self::ExtraHttpPorts => ("list of ports", format!("{EXTRA_PORTS_MAX} items")),
             Self::Directory => ("http or https URL", format!("{} bytes", relay::URL_BYTES_MAX)),
             Self::CountryDatabase => ("absolute path", format!("{PATH_BYTES_MAX} bytes")),
             Self::AcmeEab => ("secret KEY_ID:HMAC_KEY", format!("{KEY_PAIR_BYTES_MAX} bytes")),
             Self::Timezone => ("IANA time zone", format!("{NAME_BYTES_MAX} bytes")),
             Self::HistoryRetention | Self::HistoryTotalsRetention => {
-                ("duration", format!("1d to {}, whole days; or {FOREVER}", format_time(RETENTION_MS_MAX)))
+                (DURATION, format!("1d to {}, whole days; or {FOREVER}", format_time(RETENTION_MS_MAX)))
             }
             Self::Archive => ("s3 URL", format!("{ARCHIVE_BYTES_MAX} bytes")),
             Self::ArchiveEndpoint => ("http or https URL", format!("{WORD_BYTES_MAX} bytes")),
@@ -250,12 +267,9 @@ impl Setting {
     /// Looks up a setting by name.
     ///
     /// # Errors
-    /// The name is unknown. The message lists the valid names.
-    pub fn from_name(name: &str) -> Result<Self, String> {
-        Self::ALL.into_iter().find(|setting| setting.name() == name).ok_or_else(|| {
-            let names = Self::ALL.map(Self::name).join(", ");
-            format!("unknown setting {name:?}; valid settings are {names}")
-        })
+    /// The name is unknown.
+    pub fn from_name(name: &str) -> Result<Self, SettingError> {
+        Self::ALL.into_iter().find(|setting| setting.name() == name).ok_or_else(|| SettingError::Unknown(name.into()))
     }
 
     /// The setting's key in the store.
@@ -267,15 +281,27 @@ impl Setting {
     /// Looks up a setting by its key below [`SETTINGS_PREFIX`].
     pub(crate) fn from_key(key: &[u8]) -> Result<Self, String> {
         let name = key.strip_prefix(SETTINGS_PREFIX.as_bytes()).unwrap_or_default();
-        Self::from_name(&String::from_utf8_lossy(name))
+        Self::from_name(&String::from_utf8_lossy(name)).map_err(|error| error.to_string())
     }
 
-    /// Checks a value and returns its canonical form for the store. An empty value selects the default.
+    /// Parses a value as people type it, and returns its canonical form for the store. An empty value selects the
+    /// default.
     ///
     /// # Errors
-    /// A message that describes the valid values.
-    pub fn parse(self, text: &str) -> Result<String, String> {
-        let text = text.trim();
+    /// The value is invalid or ambiguous.
+    pub fn parse(self, text: &str) -> Result<String, SettingError> {
+        let stored = match (self.type_and_limits().0 == DURATION).then(|| duration::parse(text)) {
+            Some(Ok(length) | Err(DurationError::TooLong(length))) => duration::exact(length),
+            Some(Err(DurationError::Ambiguous(readings))) => return Err(SettingError::Ambiguous(readings)),
+            _ => text.to_owned(),
+        };
+        self.parse_value(stored.as_bytes()).map_err(SettingError::Invalid)
+    }
+
+    /// Checks a value in the store, and returns its canonical form. It accepts fewer forms than [`Setting::parse`],
+    /// because every release must apply a log entry alike (invariant 6).
+    pub(crate) fn parse_value(self, value: &[u8]) -> Result<String, String> {
+        let text = std::str::from_utf8(value).map_err(|_| "is not UTF-8")?.trim();
         if text.is_empty() {
             return Ok(String::new());
         }
@@ -309,11 +335,6 @@ impl Setting {
             Self::ArchiveCredentials => parse::key_pair(text),
             Self::HistoryRetention | Self::HistoryTotalsRetention => parse::retention(text),
         }
-    }
-
-    /// Like [`Setting::parse`], for the bytes of a stored value.
-    pub(crate) fn parse_value(self, value: &[u8]) -> Result<String, String> {
-        self.parse(std::str::from_utf8(value).map_err(|_| "is not UTF-8")?)
     }
 }
 
@@ -377,7 +398,7 @@ mod tests {
             (Setting::Archive, "s3://radio/../other"),
             (Setting::AcmeEab, "id:not*base64"),
         ]
-        .map(|(setting, text)| format!("{setting} {text}: {}", setting.parse(text).expect_err(text)));
+        .map(|(setting, text)| format!("{setting} {text}: {}", setting.parse_value(text.as_bytes()).expect_err(text)));
         insta::assert_snapshot!(errors.join("\n"), @r"
         domain a..b: give a domain name, such as radio.example.com
         domain radio example: give a domain name, such as radio.example.com
@@ -400,6 +421,20 @@ mod tests {
         archive s3://radio/../other: give s3://BUCKET or s3://BUCKET/PREFIX, in at most 200 letters, digits and ._-
         acme-eab id:not*base64: the HMAC key is not base64url; copy it exactly as the CA shows it
         ");
+    }
+
+    #[test]
+    fn typed_durations_are_converted_to_the_only_form_that_the_store_accepts() {
+        for (setting, typed, stored) in [
+            (Setting::Hold, "1.5s", "1500ms"),
+            (Setting::DnsTtl, "1m 30s", "90s"),
+            (Setting::HistoryRetention, "6 weeks", "42d"),
+        ] {
+            assert_eq!(setting.parse(typed).as_deref(), Ok(stored));
+            assert!(setting.parse_value(typed.as_bytes()).is_err(), "{typed}");
+        }
+        assert!(matches!(Setting::Hsts.parse("6M"), Err(SettingError::Ambiguous(_))));
+        assert_eq!(Setting::Hold.parse("9999999y"), Err(SettingError::Invalid("must be at most 1h".into())));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use autoradio_runtime::input::size;
+use autoradio_text::size;
 
 use super::{
     Remarks,
@@ -96,7 +96,7 @@ impl<'a> Config<'a> {
             }
         }
         if shared_bytes > SHARED_BYTES_MAX {
-            let limit = size(SHARED_BYTES_MAX as u64);
+            let limit = size::show(SHARED_BYTES_MAX as u64);
             return Err(format!(
                 "the default mounts, mount patterns and server-wide roles exceed the limit of {limit}"
             ));

@@ -9,7 +9,8 @@ use std::{
 };
 
 use autoradio_machine::{BanTarget, FILE_BYTES_MAX, FILE_CHUNK_BYTES, check_audio};
-use autoradio_runtime::input::{self, size};
+use autoradio_runtime::input;
+use autoradio_text::size;
 
 use super::xml::{Element, is_true, take_in};
 use crate::icecast_lists::{self as lists, List};
@@ -95,7 +96,7 @@ pub(super) fn audio_file(path: PathBuf) -> Result<AudioFile, String> {
     match bytes {
         0 => Err(format!("{} is empty", path.display())),
         _ if bytes > FILE_BYTES_MAX as u64 => {
-            Err(format!("{} is larger than the limit of {}", path.display(), size(FILE_BYTES_MAX as u64)))
+            Err(format!("{} is larger than the limit of {}", path.display(), size::show(FILE_BYTES_MAX as u64)))
         }
         _ => check_audio(&start)
             .map_err(|reason| format!("{} is {reason}", path.display()))

@@ -2,8 +2,7 @@
 
 use std::{collections::HashMap, ops::Range};
 
-use autoradio_runtime::input::size;
-use autoradio_text::file::TextFile;
+use autoradio_text::{file::TextFile, size};
 
 use super::{
     parser::{self, ENTITY_DEPTH_MAX},
@@ -81,7 +80,7 @@ fn check_entities(text: &str) -> Result<(), String> {
     // Check the declared size first, because it bounds the work of computing the expanded size.
     let declared_bytes: usize = entities.iter().map(|(name, value)| name.len() + value.len()).sum();
     if declared_bytes > EXPANDED_BYTES_MAX || referenced_bytes(text, &expanded_sizes(&entities)) > EXPANDED_BYTES_MAX {
-        let limit = size(EXPANDED_BYTES_MAX as u64);
+        let limit = size::show(EXPANDED_BYTES_MAX as u64);
         return Err(format!("the XML entities may expand to more than {limit}; replace them with their text"));
     }
     Ok(())

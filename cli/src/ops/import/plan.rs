@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use autoradio_machine::BanTarget;
 use autoradio_proto::admin::APPLY_BYTES_MAX;
-use autoradio_runtime::input::size;
+use autoradio_text::size;
 use prost::Message;
 
 use super::{
@@ -107,7 +107,7 @@ impl Plan {
                 }
             }
             if bytes > APPLY_BYTES_MAX {
-                let limit = size(APPLY_BYTES_MAX as u64);
+                let limit = size::show(APPLY_BYTES_MAX as u64);
                 return Err(format!("the mounts' settings exceed the limit of {limit}; split the file"));
             }
         }

@@ -313,7 +313,7 @@ impl Import<'_> {
         let value = match setting.parse(value) {
             Ok(_) if self.is_node_old => return Ok(Err(OLD_NODE.into())),
             Ok(value) => value,
-            Err(reason) => return Ok(Err(reason)),
+            Err(error) => return Ok(Err(error.to_string())),
         };
         let (name, request) =
             (setting.name().to_owned(), SetSettingRequest { name: setting.name().into(), value: value.clone() });

@@ -20,7 +20,7 @@ pub(super) fn directory(root: Element<'_>, remarks: &mut Remarks) -> Option<Stri
             "yp-directory" => element.attribute("url").inspect(|_| element.mark_used(&["url"]))?,
             _ => return None,
         };
-        Setting::Directory.parse(url).inspect_err(|reason| remarks.not_imported(element, reason)).ok()
+        Setting::Directory.parse(url).inspect_err(|error| remarks.not_imported(element, &error.to_string())).ok()
     })
 }
 

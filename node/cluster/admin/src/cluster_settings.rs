@@ -97,7 +97,7 @@ pub(super) async fn set(
     value: &str,
     expected: &IfMatch,
 ) -> Result<SettingInfo, Status> {
-    let setting = Setting::from_name(name).map_err(Status::invalid_argument)?;
+    let setting = Setting::from_name(name).map_err(|error| Status::invalid_argument(error.to_string()))?;
     let redacted = shown(setting, value);
     if redact::is_redacted(value) {
         return Err(Status::invalid_argument(format!("{name} {redacted:?} is redacted: give the complete URL")));

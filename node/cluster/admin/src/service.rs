@@ -145,7 +145,7 @@ impl Admin for AdminService {
         let settings = settings.unwrap_or_default();
         let edit = |mount: &mut Mount| -> Result<(), String> {
             for setting in &clear {
-                settings::clear(mount, setting)?;
+                settings::clear(mount, setting).map_err(|error| error.to_string())?;
             }
             if let Some(username) = &username {
                 settings::check_username(username)?;

@@ -18,7 +18,7 @@ pub(super) const DEFAULT_USERNAME: &str = "source";
 pub(super) fn apply(mount: &mut Mount, mut settings: MountSettings) -> Result<(), String> {
     super::redacted_urls::restore(mount, &mut settings)?;
     settings.charset = settings.charset.as_deref().map(autoradio_icy::charset::canonical).transpose()?;
-    autoradio_settings::apply(mount, settings)
+    autoradio_settings::apply(mount, settings).map_err(|error| error.to_string())
 }
 
 /// Checks that a mount's new port for SHOUTcast sources is free. `view` holds the mount as it was before the change.

@@ -1,6 +1,9 @@
 //! Compares the nodes' clocks. The correct time is the one that a majority of the voters agrees on.
 
+use std::time::Duration;
+
 use autoradio_machine::NodeId;
+use autoradio_text::duration;
 
 use crate::{ClusterView, eligibility::is_alive};
 
@@ -49,17 +52,10 @@ pub fn describe_skew(view: &ClusterView, node: NodeId) -> Option<String> {
     let others: Vec<_> = others.filter_map(|id| reading_ms(view, *id)).collect();
     let offset_ms = offset_ms(reading_ms(view, node)?, &others);
     let direction = if offset_ms > 0 { "ahead of" } else { "behind" };
+    // Half a minute more rounds to the nearest minute.
+    let offset = Duration::from_millis(offset_ms.unsigned_abs() + 30_000);
     (offset_ms.unsigned_abs() >= SKEW_WARNING_MS)
-        .then(|| format!("{} {direction} the other nodes", format_duration(offset_ms.unsigned_abs())))
-}
-
-/// Formats a duration as `3 min`, `5 h` or `80 days`.
-fn format_duration(ms: u64) -> String {
-    match (ms + 30_000) / 60_000 {
-        minutes @ 0..=119 => format!("{minutes} min"),
-        minutes @ 120..=2_879 => format!("{} h", minutes / 60),
-        minutes => format!("{} days", minutes / 1_440),
-    }
+        .then(|| format!("{} {direction} the other nodes", duration::roughly(offset)))
 }
 
 #[cfg(test)]

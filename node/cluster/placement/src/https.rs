@@ -1,5 +1,8 @@
 //! Decides when to renew a certificate, and when to warn that it expires.
 
+use std::time::Duration;
+
+use autoradio_text::duration;
 use serde::{Deserialize, Serialize};
 
 /// The HTTPS part of a node's load report.
@@ -48,8 +51,7 @@ impl Lifetime {
         let when = match self.not_after_s.saturating_sub(now_s) {
             ..0 => "has expired".to_owned(),
             left_s if left_s >= WARNING_MAX_S.min(self.length_s() / 4) => return None,
-            left_s if left_s < 2 * DAY_S => format!("expires in {} h", left_s / 3_600),
-            left_s => format!("expires in {} days", left_s / DAY_S),
+            left_s => format!("expires in {}", duration::roughly(Duration::from_secs(left_s.unsigned_abs()))),
         };
         Some(format!("its HTTPS certificate {when}; renew the certificate files, or see radioctl cert show"))
     }

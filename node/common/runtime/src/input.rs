@@ -6,7 +6,7 @@ use std::{
     path::Path,
 };
 
-use autoradio_text::file::TextFile;
+use autoradio_text::{file::TextFile, size};
 
 /// Maximum size of a certificate or key file. A bundle of all public CAs is about 200 KiB.
 pub const PEM_BYTES_MAX: u64 = 1 << 20;
@@ -24,7 +24,7 @@ pub fn read(from: impl Read, bytes_max: u64) -> io::Result<Vec<u8>> {
     if bytes.len() as u64 > bytes_max {
         return Err(io::Error::new(
             ErrorKind::FileTooLarge,
-            format!("it is larger than the limit of {}", size(bytes_max)),
+            format!("it is larger than the limit of {}", size::show(bytes_max)),
         ));
     }
     Ok(bytes)
@@ -44,15 +44,6 @@ pub fn read_file(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<Vec<u8>> 
 /// The file cannot be read, or it exceeds `bytes_max`.
 pub fn read_text(path: impl AsRef<Path>, bytes_max: u64) -> io::Result<String> {
     Ok(TextFile::decode(&read_file(path, bytes_max)?).text().to_owned())
-}
-
-/// Formats a byte count for messages, such as `16 MiB`.
-#[must_use]
-pub fn size(bytes: u64) -> String {
-    let unit = [(30, "GiB"), (20, "MiB"), (10, "KiB")]
-        .into_iter()
-        .find(|(bits, _)| bytes > 0 && bytes.trailing_zeros() >= *bits);
-    unit.map_or_else(|| format!("{bytes} bytes"), |(bits, unit)| format!("{} {unit}", bytes >> bits))
 }
 
 #[cfg(test)]

@@ -1,7 +1,11 @@
 //! The types that describe a setting.
 
-use std::ops::RangeInclusive;
+use std::{ops::RangeInclusive, time::Duration};
 
+use autoradio_text::{
+    duration::{self, DurationError, MILLISECOND, SECOND},
+    quantity::Ambiguous,
+};
 use serde_json::Value;
 
 /// The type of a setting's value. It determines how the value is entered and displayed.
@@ -37,6 +41,33 @@ pub enum Kind {
     /// A group of settings that has its own radioctl commands and its own table in a mounts file. It cannot be reset
     /// with `--clear`.
     Section(&'static [Setting]),
+}
+
+impl Kind {
+    /// The valid stored values of a duration, and their unit. Other kinds have none.
+    #[must_use]
+    pub fn duration_range(&self) -> Option<(&RangeInclusive<u32>, Duration)> {
+        match self {
+            Self::Duration(range) => Some((range, MILLISECOND)),
+            Self::LongDuration(range) => Some((range, SECOND)),
+            _ => None,
+        }
+    }
+
+    /// Parses a duration as people type it, and returns the value to store.
+    ///
+    /// # Errors
+    /// The text is no duration, or it is a number that would be valid both as seconds and as days. Reading 90 days of
+    /// recordings as 90 seconds would delete them.
+    pub fn parse_duration(&self, text: &str) -> Result<u32, DurationError> {
+        let (valid, unit) = self.duration_range().ok_or(DurationError::Invalid)?;
+        let count = duration::count(duration::parse(text)?, unit)?;
+        let is_valid_in_days = duration::parse_count(&format!("{text}d"), unit).is_ok_and(|it| valid.contains(&it));
+        if matches!(self, Self::LongDuration(_)) && valid.contains(&count) && is_valid_in_days {
+            return Err(Ambiguous(format!("{}s", text.trim()), format!("{}d", text.trim())).into());
+        }
+        Ok(count)
+    }
 }
 
 /// One setting of a mount, or one member of a group.

@@ -16,5 +16,5 @@ mod tests;
 
 pub use definition::{Kind, Setting};
 pub use json::Json;
-pub use stored::{apply, clear, clearable, to_wire};
+pub use stored::{MountSettingError, apply, clear, clearable, to_wire};
 pub use table::ALL;

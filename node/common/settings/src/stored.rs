@@ -8,6 +8,21 @@ use autoradio_text::redact;
 
 use crate::{ALL, Kind, table};
 
+/// Why a change of a mount's settings was rejected.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum MountSettingError {
+    /// No setting of this name can be cleared.
+    #[error("unknown setting {:?}; valid settings are {}", .0, clearable().collect::<Vec<_>>().join(", "))]
+    Unknown(String),
+    /// A value is invalid. The text describes the valid values.
+    #[error("{0}")]
+    Invalid(String),
+}
+
+pub(crate) fn invalid(reason: impl Display) -> MountSettingError {
+    MountSettingError::Invalid(reason.to_string())
+}
+
 /// Turns entries of the form `field: Setting` into the table and into the functions that visit each field.
 macro_rules! mount_settings {
     ($($field:ident: $setting:expr,)*) => {
@@ -22,7 +37,7 @@ macro_rules! mount_settings {
             MountSettings { $($field: $field.to_wire()),* }
         }
 
-        pub(crate) fn update(mount: &mut Mount, settings: MountSettings) -> Result<(), String> {
+        pub(crate) fn update(mount: &mut Mount, settings: MountSettings) -> Result<(), MountSettingError> {
             $(mount.$field.update(settings.$field)?;)*
             Ok(())
         }
@@ -42,7 +57,7 @@ pub(crate) trait Stored<Wire> {
     fn to_wire(&self) -> Wire;
 
     /// Takes the value from a request. If the request has none, the field stays unchanged.
-    fn update(&mut self, wire: Wire) -> Result<(), String>;
+    fn update(&mut self, wire: Wire) -> Result<(), MountSettingError>;
 }
 
 impl<T: Clone> Stored<Option<T>> for Option<T> {
@@ -50,7 +65,7 @@ impl<T: Clone> Stored<Option<T>> for Option<T> {
         self.clone()
     }
 
-    fn update(&mut self, wire: Self) -> Result<(), String> {
+    fn update(&mut self, wire: Self) -> Result<(), MountSettingError> {
         *self = wire.or(self.take());
         Ok(())
     }
@@ -61,7 +76,7 @@ impl Stored<Option<bool>> for bool {
         self.then_some(true)
     }
 
-    fn update(&mut self, wire: Option<bool>) -> Result<(), String> {
+    fn update(&mut self, wire: Option<bool>) -> Result<(), MountSettingError> {
         *self = wire.unwrap_or(*self);
         Ok(())
     }
@@ -72,9 +87,9 @@ impl<T: Display + FromStr<Err: Display>> Stored<Vec<String>> for Vec<T> {
         self.iter().map(ToString::to_string).collect()
     }
 
-    fn update(&mut self, wire: Vec<String>) -> Result<(), String> {
+    fn update(&mut self, wire: Vec<String>) -> Result<(), MountSettingError> {
         if !wire.is_empty() {
-            let items = wire.iter().map(|item| item.parse::<T>().map_err(|error| error.to_string()));
+            let items = wire.iter().map(|item| item.parse::<T>().map_err(invalid));
             *self = items.collect::<Result<_, _>>()?;
         }
         Ok(())
@@ -95,13 +110,13 @@ pub fn to_wire(mount: &Mount) -> MountSettings {
 ///
 /// # Errors
 /// A value is invalid. The mount is then unchanged.
-pub fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), String> {
+pub fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), MountSettingError> {
     let mut changed = mount.clone();
     table::update(&mut changed, settings)?;
     for code in changed.allow_countries.iter_mut().chain(&mut changed.deny_countries) {
         *code = code.trim().to_ascii_uppercase();
     }
-    changed.check_settings()?;
+    changed.check_settings().map_err(invalid)?;
     *mount = changed;
     Ok(())
 }
@@ -115,7 +130,7 @@ pub fn clearable() -> impl Iterator<Item = &'static str> {
 ///
 /// # Errors
 /// No such setting can be cleared.
-pub fn clear(mount: &mut Mount, name: &str) -> Result<(), String> {
+pub fn clear(mount: &mut Mount, name: &str) -> Result<(), MountSettingError> {
     let canonical = match name {
         // The API also accepts these two by their field names.
         "burst_ms" => "burst".into(),
@@ -124,10 +139,7 @@ pub fn clear(mount: &mut Mount, name: &str) -> Result<(), String> {
     };
     match ALL.iter().find(|setting| setting.name == canonical && !matches!(setting.kind, Kind::Section(_))) {
         Some(setting) => table::reset(mount, setting.field),
-        None => {
-            let names = clearable().collect::<Vec<_>>().join(", ");
-            return Err(format!("unknown setting {name:?}; valid settings are {names}"));
-        }
+        None => return Err(MountSettingError::Unknown(name.into())),
     }
     Ok(())
 }

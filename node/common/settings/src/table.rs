@@ -13,7 +13,7 @@ use crate::{
         Choice, Count, Duration, Flag, Group, Integer, List, LongDuration, Number, OptionalBool, Section, Switch, Text,
     },
     Setting,
-    stored::{Stored, mount_settings},
+    stored::{MountSettingError, Stored, invalid, mount_settings},
 };
 
 const TEXT_LIMITS: &str = "1024 bytes, no control characters";
@@ -158,9 +158,9 @@ impl Stored<Option<String>> for Option<FileName> {
         self.as_ref().map(FileName::to_reference)
     }
 
-    fn update(&mut self, wire: Option<String>) -> Result<(), String> {
+    fn update(&mut self, wire: Option<String>) -> Result<(), MountSettingError> {
         if let Some(reference) = wire {
-            *self = Some(FileName::from_reference(&reference)?);
+            *self = Some(FileName::from_reference(&reference).map_err(invalid)?);
         }
         Ok(())
     }
@@ -189,7 +189,7 @@ impl Stored<Option<RelaySettings>> for Option<Relay> {
         Some(RelaySettings { urls, on_demand: *on_demand, allow_private: *allow_private })
     }
 
-    fn update(&mut self, wire: Option<RelaySettings>) -> Result<(), String> {
+    fn update(&mut self, wire: Option<RelaySettings>) -> Result<(), MountSettingError> {
         if let Some(RelaySettings { urls, on_demand, allow_private }) = wire {
             *self = Some(Relay { urls, on_demand, allow_private });
         }
@@ -240,17 +240,17 @@ impl Stored<Option<TranscodeSettings>> for Option<Transcode> {
         })
     }
 
-    fn update(&mut self, wire: Option<TranscodeSettings>) -> Result<(), String> {
+    fn update(&mut self, wire: Option<TranscodeSettings>) -> Result<(), MountSettingError> {
         let Some(wire) = wire else { return Ok(()) };
         *self = Some(Transcode {
-            source: MountName::parse(&wire.source)?,
+            source: MountName::parse(&wire.source).map_err(invalid)?,
             codec: parse_choice(&wire.codec)?,
             bitrate_kbit_per_s: wire.bitrate_kbit_per_s,
             samplerate_hz: wire.samplerate_hz,
-            channels: wire.channels.map(u8::try_from).transpose().map_err(|_| "channels must be 1 or 2")?,
-            quality: wire.quality.map(i8::try_from).transpose().map_err(
-                |_| "the quality is out of range: expected 0 to 9 for mp3, -1 to 10 for vorbis, or 0 to 8 for flac",
-            )?,
+            channels: wire.channels.map(u8::try_from).transpose().map_err(|_| invalid("channels must be 1 or 2"))?,
+            quality: wire.quality.map(i8::try_from).transpose().map_err(|_| {
+                invalid("the quality is out of range: expected 0 to 9 for mp3, -1 to 10 for vorbis, or 0 to 8 for flac")
+            })?,
             stereo_mode: wire.stereo_mode.as_deref().map(parse_choice).transpose()?,
         });
         Ok(())
@@ -258,6 +258,6 @@ impl Stored<Option<TranscodeSettings>> for Option<Transcode> {
 }
 
 /// Parses an enum variant from its stored name.
-fn parse_choice<T: DeserializeOwned>(name: &str) -> Result<T, String> {
-    T::deserialize(name.into_deserializer()).map_err(|error: Error| error.to_string())
+fn parse_choice<T: DeserializeOwned>(name: &str) -> Result<T, MountSettingError> {
+    T::deserialize(name.into_deserializer()).map_err(|error: Error| invalid(error))
 }

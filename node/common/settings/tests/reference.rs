@@ -17,8 +17,8 @@ Set these with `radioctl create-mount` or `radioctl edit-mount`, and reset one w
 In a file for `radioctl apply`, each option is a key without the leading `--`. The JSON field is the name in
 `radioctl -o json` and in the stored mount.
 
-A duration needs a unit, as in `500ms`, `30s`, `2m` or `1h`; JSON has it in milliseconds. A list is separated by commas
-on the command line, and is an array in a file.
+A [duration](values.md#durations) is written as in `500ms`, `2m` or `30 days`; in JSON, its unit ends the field's name.
+A list is separated by commas on the command line, and is an array in a file.
 ";
 
 const MOUNT_HEADER: &str = "
@@ -31,7 +31,7 @@ const CLUSTER_INTRO: &str = "
 
 All nodes share these settings. `radioctl cluster set NAME VALUE` changes one without a restart,
 `radioctl cluster unset NAME` resets it, and `radioctl cluster show` lists them. Some are also daemon options of the same
-name, which set the initial value when the cluster is created. A duration without a unit is in seconds.
+name, which set the initial value when the cluster is created.
 
 | Name | Type | Default | Limits | Meaning |
 |---|---|---|---|---|

@@ -3,18 +3,24 @@
 //! - [`Title`] is a cleaned, bounded song title. Every input constructs one and every output takes one.
 //! - [`MountName`] is a valid path of a mount, and [`reserved`] lists the paths that a new mount cannot have.
 //! - [`InvalidValue`] is the error of parsers and checks.
+//! - [`duration`], [`size`] and [`clock`] parse and format durations, sizes and times of day. [`quantity`] has their
+//!   common parts.
 //! - [`file`](mod@file) decodes the files that users write, and names the line of a mistake.
 //! - [`redact`] removes secrets from URLs, messages and JSON before they are shown or logged.
 //! - [`sanitize`] makes text safe to print on a terminal or in a log.
 //! - [`shell`] quotes the arguments of commands that people copy.
 
+pub mod clock;
+pub mod duration;
 pub mod file;
 mod invalid_value;
 mod mount_name;
+pub mod quantity;
 pub mod redact;
 pub mod reserved;
 pub mod sanitize;
 pub mod shell;
+pub mod size;
 mod title;
 
 pub use invalid_value::InvalidValue;

@@ -4,9 +4,12 @@ use std::{fmt, ops::Range};
 
 use serde::{Deserialize, Serialize};
 
-use super::spelling::{self, DAY_MINUTES, DAYS, SlotError};
+use super::spelling::{self, SlotError};
 
-const WEEK_MINUTES: u16 = 7 * DAY_MINUTES;
+/// A text in the store that is not the stored spelling of a slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("a stored slot must be written exactly like \"Tue 20:00-22:00\"")]
+pub struct StoredSlotError;
 
 /// A period in local time that repeats every week. It may cross midnight and the end of the week.
 ///
@@ -51,17 +54,7 @@ impl Slot {
 
 impl fmt::Display for Slot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let day = |minute: u16| &DAYS[usize::from(minute % WEEK_MINUTES / DAY_MINUTES)][..3];
-        let clock = |minute: u16| format!("{:02}:{:02}", minute % DAY_MINUTES / 60, minute % 60);
-        let Range { start, end } = self.minutes();
-        write!(f, "{} {}-", day(start), clock(start))?;
-        if start % DAY_MINUTES + self.length_minutes == DAY_MINUTES {
-            f.write_str("24:00")
-        } else if self.length_minutes < DAY_MINUTES {
-            f.write_str(&clock(end))
-        } else {
-            write!(f, "{} {}", day(end), clock(end))
-        }
+        write!(f, "{} {}", spelling::day_name(self.start_minute), spelling::times(self.minutes()))
     }
 }
 
@@ -74,12 +67,12 @@ impl From<Slot> for String {
 /// Accepts only the stored spelling, so that a later version can accept more from people without changing the result
 /// of `apply` (invariant 6).
 impl TryFrom<String> for Slot {
-    type Error = String;
+    type Error = StoredSlotError;
 
-    fn try_from(text: String) -> Result<Self, String> {
+    fn try_from(text: String) -> Result<Self, StoredSlotError> {
         match Self::parse_all(std::slice::from_ref(&text)).as_deref() {
             Ok([slot]) if slot.to_string() == text => Ok(*slot),
-            _ => Err("a stored slot must be written exactly like \"Tue 20:00-22:00\"".into()),
+            _ => Err(StoredSlotError),
         }
     }
 }
@@ -88,7 +81,7 @@ impl TryFrom<String> for Slot {
 mod tests {
     use proptest::prelude::*;
 
-    use super::*;
+    use super::{spelling::WEEK_MINUTES, *};
 
     fn parse(text: &str) -> Result<String, String> {
         let slots = Slot::parse_all(&[text.to_owned()]).map_err(|error| error.to_string())?;
@@ -119,6 +112,18 @@ mod tests {
             ("Fri 11-1pm", "Fri 11:00-13:00"),
             ("Fri 8pm-10", "Fri 20:00-22:00"),
             ("Fri 12am-noon", "Fri 00:00-12:00"),
+            ("Mon 06:00-midnight", "Mon 06:00-24:00"),
+            ("Mon 07:00-9pm", "Mon 07:00-21:00"),
+            ("Sat 6pm-08:00", "Sat 18:00-08:00"),
+            ("Sat noon-01:00", "Sat 12:00-01:00"),
+            ("Mon 9am-5pm", "Mon 09:00-17:00"),
+            ("Mon 10:30-11pm", "Mon 22:30-23:00"),
+            ("Mon 9-midnight", "Mon 21:00-24:00"),
+            ("Mon 22-2", "Mon 22:00-02:00"),
+            ("Mon 8-22", "Mon 08:00-22:00"),
+            ("Mon 10:00-02:00", "Mon 10:00-02:00"),
+            ("Fri 8pm-Fri midnight", "Fri 20:00-24:00"),
+            ("Fri 8pm-Fri 10", "Fri 20:00-22:00"),
             ("Mon 0:00-24:00", "Mon 00:00-24:00"),
             ("Fri 22:00-Sun 6:00", "Fri 22:00-Sun 06:00"),
             ("Sat-Mon 7-9", "Mon 07:00-09:00, Sat 07:00-09:00, Sun 07:00-09:00"),
@@ -146,6 +151,14 @@ mod tests {
             ("Tue 24:00-02:00", "00:00 of the next day"),
             ("Tue 20:00-20:00", "the same"),
             ("Tue 20:00-Tue 20:00", "the same"),
+            ("Mon-Fri 9-5", r#""09:00-17:00" or "09:00-05:00""#),
+            ("Mon 9:00-Mon 5:00", r#""09:00-17:00" or "#),
+            ("Sun 12-2", r#""12:00-14:00" or "12:00-02:00""#),
+            ("Sun 10-02:00", r#""22:00-02:00" or "10:00-02:00""#),
+            ("Mon 6:00-midnight", r#""18:00-24:00" or "06:00-24:00""#),
+            ("Sat 6pm-10:00", r#""18:00-22:00" or "18:00-10:00""#),
+            ("Fri 8-Sat 2am", r#""20:00-02:00" or "08:00-02:00""#),
+            ("Fri 22:00-Sun midnight", r#""22:00-Sun 00:00" or "22:00-Mon 00:00""#),
             ("Mon-Fri 20:00-Sat 02:00", "only one day"),
         ] {
             let error = parse(text).unwrap_err();
@@ -157,6 +170,16 @@ mod tests {
     #[test]
     fn store_accepts_only_the_stored_spelling() {
         assert!(serde_json::from_str::<Slot>(r#""Tue 8-10pm""#).is_err());
+    }
+
+    #[test]
+    fn stored_spelling_is_never_ambiguous() {
+        let lengths = (30..WEEK_MINUTES).step_by(30);
+        for start_minute in (0..24 * 60).step_by(30) {
+            for slot in lengths.clone().map(|length_minutes| Slot { start_minute, length_minutes }) {
+                assert_eq!(Slot::try_from(slot.to_string()), Ok(slot));
+            }
+        }
     }
 
     proptest! {

@@ -2,8 +2,12 @@
 
 use std::ops::Range;
 
-pub(super) const DAY_MINUTES: u16 = 24 * 60;
-const HALF_DAY_MINUTES: u16 = DAY_MINUTES / 2;
+use autoradio_text::{
+    clock::{ClockError, ClockTime, DAY_MINUTES, HALF_DAY_MINUTES, Notation},
+    quantity::{self, Ambiguous},
+};
+
+pub(super) const WEEK_MINUTES: u16 = 7 * DAY_MINUTES;
 pub(super) const DAYS: [&str; 7] = ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 /// The maximum length of a slot's text. Seven full day names and two times fit.
 const TEXT_CHARS_MAX: usize = 120;
@@ -16,7 +20,7 @@ pub struct SlotError {
     problem: Problem,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 enum Problem {
     #[error("it is longer than {TEXT_CHARS_MAX} characters")]
     TooLong,
@@ -24,8 +28,10 @@ enum Problem {
     NoDay,
     #[error("it needs a start and an end, joined by a hyphen")]
     NoRange,
-    #[error("times must be 00:00 to 24:00, or 12am to 11:59pm")]
-    InvalidTime,
+    #[error(transparent)]
+    InvalidTime(ClockError),
+    #[error(transparent)]
+    Ambiguous(Ambiguous),
     #[error("instead of starting at 24:00, start at 00:00 of the next day")]
     StartsAtEndOfDay,
     #[error("the start and the end are the same; a whole day is 00:00-24:00")]
@@ -34,14 +40,6 @@ enum Problem {
     SeveralStartDays,
     #[error("nothing may follow the end time; slots are always in the cluster's time zone")]
     TrailingText,
-}
-
-/// A time of day as it was typed.
-#[derive(Clone, Copy)]
-struct ClockTime {
-    minutes: u16,
-    /// Whether it had `am` or `pm`.
-    has_meridiem: bool,
 }
 
 /// Returns one range per day that `text` names, in minutes since Monday 00:00.
@@ -58,7 +56,7 @@ struct Parser<'a> {
     rest: &'a str,
 }
 
-impl<'a> Parser<'a> {
+impl Parser<'_> {
     fn slot(&mut self) -> Result<Vec<Range<u16>>, Problem> {
         self.skip(&["every"]);
         let days = self.days()?;
@@ -75,18 +73,15 @@ impl<'a> Parser<'a> {
         if start.minutes == DAY_MINUTES {
             return Err(Problem::StartsAtEndOfDay);
         }
-        let (start, length) = match (end_day, days.as_slice()) {
-            (None, _) => within_a_day(start, end),
-            (Some(last), [first]) => {
-                let end = (last + 7 - first) * DAY_MINUTES + end.minutes;
-                (start.minutes, (end + 7 * DAY_MINUTES - start.minutes) % (7 * DAY_MINUTES))
-            }
+        let minutes = match (end_day, days.as_slice()) {
+            (None, _) => within_a_day(start, end)?,
+            (Some(last), [first]) => over_days(*first, start, (last + 7 - first) % 7, end)?,
             (Some(_), _) => return Err(Problem::SeveralStartDays),
         };
-        if length == 0 {
+        if minutes.is_empty() {
             return Err(Problem::Empty);
         }
-        Ok(days.iter().map(|day| day * DAY_MINUTES + start).map(|start| start..start + length).collect())
+        Ok(days.iter().map(|day| day * DAY_MINUTES).map(|day| day + minutes.start..day + minutes.end).collect())
     }
 
     /// Reads a list of days and ranges of days. Monday is 0.
@@ -111,85 +106,96 @@ impl<'a> Parser<'a> {
 
     /// Reads a day's name, its plural, or at least its first two letters.
     fn day(&mut self) -> Option<u16> {
-        let mut ahead = Self { rest: self.rest.trim_start() };
-        let word = ahead.take_while(char::is_alphabetic);
+        let mut ahead = self.rest.trim_start();
+        let word = quantity::take_while(&mut ahead, char::is_alphabetic);
         let word = word.strip_suffix('s').unwrap_or(word);
         let is_named = |name: &str| word.len() >= 2 && name.to_lowercase().starts_with(word);
         let (day, _) = (0..).zip(DAYS).find(|(_, name)| is_named(name))?;
-        self.rest = ahead.rest;
+        self.rest = ahead;
         self.skip(&["."]);
         Some(day)
     }
 
     fn time(&mut self) -> Result<ClockTime, Problem> {
-        for (word, minutes) in [("midnight", 0), ("noon", HALF_DAY_MINUTES)] {
-            if self.skip(&[word]) {
-                return Ok(ClockTime { minutes, has_meridiem: true });
-            }
-        }
-        self.rest = self.rest.trim_start();
-        let digits = self.take_while(|c| c.is_ascii_digit());
-        let (hour, minute) = match digits.len() {
-            0 => return Err(Problem::NoRange),
-            3 | 4 => digits.split_at(digits.len() - 2),
-            _ if self.skip(&[":", ".", "h"]) => (digits, self.take_while(|c| c.is_ascii_digit())),
-            _ => (digits, ""),
-        };
-        let hour = hour.parse::<u16>().ok().filter(|hour| *hour <= 24);
-        let minute = match minute.len() {
-            0 => Some(0),
-            2 => minute.parse::<u16>().ok().filter(|minute| *minute < 60),
-            _ => None,
-        };
-        let minutes = hour.zip(minute).map(|(hour, minute)| hour * 60 + minute).ok_or(Problem::InvalidTime)?;
-        let is_pm = self.skip(&["pm", "p.m."]);
-        let has_meridiem = is_pm || self.skip(&["am", "a.m."]);
-        if minutes > DAY_MINUTES || (has_meridiem && !is_twelve_hour(minutes)) {
-            return Err(Problem::InvalidTime);
-        }
-        let minutes =
-            if has_meridiem { minutes % HALF_DAY_MINUTES + u16::from(is_pm) * HALF_DAY_MINUTES } else { minutes };
-        Ok(ClockTime { minutes, has_meridiem })
+        ClockTime::read(&mut self.rest).map_err(|error| match error {
+            ClockError::Missing => Problem::NoRange,
+            ClockError::Invalid => Problem::InvalidTime(error),
+        })
     }
 
     fn skip_dash(&mut self) -> bool {
         self.skip(&["-", "–", "—", "−", "to", "until", "till"])
     }
 
-    /// Skips white space and the first of `words` that follows. Returns whether one did.
     fn skip(&mut self, words: &[&str]) -> bool {
-        let rest = words.iter().find_map(|word| self.rest.trim_start().strip_prefix(word));
-        self.rest = rest.unwrap_or(self.rest);
-        rest.is_some()
-    }
-
-    fn take_while(&mut self, is_wanted: fn(char) -> bool) -> &'a str {
-        let (taken, rest) = self.rest.split_at(self.rest.find(|c| !is_wanted(c)).unwrap_or(self.rest.len()));
-        self.rest = rest;
-        taken
+        quantity::skip(&mut self.rest, words)
     }
 }
 
-/// Whether a 12-hour clock can show this time: 1:00 to 12:59.
-fn is_twelve_hour(minutes: u16) -> bool {
-    (60..13 * 60).contains(&minutes)
+/// The start and the end of a slot without its first day, such as `20:00-22:00` or `22:00-Sun 06:00`. The slot is in
+/// minutes since Monday 00:00.
+pub(super) fn times(Range { start, end }: Range<u16>) -> String {
+    let clock = |minute: u16| format!("{:02}:{:02}", minute % DAY_MINUTES / 60, minute % 60);
+    match end - start {
+        length if start % DAY_MINUTES + length == DAY_MINUTES => format!("{}-24:00", clock(start)),
+        ..DAY_MINUTES => format!("{}-{}", clock(start), clock(end)),
+        _ => format!("{}-{} {}", clock(start), day_name(end), clock(end)),
+    }
 }
 
-/// The start and the length of a slot that names no last day. If only one time has `am` or `pm`, as in `8-10pm`, the
-/// other time gets the reading that makes the slot shorter.
-fn within_a_day(start: ClockTime, end: ClockTime) -> (u16, u16) {
+pub(super) fn day_name(minute: u16) -> &'static str {
+    &DAYS[usize::from(minute % WEEK_MINUTES / DAY_MINUTES)][..3]
+}
+
+/// `readings` are in minutes since the start of `day`.
+fn ambiguous(day: u16, readings: [Range<u16>; 2]) -> Problem {
+    let [one, other] = readings.map(|it| times(day * DAY_MINUTES + it.start..day * DAY_MINUTES + it.end));
+    Problem::Ambiguous(Ambiguous(one, other))
+}
+
+/// The minutes of a slot that names no last day. If the 24-hour clock makes it longer than 12 hours, a time may lack a
+/// `pm`. The other time then decides whether it does, as in `8-10pm`, or whether the slot is ambiguous, as in `9-5`.
+fn within_a_day(start: ClockTime, end: ClockTime) -> Result<Range<u16>, Problem> {
+    use Notation::{FourDigits, LeadingZero, Midnight, Short, TwelveHour, TwentyFourHour};
     if (start.minutes, end.minutes) == (0, DAY_MINUTES) {
-        return (0, DAY_MINUTES);
+        return Ok(0..DAY_MINUTES);
     }
     let length = (end.minutes + DAY_MINUTES - start.minutes) % DAY_MINUTES;
-    let is_ambiguous = |time: ClockTime, other: ClockTime| {
-        length > HALF_DAY_MINUTES && other.has_meridiem && !time.has_meridiem && is_twelve_hour(time.minutes)
+    let literal = start.minutes..start.minutes + length;
+    let (open, other, shorter_start) = match (start.notation, end.notation) {
+        _ if length <= HALF_DAY_MINUTES => return Ok(literal),
+        (_, Short | FourDigits) => (end, start, start.minutes),
+        (Short | FourDigits, _) => (start, end, (start.minutes + HALF_DAY_MINUTES) % DAY_MINUTES),
+        _ => return Ok(literal),
     };
-    if is_ambiguous(start, end) {
-        ((start.minutes + HALF_DAY_MINUTES) % DAY_MINUTES, length - HALF_DAY_MINUTES)
-    } else if is_ambiguous(end, start) {
-        (start.minutes, length - HALF_DAY_MINUTES)
-    } else {
-        (start.minutes, length)
+    let shorter = shorter_start..shorter_start + length - HALF_DAY_MINUTES;
+    // The style of `11pm` would be `10`, so a `10:00` beside it may be on the 24-hour clock.
+    let mixes_styles = open.notation == FourDigits && open.minutes.is_multiple_of(60) && !other.has_minutes;
+    match (open.notation, other.notation) {
+        // This includes every stored slot, whose reading must not change.
+        (_, TwentyFourHour) | (FourDigits, FourDigits | LeadingZero) => Ok(literal),
+        (_, TwelveHour) if !mixes_styles => Ok(shorter),
+        (_, Midnight) if !open.has_minutes => Ok(shorter),
+        _ => Err(ambiguous(0, [shorter, literal])),
+    }
+}
+
+/// The minutes of a slot that starts on `day`, and ends `days_later`.
+fn over_days(day: u16, start: ClockTime, days_later: u16, end: ClockTime) -> Result<Range<u16>, Problem> {
+    let length = (days_later * DAY_MINUTES + end.minutes + WEEK_MINUTES - start.minutes) % WEEK_MINUTES;
+    let literal = start.minutes..start.minutes + length;
+    if days_later == 0 {
+        // A slot that ends on its first day is either short, or lasts almost a week.
+        let short = within_a_day(start, end);
+        let is_same_day = |it: &Range<u16>| it.end <= DAY_MINUTES && end.notation != Notation::TwentyFourHour;
+        return short.map(|short| if is_same_day(&short) { short } else { literal });
+    }
+    let may_lack_pm = start.notation == Notation::Short && start.minutes < HALF_DAY_MINUTES;
+    match end.notation {
+        Notation::Midnight => Err(ambiguous(day, [literal.clone(), literal.start..literal.end + DAY_MINUTES])),
+        Notation::TwelveHour if may_lack_pm => {
+            Err(ambiguous(day, [literal.start + HALF_DAY_MINUTES..literal.end, literal]))
+        }
+        _ => Ok(literal),
     }
 }

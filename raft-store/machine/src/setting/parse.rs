@@ -1,6 +1,10 @@
 //! Parsers and limits for the values of cluster settings. Each parser returns the canonical form of the value.
+//!
+//! `apply` runs these parsers, so neither what they accept nor their messages may change (invariant 6).
 
-use std::{collections::BTreeSet, num::NonZeroU16};
+use std::{collections::BTreeSet, num::NonZeroU16, time::Duration};
+
+use autoradio_text::duration;
 
 use crate::relay;
 
@@ -39,7 +43,7 @@ const SECOND_MS: u64 = 1_000;
 const MINUTE_MS: u64 = 60 * SECOND_MS;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 const DAY_MS: u64 = 24 * HOUR_MS;
-/// Units of time, largest first.
+/// The units of a stored duration.
 const UNITS: [(&str, u64); 5] = [("d", DAY_MS), ("h", HOUR_MS), ("m", MINUTE_MS), ("s", SECOND_MS), ("ms", 1)];
 
 /// Checks a DNS name and returns it in lower case, without the trailing dot.
@@ -112,7 +116,7 @@ pub(super) fn nameservers(text: &str) -> Result<String, String> {
     }
 }
 
-/// Parses a duration such as `30s`, `2m` or `500ms` into milliseconds. A number without a unit is in seconds.
+/// Reads a stored duration such as `30s`, `2m` or `500ms` as milliseconds. A number without a unit is in seconds.
 #[must_use]
 pub fn time_ms(text: &str) -> Option<u64> {
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
@@ -140,11 +144,10 @@ pub(super) fn ttl(text: &str, max_ms: u64) -> Result<String, String> {
     }
 }
 
-/// Formats a duration in the largest unit that divides it. This is the inverse of [`time_ms`].
+/// The stored form of a duration. This is the inverse of [`time_ms`].
 #[must_use]
 pub fn format_time(ms: u64) -> String {
-    let fitting = UNITS.into_iter().find(|(_, unit_ms)| ms > 0 && ms.is_multiple_of(*unit_ms));
-    fitting.map_or_else(|| "0s".into(), |(name, unit_ms)| format!("{}{name}", ms / unit_ms))
+    duration::exact(Duration::from_millis(ms))
 }
 
 pub(super) fn switch(text: &str) -> Result<String, String> {

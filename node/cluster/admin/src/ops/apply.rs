@@ -152,7 +152,7 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
 fn with_wanted_settings(mut mount: Mount, wanted: &WantedMount, known: &[String]) -> Result<Mount, String> {
     let mut wanted_settings = wanted.settings.clone().unwrap_or_default();
     redacted_urls::restore(&mount, &mut wanted_settings)?;
-    known.iter().try_for_each(|setting| settings::clear(&mut mount, setting))?;
+    known.iter().try_for_each(|setting| settings::clear(&mut mount, setting)).map_err(|error| error.to_string())?;
     mount.transcode = None;
     mount.username = if wanted.username.is_empty() { settings::DEFAULT_USERNAME } else { &wanted.username }.into();
     settings::check_username(&mount.username)?;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_proto::keep::Piece;
-use autoradio_runtime::input::size;
+use autoradio_text::size;
 use bytes::Bytes;
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
@@ -74,7 +74,7 @@ fn check_size(bytes: u64) -> Result<(), Status> {
     if bytes <= BACKUP_BYTES_MAX {
         return Ok(());
     }
-    let limit = size(BACKUP_BYTES_MAX);
+    let limit = size::show(BACKUP_BYTES_MAX);
     Err(Status::invalid_argument(format!(
         "the backup is larger than the limit of {limit}; compact the store and take a new one"
     )))

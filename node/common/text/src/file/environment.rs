@@ -24,7 +24,7 @@ pub struct Assignment {
     /// The variable's name.
     pub name: String,
     /// The value without its quotes and comment, or the reason why it is unreadable. Nothing is expanded.
-    pub value: Result<String, String>,
+    pub value: Result<String, LineError>,
     /// The value as systemd and earlier releases read it, including a trailing comment and typographic quotes. `None`
     /// if the value is invalid under those rules.
     pub verbatim: Option<String>,
@@ -86,8 +86,8 @@ fn assignment(line: Line<'_>, text: &str, quotes: Quotes) -> Result<Assignment, 
     }
     let read = |is_lenient| {
         let Scanned { value, is_open, .. } = scan(rest, quotes, is_lenient);
-        line.check(&value).map_err(|error| error.reason)?;
-        if is_open { Err("a quote is not closed on this line".to_owned()) } else { Ok(value) }
+        line.check(&value)?;
+        if is_open { Err(line.error("a quote is not closed on this line")) } else { Ok(value) }
     };
     Ok(Assignment { line: line.number, name: name.to_owned(), value: read(true), verbatim: read(false).ok() })
 }
@@ -167,7 +167,7 @@ mod tests {
     fn parsed(bytes: impl AsRef<[u8]>) -> Vec<String> {
         let show = |entry: Result<Assignment, LineError>| match entry {
             Ok(Assignment { line, name, value: Ok(value), .. }) => format!("{line} {name}={value}"),
-            Ok(Assignment { line, value: Err(reason), .. }) | Err(LineError { line, reason }) => {
+            Ok(Assignment { value: Err(LineError { line, reason }), .. }) | Err(LineError { line, reason }) => {
                 format!("line {line}: {reason}")
             }
         };

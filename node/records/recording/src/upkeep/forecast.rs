@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use autoradio_machine::{MountName, UniqueId};
 use autoradio_stream::problems::Scope;
+use autoradio_text::duration;
 
 use crate::{
     rules::retention::{Retentions, SHORTENING_DELAY},
@@ -41,8 +42,5 @@ impl PendingSetting {
 }
 
 pub(super) fn approximately(time: Duration) -> String {
-    match time.as_secs().div_ceil(3_600) {
-        hours @ 0..=47 => format!("{hours} h"),
-        hours => format!("{} days", hours / 24),
-    }
+    duration::roughly(Duration::from_secs(time.as_secs().div_ceil(3_600).saturating_mul(3_600)))
 }

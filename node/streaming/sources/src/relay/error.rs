@@ -39,7 +39,7 @@ pub(super) enum FetchError {
     #[error("{0}")]
     Playlist(String),
     /// A size limit was exceeded.
-    #[error("{what} is larger than the limit of {}", autoradio_runtime::input::size(*.bytes_max as u64))]
+    #[error("{what} is larger than the limit of {}", autoradio_text::size::show(*.bytes_max as u64))]
     TooLarge { what: &'static str, bytes_max: usize },
     /// The response does not contain the requested byte range.
     #[error("the server did not send the requested byte range")]

@@ -12,7 +12,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use super::change::{Created, Writer, created};
 use crate::{
     auth::Login,
-    web::{Api, Json, Page, Paging, Path, Problem, Query},
+    web::{Api, Json, Page, Paging, Path, Problem, Query, durations},
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
@@ -34,6 +34,7 @@ struct NewApiToken {
     /// The start of the names of an operator's mounts, such as `/dj/`.
     prefix: Option<String>,
     /// The lifetime in seconds. Without one, or with 0, the token never expires.
+    #[serde(default, deserialize_with = "durations::seconds")]
     valid_s: Option<u64>,
 }
 

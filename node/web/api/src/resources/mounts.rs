@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     auth::Login,
-    web::{Api, Json, Path, Problem},
+    web::{Api, Json, Path, Problem, durations},
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
@@ -34,15 +34,19 @@ struct NewMount {
     name: String,
     /// The encoder's user name. The default is `source`.
     username: Option<String>,
-    settings: Option<MountSettings>,
+    #[serde(default)]
+    #[schema(value_type = Option<MountSettings>)]
+    settings: serde_json::Value,
 }
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct MountChange {
     username: Option<String>,
-    /// A setting that is missing, null or an empty list stays unchanged.
-    settings: Option<MountSettings>,
+    /// A setting that is missing, null or an empty list stays unchanged. A duration may also be text, such as `"2m"`.
+    #[serde(default)]
+    #[schema(value_type = Option<MountSettings>)]
+    settings: serde_json::Value,
     /// The settings to reset to their defaults, by their `name` in `/mount-settings`.
     #[serde(default)]
     clear: Vec<String>,
@@ -75,8 +79,8 @@ async fn create_mount(
     Writer(login): Writer,
     Json(new): Json<NewMount>,
 ) -> Result<Created<MountWithPassword>, Problem> {
-    let request =
-        CreateMountRequest { name: new.name, username: new.username.unwrap_or_default(), settings: new.settings };
+    let settings = durations::mount_settings(new.settings)?;
+    let request = CreateMountRequest { name: new.name, username: new.username.unwrap_or_default(), settings };
     Ok(created(api.admin.create_mount(login.request(request)).await?.into_inner().into()))
 }
 
@@ -107,7 +111,8 @@ async fn edit_mount(
     Json(change): Json<MountChange>,
 ) -> Result<Tagged<MountInfo>, Problem> {
     let MountChange { username, settings, clear } = change;
-    let request = EditMountRequest { name: mount.name(), settings, username, clear };
+    let request =
+        EditMountRequest { name: mount.name(), settings: durations::mount_settings(settings)?, username, clear };
     Ok(with_etag(api.admin.edit_mount(editor.request(request)).await?.into_inner()))
 }
 
@@ -143,6 +148,7 @@ async fn reset_mount_password(
 struct NewSignedLink {
     /// For how many seconds the link admits new listeners.
     #[schema(example = 3600)]
+    #[serde(deserialize_with = "durations::seconds")]
     valid_s: u64,
 }
 

@@ -100,7 +100,7 @@ async fn set_setting(
     Path(setting): Path<NamePath>,
     Json(change): Json<SettingChange>,
 ) -> Result<Tagged<ClusterSetting>, Problem> {
-    Setting::from_name(&setting.name).map_err(Problem::not_found)?;
+    Setting::from_name(&setting.name).map_err(|error| Problem::not_found(error.to_string()))?;
     api.admin
         .set_setting(editor.request(SetSettingRequest { name: setting.name.clone(), value: change.value }))
         .await?;

@@ -1,6 +1,7 @@
 //! The parts that all routes share: state, errors, extractors, paging and compression.
 
 mod compression;
+pub(crate) mod durations;
 mod extract;
 mod paging;
 mod problem;

@@ -31,7 +31,7 @@ const HELP = {
   "require-account": "Require a listener account to listen. The Listeners tab manages the accounts",
 };
 /** @type {[string, number][]} */
-const UNITS_MS = [["w", 604_800_000], ["d", 86_400_000], ["h", 3_600_000], ["m", 60_000], ["s", 1000], ["ms", 1]];
+const UNITS_MS = [["d", 86_400_000], ["h", 3_600_000], ["m", 60_000], ["s", 1000], ["ms", 1]];
 
 export class InvalidField extends Error {
   /**
@@ -54,20 +54,8 @@ export function labelOf({ name }) {
  * @param {number} ms
  */
 function durationText(ms) {
-  const [unit, unitMs] = UNITS_MS.slice(1).find(([, size]) => ms >= size && ms % size === 0) ?? ["s", 1000];
+  const [unit, unitMs] = UNITS_MS.find(([, size]) => ms >= size && ms % size === 0) ?? ["s", 1000];
   return `${ms / unitMs}${unit}`;
-}
-
-/**
- * Parses a duration such as "1.5s" or "1h 30m", or returns NaN.
- * @param {string} text
- */
-function parseDuration(text) {
-  const compact = text.toLowerCase().replaceAll(" ", "").replaceAll("min", "m");
-  if (compact === "0") return 0;
-  const parts = [...compact.matchAll(/(\d+(?:\.\d+)?)(ms|[wdhms])/gy)];
-  if (parts.map(([whole]) => whole).join("") !== compact) return NaN;
-  return Math.round(parts.reduce((sum, [, amount, unit]) => sum + Number(amount) * (new Map(UNITS_MS).get(unit) ?? NaN), 0));
 }
 
 /** @param {Setting} setting */
@@ -86,19 +74,11 @@ export function valueText(setting, value) {
 }
 
 /**
+ * A duration stays text, which the API parses.
  * @param {Setting} setting
  * @param {string} text Not empty.
- * @param {HTMLElement} control
  */
-function parse(setting, text, control) {
-  const { kind, min, max, placeholder } = setting;
-  const unitMs = storedUnitMs(setting);
-  if (unitMs) {
-    const value = parseDuration(text) / unitMs;
-    if (Number.isInteger(value) && value >= (min ?? 0) && value <= (max ?? Infinity)) return value;
-    const range = `from ${valueText(setting, min ?? 0)} to ${valueText(setting, max)}`;
-    throw new InvalidField(`${labelOf(setting)} must be a duration ${range}, with a unit: ms, s, m, h or d.`, control);
-  }
+function parse({ kind, placeholder }, text) {
   // URLs may contain commas.
   if (kind === "list") return text.split(placeholder === "URL" ? "\n" : /[\n,]/).map(item => item.trim()).filter(Boolean);
   if (kind === "optional_bool") return text === "true";
@@ -163,7 +143,7 @@ export function editorFor(setting) {
   return {
     element: field(labelOf(setting), control, { hint: hintFor(setting) }),
     read() {
-      const value = control.value.trim() ? parse(setting, control.value.trim(), control) : null;
+      const value = control.value.trim() ? parse(setting, control.value.trim()) : null;
       return Array.isArray(value) && value.length === 0 ? null : value;
     },
     write: value => { control.value = valueText(setting, value); },

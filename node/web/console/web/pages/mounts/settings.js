@@ -114,13 +114,24 @@ class Draft {
       + (replaced ? `Saving again replaces their value of ${replaced} with yours.` : "Save again to add them."));
   }
 
+  /**
+   * Ties an error that starts with a setting's name to that setting's field.
+   * @param {unknown} error
+   */
+  #atField(error) {
+    const message = error instanceof ApiError ? error.message : "";
+    const entry = this.fields.find(({ setting }) => message.startsWith(`${setting.name} must be `));
+    if (!entry) return error;
+    return new InvalidField(labelOf(entry.setting) + message.slice(entry.setting.name.length), entry.editor.element.querySelector("[name]"));
+  }
+
   async save() {
     const send = () => api.patch(mountPath(this.#base.name), this.#request(), { etag: this.#etag });
     if (this.#edits().length === 0) return toast("Nothing has changed.", "info");
     try {
       await send();
     } catch (error) {
-      if (!(error instanceof ApiError && error.status === 412)) throw error;
+      if (!(error instanceof ApiError && error.status === 412)) throw this.#atField(error);
       await this.#merge();
       await send();
     }

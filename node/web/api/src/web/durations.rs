@@ -1,0 +1,59 @@
+//! Lets a request give a duration as text, such as `"30 days"`, instead of a number.
+
+use autoradio_proto::admin::MountSettings;
+use autoradio_settings::ALL;
+use autoradio_text::duration::{self, SECOND};
+use serde::{
+    Deserialize, Deserializer,
+    de::{DeserializeOwned, Error},
+};
+use serde_json::Value;
+
+use super::Problem;
+
+/// Deserializes a field that counts seconds.
+pub(crate) fn seconds<'de, D: Deserializer<'de>, T: DeserializeOwned>(field: D) -> Result<T, D::Error> {
+    let value = match Value::deserialize(field)? {
+        Value::String(text) => duration::parse_count(&text, SECOND).map_err(D::Error::custom)?.into(),
+        other => other,
+    };
+    T::deserialize(value).map_err(D::Error::custom)
+}
+
+/// Converts the `settings` of a request. The console finds the field of an error by the name at its start.
+pub(crate) fn mount_settings(mut settings: Value) -> Result<Option<MountSettings>, Problem> {
+    for setting in ALL {
+        if let Some((valid, unit)) = setting.kind.duration_range()
+            && let Some(value) = settings.get_mut(setting.field)
+            && let Some(text) = value.as_str()
+        {
+            let [min, max] = [valid.start(), valid.end()].map(|count| duration::exact(unit * *count));
+            let invalid =
+                |why| Problem::invalid(format!("{} must be a duration from {min} to {max}{why}", setting.name));
+            *value = match setting.kind.parse_duration(text) {
+                Ok(count) if valid.contains(&count) => count.into(),
+                Err(duration::DurationError::Ambiguous(readings)) => return Err(invalid(format!(": {readings}"))),
+                _ => return Err(invalid(String::new())),
+            };
+        }
+    }
+    serde_json::from_value(settings).map_err(|error| Problem::invalid(format!("invalid JSON body: {error}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn durations_are_numbers_or_text() {
+        let given = json!({"hold_ms": "30", "burst_ms": 30, "record_s": "30 days", "title": "30"});
+        let Ok(Some(settings)) = mount_settings(given) else { panic!("the settings are valid") };
+        assert_eq!((settings.hold_ms, settings.burst_ms, settings.record_s), (Some(30_000), Some(30), Some(2_592_000)));
+        for invalid in [json!({"hold_ms": "1y"}), json!({"record_s": "90"}), json!({"sid": "1"}), json!("1s")] {
+            assert!(mount_settings(invalid).is_err());
+        }
+        assert_eq!([json!("1h"), json!(5), json!(null)].map(|it| seconds(it).ok()), [Some(3_600), Some(5), None]);
+    }
+}
