@@ -2,6 +2,7 @@
 
 use std::{error::Error, io, path::PathBuf, time::Duration};
 
+use autoradio_http_client::tls;
 use hyper_util::rt::TokioIo;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -12,10 +13,7 @@ use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint, Uri};
 use tower::service_fn;
 
-use crate::{
-    error::CliError,
-    tls::{self, TlsFiles},
-};
+use crate::{error::CliError, tls::TlsFiles};
 
 /// Path of the admin socket in the Debian package.
 const SOCKET: &str = "/run/autoradio/admin.sock";

@@ -6,15 +6,11 @@ use std::{
     sync::Arc,
 };
 
+use autoradio_http_client::tls::{Identity, client_config};
 use autoradio_runtime::input;
 use autoradio_text::file::pem;
-use rustls::{
-    ClientConfig, RootCertStore,
-    crypto::ring,
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
-};
-use tokio::net::TcpStream;
-use tokio_rustls::{TlsConnector, client::TlsStream};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
+use tokio_rustls::TlsConnector;
 
 use crate::{args::TlsArgs, error::CliError};
 
@@ -40,7 +36,7 @@ pub(crate) struct TlsFiles {
 /// The parsed certificates and key.
 struct Material {
     ca: Vec<CertificateDer<'static>>,
-    identity: Option<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)>,
+    identity: Option<Identity>,
 }
 
 /// The contents of `node.json`. Each field holds PEM text.
@@ -74,23 +70,11 @@ impl TlsFiles {
                 "https:// requires a CA certificate to verify the server: pass --cacert FILE, or install it as {DEFAULT_CA}"
             )));
         };
-        let invalid = |error: rustls::Error| CliError::TlsFile {
-            path: self.cert.as_ref().unwrap_or(ca).clone(),
-            reason: format!("invalid certificate or key: {error}"),
-        };
         let material = self.read(ca)?;
-        let mut roots = RootCertStore::empty();
-        for certificate in material.ca {
-            roots.add(certificate).map_err(invalid)?;
-        }
-        let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-            .with_safe_default_protocol_versions()
-            .map_err(invalid)?
-            .with_root_certificates(roots);
-        let mut config = match material.identity {
-            None => builder.with_no_client_auth(),
-            Some((chain, secret)) => builder.with_client_auth_cert(chain, secret).map_err(invalid)?,
-        };
+        let mut config = client_config(material.ca, material.identity).map_err(|error| CliError::TlsFile {
+            path: self.cert.as_ref().unwrap_or(ca).clone(),
+            reason: error.to_string(),
+        })?;
         // Disable SNI when using `node.json`. With SNI, a node may present its public HTTPS certificate, which the
         // cluster's CA did not sign.
         config.enable_sni = self.node.is_none();
@@ -113,16 +97,6 @@ impl TlsFiles {
         };
         Ok(Material { ca: certificates(&read(ca)?, ca)?, identity })
     }
-}
-
-/// Performs the TLS handshake. The server's certificate must be valid for `host`.
-pub(crate) async fn handshake(
-    connector: &TlsConnector,
-    host: &str,
-    stream: TcpStream,
-) -> io::Result<TlsStream<TcpStream>> {
-    let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(io::Error::other)?;
-    connector.connect(name, stream).await
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, CliError> {

@@ -126,7 +126,8 @@ impl Admin for AdminService {
         settings::apply(&mut mount, request.settings.unwrap_or_default()).map_err(Status::invalid_argument)?;
         files::check(&context.raft, &mount).map_err(Status::invalid_argument)?;
         fallback::check(&view_now(&context), &name, &mount).map_err(Status::invalid_argument)?;
-        relay::check_relay(&view_now(&context).catalog, &mount).map_err(Status::invalid_argument)?;
+        relay::check_relay(&view_now(&context).catalog, &mount)
+            .map_err(|error| Status::invalid_argument(error.to_string()))?;
         transcode::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         alias::check_sid(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         hls::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
@@ -157,7 +158,7 @@ impl Admin for AdminService {
             hls::check(&context.raft.catalog(), &name, mount)?;
             settings::check_source_port(&view_now(&context), &name, mount)?;
             if settings.relay.is_some() {
-                relay::check_relay(&view_now(&context).catalog, mount)?;
+                relay::check_relay(&view_now(&context).catalog, mount).map_err(|error| error.to_string())?;
             }
             if settings.transcode.is_some() {
                 transcode::check(&context.raft.catalog(), &name, mount)?;

@@ -1,7 +1,8 @@
 //! The errors of the archive. No message contains the credentials.
 
-use std::{error::Error, io, iter, time::Duration};
+use std::{error::Error, iter, time::Duration};
 
+use autoradio_http_client::tls::TlsError;
 use autoradio_placement::settings::KeyPair;
 use autoradio_text::{redact::HIDDEN, sanitize};
 
@@ -18,8 +19,8 @@ pub enum ArchiveError {
     )]
     NoCredentials,
     /// The machine has no usable CA certificates.
-    #[error("cannot load the trusted CA certificates: {0}; install the package ca-certificates")]
-    Certificates(io::Error),
+    #[error(transparent)]
+    Certificates(TlsError),
     /// The key cannot name an object.
     #[error("{0:?} is not a valid name for an object in the archive")]
     InvalidKey(String),

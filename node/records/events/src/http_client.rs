@@ -1,38 +1,26 @@
-//! The HTTP client for webhooks, listener authentication and directory listings. Each request has its own connection,
-//! and redirects are not followed.
+//! POST requests for webhooks, listener authentication and directory listings. Each request has its own connection, and
+//! redirects are not followed.
 
-use std::{convert::Infallible, error::Error, future::ready, io, iter, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
-use autoradio_cluster::tls::provider;
+use autoradio_http_client::{Client, Error, request};
 use autoradio_icy::response::{ResponseHead, authorization};
-use http_body_util::Full;
 use hyper::{
-    Request,
-    body::Bytes,
-    header::{AUTHORIZATION, CONNECTION, CONTENT_TYPE, USER_AGENT},
+    Method,
+    header::{AUTHORIZATION, CONNECTION, CONTENT_TYPE},
 };
-use hyper_rustls::{ConfigBuilderExt, HttpsConnector};
-use hyper_util::{
-    client::legacy::{
-        self, Client,
-        connect::{HttpConnector, dns::Name},
-    },
-    rt::TokioExecutor,
-};
-use rustls::{ClientConfig, RootCertStore};
-use tokio::{
-    sync::{OnceCell, Semaphore},
-    task::spawn_blocking,
-    time::timeout,
-};
-use url::{Position, Url};
+use tokio::{sync::Semaphore, time::timeout};
+use url::Url;
 
 /// The media type of a form.
 pub const FORM: &str = "application/x-www-form-urlencoded";
 /// The connect timeout for each address of the receiver.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// Limits concurrent DNS lookups, because they share the blocking threads with disk IO.
-static DNS_LOOKUPS: Semaphore = Semaphore::const_new(32);
+/// Limits the concurrent DNS lookups of all `HttpClient`s together.
+static DNS_LOOKUPS: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(32)));
 /// Maximum number of concurrent DNS lookups per `HttpClient`. With this limit, one client's unresponsive name server
 /// cannot block the lookups of other clients.
 const CLIENT_LOOKUPS_MAX: usize = 8;
@@ -46,18 +34,9 @@ pub enum PostError {
     /// The URL or a header is not valid in HTTP.
     #[error("invalid request: {0}")]
     InvalidRequest(#[from] hyper::http::Error),
-    /// The DNS lookup failed.
-    #[error("cannot resolve the host: {0}")]
-    Resolve(io::Error),
-    /// The machine has no usable CA certificates.
-    #[error("cannot load the trusted CA certificates: {0}; install the package ca-certificates")]
-    Certificates(io::Error),
-    /// The TLS configuration is invalid.
-    #[error("cannot set up TLS: {0}")]
-    Tls(#[from] rustls::Error),
     /// The connection failed, or the response is not HTTP.
-    #[error("the request failed: {}", root_cause(.0))]
-    Transport(#[from] legacy::Error),
+    #[error(transparent)]
+    Transport(#[from] Error),
     /// The response did not arrive in time.
     #[error("no response within {0:?}")]
     TimedOut(Duration),
@@ -73,15 +52,9 @@ impl PostError {
         match self {
             Self::Url(_) | Self::InvalidRequest(_) => false,
             Self::Status(status) => matches!(status, 408 | 429 | 500..),
-            Self::Resolve(_) | Self::Certificates(_) | Self::Tls(_) | Self::Transport(_) | Self::TimedOut(_) => true,
+            Self::Transport(_) | Self::TimedOut(_) => true,
         }
     }
-}
-
-/// Returns the message of the innermost error, because hyper's own message names only the step that failed.
-fn root_cause(error: &legacy::Error) -> String {
-    let causes = iter::successors(error.source(), |cause| (*cause).source());
-    causes.last().map_or_else(|| error.to_string(), ToString::to_string)
 }
 
 /// One POST request.
@@ -103,16 +76,11 @@ pub struct Post<'a> {
 ///
 /// Private addresses are allowed, because most receivers are on private networks.
 #[derive(Clone, Debug)]
-pub struct HttpClient {
-    /// The TLS configuration. It is loaded for the first HTTPS request, so that plain HTTP works on a machine without
-    /// CA certificates.
-    tls: Arc<OnceCell<Arc<ClientConfig>>>,
-    lookups: Arc<Semaphore>,
-}
+pub struct HttpClient(Client);
 
 impl Default for HttpClient {
     fn default() -> Self {
-        Self { tls: Arc::default(), lookups: Arc::new(Semaphore::new(CLIENT_LOOKUPS_MAX)) }
+        Self(Client::new(CONNECT_TIMEOUT)).with_own_lookups()
     }
 }
 
@@ -120,7 +88,7 @@ impl HttpClient {
     /// A client that shares this client's CA certificates, but has its own limit on DNS lookups.
     #[must_use]
     pub fn with_own_lookups(&self) -> Self {
-        Self { tls: self.tls.clone(), ..Self::default() }
+        Self(self.0.clone().with_lookup_limits(&[Arc::new(Semaphore::new(CLIENT_LOOKUPS_MAX)), DNS_LOOKUPS.clone()]))
     }
 
     /// Sends the request once, without retries. Returns the response head, even for an error status.
@@ -128,76 +96,18 @@ impl HttpClient {
     /// # Errors
     /// No response arrived.
     pub async fn post(&self, post: &Post<'_>) -> Result<ResponseHead, PostError> {
-        timeout(post.timeout, Box::pin(self.send(post))).await.map_err(|_| PostError::TimedOut(post.timeout))?
-    }
-
-    async fn send(&self, post: &Post<'_>) -> Result<ResponseHead, PostError> {
-        let request = request(post)?;
-        let tls = self.tls_config(post.url).await?;
-        let addresses = self.resolve(post.url.clone()).await.map_err(PostError::Resolve)?;
-        // Scale the connect timeout by the size of the larger address family. hyper divides the timeout among the
-        // addresses of each family, and tries both families at once.
-        let ipv4 = addresses.iter().filter(|address| address.is_ipv4()).count();
-        let per_family = ipv4.max(addresses.len() - ipv4);
-        let connect_timeout = CONNECT_TIMEOUT.saturating_mul(u32::try_from(per_family).unwrap_or(u32::MAX));
-        let resolver = tower::service_fn(move |_: Name| ready(Ok::<_, Infallible>(addresses.clone().into_iter())));
-        let mut tcp = HttpConnector::new_with_resolver(resolver);
-        tcp.enforce_http(false);
-        tcp.set_connect_timeout(Some(connect_timeout));
-        let client = Client::builder(TokioExecutor::new())
-            .pool_max_idle_per_host(0)
-            // Send header names in title case, because simple receivers match them case-sensitively.
-            .http1_title_case_headers(true)
-            // A malformed header in a successful response must not cause the event to be sent again.
-            .http1_ignore_invalid_headers_in_responses(true)
-            .http1_allow_spaces_after_header_name_in_responses(true)
-            .http1_allow_obsolete_multiline_headers_in_responses(true)
-            .build(HttpsConnector::from((tcp, tls)));
-        let response = client.request(request).await?;
+        let mut request =
+            request(Method::POST, post.url)?.header(CONTENT_TYPE, post.content_type).header(CONNECTION, "close");
+        if let Some(credentials) = authorization(post.url).as_deref().or(post.authorization) {
+            request = request.header(AUTHORIZATION, credentials);
+        }
+        let response = self.0.send(request.body(post.body.to_owned().into())?);
+        let response = timeout(post.timeout, response).await.map_err(|_| PostError::TimedOut(post.timeout))??;
         let headers = response.headers().iter();
         let headers = headers
             .map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).trim().to_owned()));
         Ok(ResponseHead { status: response.status().as_u16(), headers: headers.collect() })
     }
-
-    async fn tls_config(&self, url: &Url) -> Result<Arc<ClientConfig>, PostError> {
-        let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
-        if url.scheme() != "https" {
-            return Ok(Arc::new(builder.with_root_certificates(RootCertStore::empty()).with_no_client_auth()));
-        }
-        let load = || async {
-            let builder = spawn_blocking(|| builder.with_native_roots()).await??;
-            Ok(Arc::new(builder.with_no_client_auth()))
-        };
-        self.tls.get_or_try_init(load).await.cloned().map_err(PostError::Certificates)
-    }
-
-    async fn resolve(&self, url: Url) -> io::Result<Vec<SocketAddr>> {
-        if url.domain().is_none() {
-            return url.socket_addrs(|| None);
-        }
-        let own = self.lookups.clone().acquire_owned().await.map_err(io::Error::other)?;
-        let shared = DNS_LOOKUPS.acquire().await.map_err(io::Error::other)?;
-        // An unresponsive name server blocks the thread even after the caller times out. The permits therefore move
-        // into the thread, and are released only when the lookup ends.
-        spawn_blocking(move || {
-            let _permits = (own, shared);
-            url.socket_addrs(|| None)
-        })
-        .await?
-    }
-}
-
-fn request(post: &Post<'_>) -> Result<Request<Full<Bytes>>, hyper::http::Error> {
-    let url = post.url;
-    let mut request = Request::post(format!("{}://{}", url.scheme(), &url[Position::BeforeHost..Position::AfterQuery]))
-        .header(USER_AGENT, concat!("autoradio/", env!("CARGO_PKG_VERSION")))
-        .header(CONTENT_TYPE, post.content_type)
-        .header(CONNECTION, "close");
-    if let Some(credentials) = authorization(url).as_deref().or(post.authorization) {
-        request = request.header(AUTHORIZATION, credentials);
-    }
-    request.body(Full::from(post.body.to_owned()))
 }
 
 /// Accepts a response with a 2xx status.
@@ -278,10 +188,8 @@ mod tests {
         let (url, timeout) = (Url::parse(&format!("http://{address}/")).unwrap(), 20 * CONNECT_TIMEOUT);
         let post = Post { url: &url, content_type: FORM, body: "", authorization: None, timeout };
         let error = HttpClient::default().post(&post).await.map(drop).unwrap_err();
-        assert!(matches!(&error, PostError::Transport(cause) if cause.is_connect()), "{error}");
-        let mut causes = iter::successors(error.source(), |cause| (*cause).source());
-        let kind = causes.find_map(|cause| cause.downcast_ref::<io::Error>()).map(io::Error::kind);
-        assert!(kind == Some(io::ErrorKind::TimedOut) && error.is_retryable(), "{error}");
+        let PostError::Transport(Error::Connect(_, cause)) = &error else { panic!("{error}") };
+        assert!(cause.kind() == std::io::ErrorKind::TimedOut && error.is_retryable(), "{error}");
     }
 
     #[tokio::test]

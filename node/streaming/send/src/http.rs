@@ -2,12 +2,12 @@
 
 use std::{io, time::Duration};
 
+use autoradio_http_client::tls;
 use autoradio_icy::{
     response::{ResponseHead, ResponseHeadResult, parse_response},
     sender_messages::Address,
 };
 use bytes::BytesMut;
-use rustls::pki_types::ServerName;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -22,9 +22,8 @@ pub(crate) async fn connect(options: &Options, node: &Address) -> io::Result<(Bo
     let socket = TcpStream::connect(node.at).await?;
     let handshake = began.elapsed();
     socket.set_nodelay(true)?;
-    let Some(tls) = &options.tls else { return Ok((Box::new(socket), handshake)) };
-    let name = ServerName::try_from(node.host.clone()).map_err(io::Error::other)?;
-    Ok((Box::new(tls.connect(name, socket).await?), handshake))
+    let Some(connector) = &options.tls else { return Ok((Box::new(socket), handshake)) };
+    Ok((Box::new(tls::handshake(connector, &node.host, socket).await?), handshake))
 }
 
 /// Returns the head of the response, and the bytes that came after it.

@@ -5,8 +5,9 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering},
 };
 
+use autoradio_http_client::tls::{self, TlsError};
 use autoradio_text::MountName;
-use rustls::{ClientConfig, RootCertStore, crypto::ring, pki_types::CertificateDer};
+use rustls::pki_types::CertificateDer;
 use tokio_rustls::TlsConnector;
 use url::Url;
 
@@ -112,17 +113,13 @@ fn url(server: &str) -> Result<Url, SendError> {
 }
 
 fn connector(ca: Vec<CertificateDer<'static>>) -> Result<TlsConnector, SendError> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(if ca.is_empty() { rustls_native_certs::load_native_certs().certs } else { ca });
-    if roots.is_empty() {
-        return Err(SendError::Usage(
-            "no trusted CA certificates found: install ca-certificates or pass --cacert".into(),
-        ));
+    match tls::client_config(if ca.is_empty() { tls::system_roots() } else { ca }, None) {
+        Ok(config) => Ok(TlsConnector::from(Arc::new(config))),
+        Err(TlsError::NoRoots) => {
+            Err(SendError::Usage("no trusted CA certificates found: install ca-certificates or pass --cacert".into()))
+        }
+        Err(error) => Err(SendError::Usage(format!("cannot set up TLS: {error}"))),
     }
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(|error| SendError::Usage(format!("cannot set up TLS: {error}")))?;
-    Ok(TlsConnector::from(Arc::new(config.with_root_certificates(roots).with_no_client_auth())))
 }
 
 #[cfg(test)]

@@ -172,7 +172,7 @@ fn check(view: &ClusterView, shared_sids: &BTreeSet<u32>, name: &MountName, moun
     if mount.sid.is_some_and(|sid| shared_sids.contains(&sid)) {
         alias::check_sid(&view.catalog, name, mount)?;
     }
-    relay::check_relay(&view.catalog, mount)?;
+    relay::check_relay(&view.catalog, mount).map_err(|error| error.to_string())?;
     transcode::check(&view.catalog, name, mount)
 }
 

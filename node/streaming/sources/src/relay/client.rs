@@ -1,32 +1,50 @@
 //! The HTTP client for upstream servers: redirects, cookies, credentials and byte ranges.
 //!
-//! Every request opens its own connection through [`Dialer`], so no request can avoid the address checks.
+//! Every request opens its own connection through the same client, so no request can avoid the address checks.
 
-use std::{net::IpAddr, ops::Range, sync::Arc, time::Duration};
+use std::{
+    future::ready,
+    io,
+    net::IpAddr,
+    ops::Range,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
 
-use autoradio_icy::response::authorization;
-use http_body_util::Empty;
-use hyper::{Request, header};
-use tokio::time::timeout;
-use url::{Position, Url};
+use autoradio_http_client::{self as http_client, exchange};
+use autoradio_icy::{
+    charset,
+    response::{ResponseHead, authorization},
+};
+use bytes::Bytes;
+use futures_util::StreamExt;
+use http_body_util::BodyDataStream;
+use hyper::{Method, header};
+use tokio::{sync::Semaphore, time::timeout};
+use url::Url;
 
 pub(super) use super::response::UpstreamResponse;
 use super::{
-    cookies::CookieJar, dial::Dialer, error::FetchError, exchange::exchange, played_files::PlayedFiles,
-    response::CharsetSetting, stalled_playlists::StalledPlaylists,
+    cookies::CookieJar, error::FetchError, icy_adapter::adapt, played_files::PlayedFiles, response::CharsetSetting,
+    rules::AddressError, stalled_playlists::StalledPlaylists,
 };
 
+/// The connect timeout for each address.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// The maximum number of addresses that are tried per host name.
+const ADDRESSES_MAX: usize = 4;
 /// The timeout for a response head, and again for the first bytes of its body. It allows for TLS to another continent.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of redirects per request. Stations behind advertising and statistics services redirect several
 /// times. ffmpeg follows 8.
 const REDIRECTS_MAX: usize = 10;
-const USER_AGENT: &str = concat!("autoradio/", env!("CARGO_PKG_VERSION"));
+/// Limits the concurrent DNS lookups of all relays together.
+static DNS_LOOKUPS: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(32)));
 
 /// The HTTP client of one relay. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Client {
-    dialer: Dialer,
+    http: http_client::Client,
     cookies: CookieJar,
     /// The configured URL that the current attempt started from.
     station_url: Option<Arc<Url>>,
@@ -38,9 +56,13 @@ pub(super) struct Client {
 
 impl Client {
     /// Creates a client that calls `address_filter` before each connection.
-    pub(super) fn new(address_filter: impl Fn(&str, IpAddr) -> Result<(), String> + Send + Sync + 'static) -> Self {
+    pub(super) fn new(
+        address_filter: impl Fn(&str, IpAddr) -> Result<(), AddressError> + Send + Sync + 'static,
+    ) -> Self {
         Self {
-            dialer: Dialer::new(address_filter),
+            http: http_client::Client::new(CONNECT_TIMEOUT)
+                .with_address_filter(ADDRESSES_MAX, move |host, ip| Ok(address_filter(host, ip)?))
+                .with_lookup_limits(std::slice::from_ref(&*DNS_LOOKUPS)),
             cookies: CookieJar::default(),
             station_url: None,
             charset: Arc::new(|| None),
@@ -93,10 +115,7 @@ impl Client {
     }
 
     async fn send(&self, url: &Url, range: Option<&Range<u64>>) -> Result<UpstreamResponse, FetchError> {
-        let (connection, from) = self.dialer.connect(url).await?;
-        let mut request = Request::get(&url[Position::BeforePath..Position::AfterQuery])
-            .header(header::HOST, &url[Position::BeforeHost..Position::AfterPort])
-            .header(header::USER_AGENT, USER_AGENT)
+        let mut request = http_client::request(Method::GET, url)?
             .header(header::ACCEPT, "*/*")
             .header("icy-metadata", "1")
             .header(header::CONNECTION, "close");
@@ -113,9 +132,17 @@ impl Client {
                 request = request.header(name, value);
             }
         }
-        let request = request.body(Empty::new()).map_err(|error| FetchError::Url(error.to_string()))?;
-        let (head, body) = exchange(connection, request, (self.charset)().as_deref()).await?;
-        Ok(UpstreamResponse::new(head, url.clone(), from, body, self.charset.clone()))
+        let request = request.body(Bytes::new()).map_err(|error| FetchError::Url(error.to_string()))?;
+        let (connection, from) = self.http.connect(request.uri()).await?;
+        let (head, body) = exchange(adapt(connection), request).await?.into_parts();
+        let setting = (self.charset)();
+        let decode = |value: &[u8]| charset::decode(value, setting.as_deref()).trim().to_owned();
+        let headers = head.headers.iter().map(|(name, value)| (name.to_string(), decode(value.as_bytes())));
+        let head = ResponseHead { status: head.status.as_u16(), headers: headers.collect() };
+        // Radio servers announce lengths that they never send, and close TLS connections without a notice.
+        let is_truncated = |error: &io::Error| error.kind() == io::ErrorKind::UnexpectedEof;
+        let body = BodyDataStream::new(body).take_while(move |chunk| ready(!chunk.as_ref().is_err_and(is_truncated)));
+        Ok(UpstreamResponse::new(head, url.clone(), from, body.fuse().boxed(), self.charset.clone()))
     }
 
     /// The URL's own credentials, or else those of the station's URL if both name the same server.

@@ -10,6 +10,7 @@ use super::{
     client::Client,
     error::FetchError,
     mock::{Server, client, mp3, open, read_all, reason},
+    rules::AddressError,
 };
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -152,10 +153,12 @@ async fn every_redirect_and_playlist_entry_is_checked_before_connecting() {
     outer.ok("/asx", format!("<asx><entryref href='{secret}'/></asx>"));
     outer.ok("/nested", "[playlist]\nFile1=/redirect");
     let allowed = outer.address.ip();
-    let client = Client::new(move |_, ip| if ip == allowed { Ok(()) } else { Err(format!("{ip} is private")) });
+    let client =
+        Client::new(move |_, ip| if ip == allowed { Ok(()) } else { Err(AddressError::NotPublic(ip, "private")) });
     for path in ["/redirect", "/m3u", "/asx", "/nested"] {
         let opened = open(&client, &outer.url(path)).await;
-        assert!(matches!(opened, Err(FetchError::Forbidden(why)) if why == "127.0.0.1 is private"), "{path}");
+        let Err(FetchError::Http(autoradio_http_client::Error::Forbidden(why))) = opened else { panic!("{path}") };
+        assert_eq!(why.downcast_ref(), Some(&AddressError::NotPublic(inner.address.ip(), "private")), "{path}");
     }
     assert!(inner.requests().is_empty());
 }

@@ -1,25 +1,17 @@
 //! The errors of fetching a relay's URL.
 
+use autoradio_http_client::{Error as HttpError, HEAD_BYTES_MAX};
 use autoradio_media::UnplayableError;
 
 /// Why a URL delivered no stream.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FetchError {
-    /// The URL leads to an address that relays may not use.
-    #[error("{0}")]
-    Forbidden(String),
     /// The URL is malformed, or is not HTTP or HTTPS.
     #[error("invalid stream URL: {0}")]
     Url(String),
-    /// The DNS lookup failed.
-    #[error("cannot resolve {host}: {why}")]
-    Resolve { host: String, why: String },
-    /// No address accepted the connection.
-    #[error("cannot connect to {host}: {why}")]
-    Connection { host: String, why: String },
-    /// The TLS setup or handshake failed.
-    #[error("TLS with {host} failed: {why}")]
-    Tls { host: String, why: String },
+    /// The URL leads to an address that relays may not use, or the connection failed.
+    #[error(transparent)]
+    Http(HttpError),
     /// A step timed out.
     #[error("timed out waiting for {what}")]
     TimedOut { what: &'static str },
@@ -53,6 +45,18 @@ pub(super) enum FetchError {
     /// The connection broke, or the body's chunks or compression are damaged.
     #[error("cannot read the response: {0}")]
     Io(#[from] std::io::Error),
+}
+
+impl From<HttpError> for FetchError {
+    fn from(error: HttpError) -> Self {
+        match error {
+            HttpError::Url(why) => Self::Url(why),
+            HttpError::HeadTooLarge => Self::TooLarge { what: "the response head", bytes_max: HEAD_BYTES_MAX },
+            HttpError::InvalidResponse(_) => Self::InvalidResponse,
+            HttpError::Io(cause) => Self::Io(cause),
+            other => Self::Http(other),
+        }
+    }
 }
 
 impl From<UnplayableError> for FetchError {

@@ -5,7 +5,8 @@
 //! - `pull`, `connection` and `takeover` write the stream to the mount's log.
 //! - `choice` picks one of the URLs, and `fetch` follows it to the audio.
 //! - `audio` reads streams and files, and `hls` reads HLS streams. Both write to a `sink`.
-//! - `client` makes the HTTP requests: `dial` connects, `exchange` runs hyper, and `response` decodes the body.
+//! - `client` makes the HTTP requests, `icy_adapter` repairs the responses of radio servers, and `response` decodes
+//!   the body.
 
 mod audio;
 mod choice;
@@ -14,13 +15,12 @@ mod client;
 mod client_tests;
 mod connection;
 mod cookies;
-mod dial;
 mod error;
-mod exchange;
 mod fetch;
 #[cfg(test)]
 mod fetch_tests;
 mod hls;
+mod icy_adapter;
 mod index;
 #[cfg(test)]
 mod mock;

@@ -5,14 +5,16 @@ use std::{io, net::IpAddr, ops::Range, sync::Arc, time::Duration};
 use async_compression::tokio::bufread::{DeflateDecoder, GzipDecoder, ZlibDecoder};
 use autoradio_icy::response::ResponseHead;
 use bytes::{Bytes, BytesMut};
-use futures_util::{StreamExt, stream};
+use futures_util::{
+    StreamExt,
+    stream::{self, BoxStream},
+};
 use tokio::time::timeout;
 use tokio_util::io::{ReaderStream, StreamReader};
 use url::Url;
 
 use super::{
     error::FetchError,
-    exchange::BodyStream,
     rules::{
         BodyKind, Coding, MAGIC_BYTES, PlaylistContents, classify, coding, decode_text, describe_text, is_playlist,
         read_playlist,
@@ -27,6 +29,8 @@ const PLAYLIST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of compression layers. A server may compress a file that is compressed already.
 const CODINGS_MAX: usize = 2;
 
+/// A response body. Dropping it closes the connection.
+type BodyStream = BoxStream<'static, io::Result<Bytes>>;
 /// Returns the current value of the mount's `charset` setting.
 pub(super) type CharsetSetting = Arc<dyn Fn() -> Option<String> + Send + Sync>;
 
@@ -167,7 +171,7 @@ impl UpstreamResponse {
     pub(super) async fn playlist(&mut self) -> Result<PlaylistContents, FetchError> {
         let (text, url) = (self.text().await?, self.url.clone());
         off_runtime(move || match is_playlist(&text) {
-            true => read_playlist(&text, &url).map_err(FetchError::Playlist),
+            true => read_playlist(&text, &url).map_err(|error| FetchError::Playlist(error.to_string())),
             false => Err(FetchError::NotAudio(describe_text(&text))),
         })
         .await

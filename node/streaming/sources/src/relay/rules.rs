@@ -18,10 +18,10 @@ use autoradio_placement::{
     task_assignment,
 };
 
-pub use address::{check_destination, check_relay};
+pub use address::{AddressError, check_destination, check_relay};
 pub use head::repair_head;
 pub use hls::{MediaPlaylist, Segment};
-pub use playlist::{ENTRIES_MAX, PlaylistContents, is_playlist, read_playlist};
+pub use playlist::{ENTRIES_MAX, PlaylistContents, PlaylistError, is_playlist, read_playlist};
 pub use probe::Probe;
 pub use sniff::{BodyKind, Coding, MAGIC_BYTES, classify, coding, decode_text, describe_text};
 

@@ -1,51 +1,40 @@
-//! An HTTP client for the certificate authority. Unlike instant-acme's own client, it has timeouts and a size limit,
+//! Sends requests to the certificate authority. Unlike instant-acme's own client, this one has timeouts and a size limit,
 //! and it honours `Retry-After` in error responses.
 
-use std::{
-    sync::Arc,
-    time::{Duration, SystemTime},
-};
+use std::time::{Duration, SystemTime};
 
-use autoradio_cluster::tls::provider;
+use autoradio_http_client::{self as http_client, BoxError};
 use autoradio_runtime::watched::WatchExt;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::{
     HeaderMap, Method, Request, Response,
-    client::conn::http1,
-    header::{DATE, HOST, RETRY_AFTER, USER_AGENT},
+    header::{DATE, RETRY_AFTER, USER_AGENT},
 };
-use hyper_util::rt::TokioIo;
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient, Problem};
-use rustls::{ClientConfig, RootCertStore, pki_types::ServerName};
 use serde::de::DeserializeOwned;
 use tokio::{
-    net::{TcpStream, lookup_host},
     sync::watch,
     time::{Instant, sleep_until, timeout},
 };
-use tokio_rustls::TlsConnector;
 
 use crate::rules::RETRY_AFTER_MAX_S;
 
 /// Timeout for one request to the CA, including the response.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
-/// Timeout for connecting to one of the CA's addresses. It applies per address, so that IPv4 is tried when IPv6 is
-/// broken.
+/// Timeout for connecting to one of the CA's addresses.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum size of a response from the CA. The largest real response is a certificate chain of a few kilobytes.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024;
 /// The longest `Retry-After` that is waited for within an order. A longer one ends the attempt.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-type BoxError = Box<dyn std::error::Error + Send + Sync>;
-
 /// An HTTPS client that opens a connection per request. An order takes only about a dozen requests, once every two
 /// months.
 #[derive(Clone)]
 pub(super) struct Client {
-    connector: TlsConnector,
+    http: http_client::Client,
     /// The delay in the last response's `Retry-After`, in seconds.
     last_retry_after_s: watch::Sender<Option<i64>>,
     /// No request is sent before this time, which comes from the `Retry-After` of an error response.
@@ -55,8 +44,10 @@ pub(super) struct Client {
 impl Client {
     /// Creates a client that trusts the system's CA certificates.
     pub(super) async fn new() -> Result<Self, crate::error::Error> {
+        let http = http_client::Client::new(CONNECT_TIMEOUT);
+        http.load_certificates().await.map_err(|error| Error::Other(error.into()))?;
         Ok(Self {
-            connector: tokio::task::spawn_blocking(Self::connector).await??,
+            http,
             last_retry_after_s: watch::Sender::new(None),
             paused_until: watch::Sender::new(Instant::now()),
         })
@@ -79,22 +70,8 @@ impl Client {
 
     /// Fetches a resource that needs no account.
     pub(super) async fn get_json<T: DeserializeOwned>(&self, url: &str) -> Result<T, Error> {
-        let agent = concat!("autoradio/", env!("CARGO_PKG_VERSION"));
-        let request = Request::get(url).header(USER_AGENT, agent).body(BodyWrapper::default())?;
+        let request = Request::get(url).header(USER_AGENT, http_client::USER_AGENT).body(BodyWrapper::default())?;
         Ok(serde_json::from_slice(self.exchange(request).await?.body())?)
-    }
-
-    /// Loads the system's CA certificates. Blocks on disk IO.
-    fn connector() -> Result<TlsConnector, crate::error::Error> {
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        if roots.is_empty() {
-            return Err(Error::Other("no trusted CA certificates found: apt install ca-certificates".into()).into());
-        }
-        let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
-        let config =
-            builder.map_err(|error| Error::Other(error.into()))?.with_root_certificates(roots).with_no_client_auth();
-        Ok(Arc::new(config).into())
     }
 
     /// Sends a request once the CA allows it. Only a POST can return an error status, with an ACME problem as its body.
@@ -128,25 +105,14 @@ impl Client {
         }
     }
 
-    async fn send(&self, mut request: Request<BodyWrapper<Bytes>>) -> Result<Response<Bytes>, BoxError> {
-        let uri = request.uri().clone();
-        let authority = uri.authority().filter(|_| uri.scheme_str() == Some("https")).ok_or("not an https:// URL")?;
-        let host = authority.host().trim_matches(['[', ']']);
-        let stream = connect(host, authority.port_u16().unwrap_or(443)).await?;
-        let stream = self.connector.connect(ServerName::try_from(host.to_owned())?, stream).await?;
-        request.headers_mut().insert(HOST, authority.as_str().parse()?);
-        *request.uri_mut() = uri.path_and_query().map_or("/", |path| path.as_str()).parse()?;
-        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-        let response = async {
-            let (head, body) = sender.send_request(request).await?.into_parts();
-            let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await?.to_bytes();
-            Ok(Response::from_parts(head, body))
-        };
-        tokio::select! {
-            biased;
-            response = response => response,
-            Err(error) = connection => Err(error.into()),
+    async fn send(&self, request: Request<BodyWrapper<Bytes>>) -> Result<Response<Bytes>, BoxError> {
+        if request.uri().scheme_str() != Some("https") {
+            return Err("not an https:// URL".into());
         }
+        let (head, body) = request.into_parts();
+        let request = Request::from_parts(head, body.collect().await?.to_bytes());
+        let (head, body) = self.http.send(request).await?.into_parts();
+        Ok(Response::from_parts(head, Limited::new(body, RESPONSE_BYTES_MAX).collect().await?.to_bytes()))
     }
 }
 
@@ -161,18 +127,6 @@ fn retry_after_s(headers: &HeaderMap, now: SystemTime) -> Option<i64> {
         httpdate::parse_http_date(value).ok()?.duration_since(sent.unwrap_or(now)).unwrap_or_default().as_secs()
     };
     Some(i64::try_from(seconds).unwrap_or(i64::MAX).min(RETRY_AFTER_MAX_S))
-}
-
-async fn connect(host: &str, port: u16) -> std::io::Result<TcpStream> {
-    let mut last = std::io::ErrorKind::NotFound.into();
-    for address in lookup_host((host, port)).await? {
-        match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
-            Ok(Ok(stream)) => return stream.set_nodelay(true).map(|()| stream),
-            Ok(Err(error)) => last = error,
-            Err(elapsed) => last = elapsed.into(),
-        }
-    }
-    Err(last)
 }
 
 impl HttpClient for Client {

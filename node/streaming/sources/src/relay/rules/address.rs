@@ -38,11 +38,34 @@ const NOT_PUBLIC_V6: [(Ipv6Addr, u32, &str); 4] = [
     (Ipv6Addr::new(0x3ffe, 0, 0, 0, 0, 0, 0, 0), 16, "reserved"),
 ];
 
+/// Why a relay may not use a URL.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum AddressError {
+    /// The URL, given without its secrets, cannot be parsed.
+    #[error("{0:?} is not a valid stream URL: {1}")]
+    InvalidUrl(String, url::ParseError),
+    /// The URL, given without its secrets, names no server.
+    #[error("{0:?} has no host")]
+    NoHost(String),
+    /// The address is in the range with this description.
+    #[error("{0} is not a public address ({1}); {HINT}")]
+    NotPublic(IpAddr, &'static str),
+    /// The address belongs to the node with this name.
+    #[error("{0} is the address of {1}, a node of this cluster; {HINT}")]
+    MemberAddress(IpAddr, String),
+    /// The host name belongs to the node with this name.
+    #[error("{0} is {1}, a node of this cluster; {HINT}")]
+    MemberName(String, String),
+    /// The host name is `localhost`.
+    #[error("localhost is this machine; {HINT}")]
+    Localhost,
+}
+
 /// Checks the host of a URL, and the address that a relay is about to connect to.
 ///
 /// # Errors
-/// The host or address is forbidden. The message gives the reason and the fix.
-pub fn check_destination(catalog: &Catalog, host: &str, ip: IpAddr) -> Result<(), String> {
+/// The host or address is forbidden.
+pub fn check_destination(catalog: &Catalog, host: &str, ip: IpAddr) -> Result<(), AddressError> {
     check_address(catalog, ip)?;
     check_host(catalog, host)
 }
@@ -51,42 +74,42 @@ pub fn check_destination(catalog: &Catalog, host: &str, ip: IpAddr) -> Result<()
 /// checked when the relay connects.
 ///
 /// # Errors
-/// A URL is invalid or forbidden. The message gives the reason and the fix.
-pub fn check_relay(catalog: &Catalog, mount: &Mount) -> Result<(), String> {
+/// A URL is invalid or forbidden.
+pub fn check_relay(catalog: &Catalog, mount: &Mount) -> Result<(), AddressError> {
     let Some(relay) = mount.relay.as_ref().filter(|relay| !relay.allow_private) else { return Ok(()) };
     relay.urls.iter().try_for_each(|url| {
         let shown = || redact::url(url);
-        let parsed = Url::parse(url).map_err(|error| format!("{:?} is not a valid stream URL: {error}", shown()))?;
+        let parsed = Url::parse(url).map_err(|error| AddressError::InvalidUrl(shown(), error))?;
         match parsed.host() {
             Some(Host::Ipv4(ip)) => check_address(catalog, ip.into()),
             Some(Host::Ipv6(ip)) => check_address(catalog, ip.into()),
             Some(Host::Domain(name)) => check_host(catalog, name.trim_end_matches('.')),
-            None => Err(format!("{:?} has no host", shown())),
+            None => Err(AddressError::NoHost(shown())),
         }
     })
 }
 
-fn check_address(catalog: &Catalog, ip: IpAddr) -> Result<(), String> {
+fn check_address(catalog: &Catalog, ip: IpAddr) -> Result<(), AddressError> {
     let ip = ip.to_canonical();
     if let Some(kind) = not_public(ip) {
-        return Err(format!("{ip} is not a public address ({kind}); {HINT}"));
+        return Err(AddressError::NotPublic(ip, kind));
     }
     let is_ours = |host: &str| host.parse::<IpAddr>().is_ok_and(|own| own.to_canonical() == ip);
     let own = catalog.members.values().find(|member| {
         let urls = member.peer_urls.iter().chain(&member.client_urls);
         member.public.ips.iter().any(|own| own.to_canonical() == ip) || urls.map(|url| url_host(url)).any(is_ours)
     });
-    own.map_or(Ok(()), |member| Err(format!("{ip} is the address of {}, a node of this cluster; {HINT}", member.name)))
+    own.map_or(Ok(()), |member| Err(AddressError::MemberAddress(ip, member.name.clone())))
 }
 
 /// Rejects `localhost` and the names of cluster members.
-fn check_host(catalog: &Catalog, host: &str) -> Result<(), String> {
+fn check_host(catalog: &Catalog, host: &str) -> Result<(), AddressError> {
     if host.eq_ignore_ascii_case("localhost") {
-        return Err(format!("localhost is this machine; {HINT}"));
+        return Err(AddressError::Localhost);
     }
     let domain = catalog.settings.get(&Setting::Domain).map(String::as_str).unwrap_or_default();
     let own = catalog.members.values().find(|member| is_name_of(member, domain, host));
-    own.map_or(Ok(()), |member| Err(format!("{host} is {}, a node of this cluster; {HINT}", member.name)))
+    own.map_or(Ok(()), |member| Err(AddressError::MemberName(host.into(), member.name.clone())))
 }
 
 /// Whether `host` is a member's name, either bare or within the cluster's domain. `stream.example.org` does not match a
@@ -173,7 +196,7 @@ mod tests {
         ] {
             assert!(check(bad).is_err(), "{bad}");
         }
-        assert!(check("9.9.9.9").unwrap_err().contains("host2"));
+        assert!(check("9.9.9.9").unwrap_err().to_string().contains("host2"));
     }
 
     #[test]
@@ -201,7 +224,7 @@ mod tests {
         };
         assert_eq!(check("http://1.1.1.1:8000/a", false), Ok(()));
         for bad in ["http://10.1.2.3/a", "http://[::1]/a", "http://0x7f.1/a", "http://LOCALHOST./a", "http://host2/a"] {
-            assert!(check(bad, false).unwrap_err().contains("--allow-private"), "{bad}");
+            assert!(check(bad, false).unwrap_err().to_string().contains("--allow-private"), "{bad}");
             assert_eq!(check(bad, true), Ok(()), "{bad}");
         }
     }

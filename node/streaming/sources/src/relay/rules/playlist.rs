@@ -12,6 +12,23 @@ pub const ENTRIES_MAX: usize = 256;
 /// A line with one of these extensions is a playlist entry even if it contains spaces.
 const FILE_EXTENSIONS: [&str; 7] = ["mp3", "aac", "ogg", "oga", "opus", "flac", "webm"];
 
+/// Why a playlist has nothing playable.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum PlaylistError {
+    /// The playlist has no entries.
+    #[error("the playlist lists no stream")]
+    Empty,
+    /// No entry is HTTP or HTTPS. The first one has this scheme.
+    #[error("the playlist lists only {0}:// URLs; a relay supports http:// and https://")]
+    Scheme(String),
+    /// A line of an HLS playlist exceeds this many bytes.
+    #[error("a line of the HLS playlist is longer than {} KiB", .0 / 1024)]
+    LongLine(usize),
+    /// An HLS byte range cannot be parsed.
+    #[error("the HLS playlist has a malformed byte range")]
+    ByteRange,
+}
+
 /// The contents of a playlist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PlaylistContents {
@@ -69,7 +86,7 @@ pub fn is_playlist(text: &str) -> bool {
 ///
 /// # Errors
 /// The playlist has nothing playable.
-pub fn read_playlist(text: &str, base: &Url) -> Result<PlaylistContents, String> {
+pub fn read_playlist(text: &str, base: &Url) -> Result<PlaylistContents, PlaylistError> {
     let text = text.trim_start_matches('\u{feff}').trim_start();
     let has_tag = |tags: &[&str]| lines(text).any(|line| tags.iter().any(|tag| line.starts_with(tag)));
     let entries: Vec<String> = match format_of(text) {
@@ -92,9 +109,7 @@ pub fn read_playlist(text: &str, base: &Url) -> Result<PlaylistContents, String>
     };
     let urls: Vec<Url> = entries.iter().filter_map(|entry| join(base, entry)).collect();
     match entries.iter().find_map(|entry| Url::parse(entry).ok()) {
-        Some(other) if urls.is_empty() => {
-            Err(format!("the playlist lists only {}:// URLs; a relay supports http:// and https://", other.scheme()))
-        }
+        Some(other) if urls.is_empty() => Err(PlaylistError::Scheme(other.scheme().into())),
         _ => listed(urls),
     }
 }
@@ -113,9 +128,9 @@ fn numbered_values(text: &str, key: &str) -> Vec<String> {
     entries.into_iter().map(|(_, value)| value).collect()
 }
 
-fn listed(mut urls: Vec<Url>) -> Result<PlaylistContents, String> {
+fn listed(mut urls: Vec<Url>) -> Result<PlaylistContents, PlaylistError> {
     urls.truncate(ENTRIES_MAX);
-    if urls.is_empty() { Err("the playlist lists no stream".into()) } else { Ok(PlaylistContents::Urls(urls)) }
+    if urls.is_empty() { Err(PlaylistError::Empty) } else { Ok(PlaylistContents::Urls(urls)) }
 }
 
 /// Resolves a playlist entry against `base`. `None` unless the result is an HTTP or HTTPS URL. Some playlists write
@@ -130,7 +145,7 @@ pub(super) fn join(base: &Url, url: &str) -> Option<Url> {
 mod tests {
     use super::*;
 
-    fn read(text: &str) -> Result<PlaylistContents, String> {
+    fn read(text: &str) -> Result<PlaylistContents, PlaylistError> {
         read_playlist(text, &Url::parse("http://radio.example/lists/a").unwrap())
     }
 
@@ -185,8 +200,13 @@ mod tests {
 
     #[test]
     fn playlist_without_a_usable_entry_gives_the_reason() {
-        assert_eq!(read("#EXTM3U\n"), Err("the playlist lists no stream".into()));
-        assert!(read("<asx><entry><ref href='mms://a.example/x'/></entry></asx>").unwrap_err().contains("only mms://"));
+        assert_eq!(read("#EXTM3U\n").unwrap_err().to_string(), "the playlist lists no stream");
+        assert!(
+            read("<asx><entry><ref href='mms://a.example/x'/></entry></asx>")
+                .unwrap_err()
+                .to_string()
+                .contains("only mms://")
+        );
     }
 
     #[test]

@@ -6,7 +6,12 @@ use autoradio_text::{Title, redact};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use url::Url;
 
-use super::{super::playlist::join, SegmentError, attributes::attribute, titles};
+use super::{
+    super::playlist::{PlaylistError, join},
+    SegmentError,
+    attributes::attribute,
+    titles,
+};
 
 /// A live stream is joined this many target durations before its end (RFC 8216 §6.3.3).
 const TARGETS_FROM_END: u32 = 3;
@@ -106,12 +111,12 @@ impl MediaPlaylist {
     ///
     /// # Errors
     /// A byte range is malformed, or a line is too long.
-    pub fn parse(text: &str, base: &Url) -> Result<Self, String> {
+    pub fn parse(text: &str, base: &Url) -> Result<Self, PlaylistError> {
         let mut list = Self { target_s: 10, segments: Vec::new(), is_ended: false };
         let (mut entries, mut next, mut range_end) = (VecDeque::new(), Entry::default(), 0);
         for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
             if line.len() > LINE_BYTES_MAX {
-                return Err(format!("a line of the HLS playlist is longer than {} KiB", LINE_BYTES_MAX / 1024));
+                return Err(PlaylistError::LongLine(LINE_BYTES_MAX));
             }
             let (tag, value) = line.split_once(':').unwrap_or((line, ""));
             match tag {
@@ -170,7 +175,7 @@ impl MediaPlaylist {
 
 impl Entry<'_> {
     /// Returns `None` if the segment has no HTTP or HTTPS URL.
-    fn resolve(self, base: &Url) -> Result<Option<Segment>, String> {
+    fn resolve(self, base: &Url) -> Result<Option<Segment>, PlaylistError> {
         let resource = |uri: &str, range, keys: Keys<'_>| {
             Some(Resource { url: join(base, uri)?, range, encryption: keys.encryption(base, self.sequence) })
         };
@@ -232,7 +237,7 @@ fn seconds(text: &str) -> Option<Duration> {
 }
 
 /// Parses `LENGTH[@OFFSET]`. Without an offset, the range starts at `default_start`.
-fn byte_range(text: &str, default_start: u64) -> Result<Range<u64>, String> {
+fn byte_range(text: &str, default_start: u64) -> Result<Range<u64>, PlaylistError> {
     let parse = || {
         let (length, start) = match text.trim().split_once('@') {
             Some((length, start)) => (length, start.parse().ok()?),
@@ -240,5 +245,5 @@ fn byte_range(text: &str, default_start: u64) -> Result<Range<u64>, String> {
         };
         Some(start..start.checked_add(length.parse().ok()?)?)
     };
-    parse().ok_or_else(|| "the HLS playlist has a malformed byte range".into())
+    parse().ok_or(PlaylistError::ByteRange)
 }
