@@ -77,7 +77,7 @@ impl Session {
         for offset_bytes in (0..total_bytes.div_ceil(CHUNK_BYTES).max(1)).map(|chunk| chunk * CHUNK_BYTES) {
             let mut data = vec![0; usize::try_from(CHUNK_BYTES.min(total_bytes - offset_bytes)).unwrap_or_default()];
             file.read_exact(&mut data).await.map_err(unreadable)?;
-            if offset_bytes == 0 && autoradio_machine::image_type(&data).is_some() {
+            if offset_bytes == 0 && autoradio_media::sniff::image_type(&data).is_some() {
                 option = "--cover";
             }
             let request = PutFileRequest { name: name.into(), upload, offset_bytes, total_bytes, data: data.into() };

@@ -83,6 +83,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "http",
             "icy",
             "machine",
+            "media",
             "placement",
             "proto",
             "runtime",

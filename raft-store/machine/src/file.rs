@@ -133,39 +133,6 @@ impl FileName {
     }
 }
 
-/// Guesses from its first bytes whether a file is audio. A file that only looks like audio fails later, during
-/// transcoding, and `radioctl status` reports that failure.
-///
-/// # Errors
-/// A message that lists the supported formats.
-pub fn check_audio(start: &[u8]) -> Result<(), InvalidValue> {
-    let signatures: [&[u8]; 7] = [b"ID3", b"OggS", b"fLaC", b"RIFF", b"RF64", b"FORM", b"\x1a\x45\xdf\xa3"];
-    // A recorded stream may begin in the middle of a frame, so search for a sync word.
-    let has_sync = || start.windows(2).take(8_192).any(|pair| matches!(pair, [0xff, 0xe2 | 0xe3 | 0xf0..=0xfd]));
-    // The same holds for MPEG-TS, whose packets of 188 bytes start with 0x47.
-    let is_ts = || (0..188).any(|first| (0..5).all(|packet| start.get(first + packet * 188) == Some(&0x47)));
-    let has_signature = signatures.iter().any(|mark| start.starts_with(mark)) || start.get(4..8) == Some(b"ftyp");
-    (has_signature || has_sync() || is_ts()).then_some(()).ok_or_else(|| invalid!(
-        "not an audio file or a video file; supported formats are MP3, AAC, M4A, Ogg, FLAC, WAV, AIFF, MP4, Matroska, \
-         WebM and MPEG-TS"
-    ))
-}
-
-/// The MIME type of a PNG, JPEG or WebP image, from the file's first 16 bytes. Other formats are not accepted as
-/// covers: SVG can contain scripts.
-#[must_use]
-pub fn image_type(start: &[u8]) -> Option<&'static str> {
-    if start.starts_with(b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR") {
-        Some("image/png")
-    } else if start.starts_with(b"\xff\xd8\xff") {
-        Some("image/jpeg")
-    } else if start.starts_with(b"RIFF") && start.get(8..15) == Some(b"WEBPVP8") {
-        Some("image/webp")
-    } else {
-        None
-    }
-}
-
 fn put(key: Bytes, value: Bytes) -> Command {
     Command::Put(PutRequest { key, value, ..PutRequest::default() })
 }

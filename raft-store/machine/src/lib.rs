@@ -77,7 +77,7 @@ pub use fallback::Fallback;
 pub use feature_level::Level;
 pub use file::{
     COVER_BYTES_MAX, ContentId, FILE_BYTES_MAX, FILE_CHUNK_BYTES, FILES_BYTES_MAX, FileName, NoRoomForFiles, Rendition,
-    StoredFile, check_audio, image_type, put_file_chunk,
+    StoredFile, put_file_chunk,
 };
 pub use history::{EtcdState, Record, StoredRecord};
 pub use hook::{HOOKS_KEY, Hook, Topic};

@@ -8,7 +8,8 @@ use std::{
     sync::Arc,
 };
 
-use autoradio_machine::{BanTarget, FILE_BYTES_MAX, FILE_CHUNK_BYTES, check_audio};
+use autoradio_machine::{BanTarget, FILE_BYTES_MAX, FILE_CHUNK_BYTES};
+use autoradio_media::sniff::check_audio;
 use autoradio_runtime::input;
 use autoradio_text::size;
 

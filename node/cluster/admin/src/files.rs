@@ -3,8 +3,9 @@
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
     COVER_BYTES_MAX, Command, DeleteRequest, FILE_BYTES_MAX, FILE_CHUNK_BYTES, FileName, Machine, Mount, MountName, Op,
-    StoredFile, TxnRequest, check_addressable, check_audio, image_type, put_file_chunk,
+    StoredFile, TxnRequest, check_addressable, put_file_chunk,
 };
+use autoradio_media::sniff::{check_audio, image_type};
 use autoradio_proto::admin::{FileInfo, PutFileRequest};
 use autoradio_text::shell;
 use tonic::Status;

@@ -2,12 +2,12 @@
 //!
 //! MPEG-TS separates NAL units with start codes (Annex B). RTMP, Matroska and MP4 prefix each with its length.
 
+use bytes::Buf;
 use h264_reader::{
     nal::{NalHeader, UnitType, sps::SeqParameterSet},
     rbsp::{BitReader, decode_nal},
 };
 use memchr::memmem;
-use mp4_atom::{Atom, Avcc};
 use serde::{Deserialize, Serialize};
 
 const START_CODE: [u8; 4] = [0, 0, 0, 1];
@@ -122,14 +122,15 @@ impl ParameterSets {
         Some((width.try_into().ok()?, height.try_into().ok()?))
     }
 
-    /// The decoder configuration for MP4.
-    pub(crate) fn avcc(&self) -> Option<Avcc> {
-        let first = Avcc::new(self.sequence.first()?, self.picture.first()?).ok()?;
-        Some(Avcc {
-            sequence_parameter_sets: self.sequence.clone(),
-            picture_parameter_sets: self.picture.clone(),
-            ..first
-        })
+    /// The `AVCDecoderConfigurationRecord` for MP4, whose NAL units have lengths of four bytes.
+    pub(crate) fn avcc(&self) -> Option<Vec<u8>> {
+        let profile_and_level = self.sequence.first()?.get(1..4).filter(|_| self.is_complete())?;
+        let mut record = [&[1], profile_and_level, &[0xff]].concat();
+        for (reserved_bits, sets) in [(0xe0, &self.sequence), (0, &self.picture)] {
+            record.push(reserved_bits | sets.len() as u8);
+            record.extend(length_prefixed(&sets.iter().map(Vec::as_slice).collect::<Vec<_>>(), 2));
+        }
+        Some(record)
     }
 }
 
@@ -144,12 +145,18 @@ impl AvcConfig {
     /// Returns `None` if the record is malformed.
     #[must_use]
     pub fn parse(record: &[u8]) -> Option<Self> {
-        // Some encoders truncate the optional fields at the end, which are not needed here.
-        let avcc = Avcc::decode_body(&mut &[record, &[0; 4]].concat()[..]).ok().filter(|_| record.len() > 6)?;
-        let units = avcc.sequence_parameter_sets.iter().chain(&avcc.picture_parameter_sets);
+        let (&[1, _, _, _, length], mut rest) = record.split_first_chunk()? else { return None };
+        let mut units = Vec::new();
+        // Some encoders truncate the optional fields after these two lists, which are not needed here.
+        for count_mask in [0x1f, 0xff] {
+            for _ in 0..rest.try_get_u8().ok()? & count_mask {
+                let len = usize::from(rest.try_get_u16().ok()?);
+                units.push(rest.split_off(..len)?);
+            }
+        }
         let mut sets = ParameterSets::default();
-        sets.update(&units.map(Vec::as_slice).collect::<Vec<_>>());
-        Some(Self { length_bytes: avcc.length_size.into(), sets })
+        sets.update(&units);
+        Some(Self { length_bytes: usize::from(length & 3) + 1, sets })
     }
 
     /// Returns a length-prefixed key frame with its parameter sets, or `None` if the picture is malformed.

@@ -1,7 +1,11 @@
-//! Recognizes a stream's format from its magic bytes.
+//! Decides from a stream's magic number whether it is parsed, passed through or refused.
 
 use super::UnplayableError;
-use crate::{Container, flac, ts};
+use crate::{
+    Container, flac,
+    sniff::{Magic, magic, ts_packets},
+    ts,
+};
 
 /// Bytes needed to match the longest magic number.
 const MAGIC_BYTES: usize = 8;
@@ -21,19 +25,18 @@ pub(super) enum Signature {
 /// Returns the stream's signature, or `None` if more bytes are needed.
 pub(super) fn signature(start: &[u8]) -> Option<Signature> {
     let file = |name: &str| Signature::Refused(UnplayableError::FileFormat(name.into()));
-    Some(match start.get(..MAGIC_BYTES)? {
-        [b'O', b'g', b'g', b'S', ..] => Signature::Known(Container::Ogg),
-        [0x1a, 0x45, 0xdf, 0xa3, ..] => Signature::Known(Container::WebM),
-        mark if mark.starts_with(flac::MAGIC) => Signature::Known(Container::Flac),
-        [b'R', b'I', b'F', b'F', ..] | [b'R', b'F', b'6', b'4', ..] => file("WAV"),
-        [b'F', b'O', b'R', b'M', ..] => file("AIFF"),
-        [b'F', b'L', b'V', 1, ..] => file("FLV"),
-        [0x30, 0x26, 0xb2, 0x75, ..] => file("Windows Media"),
-        [.., b'f', b't', b'y', b'p'] => file("MP4"),
-        [b'N', b'S', b'V', ..] => Signature::Passthrough("video/nsv"),
-        // The AC-3 sync word, followed by a valid bitstream version.
-        [0x0b, 0x77, _, _, _, version, ..] if matches!(version >> 3, 6 | 8 | 16) => Signature::Passthrough("audio/ac3"),
-        [ts::SYNC, ..] if [*start.get(ts::PACKET_BYTES)?, *start.get(2 * ts::PACKET_BYTES)?] == [ts::SYNC; 2] => {
+    Some(match magic(start.get(..MAGIC_BYTES)?) {
+        Some(Magic::Ogg) => Signature::Known(Container::Ogg),
+        Some(Magic::Matroska) => Signature::Known(Container::WebM),
+        Some(Magic::Flac) => Signature::Known(Container::Flac),
+        Some(Magic::Wav) => file("WAV"),
+        Some(Magic::Aiff) => file("AIFF"),
+        Some(Magic::Flv) => file("FLV"),
+        Some(Magic::WindowsMedia) => file("Windows Media"),
+        Some(Magic::Mp4) => file("MP4"),
+        Some(Magic::Nsv) => Signature::Passthrough("video/nsv"),
+        Some(Magic::Ac3) => Signature::Passthrough("audio/ac3"),
+        _ if start.starts_with(&[ts::SYNC]) && ts_packets(start.get(..=2 * ts::PACKET_BYTES)?, 3) > 0 => {
             Signature::Known(Container::Ts)
         }
         _ => Signature::None,

@@ -6,7 +6,7 @@ use mpeg2ts_reader::packet::Packet;
 use serde::{Deserialize, Serialize};
 
 /// Size of a transport stream packet. Each packet starts with `SYNC`.
-pub(crate) const PACKET_BYTES: usize = Packet::SIZE;
+pub const PACKET_BYTES: usize = Packet::SIZE;
 pub(crate) const SYNC: u8 = Packet::SYNC_BYTE;
 pub(crate) const TICKS_PER_S: i64 = 90_000;
 pub(super) const HEAD_BYTES: usize = 4;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::{
     packet::{PACKET_BYTES, SYNC, packets},
     passthrough::{Passthrough, PcrClock},
-    programme::{Programme, TableReader},
+    programme::{Checksums, Programme, TableReader},
     remux::Remuxer,
 };
 use crate::Cut;
@@ -92,7 +92,8 @@ impl TsParser {
 
     fn read(&mut self, packet: &Packet<'_>, cuts: &mut Vec<Cut>) {
         let count = cuts.len();
-        if let Some(programme) = self.tables.push(packet).filter(|new| Some(new) != self.programme.as_ref()) {
+        let programme = self.tables.push(packet, Checksums::Verify).map(Programme::with_main_streams_first);
+        if let Some(programme) = programme.filter(|new| Some(new) != self.programme.as_ref()) {
             self.programme = Some(programme);
             self.choose_mode(cuts);
         } else if self.undecided.len() >= UNDECIDED_BYTES_MAX {

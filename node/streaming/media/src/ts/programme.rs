@@ -1,7 +1,7 @@
 //! Reads and writes the tables that list a programme's streams: the PAT and the PMT.
 
 use mpeg2ts_reader::{
-    descriptor::{Descriptor, DescriptorError},
+    descriptor::{Descriptor, DescriptorError, DescriptorIter},
     mpegts_crc::sum32,
     packet::Packet,
     psi::{
@@ -66,17 +66,26 @@ pub(super) fn type_name(kind: u8) -> Option<&'static str> {
 
 /// One entry of a PMT.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Stream {
-    pub(super) kind: u8,
+pub struct Stream {
+    /// The stream type.
+    pub kind: u8,
     /// The PID that the source uses.
-    pub(super) pid: u16,
+    pub pid: u16,
     pub(super) descriptors: Vec<u8>,
+}
+
+impl Stream {
+    /// The body of the first descriptor with this tag.
+    #[must_use]
+    pub fn descriptor(&self, tag: u8) -> Option<&[u8]> {
+        let mut all = DescriptorIter::<RawDescriptor<'_>>::new(&self.descriptors).flatten();
+        all.find(|it| it.0.first() == Some(&tag))?.0.get(2..)
+    }
 }
 
 /// The streams of a source's first programme.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Programme {
-    /// Starts with the main video stream and the main audio stream, as far as they exist.
     pub(super) streams: Vec<Stream>,
     pub(super) has_siblings: bool,
 }
@@ -97,14 +106,18 @@ impl Programme {
             pid: stream.elementary_pid().into(),
             descriptors: stream.descriptors::<RawDescriptor<'_>>().flatten().flat_map(|it| it.0).copied().collect(),
         });
-        let mut streams: Vec<_> = streams.collect();
+        Some(Self { streams: streams.collect(), has_siblings })
+    }
+
+    /// Puts the main video stream and the main audio stream first, as far as they exist. The other methods rely on that.
+    pub(super) fn with_main_streams_first(mut self) -> Self {
         // Each is moved to the front in turn, so AAC ends up before MPEG audio, and video before both.
         for kinds in [&[MPEG_AUDIO, MPEG2_AUDIO][..], &[AAC], &VIDEO_NAMES.map(|(kind, _)| kind)] {
-            if let Some(at) = streams.iter().position(|stream| kinds.contains(&stream.kind)) {
-                streams[..=at].rotate_right(1);
+            if let Some(at) = self.streams.iter().position(|stream| kinds.contains(&stream.kind)) {
+                self.streams[..=at].rotate_right(1);
             }
         }
-        Some(Self { streams, has_siblings })
+        self
     }
 
     pub(super) fn can_be_remuxed(&self) -> bool {
@@ -155,6 +168,13 @@ fn put_section(out: &mut Vec<u8>, pid: u16, table_id: u8, body: &[u8]) {
     packet::put(out, pid, &[], &payload);
 }
 
+/// Whether a table with a wrong checksum is rejected.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Checksums {
+    Verify,
+    Ignore,
+}
+
 /// Finds the first programme in a source's packets.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct TableReader {
@@ -166,7 +186,7 @@ pub(super) struct TableReader {
 
 impl TableReader {
     /// Returns the programme if this packet completes its table.
-    pub(super) fn push(&mut self, packet: &Packet<'_>) -> Option<Programme> {
+    pub(super) fn push(&mut self, packet: &Packet<'_>, checksums: Checksums) -> Option<Programme> {
         let table = [Some(PAT_PID), self.pmt_pid].iter().position(|pid| *pid == Some(packet.pid().into()))?;
         let (section, payload) = (&mut self.sections[table], packet.payload()?);
         if packet.payload_unit_start_indicator() {
@@ -176,7 +196,7 @@ impl TableReader {
         }
         let &[table_id, high, low, _, _, version, ..] = &section[..] else { return None };
         let len = 3 + usize::from(u16::from_be_bytes([high & 15, low]));
-        let is_current = sum32(section.get(..len)?) == 0 && version & 1 == 1;
+        let is_current = (sum32(section.get(..len)?) == 0 || checksums == Checksums::Ignore) && version & 1 == 1;
         let section = std::mem::take(section);
         let body = section.get(SECTION_HEAD_BYTES..len.checked_sub(CRC_BYTES)?).filter(|_| is_current)?;
         if table_id == PAT_ID {

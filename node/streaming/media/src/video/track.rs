@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use mp4_atom::{Atom, Av01, Av1c, Avc1, Codec, Visual, Vp09, VpcC};
 
 use crate::{
     AudioCodec, Track,
     bits::BitReader,
     h264::{self, ParameterSets},
+    mp4::boxes::boxed,
 };
 
 /// The size of the length before each NAL unit of an H.264 [`Sample`].
@@ -55,49 +55,57 @@ pub struct VideoTrack {
     pub width: u16,
     /// Height in pixels.
     pub height: u16,
-    /// The MP4 sample entry. `None` for VP8, which players do not accept in MP4.
-    pub(super) entry: Option<Codec>,
+    /// The body of MP4's configuration box: `avcC`, `vpcC` or `av1C`. Empty for VP8.
+    config: Vec<u8>,
 }
 
 impl VideoTrack {
     /// Reads the parameters from a key frame. `size` and `private` come from the container's header.
     pub(super) fn of_key_frame(codec: VideoCodec, mut size: (u16, u16), private: &[u8], key: &[u8]) -> Option<Self> {
-        let visual = |(width, height)| Visual { data_reference_index: 1, width, height, ..Visual::default() };
-        let entry = match codec {
-            VideoCodec::H264 => {
+        let config = match (codec, private) {
+            (VideoCodec::H264, _) => {
                 let mut sets = ParameterSets::default();
                 sets.update(&h264::split_length_prefixed(key, NAL_LENGTH_BYTES)?);
                 size = sets.size().unwrap_or(size);
-                Some(Avc1 { visual: visual(size), avcc: sets.avcc()?, ..Avc1::default() }.into())
+                sets.avcc()?
             }
-            VideoCodec::Vp8 => None,
-            VideoCodec::Vp9 => {
-                Some(Vp09 { visual: visual(size), vpcc: vp9_config(key, size)?, ..Vp09::default() }.into())
-            }
-            VideoCodec::Av1 => {
-                let av1c =
-                    [private, DEFAULT_AV1_CONFIG].into_iter().find_map(|mut it| Av1c::decode_body(&mut it).ok())?;
-                Some(Av01 { visual: visual(size), av1c, ..Av01::default() }.into())
-            }
+            (VideoCodec::Vp8, _) => Vec::new(),
+            (VideoCodec::Vp9, _) => vp9_config(key, size)?,
+            // The first byte is the version, and the fourth is an optional presentation delay.
+            (VideoCodec::Av1, [0x81, _, _, 0 | 0x10..=0x1f, ..]) => private.to_vec(),
+            (VideoCodec::Av1, _) => DEFAULT_AV1_CONFIG.to_vec(),
         };
-        Some(Self { codec, width: size.0, height: size.1, entry })
+        Some(Self { codec, width: size.0, height: size.1, config })
+    }
+
+    /// The MP4 sample entry. `None` for VP8, which players do not accept in MP4.
+    pub(super) fn sample_entry(&self) -> Option<Vec<u8>> {
+        let (name, config_name) = match self.codec {
+            VideoCodec::H264 => (b"avc1", b"avcC"),
+            VideoCodec::Vp8 => return None,
+            VideoCodec::Vp9 => (b"vp09", b"vpcC"),
+            VideoCodec::Av1 => (b"av01", b"av1C"),
+        };
+        // The size, 72 dpi in both directions, and one picture per sample.
+        let picture = [self.width, self.height, 72, 0, 72, 0, 0, 0, 1].map(u16::to_be_bytes).concat();
+        let (data_reference, depth, config) = ([0, 0, 0, 0, 0, 0, 0, 1], [0, 24, 0xff, 0xff], &self.config[..]);
+        Some(boxed(name, &[&data_reference, &[0; 16], &picture, &[0; 32], &depth, &boxed(config_name, &[config])]))
     }
 
     /// The codec's name as defined by RFC 6381.
     #[must_use]
     pub fn codec_name(&self) -> String {
-        match &self.entry {
-            Some(Codec::Avc1(Avc1 { avcc, .. })) => {
-                let (profile, level) = (avcc.avc_profile_indication, avcc.avc_level_indication);
-                format!("avc1.{profile:02x}{:02x}{level:02x}", avcc.profile_compatibility)
+        match (self.codec, &self.config[..]) {
+            (VideoCodec::H264, [_, profile, compatibility, level, ..]) => {
+                format!("avc1.{profile:02x}{compatibility:02x}{level:02x}")
             }
-            Some(Codec::Vp09(Vp09 { vpcc, .. })) => {
-                format!("vp09.{:02}.{:02}.{:02}", vpcc.profile, vpcc.level, vpcc.bit_depth)
+            (VideoCodec::Vp9, [_, _, _, _, profile, level, format, ..]) => {
+                format!("vp09.{profile:02}.{level:02}.{:02}", format >> 4)
             }
-            Some(Codec::Av01(Av01 { av1c, .. })) => {
-                let tier = if av1c.seq_tier_0 { 'H' } else { 'M' };
-                let bits = 8 + 2 * u8::from(av1c.high_bitdepth) + 2 * u8::from(av1c.twelve_bit);
-                format!("av01.{}.{:02}{tier}.{bits:02}", av1c.seq_profile, av1c.seq_level_idx_0)
+            (VideoCodec::Av1, [_, profile_and_level, format, ..]) => {
+                let tier = if format & 0x80 == 0 { 'M' } else { 'H' };
+                let bits = 8 + 2 * (format & 0x60).count_ones();
+                format!("av01.{}.{:02}{tier}.{bits:02}", profile_and_level >> 5, profile_and_level & 0x1f)
             }
             _ => "vp8".into(),
         }
@@ -105,7 +113,7 @@ impl VideoTrack {
 }
 
 /// Reads the uncompressed header of a VP9 key frame (VP9 bitstream specification §6.2).
-fn vp9_config(key: &[u8], (width, height): (u16, u16)) -> Option<VpcC> {
+fn vp9_config(key: &[u8], (width, height): (u16, u16)) -> Option<Vec<u8>> {
     const SYNC_CODE: u32 = 0x49_8342;
     const RGB: u32 = 7;
     const UNSPECIFIED: u8 = 2;
@@ -116,7 +124,7 @@ fn vp9_config(key: &[u8], (width, height): (u16, u16)) -> Option<VpcC> {
     bits.take(24).filter(|code| *code == SYNC_CODE)?;
     let bit_depth = if profile >= 2 { 10 + 2 * bits.take(1)? } else { 8 };
     let is_rgb = bits.take(3)? == RGB;
-    let video_full_range_flag = is_rgb || bits.take(1)? == 1;
+    let is_full_range = is_rgb || bits.take(1)? == 1;
     // The values stand for 4:2:0, 4:2:2 and 4:4:4.
     let chroma_subsampling = match profile {
         0 | 2 => 1,
@@ -124,17 +132,10 @@ fn vp9_config(key: &[u8], (width, height): (u16, u16)) -> Option<VpcC> {
         _ => 3,
     };
     let pixels = u32::from(width) * u32::from(height);
-    Some(VpcC {
-        profile: profile as u8,
-        level: VP9_LEVELS.iter().find(|(_, max)| pixels <= *max).map_or(61, |(level, _)| *level),
-        bit_depth: bit_depth as u8,
-        chroma_subsampling,
-        video_full_range_flag,
-        color_primaries: UNSPECIFIED,
-        transfer_characteristics: UNSPECIFIED,
-        matrix_coefficients: UNSPECIFIED,
-        codec_initialization_data: Vec::new(),
-    })
+    let level = VP9_LEVELS.iter().find(|(_, max)| pixels <= *max).map_or(61, |(level, _)| *level);
+    let format = (bit_depth as u8) << 4 | chroma_subsampling << 1 | u8::from(is_full_range);
+    // Version 1 without flags. The colour description is unspecified, and there is no initialization data.
+    Some(vec![1, 0, 0, 0, profile as u8, level, format, UNSPECIFIED, UNSPECIFIED, UNSPECIFIED, 0, 0])
 }
 
 /// The decoder parameters of a video stream. Decoders can continue across streams whose tracks are equal.
@@ -151,6 +152,6 @@ impl Tracks {
     #[must_use]
     pub fn fit_mp4(&self) -> bool {
         let fits = |audio: &Arc<Track>| matches!(audio.codec, AudioCodec::Aac | AudioCodec::Opus);
-        self.video.entry.is_some() && self.audio.as_ref().is_none_or(fits)
+        self.video.codec != VideoCodec::Vp8 && self.audio.as_ref().is_none_or(fits)
     }
 }

@@ -1,11 +1,11 @@
 //! The pure rules of relays: which node fetches a mount, which addresses are allowed, and how playlists are parsed.
 
 mod address;
+mod body;
 mod head;
 pub mod hls;
 mod playlist;
 mod probe;
-mod sniff;
 mod xml_playlist;
 
 use std::{cmp::Reverse, time::Duration};
@@ -19,11 +19,11 @@ use autoradio_placement::{
 };
 
 pub use address::{AddressError, check_destination, check_relay};
+pub use body::{BodyKind, Coding, MAGIC_BYTES, classify, coding, decode_text, describe_text};
 pub use head::repair_head;
 pub use hls::{MediaPlaylist, Segment};
 pub use playlist::{ENTRIES_MAX, PlaylistContents, PlaylistError, is_playlist, read_playlist};
 pub use probe::Probe;
-pub use sniff::{BodyKind, Coding, MAGIC_BYTES, classify, coding, decode_text, describe_text};
 
 /// How much longer each node waits than the node ranked before it, before it starts to relay a mount. The delay gives
 /// the upstream server time to respond to the earlier node.

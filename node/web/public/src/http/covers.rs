@@ -2,7 +2,8 @@
 
 use std::{io, sync::Arc};
 
-use autoradio_machine::{COVER_BYTES_MAX, StoredFile, image_type};
+use autoradio_machine::{COVER_BYTES_MAX, StoredFile};
+use autoradio_media::sniff::image_type;
 use axum::{
     extract::{Path, State},
     http::{HeaderMap, StatusCode, header},

@@ -1,12 +1,14 @@
 //! Turns the samples of a container into a stream that a mount can carry: ADTS, MPEG audio, Ogg Opus or native FLAC.
 
-use autoradio_media::{Parser, hls::OpusWriter};
+use autoradio_media::{
+    Parser,
+    hls::OpusWriter,
+    sniff::{Magic, magic},
+    video::AacConfig,
+};
 
 use super::SegmentError;
 
-const ADTS_HEADER_BYTES: usize = 7;
-/// The length field of an ADTS header has 13 bits.
-const ADTS_FRAME_BYTES_MAX: usize = (1 << 13) - 1;
 /// How much of a segment is parsed to recognize its frames.
 const PROBE_BYTES: usize = 16 * 1024;
 
@@ -34,8 +36,8 @@ impl Format {
         };
         match audio {
             [] => Err(SegmentError::NotAudio("empty")),
-            [b'O', b'g', b'g', b'S', ..] => Ok(Self::Ogg),
-            [b'f', b'L', b'a', b'C', ..] => Ok(Self::Flac),
+            _ if magic(audio) == Some(Magic::Ogg) => Ok(Self::Ogg),
+            _ if magic(audio) == Some(Magic::Flac) => Ok(Self::Flac),
             _ if is_mostly("audio/aac") => Ok(Self::Adts),
             _ if is_mostly("audio/mpeg") => Ok(Self::Mpeg),
             [0x0b, 0x77, ..] => Err(SegmentError::Codec("AC-3 or E-AC-3".into())),
@@ -49,12 +51,7 @@ impl Format {
 /// A codec, with the parameters that its stream format needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Codec {
-    /// The fields of the `AudioSpecificConfig`.
-    Aac {
-        object_type: u8,
-        rate_index: u8,
-        channels: u8,
-    },
+    Aac(AacConfig),
     Mpeg,
     /// The `OpusHead` packet.
     Opus(Vec<u8>),
@@ -63,19 +60,23 @@ pub(super) enum Codec {
 }
 
 impl Codec {
-    /// Checks that ADTS can describe the configuration (ISO 14496-3 §1.A.2).
-    pub(super) fn aac(object_type: u8, rate_index: u8, channels: u8) -> Result<Self, SegmentError> {
-        let object_type = match object_type {
-            1..=4 => object_type,
-            // ADTS signals HE-AAC implicitly, as AAC-LC at the core's sample rate.
-            5 | 29 => 2,
-            42 => return Err(SegmentError::Codec("xHE-AAC".into())),
-            other => return Err(SegmentError::Codec(format!("MPEG-4 audio object type {other}"))),
+    /// Reads an `AudioSpecificConfig`, and checks that it is MPEG audio or that ADTS can describe it.
+    pub(super) fn mpeg_4(config: &[u8]) -> Result<Self, SegmentError> {
+        let object_type = match *config {
+            // Five set bits announce six more (ISO 14496-3 §1.6.2.1).
+            [first @ 0xf8..=0xff, second, ..] => 32 + ((first & 7) << 3 | second >> 5),
+            [first, _, ..] => first >> 3,
+            _ => 0,
         };
-        if rate_index > 12 || !(1..=7).contains(&channels) {
-            return Err(SegmentError::Codec("AAC with a custom sample rate or channel layout".into()));
+        let unsupported = |name: &str| SegmentError::Codec(name.into());
+        match object_type {
+            1..=5 | 29 => AacConfig::parse(config)
+                .map(Self::Aac)
+                .ok_or_else(|| unsupported("AAC with a custom sample rate or channel layout")),
+            32..=34 => Ok(Self::Mpeg),
+            42 => Err(unsupported("xHE-AAC")),
+            other => Err(unsupported(&format!("MPEG-4 audio object type {other}"))),
         }
-        Ok(Self::Aac { object_type, rate_index, channels })
     }
 
     /// Builds `OpusHead` (RFC 7845 §5.1). `mapping` is the channel mapping family and its table.
@@ -98,14 +99,8 @@ impl StreamWriter {
     pub(super) fn write(&mut self, codec: &Codec, samples: &[&[u8]], out: &mut Vec<u8>) -> Format {
         let is_new = self.codec.replace(codec.clone()).as_ref() != Some(codec);
         match *codec {
-            Codec::Aac { object_type, rate_index, channels } => {
-                for sample in samples.iter().filter(|it| it.len() + ADTS_HEADER_BYTES <= ADTS_FRAME_BYTES_MAX) {
-                    let length = (sample.len() + ADTS_HEADER_BYTES) as u64;
-                    let [profile, rate, channels] = [object_type - 1, rate_index, channels].map(u64::from);
-                    // Sync word, MPEG-4, no checksum; then the variable fields; then "variable bit rate", one block.
-                    let header = 0xfff1 << 40 | profile << 38 | rate << 34 | channels << 30 | length << 13 | 0x1ffc;
-                    out.extend(header.to_be_bytes().iter().skip(1).chain(*sample));
-                }
+            Codec::Aac(config) => {
+                samples.iter().filter_map(|sample| config.adts(sample)).for_each(|frame| out.extend(frame));
                 Format::Adts
             }
             Codec::Mpeg => {

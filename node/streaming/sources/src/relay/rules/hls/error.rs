@@ -41,8 +41,8 @@ impl SegmentError {
     }
 }
 
-impl From<mp4_atom::Error> for SegmentError {
-    fn from(error: mp4_atom::Error) -> Self {
-        Self::InvalidMp4(error.to_string().escape_debug().collect())
+impl From<bytes::TryGetError> for SegmentError {
+    fn from(_: bytes::TryGetError) -> Self {
+        Self::InvalidMp4("a box is too short".into())
     }
 }

@@ -4,7 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use mp4_atom::{Atom, Decode, Dops, Emsg, Esds, Header, Tfhd, Tkhd, Trex, Trun};
+use autoradio_media::sniff::{Magic, magic};
+use bytes::Buf;
 
 use super::{SegmentError, elementary::Codec};
 
@@ -32,7 +33,7 @@ struct Movie {
     audio_track: u32,
     codec: Codec,
     /// The default sample size of each track.
-    sample_bytes: BTreeMap<u32, u32>,
+    sample_bytes: BTreeMap<u32, u64>,
 }
 
 /// A box, and its offset among its siblings.
@@ -44,8 +45,7 @@ struct Mp4Box<'a> {
 
 /// Whether `data` starts with a box that can begin a segment or an initialization section.
 pub(super) fn is_mp4(data: &[u8]) -> bool {
-    const FIRST_BOXES: [&[u8]; 9] = [b"ftyp", b"styp", b"moov", b"moof", b"sidx", b"emsg", b"prft", b"free", b"skip"];
-    data.get(4..8).is_some_and(|kind| FIRST_BOXES.contains(&kind))
+    matches!(magic(data), Some(Magic::Mp4 | Magic::Mp4Segment | Magic::Mp4Padding))
 }
 
 /// Iterates over sibling boxes. The last one may be truncated.
@@ -53,10 +53,14 @@ fn boxes(data: &[u8]) -> impl Iterator<Item = Mp4Box<'_>> {
     let mut rest = data;
     std::iter::from_fn(move || {
         let offset = data.len() - rest.len();
-        let header = Header::decode(&mut rest).ok()?;
-        let (body, after) = rest.split_at(header.size.unwrap_or(usize::MAX).min(rest.len()));
-        rest = after;
-        Some(Mp4Box { kind: header.kind.into(), offset, body })
+        let (size, kind) = (rest.try_get_u32().ok()?, rest.try_get_u32().ok()?.to_be_bytes());
+        let body_bytes = match size {
+            0 => u64::MAX,
+            1 => rest.try_get_u64().ok()?.checked_sub(16)?,
+            _ => size.checked_sub(8)?.into(),
+        };
+        let body = rest.split_off(..usize::try_from(body_bytes).unwrap_or(usize::MAX).min(rest.len()))?;
+        Some(Mp4Box { kind, offset, body })
     })
 }
 
@@ -68,9 +72,19 @@ fn descendant<'a>(data: &'a [u8], path: &[&[u8; 4]]) -> Option<&'a [u8]> {
     path.iter().try_fold(data, |parent, kind| children(parent, **kind).next())
 }
 
-/// Decodes the first child of type `A`.
-fn child<A: Atom>(data: &[u8]) -> Result<A, mp4_atom::Error> {
-    A::decode_body(&mut children(data, A::KIND.into()).next().ok_or(mp4_atom::Error::MissingBox(A::KIND))?)
+fn child<'a>(data: &'a [u8], kind: &[u8; 4]) -> Result<&'a [u8], SegmentError> {
+    descendant(data, &[kind]).ok_or_else(|| SegmentError::InvalidMp4(format!("it has no {} box", kind.escape_ascii())))
+}
+
+/// Takes a field of `bytes` from a box if `flags` contain `flag`.
+fn optional(body: &mut &[u8], flags: u32, flag: u32, bytes: usize) -> Result<Option<u64>, SegmentError> {
+    Ok((flags & flag != 0).then(|| body.try_get_uint(bytes)).transpose()?)
+}
+
+/// The payload of an `emsg` box. Its two strings precede the numbers in version 0, and follow them in version 1.
+fn event_payload(body: &[u8]) -> Option<&[u8]> {
+    let (before, after) = [(4, 16), (24, 0)].get(usize::from(*body.first()?)).copied()?;
+    body.get(before..)?.splitn(3, |byte| *byte == 0).nth(2)?.get(after..)
 }
 
 impl Mp4Reader {
@@ -82,13 +96,13 @@ impl Mp4Reader {
         let movie = self.movie.as_ref().ok_or(SegmentError::NoInit)?;
         let mut reader = SampleReader { movie, data, file_offset, samples: Vec::new(), count: 0, bytes: 0 };
         let mut tags = Vec::new();
-        for Mp4Box { kind, offset, mut body } in boxes(data) {
+        for Mp4Box { kind, offset, body } in boxes(data) {
             match &kind {
                 b"moof" => reader.read_fragment(body, offset as u64)?,
                 // Events of other schemes, and invalid ones, do not affect the audio.
                 b"emsg" => {
-                    let payload = Emsg::decode_body(&mut body).ok().map(|event| event.message_data);
-                    tags.extend(payload.filter(|it| it.starts_with(b"ID3")).map(|it| (reader.samples.len(), it)));
+                    let payload = event_payload(body).filter(|it| it.starts_with(b"ID3"));
+                    tags.extend(payload.map(|it| (reader.samples.len(), it.to_vec())));
                 }
                 _ => {}
             }
@@ -100,17 +114,23 @@ impl Mp4Reader {
 impl Movie {
     /// Finds the first audio track that a mount can carry.
     fn parse(moov: &[u8]) -> Result<Self, SegmentError> {
-        let defaults = children(moov, *b"mvex").flat_map(|mvex| children(mvex, *b"trex"));
-        let defaults =
-            defaults.map(|mut body| Trex::decode_body(&mut body).map(|it| (it.track_id, it.default_sample_size)));
-        let sample_bytes: BTreeMap<_, _> = defaults.collect::<Result<_, _>>()?;
+        let field = |body: &[u8], at: usize| body.get(at..).unwrap_or_default().try_get_u32();
+        let mut sample_bytes = BTreeMap::new();
+        for defaults in children(moov, *b"mvex").flat_map(|mvex| children(mvex, *b"trex")) {
+            sample_bytes.insert(field(defaults, 4)?, field(defaults, 16)?.into());
+        }
         let is_audio = |trak: &&[u8]| {
             descendant(trak, &[b"mdia", b"hdlr"]).and_then(|handler| handler.get(8..12)) == Some(b"soun".as_slice())
         };
         let mut error = SegmentError::NoAudioTrack;
         for trak in children(moov, *b"trak").filter(is_audio) {
             match codec_of(trak) {
-                Ok(codec) => return Ok(Self { audio_track: child::<Tkhd>(trak)?.track_id, codec, sample_bytes }),
+                Ok(codec) => {
+                    // The track's id follows two times, which have 64 bits in version 1.
+                    let head = child(trak, b"tkhd")?;
+                    let audio_track = field(head, if head.starts_with(&[1]) { 20 } else { 12 })?;
+                    return Ok(Self { audio_track, codec, sample_bytes });
+                }
                 Err(unsupported) => error = unsupported,
             }
         }
@@ -124,23 +144,23 @@ fn codec_of(trak: &[u8]) -> Result<Codec, SegmentError> {
     let entry = descriptions.and_then(|body| boxes(body.get(8..)?).next()).ok_or_else(invalid)?;
     let inner = entry.body.get(AUDIO_ENTRY_BYTES..).unwrap_or_default();
     match &entry.kind {
-        b"mp4a" => {
-            let config = child::<Esds>(inner)?.es_desc.dec_config;
-            match (config.object_type_indication, config.dec_specific) {
-                (0x69 | 0x6b, _) => Ok(Codec::Mpeg),
-                (0x40, Some(it)) if (32..=34).contains(&it.profile) => Ok(Codec::Mpeg),
-                (0x40 | 0x66..=0x68, Some(it)) => Codec::aac(it.profile, it.freq_index, it.chan_conf),
-                (other, _) => Err(SegmentError::Codec(format!("MP4 object type {other:#04x}"))),
-            }
-        }
+        b"mp4a" => match decoder_config(child(inner, b"esds")?).ok_or_else(invalid)? {
+            (0x69 | 0x6b, _) => Ok(Codec::Mpeg),
+            (0x40 | 0x66..=0x68, Some(config)) => Codec::mpeg_4(config),
+            (other, _) => Err(SegmentError::Codec(format!("MP4 object type {other:#04x}"))),
+        },
         b".mp3" => Ok(Codec::Mpeg),
         b"Opus" => {
-            let Dops { output_channel_count, pre_skip, output_gain, channel_mapping, .. } = child(inner)?;
-            let mapping = channel_mapping.map_or_else(
-                || vec![0],
-                |it| [vec![it.family, it.stream_count, it.coupled_count], it.channel_mapping].concat(),
-            );
-            Ok(Codec::opus(output_channel_count, pre_skip, output_gain, &mapping))
+            let &[0, channels, skip_high, skip_low, _, _, _, _, gain_high, gain_low, ref mapping @ ..] =
+                child(inner, b"dOps")?
+            else {
+                return Err(invalid());
+            };
+            // Every mapping family but 0 has a table: two counts, and a byte per channel.
+            let mapping = mapping.get(..if mapping.starts_with(&[0]) { 1 } else { 3 + usize::from(channels) });
+            let (pre_skip, gain) =
+                (u16::from_be_bytes([skip_high, skip_low]), i16::from_be_bytes([gain_high, gain_low]));
+            Ok(Codec::opus(channels, pre_skip, gain, mapping.ok_or_else(invalid)?))
         }
         b"fLaC" => {
             // STREAMINFO follows the version and flags of the box, and the header of the metadata block.
@@ -150,6 +170,30 @@ fn codec_of(trak: &[u8]) -> Result<Codec, SegmentError> {
         b"enca" => Err(SegmentError::Protected("Common Encryption (DRM)")),
         b"ac-3" | b"ec-3" => Err(SegmentError::Codec("AC-3 or E-AC-3".into())),
         other => Err(SegmentError::Codec(format!("of the type \"{}\"", other.escape_ascii()))),
+    }
+}
+
+/// Reads the object type and the codec's own configuration from an `esds` box (ISO 14496-1 §7.2.6).
+fn decoder_config(esds: &[u8]) -> Option<(u8, Option<&[u8]>)> {
+    let (&[_, _, flags], rest) = descriptor(esds.get(4..)?, 3)?.split_first_chunk()?;
+    // The flags announce three optional fields: another stream's id, a URL, and a clock's id.
+    let mut rest = rest.get(2 * usize::from(flags >> 7)..)?;
+    if flags & 0x40 != 0 {
+        rest = rest.get(1 + usize::from(*rest.first()?)..)?;
+    }
+    let decoder = descriptor(rest.get(2 * usize::from(flags >> 5 & 1)..)?, 4)?;
+    Some((*decoder.first()?, descriptor(decoder.get(13..)?, 5)))
+}
+
+/// The body of the first descriptor with this tag. A length has up to four bytes of seven bits each.
+fn descriptor(mut data: &[u8], wanted: u8) -> Option<&[u8]> {
+    loop {
+        let tag = data.try_get_u8().ok()?;
+        let length = data.split_off(..data.iter().take(4).position(|byte| *byte < 0x80)? + 1)?;
+        let body = data.split_off(..length.iter().fold(0, |sum, byte| sum << 7 | usize::from(byte & 0x7f)))?;
+        if tag == wanted {
+            return Some(body);
+        }
     }
 }
 
@@ -170,24 +214,32 @@ impl SampleReader<'_> {
     fn read_fragment(&mut self, moof: &[u8], start: u64) -> Result<(), SegmentError> {
         let mut at = start;
         for traf in children(moof, *b"traf") {
-            let header = child::<Tfhd>(traf)?;
-            let base = match header.base_data_offset {
+            // The flags of `tfhd` and `trun` select their optional fields (ISO 14496-12 §8.8.7 and §8.8.8).
+            let mut header = child(traf, b"tfhd")?;
+            let (flags, track) = (header.try_get_u32()?, header.try_get_u32()?);
+            let base = match optional(&mut header, flags, 0x1, 8)? {
                 Some(in_file) => in_file.saturating_sub(self.file_offset),
-                None if header.default_base_is_moof => start,
+                None if flags & 0x2_0000 != 0 => start,
                 None => at,
             };
             at = base;
-            let default_bytes = header.default_sample_size.or(self.movie.sample_bytes.get(&header.track_id).copied());
-            for mut trun in children(traf, *b"trun") {
-                let run = Trun::decode_body(&mut trun)?;
-                at = run.data_offset.map_or(at, |offset| base.saturating_add_signed(offset.into()));
-                self.count = self.count.saturating_add(run.samples.len());
+            let _description = optional(&mut header, flags, 0x2, 4)?;
+            let _duration = optional(&mut header, flags, 0x8, 4)?;
+            let default_bytes = optional(&mut header, flags, 0x10, 4)?.or(self.movie.sample_bytes.get(&track).copied());
+            for mut run in children(traf, *b"trun") {
+                let (flags, count) = (run.try_get_u32()?, run.try_get_u32()?);
+                let offset = optional(&mut run, flags, 0x1, 4)?;
+                at = offset.map_or(at, |offset| base.saturating_add_signed((offset as i32).into()));
+                let _first_flags = optional(&mut run, flags, 0x4, 4)?;
+                self.count = self.count.saturating_add(count as usize);
                 if self.count > SAMPLES_MAX {
                     return Err(SegmentError::InvalidMp4(format!("it has more than {SAMPLES_MAX} samples")));
                 }
-                for sample in &run.samples {
-                    let end = at.saturating_add(sample.size.or(default_bytes).unwrap_or(0).into());
-                    if header.track_id == self.movie.audio_track {
+                for _ in 0..count {
+                    let [_duration, size, _flags, _offset] =
+                        [0x100, 0x200, 0x400, 0x800].map(|flag| optional(&mut run, flags, flag, 4));
+                    let end = at.saturating_add(size?.or(default_bytes).unwrap_or(0));
+                    if track == self.movie.audio_track {
                         self.add(at, end)?;
                     }
                     at = end;

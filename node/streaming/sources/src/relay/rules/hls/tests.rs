@@ -1,5 +1,4 @@
 use id3::{Tag, TagLike, Version};
-use mp4_atom::{Emsg, EmsgTimestamp, Encode};
 use proptest::prelude::*;
 use url::Url;
 
@@ -137,20 +136,14 @@ fn titles_are_read_from_a_transport_stream_with_a_prefix() {
 
 #[test]
 fn titles_are_read_from_mp4_events() {
-    let mut segment = Vec::new();
-    let event = Emsg {
-        timescale: 1,
-        presentation_time: EmsgTimestamp::Relative(0),
-        event_duration: 0,
-        id: 0,
-        scheme_id_uri: "https://aomedia.org/emsg/ID3".into(),
-        value: String::new(),
-        message_data: id3_tag(Version::Id3v24, "A", "B"),
-    };
-    event.encode(&mut segment).unwrap();
-    assert_eq!(Demuxer::default().read(&segment, 0).unwrap_err(), SegmentError::NoInit);
-    let audio = Demuxer::default().read(&[&segment[..], MP4].concat(), 0).unwrap();
-    assert_eq!((audio.format, titles(&audio)), (Format::Adts, vec![(0, "A - B")]));
+    let (strings, tag) = (&b"https://aomedia.org/emsg/ID3\0\0"[..], id3_tag(Version::Id3v24, "A", "B"));
+    for fields in [[&[0; 4], strings, &[0; 16]].concat(), [&[1, 0, 0, 0][..], &[0; 20], strings].concat()] {
+        let size = (8 + fields.len() + tag.len()) as u32;
+        let segment = [&size.to_be_bytes()[..], b"emsg", &fields, &tag].concat();
+        assert_eq!(Demuxer::default().read(&segment, 0).unwrap_err(), SegmentError::NoInit);
+        let audio = Demuxer::default().read(&[&segment[..], MP4].concat(), 0).unwrap();
+        assert_eq!((audio.format, titles(&audio)), (Format::Adts, vec![(0, "A - B")]));
+    }
 }
 
 #[test]

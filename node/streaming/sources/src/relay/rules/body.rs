@@ -1,6 +1,10 @@
 //! Classifies a response body by its first bytes. Content types and file extensions are wrong too often to rely on.
 
 use autoradio_icy::charset;
+use autoradio_media::{
+    sniff::{Magic, TS_CONFIRMING_PACKETS, magic, ts_packets, unaligned_ts_packets},
+    ts::PACKET_BYTES as TS_PACKET_BYTES,
+};
 
 /// The number of bytes that [`coding`] needs.
 pub const MAGIC_BYTES: usize = 4;
@@ -13,10 +17,6 @@ const TEXT_WINDOW_BYTES: usize = 4096;
 const TEXT_STARTS: [&str; 9] =
     ["#extm3u", "[playlist]", "[reference]", "<asx", "<?xml", "<!doctype", "<html", "http://", "https://"];
 const UTF_8_BOM: &[u8] = b"\xef\xbb\xbf";
-const TS_PACKET_BYTES: usize = 188;
-const TS_SYNC: u8 = 0x47;
-/// The number of sync bytes that identify a transport stream which starts in the middle of a packet.
-const TS_CONFIRMING_PACKETS: usize = 5;
 
 /// The kind of a response body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +72,7 @@ pub fn classify(start: &[u8], is_complete: bool) -> Option<BodyKind> {
     if has_text_start(start) || utf_16_order(start).is_some() {
         return Some(BodyKind::Text);
     }
-    if matches!(start.get(4..8), Some(b"ftyp" | b"styp" | b"moof" | b"moov" | b"sidx" | b"emsg" | b"prft")) {
+    if matches!(magic(start), Some(Magic::Mp4 | Magic::Mp4Segment)) {
         return Some(BodyKind::Mp4);
     }
     if coding("", start).is_some() {
@@ -82,16 +82,13 @@ pub fn classify(start: &[u8], is_complete: bool) -> Option<BodyKind> {
     if !start.iter().take(TEXT_WINDOW_BYTES).any(is_control) {
         return has(TEXT_WINDOW_BYTES).map(|()| BodyKind::Text);
     }
-    // The number of packets seen so far, if they all start with the sync byte.
-    let packets_from = |offset: usize| {
-        let syncs: Vec<_> = start.iter().skip(offset).step_by(TS_PACKET_BYTES).take(TS_CONFIRMING_PACKETS).collect();
-        if syncs.iter().all(|byte| **byte == TS_SYNC) { syncs.len() } else { 0 }
-    };
-    match (0..TS_PACKET_BYTES).map(packets_from).max().unwrap_or(0) {
+    match unaligned_ts_packets(start) {
         TS_CONFIRMING_PACKETS => Some(BodyKind::TransportStream),
         0 => Some(BodyKind::Binary),
         _ if !is_complete => None,
-        _ if packets_from(0) > 0 && start.len() >= TS_PACKET_BYTES => Some(BodyKind::TransportStream),
+        _ if ts_packets(start, TS_CONFIRMING_PACKETS) > 0 && start.len() >= TS_PACKET_BYTES => {
+            Some(BodyKind::TransportStream)
+        }
         _ => Some(BodyKind::Binary),
     }
 }
@@ -151,7 +148,7 @@ mod tests {
 
     #[test]
     fn bodies_are_classified_by_their_bytes() {
-        let packets = [&[TS_SYNC, 0, 0][..], &[0xff; TS_PACKET_BYTES - 3]].concat().repeat(7);
+        let packets = [&[0x47, 0, 0][..], &[0xff; TS_PACKET_BYTES - 3]].concat().repeat(7);
         let padding_then_frame = [&[b'U'; 1400][..], b"\xff\xfb\x90\x44\0\0"].concat();
         let layer_1_frame = [&b"\xff\xfe\x90\x44"[..], &[0; 400]].concat();
         for (body, expected) in [
