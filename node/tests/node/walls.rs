@@ -326,3 +326,41 @@ fn the_product_reads_arguments_and_variables_as_bytes() {
         assert!(!text.contains("env::args()") && !text.contains("env::vars()"), "{path:?}: use args_os or vars_os");
     }
 }
+
+/// Whether the second argument of a `Result` is text. `arguments` starts after `Result<`.
+fn has_text_error(arguments: &str) -> bool {
+    let mut depth = 0;
+    let end = arguments.find(|letter| {
+        depth += i32::from("<([".contains(letter)) - i32::from(">)]".contains(letter));
+        depth < 0 || (depth == 0 && letter == ',')
+    });
+    end.and_then(|end| arguments[end..].strip_prefix(',')).is_some_and(starts_with_text_type)
+}
+
+fn starts_with_text_type(code: &str) -> bool {
+    matches!(code.split(['>', ',']).next().map(str::trim), Some("String" | "&str" | "&'static str"))
+}
+
+#[test]
+fn public_errors_are_typed() {
+    assert!(has_text_error("Vec<(u8, u8)>, String>") && !has_text_error("BTreeMap<u8, String>>, String"));
+    let mut paths = Vec::new();
+    for (crate_dir, _) in ALLOWED_DEPENDENCIES.iter().filter(|(dir, _)| !matches!(*dir, "node" | "cli")) {
+        files(&root().join(crate_dir).join("src"), &mut paths);
+    }
+    let mut untyped = Vec::new();
+    for path in paths {
+        let text = fs::read_to_string(&path).unwrap();
+        for (at, start) in
+            ["pub fn ", "pub async fn ", "pub type ", "type Err"].iter().flat_map(|it| text.match_indices(it))
+        {
+            let item = text[at..].split('{').next().unwrap().split(";\n").next().unwrap();
+            let is_alias = start == "type Err" && item.split('=').nth(1).is_some_and(starts_with_text_type);
+            let returned = item.split_once("->").map_or(item, |(_, returned)| returned);
+            if is_alias || returned.split("Result<").skip(1).any(has_text_error) {
+                untyped.push(format!("{}: {item}", path.display()));
+            }
+        }
+    }
+    assert!(untyped.is_empty(), "use an error type, such as InvalidValue: {untyped:#?}");
+}
