@@ -6,171 +6,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The workspace crates that each crate may depend on, outside tests. Explain a new entry in `docs/architecture.md`.
-const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
-    ("proto", &[]),
-    ("node/common/text", &[]),
-    ("raft-store/machine", &["text"]),
-    ("raft-store", &["machine", "runtime"]),
-    ("node/common/settings", &["machine", "proto", "text"]),
-    ("node/streaming/media", &["text"]),
-    ("node/streaming/icy", &["text"]),
-    ("node/cluster/placement", &["icy", "machine", "text"]),
-    ("node/common/runtime", &["text"]),
-    ("node/common/http-client", &[]),
-    ("node/common/watchdog", &["runtime", "text"]),
-    ("node/streaming/demo", &["machine", "placement", "proto", "runtime", "text"]),
-    ("node/cluster/core", &["machine", "placement", "proto", "runtime", "store", "text"]),
-    ("node/streaming/directory", &["cluster", "events", "icy", "machine", "placement", "runtime", "stream", "text"]),
-    ("node/cluster/dns", &["machine", "placement", "runtime"]),
-    ("node/cluster/etcd", &["cluster", "machine", "placement", "proto", "runtime", "store"]),
-    ("node/web/https", &["cluster", "http-client", "machine", "placement", "runtime", "text"]),
-    (
-        "node/streaming/stream",
-        &["cluster", "icy", "machine", "media", "placement", "proto", "runtime", "store", "text"],
-    ),
-    (
-        "node/streaming/sources",
-        &["cluster", "http-client", "icy", "machine", "media", "placement", "runtime", "stream", "text"],
-    ),
-    ("node/streaming/icecast", &["cluster", "icy", "machine", "media", "placement", "runtime", "stream", "text"]),
-    ("node/records/events", &["cluster", "http-client", "icy", "machine", "placement", "runtime", "text"]),
-    (
-        "node/streaming/access",
-        &["cluster", "events", "icy", "machine", "placement", "proto", "runtime", "stream", "text"],
-    ),
-    ("node/records/archive", &["http-client", "placement", "skip", "text"]),
-    ("node/records/history-db", &[]),
-    (
-        "node/records/history",
-        &["archive", "cluster", "events", "history-db", "machine", "placement", "proto", "runtime", "stream"],
-    ),
-    (
-        "node/records/recording",
-        &["archive", "cluster", "machine", "media", "placement", "proto", "runtime", "stream", "text"],
-    ),
-    (
-        "node/web/http",
-        &[
-            "rtmp",
-            "recording",
-            "access",
-            "cluster",
-            "events",
-            "icecast",
-            "icy",
-            "machine",
-            "media",
-            "placement",
-            "proto",
-            "runtime",
-            "sources",
-            "stream",
-            "text",
-        ],
-    ),
-    (
-        "node/cluster/admin",
-        &[
-            "rtmp",
-            "history",
-            "recording",
-            "https",
-            "access",
-            "cluster",
-            "dns",
-            "etcd",
-            "http",
-            "icy",
-            "machine",
-            "media",
-            "placement",
-            "proto",
-            "runtime",
-            "settings",
-            "sources",
-            "store",
-            "stream",
-            "text",
-        ],
-    ),
-    ("node/records/recording-file", &["media", "proto"]),
-    (
-        "node/web/api",
-        &[
-            "admin",
-            "cluster",
-            "http",
-            "icy",
-            "machine",
-            "media",
-            "placement",
-            "proto",
-            "recording-file",
-            "runtime",
-            "settings",
-            "stream",
-            "text",
-        ],
-    ),
-    ("node/web/console", &[]),
-    (
-        "node/web/public",
-        &["cluster", "http", "icy", "machine", "media", "placement", "proto", "runtime", "stream", "text"],
-    ),
-    (
-        "node",
-        &[
-            "history",
-            "recording",
-            "access",
-            "admin",
-            "api",
-            "console",
-            "public",
-            "demo",
-            "directory",
-            "watchdog",
-            "cluster",
-            "dns",
-            "etcd",
-            "events",
-            "http",
-            "https",
-            "icecast",
-            "icy",
-            "machine",
-            "placement",
-            "proto",
-            "runtime",
-            "sources",
-            "store",
-            "stream",
-            "text",
-        ],
-    ),
-    ("node/streaming/rtmp", &["media"]),
-    ("node/streaming/send", &["http-client", "icy", "media", "rtmp", "runtime", "text"]),
-    (
-        "cli",
-        &[
-            "http-client",
-            "icy",
-            "machine",
-            "media",
-            "proto",
-            "recording-file",
-            "rtmp",
-            "runtime",
-            "send",
-            "settings",
-            "text",
-        ],
-    ),
-    ("node/testing/check", &[]),
-    ("node/testing/faulty-disk", &[]),
-    ("node/testing/launcher", &[]),
-];
+/// Each crate's folder, and the workspace crates that it may depend on.
+fn allowed_dependencies() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let rows = include_str!("walls.txt").lines().filter(|line| !line.starts_with('#'));
+    rows.map(|row| row.split_once(':').expect("a row is FOLDER: CRATES"))
+}
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the crate is one below the root").to_owned()
@@ -185,10 +25,10 @@ fn dependencies(manifest: &str) -> BTreeSet<&str> {
 
 #[test]
 fn crates_depend_only_on_allowed_crates() {
-    for (crate_dir, may) in ALLOWED_DEPENDENCIES {
+    for (crate_dir, may) in allowed_dependencies() {
         let manifest = fs::read_to_string(root().join(crate_dir).join("Cargo.toml")).expect("the crate is there");
         let known = dependencies(&manifest);
-        let beyond: Vec<&&str> = known.iter().filter(|name| !may.contains(name)).collect();
+        let beyond: Vec<&&str> = known.iter().filter(|name| !may.split(' ').any(|it| it == **name)).collect();
         assert!(beyond.is_empty(), "{crate_dir} must not depend on {beyond:?}: see docs/architecture.md");
     }
 }
@@ -271,7 +111,7 @@ fn is_in_cycle(all: &BTreeMap<String, BTreeSet<String>>, from: &str) -> bool {
 
 #[test]
 fn folders_of_a_crate_import_each_other_in_one_direction() {
-    for (crate_dir, _) in ALLOWED_DEPENDENCIES {
+    for (crate_dir, _) in allowed_dependencies() {
         let all = folders(&root().join(crate_dir).join("src"));
         let cycles: Vec<&String> = all.keys().filter(|folder| is_in_cycle(&all, folder)).collect();
         assert!(cycles.is_empty(), "in {crate_dir}, {cycles:?} import each other: {all:?}");
@@ -291,7 +131,7 @@ fn imports_are_found_in_every_form() {
 #[test]
 fn rules_modules_use_no_clock_files_or_runtime() {
     let mut paths = Vec::new();
-    for (crate_dir, _) in ALLOWED_DEPENDENCIES {
+    for (crate_dir, _) in allowed_dependencies() {
         files(&root().join(crate_dir).join("src"), &mut paths);
     }
     paths.retain(|path| {
@@ -345,7 +185,7 @@ fn starts_with_text_type(code: &str) -> bool {
 fn public_errors_are_typed() {
     assert!(has_text_error("Vec<(u8, u8)>, String>") && !has_text_error("BTreeMap<u8, String>>, String"));
     let mut paths = Vec::new();
-    for (crate_dir, _) in ALLOWED_DEPENDENCIES.iter().filter(|(dir, _)| !matches!(*dir, "node" | "cli")) {
+    for (crate_dir, _) in allowed_dependencies().filter(|(dir, _)| !matches!(*dir, "node" | "cli")) {
         files(&root().join(crate_dir).join("src"), &mut paths);
     }
     let mut untyped = Vec::new();
