@@ -7,23 +7,17 @@ use autoradio_node::{
     config::{ClusterState, Config},
     daemon::{Node, StartError},
 };
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::support::{config, eventually, get, put};
+use crate::{
+    etcd::http,
+    support::{config, eventually, get, put},
+};
 
 /// Sends one request to a node's client port. Returns the status and the body.
 async fn http_request(config: &Config, method: &str, path: &str, body: &str) -> (u16, String) {
-    let mut stream = tokio::net::TcpStream::connect(config.client_listen[0]).await.expect("the node listens");
     let kind = if body.is_empty() { "" } else { "Content-Type: application/json\r\n" };
-    let head = format!("{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{kind}");
-    stream
-        .write_all(format!("{head}Content-Length: {}\r\n\r\n{body}", body.len()).as_bytes())
-        .await
-        .expect("the node reads");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.expect("the node answers in text");
-    let code = answer.split(' ').nth(1).and_then(|code| code.parse().ok()).expect("an answer has a status");
-    (code, answer.split_once("\r\n\r\n").map(|(_, body)| body.to_owned()).unwrap_or_default())
+    let response = http::request(config.client_listen[0], method, path, kind, body).await;
+    (response.code, response.body)
 }
 
 /// Starts the first node, with only itself in the initial cluster.

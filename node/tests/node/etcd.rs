@@ -6,7 +6,7 @@ mod costs;
 mod election;
 mod faults;
 mod gateway;
-mod http;
+pub(crate) mod http;
 mod kv;
 mod lease;
 mod limits;

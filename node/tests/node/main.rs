@@ -5,6 +5,7 @@ mod auth_backend;
 mod bootstrap;
 mod clocks;
 mod cluster;
+mod connection;
 mod dns_records;
 mod etcd;
 mod history_storage;

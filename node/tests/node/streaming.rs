@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use autoradio_icy::head::basic_authorization;
 use autoradio_node::context::Context;
 use autoradio_proto::admin::{
     CreateMountRequest, DeleteMountRequest, EditMountRequest, MountSettings, admin_client::AdminClient,
@@ -13,7 +14,10 @@ use tokio::{
     time::timeout,
 };
 
-use crate::support::{Cluster, TIMEOUT, eventually};
+use crate::{
+    connection::{connect, head_of, open, read_to, until_closed, wait_until_open},
+    support::{Cluster, TIMEOUT, eventually},
+};
 
 mod access;
 mod cache;
@@ -49,6 +53,13 @@ struct MountLogin {
     login: String,
 }
 
+impl MountLogin {
+    fn password(&self) -> String {
+        let login = base64::engine::general_purpose::STANDARD.decode(&self.login["Basic ".len()..]).expect("base64");
+        String::from_utf8_lossy(&login["source:".len()..]).into_owned()
+    }
+}
+
 async fn admin(context: &Context) -> AdminClient<tonic::transport::Channel> {
     AdminClient::connect(context.config.client_urls[0].clone()).await.expect("the client port answers")
 }
@@ -57,8 +68,12 @@ async fn create(context: &Context, mount: &str, settings: MountSettings) -> Moun
     let request = CreateMountRequest { name: mount.into(), settings: Some(settings), ..Default::default() };
     let reply = admin(context).await.create_mount(request).await.expect("the mount is created").into_inner();
     let user = reply.mount.expect("the reply has the mount").username;
-    let both = format!("{user}:{}", reply.password);
-    MountLogin { login: format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(both)) }
+    MountLogin { login: basic_authorization(user, reply.password) }
+}
+
+async fn edit(context: &Context, mount: &str, settings: MountSettings) {
+    let request = EditMountRequest { name: mount.into(), settings: Some(settings), ..Default::default() };
+    admin(context).await.edit_mount(request).await.expect("the mount is edited");
 }
 
 fn http_addr(context: &Context) -> SocketAddr {
@@ -66,44 +81,23 @@ fn http_addr(context: &Context) -> SocketAddr {
 }
 
 async fn send(context: &Context, request: &str) -> TcpStream {
-    let mut stream = TcpStream::connect(http_addr(context)).await.expect("the HTTP port is open");
-    stream.write_all(request.as_bytes()).await.expect("the request is taken");
-    stream
-}
-
-/// Reads until the text ends in `end`.
-async fn read_to(stream: &mut TcpStream, end: &str) -> String {
-    let mut read = Vec::new();
-    let whole = timeout(TIMEOUT, async {
-        while !read.ends_with(end.as_bytes()) {
-            match stream.read_u8().await {
-                Ok(byte) => read.push(byte),
-                Err(_) => break,
-            }
-        }
-    });
-    whole.await.unwrap_or_else(|_| panic!("no {end:?}"));
-    String::from_utf8_lossy(&read).into_owned()
-}
-
-async fn head_of(stream: &mut TcpStream) -> String {
-    read_to(stream, "\r\n\r\n").await
+    connect(http_addr(context), request).await
 }
 
 /// Sends a request and returns the whole response.
 async fn round_trip(context: &Context, request: &str) -> String {
-    let mut stream = send(context, request).await;
-    let mut text = Vec::new();
-    timeout(TIMEOUT, stream.read_to_end(&mut text)).await.expect("an answer").expect("a whole one");
-    String::from_utf8_lossy(&text).into_owned()
+    until_closed(send(context, request).await).await
 }
 
 /// Connects a source with an unknown content type, so that the node passes every byte through unchanged.
 async fn source(context: &Context, mounted: &MountLogin, mount: &str, more: &str) -> TcpStream {
-    let request = format!(
-        "PUT {mount} HTTP/1.1\r\nHost: a\r\nAuthorization: {}\r\nContent-Type: application/x-test\r\n{more}\r\n",
-        mounted.login
-    );
+    source_of_type(context, mounted, mount, "application/x-test", more).await
+}
+
+async fn source_of_type(context: &Context, mounted: &MountLogin, mount: &str, mime: &str, more: &str) -> TcpStream {
+    let login = &mounted.login;
+    let request =
+        format!("PUT {mount} HTTP/1.1\r\nHost: a\r\nAuthorization: {login}\r\nContent-Type: {mime}\r\n{more}\r\n");
     let mut stream = send(context, &request).await;
     assert_eq!(head_of(&mut stream).await, "HTTP/1.0 200 OK\r\n\r\n");
     stream
@@ -112,6 +106,10 @@ async fn source(context: &Context, mounted: &MountLogin, mount: &str, more: &str
 /// A frame of MP3 at 128 kbit/s and 44.1 kHz (26 ms) that ends in this text.
 fn mp3(mark: &str) -> Vec<u8> {
     [&[0xff, 0xfb, 0x90, 0xc4][..], &vec![0; 413 - mark.len()], mark.as_bytes()].concat()
+}
+
+async fn page(context: &Context, path: &str) -> String {
+    round_trip(context, &format!("GET {path} HTTP/1.0\r\n\r\n")).await
 }
 
 /// Sends a GET with the mount's login, and returns the whole response.
@@ -126,9 +124,13 @@ async fn wait_for_page(context: &Context, mounted: &MountLogin, target: &str, te
 }
 
 async fn listener(context: &Context, mount: &str, more: &str) -> (TcpStream, String) {
-    let mut stream = send(context, &format!("GET {mount} HTTP/1.0\r\n{more}\r\n")).await;
-    let head = head_of(&mut stream).await;
-    (stream, head)
+    open(http_addr(context), mount, more).await
+}
+
+/// Like [`listener`], but retries until the mount plays.
+async fn wait_for_audio(context: &Context, mount: &str, more: &str) -> (TcpStream, String) {
+    let plays = async || Some(listener(context, mount, more).await).filter(|(_, head)| head.contains(" 200 "));
+    eventually("the mount plays", plays).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -223,8 +225,7 @@ async fn listeners_are_held_for_a_returning_source_and_then_disconnected() {
     let mut sender = source(context, &mounted, "/live", "").await;
     sender.write_all(b"two;").await.unwrap();
     assert_eq!(read_to(&mut stream, ";").await, "two;", "in the same connection");
-    let request = EditMountRequest { name: "/live".into(), settings: Some(hold(3_000)), ..Default::default() };
-    admin(context).await.edit_mount(request).await.unwrap();
+    edit(context, "/live", hold(3_000)).await;
     drop(sender);
     assert_eq!(read_to(&mut stream, "never").await, "", "let go after the hold");
     assert!(round_trip(context, "GET /live HTTP/1.0\r\n\r\n").await.starts_with("HTTP/1.0 404 "));
@@ -240,9 +241,7 @@ async fn title_set_at_any_node_reaches_all_nodes() {
     let mut sender = send(cluster.context(0), &request).await;
     assert_eq!(head_of(&mut sender).await, "HTTP/1.0 200 OK\r\n\r\n");
     // About five seconds of silent MP3 frames at 128 kbit/s and 44.1 kHz.
-    let mut frame = vec![0xff, 0xfb, 0x90, 0xc4];
-    frame.resize(417, 0);
-    let audio = frame.repeat(200);
+    let audio = mp3("").repeat(200);
     sender.write_all(&audio).await.unwrap();
     let context = cluster.context(1);
     eventually("the origin is known", async || (!context.raft.catalog().origins.is_empty()).then_some(())).await;
@@ -314,12 +313,7 @@ async fn a_playlist_names_the_nodes() {
 async fn detected_format_overrides_the_declared_content_type() {
     let cluster = Cluster::start(2).await;
     let mounted = create(cluster.context(0), "/live.mp3", MountSettings::default()).await;
-    let request = format!(
-        "PUT /live.mp3 HTTP/1.1\r\nHost: a\r\nAuthorization: {}\r\nContent-Type: audio/mpeg\r\n\r\n",
-        mounted.login
-    );
-    let mut sender = send(cluster.context(0), &request).await;
-    assert_eq!(head_of(&mut sender).await, "HTTP/1.0 200 OK\r\n\r\n");
+    let mut sender = source_of_type(cluster.context(0), &mounted, "/live.mp3", "audio/mpeg", "").await;
     // AAC in ADTS, 44100 Hz, stereo, frames of 300 bytes.
     let mut frame = [0x55; 300];
     frame[..7].copy_from_slice(&[0xff, 0xf1, 0x50, 0x80, 0x25, 0x9f, 0xfc]);

@@ -14,6 +14,8 @@ use autoradio_node::{
 use autoradio_runtime::open_files::ConnectionLimits;
 use tempfile::TempDir;
 
+use crate::connection::{connect, until_closed};
+
 /// The timeout of every wait. It is generous even for a busy machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -190,12 +192,6 @@ pub(crate) fn get(context: &Context, key: &str) -> Option<String> {
 
 /// Sends a GET to a node's client port, and returns the whole response.
 pub(crate) async fn http_get(cluster: &Cluster, index: usize, path: &str) -> String {
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    let mut stream =
-        tokio::net::TcpStream::connect(cluster.configs[index].client_listen[0]).await.expect("the port is open");
     let request = format!("GET {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n");
-    stream.write_all(request.as_bytes()).await.expect("the request is taken");
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).await.expect("the answer is text");
-    answer
+    until_closed(connect(cluster.configs[index].client_listen[0], &request).await).await
 }

@@ -20,7 +20,10 @@ use tokio_stream::StreamExt;
 use tonic::{Code, Request, transport::Channel};
 
 use super::{WatchStream, bytes, channel, error_of, kv, lease, maintenance, members, put, range, watch};
-use crate::support::{Cluster, eventually};
+use crate::{
+    connection::{connect, until_closed},
+    support::{Cluster, eventually},
+};
 
 pub(super) const DENIED: (Code, &str) = (Code::PermissionDenied, "etcdserver: permission denied");
 pub(super) const NO_USER: (Code, &str) = (Code::InvalidArgument, "etcdserver: user name is empty");
@@ -275,7 +278,8 @@ async fn certificate_name_is_a_user_and_v2_accepts_basic_auth() {
     raft.propose_as(&asker, write("m")).await.unwrap();
     assert!(raft.propose_as(&asker, write("z")).await.is_err());
     // The v2 members API needs a login to read, and root to make changes.
-    let url = cluster.configs[0].client_urls[0].trim_start_matches("http://").to_owned();
+    let address = cluster.configs[0].client_listen[0];
+    let http_request = async |request: &str| until_closed(connect(address, request).await).await;
     for (line, code) in [
         ("", "401"),
         ("Authorization: Basic dTp1cHc=\r\n", "200"),
@@ -283,21 +287,11 @@ async fn certificate_name_is_a_user_and_v2_accepts_basic_auth() {
         (&format!("Authorization: Bearer {user}\r\n"), "200"),
     ] {
         let head =
-            http_request(&url, &format!("GET /v2/members HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{line}\r\n"))
-                .await;
+            http_request(&format!("GET /v2/members HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{line}\r\n")).await;
         assert!(head.starts_with(&format!("HTTP/1.1 {code}")), "{line:?}: {head}");
     }
     let delete = |line: &str| format!("DELETE /v2/members/1234 HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{line}\r\n");
-    assert!(http_request(&url, &delete("Authorization: Basic dTp1cHc=\r\n")).await.starts_with("HTTP/1.1 401"));
-    assert!(http_request(&url, &delete("Authorization: Basic cm9vdDpyb290cHc=\r\n")).await.starts_with("HTTP/1.1 404"));
+    assert!(http_request(&delete("Authorization: Basic dTp1cHc=\r\n")).await.starts_with("HTTP/1.1 401"));
+    assert!(http_request(&delete("Authorization: Basic cm9vdDpyb290cHc=\r\n")).await.starts_with("HTTP/1.1 404"));
     cluster.shutdown().await;
-}
-
-async fn http_request(address: &str, request: &str) -> String {
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    let mut stream = tokio::net::TcpStream::connect(address).await.expect("the port is open");
-    stream.write_all(request.as_bytes()).await.expect("the request is sent");
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).await.expect("the answer is whole");
-    String::from_utf8_lossy(&answer).into_owned()
 }

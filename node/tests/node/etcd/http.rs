@@ -11,11 +11,11 @@ use tokio::{
 use crate::support::TIMEOUT;
 
 /// An HTTP response.
-pub(super) struct HttpResponse {
-    pub(super) code: u16,
+pub(crate) struct HttpResponse {
+    pub(crate) code: u16,
     /// The status line and headers, in lower case.
     pub(super) head: String,
-    pub(super) body: String,
+    pub(crate) body: String,
 }
 
 impl HttpResponse {
@@ -36,7 +36,7 @@ async fn send(at: SocketAddr, host: &str, method: &str, path: &str, headers: &st
 }
 
 /// Sends one request. Each line in `headers` must end with CRLF.
-pub(super) async fn request(at: SocketAddr, method: &str, path: &str, headers: &str, body: &str) -> HttpResponse {
+pub(crate) async fn request(at: SocketAddr, method: &str, path: &str, headers: &str, body: &str) -> HttpResponse {
     answer(send(at, "x", method, path, headers, body).await).await
 }
 

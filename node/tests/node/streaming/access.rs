@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use autoradio_access::link::LinkKey;
 use autoradio_cluster::trust::now_ms;
-use autoradio_icy::head::basic_authorization;
 use autoradio_proto::admin::{
-    AddBansRequest, AddListenersRequest, BanInfo, DeleteListenerRequest, EditMountRequest, LinkSecretRequest,
-    NewListener, SetDrainedRequest,
+    AddBansRequest, AddListenersRequest, BanInfo, DeleteListenerRequest, LinkSecretRequest, NewListener,
+    SetDrainedRequest,
 };
 
 use super::{sender::frames, widgets::Icecast, *};
+use crate::connection::status_of;
 
 mod backend;
 mod countries;
@@ -21,18 +21,6 @@ const BCRYPT_HASH: &str = "$2y$10$S4qcH5d5hCzO1VhfqclxqOGzfV9HTe1KPQ5qqTUkA.o6K5
 
 fn login(user: &str, password: &str) -> String {
     format!("Authorization: {}\r\n", basic_authorization(user, password))
-}
-
-/// Sends a GET with these header lines. Returns the connection and the response's head.
-async fn open(address: SocketAddr, target: &str, headers: &str) -> (TcpStream, String) {
-    let mut stream = TcpStream::connect(address).await.expect("the port is open");
-    stream.write_all(format!("GET {target} HTTP/1.0\r\n{headers}\r\n").as_bytes()).await.expect("the request is sent");
-    let head = head_of(&mut stream).await;
-    (stream, head)
-}
-
-fn status_of(head: &str) -> u16 {
-    head.split(' ').nth(1).and_then(|status| status.parse().ok()).expect(head)
 }
 
 async fn status(context: &Context, target: &str, headers: &str) -> u16 {
@@ -49,13 +37,6 @@ async fn admitted(context: &Context, target: &str, headers: &str) -> TcpStream {
     let (stream, head) = listener(context, target, headers).await;
     assert_eq!(status_of(&head), 200, "{target}: {head}");
     stream
-}
-
-/// Waits until the server closes the connection, and returns the rest of the response.
-async fn until_closed(mut stream: TcpStream) -> String {
-    let mut rest = Vec::new();
-    timeout(TIMEOUT, stream.read_to_end(&mut rest)).await.expect("the server disconnects").expect("without a reset");
-    String::from_utf8_lossy(&rest).into_owned()
 }
 
 async fn body(context: &Context, target: &str, headers: &str) -> String {
@@ -76,11 +57,6 @@ async fn on_air(cluster: &Cluster, mount: &str, settings: MountSettings, count: 
     let has_source = |context: &Context| context.raft.catalog().origins.keys().any(|name| name.as_str() == mount);
     eventually("all nodes know the source", async || cluster.running().all(has_source).then_some(())).await;
     (mounted, sender)
-}
-
-async fn edit(context: &Context, mount: &str, settings: MountSettings) {
-    let request = EditMountRequest { name: mount.into(), settings: Some(settings), ..Default::default() };
-    admin(context).await.edit_mount(request).await.expect("the mount is edited");
 }
 
 async fn add_account(context: &Context, mount: &str, name: &str, hash: &str) {
@@ -115,10 +91,6 @@ async fn follow(url: &str) -> (TcpStream, String) {
     let url = url.strip_prefix("http://").expect(url);
     let (address, target) = url.split_at(url.find('/').expect(url));
     open(address.parse().expect(address), target, "").await
-}
-
-async fn page(context: &Context, path: &str) -> String {
-    round_trip(context, &format!("GET {path} HTTP/1.0\r\n\r\n")).await
 }
 
 /// Waits until the node's status has a problem with this text, or until it has none.
@@ -202,9 +174,8 @@ async fn admitted_players_outlive_their_link_and_their_node() {
 /// when audio arrives.
 async fn icecast_on_air(authentication: &str) -> (Icecast, tokio_util::task::AbortOnDropHandle<()>) {
     let icecast = Icecast::start(&format!("<mount><mount-name>/live</mount-name>{authentication}</mount>")).await;
-    let mut sender = TcpStream::connect(icecast.server().address).await.expect("the port is open");
     let request = format!("SOURCE /live HTTP/1.0\r\n{}Content-Type: audio/mpeg\r\n\r\n", login("source", "pw"));
-    sender.write_all(request.as_bytes()).await.expect("the request is sent");
+    let mut sender = connect(icecast.server().address, &request).await;
     assert_eq!(status_of(&head_of(&mut sender).await), 200);
     let sending = tokio::spawn(async move {
         while sender.write_all(&frames(0..4)).await.is_ok() {

@@ -33,17 +33,13 @@ async fn nginx(cluster: &Cluster, folder: &Path, address: SocketAddr) -> Child {
     let mut command = Command::new(NGINX);
     command.arg("-p").arg(folder).args(["-c", "nginx.conf", "-e", "stderr"]).stdin(Stdio::null());
     let child = command.kill_on_drop(true).spawn().expect("nginx starts");
-    eventually("nginx listens", async || TcpStream::connect(address).await.ok()).await;
+    wait_until_open(address).await;
     child
 }
 
 /// The body of a successful response.
 async fn fetch(cache: SocketAddr, target: &str, player: usize) -> Vec<u8> {
-    let mut stream = TcpStream::connect(cache).await.expect("nginx listens");
-    stream
-        .write_all(format!("GET {target} HTTP/1.0\r\nUser-Agent: player {player}\r\n\r\n").as_bytes())
-        .await
-        .expect("the request is sent");
+    let mut stream = connect(cache, &format!("GET {target} HTTP/1.0\r\nUser-Agent: player {player}\r\n\r\n")).await;
     let mut response = Vec::new();
     timeout(TIMEOUT, stream.read_to_end(&mut response)).await.expect("a response").expect("a whole one");
     assert!(response.starts_with(b"HTTP/1.1 200 "), "{target}: {:.400}", String::from_utf8_lossy(&response));

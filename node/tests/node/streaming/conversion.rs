@@ -46,10 +46,7 @@ struct Player {
 
 impl Player {
     async fn connect(context: &Context, mount: &str) -> Self {
-        let (stream, head) = eventually("the mount plays", async || {
-            Some(listener(context, mount, "Icy-MetaData: 1\r\n").await).filter(|(_, head)| head.contains(" 200 "))
-        })
-        .await;
+        let (stream, head) = wait_for_audio(context, mount, "Icy-MetaData: 1\r\n").await;
         let header = |name| head.lines().find_map(|line| line.strip_prefix(name));
         let content_type = header("Content-Type: ").expect("a stream has a content type");
         let icy = header("icy-metaint: ").map(|bytes| IcyExtractor::new(bytes.parse().expect("a number")));

@@ -9,7 +9,7 @@ use tokio::{net::TcpListener, sync::watch};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{
-    widgets::{ICECAST_MOUNT, Icecast, Server, edit, settings},
+    widgets::{ICECAST_MOUNT, Icecast, Server, settings},
     *,
 };
 

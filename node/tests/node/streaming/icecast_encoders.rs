@@ -3,9 +3,8 @@
 
 use std::{net::TcpListener, process::Stdio};
 
-use autoradio_icy::head::basic_authorization;
 use autoradio_machine::MountName;
-use autoradio_proto::admin::{CreateDjRequest, DjInfo, EditMountRequest, StatusRequest};
+use autoradio_proto::admin::{CreateDjRequest, DjInfo, StatusRequest};
 use tokio::process::{Child, Command};
 
 use super::*;
@@ -53,16 +52,6 @@ fn source_addr(titles: SocketAddr) -> SocketAddr {
     SocketAddr::new(titles.ip(), titles.port() + 1)
 }
 
-async fn wait_until_open(address: SocketAddr) {
-    eventually("the port is open", async || TcpStream::connect(address).await.ok()).await;
-}
-
-async fn connect(address: SocketAddr, text: &str) -> TcpStream {
-    let mut stream = TcpStream::connect(address).await.expect("the port is open");
-    stream.write_all(text.as_bytes()).await.expect("the text is sent");
-    stream
-}
-
 async fn get(address: SocketAddr, target: &str) -> String {
     read_to(&mut connect(address, &format!("GET {target} HTTP/1.0\r\n\r\n")).await, "the end").await
 }
@@ -75,25 +64,13 @@ async fn wait_for_status(address: SocketAddr, text: &str) {
 async fn play(source: &mut TcpStream, address: SocketAddr, mount: &str) -> String {
     source.write_all(&mp3("mark;").repeat(60)).await.expect("the audio is sent");
     let (mut stream, head) = eventually("the mount plays", async || {
-        let mut stream = connect(address, &format!("GET {mount} HTTP/1.0\r\n\r\n")).await;
-        let head = head_of(&mut stream).await;
+        let (stream, head) = open(address, mount, "").await;
         head.starts_with("HTTP/1.0 200 ").then_some((stream, head))
     })
     .await;
     source.write_all(&mp3("mark;").repeat(20)).await.expect("the audio is sent");
     assert!(read_to(&mut stream, "mark;").await.ends_with("mark;"), "{mount} at {address}");
     head.replace(": ", ":")
-}
-
-/// Creates a mount, and returns its password.
-async fn create_mount(context: &Context, name: &str, settings: MountSettings) -> String {
-    let request = CreateMountRequest { name: name.into(), settings: Some(settings), ..Default::default() };
-    admin(context).await.create_mount(request).await.expect("the mount is created").into_inner().password
-}
-
-async fn edit(context: &Context, name: &str, settings: MountSettings) {
-    let request = EditMountRequest { name: name.into(), settings: Some(settings), ..Default::default() };
-    admin(context).await.edit_mount(request).await.expect("the mount is edited");
 }
 
 /// Creates a DJ of `/live`, and returns the password.
@@ -127,7 +104,7 @@ async fn shoutcast_source_and_its_titles_work_as_in_icecast() {
         return;
     }
     let (cluster, titles) = (Cluster::start(1).await, free_port_pair());
-    let password = create_mount(cluster.context(0), "/live", shoutcast(titles)).await;
+    let password = create(cluster.context(0), "/live", shoutcast(titles)).await.password();
     let icecast = Icecast::start(&password, "").await;
     for address in [icecast.address, titles] {
         wait_until_open(address).await;
@@ -155,7 +132,7 @@ async fn libshout_sends_by_shoutcast_and_its_placeholder_yields_to_the_mounts_na
     }
     let (cluster, titles) = (Cluster::start(1).await, free_port_pair());
     let settings = MountSettings { title: Some("Station".into()), ..shoutcast(titles) };
-    let password = create_mount(cluster.context(0), "/live", settings).await;
+    let password = create(cluster.context(0), "/live", settings).await.password();
     let mount = "<mount><mount-name>/live</mount-name><stream-name>Station</stream-name></mount>";
     let icecast = Icecast::start(&password, mount).await;
     let mut encoders = Vec::new();
@@ -177,8 +154,8 @@ async fn libshout_sends_by_shoutcast_and_its_placeholder_yields_to_the_mounts_na
 async fn mounts_share_a_shoutcast_port_that_opens_when_it_is_free_and_closes_when_unused() {
     let (cluster, titles) = (Cluster::start(1).await, free_port_pair());
     let (context, busy) = (cluster.context(0), TcpListener::bind(source_addr(titles)).unwrap());
-    let own = create_mount(context, "/live", shoutcast(titles)).await;
-    let second = create_mount(context, "/second", MountSettings { sid: Some(2), ..shoutcast(titles) }).await;
+    let own = create(context, "/live", shoutcast(titles)).await.password();
+    let second = create(context, "/second", MountSettings { sid: Some(2), ..shoutcast(titles) }).await.password();
     let anna = create_dj(context, DjInfo { name: "anna".into(), priority: 10, ..DjInfo::default() }).await;
     eventually("the status names the busy port", async || {
         let status = admin(context).await.status(StatusRequest::default()).await.ok()?.into_inner();
@@ -241,7 +218,7 @@ async fn request_heads_that_icecast_accepts_are_accepted() {
     ];
     let plays = cases.into_iter().enumerate().map(async |(index, (method, version, headers))| {
         let (context, mount) = (cluster.context(0), format!("/{index}"));
-        let password = create_mount(context, &mount, MountSettings::default()).await;
+        let password = create(context, &mount, MountSettings::default()).await.password();
         for (address, password) in [(icecast.address, "hackme"), (http_addr(context), &password)] {
             let login = basic_authorization("source", password);
             let request = format!(
@@ -304,7 +281,7 @@ async fn rejected_sources_are_in_another_nodes_status_and_on_no_public_page() {
     };
     let (cluster, titles) = (Cluster::start_with(2, own_ip).await, free_port_pair());
     let (context, other) = (cluster.context(0), cluster.context(1));
-    create_mount(context, "/live", shoutcast(titles)).await;
+    create(context, "/live", shoutcast(titles)).await;
     let early = DjInfo { name: "OKAN".into(), from_ms: Some(4_102_444_800_000), ..DjInfo::default() };
     let password = create_dj(context, early).await;
     let put = async |path: &str, user: &str, password: &str| {

@@ -107,9 +107,7 @@ async fn wait_for_intro(context: &Context, mount: &str) {
 
 /// Listens until `seconds` of audio have arrived. Returns whole frames without ICY metadata, and the connection.
 async fn listen(server: SocketAddr, target: &str, headers: &str, seconds: u32) -> (Vec<u8>, TcpStream) {
-    let mut stream = TcpStream::connect(server).await.expect("the server listens");
-    stream.write_all(format!("GET {target} HTTP/1.0\r\n{headers}\r\n").as_bytes()).await.expect("it is taken");
-    let head = head_of(&mut stream).await;
+    let (mut stream, head) = open(server, target, headers).await;
     let mime = head.lines().find_map(|line| line.strip_prefix("Content-Type: ")).unwrap_or_else(|| panic!("{head}"));
     let (mut parser, mut icy) = (Parser::new(mime), head.contains("icy-metaint: ").then(|| IcyExtractor::new(16_000)));
     let (mut heard, mut heard_us) = (Vec::new(), 0);

@@ -77,12 +77,7 @@ async fn upload_faster_than_real_time_plays_without_gaps() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let mounted = create(context, "/live.mp3", MountSettings::default()).await;
-    let request = format!(
-        "PUT /live.mp3 HTTP/1.1\r\nHost: a\r\nAuthorization: {}\r\nContent-Type: audio/mpeg\r\n\r\n",
-        mounted.login
-    );
-    let mut sender = send(context, &request).await;
-    assert_eq!(head_of(&mut sender).await, "HTTP/1.0 200 OK\r\n\r\n");
+    let mut sender = source_of_type(context, &mounted, "/live.mp3", "audio/mpeg", "").await;
     // Silent frames of 26 ms, each with its number.
     let frame = |number: u32| {
         let mut frame = vec![0xff, 0xfb, 0x90, 0xc4];

@@ -58,8 +58,8 @@ async fn password_grants_access_only_to_its_own_mounts() {
     let mut people = PeopleClient::connect(context.config.client_urls[0].clone()).await.unwrap();
     let mut add = async |name: &str, role: &str, prefix: &str| {
         let request = AddUserRequest { name: name.into(), role: role.into(), prefix: prefix.into() };
-        let both = format!("{name}:{}", people.add_user(request).await.unwrap().into_inner().password);
-        MountLogin { login: format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(both)) }
+        let password = people.add_user(request).await.unwrap().into_inner().password;
+        MountLogin { login: basic_authorization(name, password) }
     };
     let (owner, operator) = (add("root", "owner", "").await, add("anna", "operator", "/dj/").await);
     people.set_auth(SetAuthRequest { enabled: true }).await.unwrap();

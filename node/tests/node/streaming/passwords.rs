@@ -2,7 +2,6 @@
 
 use autoradio_machine::{Command, MountName, PutRequest};
 use autoradio_proto::etcd::etcdserverpb::{PutRequest as Put, kv_client::KvClient};
-use base64::Engine;
 
 use super::*;
 
@@ -52,8 +51,7 @@ async fn old_hash_of_a_generated_password_is_upgraded_at_login() {
     drop(made);
     let put = PutRequest { key: "autoradio/mounts/old".into(), value: mount(OLD).into(), ..PutRequest::default() };
     context.raft.propose(Command::Put(put)).await.unwrap();
-    let login = base64::engine::general_purpose::STANDARD.encode(format!("source:{PASSWORD}"));
-    let mounted = MountLogin { login: format!("Basic {login}") };
+    let mounted = MountLogin { login: basic_authorization("source", PASSWORD) };
     let mut sender = source(context, &mounted, "/old", "").await;
     eventually("it is renewed", async || hash_of(context, "/old").starts_with("$pbkdf2-sha256$").then_some(())).await;
     sender.write_all(b"one;").await.unwrap();

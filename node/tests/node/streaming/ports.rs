@@ -5,7 +5,7 @@ use std::{fs, net::SocketAddr, time::Duration};
 use autoradio_icecast::rules::config_marker;
 use autoradio_node::{config::ProgramMode, context::Context};
 use autoradio_placement::{health::health, rejected_sources};
-use autoradio_proto::admin::{AddBansRequest, BanInfo, EditMountRequest, MountSettings, SetSettingRequest};
+use autoradio_proto::admin::{AddBansRequest, BanInfo, MountSettings, SetSettingRequest};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpSocket, TcpStream},
@@ -13,7 +13,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{MountLogin, admin, create, head_of, http_addr, mp3, read_to};
+use super::{MountLogin, admin, create, edit, head_of, http_addr, mp3, read_to};
 use crate::support::{Cluster, TIMEOUT, eventually, free_addr};
 
 pub(super) async fn set_extra_ports(context: &Context, ports: &str) -> Result<(), tonic::Status> {
@@ -241,8 +241,7 @@ async fn icecast_enforces_bans_and_does_not_offer_protected_mounts() {
     let buffered = allowed.peek(&mut vec![0; 1 << 20]).await.unwrap();
     timeout(TIMEOUT, allowed.read_exact(&mut vec![0; buffered + 1])).await.unwrap().unwrap();
 
-    let request = EditMountRequest { name: "/live".into(), settings: Some(private), ..Default::default() };
-    admin(context).await.edit_mount(request).await.unwrap();
+    edit(context, "/live", private).await;
     until_closed(allowed).await;
     until_status(404, icecast, "GET /live", "").await;
     assert!(encoders.try_join_next().is_none(), "the encoders stay connected");

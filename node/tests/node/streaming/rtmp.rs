@@ -5,13 +5,13 @@ use std::process::Stdio;
 use autoradio_media::Parser;
 use autoradio_proto::admin::{CreateDjRequest, DjInfo};
 use autoradio_rtmp::StreamKey;
-use bytes::BytesMut;
 use tempfile::NamedTempFile;
 use tokio::process::{Child, Command};
 
 use super::{
     intro::{encode, ffmpeg},
     sender::Studio,
+    video_fallback::watch,
     *,
 };
 use crate::support::free_addr;
@@ -47,19 +47,10 @@ impl Station {
 
     /// Checks the mount's format, and returns the first second that a listener receives.
     async fn play(&self, mount: &str, content_type: &str, format: &str) -> Vec<u8> {
-        let connect =
-            async || Some(listener(self.cluster.context(0), mount, "").await).filter(|it| it.1.contains(" 200 "));
-        let (mut stream, head) = eventually("the mount plays", connect).await;
+        let (mut stream, head) = wait_for_audio(self.cluster.context(0), mount, "").await;
         assert!(head.contains(content_type), "{head}");
-        let (mut parser, mut received, mut total_us) = (Parser::new(content_type), Vec::new(), 0);
-        while total_us < 1_000_000 {
-            let mut read = BytesMut::with_capacity(4096);
-            assert_ne!(timeout(TIMEOUT, stream.read_buf(&mut read)).await.expect("data arrives").expect("no error"), 0);
-            for cut in parser.push(&read.freeze()) {
-                total_us += cut.duration_us;
-                received.extend(cut.data);
-            }
-        }
+        let mut parser = Parser::new(content_type);
+        let received = watch(&mut stream, &mut parser, 1).await;
         assert!(parser.describe().starts_with(format), "{}", parser.describe());
         received
     }
@@ -72,11 +63,6 @@ impl Station {
         let sent = ffmpeg(options, &std::fs::read(&self.clip).expect("the clip exists")).await;
         assert!(sent.chunks(10 * PICTURE_BYTES).any(|group| received.starts_with(group)));
     }
-}
-
-fn password(mounted: &MountLogin) -> String {
-    let login = base64::engine::general_purpose::STANDARD.decode(&mounted.login["Basic ".len()..]).expect("base64");
-    String::from_utf8_lossy(&login["source:".len()..]).into_owned()
 }
 
 async fn assert_rejected(encoder: Child, reason: &str) {
@@ -94,7 +80,7 @@ async fn video_and_audio_only_streams_play() {
         ("/radio.mp3", "-vn -c:a libmp3lame", "audio/mpeg", "mp3 44100 Hz mono"),
     ] {
         let mounted = create(station.cluster.context(0), mount, MountSettings::default()).await;
-        let _encoder = station.publish(station.rtmp, options, &StreamKey::format(mount, "source", &password(&mounted)));
+        let _encoder = station.publish(station.rtmp, options, &StreamKey::format(mount, "source", &mounted.password()));
         station.play(mount, content_type, format).await;
     }
     station.cluster.shutdown().await;
@@ -104,7 +90,7 @@ async fn video_and_audio_only_streams_play() {
 async fn logins_slots_and_priorities_apply_and_rejections_are_reported() {
     let station = Station::start().await;
     let context = station.cluster.context(0);
-    let own = format!("tv?pass={}", password(&create(context, "/tv", MountSettings::default()).await));
+    let own = format!("tv?pass={}", create(context, "/tv", MountSettings::default()).await.password());
     let dj = async |name: &str, from_ms| {
         let dj = Some(DjInfo { name: name.into(), priority: 5, from_ms, ..DjInfo::default() });
         let reply = admin(context).await.create_dj(CreateDjRequest { mount: "/tv".into(), dj }).await;
@@ -134,7 +120,7 @@ async fn sender_accepts_rtmp_on_its_icecast_port() {
     let mounted = create(station.cluster.context(0), "/live", MountSettings::default()).await;
     let studio = Studio::start(&http_addr(station.cluster.context(0)).to_string(), &mounted, Vec::new()).await;
     assert_rejected(station.publish(studio.at, "-c copy", "live?pass=guess"), "wrong password").await;
-    let _encoder = station.publish(studio.at, "-c copy", &format!("live?pass={}", password(&mounted)));
+    let _encoder = station.publish(studio.at, "-c copy", &format!("live?pass={}", mounted.password()));
     station.assert_plays_the_clip("/live").await;
     station.cluster.shutdown().await;
 }
@@ -149,7 +135,7 @@ async fn documented_srt_bridge_works() {
         ("sh\nffmpeg", "exec ffmpeg -nostdin -v error".into()),
         ("0.0.0.0:9000", srt.to_string()),
         ("radio.example.org", http_addr(context).to_string()),
-        ("PASSWORD", password(&create(context, "/tv.ts", MountSettings::default()).await)),
+        ("PASSWORD", create(context, "/tv.ts", MountSettings::default()).await.password()),
     ] {
         assert!(line.contains(placeholder), "{line}");
         line = line.replace(placeholder, &value);

@@ -6,7 +6,6 @@ use autoradio_node::context::Context;
 use autoradio_proto::admin::MountSettings;
 use autoradio_runtime::watched::WatchExt;
 use autoradio_send::{Input, Options, SendError, State, Status, send};
-use base64::Engine;
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use rustls::pki_types::CertificateDer;
 use tokio::{
@@ -17,7 +16,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{MountLogin, create, head_of, http_addr, listener, mp3, read_to, wait_for_page};
+use super::{MountLogin, connect, create, head_of, http_addr, listener, mp3, read_to, wait_for_page};
 use crate::support::{Cluster, eventually};
 
 /// A sender that accepts encoders on a local port.
@@ -30,10 +29,7 @@ pub(super) struct Studio {
 
 impl Studio {
     pub(super) async fn start(to: &str, mounted: &MountLogin, ca: Vec<CertificateDer<'static>>) -> Self {
-        let login = base64::engine::general_purpose::STANDARD.decode(&mounted.login["Basic ".len()..]);
-        let login = String::from_utf8(login.expect("it is base64")).expect("it is text");
-        let (user, password) = login.split_once(':').expect("it has both");
-        let options = Options::new("/live", to, (user.into(), password.into()), ca).expect("they make sense");
+        let options = Options::new("/live", to, ("source".into(), mounted.password()), ca).expect("they make sense");
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
         let (at, status, stop) = (listener.local_addr().expect("it has one"), Arc::default(), CancellationToken::new());
         let own = (Arc::clone(&status), stop.clone());
@@ -43,9 +39,8 @@ impl Studio {
 
     /// Sends a request. Returns the connection and the response's status code.
     pub(super) async fn ask(&self, request: &str, login: &str) -> (TcpStream, String) {
-        let mut stream = TcpStream::connect(self.at).await.expect("it listens");
         let head = format!("{request} HTTP/1.0\r\nAuthorization: {login}\r\nIce-Name: Night\r\n\r\n");
-        stream.write_all(head.as_bytes()).await.expect("the request is taken");
+        let mut stream = connect(self.at, &head).await;
         let status = head_of(&mut stream).await[9..12].to_owned();
         (stream, status)
     }
@@ -146,10 +141,8 @@ async fn permanent_error_ends_the_sender_before_an_encoder_connects() {
 async fn sender_tries_the_other_readings_of_its_password() {
     let cluster = Cluster::start(1).await;
     let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
-    let login = base64::engine::general_purpose::STANDARD.decode(&mounted.login["Basic ".len()..]).unwrap();
-    let right = String::from_utf8(login).unwrap().split_once(':').unwrap().1.to_owned();
     let to = http_addr(cluster.context(0)).to_string();
-    for (other, is_accepted) in [(right, true), ("wrong too".to_owned(), false)] {
+    for (other, is_accepted) in [(mounted.password(), true), ("wrong too".to_owned(), false)] {
         let options = Options::new("/live", &to, ("source".into(), "wrong".into()), Vec::new()).unwrap();
         let audio = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&audio, frames(0..10)).unwrap();

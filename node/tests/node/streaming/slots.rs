@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use autoradio_icy::head::basic_authorization;
 use autoradio_machine::MountName;
 use autoradio_placement::fallback::has_waiting_source;
 use autoradio_proto::admin::{CreateDjRequest, DjInfo, EditDjRequest};

@@ -5,10 +5,6 @@ use tokio::net::TcpListener;
 
 use super::{sender::frames, *};
 
-async fn get(context: &Context, target: &str) -> String {
-    round_trip(context, &format!("GET {target} HTTP/1.0\r\n\r\n")).await
-}
-
 async fn playing_when(context: &Context, mount: &str, is_wanted: impl Fn(&Playing) -> bool) -> Playing {
     let show = async || admin(context).await.get_mount(GetMountRequest { name: mount.into() }).await.ok();
     eventually("the mount plays that", async || show().await?.into_inner().playing.filter(&is_wanted)).await
@@ -32,7 +28,7 @@ async fn every_node_shows_why_a_relay_fails_and_public_pages_hide_its_address() 
         assert!(playing.impaired && playing.kind == "nothing" && !playing.detail.contains("secret"), "{playing:?}");
         wait_for_page(context, &mounted, "/status.json", "all relay URLs failed").await;
         wait_for_page(context, &mounted, "/metrics", "autoradio_relays_failing 1").await;
-        assert!(!get(context, "/status.json").await.contains("upstream"));
+        assert!(!page(context, "/status.json").await.contains("upstream"));
     }
     station.abort();
     cluster.shutdown().await;
@@ -46,17 +42,17 @@ async fn a_node_without_majority_and_audio_turns_listeners_away_until_either_ret
     create(cluster.context(0), "/idle", MountSettings::default()).await;
     let mut sender = source(cluster.context(1), &mounted, "/live", "").await;
     sender.write_all(&frames(0..470)).await.unwrap();
-    assert!(get(cluster.context(0), "/live.m3u8").await.contains(" 200 "));
+    assert!(page(cluster.context(0), "/live.m3u8").await.contains(" 200 "));
     let (mut held, _) = listener(cluster.context(0), "/live", "").await;
     cluster.stop(1).await;
 
     let survivor = cluster.context(0);
     timeout(TIMEOUT, held.read_to_end(&mut Vec::new())).await.expect("the listener is released").unwrap();
     for target in ["/live", "/live.m3u8", "/live.m3u", "/live?after=now", "/_stream/live"] {
-        let answer = get(survivor, target).await;
+        let answer = page(survivor, target).await;
         assert!(answer.contains(" 503 ") && answer.contains("no audio for /live"), "{target}: {answer}");
     }
-    assert!(get(survivor, "/idle").await.contains(" 404 "));
+    assert!(page(survivor, "/idle").await.contains(" 404 "));
     wait_for_page(survivor, &mounted, "/healthz", "no majority, and no audio for /live\n").await;
     assert!(playing_when(survivor, "/live", |playing| playing.kind == "nothing").await.since_ms.is_some());
 

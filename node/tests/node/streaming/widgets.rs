@@ -2,7 +2,6 @@
 
 use std::{collections::BTreeSet, path::PathBuf, process::Stdio};
 
-use autoradio_icy::head::basic_authorization;
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use serde_json::Value;
 use tokio::process::{Child, Command};
@@ -42,7 +41,7 @@ impl Icecast {
         command.arg("-c").arg(Self::configure(&dir, address, elements)).current_dir(dir.path());
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn();
         let icecast = Self { address, child: child.expect("Icecast starts"), dir };
-        eventually("Icecast's port is open", async || TcpStream::connect(address).await.ok()).await;
+        wait_until_open(address).await;
         icecast
     }
 
@@ -85,10 +84,7 @@ impl Server {
     }
 
     async fn open(&self, request_line: &str, headers: &str) -> TcpStream {
-        let mut stream = TcpStream::connect(self.address).await.expect("the port is open");
-        let head = format!("{request_line} HTTP/1.0\r\nHost: radio.test\r\n{headers}\r\n");
-        stream.write_all(head.as_bytes()).await.expect("the request is sent");
-        stream
+        connect(self.address, &format!("{request_line} HTTP/1.0\r\nHost: radio.test\r\n{headers}\r\n")).await
     }
 
     async fn get(&self, target: &str) -> String {
@@ -142,11 +138,6 @@ impl Server {
         eventually("the title is accepted", async || set().await.contains("successful").then_some(())).await;
         self.wait_for("/a", "title", "Nina & Co").await;
     }
-}
-
-pub(super) async fn edit(context: &Context, name: &str, settings: MountSettings) {
-    let request = EditMountRequest { name: name.into(), settings: Some(settings), ..Default::default() };
-    admin(context).await.edit_mount(request).await.expect("the mount is edited");
 }
 
 /// The names of the elements in an XML response.

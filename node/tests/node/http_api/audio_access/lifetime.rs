@@ -6,9 +6,9 @@ use serde_json::json;
 use super::{
     super::text,
     DOWNLOAD,
-    station::{COPY, Kind, OWN, PRIVATE, Station, until_closed},
+    station::{COPY, Kind, OWN, PRIVATE, Station},
 };
-use crate::support::eventually;
+use crate::{connection::until_closed, support::eventually};
 
 const REASSIGN: &str = "POST mounts/members%2Flive/recordings/reassign";
 const LIST: &str = "GET mounts/members%2Flive/recordings";

@@ -17,7 +17,10 @@ use tokio::{
 use tonic::transport::Channel;
 
 use super::super::{Client, mp3, text};
-use crate::support::{Cluster, TIMEOUT, eventually};
+use crate::{
+    connection::{connect, status_of, until_closed},
+    support::{Cluster, TIMEOUT, eventually},
+};
 
 /// Needs a signed link or an account, and is recorded. The DJ `anna` sends to it.
 pub(super) const PRIVATE: &str = "/members/live";
@@ -241,15 +244,13 @@ impl Station {
 
     /// Sends a request. Returns the connection after the response's head, and the status.
     async fn send(&self, request: &str) -> (TcpStream, u16) {
-        let mut stream = TcpStream::connect(self.owner.address).await.expect("the port is open");
-        stream.write_all(request.as_bytes()).await.expect("the request is sent");
+        let mut stream = connect(self.owner.address, request).await;
         let mut head = Vec::new();
         while !head.ends_with(b"\r\n\r\n") {
             // A request for a missing segment waits for almost as long as `TIMEOUT`.
             head.push(timeout(2 * TIMEOUT, stream.read_u8()).await.expect("the node responds").expect("with a head"));
         }
-        let status = String::from_utf8_lossy(&head).split(' ').nth(1).and_then(|status| status.parse().ok());
-        (stream, status.expect("the head has a status"))
+        (stream, status_of(&String::from_utf8_lossy(&head)))
     }
 
     /// Sends a GET to the HTTP port, with further header lines.
@@ -279,11 +280,4 @@ impl Station {
         drop(self.encoders);
         self.cluster.shutdown().await;
     }
-}
-
-/// Waits until the node closes the connection, and returns the rest of the response.
-pub(super) async fn until_closed(mut stream: TcpStream) -> String {
-    let mut rest = Vec::new();
-    timeout(TIMEOUT, stream.read_to_end(&mut rest)).await.expect("the node disconnects").expect("without a reset");
-    String::from_utf8_lossy(&rest).into_owned()
 }
