@@ -21,9 +21,9 @@ mod watch;
 
 use autoradio_cluster::peer::endpoint;
 use autoradio_proto::etcd::etcdserverpb::{
-    DeleteRangeRequest, PutRequest, RangeRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest,
+    DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, WatchCreateRequest, WatchProgressRequest, WatchRequest,
     WatchResponse, cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
-    maintenance_client::MaintenanceClient, watch_client::WatchClient, watch_request::RequestUnion,
+    maintenance_client::MaintenanceClient, request_op, watch_client::WatchClient, watch_request::RequestUnion,
 };
 use bytes::Bytes;
 use tokio::{sync::mpsc, time::timeout};
@@ -59,6 +59,10 @@ fn bytes(text: &str) -> Bytes {
 
 fn put(key: &str, value: &str) -> PutRequest {
     PutRequest { key: bytes(key), value: bytes(value), ..PutRequest::default() }
+}
+
+fn op(request: request_op::Request) -> RequestOp {
+    RequestOp { request: Some(request) }
 }
 
 fn range(key: &str, end: &str) -> RangeRequest {

@@ -17,7 +17,7 @@ use tonic::{Code, Status, transport::Channel};
 
 use crate::{
     setup::by_socket,
-    support::{config, eventually, get, put},
+    support::{config_with_socket, eventually, get, put},
 };
 
 /// Daemons with admin sockets.
@@ -47,8 +47,7 @@ impl Daemons {
 
     /// A daemon that waits for `init`, `join` or `restore`.
     async fn waiting(&mut self, index: usize) -> Daemon {
-        let mut config = config(self.dir.path(), &format!("n{index}"));
-        config.admin_socket = Some(self.dir.path().join(format!("n{index}.sock")));
+        let config = config_with_socket(self.dir.path(), &format!("n{index}"));
         let daemon = Daemon::open(config.clone()).await.expect("the socket can be made");
         self.configs.push(config);
         self.daemons.push(Some(daemon.clone()));
@@ -75,6 +74,12 @@ impl Daemons {
 
     async fn stop(&mut self, index: usize) {
         self.daemons[index].take().expect("the daemon runs").stop().await;
+    }
+
+    async fn restart(&mut self, index: usize) {
+        let daemon = Daemon::open(self.configs[index].clone()).await.expect("the socket can be made");
+        daemon.start(Start::Existing).await.expect("the node starts again");
+        self.daemons[index] = Some(daemon);
     }
 
     async fn shutdown(mut self) {
@@ -130,9 +135,7 @@ async fn node_removed_while_down_stops_when_it_returns() {
         "{refused}"
     );
     all.keep(0).remove_node(RemoveNodeRequest { node: "n2".into() }).await.unwrap();
-    let daemon = Daemon::open(all.configs[2].clone()).await.unwrap();
-    daemon.start(Start::Existing).await.unwrap();
-    all.daemons[2] = Some(daemon);
+    all.restart(2).await;
     all.stops(2).await;
     all.shutdown().await;
 }
@@ -255,9 +258,7 @@ async fn last_node_recovers_into_a_new_cluster_with_its_data() {
     put(&context, "after", "1").await;
     assert_eq!(count_entries(&all.configs[2].data_dir, "raft.lost-"), 1);
     // A node of the old cluster restarts. Its cluster id differs, so it stays out.
-    let daemon = Daemon::open(all.configs[0].clone()).await.unwrap();
-    daemon.start(Start::Existing).await.unwrap();
-    all.daemons[0] = Some(daemon);
+    all.restart(0).await;
     put(&context, "undisturbed", "1").await;
     assert_eq!(context.raft.catalog().members.len(), 1);
     assert!(all.context(0).raft.barrier().await.is_err(), "it found nobody");

@@ -19,12 +19,9 @@ use autoradio_proto::{
         cluster_client::ClusterClient, kv_client::KvClient,
     },
 };
-use tonic::{
-    Code, Request,
-    transport::{Channel, Endpoint},
-};
+use tonic::{Code, Request, transport::Channel};
 
-use crate::support::config;
+use crate::{setup::by_socket, support::config_with_socket};
 
 /// A single node whose admin socket is in a world-readable folder.
 pub(crate) struct Station {
@@ -39,20 +36,14 @@ impl Station {
         // Open the folder, so that only the socket's own permissions restrict access.
         let open = std::fs::Permissions::from_mode(0o755);
         std::fs::set_permissions(dir.path(), open).expect("the folder is ours");
-        let mut config = config(dir.path(), "n0");
-        config.admin_socket = Some(dir.path().join("admin.sock"));
+        let config = config_with_socket(dir.path(), "n0");
         let daemon = Daemon::open(config.clone()).await.expect("the socket opens");
         daemon.start(Start::Init).await.expect("the node starts");
         Self { daemon, config, dir }
     }
 
     pub(crate) fn by_socket(&self) -> Channel {
-        let path = self.config.admin_socket.clone().expect("there is a socket");
-        let connector = tower::service_fn(move |_: tonic::transport::Uri| {
-            let path = path.clone();
-            async move { tokio::net::UnixStream::connect(path).await.map(hyper_util::rt::TokioIo::new) }
-        });
-        Endpoint::from_static("http://socket").connect_with_connector_lazy(connector)
+        by_socket(&self.config)
     }
 
     pub(crate) fn by_port(&self) -> Channel {

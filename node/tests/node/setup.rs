@@ -13,7 +13,7 @@ use tonic::{
     transport::{Channel, Endpoint},
 };
 
-use crate::support::{Cluster, config, eventually, http_get};
+use crate::support::{Cluster, config, config_with_socket, eventually, http_get};
 
 pub(crate) fn by_socket(config: &Config) -> Channel {
     let path = config.admin_socket.clone().expect("the test has a socket");
@@ -27,12 +27,7 @@ pub(crate) fn by_socket(config: &Config) -> Channel {
 #[tokio::test(flavor = "multi_thread")]
 async fn waiting_daemon_becomes_a_node_through_init_or_join() {
     let dir = tempfile::tempdir().unwrap();
-    let with_socket = |name: &str| {
-        let mut config = config(dir.path(), name);
-        config.admin_socket = Some(dir.path().join(format!("{name}.sock")));
-        config
-    };
-    let (first, second) = (with_socket("n0"), with_socket("n1"));
+    let (first, second) = (config_with_socket(dir.path(), "n0"), config_with_socket(dir.path(), "n1"));
     let (a, b) = (Daemon::open(first.clone()).await.unwrap(), Daemon::open(second.clone()).await.unwrap());
     let waits = a.start(Start::Existing).await.unwrap_err();
     assert!(waits.to_string().contains("autoradio-node init"), "{waits}");
@@ -150,8 +145,7 @@ async fn the_client_port_speaks_http_too() {
 #[tokio::test(flavor = "multi_thread")]
 async fn joining_daemon_reports_it_and_aborts_on_shutdown() {
     let dir = tempfile::tempdir().unwrap();
-    let mut config = config(dir.path(), "n0");
-    config.admin_socket = Some(dir.path().join("n0.sock"));
+    let config = config_with_socket(dir.path(), "n0");
     let daemon = Daemon::open(config.clone()).await.unwrap();
     // Use plain HTTP, because a TLS join would fail at once for lack of a token.
     let nobody = format!("http://{}", crate::support::free_addr());

@@ -63,6 +63,11 @@ pub(crate) fn config(dir: &Path, name: &str) -> Config {
     }
 }
 
+/// Like [`config`], with an admin socket in `dir`.
+pub(crate) fn config_with_socket(dir: &Path, name: &str) -> Config {
+    Config { admin_socket: Some(dir.join(format!("{name}.sock"))), ..config(dir, name) }
+}
+
 /// Polls until `check` returns a value, and returns that value. Panics after [`TIMEOUT`].
 pub(crate) async fn eventually<T>(what: &str, check: impl AsyncFnMut() -> Option<T>) -> T {
     eventually_within(what, TIMEOUT, check).await

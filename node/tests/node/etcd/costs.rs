@@ -10,13 +10,9 @@ use tonic::Code;
 
 use super::{
     auth::{DENIED, NO_USER, cluster_with_auth, grant, owned, with},
-    error_of, kv, put, range,
+    error_of, kv, op, put, range,
 };
 use crate::support::Cluster;
-
-fn op(request: Request) -> RequestOp {
-    RequestOp { request: Some(request) }
-}
 
 fn txn(success: Vec<RequestOp>) -> TxnRequest {
     TxnRequest { success, ..TxnRequest::default() }

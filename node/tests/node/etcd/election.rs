@@ -1,7 +1,7 @@
 //! The Election service.
 
 use autoradio_proto::etcd::{
-    etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest},
+    etcdserverpb::LeaseRevokeRequest,
     v3electionpb::{
         CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest, ResignRequest,
         election_client::ElectionClient,
@@ -10,7 +10,10 @@ use autoradio_proto::etcd::{
 use tokio::{task::JoinHandle, time::timeout};
 use tonic::{Code, Response, Status, Streaming, transport::Channel};
 
-use super::{bytes, channel, error_of, kv, lease, range};
+use super::{
+    bytes, channel, error_of, lease,
+    lock::{count, grant},
+};
 use crate::support::{Cluster, TIMEOUT, eventually};
 
 fn elections(cluster: &Cluster, index: usize) -> ElectionClient<Channel> {
@@ -19,10 +22,6 @@ fn elections(cluster: &Cluster, index: usize) -> ElectionClient<Channel> {
 
 fn leader_request() -> LeaderRequest {
     LeaderRequest { name: bytes("e") }
-}
-
-async fn grant(cluster: &Cluster, id: i64) {
-    lease(cluster, 0).lease_grant(LeaseGrantRequest { ttl: 600, id }).await.expect("the lease is granted");
 }
 
 /// Campaigns in a task, and returns once the candidate's key exists.
@@ -38,10 +37,6 @@ async fn campaign(
     let key = format!("e/{lease:x}");
     eventually("the key is there", async || (count(cluster, &key).await == 1).then_some(())).await;
     running
-}
-
-async fn count(cluster: &Cluster, key: &str) -> i64 {
-    kv(cluster, 0).range(range(key, "")).await.expect("reads are served").into_inner().count
 }
 
 async fn elected(running: JoinHandle<Result<Response<CampaignResponse>, Status>>) -> LeaderKey {

@@ -8,13 +8,12 @@ use std::sync::{
 
 use autoradio_cluster::raft::AppliedSink;
 use autoradio_proto::etcd::etcdserverpb::{
-    CompactionRequest, HashKvRequest, RangeRequest, RequestOp, TxnRequest, WatchCreateRequest, WatchResponse,
-    request_op::Request,
+    CompactionRequest, HashKvRequest, RangeRequest, TxnRequest, WatchCreateRequest, WatchResponse, request_op::Request,
 };
 use tokio::task::JoinSet;
 use tonic::{Code, transport::Channel};
 
-use super::{KvClient, WatchStream, bytes, error_of, kv, maintenance, put, range, watch};
+use super::{KvClient, WatchStream, bytes, error_of, kv, maintenance, op, put, range, watch};
 use crate::support::{Cluster, eventually};
 
 fn revision(header: Option<autoradio_proto::etcd::etcdserverpb::ResponseHeader>) -> i64 {
@@ -174,10 +173,6 @@ async fn a_watch_never_travels_back() {
     in_order(&mut elsewhere, &mut seen_there, last).await;
     in_order(&mut watching, &mut seen_until, last).await;
     cluster.shutdown().await;
-}
-
-fn op(request: Request) -> RequestOp {
-    RequestOp { request: Some(request) }
 }
 
 /// etcd #17247: a transaction's events were delivered twice.

@@ -1,7 +1,7 @@
 //! The KV service.
 
 use autoradio_proto::etcd::etcdserverpb::{
-    CompactionRequest, Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
+    CompactionRequest, Compare, DeleteRangeRequest, PutRequest, RangeRequest, TxnRequest,
     compare::{CompareResult, CompareTarget, TargetUnion},
     range_request::{SortOrder, SortTarget},
     request_op::Request,
@@ -9,12 +9,8 @@ use autoradio_proto::etcd::etcdserverpb::{
 };
 use tonic::Code;
 
-use super::{bytes, error_of, kv, put, range};
+use super::{bytes, error_of, kv, op, put, range};
 use crate::support::Cluster;
-
-fn op(request: Request) -> RequestOp {
-    RequestOp { request: Some(request) }
-}
 
 fn equal(key: &str, target: CompareTarget, union: TargetUnion) -> Compare {
     Compare {

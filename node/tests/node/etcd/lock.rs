@@ -20,7 +20,7 @@ fn lock(name: &str, lease: i64) -> LockRequest {
     LockRequest { name: bytes(name), lease }
 }
 
-async fn grant(cluster: &Cluster, id: i64) {
+pub(super) async fn grant(cluster: &Cluster, id: i64) {
     lease(cluster, 0).lease_grant(LeaseGrantRequest { ttl: 600, id }).await.expect("the lease is granted");
 }
 
@@ -32,7 +32,7 @@ async fn contend(cluster: &Cluster, index: usize, id: i64) -> JoinHandle<Result<
     waiting
 }
 
-async fn count(cluster: &Cluster, key: &str) -> i64 {
+pub(super) async fn count(cluster: &Cluster, key: &str) -> i64 {
     kv(cluster, 0).range(range(key, "")).await.expect("reads are served").into_inner().count
 }
 

@@ -7,42 +7,11 @@ use autoradio_machine::MountName;
 use autoradio_proto::admin::{CreateDjRequest, DjInfo, StatusRequest};
 use tokio::process::{Child, Command};
 
-use super::*;
+use super::{widgets::Icecast, *};
 use crate::support::free_port_pair;
 
 const ACCEPTED: &str = "OK2\r\nicy-caps:11\r\n\r\n";
 const LOOP_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/streaming/demo/src/assets/loop.mp3");
-
-/// A real Icecast whose SHOUTcast mount is `/live`. It stops when it is dropped.
-struct Icecast {
-    address: SocketAddr,
-    _child: Child,
-    _dir: tempfile::TempDir,
-}
-
-impl Icecast {
-    async fn start(password: &str, mounts: &str) -> Self {
-        let (address, dir) = (free_port_pair(), tempfile::tempdir().expect("a temporary folder can be made"));
-        let owner = match rustix::process::geteuid().is_root() {
-            true => "<changeowner><user>nobody</user><group>nogroup</group></changeowner>",
-            false => "",
-        };
-        let config = format!(
-            "<icecast><limits><sources>50</sources></limits>\
-             <authentication><source-password>{password}</source-password></authentication>\
-             <listen-socket><port>{}</port><bind-address>127.0.0.1</bind-address>\
-             <shoutcast-mount>/live</shoutcast-mount></listen-socket>{mounts}\
-             <paths><webroot>/usr/share/icecast2/web</webroot><adminroot>/usr/share/icecast2/admin</adminroot></paths>\
-             <logging><errorlog>-</errorlog><accesslog>-</accesslog></logging><security>{owner}</security></icecast>",
-            address.port()
-        );
-        let path = dir.path().join("icecast.xml");
-        std::fs::write(&path, config).expect("the configuration is written");
-        let child = spawn(Command::new("icecast2").arg("-c").arg(path));
-        wait_until_open(address).await;
-        Self { address, _child: child, _dir: dir }
-    }
-}
 
 fn spawn(command: &mut Command) -> Child {
     command.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn().expect("the program starts")
@@ -105,7 +74,7 @@ async fn shoutcast_source_and_its_titles_work_as_in_icecast() {
     }
     let (cluster, titles) = (Cluster::start(1).await, free_port_pair());
     let password = create(cluster.context(0), "/live", shoutcast(titles)).await.password();
-    let icecast = Icecast::start(&password, "").await;
+    let icecast = Icecast::with_shoutcast(&password, "").await;
     for address in [icecast.address, titles] {
         wait_until_open(address).await;
         wait_until_open(source_addr(address)).await;
@@ -134,7 +103,7 @@ async fn libshout_sends_by_shoutcast_and_its_placeholder_yields_to_the_mounts_na
     let settings = MountSettings { title: Some("Station".into()), ..shoutcast(titles) };
     let password = create(cluster.context(0), "/live", settings).await.password();
     let mount = "<mount><mount-name>/live</mount-name><stream-name>Station</stream-name></mount>";
-    let icecast = Icecast::start(&password, mount).await;
+    let icecast = Icecast::with_shoutcast(&password, mount).await;
     let mut encoders = Vec::new();
     for address in [icecast.address, titles] {
         wait_until_open(source_addr(address)).await;
@@ -203,7 +172,7 @@ async fn request_heads_that_icecast_accepts_are_accepted() {
         return;
     }
     let cluster = Cluster::start(1).await;
-    let icecast = Icecast::start("hackme", "").await;
+    let icecast = Icecast::with_shoutcast("hackme", "").await;
     let cases = [
         ("PUT", "HTTP/1.1", "Content-Length: -1"),
         ("PUT", "HTTP/1.1", "Content-Length: 1000"),

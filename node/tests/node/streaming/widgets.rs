@@ -7,7 +7,7 @@ use serde_json::Value;
 use tokio::process::{Child, Command};
 
 use super::*;
-use crate::support::free_addr;
+use crate::support::{free_addr, free_port_pair};
 
 /// The elements of Icecast's `/admin/stats` that we lack. `docs/reference/compatibility.md` lists them.
 const MISSING_COUNTERS: &str = "client_connections connections file_connections listener_connections slow_listeners \
@@ -26,43 +26,58 @@ pub(super) fn settings() -> MountSettings {
 
 /// A real Icecast with the host name `radio.test`. It stops when it is dropped.
 pub(super) struct Icecast {
-    address: SocketAddr,
+    pub(super) address: SocketAddr,
+    /// The part of the configuration that a reload keeps.
+    settings: String,
     child: Child,
     dir: tempfile::TempDir,
 }
 
 impl Icecast {
     pub(super) async fn start(elements: &str) -> Self {
-        let (address, dir) = (free_addr(), tempfile::tempdir().expect("a temporary folder can be made"));
+        Self::start_on(free_addr(), "", "pw", elements).await
+    }
+
+    /// Also accepts a SHOUTcast source for `/live` on the next port.
+    pub(super) async fn with_shoutcast(password: &str, elements: &str) -> Self {
+        Self::start_on(free_port_pair(), "<shoutcast-mount>/live</shoutcast-mount>", password, elements).await
+    }
+
+    async fn start_on(address: SocketAddr, socket_elements: &str, password: &str, elements: &str) -> Self {
+        let settings = format!(
+            "<hostname>radio.test</hostname><limits><sources>50</sources></limits><authentication>\
+             <source-password>{password}</source-password><admin-user>source</admin-user>\
+             <admin-password>pw</admin-password><relay-user>source</relay-user><relay-password>pw</relay-password>\
+             </authentication><listen-socket><port>{}</port><bind-address>127.0.0.1</bind-address>\
+             {socket_elements}</listen-socket>",
+            address.port()
+        );
+        let dir = tempfile::tempdir().expect("a temporary folder can be made");
         // Icecast drops root's privileges, and must still reload its configuration and write its accounts.
         let open = std::os::unix::fs::PermissionsExt::from_mode(0o777);
         std::fs::set_permissions(dir.path(), open).expect("the folder is ours");
         let mut command = Command::new("icecast2");
-        command.arg("-c").arg(Self::configure(&dir, address, elements)).current_dir(dir.path());
+        command.arg("-c").arg(Self::configure(&dir, &settings, elements)).current_dir(dir.path());
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn();
-        let icecast = Self { address, child: child.expect("Icecast starts"), dir };
+        let icecast = Self { address, settings, child: child.expect("Icecast starts"), dir };
         wait_until_open(address).await;
         icecast
     }
 
-    fn configure(dir: &tempfile::TempDir, address: SocketAddr, elements: &str) -> PathBuf {
+    fn configure(dir: &tempfile::TempDir, settings: &str, elements: &str) -> PathBuf {
         let owner = "<changeowner><user>nobody</user><group>nogroup</group></changeowner>";
         let (path, owner) = (dir.path().join("icecast.xml"), if geteuid().is_root() { owner } else { "" });
         let config = format!(
-            "<icecast><hostname>radio.test</hostname><limits><sources>9</sources></limits><authentication>\
-             <source-password>pw</source-password><admin-user>source</admin-user><admin-password>pw</admin-password>\
-             <relay-user>source</relay-user><relay-password>pw</relay-password></authentication>\
-             <listen-socket><port>{}</port><bind-address>127.0.0.1</bind-address></listen-socket>{elements}\
+            "<icecast>{settings}{elements}\
              <paths><webroot>/usr/share/icecast2/web</webroot><adminroot>/usr/share/icecast2/admin</adminroot></paths>\
-             <logging><errorlog>-</errorlog><accesslog>-</accesslog></logging><security>{owner}</security></icecast>",
-            address.port()
+             <logging><errorlog>-</errorlog><accesslog>-</accesslog></logging><security>{owner}</security></icecast>"
         );
         std::fs::write(&path, config).expect("the configuration is written");
         path
     }
 
     pub(super) fn reload(&self, elements: &str) {
-        Self::configure(&self.dir, self.address, elements);
+        Self::configure(&self.dir, &self.settings, elements);
         let pid = self.child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)).expect("Icecast runs");
         kill_process(pid, Signal::HUP).expect("Icecast takes the signal");
     }
