@@ -2,11 +2,11 @@
 
 use autoradio_machine::{
     AttributedCommand, AuthCommand, AuthRefusal, Caller, CallerIdentity, Command, NodeId, Permission, PermissionKind,
-    PutRequest, Refusal,
+    Refusal,
 };
 use autoradio_store::ConsensusError;
 
-use crate::{Cluster, TIMEOUT, eventually};
+use crate::{Cluster, TIMEOUT, eventually, put};
 
 /// Entries between snapshots. The number is small, so that a node that was down needs a snapshot to catch up.
 const SNAPSHOT_EVERY: u64 = 40;
@@ -18,10 +18,6 @@ fn role(name: &str) -> AuthCommand {
 fn grant(role: &str, key: &str) -> AuthCommand {
     let permission = Permission { kind: PermissionKind::ReadWrite, key: key.to_owned().into(), range_end: "".into() };
     AuthCommand::RoleGrant { role: role.into(), permission }
-}
-
-fn put(key: &str, value: &str) -> Command {
-    Command::Put(PutRequest { key: key.to_owned().into(), value: value.to_owned().into(), ..PutRequest::default() })
 }
 
 /// Wraps a command as sent by user `u`, authenticated at `auth_revision`.

@@ -32,6 +32,10 @@ pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut
     }
 }
 
+pub(crate) fn put(key: &str, value: &str) -> Command {
+    Command::Put(PutRequest { key: key.to_owned().into(), value: value.to_owned().into(), ..PutRequest::default() })
+}
+
 #[derive(Default)]
 struct Network {
     nodes: BTreeMap<NodeId, Consensus>,
@@ -272,8 +276,7 @@ impl Cluster {
 
     /// Puts a key on the current leader, retrying while there is none.
     pub(crate) async fn put(&self, key: &str, value: &str) -> ProposalResult {
-        let put = PutRequest { key: key.to_owned().into(), value: value.to_owned().into(), ..PutRequest::default() };
-        let command = Command::Put(put);
+        let command = put(key, value);
         eventually("a put", || async {
             let leader = self.leader().await;
             match self.node(leader).propose(&command, Duration::from_secs(2)).await {

@@ -6,11 +6,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_machine::{Command, NodeId, PutRequest};
+use autoradio_machine::NodeId;
 use autoradio_store::{ConsensusError, Options, Role, StoreError};
 use faulty_disk::{Disk, Faults, MountGuard};
 
-use crate::{Cluster, TIMEOUT, cluster::STEADY_ELECTION, eventually, rot::copy};
+use crate::{Cluster, TIMEOUT, cluster::STEADY_ELECTION, eventually, put, rot::copy};
 
 const MOUNT_TIMEOUT: Duration = Duration::from_secs(150);
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
@@ -77,10 +77,6 @@ impl Disks {
     }
 }
 
-fn put(value: &str) -> Command {
-    Command::Put(PutRequest { key: "a".into(), value: value.to_owned().into(), ..PutRequest::default() })
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn full_follower_blocks_no_writes_and_catches_up_later() {
     let Some(all) = Disks::of(3).await else { return };
@@ -119,7 +115,7 @@ async fn full_leader_transfers_and_full_majority_refuses_changes() {
     all.set_free_space(other, MIB).await;
     let refused = eventually("changes are refused", || async {
         let leader = all.cluster.leader().await;
-        match all.cluster.node(leader).propose(&put("3"), CALL_TIMEOUT).await {
+        match all.cluster.node(leader).propose(&put("a", "3"), CALL_TIMEOUT).await {
             Err(ConsensusError::NoSpace(why)) => Some(why),
             _ => None,
         }
@@ -137,7 +133,7 @@ async fn full_leader_transfers_and_full_majority_refuses_changes() {
     all.set_free_space(other, ROOMY_BYTES).await;
     let done = eventually("changes are accepted again", || async {
         let leader = all.cluster.leader().await;
-        all.cluster.node(leader).propose(&put("4"), CALL_TIMEOUT).await.ok()
+        all.cluster.node(leader).propose(&put("a", "4"), CALL_TIMEOUT).await.ok()
     })
     .await;
     assert!(done.index > 0);
@@ -161,7 +157,7 @@ async fn full_leader_without_successor_keeps_serving_reads() {
     // Keep checking for longer than a leadership transfer would take.
     let begun = Instant::now();
     while begun.elapsed() < CALL_TIMEOUT {
-        let refused = all.cluster.node(leader).propose(&put("2"), TIMEOUT).await;
+        let refused = all.cluster.node(leader).propose(&put("a", "2"), TIMEOUT).await;
         assert!(matches!(refused, Err(ConsensusError::NoSpace(_))), "{refused:?}");
         all.cluster.node(leader).read_index(TIMEOUT).await.expect("a read");
     }
@@ -205,7 +201,7 @@ async fn a_leader_whose_disk_hangs_is_replaced() {
     let hung = all.cluster.leader().await;
     all.disks[&hung].set_faults(Faults { sync_delay: Duration::from_secs(15), ..Faults::default() });
     let (node, began) = (all.cluster.node(hung), Instant::now());
-    let waits = tokio::spawn(async move { node.propose(&put("2"), CALL_TIMEOUT).await });
+    let waits = tokio::spawn(async move { node.propose(&put("a", "2"), CALL_TIMEOUT).await });
     eventually("a new leader", || async {
         let others = (1..=3).filter(|id| *id != hung);
         others.into_iter().find(|id| all.cluster.node(*id).status().role == Role::Leader)
@@ -230,7 +226,7 @@ async fn disk_failure_stops_the_node_and_loses_no_acknowledged_write() {
     for (round, fault) in [failing, Faults { write_fails: true, ..Faults::default() }].into_iter().enumerate() {
         let (acknowledged, lost) = (format!("{}", round * 2 + 1), format!("{}", round * 2 + 2));
         all.disks[&1].set_faults(fault);
-        let refused = all.cluster.node(1).propose(&put(&lost), CALL_TIMEOUT).await;
+        let refused = all.cluster.node(1).propose(&put("a", &lost), CALL_TIMEOUT).await;
         assert!(refused.is_err(), "{refused:?}");
         all.wait_for_storage_failure(1).await;
         all.cluster.abandon(1).await;
@@ -246,7 +242,7 @@ async fn disk_failure_stops_the_node_and_loses_no_acknowledged_write() {
         all.cluster.put("after", "1").await;
         let found = all.cluster.get(1, "a").unwrap();
         assert!(found == acknowledged || found == lost, "{found}");
-        all.cluster.node(1).propose(&put(&format!("{}", round * 2 + 3)), TIMEOUT).await.unwrap();
+        all.cluster.node(1).propose(&put("a", &format!("{}", round * 2 + 3)), TIMEOUT).await.unwrap();
     }
     all.stop().await;
 }
@@ -272,7 +268,7 @@ async fn checkpoint_on_full_disk_stops_the_node_and_loses_nothing() {
     let large = |number: u32| format!("{number} {}", "x".repeat(100_000));
     let mut acknowledged = 0;
     for number in 1..500 {
-        if all.cluster.node(1).propose(&put(&large(number)), CALL_TIMEOUT).await.is_err() {
+        if all.cluster.node(1).propose(&put("a", &large(number)), CALL_TIMEOUT).await.is_err() {
             break;
         }
         acknowledged = number;

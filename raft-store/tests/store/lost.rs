@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_machine::{Command, Event, LogIndex, Machine, NodeId, PutRequest};
+use autoradio_machine::{Event, LogIndex, Machine, NodeId};
 use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_store::{
     BoxFuture, Cell, Consensus, Disk, Files, Identity, Observer, Options, Role, RpcKind, Storage, SyncCallback,
@@ -20,7 +20,7 @@ use autoradio_store::{
 };
 use bytes::Bytes;
 
-use crate::{TIMEOUT, eventually};
+use crate::{TIMEOUT, eventually, put};
 
 type Cells = BTreeMap<(Tree, Vec<u8>), Vec<u8>>;
 
@@ -118,18 +118,14 @@ async fn leader() -> (Consensus, Arc<Mocks>) {
     let node = Consensus::start(Options::new("memory".into()), identity, storage, mocks.clone(), mocks.clone());
     let node = node.await.unwrap();
     node.bootstrap([(1, "http://host1:2380".to_owned())].into()).await.unwrap();
-    eventually("a leader", || async { node.propose(&put(), TIMEOUT).await.ok() }).await;
+    eventually("a leader", || async { node.propose(&put("key", "value"), TIMEOUT).await.ok() }).await;
     (node, mocks)
-}
-
-fn put() -> Command {
-    Command::Put(PutRequest { key: "key".into(), value: "value".into(), ..PutRequest::default() })
 }
 
 /// Proposes a command, and asserts that the consensus stops with `reason` and gives up leadership.
 async fn assert_stops(node: &Consensus, reason: &str) {
     let mut status = node.watch_status();
-    let command = put();
+    let command = put("key", "value");
     let proposed = node.propose(&command, Duration::from_secs(1));
     let stopped = tokio::time::timeout(TIMEOUT, status.until(|status| status.fatal.is_some()));
     let (proposed, stopped) = tokio::join!(proposed, stopped);

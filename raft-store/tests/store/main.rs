@@ -15,4 +15,4 @@ mod rot;
 mod seed;
 mod slow;
 
-pub(crate) use cluster::{Cluster, TIMEOUT, eventually};
+pub(crate) use cluster::{Cluster, TIMEOUT, eventually, put};

@@ -9,6 +9,7 @@ use std::{
 };
 
 use autoradio_media::{Cut, FrameKind, Parser};
+use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -74,7 +75,7 @@ fn connect(host: &str, mime: &str, mount: &str, login: &str) -> std::io::Result<
         stream,
         "PUT {mount} HTTP/1.1\r\nHost: {host}\r\nAuthorization: Basic {}\r\nContent-Type: {mime}\r\n\
          User-Agent: raw-source\r\nExpect: 100-continue\r\n\r\n",
-        base64(login.as_bytes())
+        BASE64_STANDARD.encode(login)
     )?;
     let (mut answer, mut byte) = (Vec::new(), [0u8; 1]);
     // Read the `100 Continue` response and then the final one.
@@ -85,17 +86,4 @@ fn connect(host: &str, mime: &str, mount: &str, login: &str) -> std::io::Result<
         answer.push(byte[0]);
     }
     Ok(stream)
-}
-
-fn base64(bytes: &[u8]) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut text = String::new();
-    for group in bytes.chunks(3) {
-        let bits = group.iter().enumerate().fold(0u32, |bits, (i, b)| bits | u32::from(*b) << (16 - 8 * i));
-        for i in 0..4 {
-            let sextet = (bits >> (18 - 6 * i)) & 63;
-            text.push(if i <= group.len() { char::from(ALPHABET[sextet as usize]) } else { '=' });
-        }
-    }
-    text
 }

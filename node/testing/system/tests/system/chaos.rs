@@ -27,7 +27,7 @@ const QUIET: Duration = Duration::from_secs(4);
 /// How long `chaos-load` may take to wait for convergence and run its checks.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(120);
 
-fn number_from(variable: &str) -> Option<u64> {
+pub(super) fn number_from(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
 }
 

@@ -6,6 +6,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use autoradio_system::{Cluster, Encoding, Host, RawSource, Recording, TIMEOUT, program, wait_until};
 
+use crate::chaos::number_from;
+
 const HOSTS: usize = 3;
 /// How long the fuzzer runs, unless `AUTORADIO_FUZZ_SECONDS` is set.
 const SECONDS: u64 = 120;
@@ -16,10 +18,6 @@ const COMPARE_TIMEOUT: Duration = Duration::from_secs(120);
 const MOUNT: &str = "/a-stream";
 /// Extra audio for the time before and after the fuzzing.
 const MARGIN_S: u64 = 180;
-
-fn number_from(variable: &str) -> Option<u64> {
-    std::env::var(variable).ok()?.parse().ok()
-}
 
 #[test]
 #[ignore = "needs root and network namespaces"]

@@ -1,11 +1,8 @@
 //! Three members of a cluster, as processes.
 
-use std::{
-    path::Path,
-    process::{Child, Command},
-    time::Duration,
-};
+use std::{path::Path, process::Command, time::Duration};
 
+use autoradio_launcher::Process;
 use autoradio_proto::etcd::etcdserverpb::RangeRequest;
 use autoradio_system::{CpuTime, program};
 
@@ -44,7 +41,7 @@ impl Side {
 pub(crate) struct Members {
     pub(crate) side: Side,
     pub(crate) endpoints: Vec<String>,
-    children: Vec<Child>,
+    children: Vec<Process>,
 }
 
 impl Members {
@@ -80,7 +77,7 @@ impl Members {
             command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
             command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
             command.stdout(log.try_clone().expect("a second handle")).stderr(log);
-            command.spawn().unwrap_or_else(|error| panic!("{} does not start: {error}", side.name()))
+            Process(command.spawn().unwrap_or_else(|error| panic!("{} does not start: {error}", side.name())))
         };
         let endpoints = (1..=3).map(|n| side.url(n)).collect();
         Self { side, endpoints, children: (1..=3).map(start).collect() }
@@ -102,15 +99,6 @@ impl Members {
     }
 
     pub(crate) fn cpu_times(&self) -> Vec<CpuTime> {
-        self.children.iter().map(|child| CpuTime::of(child.id())).collect()
-    }
-}
-
-impl Drop for Members {
-    fn drop(&mut self) {
-        for child in &mut self.children {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        self.children.iter().map(|child| CpuTime::of(child.0.id())).collect()
     }
 }
