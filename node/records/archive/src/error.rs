@@ -50,12 +50,6 @@ pub enum ArchiveError {
 }
 
 impl ArchiveError {
-    /// Whether the object does not exist.
-    #[must_use]
-    pub fn is_not_found(&self) -> bool {
-        matches!(self, Self::NotFound)
-    }
-
     pub(crate) fn from_store(error: &object_store::Error, key: Option<&KeyPair>) -> Self {
         let causes = iter::successors(Some(error as &dyn Error), |cause| (*cause).source());
         let cause = causes.last().map(ToString::to_string).unwrap_or_default();

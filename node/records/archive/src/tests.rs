@@ -23,7 +23,7 @@ async fn objects_are_stored_listed_and_deleted_across_an_outage() {
     archive.delete(key).await.unwrap();
     archive.delete(key).await.unwrap();
     assert_eq!(archive.size(key).await.unwrap(), None);
-    assert!(archive.get(key).await.unwrap_err().is_not_found());
+    assert!(matches!(archive.get(key).await, Err(ArchiveError::NotFound)));
     assert!(matches!(archive.get("a/../../b").await, Err(ArchiveError::InvalidKey(_))));
 }
 

@@ -160,12 +160,6 @@ impl RequestHead {
         ice_headers(&self.headers)
     }
 
-    /// Whether the request has a `Range` header. Live streams ignore the range.
-    #[must_use]
-    pub fn wants_range(&self) -> bool {
-        self.header("range").is_some()
-    }
-
     /// Whether `Accept` allows this MIME type. Wildcards match, and a missing header allows every type.
     #[must_use]
     pub fn accepts(&self, mime: &str) -> bool {

@@ -24,7 +24,7 @@ fn ffmpeg_put_is_parsed() {
          Ice-Public: 0\r\nIce-Name: Radio\r\nIce-Description: two\r\nIce-URL: http://x/\r\nIce-Genre: talk\r\n\r\nOggS";
     let head = parse_complete(text);
     assert_eq!((head.method.as_str(), head.path.as_str(), head.version), ("PUT", "/live.ogg", Version::Http11));
-    assert!(head.expects_continue() && !head.is_chunked() && head.wants_icy_metadata() && !head.wants_range());
+    assert!(head.expects_continue() && !head.is_chunked() && head.wants_icy_metadata());
     assert_eq!(head.basic_auth(), Some(("source".into(), "hackme".into())));
     assert_eq!(head.content_type().as_deref(), Some("application/ogg"));
     assert_eq!(head.user_agent(), "Lavf/59.27.100");
