@@ -6,10 +6,13 @@ use std::{
     sync::Arc,
 };
 
-use autoradio_http_client::tls::{Identity, client_config};
+use autoradio_http_client::tls::{Identity, TlsError, client_config};
 use autoradio_runtime::input;
 use autoradio_text::file::pem;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
+use rustls::{
+    RootCertStore,
+    pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
+};
 use tokio_rustls::TlsConnector;
 
 use crate::{args::TlsArgs, error::CliError};
@@ -71,10 +74,14 @@ impl TlsFiles {
             )));
         };
         let material = self.read(ca)?;
-        let mut config = client_config(material.ca, material.identity).map_err(|error| CliError::TlsFile {
-            path: self.cert.as_ref().unwrap_or(ca).clone(),
-            reason: error.to_string(),
-        })?;
+        let invalid =
+            |path: &PathBuf, error: TlsError| CliError::TlsFile { path: path.clone(), reason: error.to_string() };
+        // `client_config` would skip a damaged certificate, and the handshake would not name the cause.
+        for certificate in &material.ca {
+            RootCertStore::empty().add(certificate.clone()).map_err(|error| invalid(ca, error.into()))?;
+        }
+        let config = client_config(material.ca, material.identity);
+        let mut config = config.map_err(|error| invalid(self.cert.as_ref().unwrap_or(ca), error))?;
         // Disable SNI when using `node.json`. With SNI, a node may present its public HTTPS certificate, which the
         // cluster's CA did not sign.
         config.enable_sni = self.node.is_none();

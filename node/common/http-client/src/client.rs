@@ -159,6 +159,7 @@ impl Client {
         })
     }
 
+    /// Also closes the expired connections. Until the next request, they stay open but unused.
     fn take_idle(&self, uri: &Uri) -> Option<Sender> {
         let mut pool = self.pool.lock().unwrap_or_else(PoisonError::into_inner);
         pool.retain(|it| !it.sender.is_closed() && it.used_at.elapsed() < IDLE_TIMEOUT);

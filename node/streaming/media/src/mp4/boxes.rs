@@ -100,6 +100,8 @@ impl Run<'_> {
     pub(crate) const DURATION_AND_SIZE: u32 = 0x301;
     /// Adds flags and a composition offset per sample to the `layout`.
     pub(crate) const FLAGS_AND_OFFSET: u32 = 0xc00;
+    /// Adds the first sample's flags, and a composition offset per sample, to the `layout`.
+    pub(crate) const FIRST_FLAGS_AND_OFFSET: u32 = 0x804;
 
     fn track_fragment(&self, id: usize, data_offset: usize) -> Vec<u8> {
         // The flag 0x2_0000 makes data offsets count from the start of the `moof` box.

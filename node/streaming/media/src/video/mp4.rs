@@ -68,7 +68,13 @@ fn video_run<'a>(pictures: &[&'a Sample], end: i64, ticks: impl Fn(i64) -> u64) 
         let offset = i32::try_from(i128::from(ticks(picture.time_flicks)) - i128::from(times[0])).ok()?;
         rows.extend([duration.to_be_bytes(), be32(picture.data.len()), flags.to_be_bytes(), offset.to_be_bytes()]);
     }
-    Some(run(*decoded.first()?, Run::DURATION_AND_SIZE | Run::FLAGS_AND_OFFSET, rows, pictures))
+    let mut fields = Run::FLAGS_AND_OFFSET;
+    if pictures.len() == 1 {
+        // Earlier releases write the flags of a single picture before its row.
+        rows[..3].rotate_right(1);
+        fields = Run::FIRST_FLAGS_AND_OFFSET;
+    }
+    Some(run(*decoded.first()?, Run::DURATION_AND_SIZE | fields, rows, pictures))
 }
 
 fn audio_run<'a>(packets: &[&'a Sample], ticks: impl Fn(i64) -> u64) -> Option<Run<'a>> {
