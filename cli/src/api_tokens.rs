@@ -10,7 +10,10 @@ use autoradio_proto::admin::{
     ApiTokenInfo, CreateApiTokenReply, CreateApiTokenRequest, CreateConsoleLinkRequest, ListApiTokensRequest,
     RevokeApiTokenRequest, logins_client::LoginsClient,
 };
-use autoradio_text::duration::{DurationError, SECOND};
+use autoradio_text::{
+    duration::{DurationError, SECOND},
+    quantity::Ambiguous,
+};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use tonic::{Response, Status};
@@ -56,6 +59,10 @@ pub(crate) enum ApiTokenCommand {
 }
 
 fn parse_lifetime(text: &str) -> Result<Duration, DurationError> {
+    // The console asks for days.
+    if text.trim().parse::<f64>().is_ok() {
+        return Err(Ambiguous(format!("{text}s"), format!("{text}d")).into());
+    }
     match duration::parse_s(text)? {
         0 => Err(DurationError::TooShort(SECOND)),
         seconds => Ok(Duration::from_secs(seconds.into())),

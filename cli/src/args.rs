@@ -457,7 +457,7 @@ mod tests {
             assert_eq!((args.output, args.timeout), (Output::Json, Duration::from_secs(1)));
         }
         assert!(parse("radioctl --socket /s --server host1 status").is_err());
-        assert!(parse("radioctl --timeout 10 status").is_err());
+        assert!(parse("radioctl --timeout 1:30 status").is_err());
     }
 
     #[test]

@@ -51,7 +51,7 @@ pub enum CliCommand {
     /// Run three nodes in one process on loopback addresses, with a stream to listen to.
     Demo {
         /// Exit after this many seconds and print the measurements.
-        #[arg(long, value_parser = |text: &str| duration::parse_count(text, SECOND).map(u64::from))]
+        #[arg(long, value_parser = |text: &str| text.parse::<u64>().or_else(|_| duration::parse(text).map(|it| it.as_secs())))]
         seconds: Option<u64>,
     },
     /// Print the version.

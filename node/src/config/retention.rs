@@ -1,7 +1,10 @@
 //! Validates the storage options: etcd's quota and compaction, and nightly snapshots.
 
+use std::time::Duration;
+
 use autoradio_cluster::raft::retention::Retention;
 use autoradio_machine::QUOTA_DEFAULT_BYTES;
+use autoradio_text::duration;
 
 use super::{
     args::StorageOptions,
@@ -68,28 +71,10 @@ fn retention(mode: &str, kept: Option<&str>) -> Result<Retention, ConfigError> {
     }
 }
 
-/// Parses a Go duration (`1h30m`, `90m`, `10s`, `500ms`) into milliseconds. A bare number means hours, as in etcd.
+/// Parses a duration into milliseconds. A bare number means hours, as in etcd.
 fn age_ms(text: &str) -> Option<u64> {
-    const HOUR_MS: u64 = 3_600_000;
-    if let Ok(hours) = text.parse::<u64>() {
-        return hours.checked_mul(HOUR_MS);
-    }
-    let (mut rest, mut sum) = (text, 0u64);
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit())?;
-        let count: u64 = rest[..digits].parse().ok()?;
-        let unit = rest[digits..].find(|c: char| c.is_ascii_digit()).map_or(rest.len(), |end| digits + end);
-        let ms = match &rest[digits..unit] {
-            "h" => HOUR_MS,
-            "m" => 60_000,
-            "s" => 1_000,
-            "ms" => 1,
-            _ => return None,
-        };
-        sum = sum.checked_add(count.checked_mul(ms)?)?;
-        rest = &rest[unit..];
-    }
-    (!text.is_empty()).then_some(sum)
+    let age = duration::parse_or_in(text, Duration::from_secs(3_600)).ok()?;
+    age.as_nanos().div_ceil(1_000_000).try_into().ok()
 }
 
 #[cfg(test)]
@@ -106,6 +91,7 @@ mod tests {
         assert_eq!(of("periodic", None), Ok(hours(24)));
         assert_eq!(of("periodic", Some("1")), Ok(hours(1)));
         assert_eq!(of("periodic", Some("72h")), Ok(hours(72)));
+        assert_eq!(of("periodic", Some("3 days")), Ok(hours(72)));
         assert_eq!(of("periodic", Some("1h30m")), Ok(Retention::Periodic { keep_ms: 5_400_000 }));
         assert_eq!(of("periodic", Some("10s500ms")), Ok(Retention::Periodic { keep_ms: 10_500 }));
         assert_eq!(of("periodic", Some("0")), Ok(Retention::Forever));
@@ -114,7 +100,6 @@ mod tests {
         for (mode, kept) in [
             ("periodic", "x"),
             ("periodic", ""),
-            ("periodic", "1d"),
             ("periodic", "-1h"),
             ("periodic", "99999999999999999999h"),
             ("revision", "1h"),

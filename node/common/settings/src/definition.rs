@@ -61,7 +61,9 @@ impl Kind {
     /// recordings as 90 seconds would delete them.
     pub fn parse_duration(&self, text: &str) -> Result<u32, DurationError> {
         let (valid, unit) = self.duration_range().ok_or(DurationError::Invalid)?;
-        let count = duration::count(duration::parse(text)?, unit)?;
+        // If a month is out of range, `M` can only mean minutes.
+        let typed = if unit * *valid.end() < 30 * duration::DAY { text.to_lowercase() } else { text.to_owned() };
+        let count = duration::count(duration::parse(&typed)?, unit)?;
         let is_valid_in_days = duration::parse_count(&format!("{text}d"), unit).is_ok_and(|it| valid.contains(&it));
         if matches!(self, Self::LongDuration(_)) && valid.contains(&count) && is_valid_in_days {
             return Err(Ambiguous(format!("{}s", text.trim()), format!("{}d", text.trim())).into());

@@ -138,7 +138,11 @@ pub fn parse_count(text: &str, unit: Duration) -> Result<u32, DurationError> {
     count(parse_or_in(text, unit)?, unit)
 }
 
-fn parse_or_in(text: &str, default_unit: Duration) -> Result<Duration, DurationError> {
+/// Parses a duration. A number without a unit counts `default_unit`s.
+///
+/// # Errors
+/// As for [`parse`].
+pub fn parse_or_in(text: &str, default_unit: Duration) -> Result<Duration, DurationError> {
     let text = text.trim();
     let text = text.strip_prefix('+').unwrap_or(text);
     let is_digits = |part: &&str| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit());

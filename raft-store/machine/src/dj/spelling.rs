@@ -169,8 +169,8 @@ fn within_a_day(start: ClockTime, end: ClockTime) -> Result<Range<u16>, Problem>
         _ => return Ok(literal),
     };
     let shorter = shorter_start..shorter_start + length - HALF_DAY_MINUTES;
-    // The style of `11pm` would be `10`, so a `10:00` beside it may be on the 24-hour clock.
-    let mixes_styles = open.notation == FourDigits && open.minutes.is_multiple_of(60) && !other.has_minutes;
+    // The style of `11pm` would be `10`, so a `10:00` before it may be on the 24-hour clock.
+    let mixes_styles = start.notation == FourDigits && start.minutes.is_multiple_of(60) && !end.has_minutes;
     match (open.notation, other.notation) {
         // This includes every stored slot, whose reading must not change.
         (_, TwentyFourHour) | (FourDigits, FourDigits | LeadingZero) => Ok(literal),

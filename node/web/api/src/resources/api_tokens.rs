@@ -33,7 +33,7 @@ struct NewApiToken {
     role: String,
     /// The start of the names of an operator's mounts, such as `/dj/`.
     prefix: Option<String>,
-    /// The lifetime in seconds. Without one, or with 0, the token never expires.
+    /// The lifetime in seconds, or as text such as `"90 days"`. Without one, or with 0, the token never expires.
     #[serde(default, deserialize_with = "durations::seconds")]
     valid_s: Option<u64>,
 }

@@ -34,6 +34,7 @@ struct NewMount {
     name: String,
     /// The encoder's user name. The default is `source`.
     username: Option<String>,
+    /// A duration may also be text, such as `"2m"`.
     #[serde(default)]
     #[schema(value_type = Option<MountSettings>)]
     settings: serde_json::Value,
@@ -146,7 +147,7 @@ async fn reset_mount_password(
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct NewSignedLink {
-    /// For how many seconds the link admits new listeners.
+    /// For how many seconds the link admits new listeners. It may also be text, such as `"1h"`.
     #[schema(example = 3600)]
     #[serde(deserialize_with = "durations::seconds")]
     valid_s: u64,

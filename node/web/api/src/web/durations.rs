@@ -31,6 +31,10 @@ pub(crate) fn mount_settings(mut settings: Value) -> Result<Option<MountSettings
             let invalid =
                 |why| Problem::invalid(format!("{} must be a duration from {min} to {max}{why}", setting.name));
             *value = match setting.kind.parse_duration(text) {
+                // The field's name suggests milliseconds, whereas a typed number is in seconds.
+                _ if unit != SECOND && text.trim().parse::<f64>().is_ok() => {
+                    return Err(invalid(", with a unit".into()));
+                }
                 Ok(count) if valid.contains(&count) => count.into(),
                 Err(duration::DurationError::Ambiguous(readings)) => return Err(invalid(format!(": {readings}"))),
                 _ => return Err(invalid(String::new())),
@@ -48,10 +52,16 @@ mod tests {
 
     #[test]
     fn durations_are_numbers_or_text() {
-        let given = json!({"hold_ms": "30", "burst_ms": 30, "record_s": "30 days", "title": "30"});
+        let given = json!({"hold_ms": "30s", "burst_ms": 30, "record_s": "30 days", "title": "30"});
         let Ok(Some(settings)) = mount_settings(given) else { panic!("the settings are valid") };
         assert_eq!((settings.hold_ms, settings.burst_ms, settings.record_s), (Some(30_000), Some(30), Some(2_592_000)));
-        for invalid in [json!({"hold_ms": "1y"}), json!({"record_s": "90"}), json!({"sid": "1"}), json!("1s")] {
+        for invalid in [
+            json!({"hold_ms": "1y"}),
+            json!({"hold_ms": "30"}),
+            json!({"record_s": "90"}),
+            json!({"sid": "1"}),
+            json!("1s"),
+        ] {
             assert!(mount_settings(invalid).is_err());
         }
         assert_eq!([json!("1h"), json!(5), json!(null)].map(|it| seconds(it).ok()), [Some(3_600), Some(5), None]);

@@ -82,6 +82,7 @@ function parse({ kind, placeholder }, text) {
   // URLs may contain commas.
   if (kind === "list") return text.split(placeholder === "URL" ? "\n" : /[\n,]/).map(item => item.trim()).filter(Boolean);
   if (kind === "optional_bool") return text === "true";
+  if (kind === "duration_ms" && Number.isFinite(Number(text))) return `${text}s`;
   return kind === "number" || kind === "integer" ? Number(text) : text;
 }
 
