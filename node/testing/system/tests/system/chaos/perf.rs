@@ -11,8 +11,8 @@ use super::{
 
 /// The number of competing busy processes.
 const BUSY: usize = 4;
-/// The default duration of the test. One `etcdctl check perf` takes a minute.
-const SECONDS: u64 = 60;
+/// The default duration of the test. It covers the longest time that the freeze needed to appear.
+const SECONDS: u64 = 210;
 const CHECK_TIMEOUT: Duration = Duration::from_secs(150);
 /// How long a node may be unresponsive. The watchdog ends a frozen node after ten seconds.
 const UNRESPONSIVE_MAX: Duration = Duration::from_secs(10);
