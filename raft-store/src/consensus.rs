@@ -120,9 +120,6 @@ impl std::fmt::Debug for Consensus {
 
 impl Consensus {
     /// Reads the identity in `dir`, if there is one, without opening anything else.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub fn identity(dir: &Path) -> Result<Option<Identity>, StoreError> {
         identity::load(dir)
     }
@@ -179,9 +176,6 @@ impl Consensus {
     /// Starts the consensus on storage that the caller provides, for simulations. The storage must be empty or belong
     /// to `identity`. Unlike [`Consensus::open`], this function does not check that. `options.dir` is used only in
     /// messages.
-    ///
-    /// # Errors
-    /// [`StoreError`].
     pub fn start(
         options: Options,
         identity: Identity,
@@ -277,9 +271,6 @@ impl Consensus {
 
     /// Initializes a new cluster with these voters (node id to peer address). Does nothing if the node already has a
     /// log.
-    ///
-    /// # Errors
-    /// [`ConsensusError`].
     pub fn bootstrap(&self, voters: BTreeMap<NodeId, String>) -> BoxFuture<'_, Result<(), ConsensusError>> {
         Box::pin(async move {
             let voters: BTreeMap<_, _> = voters.into_iter().map(|(id, addr)| (id, Peer { addr })).collect();
@@ -318,9 +309,6 @@ impl Consensus {
 
     /// On the leader: returns the read index. A read is linearizable once the local state has applied that index.
     /// Concurrent callers share heartbeat rounds: at most one round is in flight, and one more is queued.
-    ///
-    /// # Errors
-    /// [`ConsensusError`].
     pub async fn read_index(&self, timeout: Duration) -> Result<LogIndex, ConsensusError> {
         self.barrier.read_index(timeout).await
     }
@@ -440,9 +428,6 @@ impl Consensus {
     }
 
     /// Writes a snapshot now and waits for it.
-    ///
-    /// # Errors
-    /// [`ConsensusError`].
     pub fn snapshot_now(&self, timeout: Duration) -> BoxFuture<'_, Result<LogIndex, ConsensusError>> {
         Box::pin(async move {
             let want = self.status().applied_index;
@@ -468,9 +453,6 @@ impl Consensus {
     }
 
     /// Stops the consensus, then flushes and closes the store. The folder can be opened again when this returns.
-    ///
-    /// # Errors
-    /// [`ConsensusError`].
     pub fn shutdown(&self) -> BoxFuture<'_, Result<(), ConsensusError>> {
         Box::pin(async move {
             self.closing.cancel();

@@ -31,9 +31,6 @@ pub type Visitor<'a> = dyn FnMut(&[u8], &[u8]) -> io::Result<ControlFlow<()>> + 
 /// [`Disk::sync`] completes. Each write is atomic, and writes become durable in order.
 pub trait Disk: Send + Sync + 'static {
     /// Reads the value of a cell.
-    ///
-    /// # Errors
-    /// Any IO error.
     fn get(&self, tree: Tree, key: &[u8]) -> io::Result<Option<Vec<u8>>>;
 
     /// Visits the cells with keys in `start..end`, in key order.
@@ -43,9 +40,6 @@ pub trait Disk: Send + Sync + 'static {
     fn scan(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut Visitor<'_>) -> io::Result<()>;
 
     /// Visits the same keys as [`Disk::scan`], in any order, without reading the values.
-    ///
-    /// # Errors
-    /// Any IO error.
     fn scan_keys(&self, tree: Tree, start: &[u8], end: &[u8], visit: &mut dyn FnMut(&[u8])) -> io::Result<()> {
         self.scan(tree, start, end, &mut |key, _| {
             visit(key);
@@ -54,15 +48,9 @@ pub trait Disk: Send + Sync + 'static {
     }
 
     /// The greatest key in the tree.
-    ///
-    /// # Errors
-    /// Any IO error.
     fn last_key(&self, tree: Tree) -> io::Result<Option<Vec<u8>>>;
 
     /// Writes or removes cells atomically.
-    ///
-    /// # Errors
-    /// Any IO error.
     fn write(&self, tree: Tree, cells: Vec<Cell>) -> io::Result<()>;
 
     /// Whether a read may block on IO, and so needs a blocking thread. This applies to reads of the marks (such as the
@@ -104,33 +92,18 @@ pub trait Files: Send + Sync + 'static {
     fn may_block(&self) -> bool;
 
     /// Lists the file names.
-    ///
-    /// # Errors
-    /// Any IO error.
     fn list(&self) -> io::Result<Vec<String>>;
 
     /// Reads a whole file.
-    ///
-    /// # Errors
-    /// Any IO error.
     fn read(&self, name: &str) -> io::Result<Vec<u8>>;
 
     /// Replaces a file atomically. The new file is durable when this returns.
-    ///
-    /// # Errors
-    /// Any IO error.
     fn replace(&self, name: &str, bytes: &[u8]) -> io::Result<()>;
 
     /// Removes a file.
-    ///
-    /// # Errors
-    /// Any IO error.
     fn remove(&self, name: &str) -> io::Result<()>;
 
     /// Opens a file for reading. The handle stays readable even if the file is later replaced or removed.
-    ///
-    /// # Errors
-    /// Any IO error.
     fn open(&self, name: &str) -> io::Result<OpenFile> {
         self.read(name).map(OpenFile::Memory)
     }
@@ -146,17 +119,11 @@ pub trait Files: Send + Sync + 'static {
     }
 
     /// Creates an empty anonymous file.
-    ///
-    /// # Errors
-    /// Any IO error.
     fn create_temporary(&self) -> io::Result<OpenFile> {
         Ok(OpenFile::Memory(Vec::new()))
     }
 
     /// Creates an empty file for the content of audio files. Returning `None` keeps that content in memory.
-    ///
-    /// # Errors
-    /// Any IO error.
     fn create_content_file(&self) -> io::Result<Option<File>> {
         Ok(None)
     }

@@ -103,9 +103,6 @@ impl Journal {
     }
 
     /// Overwrites the inactive file with zeros. Call this only when none of that file's frames is needed any more.
-    ///
-    /// # Errors
-    /// Any IO error.
     pub(crate) fn erase_other(&mut self) -> io::Result<()> {
         let file = &self.files[1 - self.active];
         file.set_len(FILE_BYTES as u64)?;

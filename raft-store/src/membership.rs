@@ -17,9 +17,6 @@ use crate::{
 
 impl Consensus {
     /// On the leader: adds a learner without waiting for it to catch up, or changes the address of an existing node.
-    ///
-    /// # Errors
-    /// [`ConsensusError`].
     pub fn set_learner(
         &self,
         node: NodeId,
@@ -38,9 +35,6 @@ impl Consensus {
     }
 
     /// On the leader: replaces the set of voters. Former voters leave the cluster and do not become learners.
-    ///
-    /// # Errors
-    /// [`ConsensusError`].
     pub fn set_voters(&self, voters: Vec<NodeId>, timeout: Duration) -> BoxFuture<'_, Result<(), ConsensusError>> {
         Box::pin(async move {
             let voters: BTreeSet<_> = voters.into_iter().collect();
@@ -49,9 +43,6 @@ impl Consensus {
     }
 
     /// On the leader: removes learners.
-    ///
-    /// # Errors
-    /// [`ConsensusError`].
     pub fn remove_learners(&self, nodes: Vec<NodeId>, timeout: Duration) -> BoxFuture<'_, Result<(), ConsensusError>> {
         Box::pin(
             async move { self.change(ChangeMembers::RemoveNodes(nodes.into_iter().collect()), true, timeout).await },

@@ -149,9 +149,6 @@ impl Daemon {
 
     /// Starts the node. For `init` and `join`, also waits until it is a full member. If the node is already running,
     /// the reply reports that.
-    ///
-    /// # Errors
-    /// [`SetupError`].
     pub async fn start(&self, start: Start) -> Result<SetupReply, SetupError> {
         self.start_with_settings(start, Settings::new()).await
     }
@@ -239,9 +236,6 @@ impl Daemon {
     }
 
     /// Creates and starts a cluster from a backup. The daemon must not be a cluster member.
-    ///
-    /// # Errors
-    /// [`SetupError`].
     pub(super) async fn restore(&self, state: Machine) -> Result<NewCluster, SetupError> {
         self.reload_config().await.map_err(|reason| StartError::Part { part: "the node", reason })?;
         let slot = self.inner.node.lock().await;

@@ -97,9 +97,6 @@ impl Catalog {
     /// The caller must satisfy the mount and every mount from which it is transcoded. Anybody but a listener must also
     /// satisfy the mounts that its fallbacks lead to. Listeners need not, because a fallback is checked where its audio
     /// enters the mount, with that mount as the caller. A variant is a mount of its own, and is checked as such.
-    ///
-    /// # Errors
-    /// [`AudioRefusal`].
     pub fn permit_audio(&self, caller: AudioCaller<'_>, audio: Audio<'_>) -> Result<(), AudioRefusal> {
         if matches!(caller, AudioCaller::Account(machine, who) if machine.is_owner(who)) {
             return Ok(());

@@ -37,9 +37,6 @@ impl Command {
     }
 
     /// Decodes the output of [`Command::encode`].
-    ///
-    /// # Errors
-    /// [`CodecError`].
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
         match bytes.split_first() {
             Some((&FORMAT, rest)) => postcard::from_bytes(rest).map_err(|e| CodecError::Damaged(e.to_string())),
@@ -49,9 +46,6 @@ impl Command {
     }
 
     /// Decodes a command from the log, and returns it with the rules by which it must be applied.
-    ///
-    /// # Errors
-    /// [`CodecError`].
     pub fn decode_logged(bytes: &[u8]) -> Result<(Rules, Self), CodecError> {
         let Some((&FIRST_RELEASE_FORMAT, rest)) = bytes.split_first() else {
             return Ok((Rules::OfLevel, Self::decode(bytes)?));

@@ -88,9 +88,6 @@ impl Machine {
     }
 
     /// Rebuilds the state from the outputs of [`Machine::rest_to_snapshot`] and [`Machine::records`].
-    ///
-    /// # Errors
-    /// See [`SnapshotError`].
     pub fn from_records(rest: &[u8], records: Vec<Record>) -> Result<Self, SnapshotError> {
         let rest = Self::from_snapshot(rest)?;
         let (current, compacted) = (rest.store.current(), rest.store.compacted());

@@ -428,9 +428,6 @@ impl Machine {
 impl Command {
     /// Rejects a command that is invalid in any state. As in etcd, this check precedes the permission check. Its
     /// running time is linear in the command's size.
-    ///
-    /// # Errors
-    /// [`Refusal`].
     pub fn check(&self) -> Result<(), Refusal> {
         self.check_with_rules(Rules::OfLevel)
     }

@@ -138,17 +138,11 @@ impl Machine {
     }
 
     /// Decodes the output of [`Machine::to_snapshot`], and keeps all values in memory.
-    ///
-    /// # Errors
-    /// See [`SnapshotError`].
     pub fn from_snapshot(mut bytes: &[u8]) -> Result<Self, SnapshotError> {
         Self::read_snapshot(&mut bytes, None)
     }
 
     /// Reads the output of [`Machine::write_snapshot`]. File content goes into `content_store`, if that is given.
-    ///
-    /// # Errors
-    /// See [`SnapshotError`].
     pub fn read_snapshot(
         source: &mut dyn Read,
         content_store: Option<&dyn ContentStore>,

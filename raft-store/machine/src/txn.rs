@@ -23,9 +23,6 @@ pub(crate) const OPS_MAX: usize = 128;
 
 impl TxnRequest {
     /// Runs the checks that etcd runs before it reads the store. The running time is linear in the request's size.
-    ///
-    /// # Errors
-    /// [`Refusal`].
     pub fn check(&self) -> Result<(), Refusal> {
         self.check_with_rules(Rules::OfLevel)
     }

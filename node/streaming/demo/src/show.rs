@@ -43,9 +43,6 @@ const MOUNTS: [(&str, AudioFormat); 2] = [("/demo.mp3", AudioFormat::Mp3), ("/de
 
 /// Runs the demo until `q` is pressed or `seconds` have passed. Without a terminal it prints status lines, kills the
 /// origin after a third of the time, and restarts it after two thirds.
-///
-/// # Errors
-/// [`DemoError`].
 pub async fn run<N: DemoNode>(seconds: Option<u64>) -> Result<(), DemoError> {
     // Try to raise the open-file limit. The demo also works if the system grants less.
     open_files::raise(NODES as u64 * ConnectionLimits::files_wanted(DEFAULT_MAX_CLIENTS));

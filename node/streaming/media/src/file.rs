@@ -130,9 +130,6 @@ impl Remuxer {
     }
 
     /// Adds consecutive frames. The first was on air at `time_ms`.
-    ///
-    /// # Errors
-    /// [`NotAudio`].
     pub fn push(&mut self, time_ms: u64, frames: &[Cut]) -> Result<Vec<Output>, NotAudio> {
         let (mut outputs, mut body, mut flicks) = (Vec::new(), Vec::new(), 0);
         for frame in frames {

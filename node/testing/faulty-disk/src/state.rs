@@ -205,9 +205,6 @@ impl State {
     }
 
     /// Writes all files and directories into the existing directory `dir`.
-    ///
-    /// # Errors
-    /// Any IO error.
     pub fn write_out(&self, dir: &Path) -> io::Result<()> {
         self.write_folder(ROOT, dir)
     }

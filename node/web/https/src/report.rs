@@ -75,9 +75,6 @@ impl Context {
 
     /// Makes the leader order a new certificate. Returns the request's id, which appears in
     /// [`RenewalState::request_id`] once the leader has seen the request.
-    ///
-    /// # Errors
-    /// [`RenewError`].
     pub async fn request_renewal(&self, requester: &Requester, skips_check: bool) -> Result<i64, RenewError> {
         let not_ready = |text: &str| RenewError::NotReady(text.into());
         self.raft.barrier().await?;

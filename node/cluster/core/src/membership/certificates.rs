@@ -210,9 +210,6 @@ pub enum ServerCertificateError {
 
 /// Requests a client-port server certificate for `key` from the members, starting with the leader. Returns it with the
 /// CA certificate.
-///
-/// # Errors
-/// [`ServerCertificateError`].
 pub fn certify_server<'a>(
     raft: &'a RaftHandle,
     key: &'a KeyPair,

@@ -128,9 +128,6 @@ pub struct Applicant {
 }
 
 /// Asks the member at `url` to make this node a member.
-///
-/// # Errors
-/// [`JoinError`].
 pub fn request_join<'a>(url: &'a str, applicant: &'a Applicant) -> BoxFuture<'a, Result<JoinReply, JoinError>> {
     Box::pin(async move {
         let url = url.to_owned();

@@ -38,9 +38,6 @@ pub struct JoinOutcome {
 /// Asks the member at `url` to admit this node with a join token.
 /// No request is sent until the member has presented a certificate from the CA that the token pins. The token's secret
 /// is never sent.
-///
-/// # Errors
-/// [`JoinError`].
 pub fn join_by_token<'a>(
     url: &'a str,
     applicant: &'a Applicant,

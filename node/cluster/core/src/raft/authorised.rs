@@ -49,9 +49,6 @@ impl RaftHandle {
     /// Proposes a command on behalf of a caller. An invalid or forbidden command is rejected before it reaches the log.
     /// Permissions are checked again when the entry is applied. If users or roles changed in between, the command is
     /// proposed again.
-    ///
-    /// # Errors
-    /// [`RaftError`].
     pub fn propose_as<'a>(
         &'a self,
         requester: &'a Requester,

@@ -98,9 +98,6 @@ impl RaftHandle {
     ///
     /// An attempt that certainly had no effect is retried with the next leader, within [`PROPOSE_TIMEOUT`]. An attempt
     /// whose outcome is unknown is not retried.
-    ///
-    /// # Errors
-    /// [`RaftError`].
     pub fn propose(&self, command: Command) -> BoxFuture<'_, Result<ProposalResult, RaftError>> {
         Box::pin(async move { self.propose_ref(&command).await })
     }
@@ -151,9 +148,6 @@ impl RaftHandle {
     }
 
     /// Waits until a read of this node's state is linearizable. Concurrent callers share one request to the leader.
-    ///
-    /// # Errors
-    /// [`RaftError`].
     pub fn barrier(&self) -> BoxFuture<'_, Result<(), RaftError>> {
         Box::pin(async move { self.inner.reads.barrier(self.peers().consensus_timeout(PROPOSE_TIMEOUT)).await })
     }
@@ -331,9 +325,6 @@ impl RaftHandle {
     }
 
     /// Transfers leadership from this node to `target`, or to the best candidate. Returns the new leader.
-    ///
-    /// # Errors
-    /// [`RaftError`].
     pub fn transfer_leadership(
         &self,
         target: Option<NodeId>,

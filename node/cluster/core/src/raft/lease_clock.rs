@@ -74,9 +74,6 @@ impl RaftHandle {
     }
 
     /// Renews a lease from any node, by running [`RaftHandle::renew_lease`] on the leader.
-    ///
-    /// # Errors
-    /// [`RaftError`].
     pub fn renew_lease_via_leader(&self, id: LeaseId) -> BoxFuture<'_, Result<i64, RaftError>> {
         Box::pin(async move {
             self.with_leader(retry, |leader, remaining| async move {
@@ -90,9 +87,6 @@ impl RaftHandle {
     }
 
     /// Reads a lease's remaining time from any node, by running [`RaftHandle::lease_remaining_ms`] on the leader.
-    ///
-    /// # Errors
-    /// [`RaftError`].
     pub fn lease_remaining_ms_via_leader(&self, id: LeaseId) -> BoxFuture<'_, Result<Option<u64>, RaftError>> {
         Box::pin(async move {
             self.with_leader(retry, |leader, remaining| async move {

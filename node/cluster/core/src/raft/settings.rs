@@ -19,9 +19,6 @@ use super::{RaftError, RaftHandle};
 const BOOTSTRAP_GRACE: Duration = Duration::from_secs(1);
 
 /// Stores settings that have never been set. Writes nothing if any of them has been set in the meantime.
-///
-/// # Errors
-/// [`RaftError`].
 pub fn init_settings<'a>(raft: &'a RaftHandle, settings: &'a Settings) -> BoxFuture<'a, Result<(), RaftError>> {
     Box::pin(async move {
         let is_new = |key: Bytes| Compare {

@@ -41,18 +41,12 @@ pub struct CertificateBundle {
 
 impl CertificateBundle {
     /// Reads the files. Blocks on disk IO.
-    ///
-    /// # Errors
-    /// [`TlsError`].
     pub fn read(files: &TlsFiles) -> Result<Self, TlsError> {
         let contents = Contents::read(files)?;
         Self::from_pem((&contents.cert, &files.cert), (&contents.key, &files.key))
     }
 
     /// Parses a PEM chain and key. The paths are used only in error messages.
-    ///
-    /// # Errors
-    /// [`TlsError`].
     pub fn from_pem(chain: (&[u8], &Path), key: (&[u8], &Path)) -> Result<Self, TlsError> {
         let invalid = |reason: String| TlsError::InvalidKeyPair { cert: chain.1.into(), key: key.1.into(), reason };
         let certificates = pem::certificates(chain.0, chain.1)?;

@@ -139,9 +139,6 @@ impl Keyring {
     }
 
     /// Runs a change that writes to disk on a blocking thread, so that a slow disk does not stall the runtime.
-    ///
-    /// # Errors
-    /// [`TrustError`].
     pub async fn run_blocking<T: Send + 'static>(
         &self,
         change: impl FnOnce(&Self) -> Result<T, TrustError> + Send + 'static,
@@ -154,9 +151,6 @@ impl Keyring {
 
     /// Stores and then activates credentials. When a plaintext node installs its first credentials, it enters
     /// `TlsMode::Both` and still accepts plaintext connections.
-    ///
-    /// # Errors
-    /// [`TrustError`].
     pub fn install(&self, credentials: Credentials) -> Result<(), TrustError> {
         let inner = &*self.inner;
         let wire = match self.tls_mode() {
@@ -178,9 +172,6 @@ impl Keyring {
     }
 
     /// Writes the credentials of a new node into its data folder.
-    ///
-    /// # Errors
-    /// [`TrustError`].
     pub fn initialise(
         data_dir: &Path,
         credentials: &Credentials,
@@ -197,18 +188,12 @@ impl Keyring {
     }
 
     /// Removes a previous node's keys and certificates from a data folder.
-    ///
-    /// # Errors
-    /// [`TrustError`].
     pub fn clear(data_dir: &Path) -> Result<(), TrustError> {
         let folder = data_dir.join("tls");
         ["node.json", "ca.key", "plain-too"].iter().try_for_each(|name| files::remove(&folder.join(name)))
     }
 
     /// Replaces the keys and certificates in `data_dir` with those in the data folder `by`. Idempotent.
-    ///
-    /// # Errors
-    /// [`TrustError`].
     pub fn replace(data_dir: &Path, by: &Path) -> Result<(), TrustError> {
         ["plain-too", "ca.key", "node.json"].iter().try_for_each(|name| {
             let [own, new] = [data_dir, by].map(|dir| dir.join("tls").join(name));
@@ -220,9 +205,6 @@ impl Keyring {
     }
 
     /// The key of a joining node. It is generated once and kept on disk until the node has its certificate.
-    ///
-    /// # Errors
-    /// [`TrustError`].
     pub fn joining_key(data_dir: &Path) -> Result<KeyPair, TrustError> {
         let path = data_dir.join("tls/joining.key");
         if let Some(key) = files::read(&path)?
@@ -236,9 +218,6 @@ impl Keyring {
     }
 
     /// Stores and then activates the CA key.
-    ///
-    /// # Errors
-    /// [`TrustError`].
     pub fn install_authority(&self, authority: Authority) -> Result<(), TrustError> {
         files::write(&self.inner.folder.join("ca.key"), &authority.key_pem())?;
         self.inner.authority.store(Some(Arc::new(authority)));
@@ -246,9 +225,6 @@ impl Keyring {
     }
 
     /// Ends the migration to TLS, so that plaintext connections are rejected. Does nothing in a plaintext cluster.
-    ///
-    /// # Errors
-    /// [`TrustError`].
     pub fn refuse_plain(&self) -> Result<(), TrustError> {
         if self.tls_mode() == TlsMode::Both {
             files::remove(&self.inner.folder.join("plain-too"))?;

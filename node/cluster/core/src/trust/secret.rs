@@ -57,9 +57,6 @@ pub enum SecretError {
 
 /// Reads a join token from `file` (`-` is standard input). Without a file, it tries systemd's credentials, then the
 /// terminal or a pipe.
-///
-/// # Errors
-/// [`SecretError`].
 pub fn read_token(file: Option<&Path>, credentials: Option<PathBuf>) -> Result<JoinToken, SecretError> {
     let credential = credentials.map(|folder| folder.join(CREDENTIAL)).filter(|path| path.exists());
     match (file, credential) {
