@@ -1,7 +1,6 @@
 //! The `api-token` and `console` commands.
 
 use std::{
-    future::Future,
     io::{self, Write},
     time::Duration,
 };
@@ -15,8 +14,6 @@ use autoradio_text::{
     quantity::Ambiguous,
 };
 use serde_json::{Value, json};
-use tokio::time::Instant;
-use tonic::{Response, Status};
 
 use crate::{
     args::Output,
@@ -93,14 +90,14 @@ impl Session {
             }
             ApiTokenCommand::List => {
                 let call = async |mut logins: Logins| logins.list_api_tokens(ListApiTokensRequest {}).await;
-                let tokens = self.call_logins("api-token list", Effect::Reads, call).await?.tokens;
+                let tokens = self.call("api-token list", Effect::Reads, call).await?.tokens;
                 let as_json = || json!({"tokens": tokens.iter().map(to_json).collect::<Vec<_>>()});
                 Ok(self.format_outcome(|| render::api_tokens(&tokens, self.style), as_json))
             }
             ApiTokenCommand::Revoke { id } => {
                 let (what, request) = ("api-token revoke", RevokeApiTokenRequest { id: id.clone() });
                 let call = async |mut logins: Logins| logins.revoke_api_token(request).await;
-                let token = self.call_logins(what, Effect::Changes, call).await?.token;
+                let token = self.call(what, Effect::Changes, call).await?.token;
                 let id = token.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the token" })?.id;
                 let as_text = || format!("Revoked the API token {}.\n", sanitize::line(&id));
                 Ok(self.format_outcome(as_text, || json!({"revoked": id})))
@@ -111,7 +108,7 @@ impl Session {
     async fn create_api_token(&self, request: CreateApiTokenRequest) -> Result<Outcome, CliError> {
         let what = "api-token create";
         let call = async |mut logins: Logins| logins.create_api_token(request).await;
-        let CreateApiTokenReply { token, secret } = self.call_logins(what, Effect::Changes, call).await?;
+        let CreateApiTokenReply { token, secret } = self.call(what, Effect::Changes, call).await?;
         let token = token.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the token's id" })?;
         self.explain(&render::new_api_token(&token))?;
         let as_json = || {
@@ -124,7 +121,7 @@ impl Session {
 
     pub(crate) async fn console(&self) -> Result<Outcome, CliError> {
         let call = async |mut logins: Logins| logins.create_console_link(CreateConsoleLinkRequest {}).await;
-        let link = self.call_logins("console", Effect::Changes, call).await?;
+        let link = self.call("console", Effect::Changes, call).await?;
         self.explain(&render::console_link_notes(&link, self.style))?;
         let advice = (!link.advice.is_empty()).then_some(&link.advice);
         let as_json = || json!({"url": link.url, "expires_ms": link.expires_ms, "advice": advice});
@@ -134,14 +131,5 @@ impl Session {
     /// Writes notes to standard error, so that standard output holds only the secret.
     fn explain(&self, notes: &str) -> Result<(), CliError> {
         if self.output == Output::Json { Ok(()) } else { write!(io::stderr(), "{notes}").map_err(CliError::Output) }
-    }
-
-    async fn call_logins<T, F>(&self, what: &str, effect: Effect, call: impl FnOnce(Logins) -> F) -> Result<T, CliError>
-    where
-        F: Future<Output = Result<Response<T>, Status>>,
-    {
-        let deadline = Instant::now() + self.timeout;
-        let logins = LoginsClient::new(self.connect(deadline).await?);
-        self.await_response(what, effect, deadline, call(logins)).await
     }
 }

@@ -224,25 +224,19 @@ impl Session {
         Outcome { text, exit: Exit::Ok }
     }
 
-    /// Connects and makes one `Admin` RPC. The session's timeout covers both steps.
-    pub(crate) async fn call<T, F>(
+    /// Connects and makes one RPC. The session's timeout covers both steps.
+    pub(crate) async fn call<C: RpcClient, T, F>(
         &self,
         what: &str,
         effect: Effect,
-        call: impl FnOnce(Admin) -> F,
+        call: impl FnOnce(C) -> F,
     ) -> Result<T, CliError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
         let deadline = Instant::now() + self.timeout;
-        let service = self.connect(deadline).await?;
-        self.await_response(
-            what,
-            effect,
-            deadline,
-            call(AdminClient::new(service).max_decoding_message_size(RESPONSE_BYTES_MAX)),
-        )
-        .await
+        let client = C::on(self.connect(deadline).await?);
+        self.await_response(what, effect, deadline, call(client)).await
     }
 
     /// Connects and, if there are credentials, logs in. Requests on the connection carry the auth token.
@@ -279,6 +273,27 @@ impl Session {
 pub(crate) type Connection = InterceptedService<Channel, Bearer>;
 
 pub(crate) type Admin = AdminClient<Connection>;
+
+/// The client of a gRPC service.
+pub(crate) trait RpcClient {
+    fn on(connection: Connection) -> Self;
+}
+
+macro_rules! rpc_clients {
+    ($($module:ident::$client:ident),*) => {$(
+        impl RpcClient for autoradio_proto::admin::$module::$client<Connection> {
+            fn on(connection: Connection) -> Self {
+                Self::new(connection).max_decoding_message_size(RESPONSE_BYTES_MAX)
+            }
+        }
+    )*};
+}
+rpc_clients!(
+    admin_client::AdminClient,
+    logins_client::LoginsClient,
+    ops_client::OpsClient,
+    people_client::PeopleClient
+);
 
 /// The largest response accepted, in bytes. Enough for tens of thousands of mounts.
 pub(crate) const RESPONSE_BYTES_MAX: usize = 64 << 20;

@@ -1,18 +1,14 @@
 //! The `user`, `auth` and `audit` commands.
 
-use std::future::Future;
-
 use autoradio_proto::admin::{
     AddUserRequest, AuditEntry, AuditRequest, DeleteUserRequest, ListUsersRequest, ResetUserPasswordRequest,
     SetAuthRequest, UserInfo, UserReply, people_client::PeopleClient,
 };
 use serde::Serialize;
-use tokio::time::Instant;
-use tonic::{Response, Status};
 
 use crate::{
     args::{AuthCommand, UserCommand},
-    command::{Connection, Outcome, RESPONSE_BYTES_MAX, Session},
+    command::{Connection, Outcome, Session},
     error::{CliError, Effect},
     json, render, sanitize,
 };
@@ -93,12 +89,12 @@ impl Session {
                 let request = AddUserRequest { name: name.clone(), role: role.clone(), prefix };
                 let call = async |mut people: People| people.add_user(request).await;
                 let what = format!("user add {name}");
-                let reply = self.call_people(&what, Effect::Changes, call).await?;
+                let reply = self.call(&what, Effect::Changes, call).await?;
                 self.with_user_password(&what, reply, render::added)
             }
             UserCommand::List => {
                 let call = async |mut people: People| people.list_users(ListUsersRequest {}).await;
-                let reply = self.call_people("user list", Effect::Reads, call).await?;
+                let reply = self.call("user list", Effect::Reads, call).await?;
                 let to_json = || Users {
                     users: reply.users.iter().cloned().map(|user| User::new(user, None)).collect(),
                     auth_enabled: reply.enabled,
@@ -108,7 +104,7 @@ impl Session {
             UserCommand::Delete { name, .. } => {
                 let request = DeleteUserRequest { name: name.clone() };
                 let call = async |mut people: People| people.delete_user(request).await;
-                self.call_people(&format!("user delete {name}"), Effect::Changes, call).await?;
+                self.call(&format!("user delete {name}"), Effect::Changes, call).await?;
                 let to_text = || format!("Deleted the user {} and ended all their sessions.\n", sanitize::line(name));
                 Ok(self.format_outcome(to_text, || json::Deletion { deleted: name.into() }))
             }
@@ -116,7 +112,7 @@ impl Session {
                 let request = ResetUserPasswordRequest { name: name.clone() };
                 let call = async |mut people: People| people.reset_user_password(request).await;
                 let what = format!("user reset-password {name}");
-                let reply = self.call_people(&what, Effect::Changes, call).await?;
+                let reply = self.call(&what, Effect::Changes, call).await?;
                 self.with_user_password(&what, reply, render::password_reset)
             }
         }
@@ -126,7 +122,7 @@ impl Session {
         let enabled = matches!(command, AuthCommand::Enable);
         let call = async |mut people: People| people.set_auth(SetAuthRequest { enabled }).await;
         let verb = if enabled { "auth enable" } else { "auth disable" };
-        self.call_people(verb, Effect::Changes, call).await?;
+        self.call(verb, Effect::Changes, call).await?;
         let to_text = || {
             if enabled {
                 "Authentication is enabled. Clients on port 2379 must log in: radioctl --user NAME, etcdctl --user NAME:PASSWORD.\n\
@@ -140,7 +136,7 @@ impl Session {
 
     pub(crate) async fn audit(&self, number: u32) -> Result<Outcome, CliError> {
         let call = async |mut people: People| people.audit(AuditRequest { limit: number }).await;
-        let entries = self.call_people("audit", Effect::Reads, call).await?.entries;
+        let entries = self.call("audit", Effect::Reads, call).await?.entries;
         let log = || Log { entries: entries.iter().cloned().map(Into::into).collect() };
         Ok(self.format_outcome(|| render::audit(&entries), log))
     }
@@ -155,14 +151,5 @@ impl Session {
         let user = user.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the user" })?;
         let to_json = || OneUser { user: User::new(user.clone(), Some(password.clone())) };
         Ok(self.format_outcome(|| render(&user, &password), to_json))
-    }
-
-    async fn call_people<T, F>(&self, what: &str, effect: Effect, call: impl FnOnce(People) -> F) -> Result<T, CliError>
-    where
-        F: Future<Output = Result<Response<T>, Status>>,
-    {
-        let deadline = Instant::now() + self.timeout;
-        let people = PeopleClient::new(self.connect(deadline).await?).max_decoding_message_size(RESPONSE_BYTES_MAX);
-        self.await_response(what, effect, deadline, call(people)).await
     }
 }

@@ -18,7 +18,7 @@ impl Session {
         let _progress = progress::spinner("checking all nodes");
         let request = DoctorRequest { resolver: resolver.map(|ip| ip.to_string()).unwrap_or_default() };
         let call = async |mut ops: Ops| ops.doctor(request).await;
-        let DoctorReply { findings, links } = self.call_ops("doctor", Effect::Reads, call).await?;
+        let DoctorReply { findings, links } = self.call("doctor", Effect::Reads, call).await?;
         let one =
             |it: &FindingInfo| json!({"topic": it.topic, "severity": it.severity, "text": it.text, "cure": it.cure});
         let link = |it: &LinkInfo| {

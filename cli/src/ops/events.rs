@@ -50,7 +50,7 @@ impl Session {
     }
 
     async fn subscribe(&self) -> Result<Streaming<EventInfo>, CliError> {
-        self.call_ops("events", Effect::Reads, async |mut ops: Ops| ops.events(EventsRequest {}).await).await
+        self.call("events", Effect::Reads, async |mut ops: Ops| ops.events(EventsRequest {}).await).await
     }
 }
 

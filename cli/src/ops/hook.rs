@@ -47,15 +47,15 @@ impl Session {
                     url => url.to_owned(),
                 };
                 let call = async |mut ops: Ops| ops.add_hook(HookInfo { id: 0, event: event.clone(), url }).await;
-                (self.call_ops("hook add", Effect::Changes, call).await?, "added")
+                (self.call("hook add", Effect::Changes, call).await?, "added")
             }
             &HookCommand::Delete { id } => {
                 let call = async |mut ops: Ops| ops.delete_hook(DeleteHookRequest { id }).await;
-                (self.call_ops("hook delete", Effect::Changes, call).await?, "deleted")
+                (self.call("hook delete", Effect::Changes, call).await?, "deleted")
             }
             HookCommand::List => {
                 let call = async |mut ops: Ops| ops.list_hooks(ListHooksRequest {}).await;
-                let hooks = self.call_ops("hook list", Effect::Reads, call).await?.hooks;
+                let hooks = self.call("hook list", Effect::Reads, call).await?.hooks;
                 let all = || json!({"hooks": hooks.iter().map(hook_json).collect::<Vec<_>>()});
                 return Ok(self.format_outcome(|| render::hooks(&hooks, self.style), all));
             }

@@ -13,14 +13,12 @@ use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use autoradio_proto::admin::ops_client::OpsClient;
 use clap::Subcommand;
-use tokio::time::Instant;
-use tonic::{Response, Status};
 
 pub(crate) use self::check::unknown;
 use self::hook::HookCommand;
 use crate::{
-    command::{Connection, Outcome, RESPONSE_BYTES_MAX, Session},
-    error::{CliError, Effect},
+    command::{Connection, Outcome, Session},
+    error::CliError,
 };
 
 /// All event types.
@@ -102,15 +100,5 @@ impl Session {
             OpsCommand::Events { only, mount } => self.events(only, mount.as_deref()).await,
             OpsCommand::Hook(command) => self.hook(command).await,
         }
-    }
-
-    /// Connects and makes one `Ops` RPC. The session's timeout covers both steps.
-    async fn call_ops<T, F>(&self, what: &str, effect: Effect, call: impl FnOnce(Ops) -> F) -> Result<T, CliError>
-    where
-        F: Future<Output = Result<Response<T>, Status>>,
-    {
-        let deadline = Instant::now() + self.timeout;
-        let ops = OpsClient::new(self.connect(deadline).await?).max_decoding_message_size(RESPONSE_BYTES_MAX);
-        self.await_response(what, effect, deadline, call(ops)).await
     }
 }
