@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use faulty_disk::Rng;
+use fastrand::Rng;
 use tempfile::TempDir;
 
 use crate::{
@@ -47,12 +47,12 @@ pub(crate) fn copy(from: &Path, to: &Path) {
 fn corrupted_copy(source: &Path, seed: u64) -> (TempDir, String) {
     let dir = tempfile::tempdir().unwrap();
     copy(source, dir.path());
-    let (mut all, mut rng) = (Vec::new(), Rng::new(seed));
+    let (mut all, mut rng) = (Vec::new(), Rng::with_seed(seed));
     files(&dir.path().join("1"), &mut all);
-    let path = &all[rng.below(all.len())];
+    let path = &all[rng.usize(..all.len())];
     let mut bytes = fs::read(path).unwrap();
-    let at = std::iter::repeat_with(|| rng.below(bytes.len())).find(|at| bytes[*at] != 0).unwrap();
-    bytes[at] ^= 1 << rng.below(8);
+    let at = std::iter::repeat_with(|| rng.usize(..bytes.len())).find(|at| bytes[*at] != 0).unwrap();
+    bytes[at] ^= 1 << rng.usize(..8);
     fs::write(path, bytes).unwrap();
     (dir, format!("{} at {at}", path.display()))
 }

@@ -8,8 +8,10 @@ use std::{
     time::Duration,
 };
 
+use fastrand::Rng;
+
 use crate::{
-    History, Loss, Rng, State,
+    History, Loss, State,
     history::Event,
     loss::Pending,
     state::{BLOCK, Op, ROOT},
@@ -87,7 +89,7 @@ impl Disk {
     /// [`Disk::power_on`].
     pub fn cut_power(&self, loss: Loss, seed: u64) {
         let mut inner = self.lock();
-        let left = inner.pending.survivors(loss, &mut Rng::new(seed));
+        let left = inner.pending.survivors(loss, &mut Rng::with_seed(seed));
         inner.live = left.clone();
         inner.pending = Pending::of(left);
         inner.open.clear();

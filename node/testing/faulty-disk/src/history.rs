@@ -1,6 +1,8 @@
 //! Records a disk's operations, so that a power failure can be simulated afterwards at any point.
 
-use crate::{Loss, Rng, State, loss::Pending, state::Op};
+use fastrand::Rng;
+
+use crate::{Loss, State, loss::Pending, state::Op};
 
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
@@ -52,8 +54,8 @@ impl History {
     /// Simulates `count` power failures at points chosen by `seed`, cycling through all kinds of [`Loss`]. Calls
     /// `visit` for each, in chronological order.
     pub fn power_failures(&self, count: usize, seed: u64, mut visit: impl FnMut(PowerFailure)) {
-        let mut rng = Rng::new(seed);
-        let mut moments: Vec<_> = (0..count).map(|_| rng.below(self.events.len() + 1)).collect();
+        let mut rng = Rng::with_seed(seed);
+        let mut moments: Vec<_> = (0..count).map(|_| rng.usize(..self.events.len() + 1)).collect();
         moments.sort_unstable();
         let mut moments = moments.into_iter().peekable();
         let (mut pending, mut mark, mut kinds) = (Pending::default(), None, Loss::EACH.into_iter().cycle());

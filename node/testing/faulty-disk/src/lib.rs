@@ -10,12 +10,10 @@ mod fuse;
 mod history;
 mod loss;
 mod mounted;
-mod rng;
 mod state;
 
 pub use disk::{Disk, Faults};
 pub use history::{History, PowerFailure};
 pub use loss::Loss;
 pub use mounted::{MountGuard, fuse_unavailable};
-pub use rng::Rng;
 pub use state::State;

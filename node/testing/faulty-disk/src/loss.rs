@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use fastrand::Rng;
+
 use crate::{
-    Rng, State,
+    State,
     state::{BLOCK, Op},
 };
 
@@ -61,14 +63,14 @@ impl Pending {
     /// The state that a power failure would leave now.
     pub(crate) fn survivors(&self, loss: Loss, rng: &mut Rng) -> State {
         let mut state = self.durable.clone();
-        let keep = rng.below(self.ops.len() + 1);
+        let keep = rng.usize(..self.ops.len() + 1);
         match loss {
             Loss::All => {}
             Loss::Ordered => self.ops[..keep].iter().for_each(|op| state.apply(op)),
             Loss::Torn => {
                 self.ops[..keep].iter().for_each(|op| state.apply(op));
                 if let Some(Op::Write { ino, offset, data }) = self.ops.get(keep) {
-                    let part = &data[..rng.below(data.len())];
+                    let part = &data[..rng.usize(..data.len().max(1))];
                     state.apply(&Op::Write { ino: *ino, offset: *offset, data: part.into() });
                 }
             }
@@ -79,11 +81,11 @@ impl Pending {
 
     fn reordered(&self, state: &mut State, rng: &mut Rng) {
         let names = self.ops.iter().filter(|op| op.file().is_none()).count();
-        let mut names_kept = rng.below(names + 1);
+        let mut names_kept = rng.usize(..names + 1);
         let mut pages: BTreeMap<(u64, u64), bool> = BTreeMap::new();
         let mut survives = |page: (u64, u64), rng: &mut Rng| {
             let alive = pages.entry(page).or_insert(true);
-            *alive = *alive && rng.below(2) == 0;
+            *alive = *alive && rng.bool();
             *alive
         };
         for op in &self.ops {
