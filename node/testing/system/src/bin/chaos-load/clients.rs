@@ -68,15 +68,15 @@ pub(crate) async fn first_revision(channels: &[Channel]) -> Result<Revision, Sta
 
 /// Runs one client for `duration`.
 pub(crate) async fn client(number: usize, channels: Vec<Channel>, recorder: Recorder, duration: Duration) {
-    let (begun, mut random) = (Instant::now(), (number as u64 + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
+    let (begun, mut random) = (Instant::now(), fastrand::Rng::with_seed(number as u64));
     let mut turn = number;
     let mut last_seen: BTreeMap<String, Value> = BTreeMap::new();
     let id = u32::try_from(number).unwrap_or(u32::MAX);
     while begun.elapsed() < duration {
-        sleep(Duration::from_millis(next_random(&mut random) % THINK_MS_MAX)).await;
+        sleep(Duration::from_millis(random.u64(..THINK_MS_MAX))).await;
         let called_us = recorder.now_us();
-        let key = format!("{KEYS}{:05}-{}", called_us / KEYS_FOR_US, next_random(&mut random) % KEYS_AT_ONCE);
-        let requested = match next_random(&mut random) % 100 {
+        let key = format!("{KEYS}{:05}-{}", called_us / KEYS_FOR_US, random.u64(..KEYS_AT_ONCE));
+        let requested = match random.u64(..100) {
             0..45 => Action::Read,
             45..70 => Action::Write(Some(recorder.fresh())),
             70..75 => Action::Write(None),
@@ -120,14 +120,6 @@ pub(crate) async fn probe(channels: Vec<Channel>, recorder: Recorder, duration: 
         });
     }
     pending.join_all().await;
-}
-
-/// Returns the next number from a xorshift random number generator.
-pub(crate) fn next_random(random: &mut u64) -> u64 {
-    *random ^= *random << 13;
-    *random ^= *random >> 7;
-    *random ^= *random << 17;
-    *random
 }
 
 /// Writes the key that ends every watch, and returns the revision of that write.

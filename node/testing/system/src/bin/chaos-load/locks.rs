@@ -11,7 +11,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Status, transport::Channel};
 
-use crate::{clients::next_random, record::Recorder};
+use crate::record::Recorder;
 
 /// The number of locks. `CLIENTS_PER_LOCK` clients compete for each.
 const LOCKS: usize = 3;
@@ -31,11 +31,11 @@ pub(crate) fn numbers() -> std::ops::Range<usize> {
 
 /// Runs one client for `duration`. It takes its lock repeatedly, each time through a random node.
 pub(crate) async fn client(number: usize, channels: Vec<Channel>, recorder: Recorder, duration: Duration) {
-    let (begun, mut random) = (Instant::now(), (number as u64 + 1).wrapping_mul(0x2545_f491_4f6c_dd1d));
+    let (begun, mut random) = (Instant::now(), fastrand::Rng::with_seed(!(number as u64)));
     let lock = format!("locks/{}", number % LOCKS);
     let client = u32::try_from(number).unwrap_or(u32::MAX);
     while begun.elapsed() < duration {
-        let turn = usize::try_from(next_random(&mut random)).unwrap_or(0);
+        let turn = usize::from(random.u16(..));
         let mut holder = Holder { channels: &channels, turn, lease: 0, valid_until_us: 0, recorder: &recorder };
         match holder.hold(&lock, &mut random).await {
             Ok((from_us, until_us)) => recorder.hold(LockHold { client, lock: lock.clone(), from_us, until_us }),
@@ -60,7 +60,7 @@ impl Holder<'_> {
 
     /// Takes the lock, holds it for a while, then unlocks it or lets the lease expire. Returns the period in which the
     /// lock was certainly held.
-    async fn hold(&mut self, lock: &str, random: &mut u64) -> Result<(TimeUs, TimeUs), Status> {
+    async fn hold(&mut self, lock: &str, random: &mut fastrand::Rng) -> Result<(TimeUs, TimeUs), Status> {
         let requested_us = self.recorder.now_us();
         let grant = LeaseGrantRequest { ttl: TTL_S, id: 0 };
         let granted = within(REQUEST_TIMEOUT, LeaseClient::new(self.channel()).lease_grant(grant)).await?.into_inner();
@@ -79,10 +79,10 @@ impl Holder<'_> {
             }
         };
         let from_us = self.recorder.now_us();
-        let end_us = from_us + 1_000 * (next_random(random) % HOLD_MS_MAX);
+        let end_us = from_us + 1_000 * random.u64(..HOLD_MS_MAX);
         while self.recorder.now_us() < end_us && self.keep_alive(random).await {}
         let until_us = self.recorder.now_us().min(self.valid_until_us);
-        if next_random(random).is_multiple_of(2) {
+        if random.bool() {
             drop(within(RETRY_DELAY, LockClient::new(self.channel()).unlock(UnlockRequest { key })).await);
             return Ok((from_us, until_us));
         }
@@ -95,9 +95,9 @@ impl Holder<'_> {
     }
 
     /// Sleeps for up to slightly more than the TTL, then renews the lease. Returns whether the lease is still alive.
-    async fn keep_alive(&mut self, random: &mut u64) -> bool {
-        sleep(Duration::from_millis(200 + next_random(random) % (TTL_S.unsigned_abs() * 1_100))).await;
-        self.turn += usize::from(next_random(random).is_multiple_of(4));
+    async fn keep_alive(&mut self, random: &mut fastrand::Rng) -> bool {
+        sleep(Duration::from_millis(200 + random.u64(..TTL_S.unsigned_abs() * 1_100))).await;
+        self.turn += usize::from(random.u8(..4) == 0);
         let requested_us = self.recorder.now_us();
         let request = tokio_stream::iter([LeaseKeepAliveRequest { id: self.lease }]);
         let mut client = LeaseClient::new(self.channel());

@@ -92,18 +92,15 @@ where
     for number in 0..clients {
         let (channels, operation) = (channels.to_vec(), operation.clone());
         tasks.spawn(async move {
-            let (mut latencies, mut random) = (Vec::new(), number as u64 * 7_919 + 1);
+            // The seed is fixed, so that both clusters get the same keys.
+            let (mut latencies, mut random) = (Vec::new(), fastrand::Rng::with_seed(number as u64));
             let mut turn = number;
             while begun.elapsed() < duration {
-                // xorshift with a fixed seed, so that both clusters get the same keys.
-                random ^= random << 13;
-                random ^= random >> 7;
-                random ^= random << 17;
                 // A single client rotates through the members. Concurrent clients each keep one connection.
                 turn += usize::from(clients == 1);
                 let client = KvClient::new(channels[turn % channels.len()].clone());
                 let asked = Instant::now();
-                operation(client, random).await.expect("a healthy cluster answers");
+                operation(client, random.u64(..)).await.expect("a healthy cluster answers");
                 latencies.push(micros(asked.elapsed()));
             }
             latencies

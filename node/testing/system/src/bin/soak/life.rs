@@ -11,6 +11,7 @@ use autoradio_proto::etcd::etcdserverpb::{
     watch_request::RequestUnion,
 };
 use base64::{Engine, prelude::BASE64_STANDARD};
+use fastrand::Rng;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpStream, UdpSocket},
@@ -36,24 +37,8 @@ const FRAME_US: u64 = 26_122;
 /// The request timeout. It is generous, so that requests do not time out on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A seeded xorshift RNG, so that runs are repeatable.
-struct Rng(u64);
-
-impl Rng {
-    fn new(seed: u64) -> Self {
-        Self(seed.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15))
-    }
-
-    fn below(&mut self, end: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0 % end
-    }
-
-    fn seconds(&mut self, least: u64, most: u64) -> Duration {
-        Duration::from_millis(least * 1_000 + self.below((most - least) * 1_000))
-    }
+fn seconds(rng: &mut Rng, least: u64, most: u64) -> Duration {
+    Duration::from_millis(rng.u64(least * 1_000..most * 1_000))
 }
 
 /// Starts the workload. Dropping the result stops it.
@@ -92,12 +77,12 @@ fn put(mount: &str, login: &str) -> String {
 
 /// Runs a source that repeatedly streams and disconnects. The mount is recreated after every fourth connection.
 async fn sources(ports: Ports, number: u64) {
-    let (mut rng, mount) = (Rng::new(number), mount(number));
+    let (mut rng, mount) = (Rng::with_seed(number), mount(number));
     loop {
         let login = make_mount(&ports, &mount).await;
         for _ in 0..4 {
             if let Ok(mut stream) = send_request(ports.http, &put(&mount, &login), 1_000).await {
-                let (began, length, mut sent) = (Instant::now(), rng.seconds(10, 40), 0);
+                let (began, length, mut sent) = (Instant::now(), seconds(&mut rng, 10, 40), 0);
                 let mut frame = [0; FRAME_BYTES];
                 frame[..FRAME.len()].copy_from_slice(&FRAME);
                 while began.elapsed() < length && matches!(timeout(TIMEOUT, stream.write_all(&frame)).await, Ok(Ok(())))
@@ -106,28 +91,28 @@ async fn sources(ports: Ports, number: u64) {
                     tokio::time::sleep_until(began + Duration::from_micros(sent * FRAME_US)).await;
                 }
             }
-            sleep(rng.seconds(1, 8)).await;
+            sleep(seconds(&mut rng, 1, 8)).await;
         }
     }
 }
 
 async fn listeners(http: SocketAddr, number: u64) {
-    let (mut rng, mut buffer) = (Rng::new(number + 1_000), vec![0; 16 * 1024]);
+    let (mut rng, mut buffer) = (Rng::with_seed(number + 1_000), vec![0; 16 * 1024]);
     loop {
-        let request = format!("GET {} HTTP/1.1\r\nHost: x\r\nIcy-MetaData: 1\r\n\r\n", mount(rng.below(MOUNTS)));
+        let request = format!("GET {} HTTP/1.1\r\nHost: x\r\nIcy-MetaData: 1\r\n\r\n", mount(rng.u64(..MOUNTS)));
         if let Ok(mut stream) = send_request(http, &request, 1_000).await {
             let listen = async { while matches!(stream.read(&mut buffer).await, Ok(1..)) {} };
-            let _until = timeout(rng.seconds(2, 25), listen).await;
+            let _until = timeout(seconds(&mut rng, 2, 25), listen).await;
         }
-        sleep(rng.seconds(0, 3)).await;
+        sleep(seconds(&mut rng, 0, 3)).await;
     }
 }
 
 /// Opens watch streams repeatedly. Clients with an odd number never read them.
 async fn watchers(ports: Ports, number: u64) {
-    let mut rng = Rng::new(number + 10_000);
+    let mut rng = Rng::with_seed(number + 10_000);
     loop {
-        let length = rng.seconds(5, 30);
+        let length = seconds(&mut rng, 5, 30);
         let create = move |key: u64| {
             let create = WatchCreateRequest { key: format!("soak/{key}").into(), prev_kv: true, ..Default::default() };
             WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }
@@ -147,7 +132,7 @@ async fn watchers(ports: Ports, number: u64) {
                 sleep(length).await;
             }
         }
-        sleep(rng.seconds(0, 2)).await;
+        sleep(seconds(&mut rng, 0, 2)).await;
     }
 }
 

@@ -36,7 +36,7 @@ enum Undo {
 /// Injects faults as the seed dictates.
 pub(crate) struct Nemesis<'a> {
     cluster: &'a mut Cluster,
-    random: u64,
+    random: fastrand::Rng,
     due: Vec<(Instant, Undo)>,
     /// Programs that keep CPUs or links busy.
     busy: Vec<Job>,
@@ -46,22 +46,11 @@ pub(crate) struct Nemesis<'a> {
 
 impl<'a> Nemesis<'a> {
     pub(crate) fn new(cluster: &'a mut Cluster, seed: u64, faults: File) -> Self {
-        Self { cluster, random: seed, due: Vec::new(), busy: Vec::new(), faults }
-    }
-
-    /// A number below `bound` (xorshift).
-    fn below(&mut self, bound: u64) -> u64 {
-        self.random ^= self.random << 13;
-        self.random ^= self.random >> 7;
-        self.random ^= self.random << 17;
-        self.random % bound
+        Self { cluster, random: fastrand::Rng::with_seed(seed), due: Vec::new(), busy: Vec::new(), faults }
     }
 
     pub(crate) fn shuffled(&mut self, mut faults: Vec<Fault>) -> Vec<Fault> {
-        for last in (1..faults.len()).rev() {
-            let other = self.below(last as u64 + 1) as usize;
-            faults.swap(last, other);
-        }
+        self.random.shuffle(&mut faults);
         faults
     }
 
@@ -99,7 +88,7 @@ impl<'a> Nemesis<'a> {
     }
 
     pub(crate) fn wait_a_little(&mut self) {
-        let wait_ms = 200 + self.below(1_800);
+        let wait_ms = self.random.u64(200..2_000);
         std::thread::sleep(Duration::from_millis(wait_ms));
         self.undo_due(false);
     }
@@ -113,15 +102,15 @@ impl<'a> Nemesis<'a> {
     /// Picks a running node, preferring the leader half of the time.
     fn victim(&mut self) -> Option<usize> {
         let up: Vec<_> = (1..=HOSTS).filter(|n| self.is_up(*n)).collect();
-        let any = *up.get(self.below(HOSTS as u64) as usize % up.len().max(1))?;
-        let led_by = if self.below(2) == 0 { self.cluster.leader(any).filter(|n| self.is_up(*n)) } else { None };
+        let any = *up.get(self.random.usize(..HOSTS) % up.len().max(1))?;
+        let led_by = if self.random.bool() { self.cluster.leader(any).filter(|n| self.is_up(*n)) } else { None };
         Some(led_by.unwrap_or(any))
     }
 
     /// Starts a random fault in addition to the active ones.
     pub(crate) fn begin_any(&mut self, kinds: &[Kind]) {
-        let total = kinds.iter().map(|kind| kind.weight()).sum();
-        let mut roll = self.below(total);
+        let total: u64 = kinds.iter().map(|kind| kind.weight()).sum();
+        let mut roll = self.random.u64(..total);
         let is_it = |kind: &&Kind| {
             let found = roll < kind.weight();
             roll = roll.saturating_sub(kind.weight());
@@ -130,7 +119,7 @@ impl<'a> Nemesis<'a> {
         let Some(kind) = kinds.iter().find(is_it).copied() else { return };
         let Some(victim) = self.victim() else { return };
         let lasts = kind.lasts_ms();
-        let lasts_ms = lasts.start + self.below(lasts.end - lasts.start);
+        let lasts_ms = self.random.u64(lasts);
         let what = self.begin(kind, victim, Duration::from_millis(lasts_ms));
         self.note(kind.host(victim), &what);
     }
