@@ -86,6 +86,8 @@ async fn plain_listeners_need_no_tasks_and_get_every_byte_once() {
         for stream in listeners.iter_mut().step_by(2) {
             stream.write_all(b"\r\n").await.unwrap();
         }
+        // A listener that has sent something gets a task, and becomes a row again only with the next chunk.
+        eventually("half have tasks", async || (context.http.tasks.len() > before + MANY / 2 - 10).then_some(())).await;
         sender.write_all(sent.as_bytes()).await.unwrap();
         for stream in &mut listeners {
             assert_eq!(read_to(stream, sent).await, heard);
