@@ -1,6 +1,6 @@
 //! Simulates which nodes hold, copy and serve which mounts, with the real DNS, follower and tree code.
 //!
-//! Reads a [`Scenario`] as JSON from standard input and prints an [`Outcome`]. `scripts/bench sizing` turns the counts
+//! Reads a `Scenario` as JSON from standard input and prints an `Outcome`. `scripts/bench sizing` turns the counts
 //! into bandwidth, memory and CPU time (docs/operating/sizing.md), and compares them with real clusters.
 
 use std::{
