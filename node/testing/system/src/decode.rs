@@ -13,8 +13,10 @@ const HARMLESS_WARNING: &str = "Estimating duration from bitrate";
 /// When ffmpeg is missing.
 #[must_use]
 pub fn decoder_complaints(path: &Path) -> String {
+    // When ffmpeg seeks to find the length of a chained Ogg file, it may land within a chain and report a valid file.
+    let is_ogg = std::fs::read(path).expect("the file exists").starts_with(b"OggS");
     let output = Command::new("ffmpeg")
-        .args(["-v", "warning", "-nostdin", "-i"])
+        .args(["-v", "warning", "-nostdin", "-seekable", if is_ogg { "0" } else { "-1" }, "-i"])
         .arg(path)
         .args(["-f", "null", "-"])
         .output()
