@@ -105,6 +105,7 @@ pub(crate) async fn accept(state: ServerState, limiter: ConnectionLimiter, liste
         // Catch panics, so that a panic ends only this connection and not the accept loop.
         match catch_unwind(AssertUnwindSafe(|| opening.as_mut().poll(&mut Context::from_waker(Waker::noop())))) {
             Ok(Poll::Ready(Ok(ConnectionOutcome::Closed))) | Err(_) => {}
+            Ok(Poll::Ready(Ok(ConnectionOutcome::ClosedAfterPoll))) => port.count_poll(),
             Ok(Poll::Ready(opened)) => continue_in_task(&state, from, permit, Box::pin(ready(opened))),
             Ok(Poll::Pending) => continue_in_task(&state, from, permit, opening),
         }

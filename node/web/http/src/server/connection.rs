@@ -7,7 +7,7 @@ use autoradio_icy::{
     head::{HeadResult, MAX_HEAD_BYTES, RequestHead, parse_head, parse_head_with_charset},
     paths::API_PREFIX,
     proxy_protocol::{Preamble, preamble},
-    response_heads::{RefusalReason, refusal},
+    response_heads::{RefusalReason, Response, refusal},
     route::Route,
 };
 use autoradio_runtime::{connection_limits::ConnectionPermit, date};
@@ -34,6 +34,8 @@ const HEAD_BYTES: usize = 1024;
 pub(crate) enum ConnectionOutcome {
     /// The connection is closed.
     Closed,
+    /// The connection was closed after an HLS or now-playing response. The client will soon open another.
+    ClosedAfterPoll,
     /// A handler has taken over the connection.
     TakenOver(HandlerFuture),
 }
@@ -52,7 +54,7 @@ pub(crate) async fn finish(from: SocketAddr, opening: OpenFuture) {
     let opened = opening.await;
     let served = match opened {
         Ok(ConnectionOutcome::TakenOver(served)) => served.await,
-        Ok(ConnectionOutcome::Closed) => Ok(()),
+        Ok(ConnectionOutcome::Closed | ConnectionOutcome::ClosedAfterPoll) => Ok(()),
         Err(error) => Err(error),
     };
     if let Err(error) = served {
@@ -91,7 +93,9 @@ async fn open_http2(
     let route = dispatch::route(&state, &mut head, |charset| http2_head::request(&parts, Some(charset)).ok());
     let request = Request::new(state.context(), (stream, &peer, permit), head, BytesMut::new());
     if let Route::Hls(mount, resource) = route {
-        return Box::pin(hls::serve(&state, request, mount, resource)).await.map(|()| ConnectionOutcome::Closed);
+        return Box::pin(hls::serve(&state, request, mount, resource))
+            .await
+            .map(|()| ConnectionOutcome::ClosedAfterPoll);
     }
     match dispatch::short_response(&state, &request, &route).await? {
         Prepared::Short(response) => request.respond(&response).await.map(|()| ConnectionOutcome::Closed),
@@ -172,7 +176,9 @@ async fn read_requests(
         });
         let mut request = Request::new(ctx, (stream, &peer, permit), head, read.split_off(body_offset));
         if let Route::Hls(mount, resource) = route {
-            return Box::pin(hls::serve(&state, request, mount, resource)).await.map(|()| ConnectionOutcome::Closed);
+            return Box::pin(hls::serve(&state, request, mount, resource))
+                .await
+                .map(|()| ConnectionOutcome::ClosedAfterPoll);
         }
         let response = match dispatch::short_response(&state, &request, &route).await? {
             Prepared::Short(response) => response,
@@ -183,7 +189,7 @@ async fn read_requests(
         };
         idle_timeout = short_responses::idle_timeout_after(&route);
         if number == short_responses::REQUESTS_MAX || !request.is_keep_alive(ctx) {
-            return request.respond(&response).await.map(|()| ConnectionOutcome::Closed);
+            return respond_and_close(request, &response).await;
         }
         // Reset the idle time, so that it counts from now and not from the first request.
         drop(request.permit.begin_request());
@@ -191,6 +197,12 @@ async fn read_requests(
         (stream, permit, read) = (request.stream, request.permit, request.rest);
     }
     Ok(ConnectionOutcome::Closed)
+}
+
+async fn respond_and_close(request: Request, response: &Response) -> Result<ConnectionOutcome, ConnectionError> {
+    let is_poll = request.head.path.starts_with("/api/nowplaying");
+    request.respond(response).await?;
+    Ok(if is_poll { ConnectionOutcome::ClosedAfterPoll } else { ConnectionOutcome::Closed })
 }
 
 /// Yields once, which moves the connection into its own task. Until a new connection first waits, it runs inside the

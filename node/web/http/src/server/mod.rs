@@ -11,6 +11,7 @@
 //! 4. `listener`, `pages` and `transport`, which write responses and do not depend on any handler.
 
 mod accept;
+mod accept_batching;
 mod auth;
 mod carry_over;
 mod connection;

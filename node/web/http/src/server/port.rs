@@ -1,4 +1,4 @@
-//! A listening socket: its options, and accepting its connections.
+//! A listening socket: its options, and when it is polled.
 
 use std::{
     io,
@@ -8,7 +8,13 @@ use std::{
 };
 
 use socket2::{SockRef, TcpKeepalive};
-use tokio::io::{Interest, unix::AsyncFd};
+use tokio::{
+    io::{Interest, unix::AsyncFd},
+    task::coop::consume_budget,
+    time::{Instant, sleep},
+};
+
+use super::{accept_batching::Batch, socket::unless_blocked};
 
 /// TCP keepalive probes an idle connection after this time, and then at each `KEEP_ALIVE_INTERVAL`. This detects a dead
 /// host while nothing is written.
@@ -29,8 +35,10 @@ const BACKLOG: i32 = i32::MAX;
 /// Accepts the connections of one listening socket.
 pub(crate) struct Port<'a> {
     listener: &'a TcpListener,
-    /// The socket's registration with the runtime. `accept` creates it, so that a failure is retried.
+    /// The socket's registration with the runtime. `None` while connections are accepted in batches, so that new
+    /// connections do not wake the runtime during a pause.
     registered: Option<AsyncFd<BorrowedFd<'a>>>,
+    batch: Batch,
 }
 
 impl<'a> Port<'a> {
@@ -42,17 +50,33 @@ impl<'a> Port<'a> {
         {
             tracing::warn!(%error, "cannot set a listening socket's options; bursts of connections will be accepted more slowly");
         }
-        Self { listener, registered: None }
+        Self { listener, registered: None, batch: Batch::new(Instant::now()) }
     }
 
     /// Returns the next connection, in non-blocking mode. Cancel safe.
     pub(crate) async fn accept(&mut self) -> io::Result<(TcpStream, SocketAddr)> {
+        consume_budget().await;
         loop {
-            match &self.registered {
-                Some(port) => return port.async_io(Interest::READABLE, |_| self.try_accept()).await,
-                None => self.registered = Some(register(self.listener.as_fd())?),
+            let accepted = match &self.registered {
+                Some(port) => port.readable().await?.try_io(|_| self.try_accept()).ok(),
+                None => unless_blocked(self.try_accept()),
+            };
+            if let Some(accepted) = accepted {
+                self.batch.count_connection();
+                return accepted;
+            }
+            if let Some(pause) = self.batch.end(Instant::now()) {
+                self.registered = None;
+                sleep(pause).await;
+            } else if self.registered.is_none() {
+                self.registered = Some(register(self.listener.as_fd())?);
             }
         }
+    }
+
+    /// Records that the last connection was a poll that has been answered.
+    pub(crate) fn count_poll(&mut self) {
+        self.batch.count_poll();
     }
 
     fn try_accept(&self) -> io::Result<(TcpStream, SocketAddr)> {

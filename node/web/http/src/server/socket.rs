@@ -89,7 +89,7 @@ impl Socket {
 }
 
 /// The result of a call, or `None` if the call would block.
-fn unless_blocked<T>(done: io::Result<T>) -> Option<io::Result<T>> {
+pub(crate) fn unless_blocked<T>(done: io::Result<T>) -> Option<io::Result<T>> {
     Some(done).filter(|done| !done.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock))
 }
 
