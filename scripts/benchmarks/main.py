@@ -33,7 +33,7 @@ from prepare import NODE
 # Benchmarks that parse their own arguments: the summary, and the command.
 SCRIPTS = {
     "timing": ("the promised times of failover, restarts and fallbacks", ["scripts/test", "--release", "timing"]),
-    "build": ("the time that builds and tests take", ["scripts/bench-build"]),
+    "build": ("the time that a release build takes", ["scripts/bench-build"]),
 }
 # The summary, the programs, of which the first is run, and the Debian packages.
 PROGRAMS = {
