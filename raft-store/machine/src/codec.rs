@@ -99,9 +99,6 @@ pub mod hex_serde {
     use super::Deserialize;
 
     /// Writes the id as hex in human-readable formats, and as a number in binary formats.
-    ///
-    /// # Errors
-    /// Any error of the serializer.
     pub fn serialize<S: serde::Serializer>(id: &u64, s: S) -> Result<S::Ok, S::Error> {
         if s.is_human_readable() { s.serialize_str(&format!("{id:x}")) } else { s.serialize_u64(*id) }
     }

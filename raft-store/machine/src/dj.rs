@@ -36,9 +36,6 @@ impl Dj {
     pub const PRIORITIES: RangeInclusive<i32> = -100..=100;
 
     /// Validates the account.
-    ///
-    /// # Errors
-    /// A message that names the invalid field and its valid values.
     pub fn check(&self) -> Result<(), InvalidValue> {
         check_hash(&self.password_hash)?;
         if !Self::PRIORITIES.contains(&self.priority) {

@@ -271,9 +271,6 @@ impl Mount {
 
     /// Parses and checks a mount that is about to replace `stored` (empty for a new mount). An unknown field is most
     /// likely a typo, so it is accepted only if the stored mount has the same field with the same value.
-    ///
-    /// # Errors
-    /// A message that names the invalid setting and its valid values.
     pub fn parse_for_write(json: &[u8], stored: &[u8]) -> Result<Self, InvalidValue> {
         let mount = Self::from_json(json)?;
         mount.check()?;
@@ -307,9 +304,6 @@ impl Mount {
     }
 
     /// Checks the settings and the DJs. The API calls this before it proposes a change, also in a dry run.
-    ///
-    /// # Errors
-    /// A message that names the invalid setting and its valid values.
     pub fn check_settings(&self) -> Result<(), InvalidValue> {
         check_duration("burst_ms", self.burst_ms, Self::BURST_MS)?;
         check_duration("hold_ms", self.hold_ms, Self::HOLD_MS)?;
@@ -360,9 +354,6 @@ impl Mount {
     }
 
     /// Checks the whole mount. Every write to the store passes through this check.
-    ///
-    /// # Errors
-    /// A message that names the invalid setting and its valid values.
     pub fn check(&self) -> Result<(), InvalidValue> {
         check_username(&self.username)?;
         check_hash(&self.password_hash)?;

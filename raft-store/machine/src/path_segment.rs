@@ -6,9 +6,6 @@ use crate::{AuthCommand, Command, Machine, Mount, Refusal, file, schema};
 
 /// Checks a name that becomes a segment of a URL's path. Browsers and curl remove the segments `.` and `..`, even if
 /// they are percent-encoded.
-///
-/// # Errors
-/// A message that asks for another name.
 pub fn check_addressable(name: &str) -> Result<(), InvalidValue> {
     match name {
         "." | ".." => Err(invalid!("{name:?} cannot be a name, because no URL can contain it; choose another name")),

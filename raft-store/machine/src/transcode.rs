@@ -110,9 +110,6 @@ impl Transcode {
     }
 
     /// Checks that the codec supports the settings.
-    ///
-    /// # Errors
-    /// A message that names the invalid setting and its valid values.
     pub fn check(&self) -> Result<(), InvalidValue> {
         let (rates, qualities): (&[u32], _) = match self.codec {
             Codec::Opus => (&[8_000, 12_000, 16_000, 24_000, 48_000], None),

@@ -40,9 +40,6 @@ pub(super) struct PlannedMount {
 }
 
 /// Converts the mount `name`. Notes about files are added to `file_notes`, because several mounts may share a file.
-///
-/// # Errors
-/// The reason why the mount cannot be imported.
 pub(super) fn convert<'a>(
     config: &Config<'a>,
     disk: &mut Disk<'a>,

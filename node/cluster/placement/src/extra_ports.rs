@@ -59,9 +59,6 @@ fn wanted(view: &ClusterView) -> BTreeMap<u16, Protocol> {
 
 /// Checks that no node needs `port` for another service. The local Icecast's port counts as free, because the node
 /// stops Icecast when it needs that port.
-///
-/// # Errors
-/// A message that names the node and the service.
 pub fn check_free(view: &ClusterView, port: u16) -> Result<(), InvalidValue> {
     let has_port = |url: &String| Url::parse(url).is_ok_and(|url| url.port_or_known_default() == Some(port));
     let conflict = |member: &Arc<Member>| {

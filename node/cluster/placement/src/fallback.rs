@@ -117,9 +117,6 @@ fn may_lead_to(catalog: &Catalog, start: &MountName, target: &MountName) -> bool
 }
 
 /// Validates a mount's fallbacks: each fallback mount must exist, and have a format that players can switch to.
-///
-/// # Errors
-/// A message that names the problem and its fix.
 pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
     for other in mount.fallback_mounts() {
         if other == name {

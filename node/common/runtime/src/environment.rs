@@ -10,9 +10,6 @@ const STACK_BYTES: RangeInclusive<usize> = 1 << 20..=256 << 20;
 const WORKER_THREADS: RangeInclusive<usize> = 1..=1_024;
 
 /// Checks `RUST_MIN_STACK`. Call this before starting a thread.
-///
-/// # Errors
-/// The message for the user.
 pub fn check_stack_size() -> Result<(), InvalidValue> {
     const NAME: &str = "RUST_MIN_STACK";
     // The standard library ignores a value that is not a number.
@@ -20,9 +17,6 @@ pub fn check_stack_size() -> Result<(), InvalidValue> {
 }
 
 /// Checks `TOKIO_WORKER_THREADS`. Call this before building a runtime with several threads.
-///
-/// # Errors
-/// The message for the user.
 pub fn check_worker_threads() -> Result<(), InvalidValue> {
     const NAME: &str = "TOKIO_WORKER_THREADS";
     env::var_os(NAME).map_or(Ok(()), |text| check(NAME, text.to_str().and_then(|it| it.parse().ok()), WORKER_THREADS))

@@ -139,9 +139,6 @@ pub fn parse_count(text: &str, unit: Duration) -> Result<u32, DurationError> {
 }
 
 /// Parses a duration. A number without a unit counts `default_unit`s.
-///
-/// # Errors
-/// As for [`parse`].
 pub fn parse_or_in(text: &str, default_unit: Duration) -> Result<Duration, DurationError> {
     let text = text.trim();
     let text = text.strip_prefix('+').unwrap_or(text);

@@ -20,9 +20,6 @@ pub struct MountName(Arc<str>);
 
 impl MountName {
     /// Checks the syntax of a name. A new mount must also pass [`MountName::check_not_reserved`].
-    ///
-    /// # Errors
-    /// A message that names the violated rule.
     pub fn parse(name: &str) -> Result<Self, InvalidValue> {
         if !name.starts_with('/') {
             return Err(invalid!("{name:?} must start with a slash: /live.mp3"));

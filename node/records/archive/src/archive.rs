@@ -129,9 +129,6 @@ impl Archive {
     }
 
     /// Returns an object's size, or `None` if it does not exist.
-    ///
-    /// # Errors
-    /// The request failed.
     pub async fn size(&self, key: &str) -> Result<Option<u64>, ArchiveError> {
         match self.call(CALL_TIMEOUT, self.0.store.head(&self.path(key)?)).await {
             Err(ArchiveError::NotFound) => Ok(None),
@@ -140,9 +137,6 @@ impl Archive {
     }
 
     /// Deletes an object, if it exists.
-    ///
-    /// # Errors
-    /// The request failed.
     pub async fn delete(&self, key: &str) -> Result<(), ArchiveError> {
         match self.call(CALL_TIMEOUT, self.0.store.delete(&self.path(key)?)).await {
             Err(ArchiveError::NotFound) => Ok(()),
@@ -151,9 +145,6 @@ impl Archive {
     }
 
     /// Lists one level of a folder. A folder that does not exist is empty.
-    ///
-    /// # Errors
-    /// The request failed.
     pub async fn list(&self, folder: &str) -> Result<Listing, ArchiveError> {
         let listed = self.call(CALL_TIMEOUT, self.0.store.list_with_delimiter(Some(&self.path(folder)?))).await?;
         let name = |path: &Path| path.filename().unwrap_or_default().to_owned();

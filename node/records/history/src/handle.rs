@@ -93,33 +93,21 @@ impl History {
     }
 
     /// Listener statistics.
-    ///
-    /// # Errors
-    /// See [`History`].
     pub async fn stats(&self, request: StatsRequest) -> Result<Replies<StatsReply>, Status> {
         self.query(Kind::Stats, request.encode_to_vec()).await
     }
 
     /// The titles that a mount played, with their audience.
-    ///
-    /// # Errors
-    /// See [`History`].
     pub async fn plays(&self, request: PlaysRequest) -> Result<Replies<PlaysReply>, Status> {
         self.query(Kind::Plays, request.encode_to_vec()).await
     }
 
     /// A royalty report.
-    ///
-    /// # Errors
-    /// See [`History`].
     pub async fn report(&self, request: RoyaltyReportRequest) -> Result<Replies<RoyaltyReportReply>, Status> {
         self.query(Kind::Report, request.encode_to_vec()).await
     }
 
     /// The source sessions of a mount that overlap a time range, oldest first. An `until_ms` of 0 means now.
-    ///
-    /// # Errors
-    /// See [`History`].
     pub async fn source_sessions(
         &self,
         mount: &MountName,

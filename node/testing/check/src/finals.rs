@@ -20,9 +20,6 @@ pub struct FinalState {
 /// Checks that all members have the same state.
 ///
 /// If `changes` is given, it must list every change since the first revision. Replaying it must produce the same keys.
-///
-/// # Errors
-/// The first [`Violation`] found.
 pub fn check_final_states(members: &[FinalState], changes: Option<&[Change]>) -> Result<(), Violation> {
     for pair in members.windows(2) {
         compare_states(&pair[0], &pair[1], true)?;

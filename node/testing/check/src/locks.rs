@@ -28,9 +28,6 @@ impl fmt::Display for LockHold {
 }
 
 /// Checks that no lock had two holders at once.
-///
-/// # Errors
-/// The first [`Violation`] found.
 pub fn check_locks(holds: &[LockHold]) -> Result<(), Violation> {
     // Ignore holds whose lease had expired before the response arrived. The client never relied on such a lock.
     let mut valid: Vec<&LockHold> = holds.iter().filter(|hold| hold.from_us < hold.until_us).collect();

@@ -8,9 +8,6 @@ use crate::{Action, Op, Outcome, Revision, Value, Violation};
 /// - No two writes have the same revision.
 /// - An operation that starts after another has ended has a greater revision. A read may also have the same revision.
 /// - A read and the write of a value agree on the revision at which the value was written.
-///
-/// # Errors
-/// The first [`Violation`] found.
 pub fn check_revisions(history: &[Op]) -> Result<(), Violation> {
     check_unique(history)?;
     check_real_time_order(history)?;

@@ -29,9 +29,6 @@ pub struct WatchHistory {
 }
 
 /// Checks the watchers' events against each other and against the clients' history.
-///
-/// # Errors
-/// The first [`Violation`] found.
 pub fn check_watches(watched: &[WatchHistory], history: &[Op]) -> Result<(), Violation> {
     for watcher in watched {
         check_order(watcher)?;

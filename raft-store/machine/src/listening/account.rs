@@ -36,9 +36,6 @@ pub struct ListenerAccount {
 
 impl ListenerAccount {
     /// Checks that a player can send this name with Basic authentication, and that a URL can contain it.
-    ///
-    /// # Errors
-    /// A message that describes the valid names.
     pub fn check_name(name: &str) -> Result<(), InvalidValue> {
         if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(|c| c == ':' || c.is_control()) {
             return Err(invalid!(
@@ -50,9 +47,6 @@ impl ListenerAccount {
 
     /// Checks the format of the hash. The hash's cost parameters are checked separately, by the node that proposes the
     /// account.
-    ///
-    /// # Errors
-    /// A message that lists the supported formats.
     pub fn check(&self) -> Result<(), InvalidValue> {
         let hash = &self.password_hash;
         let is_digest = |hex: &str| hex.len() == 32 && hex.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'));

@@ -133,9 +133,6 @@ pub async fn match_login(hashes: &[&str], password: &str, from: Option<IpAddr>) 
 }
 
 /// Validates a hash before it is stored.
-///
-/// # Errors
-/// A message that explains the problem and the accepted values.
 pub fn check_hash(hash: &str) -> Result<(), InvalidValue> {
     ParsedHash::parse(hash).map(drop)
 }
@@ -166,9 +163,6 @@ fn looks_generated(password: &str) -> bool {
 }
 
 /// Generates `length` random letters and digits, each worth 5.7 bits.
-///
-/// # Errors
-/// Fails if the system's random number generator fails.
 pub fn random(length: usize) -> Result<String, getrandom::Error> {
     let mut password = String::with_capacity(length);
     // Discard bytes above the last whole multiple of the alphabet's size, to avoid modulo bias.

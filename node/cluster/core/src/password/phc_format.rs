@@ -55,9 +55,6 @@ pub(super) enum ParsedHash {
 
 impl ParsedHash {
     /// Parses a PHC string or a bcrypt hash.
-    ///
-    /// # Errors
-    /// A message that explains the problem and the accepted values.
     pub(super) fn parse(text: &str) -> Result<Self, InvalidValue> {
         if let Ok(parts) = text.parse::<HashParts>() {
             return if parts.get_cost() <= BCRYPT_COST_MAX {

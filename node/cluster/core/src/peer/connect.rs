@@ -45,9 +45,6 @@ const VIDEO_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 
 /// A plaintext endpoint for `url`. The server's identity is not verified.
-///
-/// # Errors
-/// Fails if the URL is invalid.
 pub fn endpoint(url: &str) -> Result<Endpoint, InvalidValue> {
     Ok(url.parse::<PeerUrl>()?.endpoint().connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true))
 }

@@ -194,9 +194,6 @@ impl Peers {
     }
 
     /// A client for `node` on the connection that `lane` selects.
-    ///
-    /// # Errors
-    /// As [`Peers::client`].
     pub fn client_on(&self, node: NodeId, lane: Lane) -> Result<Client, PeerError> {
         let lanes = self.lanes(node)?;
         let channel = if lane == Lane::Control { &lanes.control } else { &lanes.data };
@@ -205,17 +202,11 @@ impl Peers {
 
     /// A client for `node` on a TCP connection of its own. The first call opens the connection. It closes when the last clone
     /// of the client is dropped and its calls have ended.
-    ///
-    /// # Errors
-    /// As [`Peers::client`].
     pub fn new_audio_connection(&self, node: NodeId) -> Result<Client, PeerError> {
         Ok(self.new_connection(node, &self.lanes(node)?.at))
     }
 
     /// Like [`Peers::new_audio_connection`], with a flow control window that suits video.
-    ///
-    /// # Errors
-    /// As [`Peers::client`].
     pub fn new_video_connection(&self, node: NodeId) -> Result<Client, PeerError> {
         Ok(self.new_connection(node, &self.lanes(node)?.at.for_video()))
     }
@@ -233,9 +224,6 @@ impl Peers {
     }
 
     /// A client for `node` on the data connection, at `url` instead of the URL in the catalog.
-    ///
-    /// # Errors
-    /// Fails if the URL is invalid.
     pub fn client_at(&self, node: NodeId, url: &str) -> Result<Client, PeerError> {
         Ok(self.client_over(self.lanes_at(node, url)?.data.clone(), node))
     }

@@ -27,17 +27,11 @@ fn mismatched_response() -> Status {
 
 impl Peers {
     /// A client for latency-sensitive RPCs to `node`.
-    ///
-    /// # Errors
-    /// As [`Peers::client`].
     pub fn control_client(&self, node: NodeId) -> Result<ControlClient<'_>, PeerError> {
         Ok(ControlClient { peers: self, node, lanes: self.lanes(node)? })
     }
 
     /// A client for latency-sensitive RPCs to `node`. It connects to `url` instead of the URL in the catalog.
-    ///
-    /// # Errors
-    /// Fails if the URL is invalid.
     pub fn control_client_at(&self, node: NodeId, url: &str) -> Result<ControlClient<'_>, PeerError> {
         Ok(ControlClient { peers: self, node, lanes: self.lanes_at(node, url)? })
     }
@@ -67,9 +61,6 @@ impl ControlClient<'_> {
     }
 
     /// Sends a Raft RPC.
-    ///
-    /// # Errors
-    /// The peer's error, or a connection error.
     pub async fn raft(&self, request: RaftRequest) -> Result<RaftReply, Status> {
         match self.call(call::What::Raft(request)) {
             Ok(pending) => match pending.response().await? {
@@ -82,9 +73,6 @@ impl ControlClient<'_> {
     }
 
     /// Proposes a command to the leader.
-    ///
-    /// # Errors
-    /// The peer's error, or a connection error.
     pub async fn propose(&self, request: ProposeRequest) -> Result<ProposeReply, Status> {
         match self.call(call::What::Propose(request)) {
             Ok(pending) => match pending.response().await? {
@@ -97,9 +85,6 @@ impl ControlClient<'_> {
     }
 
     /// Asks the leader for a read index.
-    ///
-    /// # Errors
-    /// The peer's error, or a connection error.
     pub async fn read_index(&self, request: ReadIndexRequest) -> Result<ReadIndexReply, Status> {
         match self.call(call::What::ReadIndex(request)) {
             Ok(pending) => match pending.response().await? {

@@ -165,9 +165,6 @@ pub fn claim_delay(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
 }
 
 /// Validates a transcoding mount: its source must exist, and the chain of sources must not lead back to the mount.
-///
-/// # Errors
-/// A message that names the problem and its fix.
 pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
     let mut transcode = mount.transcode.clone();
     for _ in 0..CHAIN_MAX {
