@@ -44,6 +44,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         disk_full: ctx.raft.space().full,
         complaint: complaint(ctx),
         clock_ms: trust::now_ms(),
+        cluster_time: Some(ctx.peers.keyring().time().running()),
         unreached: ctx.peers.reachability().unreached(),
         links: ctx.peers.links(),
         replication_lag_ms: ctx.http.logs.replication().lag_ms(),

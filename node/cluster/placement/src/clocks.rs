@@ -1,11 +1,11 @@
-//! Compares the nodes' clocks. The correct time is the one that a majority of the voters agrees on.
+//! Compares the nodes' clocks. [`crate::running_time`] derives the cluster time from them.
 
 use std::time::Duration;
 
 use autoradio_machine::NodeId;
 use autoradio_text::duration;
 
-use crate::{ClusterView, eligibility::is_alive};
+use crate::{ClusterView, eligibility::is_alive, running_time::RunningTime};
 
 /// Two clocks count as agreeing if they differ by at most this much. Certificates tolerate this skew, because they are
 /// backdated by one day.
@@ -13,7 +13,7 @@ pub const SKEW_MAX_MS: u64 = 24 * 3_600 * 1_000;
 
 /// The smallest clock offset that is reported as a problem. It is generous because the readings in load reports are a
 /// second old, or older on a busy node.
-const SKEW_WARNING_MS: u64 = 60_000;
+pub(crate) const SKEW_WARNING_MS: u64 = 60_000;
 
 /// The time that a majority of the voters agrees on, given simultaneous readings of their clocks; `None` if there are
 /// too few readings or they disagree.
@@ -45,17 +45,23 @@ pub fn reading_ms(view: &ClusterView, node: NodeId) -> Option<u64> {
     (report.load.clock_ms > 0).then(|| report.load.clock_ms.saturating_add(report.age_ms))
 }
 
-/// Describes a node's clock offset from the other reachable members; `None` if the offset is small or unknown.
+/// Describes a node's clock offset from the other reachable members, or else from the cluster time; `None` if the
+/// offsets are small or unknown.
 #[must_use]
 pub fn describe_skew(view: &ClusterView, node: NodeId) -> Option<String> {
     let others = view.catalog.members.keys().filter(|id| **id != node);
     let others: Vec<_> = others.filter_map(|id| reading_ms(view, *id)).collect();
-    let offset_ms = offset_ms(reading_ms(view, node)?, &others);
-    let direction = if offset_ms > 0 { "ahead of" } else { "behind" };
-    // Half a minute more rounds to the nearest minute.
-    let offset = Duration::from_millis(offset_ms.unsigned_abs() + 30_000);
-    (offset_ms.unsigned_abs() >= SKEW_WARNING_MS)
-        .then(|| format!("{} {direction} the other nodes", duration::roughly(offset)))
+    let own_ms = reading_ms(view, node)?;
+    let describe = |others: &[u64], name: &str| {
+        let offset_ms = offset_ms(own_ms, others);
+        let direction = if offset_ms > 0 { "ahead of" } else { "behind" };
+        // Half a minute more rounds to the nearest minute.
+        let offset = Duration::from_millis(offset_ms.unsigned_abs() + 30_000);
+        (offset_ms.unsigned_abs() >= SKEW_WARNING_MS)
+            .then(|| format!("{} {direction} {name}", duration::roughly(offset)))
+    };
+    describe(&others, "the other nodes")
+        .or_else(|| describe(&[RunningTime::of(view, node)?.now_ms], "the cluster time"))
 }
 
 #[cfg(test)]
@@ -107,5 +113,7 @@ mod tests {
         assert_eq!(all(&it)[2].as_deref(), Some("3 h behind the other nodes"));
         it.load(3).clock_ms = 0;
         assert_eq!(all(&it), [None, None, None], "an older release does not report its clock");
+        it.load(1).cluster_time = Some(RunningTime { now_ms: NOW - 3 * 3_600_000, ..RunningTime::default() });
+        assert_eq!(all(&it)[0].as_deref(), Some("3 h ahead of the cluster time"));
     }
 }

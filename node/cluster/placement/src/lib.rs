@@ -39,6 +39,7 @@ pub mod playing;
 pub mod reach;
 pub mod readiness;
 pub mod rejected_sources;
+pub mod running_time;
 pub mod seeded_hash;
 pub mod senders;
 pub mod settings;

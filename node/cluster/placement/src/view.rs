@@ -139,6 +139,9 @@ pub struct Load {
     pub complaint: String,
     /// The node's clock at the time of the report, in milliseconds since 1970. Earlier releases report 0.
     pub clock_ms: u64,
+    /// The node's cluster time at the time of the report. Earlier releases do not report it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster_time: Option<crate::running_time::RunningTime>,
     /// The peers whose peer port the node cannot reach.
     pub unreached: BTreeMap<NodeId, ConnectFailure>,
     /// The node's link to each peer that has responded to it.

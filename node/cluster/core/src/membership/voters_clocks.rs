@@ -1,4 +1,4 @@
-//! Derives the cluster time from the clocks of a majority of voters, and warns if this node's clock differs.
+//! Derives the cluster time from the other nodes' times and the voters' clocks, and warns if this node's clock differs.
 
 use std::{
     collections::BTreeMap,
@@ -6,7 +6,7 @@ use std::{
 };
 
 use autoradio_machine::{NodeId, hex_id};
-use autoradio_placement::{ClusterView, clocks};
+use autoradio_placement::{ClusterView, clocks, running_time::RunningTime};
 use autoradio_proto::peer::{ClockRequest, join_client::JoinClient};
 use autoradio_runtime::backoff::Backoff;
 use futures_util::future::BoxFuture;
@@ -64,6 +64,9 @@ pub fn track_cluster_time(peers: Peers, view: ViewHandle, stop: CancellationToke
                 (true, None) => tracing::info!("this machine's clock is correct again"),
                 (false, _) => {}
             }
+            if !peers.keyring().time().is_settled() {
+                tick.reset();
+            }
             if stop.run_until_cancelled(tokio::time::sleep(tick.next_delay())).await.is_none() {
                 return;
             }
@@ -82,12 +85,11 @@ fn update_cluster_time(peers: &Peers, view: &ClusterView, samples: &ClockSamples
         clocks::reading_ms(view, *id).or_else(|| samples.map(|(clock_ms, at)| clock_ms.saturating_add(age_ms(at))))
     };
     let all: Vec<u64> = view.voters.iter().filter_map(shown).collect();
-    // Update the cluster time only with the clocks of a majority. Otherwise the last known cluster time keeps
-    // advancing.
     let is_known = !view.voters.is_empty() && all.len() > view.voters.len() / 2;
-    if is_known {
-        peers.keyring().time().set(clocks::agreed_ms(&all, view.voters.len()));
-    }
+    let others = view.catalog.members.keys().filter(|id| **id != view.me).filter_map(|id| RunningTime::of(view, *id));
+    let time = peers.keyring().time();
+    let next = time.running().follow(now_ms(), others).vote(&all, view.voters.len());
+    time.set(next, is_known.then(|| clocks::agreed_ms(&all, view.voters.len()).is_some()));
     is_known
 }
 

@@ -7,6 +7,7 @@ use std::{
         Arc, Mutex, OnceLock, PoisonError,
         atomic::{AtomicI64, Ordering},
     },
+    time::Instant,
 };
 
 use autoradio_machine::MountName;
@@ -40,7 +41,9 @@ pub struct Observer(Arc<Shared>);
 struct Shared {
     ledger: Mutex<Ledger>,
     identify: OnceLock<Box<dyn Identify>>,
-    /// The cluster's time minus this machine's time.
+    /// When the clock was first set. Counting from here hides steps of this machine's clock.
+    clock_base: OnceLock<Instant>,
+    /// The cluster's time at `clock_base`.
     clock_offset_ms: AtomicI64,
 }
 
@@ -48,6 +51,10 @@ impl fmt::Debug for Observer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Observer").finish_non_exhaustive()
     }
+}
+
+fn elapsed_ms(since: Instant) -> i64 {
+    since.elapsed().as_millis().try_into().unwrap_or(i64::MAX)
 }
 
 impl Observer {
@@ -58,14 +65,18 @@ impl Observer {
     /// The time on the clock that dates all observations.
     #[must_use]
     pub fn now_ms(&self) -> u64 {
-        let now_ms = Timestamp::now().as_millisecond().saturating_add(self.0.clock_offset_ms.load(Ordering::Relaxed));
+        let now_ms = match self.0.clock_base.get() {
+            Some(base) => elapsed_ms(*base).saturating_add(self.0.clock_offset_ms.load(Ordering::Relaxed)),
+            None => Timestamp::now().as_millisecond(),
+        };
         now_ms.try_into().unwrap_or(0)
     }
 
     /// Sets the clock to the cluster's time, so that the parts of different nodes line up.
     pub fn set_clock(&self, now_ms: u64) {
-        let offset_ms = i64::try_from(now_ms).unwrap_or(i64::MAX).saturating_sub(Timestamp::now().as_millisecond());
-        self.0.clock_offset_ms.store(offset_ms, Ordering::Relaxed);
+        let base = self.0.clock_base.get().copied().unwrap_or_else(Instant::now);
+        self.0.clock_offset_ms.store(now_ms.cast_signed().saturating_sub(elapsed_ms(base)), Ordering::Relaxed);
+        self.0.clock_base.get_or_init(|| base);
     }
 
     /// Installs the source of identities. Only the first call has an effect.

@@ -29,12 +29,14 @@ impl Pump {
         let Some(dj) = catalog.mounts.get(self.live.name()).and_then(|mount| mount.djs.get(&self.origin.dj)) else {
             return;
         };
-        let now_ms = self.claims.context().peers.keyring().time().now_ms();
+        let time = self.claims.context().peers.keyring().time();
+        let (now_ms, is_time_known) =
+            (time.now_ms(), time.is_settled() || (dj.slots.is_empty() && dj.until_ms.is_none()));
         let (was_early, is_on_air) = (self.is_early(), self.is_on_air());
-        self.schedule.access = match self.time_zone(dj).await {
+        self.schedule.access = match self.time_zone(dj).await.filter(|_| is_time_known) {
             Some(zone) => schedule::access(dj, &zone, now_ms),
-            None if dj.until_ms.is_some_and(|until_ms| until_ms <= now_ms) => Access::Closed,
-            // Without the time zone, the slot is unknown. Neither start nor end a show.
+            None if is_time_known && dj.until_ms.is_some_and(|until_ms| until_ms <= now_ms) => Access::Closed,
+            // Without the time or its zone, the slot is unknown. Neither start nor end a show.
             None if is_on_air => Access::Open { slot_start_ms: self.origin.slot_start_ms },
             None => Access::Early,
         };
