@@ -37,8 +37,7 @@ fn numbered_frames() -> Bytes {
 fn undisturbed(stream: &Bytes) -> [Bytes; 2] {
     let (mut log, mut one) = (MountLog::new(LogLimits::default()), UnchainedLog::default());
     let mut splicer = Splicer::new(1, "audio/ogg", &log);
-    log.begin_epoch(EpochStart { epoch: 1, content_type: "audio/ogg".into(), continues: None })
-        .expect("it is the first");
+    log.begin_epoch(EpochStart::new(1, "audio/ogg", None)).expect("it is the first");
     let cuts = Detector::new("audio/ogg").push(stream).expect("it is Ogg").cuts;
     cuts.into_iter().flat_map(|cut| splicer.push(cut)).for_each(|frame| log.append(frame).expect("it is the next"));
     one.follow(&log);

@@ -7,18 +7,21 @@ use autoradio_media::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::file_name::FileInfo;
+use crate::file_name::{FileInfo, RecordedSource};
 
 /// The properties that all frames of a file share.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Description {
     pub mount: MountName,
+    /// Has no source. In a merge epoch too, `continues` is the frame that the origin played before.
     pub epoch: EpochStart,
     pub keep_s: u64,
     pub is_fallback: bool,
     pub is_for_rewind: bool,
     #[serde(default, skip_serializing_if = "UniqueId::is_none")]
     pub mount_id: UniqueId,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<RecordedSource>,
 }
 
 impl Description {
@@ -37,6 +40,7 @@ impl Description {
             is_for_rewind: self.is_for_rewind,
             is_open: false,
             mount_id: self.mount_id,
+            source: self.source,
         }
     }
 }

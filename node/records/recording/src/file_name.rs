@@ -5,6 +5,7 @@ use std::{fmt, ops::RangeInclusive};
 use autoradio_machine::{MountName, Recording, UniqueId};
 use autoradio_media::Position;
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
+use serde::{Deserialize, Serialize};
 
 const DAY_MS: u64 = 86_400_000;
 /// How far a search for files extends beyond the requested time.
@@ -52,6 +53,28 @@ pub(crate) fn parse_day_folder(name: &str) -> Option<Day> {
     Some(day_of(u64::try_from(start.as_millisecond()).ok()?)).filter(|day| day_folder(*day) == name)
 }
 
+/// What a reader must know about an epoch's source to choose between the sides of a partition. The fields are those of
+/// `EpochSource`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct RecordedSource {
+    pub priority: i32,
+    pub slot_start_ms: Option<u64>,
+    pub resends: bool,
+}
+
+impl RecordedSource {
+    /// As `Origin::rank`.
+    pub(crate) fn rank(self) -> (i32, Option<u64>) {
+        (self.priority, self.slot_start_ms)
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let [priority, slot_start_ms, resends] = text.split('_').collect::<Vec<_>>().try_into().ok()?;
+        let slot_start_ms = Some(slot_start_ms.parse().ok()?).filter(|start_ms| *start_ms > 0);
+        Some(Self { priority: priority.parse().ok()?, slot_start_ms, resends: resends == "1" })
+    }
+}
+
 /// The description of a file that holds consecutive frames of one epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FileInfo {
@@ -60,7 +83,7 @@ pub(crate) struct FileInfo {
     pub last_seq: u64,
     pub start_ms: u64,
     pub end_ms: u64,
-    /// The last frame before the epoch, as in `EpochStart`.
+    /// The last frame before the epoch. Earlier releases omit it for a merge epoch.
     pub continues: Option<Position>,
     /// The retention time that was set when the frames were recorded.
     pub keep_s: u64,
@@ -71,6 +94,8 @@ pub(crate) struct FileInfo {
     pub is_open: bool,
     /// The mount that played the frames. Other mounts may have had its name.
     pub mount_id: UniqueId,
+    /// Set only together with `mount_id`.
+    pub source: Option<RecordedSource>,
 }
 
 impl FileInfo {
@@ -100,6 +125,7 @@ impl FileInfo {
         let is_open = name.ends_with(OPEN_EXTENSION);
         let stem = name.strip_suffix(if is_open { OPEN_EXTENSION } else { EXTENSION })?;
         let (stem, mount_id) = stem.split_once('-').unwrap_or((stem, "0"));
+        let (mount_id, source) = mount_id.split_once('_').unwrap_or((mount_id, ""));
         let (numbers, flags) = stem.rsplit_once('_')?;
         let numbers: Vec<u64> = numbers.split('_').map(|number| number.parse().ok()).collect::<Option<_>>()?;
         let [start_ms, duration_ms, epoch, first_seq, last_seq, after_epoch, after_seq, keep_s, bytes] =
@@ -117,6 +143,7 @@ impl FileInfo {
             is_for_rewind: flags.ends_with('w'),
             is_open,
             mount_id: mount_id.parse().ok()?,
+            source: RecordedSource::parse(source),
         };
         (first_seq <= last_seq && last_seq < u64::MAX && file.to_string() == name).then_some(file)
     }
@@ -132,6 +159,9 @@ impl fmt::Display for FileInfo {
         write!(f, "_{keep_s}_{bytes}_{source}{purpose}")?;
         if !self.mount_id.is_none() {
             write!(f, "-{}", self.mount_id)?;
+            if let Some(RecordedSource { priority, slot_start_ms, resends }) = self.source {
+                write!(f, "_{priority}_{}_{}", slot_start_ms.unwrap_or(0), u8::from(resends))?;
+            }
         }
         f.write_str(if self.is_open { OPEN_EXTENSION } else { EXTENSION })
     }
@@ -151,7 +181,12 @@ mod tests {
         let with_id = FileInfo { mount_id: UniqueId(0xab), ..file };
         assert_eq!(with_id.to_string(), name.replace(".rec", "-00000000000000ab.rec"));
         assert_eq!(FileInfo::parse(&with_id.to_string()), Some(with_id));
+        let source = Some(RecordedSource { priority: -5, slot_start_ms: Some(9), resends: true });
+        let with_source = FileInfo { source, ..with_id };
+        assert_eq!(with_source.to_string(), name.replace(".rec", "-00000000000000ab_-5_9_1.rec"));
+        assert_eq!(FileInfo::parse(&with_source.to_string()), Some(with_source));
         for other in [
+            "1_1_1_1_1_0_0_1_1_sr-00000000000000ab_5.rec",
             "",
             "1_1_1_1_1_0_0_1_1_sr-ab.rec",
             "notes.txt",

@@ -30,7 +30,7 @@ pub(crate) fn frame(seq: u64) -> Frame {
 
 /// A file with one block for each of the frames from 0 to `last_seq`.
 pub(crate) fn contents(last_seq: u64) -> Contents {
-    let epoch = EpochStart { epoch: EPOCH, content_type: "audio/mpeg".into(), continues: None };
+    let epoch = EpochStart::new(EPOCH, "audio/mpeg", None);
     let description = Description {
         mount: mount(),
         epoch,
@@ -38,6 +38,7 @@ pub(crate) fn contents(last_seq: u64) -> Contents {
         is_fallback: false,
         is_for_rewind: false,
         mount_id: UniqueId::NONE,
+        source: None,
     };
     let block = |seq| Block {
         start_us: START_US + seq * SECOND_US,

@@ -184,7 +184,7 @@ mod tests {
 
     /// MP3 frames of a second each, at 44.1 kHz (0x90) or 48 (0x94).
     fn append(live: &LiveMount, epoch: u64, rate: u8) {
-        live.begin_epoch(EpochStart { epoch, content_type: "audio/mpeg".into(), continues: live.newest() }).unwrap();
+        live.begin_epoch(EpochStart::new(epoch, "audio/mpeg", live.newest())).unwrap();
         let (kind, data) = (FrameKind::Join, Bytes::from([[0xff, 0xfb, rate, 0xc0], [0; 4]].concat()));
         let frame = |seq| Frame { position: Position { epoch, seq }, kind, duration_us: 1_000_000, data: data.clone() };
         live.append(vec![frame(0), frame(1)], None).unwrap();

@@ -37,7 +37,7 @@ mod tests {
 
     fn log_of(duration_us: u32) -> MountLog {
         let mut log = MountLog::new(LogLimits::default());
-        log.begin_epoch(EpochStart { epoch: 1, content_type: "video/x-test".into(), continues: None }).unwrap();
+        log.begin_epoch(EpochStart::new(1, "video/x-test", None)).unwrap();
         for seq in 0..500 {
             let (position, data) = (Position { epoch: 1, seq }, Bytes::from_static(&DATA));
             log.append(Frame { position, kind: FrameKind::Join, duration_us, data }).unwrap();

@@ -78,7 +78,7 @@ fn cuts(content_type: &str, data: &Bytes) -> Vec<Cut> {
 fn splice(log: &mut MountLog, content_type: &str, cuts: Vec<Cut>) {
     let epoch = log.newest().map_or(1, |newest| newest.epoch + 1);
     let mut splicer = Splicer::new(epoch, content_type, log);
-    log.begin_epoch(EpochStart { epoch, content_type: content_type.into(), continues: log.newest() }).unwrap();
+    log.begin_epoch(EpochStart::new(epoch, content_type, log.newest())).unwrap();
     cuts.into_iter().flat_map(|cut| splicer.push(cut)).for_each(|frame| log.append(frame).unwrap());
 }
 

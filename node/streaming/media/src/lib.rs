@@ -73,7 +73,7 @@ pub use format_change::{Chain, Change};
 pub use format_tracker::FormatTracker;
 pub use frame::{Cut, Frame, FrameKind, Position};
 pub use intro::{Intro, IntroCursor, IntroMismatch, Retimer};
-pub use log::{EpochStart, JoinPoint, LogLimits, MountLog, Progress};
+pub use log::{EpochKind, EpochSource, EpochStart, JoinPoint, LogLimits, MountLog, Progress, SourceTitle};
 pub use ogg_unchain::UnchainedLog;
 pub use overlap::Overlap;
 pub use parser::Parser;

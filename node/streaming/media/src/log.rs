@@ -15,6 +15,7 @@ mod history;
 mod marks;
 mod progress;
 mod read;
+mod start;
 
 #[cfg(test)]
 mod property_tests;
@@ -24,6 +25,7 @@ mod tests;
 use epoch::Epoch;
 use frames::Frames;
 pub use progress::Progress;
+pub use start::{EpochKind, EpochSource, EpochStart, SourceTitle};
 
 /// Maximum number of epochs without frames that the log remembers. Each source that connects and sends nothing leaves
 /// such an epoch. Beyond the limit, the oldest empty epochs are dropped. If frames of a dropped epoch arrive later, the
@@ -50,18 +52,6 @@ impl Default for LogLimits {
         let duration_us_max = 48_000_000;
         Self { duration_us_max, bytes_max: bytes_for(duration_us_max) }
     }
-}
-
-/// The parameters with which an epoch begins.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EpochStart {
-    /// The epoch's fencing number.
-    pub epoch: u64,
-    /// The source's MIME type.
-    pub content_type: String,
-    /// The last frame before this epoch. `None` if the origin had no frames. Also `None` for a *merge epoch*, which
-    /// reunites logs that diverged during a network partition and may follow any frame.
-    pub continues: Option<Position>,
 }
 
 /// Where a new listener starts.
@@ -124,7 +114,7 @@ impl MountLog {
         }
     }
 
-    /// Begins an epoch. Repeating the call has no effect. Frames of older epochs are accepted until the new epoch's
+    /// Begins an epoch. Repeating the call can only add its source. Frames of older epochs are accepted until the new epoch's
     /// first frame arrives, because a follower receives the end of the previous epoch first.
     ///
     /// # Errors
@@ -133,10 +123,15 @@ impl MountLog {
         if let Some(newest) = self.newest.filter(|newest| newest.epoch > start.epoch) {
             return Err(LogError::StaleEpoch { epoch: start.epoch, newest: newest.epoch });
         }
-        if self.epoch_start(start.epoch).is_none() {
-            self.drop_empty_epochs();
-            let at = self.epochs.partition_point(|known| known.start.epoch < start.epoch);
-            self.epochs.insert(at, Epoch::new(start));
+        match self.epoch_mut(start.epoch) {
+            // An earlier release reports a fallback only once the fallback's audio has begun.
+            Some(known) if known.start.source.node.is_none() => known.start.source = start.source,
+            Some(_) => {}
+            None => {
+                self.drop_empty_epochs();
+                let at = self.epochs.partition_point(|known| known.start.epoch < start.epoch);
+                self.epochs.insert(at, Epoch::new(start));
+            }
         }
         Ok(())
     }
@@ -181,6 +176,11 @@ impl MountLog {
     /// Sets the initial title. Does nothing if the log already has a title, because a title from a frame is newer.
     pub fn set_title(&mut self, title: Title) {
         self.title.get_or_insert(title);
+    }
+
+    /// Replaces the title, because the frames that the log is about to skip may have changed it.
+    pub fn replace_title(&mut self, title: Title) {
+        self.title = Some(title);
     }
 
     /// Appends the next frame.

@@ -81,14 +81,7 @@ impl ChunkReader {
         let (video, first) = accepts_video(&packed).then(|| VideoChunker::new(log, next, after)).unzip();
         let next = first.unwrap_or(next);
         let demuxer = Demuxer::at(log, next.min(log.newest()?));
-        let titles = log.frames().filter(|frame| frame.kind == FrameKind::Title);
-        let title = match titles.clone().rfind(|title| title.position < next) {
-            Some(title) => Some(Title::decode(&title.data)),
-            // Start without a title, because the log's current title comes from a frame that this reader has not
-            // reached yet.
-            None if titles.count() > 0 => None,
-            None => log.title(),
-        };
+        let title = log.title_before(next);
         Some(Self { next, demuxer, video, packed, track: None, title, time_flicks: 0, count: 0, follows_intro: false })
     }
 

@@ -104,7 +104,7 @@ mod tests {
     /// Builds a log with one epoch that holds these streams in sequence.
     fn log(streams: &[Bytes]) -> MountLog {
         let mut log = MountLog::new(LogLimits::default());
-        log.begin_epoch(EpochStart { epoch: 1, content_type: "audio/ogg".into(), continues: None }).unwrap();
+        log.begin_epoch(EpochStart::new(1, "audio/ogg", None)).unwrap();
         for (seq, Cut { kind, duration_us, data }) in (0..).zip(cuts(&streams.concat().into())) {
             log.append(Frame { position: Position { epoch: 1, seq }, kind, duration_us, data }).unwrap();
         }

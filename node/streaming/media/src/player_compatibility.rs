@@ -141,7 +141,7 @@ mod tests {
 
     fn log(content_type: &str, data: &Bytes) -> MountLog {
         let mut log = MountLog::new(LogLimits::default());
-        log.begin_epoch(EpochStart { epoch: 1, content_type: content_type.into(), continues: None }).unwrap();
+        log.begin_epoch(EpochStart::new(1, content_type, None)).unwrap();
         for (seq, cut) in (0..).zip(Parser::new(content_type).push(data)) {
             let position = Position { epoch: 1, seq };
             log.append(Frame { position, kind: cut.kind, duration_us: cut.duration_us, data: cut.data }).unwrap();

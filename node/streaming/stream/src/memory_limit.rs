@@ -117,7 +117,7 @@ mod tests {
     /// A mount with 48 frames of one second.
     fn mount(frame_bytes: usize) -> Arc<LiveMount> {
         let live = MountLogs::default().open(&MountName::parse("/tv").unwrap(), &Catalog::default());
-        live.begin_epoch(EpochStart { epoch: 1, content_type: "video/x-test".into(), continues: None }).unwrap();
+        live.begin_epoch(EpochStart::new(1, "video/x-test", None)).unwrap();
         let frame = |seq| {
             let (position, data) = (Position { epoch: 1, seq }, vec![0; frame_bytes].into());
             Frame { position, kind: FrameKind::Join, duration_us: 1_000_000, data }

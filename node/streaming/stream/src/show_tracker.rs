@@ -34,7 +34,7 @@ fn poll(ctx: &Context, changes: &mut ChangeTracker) {
     for (mount, claim) in &view.catalog.origins {
         let peak = (claim.epoch, logs.listener_peak(mount, claim.epoch));
         let at_origin = logs.on(mount, claim.origin.node).filter(|log| log.live);
-        shows.record_load(mount, peak, at_origin.map(|log| (log.epoch, &log.title)));
+        shows.record_load(mount, peak, at_origin.map(|log| log.epoch));
     }
     shows.set_change_times(changes.observe(&view, &logs, ctx.peers.keyring().time().now_ms()));
     let catalog = ctx.raft.catalog();

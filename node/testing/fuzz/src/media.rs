@@ -43,7 +43,7 @@ fn play(content_type: &str, cuts: &[Cut]) -> bool {
         let mut splicer = Splicer::new(epoch, content_type, &log);
         // The first video segment ends within a second.
         let mut segmenter = Segmenter::new(&log, content_type, 605, false);
-        let start = EpochStart { epoch, content_type: content_type.into(), continues: log.newest() };
+        let start = EpochStart::new(epoch, content_type, log.newest());
         log.begin_epoch(start).expect("the epoch is new");
         for frame in cuts.iter().flat_map(|cut| splicer.push(cut.clone())) {
             let marks = segmenter.push(std::slice::from_ref(&frame), 1_500);

@@ -1,5 +1,5 @@
 //! Simulates claims and mount logs, to check invariants 2 and 3 (`docs/architecture.md`).
-//! This module covers claims below feature level 4. [`crate::continuity`] simulates claims from level 4 on.
+//! This module covers claims below feature level 4.
 //!
 //! Claims, takeover rules and mount logs are the product's code. Replication is a model, and is deliberately cruder
 //! than the real one: an origin pushes to every node until a node rejects its epoch.
@@ -154,7 +154,7 @@ impl Mounts {
                 .add_internal(format!("epoch {epoch} of {mount} has two origins: {other:x} and {:x}", self.id));
         }
         self.mount_state(mount, |mount_state| {
-            let start = EpochStart { epoch, content_type: CONTENT_TYPE.into(), continues: mount_state.log.newest() };
+            let start = EpochStart::new(epoch, CONTENT_TYPE, mount_state.log.newest());
             let begun = mount_state.log.begin_epoch(start).is_ok();
             mount_state.log.fence(epoch);
             mount_state.known = mount_state.known.max(epoch);

@@ -112,7 +112,9 @@ impl RewindCache {
             runs = locate_for_listeners(shared, mount, range_ms).await;
         }
         let mut log = MountLog::new(SEGMENT_LIMITS);
-        for run in runs.iter().filter(|run| (first.epoch..=last.epoch).contains(&run.epoch)) {
+        // A run that another side of a partition interrupts is listed once for each of its parts.
+        let runs: BTreeMap<_, _> = runs.iter().map(|run| ((run.epoch, run.first_seq), run)).collect();
+        for run in runs.into_values().filter(|run| (first.epoch..=last.epoch).contains(&run.epoch)) {
             let first_seq = if run.epoch == first.epoch { first.seq.max(run.first_seq) } else { run.first_seq };
             let last_seq = if run.epoch == last.epoch { last.seq.min(run.last_seq) } else { run.last_seq };
             let mut cursor = Cursor::new(mount.clone(), run.files.clone(), (first_seq, last_seq), 0);

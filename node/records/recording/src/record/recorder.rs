@@ -54,7 +54,9 @@ pub(crate) async fn run(shared: &Arc<Shared>, stop: CancellationToken) {
         let is_last = stop.run_until_cancelled(ticks.tick()).await.is_none();
         let mounts = choose(shared, &mut last_chosen);
         shared.ctx.logs.set_recorded(&mounts.keys().cloned().collect());
-        if !mounts.is_empty() || !writer.tracks.is_empty() || writer.needs_recovery {
+        // The frames stay in the mount logs until a node that has just started knows the cluster time.
+        let has_time = is_last || shared.ctx.peers.keyring().time().is_settled();
+        if has_time && (!mounts.is_empty() || !writer.tracks.is_empty() || writer.needs_recovery) {
             if is_last {
                 sleep(STOP_DELAY).await;
             }
@@ -98,6 +100,8 @@ async fn write_on_thread(
 
 /// The mounts for which this node is one of the first two nodes that can record, or was until a moment ago. The choice
 /// ignores this node's own disk, so a failed write is retried.
+///
+/// An origin also records after a fork. A partition can end before it is noticed, and no other node then has the frames.
 fn choose(shared: &Shared, last_chosen: &mut BTreeMap<MountName, Instant>) -> BTreeMap<MountName, Settings> {
     let (view, peers, catalog) = (shared.ctx.view.now(), shared.peers(), shared.ctx.raft.catalog());
     let is_starting = shared.started.elapsed() < FIRST_REPORT_TIMEOUT;
@@ -108,7 +112,10 @@ fn choose(shared: &Shared, last_chosen: &mut BTreeMap<MountName, Instant>) -> BT
     let mut mounts = Settings::of_recorded(&catalog);
     last_chosen.retain(|_, at| at.elapsed() < HANDOFF_TIME);
     mounts.retain(|mount, _| {
-        if nodes_before(mount, catalog.members.keys().copied().filter(can_record), shared.me()).len() < COPIES {
+        let has_fork =
+            || shared.ctx.logs.get(mount).is_some_and(|live| live.with_log(|log| log.has_fork_after(view.me)));
+        if nodes_before(mount, catalog.members.keys().copied().filter(can_record), view.me).len() < COPIES || has_fork()
+        {
             last_chosen.insert(mount.clone(), Instant::now());
         }
         last_chosen.contains_key(mount)

@@ -6,6 +6,7 @@ use std::{
 };
 
 use autoradio_machine::{MountName, UniqueId};
+use autoradio_media::{EpochSource, EpochStart};
 use autoradio_stream::logs::LiveMount;
 
 use super::capture::{Bookmark, Captured, capture};
@@ -13,7 +14,7 @@ use crate::{
     block::{Block, Description},
     disk::{OpenFile, Store},
     error::RecordingError,
-    file_name::{FileInfo, days_around},
+    file_name::{FileInfo, RecordedSource, days_around},
     rules::{
         clock::{Timing, correct_drift, file_period, timing},
         retention::Settings,
@@ -76,15 +77,19 @@ impl Track {
             return Ok(0);
         }
         self.deferred_since = None;
-        let (newest_epoch, mut written) = (captured.last().map(|last| last.epoch.epoch), 0);
+        let mut written = 0;
         for Captured { epoch, block, is_untimed } in captured {
+            let EpochSource { node, priority, slot_start_ms, resends, .. } = epoch.source;
+            // Earlier releases cannot read a name with a source. Mounts have ids once no node runs such a release.
+            let has_source = node.is_some() && !tick.mount_id.is_none();
             let description = Description {
                 mount: self.mount.clone(),
-                is_fallback: Some(epoch.epoch) == newest_epoch && live.ends_with_fallback(),
-                epoch,
+                is_fallback: epoch.source.is_fallback(),
+                epoch: EpochStart::new(epoch.epoch, epoch.content_type.as_str(), epoch.predecessor()),
                 keep_s: tick.settings.keep_s(),
                 is_for_rewind: tick.settings.record_s == 0,
                 mount_id: tick.mount_id,
+                source: has_source.then_some(RecordedSource { priority, slot_start_ms, resends }),
             };
             let duration_us = block.duration_us;
             written += self.append(description, block, start_us, is_untimed)?;

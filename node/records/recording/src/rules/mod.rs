@@ -1,7 +1,9 @@
 //! The decisions about recordings, as pure functions.
 
+mod branches;
 pub(crate) mod clock;
 pub(crate) mod copies;
+mod lineage;
 pub(crate) mod retention;
 pub(crate) mod space;
 pub(crate) mod spans;

@@ -1,14 +1,16 @@
 //! Arranges the files of all nodes into one sequence of frames, in which each moment occurs once.
 
-use std::collections::BTreeMap;
+use std::cmp::Ordering;
 
 use autoradio_media::Position;
 
-use super::{clock::GAP_MS, copies::StoredFile};
-
-/// The longest end of an epoch that is dropped because the next origin never received it. `radioctl send` resends such
-/// audio, so keeping it would repeat it. A longer end is one side of a network partition.
-const ORPHAN_MS_MAX: u64 = 10_000;
+use super::{
+    branches::{drop_overlaps, drop_resent},
+    clock::GAP_MS,
+    copies::StoredFile,
+    lineage::Lineage,
+};
+use crate::file_name::RecordedSource;
 
 /// Consecutive frames of one epoch without a pause, and the files that hold them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +26,7 @@ pub(crate) struct Run {
     pub is_end_cut: bool,
     continues: Option<Position>,
     is_fallback: bool,
+    source: Option<RecordedSource>,
     /// Sorted by their first frame.
     pub files: Vec<StoredFile>,
 }
@@ -41,6 +44,7 @@ impl Run {
             is_end_cut: false,
             continues: file.continues,
             is_fallback: file.is_fallback,
+            source: file.source,
             files: vec![stored],
         }
     }
@@ -57,11 +61,12 @@ impl Run {
         }
         self.continues = self.continues.or(file.continues);
         self.is_fallback &= file.is_fallback;
+        self.source = self.source.or(file.source);
         self.files.push(stored);
         true
     }
 
-    fn last(&self) -> Position {
+    pub(super) fn last(&self) -> Position {
         Position { epoch: self.epoch, seq: self.last_seq }
     }
 
@@ -86,11 +91,16 @@ impl Run {
         (is_loss || self.start_ms >= before.end_ms + GAP_MS).then_some((before.end_ms, self.start_ms))
     }
 
-    /// Whether the run was on air at the same time as `before`, on the other side of a partition. Runs that overlap
-    /// only because a clock was set back do not conflict.
-    fn conflicts_with(&self, before: &Self) -> bool {
-        let has_branched = self.epoch != before.epoch && self.continues.is_some_and(|last| last != before.last());
-        has_branched && self.start_ms + GAP_MS <= before.end_ms
+    /// A source outranks a fallback. Two sources count as equal unless the names of both state their ranks.
+    pub(super) fn compare_rank(&self, other: &Self) -> Ordering {
+        let ranks = self.source.zip(other.source).map(|(own, other)| own.rank().cmp(&other.rank()));
+        other.is_fallback.cmp(&self.is_fallback).then(ranks.unwrap_or(Ordering::Equal))
+    }
+
+    /// Whether both runs may come from one source that resends frames.
+    pub(super) fn may_be_resent_by(&self, next: &Self) -> bool {
+        let may_resend = |run: &Self| !run.is_fallback && run.source.is_none_or(|source| source.resends);
+        may_resend(self) && may_resend(next) && self.compare_rank(next).is_eq()
     }
 }
 
@@ -103,65 +113,8 @@ pub(crate) fn runs(mut files: Vec<StoredFile>) -> Vec<Run> {
             runs.push(Run::new(stored));
         }
     }
-    drop_orphans(&mut runs);
-    let mut chosen = Vec::with_capacity(runs.len());
-    for run in runs {
-        add_without_overlap(&mut chosen, run);
-    }
-    chosen
-}
-
-/// Drops the frames that a failed origin recorded but never passed on. The newest run is examined first, so that a
-/// dropped run cannot displace an earlier one.
-fn drop_orphans(runs: &mut Vec<Run>) {
-    // For each epoch, the best epoch that continues it: a source before a fallback, and then the newest.
-    let mut successors = BTreeMap::<u64, (bool, u64, u64, u64)>::new();
-    // The epoch that the next source continues, and the time at which that source starts.
-    let mut next_source = None::<(u64, u64)>;
-    runs.reverse();
-    runs.retain_mut(|run| {
-        // A source's epoch is an orphan as a whole if the next source continues an earlier epoch.
-        let is_skipped = next_source.is_some_and(|(earlier, start_ms)| {
-            earlier < run.epoch && run.start_ms + GAP_MS >= start_ms && run.end_ms <= start_ms + ORPHAN_MS_MAX
-        });
-        if is_skipped && !run.is_fallback {
-            return false;
-        }
-        if let Some(&(is_source, _, last_seq, start_ms)) = successors.get(&run.epoch) {
-            let longest_ms = if is_source { ORPHAN_MS_MAX } else { GAP_MS };
-            if run.last_seq > last_seq && run.end_ms <= start_ms + longest_ms {
-                (run.last_seq, run.end_ms) = (last_seq, run.end_ms.min(start_ms).max(run.start_ms));
-            }
-        }
-        if let Some(last) = run.continues.filter(|_| run.first_seq == 0) {
-            let candidate = (!run.is_fallback, run.epoch, last.seq, run.start_ms);
-            let best = successors.entry(last.epoch).or_insert(candidate);
-            *best = candidate.max(*best);
-            if *best == candidate && !run.is_fallback {
-                next_source = Some((last.epoch, run.start_ms));
-            }
-        }
-        run.first_seq <= run.last_seq
-    });
-    runs.reverse();
-}
-
-/// Appends a run. Where both sides of a partition were recorded, a source replaces a fallback. Otherwise the side with
-/// the older epoch is kept.
-fn add_without_overlap(chosen: &mut Vec<Run>, mut run: Run) {
-    while let Some(before) = chosen.last_mut().filter(|before| run.conflicts_with(before)) {
-        if run.is_fallback || !before.is_fallback {
-            if run.end_ms < before.end_ms + GAP_MS {
-                return;
-            }
-            (run.start_ms, run.is_start_cut) = (before.end_ms, true);
-        } else if before.start_ms < run.start_ms {
-            (before.end_ms, before.is_end_cut) = (run.start_ms, true);
-        } else {
-            chosen.pop();
-        }
-    }
-    chosen.push(run);
+    let lineage = Lineage::new(runs.iter().map(|run| (run.epoch, run.continues)));
+    drop_overlaps(drop_resent(runs, &lineage), &lineage)
 }
 
 #[cfg(test)]
@@ -180,6 +133,17 @@ pub(crate) mod tests {
     fn after(mut stored: StoredFile, epoch: u64, seq: u64, is_fallback: bool) -> StoredFile {
         (stored.file.continues, stored.file.is_fallback) = (Some(Position { epoch, seq }), is_fallback);
         stored
+    }
+
+    /// A file of an encoder that resends nothing.
+    fn ranked(mut stored: StoredFile, priority: i32) -> StoredFile {
+        stored.file.source = Some(RecordedSource { priority, slot_start_ms: None, resends: false });
+        stored
+    }
+
+    /// A file with the first `seconds` of an epoch that follows the frame `last`.
+    fn branch(epoch: u64, last: (u64, u64), start_s: u64, seconds: u64, priority: i32) -> StoredFile {
+        ranked(after(file(1, epoch, (0, seconds - 1), start_s), last.0, last.1, priority == i32::MIN), priority)
     }
 
     fn seconds(files: &[StoredFile]) -> Vec<(u64, u64, u64)> {
@@ -254,6 +218,64 @@ pub(crate) mod tests {
     fn other_side_of_a_partition_fills_the_time_after_the_source_ends() {
         let files = [file(1, 5, (0, 149), 0), after(file(2, 7, (0, 99), 100), 5, 99, true)];
         assert_eq!(seconds(&files), [(5, 0, 150), (7, 150, 200)]);
+    }
+
+    #[test]
+    fn show_stays_whole_after_a_partition_of_any_length() {
+        for other_priority in [i32::MIN, 0, 10] {
+            for length_s in [1, 2, 3, 7, 11, 600] {
+                let healed_s = 100 + length_s;
+                let files = [
+                    ranked(file(1, 5, (0, healed_s - 1), 0), 10),
+                    branch(7, (5, 99), 100, length_s + 1, other_priority),
+                    branch(8, (7, length_s), healed_s + 1, 1, i32::MIN),
+                    branch(9, (5, healed_s - 1), healed_s, 50, 10),
+                ];
+                let expected = [(5, 0, healed_s), (9, healed_s, healed_s + 50)];
+                assert_eq!(seconds(&files), expected, "{other_priority} {length_s}");
+                let runs = runs(files.to_vec());
+                assert!(runs[1].follows(&runs[0]));
+            }
+        }
+    }
+
+    #[test]
+    fn show_stays_whole_while_a_link_flaps() {
+        let files = [
+            ranked(file(1, 5, (0, 104), 0), 10),
+            branch(7, (5, 99), 100, 6, 0),
+            branch(9, (5, 104), 105, 4, 10),
+            branch(11, (7, 5), 106, 6, 0),
+            branch(13, (9, 3), 109, 8, 10),
+            branch(15, (13, 3), 113, 4, 0),
+            branch(17, (13, 7), 117, 20, 10),
+        ];
+        assert_eq!(seconds(&files), [(5, 0, 105), (9, 105, 109), (13, 109, 117), (17, 117, 137)]);
+    }
+
+    #[test]
+    fn show_on_the_other_side_interrupts_a_lower_source() {
+        let files = [ranked(file(1, 5, (0, 299), 0), 0), branch(7, (5, 99), 100, 60, 10)];
+        assert_eq!(seconds(&files), [(5, 0, 100), (7, 100, 160), (5, 160, 300)]);
+        let without_a_log = ranked(file(2, 7, (0, 59), 100), 10);
+        assert_eq!(seconds(&[files[0], without_a_log]), seconds(&files));
+    }
+
+    #[test]
+    fn end_of_a_show_is_kept_unless_its_source_resends_it() {
+        let mut files =
+            [ranked(file(1, 5, (0, 106), 0), 10), branch(7, (5, 99), 100, 12, 0), branch(9, (7, 11), 112, 50, 10)];
+        assert_eq!(seconds(&files), [(5, 0, 107), (7, 107, 112), (9, 112, 162)]);
+        for index in [0, 2] {
+            files[index].file.source.as_mut().unwrap().resends = true;
+        }
+        assert_eq!(seconds(&files), [(5, 0, 100), (7, 100, 112), (9, 112, 162)]);
+    }
+
+    #[test]
+    fn long_end_of_a_branch_is_not_taken_for_resent_audio() {
+        let files = [file(1, 5, (0, 699), 0), after(file(2, 7, (0, 9), 700), 5, 99, false)];
+        assert_eq!(seconds(&files), [(5, 0, 700), (7, 700, 710)]);
     }
 
     #[test]

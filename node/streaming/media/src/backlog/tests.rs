@@ -62,7 +62,7 @@ fn listener_bytes(content_type: &str, pieces: &[StreamItem], origins: impl Itera
     let origins: Vec<u64> = [0].into_iter().chain(origins).chain([backlog.end()]).collect();
     for (epoch, span) in (1..).zip(origins.windows(2)) {
         let mut splicer = Splicer::new(epoch, content_type, &log);
-        log.begin_epoch(EpochStart { epoch, content_type: content_type.into(), continues: log.newest() }).unwrap();
+        log.begin_epoch(EpochStart::new(epoch, content_type, log.newest())).unwrap();
         let (preamble, next) = backlog.resume(Some(span[0]));
         for message in preamble.into_iter().chain((next..span[1]).filter_map(|number| backlog.get(number))) {
             let frames = match message.item {

@@ -25,7 +25,7 @@ fn mp3(numbers: std::ops::Range<u32>, is_48_khz: bool) -> Vec<Cut> {
 fn send(log: &mut MountLog, epoch: u64, content_type: &str, title: &str, cuts: Vec<Cut>) {
     let (mut splicer, mut segmenter) =
         (Splicer::new(epoch, content_type, log), Segmenter::new(log, content_type, START_S, false));
-    log.begin_epoch(EpochStart { epoch, content_type: content_type.into(), continues: log.newest() }).unwrap();
+    log.begin_epoch(EpochStart::new(epoch, content_type, log.newest())).unwrap();
     let mut frames: Vec<_> =
         (!title.is_empty()).then(|| splicer.title_without_chain(&title.into())).into_iter().collect();
     frames.extend(cuts.into_iter().flat_map(|cut| splicer.push(cut)));

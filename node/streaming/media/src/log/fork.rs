@@ -28,6 +28,17 @@ impl MountLog {
             && ends_other_stream(&frame.data, || Some(self.header_for(frame.position)?.data))
     }
 
+    /// Whether an epoch that `node` wrote is followed by one that does not need its last frame. Other logs may then lack
+    /// the end of that epoch for good.
+    #[must_use]
+    pub fn has_fork_after(&self, node: u64) -> bool {
+        self.epochs.iter().filter(|known| known.has_frames()).any(|known| {
+            let before = self.frames.range(..Position { epoch: known.start.epoch, seq: 0 }).next_back();
+            let last = before.map(|frame| frame.position).filter(|last| known.start.continues != Some(*last));
+            last.and_then(|last| self.epoch_start(last.epoch)).is_some_and(|start| start.source.node == Some(node))
+        })
+    }
+
     /// The first frame of the newest merge epoch. A merge epoch has no fixed predecessor, so any log that ends before
     /// this frame can continue with this frame.
     #[must_use]
@@ -43,12 +54,12 @@ mod tests {
 
     use super::*;
     use crate::{
-        EpochStart, LogLimits,
+        EpochSource, EpochStart, LogLimits,
         ogg::{Page, PageFields},
     };
 
     fn play(log: &mut MountLog, epoch: u64, continues: Option<Position>, seconds: u64) {
-        log.begin_epoch(EpochStart { epoch, content_type: "audio/aac".into(), continues }).unwrap();
+        log.begin_epoch(EpochStart::new(epoch, "audio/aac", continues)).unwrap();
         for seq in 0..seconds {
             let (position, data) = (Position { epoch, seq }, Bytes::from_static(&[0; 700]));
             log.append(Frame { position, kind: FrameKind::Join, duration_us: 1_000_000, data }).unwrap();
@@ -69,9 +80,21 @@ mod tests {
     }
 
     #[test]
+    fn origin_knows_when_other_logs_may_lack_its_last_frames() {
+        for (continues, has_fork) in [(Some(4), false), (Some(2), true), (None, true)] {
+            let mut log = MountLog::new(LogLimits::default());
+            let source = EpochSource { node: Some(7), ..EpochSource::default() };
+            log.begin_epoch(log.next_epoch(1, "audio/aac", source, false)).unwrap();
+            play(&mut log, 1, None, 5);
+            play(&mut log, 3, continues.map(|seq| Position { epoch: 1, seq }), 1);
+            assert_eq!([7, 8].map(|node| log.has_fork_after(node)), [has_fork, false]);
+        }
+    }
+
+    #[test]
     fn last_page_of_the_other_sides_chain_is_foreign() {
         let mut log = MountLog::new(LogLimits::default());
-        log.begin_epoch(EpochStart { epoch: 1, content_type: "audio/ogg".into(), continues: None }).unwrap();
+        log.begin_epoch(EpochStart::new(1, "audio/ogg", None)).unwrap();
         let frame = |seq, kind, data| Frame { position: Position { epoch: 1, seq }, kind, duration_us: 0, data };
         log.append(frame(0, FrameKind::Header, Page::of(0, 7, 0, &[b"OpusHead"]).data)).unwrap();
         let last_page = |serial| {

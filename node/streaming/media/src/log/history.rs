@@ -51,7 +51,7 @@ mod tests {
 
     fn log_of(epoch: u64, seconds: Range<u64>) -> MountLog {
         let mut log = MountLog::new(LogLimits::default());
-        log.begin_epoch(EpochStart { epoch, content_type: "audio/aac".into(), continues: None }).unwrap();
+        log.begin_epoch(EpochStart::new(epoch, "audio/aac", None)).unwrap();
         for seq in seconds {
             let position = Position { epoch, seq };
             log.mark_progress(Progress { position, sender: 9, next: seq + 100 });

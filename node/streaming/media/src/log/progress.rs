@@ -72,7 +72,7 @@ mod tests {
 
     fn append(log: &mut MountLog, epoch: u64, seq: u64, progress_mark: Option<(u64, u64)>) {
         let position = Position { epoch, seq };
-        log.begin_epoch(EpochStart { epoch, content_type: "audio/mpeg".into(), continues: None }).unwrap();
+        log.begin_epoch(EpochStart::new(epoch, "audio/mpeg", None)).unwrap();
         progress_mark.into_iter().for_each(|(sender, next)| log.mark_progress(Progress { position, sender, next }));
         log.append(Frame { position, kind: FrameKind::Join, duration_us: 1_000_000, data: Bytes::new() }).unwrap();
     }

@@ -9,7 +9,7 @@ fn origin(epochs: &[(u8, Vec<(u8, usize)>)], limits: LogLimits) -> MountLog {
     let mut log = MountLog::new(limits);
     for (epoch, (content_type, frames)) in (1..).zip(epochs) {
         let content_type = ["audio/mpeg", "application/ogg"][usize::from(content_type % 2)].to_owned();
-        log.begin_epoch(EpochStart { epoch, content_type, continues: log.newest() }).unwrap();
+        log.begin_epoch(EpochStart::new(epoch, content_type, log.newest())).unwrap();
         for (seq, (kind, bytes)) in (0..).zip(frames) {
             let kind = match kind % 8 {
                 0 => FrameKind::Header,

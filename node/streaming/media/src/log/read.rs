@@ -195,6 +195,17 @@ impl MountLog {
         self.title.clone()
     }
 
+    /// The title in effect before the frame at `next`. `None` if there was none, or if a retained frame has replaced a
+    /// title that has left the log.
+    #[must_use]
+    pub fn title_before(&self, next: Position) -> Option<Title> {
+        let mut titles = self.frames.iter().filter(|frame| frame.kind == FrameKind::Title);
+        match titles.clone().rfind(|title| title.position < next) {
+            Some(title) => Some(Title::decode(&title.data)),
+            None => self.title().filter(|_| titles.next().is_none()),
+        }
+    }
+
     /// The average bit rate of the audio in the log, or 0 if unknown. Only audio with the newest content type is
     /// counted.
     #[must_use]

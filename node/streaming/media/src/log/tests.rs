@@ -23,7 +23,7 @@ fn title(epoch: u64, seq: u64, text: &'static str) -> Frame {
 }
 
 fn start(epoch: u64, content_type: &str, continues: Option<Position>) -> EpochStart {
-    EpochStart { epoch, content_type: content_type.into(), continues }
+    EpochStart::new(epoch, content_type, continues)
 }
 
 fn empty_log(content_type: &str) -> MountLog {

@@ -17,7 +17,7 @@ const MIME: &str = "application/ogg";
 fn epoch(log: &mut MountLog, data: &Bytes, cut: usize) -> (Option<SpliceKind>, Vec<Frame>) {
     let number = log.newest().map_or(1, |newest| newest.epoch + 1);
     let mut splicer = Splicer::new(number, MIME, log);
-    let start = EpochStart { epoch: number, content_type: MIME.into(), continues: log.newest() };
+    let start = EpochStart::new(number, MIME, log.newest());
     log.begin_epoch(start).unwrap();
     let cuts = Parser::new(MIME).push(data);
     let keep = cuts.len().saturating_sub(cut).max(2);

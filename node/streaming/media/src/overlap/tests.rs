@@ -27,7 +27,7 @@ fn log(content_type: &str, connections: &[Bytes]) -> MountLog {
     let mut log = MountLog::new(LogLimits::default());
     for (epoch, data) in (1..).zip(connections) {
         let mut splicer = Splicer::new(epoch, content_type, &log);
-        log.begin_epoch(EpochStart { epoch, content_type: content_type.into(), continues: log.newest() }).unwrap();
+        log.begin_epoch(EpochStart::new(epoch, content_type, log.newest())).unwrap();
         for frame in cuts(content_type, data).into_iter().flat_map(|cut| splicer.push(cut)) {
             log.append(frame).unwrap();
         }
@@ -150,7 +150,7 @@ fn nothing_is_buffered_after_another_codec_or_an_empty_log() {
     }
     // Audio from before the other codec is not matched.
     let mut log = log("audio/mpeg", &[stream(1..=50)]);
-    log.begin_epoch(EpochStart { epoch: 9, content_type: "audio/x-other".into(), continues: None }).unwrap();
+    log.begin_epoch(EpochStart::new(9, "audio/x-other", None)).unwrap();
     let position = Position { epoch: 9, seq: 0 };
     log.append(Frame { position, kind: FrameKind::Join, duration_us: 0, data: Bytes::from_static(b"x") }).unwrap();
     assert_eq!(Overlap::new("audio/mpeg", &log).push(frames.clone(), NOW), frames);

@@ -8,7 +8,7 @@ use crate::{
 
 fn log(content_type: &str, data: &Bytes) -> MountLog {
     let mut log = MountLog::new(LogLimits::default());
-    log.begin_epoch(EpochStart { epoch: 1, content_type: content_type.into(), continues: None }).unwrap();
+    log.begin_epoch(EpochStart::new(1, content_type, None)).unwrap();
     let mut parser = Parser::new(content_type);
     let cuts = parser.push(data).into_iter().chain(parser.finish());
     for (seq, Cut { kind, duration_us, data }) in (0..).zip(cuts) {
@@ -52,7 +52,7 @@ fn ogg_silence_continues_without_new_headers() {
     let mut log = log("audio/ogg", &opus(7, "First", 3));
     let mut silence = Silence::after(&log).unwrap();
     let mut splicer = Splicer::new(2, "audio/ogg", &log);
-    log.begin_epoch(EpochStart { epoch: 2, content_type: "audio/ogg".into(), continues: log.newest() }).unwrap();
+    log.begin_epoch(EpochStart::new(2, "audio/ogg", log.newest())).unwrap();
     let frames: Vec<_> =
         silence.next(Duration::from_millis(600)).into_iter().flat_map(|cut| splicer.push(cut)).collect();
     let marks: Vec<_> = frames.iter().flat_map(|frame| pages(&frame.data)).map(|page| page.marks).collect();

@@ -4,7 +4,7 @@ use crate::{EpochStart, LogLimits};
 fn log_of(content_type: Option<&str>) -> MountLog {
     let mut log = MountLog::new(LogLimits::default());
     if let Some(content_type) = content_type {
-        log.begin_epoch(EpochStart { epoch: 4, content_type: content_type.into(), continues: None }).unwrap();
+        log.begin_epoch(EpochStart::new(4, content_type, None)).unwrap();
         let position = Position { epoch: 4, seq: 0 };
         log.append(Frame { position, kind: FrameKind::Join, duration_us: 1, data: Bytes::from_static(b"x") }).unwrap();
     }
@@ -57,7 +57,7 @@ fn a_long_title_is_cut() {
 fn log_accepts_the_splicers_frames() {
     let mut log = log_of(Some("audio/mpeg"));
     let mut splicer = Splicer::new(5, "audio/mpeg", &log);
-    log.begin_epoch(EpochStart { epoch: 5, content_type: "audio/mpeg".into(), continues: log.newest() }).unwrap();
+    log.begin_epoch(EpochStart::new(5, "audio/mpeg", log.newest())).unwrap();
     let title = splicer.title(&"t".into());
     log.append(title).unwrap();
     splicer.push(cut(b"a")).into_iter().for_each(|frame| log.append(frame).unwrap());

@@ -31,7 +31,7 @@ impl Source {
     fn new(content_type: &str, unsent: Bytes) -> Self {
         let mut log = MountLog::new(LogLimits::default());
         let splicer = Splicer::new(1, content_type, &log);
-        log.begin_epoch(EpochStart { epoch: 1, content_type: content_type.into(), continues: None }).unwrap();
+        log.begin_epoch(EpochStart::new(1, content_type, None)).unwrap();
         Self { parser: Parser::new(content_type), splicer, log, unsent }
     }
 

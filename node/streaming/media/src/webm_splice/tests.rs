@@ -10,7 +10,7 @@ use crate::{
 fn epoch(log: &mut MountLog, epoch: u64, bytes: &[u8], ends: bool) -> (Vec<Frame>, Option<SpliceKind>) {
     let mut parser = Parser::new("audio/webm");
     let mut splicer = Splicer::new(epoch, "audio/webm", log);
-    let start = EpochStart { epoch, content_type: "audio/webm".into(), continues: log.newest() };
+    let start = EpochStart::new(epoch, "audio/webm", log.newest());
     log.begin_epoch(start).unwrap();
     let mut cuts = parser.push(&Bytes::copy_from_slice(bytes));
     if ends {

@@ -12,6 +12,7 @@ use autoradio_stream::{
     logs::{ListenerHandle, LiveMount},
     origin::SenderProgress,
 };
+use autoradio_text::Title;
 use tokio::{sync::watch, time::timeout};
 
 use super::feed::FeedItem;
@@ -35,6 +36,8 @@ pub(super) struct MountReader {
     after: Option<Position>,
     /// The headers to send first.
     header: Option<Frame>,
+    /// The title to send first.
+    title: Option<Title>,
     content_type: String,
 }
 
@@ -56,7 +59,7 @@ impl MountReader {
             {
                 let after = live.newest();
                 return Some((
-                    Self { live, _listening: listening, appends, after, header: None, content_type },
+                    Self { live, _listening: listening, appends, after, header: None, title: None, content_type },
                     format,
                 ));
             }
@@ -88,10 +91,10 @@ impl MountReader {
             let has_video = Format::of(log).is_some_and(|format| format.picture_size().is_some());
             let next = next.filter(|next| !has_video || log.audio_us_after(next.before()) >= wanted_us);
             let first = next.or_else(|| Some(log.join_point(wanted_us.unsigned_abs())?.first))?;
-            Some((first.before(), log.header_for(first), log.audio_us_after(first.before())))
+            Some((first.before(), log.header_for(first), log.title_before(first), log.audio_us_after(first.before())))
         });
-        let Some((after, header, available_us)) = found else { return deficit };
-        (self.after, self.header) = (Some(after), header);
+        let Some((after, header, title, available_us)) = found else { return deficit };
+        (self.after, self.header, self.title) = (Some(after), header, title);
         duration(wanted_us - available_us)
     }
 
@@ -122,7 +125,9 @@ impl MountReader {
         })?;
         let cut =
             |frame: Frame| FeedItem::Cut(Cut { kind: frame.kind, duration_us: frame.duration_us, data: frame.data });
-        let (mut items, mut length) = (Vec::from_iter(self.header.take().map(cut)), Duration::ZERO);
+        let title = self.title.take().map(|title| FeedItem::Title(title.encoded().to_owned()));
+        let mut items: Vec<_> = title.into_iter().chain(self.header.take().map(cut)).collect();
+        let mut length = Duration::ZERO;
         for frame in frames {
             let Position { epoch, seq } = frame.position;
             self.after = Some(frame.position);

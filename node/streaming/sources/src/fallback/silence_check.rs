@@ -66,7 +66,7 @@ mod tests {
     fn problem_with(content_type: &str, data: Vec<u8>) -> Option<String> {
         let mut log = MountLog::new(LogLimits::default());
         let mut splicer = Splicer::new(1, content_type, &log);
-        log.begin_epoch(EpochStart { epoch: 1, content_type: content_type.into(), continues: None }).unwrap();
+        log.begin_epoch(EpochStart::new(1, content_type, None)).unwrap();
         let cuts = Parser::new(content_type).push(&data.into());
         cuts.into_iter().flat_map(|cut| splicer.push(cut)).for_each(|frame| log.append(frame).unwrap());
         problem(&MountName::parse("/live").unwrap(), &log)

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::Context;
 use autoradio_machine::{Catalog, Mount, MountName, NodeId};
-use autoradio_media::playout::PlayerBuffer;
+use autoradio_media::{MountLog, playout::PlayerBuffer};
 use autoradio_placement::{ClusterView, eligibility::is_alive, fallback};
 use autoradio_stream::logs::LiveMount;
 
@@ -109,7 +109,9 @@ impl Vacancy {
             // stream.
             (Some(_), _) if live.as_ref().is_some_and(|live| live.codec().contains("flac")) => return None,
             (Some(_), _) => Cause::Stalled,
-            (None, None) if current.is_some_and(|live| live.ends_with_fallback()) => Cause::FallbackEnded(None),
+            (None, None) if current.is_some_and(|live| live.with_log(MountLog::ends_with_fallback)) => {
+                Cause::FallbackEnded(None)
+            }
             (None, None) if live.as_ref().is_some_and(|live| live.newest().is_some()) => Cause::Disconnected,
             (None, None) => Cause::NeverConnected,
             (None, Some(claim)) if claim.origin.node == view.me && claim.origin.is_fallback() => {

@@ -155,6 +155,10 @@ impl Chunks {
         self.chain = self.chain.at(log, last);
         frames.retain(|frame| !log.ends_foreign_chain(frame));
         let bytes = self.concat(&frames);
+        if Some(last) == log.newest() {
+            // After a fork, the log's title can change without a title frame.
+            self.title = log.title().or(self.title.take());
+        }
         Some(Chunk { change, ..self.chunk(bytes) })
     }
 

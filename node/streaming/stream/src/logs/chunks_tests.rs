@@ -7,7 +7,7 @@ use super::*;
 /// A log of frames that play 100 ms each.
 fn log() -> MountLog {
     let mut log = MountLog::new(LogLimits::default());
-    log.begin_epoch(EpochStart { epoch: 1, content_type: "audio/mpeg".into(), continues: None }).unwrap();
+    log.begin_epoch(EpochStart::new(1, "audio/mpeg", None)).unwrap();
     log
 }
 

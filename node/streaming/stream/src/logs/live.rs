@@ -11,7 +11,8 @@ use std::{
 
 use autoradio_machine::{Catalog, MountName};
 use autoradio_media::{
-    EpochStart, Frame, LogError, LogLimits, MountLog, Position, Progress, Splicer, UnchainedLog, hls::SegmentMark,
+    EpochSource, EpochStart, Frame, LogError, LogLimits, MountLog, Position, Progress, Splicer, UnchainedLog,
+    hls::SegmentMark,
 };
 use autoradio_placement::MountLoad;
 use autoradio_text::Title;
@@ -214,14 +215,13 @@ impl LiveMount {
     }
 
     /// Begins an epoch with this node as origin, and rejects frames of older epochs from now on. The returned splicer
-    /// rewrites the source's frames so that they continue the stream. If `is_merge` is set, the epoch records no
+    /// rewrites the source's frames so that they continue the stream. If `is_merge` is set, the epoch needs no
     /// preceding frame, so it can follow any earlier log.
     #[must_use]
-    pub fn begin_own_epoch(&self, epoch: u64, content_type: &str, is_merge: bool) -> Splicer {
+    pub fn begin_own_epoch(&self, epoch: u64, content_type: &str, source: EpochSource, is_merge: bool) -> Splicer {
         let mut log = self.log.write().expect(UNPOISONED);
         let splicer = Splicer::new(epoch, content_type, &log);
-        let start =
-            EpochStart { epoch, content_type: content_type.to_owned(), continues: log.newest().filter(|_| !is_merge) };
+        let start = log.next_epoch(epoch, content_type, source, is_merge);
         if let Err(error) = log.begin_epoch(start) {
             // Frames of a newer claim have already arrived. This epoch's frames are rejected until the catalog shows
             // the newer claim.
@@ -250,13 +250,16 @@ impl LiveMount {
 
     /// Sets the stream headers and the title for the first frame that this node copies from another node. If the
     /// headers start a new logical stream that began during a gap in this log, they are appended to the log as a frame.
+    /// If the log `has_forked`, its title belongs to the other side of a partition, and is replaced.
     ///
     /// # Errors
     /// The headers' epoch is stale.
-    pub fn prepare(&self, header: Option<Frame>, title: Option<Bytes>) -> Result<(), LogError> {
+    pub fn prepare(&self, header: Option<Frame>, title: Option<Bytes>, has_forked: bool) -> Result<(), LogError> {
         let mut log = self.log.write().expect(UNPOISONED);
-        if let Some(title) = title {
-            log.set_title(Title::decode(&title));
+        match title.map(|title| Title::decode(&title)) {
+            Some(title) if has_forked => log.replace_title(title),
+            Some(title) => log.set_title(title),
+            None => {}
         }
         let Some(header) = header else { return Ok(()) };
         match log.newest() {
@@ -443,8 +446,7 @@ impl LiveMount {
     #[must_use]
     pub fn load(&self) -> MountLoad {
         let (newest, bitrate, title, content_type) = self.with_log(|log| {
-            let start = log.newest().and_then(|newest| log.epoch_start(newest.epoch));
-            let content_type = start.map(|start| start.content_type.clone()).unwrap_or_default();
+            let content_type = log.newest_epoch().map(|start| start.content_type.clone()).unwrap_or_default();
             (log.newest(), log.bitrate_bits_per_s(), log.title(), content_type)
         });
         let newest = newest.unwrap_or_default();

@@ -45,7 +45,7 @@ fn count(bytes: &Bytes, needle: &[u8]) -> usize {
 /// Returns, for each listener, the number of headers and the format change in each chunk.
 async fn received(songs: &[(&str, u8)]) -> [Vec<(usize, Option<Change>)>; 2] {
     let live = Arc::new(LiveMount::new(MountName::parse("/live").unwrap(), 1, AwakeClock::default()));
-    live.begin_epoch(EpochStart { epoch: 1, content_type: "audio/ogg".into(), continues: None }).unwrap();
+    live.begin_epoch(EpochStart::new(1, "audio/ogg", None)).unwrap();
     append(&live, 0, song("First", 0));
     let mut listeners = [live.listen(), live.listen().with_one_chain(true)];
     let (mut received, mut numbers) = ([Vec::new(), Vec::new()], [0; 2]);

@@ -11,9 +11,11 @@ use autoradio_icy::head::first_chars;
 use autoradio_machine::{Catalog, MountName, Origin, Relay};
 use autoradio_placement::{MountLoad, playing::ChangeTimes};
 use autoradio_runtime::watched::WatchExt;
-use autoradio_text::{Title, redact, sanitize};
+use autoradio_text::{redact, sanitize};
 use tokio::sync::watch;
 use tracing_mutex::stdsync::Mutex;
+
+use crate::origin::encoder_id;
 
 /// How long the status shows why a source was refused. Long enough for an operator to check.
 const REFUSAL_TTL: Duration = Duration::from_secs(300);
@@ -28,14 +30,9 @@ const UNPOISONED: &str = "the show table lock is not poisoned";
 /// The period during which one encoder holds a mount, across reconnections.
 #[derive(Debug, Default)]
 struct Show {
-    /// The epochs of the show's previous claim (0 for none) and of its latest claim.
-    epochs: (u64, u64),
-    /// Identifies the encoder by DJ, user agent and stream name. The address is left out, because it can change on
-    /// reconnection.
-    encoder: (String, String, Option<String>),
-    /// Whether this node saw a different show on the mount before the current show.
-    follows_another: bool,
-    title: Option<Title>,
+    /// The epoch of the show's latest claim.
+    epoch: u64,
+    encoder: Option<u64>,
     listener_peak: u64,
     /// The epoch of the mount's latest claim, even if a fallback made that claim. Nodes exchange listener peaks only
     /// within one epoch. Otherwise a node that has not yet seen the new encoder could report the previous encoder's
@@ -71,46 +68,27 @@ impl Shows {
     pub fn record_claim(&self, mount: &MountName, epoch: u64, origin: &Origin) {
         self.with(mount, |show| {
             show.peak_epoch = show.peak_epoch.max(epoch);
-            if epoch <= show.epochs.1 || origin.is_fallback() {
+            if epoch <= show.epoch || origin.is_fallback() {
                 return;
             }
-            let encoder = (origin.dj.clone(), origin.user_agent.clone(), origin.ice.get("name").cloned());
-            let follows_another = show.epochs.1 > 0;
-            if encoder != show.encoder || !follows_another {
-                *show = Show {
-                    encoder,
-                    follows_another,
-                    peak_epoch: epoch,
-                    refused: show.refused.take(),
-                    ..Show::default()
-                };
+            let encoder = Some(encoder_id(origin));
+            if encoder != show.encoder {
+                (show.listener_peak, show.peak_epoch) = (0, epoch);
             }
-            show.relay_failure = None;
-            show.epochs = (show.epochs.1, epoch);
+            (show.epoch, show.encoder, show.relay_failure) = (epoch, encoder, None);
         });
     }
 
-    /// Records the peak listener count for `epoch`. If the mount is live, `title` holds its current epoch and title,
-    /// and the title is recorded too.
-    pub fn record_load(&self, mount: &MountName, (epoch, peak): (u64, u64), title: Option<(u64, &Title)>) {
+    /// Records the peak listener count for `epoch`. `live_epoch` is the epoch that the origin is playing, if any.
+    pub fn record_load(&self, mount: &MountName, (epoch, peak): (u64, u64), live_epoch: Option<u64>) {
         self.with(mount, |show| {
             if epoch == show.peak_epoch {
                 show.listener_peak = show.listener_peak.max(peak);
             }
-            if let Some((_, title)) = title.filter(|(epoch, _)| *epoch == show.epochs.1) {
-                show.title = Some(title.clone());
+            if live_epoch == Some(show.epoch) {
                 show.refused = None;
             }
         });
-    }
-
-    /// The initial title for the source that claimed the mount last, or `None` to keep the log's current title.
-    /// `logged` is the epoch of the log's last frames, which may come from a fallback.
-    pub(crate) fn first_title(&self, mount: &MountName, logged: u64) -> Option<Title> {
-        self.with(mount, |show| match show.epochs.0 {
-            before if before == logged => None,
-            _ => show.title.clone().or(show.follows_another.then(Title::default)),
-        })
     }
 
     /// Removes the entries of deleted mounts, and clears the recorded failures of relays whose settings have changed.
@@ -182,20 +160,6 @@ impl Shows {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn encoder_keeps_its_own_title_and_inherits_none() {
-        let (shows, mount) = (Shows::default(), MountName::parse("/a").unwrap());
-        let begins = |epoch, program: &str, logged| {
-            shows.record_claim(&mount, epoch, &Origin { user_agent: program.into(), ..Origin::default() });
-            shows.first_title(&mount, logged)
-        };
-        assert_eq!(begins(2, "butt", 1), None, "a node that has just started cannot tell whose title the log has");
-        shows.record_load(&mount, (2, 1), Some((2, &"Own".into())));
-        assert_eq!(begins(3, "butt", 2), None);
-        assert_eq!(begins(5, "butt", 4), Some("Own".into()), "after a fallback");
-        assert_eq!(begins(6, "Mixxx", 5), Some(Title::default()));
-    }
 
     #[test]
     fn peak_survives_a_reconnection_and_ends_with_the_show() {

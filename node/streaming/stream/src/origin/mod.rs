@@ -6,6 +6,7 @@
 
 mod body;
 mod claim;
+mod epoch_source;
 mod epochs;
 mod error;
 mod gap_filler;
@@ -21,6 +22,7 @@ mod writer;
 
 pub use body::Body;
 pub use claim::{Claims, HeldClaim, Urgency, claim, release};
+pub(crate) use epoch_source::encoder_id;
 pub use epochs::highest_epoch;
 pub use error::{BodyError, ClaimError, ReclaimError};
 pub use gap_filler::GapFiller;

@@ -8,7 +8,7 @@ use autoradio_runtime::backoff::Backoff;
 use autoradio_text::Title;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{ClaimError, Claims, HeldClaim, ReclaimError, Urgency, claim, timeline};
+use super::{ClaimError, Claims, HeldClaim, ReclaimError, Urgency, claim, epoch_source::epoch_source, timeline};
 use crate::logs::{LiveMount, SourceHandle, Tail};
 
 /// How long a node keeps trying to claim a mount again after losing its lease. A node whose process was suspended needs
@@ -53,12 +53,19 @@ pub struct Writer {
     splicer: Option<Splicer>,
     /// Marks the HLS segment boundaries. `None` until the first frame.
     segmenter: Option<Segmenter>,
-    /// The newest title. A title that arrives before the epoch begins is written when it begins.
+    /// The source's newest title.
     title: Option<Title>,
+    /// Whether the title must be written before the next audio, because some log may have another source's title.
+    is_title_due: bool,
     /// Whether the audio already in the log has the same container format as this writer's audio.
     continues_stream: bool,
     is_joint_reported: bool,
     sender_progress: Option<SenderProgress>,
+}
+
+/// A fallback's title starts no new Ogg chain. VLC pauses at each new chain, which would make the switch audible.
+fn title_frame(splicer: &mut Splicer, origin: &Origin, title: &Title) -> Frame {
+    if origin.is_fallback() { splicer.title_without_chain(title) } else { splicer.title(title) }
 }
 
 impl Writer {
@@ -92,6 +99,7 @@ impl Writer {
             splicer: None,
             segmenter: None,
             title: None,
+            is_title_due: false,
             continues_stream: false,
             is_joint_reported: false,
             sender_progress: None,
@@ -124,12 +132,21 @@ impl Writer {
     /// one.
     pub fn begin(&mut self, content_type: &str) {
         content_type.clone_into(&mut self.origin.content_type);
-        let before = self.live.with_log(|log| Some(log.epoch_start(log.newest()?.epoch)?.content_type.clone()));
+        let before = self.live.with_log(|log| Some(log.newest_epoch()?.content_type.clone()));
         self.continues_stream = before.is_some_and(|before| Container::same_stream(&before, content_type));
-        self.splicer = Some(self.live.begin_own_epoch(self.held.epoch, content_type, false));
-        if let Some(title) = self.title.take() {
+        let sent = self.title.take();
+        self.splicer = Some(self.begin_epoch(false));
+        if let Some(title) = sent {
             self.title(&title);
         }
+    }
+
+    fn begin_epoch(&mut self, is_merge: bool) -> Splicer {
+        let source = epoch_source(&self.origin);
+        let (opening, logged) = self.live.with_log(|log| (log.opening_title(&source), log.title()));
+        self.is_title_due |= is_merge || opening.is_some();
+        self.title = self.title.take().or(opening).or(logged);
+        self.live.begin_own_epoch(self.held.epoch, &self.origin.content_type, source, is_merge)
     }
 
     /// Whether the log's audio has the same container format as this writer's. Only then can audio that continues the
@@ -153,7 +170,7 @@ impl Writer {
     pub fn resume(&mut self, mut splicer: Splicer) {
         let is_merge = self.live.needs_merge();
         self.live.set_needs_merge(false);
-        drop(self.live.begin_own_epoch(self.held.epoch, &self.origin.content_type, is_merge));
+        drop(self.begin_epoch(is_merge));
         splicer.renew(self.held.epoch);
         if is_merge {
             splicer.force_chain();
@@ -169,6 +186,11 @@ impl Writer {
         self.sender_progress = Some(count);
     }
 
+    /// Returns the source's title, which may come from an earlier connection of its encoder.
+    pub(crate) fn into_title(self) -> Option<Title> {
+        self.title
+    }
+
     /// Returns the splicer, with which another writer can continue the stream.
     pub(crate) fn into_splicer(self) -> Option<Splicer> {
         self.splicer
@@ -177,9 +199,12 @@ impl Writer {
     /// Appends frames to the log. Frames are dropped before [`Writer::begin`].
     pub fn push(&mut self, cuts: impl IntoIterator<Item = Cut>) {
         let Some(splicer) = &mut self.splicer else { return };
-        let frames: Vec<_> = cuts.into_iter().flat_map(|cut| splicer.push(cut)).collect();
+        let (mut cuts, mut frames) = (cuts.into_iter().peekable(), Vec::new());
+        if cuts.peek().is_some() && std::mem::take(&mut self.is_title_due) {
+            frames.push(title_frame(splicer, &self.origin, &self.title.clone().unwrap_or_default()));
+        }
+        frames.extend(cuts.flat_map(|cut| splicer.push(cut)));
         if !frames.is_empty() {
-            self.live.set_ends_with_fallback(self.origin.is_fallback());
             self.continues_stream = true;
             self.append(frames);
         }
@@ -190,9 +215,8 @@ impl Writer {
     pub fn title(&mut self, title: &Title) {
         self.title = Some(title.clone());
         let Some(splicer) = &mut self.splicer else { return };
-        // Do not start a new Ogg chain for a fallback's title. VLC pauses at each new chain, which would make the
-        // switch audible.
-        let frame = if self.origin.is_fallback() { splicer.title_without_chain(title) } else { splicer.title(title) };
+        let frame = title_frame(splicer, &self.origin, title);
+        self.is_title_due = false;
         self.append(vec![frame]);
     }
 

@@ -2,7 +2,7 @@
 //!
 //! In the plain form each frame carries about 20 bytes of fields, a fifth of an MP3 frame at 32 kbit/s.
 
-use autoradio_proto::peer::{Frame, FrameBatch, FrameRun, Position};
+use autoradio_proto::peer::{EpochDetails, Frame, FrameBatch, FrameRun, Position};
 use tonic::Status;
 
 /// The maximum number of frames in one `FrameRun` message. The limit bounds the memory that the receiving node
@@ -15,6 +15,7 @@ pub(super) struct Compact {
     epoch: u64,
     content_type: String,
     continues: Option<Position>,
+    details: Option<EpochDetails>,
 }
 
 /// Collects the values and drops trailing repetitions of the last one.
@@ -47,7 +48,7 @@ impl Compact {
         });
         batch.frames = Vec::new();
         if is_known {
-            (batch.content_type, batch.continues) = (String::new(), None);
+            (batch.content_type, batch.continues, batch.details) = (String::new(), None, None);
         }
         batch
     }
@@ -56,9 +57,11 @@ impl Compact {
     pub(super) fn unpack(&mut self, mut batch: FrameBatch) -> Result<FrameBatch, Status> {
         let Some(mut run) = batch.run.take() else { return Ok(batch) };
         if run.epoch == 0 {
-            (batch.content_type, batch.continues) = (self.content_type.clone(), self.continues);
+            (batch.content_type, batch.continues, batch.details) =
+                (self.content_type.clone(), self.continues, self.details.clone());
         } else {
-            *self = Self { epoch: run.epoch, content_type: batch.content_type.clone(), continues: batch.continues };
+            let (content_type, details) = (batch.content_type.clone(), batch.details.clone());
+            *self = Self { epoch: run.epoch, content_type, continues: batch.continues, details };
         }
         let count = (run.count as usize).min(RUN_FRAMES_MAX);
         let frame = |index: usize| {
@@ -93,6 +96,7 @@ mod tests {
         FrameBatch {
             content_type: "audio/mpeg".into(),
             continues,
+            details: Some(EpochDetails { node: epoch, ..EpochDetails::default() }),
             frames: frames.iter().map(frame).collect(),
             ..FrameBatch::default()
         }

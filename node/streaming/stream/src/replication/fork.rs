@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use autoradio_machine::FALLBACK_PRIORITY;
 use autoradio_media::{
-    Container, EpochStart, Frame, MountLog, Position, Silence, Splicer,
+    Container, EpochKind, EpochSource, EpochStart, Frame, MountLog, Position, Silence, Splicer,
     playout::{micros, missing_after_fork},
 };
 use autoradio_placement::{epoch, fallback::has_waiting_source};
@@ -113,10 +114,12 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: &EpochStart,
     let epoch =
         epoch::between(live.highest_epoch(), next.epoch, epoch::tag(view.catalog.members.keys().copied(), view.me))?;
     let (start, frames) = live.with_log(|log| {
-        let content_type = log.epoch_start(log.newest()?.epoch)?.content_type.clone();
-        let mut splicer = Splicer::new(epoch, &content_type, log);
+        let content_type = &log.newest_epoch()?.content_type;
+        let mut splicer = Splicer::new(epoch, content_type, log);
         let frames: Vec<_> = Silence::after(log)?.next(gap).into_iter().flat_map(|cut| splicer.push(cut)).collect();
-        Some((EpochStart { epoch, content_type, continues: log.newest() }, frames))
+        let (kind, node) = (EpochKind::Silence, Some(view.me));
+        let source = EpochSource { kind, node, priority: FALLBACK_PRIORITY, ..EpochSource::default() };
+        Some((log.next_epoch(epoch, content_type, source, false), frames))
     })?;
     live.note_epoch(epoch);
     live.limit_deficit(Some(mount));

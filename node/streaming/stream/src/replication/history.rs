@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::{NodeId, hex_id};
-use autoradio_media::{EpochStart, LogLimits, MountLog, Position};
+use autoradio_media::{LogLimits, MountLog, Position};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use autoradio_text::Title;
 use tokio::{
@@ -15,7 +15,7 @@ use tonic::Status;
 
 use super::{
     replicate::{Feed, request},
-    wire::{audio_bytes, from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire},
+    wire::{audio_bytes, from_wire, mark_from_wire, position_to_wire, progress_from_wire, take_epoch},
 };
 use crate::{context::Context, logs::LiveMount};
 
@@ -83,19 +83,19 @@ async fn fetch(ctx: &Context, live: &LiveMount, node: NodeId) -> Result<MountLog
 
 /// Appends the batch's frames that come before `end`. Returns whether the batch extended beyond `end`, which happens
 /// with batches from earlier releases.
-fn append(log: &mut MountLog, batch: FrameBatch, end: Position) -> Result<bool, autoradio_media::LogError> {
-    let continues = batch.continues.map(position_from_wire);
+fn append(log: &mut MountLog, mut batch: FrameBatch, end: Position) -> Result<bool, autoradio_media::LogError> {
+    let mut start = take_epoch(&mut batch);
     let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();
     batch.header.and_then(from_wire).into_iter().for_each(|header| log.set_header(header));
     batch.title.into_iter().for_each(|title| log.set_title(Title::decode(&title)));
     batch.progress.into_iter().filter_map(progress_from_wire).for_each(|mark| log.mark_progress(mark));
-    for (index, frame) in batch.frames.into_iter().filter_map(from_wire).enumerate() {
+    for frame in batch.frames.into_iter().filter_map(from_wire) {
         let position = frame.position;
         if position >= end {
             return Ok(true);
         }
-        if index == 0 {
-            log.begin_epoch(EpochStart { epoch: position.epoch, content_type: batch.content_type.clone(), continues })?;
+        if let Some(start) = start.take() {
+            log.begin_epoch(start)?;
         }
         log.append_after_gap(frame)?;
         marks.iter().filter(|mark| mark.frame == position).for_each(|mark| log.push_mark(mark.clone()));

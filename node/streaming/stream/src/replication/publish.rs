@@ -11,7 +11,9 @@ use tonic::Status;
 use super::{
     compact::{Compact, RUN_FRAMES_MAX},
     fork,
-    wire::{mark_to_wire, position_from_wire, position_to_wire, progress_to_wire, title_to_wire, to_wire},
+    wire::{
+        epoch_to_wire, mark_to_wire, position_from_wire, position_to_wire, progress_to_wire, title_to_wire, to_wire,
+    },
 };
 use crate::logs::{LiveMount, Subscriber};
 
@@ -106,7 +108,6 @@ impl Publisher {
                 let unsent_us = frames.last().map_or(0, |frame| log.audio_us_after(frame.position));
                 self.queued.push_back(FrameBatch {
                     lead_us: live.lead_us().map(|lead| lead - unsent_us),
-                    is_fallback: live.ends_with_fallback(),
                     has_skipped: std::mem::take(&mut self.has_skipped),
                     ..batch(log, frames, std::mem::take(&mut self.is_first))
                 });
@@ -160,15 +161,12 @@ async fn live_edge(
 fn batch(log: &MountLog, frames: &[Frame], is_first: bool) -> FrameBatch {
     let position = |frame: Option<&Frame>| frame.map(|frame| frame.position).unwrap_or_default();
     let (first, last) = (position(frames.first()), position(frames.last()));
-    let start = log.epoch_start(first.epoch);
     FrameBatch {
         header: is_first.then(|| log.header_for(first)).flatten().filter(|it| it.position != first).map(to_wire),
-        content_type: start.map(|start| start.content_type.clone()).unwrap_or_default(),
-        continues: start.and_then(|start| start.continues).map(position_to_wire),
         title: is_first.then(|| log.title()).flatten().map(|title| title_to_wire(&title)),
         progress: log.progress_between(first, last).into_iter().map(progress_to_wire).collect(),
         marks: log.marks().filter(|mark| (first..=last).contains(&mark.frame)).cloned().map(mark_to_wire).collect(),
         frames: frames.iter().cloned().map(to_wire).collect(),
-        ..FrameBatch::default()
+        ..log.epoch_start(first.epoch).map(epoch_to_wire).unwrap_or_default()
     }
 }

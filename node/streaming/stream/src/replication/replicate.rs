@@ -9,7 +9,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::peer::{Client, Lane};
 use autoradio_machine::NodeId;
-use autoradio_media::{EpochStart, LogError};
+use autoradio_media::LogError;
 use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use tonic::{Status, Streaming};
@@ -17,7 +17,9 @@ use tonic::{Status, Streaming};
 use super::{
     compact::Compact,
     fork::{fill_shortfall, has_forked, has_other_headers},
-    wire::{audio_bytes, from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire},
+    wire::{
+        audio_bytes, from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire, take_epoch,
+    },
 };
 use crate::{context::Context, logs::LiveMount};
 
@@ -88,16 +90,12 @@ pub(super) async fn copy(
 }
 
 /// Appends a received batch to the log.
-pub(super) fn apply_batch(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatch) -> Result<(), Status> {
+pub(super) fn apply_batch(ctx: &Context, live: &Arc<LiveMount>, mut batch: FrameBatch) -> Result<(), Status> {
     let unusable = |error: LogError| Status::aborted(error.to_string());
     ctx.metrics.replication_received_bytes_total.inc_by(audio_bytes(&batch));
+    let Some(start) = take_epoch(&mut batch) else { return Ok(()) };
     let frames: Vec<_> = batch.frames.into_iter().filter_map(from_wire).collect();
     let Some((first, last)) = frames.first().zip(frames.last()) else { return Ok(()) };
-    let start = EpochStart {
-        epoch: first.position.epoch,
-        content_type: batch.content_type,
-        continues: batch.continues.map(position_from_wire),
-    };
     if batch.has_skipped {
         live.restart_at(first.position);
     }
@@ -128,7 +126,7 @@ pub(super) fn apply_batch(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatc
         live.catch_up(live.reported_end(&ctx.view.now()));
     }
     live.catch_up(batch.end.map(position_from_wire).filter(|end| *end > last.position));
-    live.prepare(header, batch.title).map_err(unusable)?;
+    live.prepare(header, batch.title, has_forked).map_err(unusable)?;
     let settings = ctx.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
     // Never skip the audio of `radioctl send`, which guarantees lossless delivery.
     if batch.progress.is_empty() || batch.is_fallback {
@@ -140,7 +138,6 @@ pub(super) fn apply_batch(ctx: &Context, live: &Arc<LiveMount>, batch: FrameBatc
     let appended = live.append_marked(frames, &marks, Some(&mut lost));
     if live.newest() == Some(last_position) {
         live.follow_lead(batch.lead_us.unwrap_or(0), has_forked);
-        live.set_ends_with_fallback(batch.is_fallback);
     }
     live.skip_backlog(settings.as_deref());
     if lost > 0 {

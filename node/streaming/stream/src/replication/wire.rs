@@ -1,9 +1,66 @@
-//! Converts frames, positions and marks to and from their protobuf messages.
+//! Converts epochs, frames, positions and marks to and from their protobuf messages.
 
-use autoradio_media::{Frame, FrameKind, Position, Progress, hls::SegmentMark};
+use autoradio_media::{
+    EpochKind, EpochSource, EpochStart, Frame, FrameKind, Position, Progress, SourceTitle, hls::SegmentMark,
+};
 use autoradio_proto::peer;
 use autoradio_text::Title;
 use bytes::Bytes;
+
+/// Each kind's index is its number on the wire.
+const EPOCH_KINDS: [EpochKind; 6] = [
+    EpochKind::Unknown,
+    EpochKind::Source,
+    EpochKind::Relay,
+    EpochKind::Transcoder,
+    EpochKind::Fallback,
+    EpochKind::Silence,
+];
+
+/// A batch that describes the epoch, and has no frames yet.
+pub(super) fn epoch_to_wire(start: &EpochStart) -> peer::FrameBatch {
+    let EpochStart { source, interrupted, .. } = start;
+    let details = source.node.map(|node| peer::EpochDetails {
+        kind: (0..).zip(EPOCH_KINDS).find(|(_, kind)| *kind == source.kind).map_or(0, |(number, _)| number),
+        node,
+        priority: source.priority,
+        slot_start_ms: source.slot_start_ms,
+        dj: source.dj.clone(),
+        agent: source.agent.clone(),
+        encoder: source.encoder,
+        resends: source.resends,
+        merged_after: start.merged_after.map(position_to_wire),
+        interrupted_encoder: interrupted.as_ref().map_or(0, |it| it.encoder),
+        interrupted_title: interrupted.as_ref().map(|it| title_to_wire(&it.title)),
+    });
+    peer::FrameBatch {
+        content_type: start.content_type.clone(),
+        continues: start.continues.map(position_to_wire),
+        is_fallback: source.is_fallback(),
+        details,
+        ..peer::FrameBatch::default()
+    }
+}
+
+/// Takes the description of the first frame's epoch out of a batch. `None` if the batch has no frames.
+pub(super) fn take_epoch(batch: &mut peer::FrameBatch) -> Option<EpochStart> {
+    let (epoch, content_type) = (batch.frames.first()?.epoch, std::mem::take(&mut batch.content_type));
+    let start = EpochStart::new(epoch, content_type, batch.continues.map(position_from_wire));
+    let Some(details) = batch.details.take() else {
+        // An earlier release describes its newest frames, which may belong to a later epoch.
+        let is_fallback = batch.is_fallback && batch.end.is_none_or(|end| end.epoch <= epoch);
+        return Some(EpochStart { source: EpochSource::undescribed(is_fallback), ..start });
+    };
+    let peer::EpochDetails { node, priority, slot_start_ms, dj, agent, encoder, resends, .. } = details;
+    let kind = EPOCH_KINDS.get(details.kind as usize).copied().unwrap_or_default();
+    let interrupted = |title: Bytes| SourceTitle { encoder: details.interrupted_encoder, title: Title::decode(&title) };
+    Some(EpochStart {
+        merged_after: details.merged_after.map(position_from_wire),
+        source: EpochSource { kind, node: Some(node), priority, slot_start_ms, dj, agent, encoder, resends },
+        interrupted: details.interrupted_title.map(interrupted),
+        ..start
+    })
+}
 
 pub(super) fn to_wire(frame: Frame) -> peer::Frame {
     peer::Frame {
@@ -88,4 +145,37 @@ pub(super) fn mark_from_wire(mark: peer::SegmentMark) -> Option<SegmentMark> {
         title,
         wall_clock_ms,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn with_frame(batch: peer::FrameBatch) -> peer::FrameBatch {
+        peer::FrameBatch { frames: vec![peer::Frame { epoch: 7, ..peer::Frame::default() }], ..batch }
+    }
+
+    #[test]
+    fn epochs_round_trip() {
+        for kind in EPOCH_KINDS {
+            let (node, slot_start_ms, dj, agent) = (Some(3), Some(4), "ann".into(), "butt".into());
+            let start = EpochStart {
+                merged_after: Some(Position { epoch: 5, seq: 9 }),
+                source: EpochSource { kind, node, priority: -2, slot_start_ms, dj, agent, encoder: 6, resends: true },
+                interrupted: Some(SourceTitle { encoder: 8, title: "Song".into() }),
+                ..EpochStart::new(7, "audio/mpeg", None)
+            };
+            assert_eq!(take_epoch(&mut with_frame(epoch_to_wire(&start))), Some(start));
+        }
+    }
+
+    #[test]
+    fn fallback_flag_of_an_earlier_release_describes_only_its_newest_epoch() {
+        let is_fallback = |epoch| {
+            let end = Some(peer::Position { epoch, seq: 9 });
+            let mut batch = with_frame(peer::FrameBatch { is_fallback: true, end, ..peer::FrameBatch::default() });
+            take_epoch(&mut batch).unwrap().source.is_fallback()
+        };
+        assert_eq!([7, 9].map(is_fallback), [true, false]);
+    }
 }

@@ -23,7 +23,7 @@ impl Node {
     fn play(&mut self, epoch: u64, (number, discontinuity): (u64, u64), skipped: u64, seconds: u64) {
         let (content_type, empty) = ("audio/mpeg", MountLog::new(LogLimits::default()));
         let mut segmenter = Segmenter::new(&empty, content_type, number * SEGMENT_S, false);
-        self.log.begin_epoch(EpochStart { epoch, content_type: content_type.into(), continues: None }).unwrap();
+        self.log.begin_epoch(EpochStart::new(epoch, content_type, None)).unwrap();
         let data = Bytes::from([&[0xff, 0xfb, 0x94, 0x44][..], &[epoch as u8; 380]].concat());
         for index in 0..skipped + seconds * FRAMES_PER_S {
             let position = Position { epoch, seq: index.saturating_sub(skipped) };
@@ -105,7 +105,7 @@ fn playlists_of(sources: &[(&str, usize)]) -> Vec<Arc<MediaPlaylist>> {
         let mut splicer = Splicer::new(epoch, content_type, &node.log);
         let mut segmenter = Segmenter::new(&node.log, content_type, 100 * SEGMENT_S, false);
         let continues = node.log.newest();
-        node.log.begin_epoch(EpochStart { epoch, content_type: content_type.into(), continues }).unwrap();
+        node.log.begin_epoch(EpochStart::new(epoch, content_type, continues)).unwrap();
         for frame in Parser::new(content_type).push(&stream.into()).into_iter().flat_map(|cut| splicer.push(cut)) {
             let marks = segmenter.push(std::slice::from_ref(&frame), 0);
             node.log.append(frame).unwrap();

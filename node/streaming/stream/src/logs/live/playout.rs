@@ -25,8 +25,6 @@ const BITS_PER_S_MIN: u64 = 24_000;
 pub(super) struct Playout {
     clock: PlayoutClock,
     fork_offset: ForkOffset,
-    /// Whether the newest frames are a fallback's.
-    is_fallback: bool,
     /// Whether the mount has a fallback, whose audio can fill the gap if the log falls behind the playout clock.
     has_fallback: bool,
     /// Whether another node's log has diverged from this log. If so, the origin must start a new epoch to merge the
@@ -143,15 +141,6 @@ impl LiveMount {
             }
             self.with_playout(|playout| playout.backlog_since = None);
         }
-    }
-
-    /// Whether the newest frames are a fallback's.
-    pub fn ends_with_fallback(&self) -> bool {
-        self.with_playout(|playout| playout.is_fallback)
-    }
-
-    pub(crate) fn set_ends_with_fallback(&self, is_fallback: bool) {
-        self.with_playout(|playout| playout.is_fallback = is_fallback);
     }
 
     /// Records whether the mount has a fallback, which can fill in for missing audio.

@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use autoradio_media::{
-    MountLog, UnchainedLog,
+    EpochSource, EpochStart, MountLog, UnchainedLog,
     playout::{TOLERANCE_US, micros},
 };
 use serde::{Deserialize, Serialize};
@@ -23,6 +23,7 @@ pub struct SavedMount {
     /// since 1970.
     #[serde(default)]
     playout_end_us: Option<i64>,
+    /// For earlier releases, whose epochs do not describe their source.
     #[serde(default)]
     ends_with_fallback: bool,
 }
@@ -43,13 +44,13 @@ impl LiveMount {
         let one = self.unchained.lock().expect(UNPOISONED).clone();
         let (log, lead_us) = self.with_log(|log| (log.clone(), self.lead_us()));
         let playout_end_us = lead_us.map(|lead| wall_clock_us().saturating_add(lead));
-        let ends_with_fallback = self.ends_with_fallback();
+        let ends_with_fallback = log.ends_with_fallback();
         SavedMount { created: self.created, as_sent, one_chain, one, log, playout_end_us, ends_with_fallback }
     }
 
     /// Restores the mount from a snapshot. Call this before the mount has a source or listeners. Returns false if the
     /// snapshot belongs to a different mount with the same name.
-    pub fn restore(&self, saved: SavedMount) -> bool {
+    pub fn restore(&self, mut saved: SavedMount) -> bool {
         if saved.created != self.created {
             return false;
         }
@@ -57,7 +58,11 @@ impl LiveMount {
             let lead_us = saved.playout_end_us.map_or(0, |end| end.saturating_sub(wall_clock_us()));
             self.set_lead_us(lead_us.min(TOLERANCE_US));
         }
-        self.set_ends_with_fallback(saved.ends_with_fallback);
+        if let Some(newest) = saved.log.newest_epoch().filter(|_| saved.ends_with_fallback).cloned()
+            && let Err(error) = saved.log.begin_epoch(EpochStart { source: EpochSource::undescribed(true), ..newest })
+        {
+            tracing::debug!(mount = %self.name, %error, "cannot mark the newest epoch as a fallback's");
+        }
         *self.log.write().expect(UNPOISONED) = saved.log;
         *self.unchained.lock().expect(UNPOISONED) = saved.one;
         *self.as_sent.chunks.lock().expect(UNPOISONED) = saved.as_sent;

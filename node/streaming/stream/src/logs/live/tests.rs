@@ -7,7 +7,7 @@ use crate::logs::Burst;
 
 fn mount() -> Arc<LiveMount> {
     let live = Arc::new(LiveMount::new(MountName::parse("/live").unwrap(), 1, AwakeClock::default()));
-    live.begin_epoch(EpochStart { epoch: 1, content_type: "audio/mpeg".into(), continues: None }).unwrap();
+    live.begin_epoch(EpochStart::new(1, "audio/mpeg", None)).unwrap();
     live
 }
 
@@ -46,7 +46,7 @@ fn new_epoch_ends_the_wait_for_lost_frames() {
     live.catch_up(Some(Position { epoch: 1, seq: 30 }));
     append(&live, 0..=10);
     assert!(live.catching_up());
-    live.begin_epoch(EpochStart { epoch: 2, content_type: "audio/mpeg".into(), continues: live.newest() }).unwrap();
+    live.begin_epoch(EpochStart::new(2, "audio/mpeg", live.newest())).unwrap();
     let position = Position { epoch: 2, seq: 0 };
     let frame = Frame { position, kind: FrameKind::Join, duration_us: 1, data: Bytes::from_static(b"x") };
     live.append(vec![frame], None).unwrap();
@@ -63,7 +63,7 @@ fn frames_of_a_deleted_mount_are_rejected_by_its_successor() {
         data: Bytes::from_static(b"x"),
     };
     for epoch in [6, 8] {
-        live.begin_epoch(EpochStart { epoch, content_type: "audio/mpeg".into(), continues: None }).unwrap();
+        live.begin_epoch(EpochStart::new(epoch, "audio/mpeg", None)).unwrap();
     }
     assert!(matches!(live.append(vec![frame(6)], None), Err(LogError::StaleEpoch { epoch: 6, .. })));
     live.append(vec![frame(8)], None).unwrap();

@@ -88,13 +88,6 @@ impl Pump {
             let overlap = self.live.with_log(|log| Overlap::new(&self.origin.content_type, log));
             self.overlap = Some((overlap, Instant::now()));
         }
-        if self.title.is_none()
-            && self.is_on_air()
-            && !cuts.is_empty()
-            && let Some(title) = self.first_title()
-        {
-            self.set_title(&title);
-        }
         self.begin_stream();
         cuts
     }

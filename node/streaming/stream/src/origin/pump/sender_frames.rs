@@ -114,9 +114,8 @@ impl Pump {
 
     fn push_numbered(&mut self, NumberedItem { next, item: piece }: NumberedItem) {
         if self.parser.is_none() {
-            // A title that this node adds comes before the sender's first item.
-            self.numbering.iter_mut().for_each(|it| it.received = it.written.max(next.saturating_sub(1)));
-            self.begin_numbered(&piece);
+            self.parser = Some(Parser::new(&self.origin.content_type));
+            self.begin_stream();
         }
         self.numbering.iter_mut().for_each(|numbering| numbering.received = next);
         match piece {
@@ -127,17 +126,6 @@ impl Pump {
             StreamItem::Title(title) => self.set_title(&title),
             StreamItem::End => {}
         }
-    }
-
-    fn begin_numbered(&mut self, first: &StreamItem) {
-        self.parser = Some(Parser::new(&self.origin.content_type));
-        if self.is_on_air()
-            && !matches!(first, StreamItem::Title(_))
-            && let Some(title) = self.first_title()
-        {
-            self.set_title(&title);
-        }
-        self.begin_stream();
     }
 
     /// Passes a frame to the parser, only to identify the codec and to check that it is audio. The log keeps the

@@ -1,4 +1,4 @@
-//! A source's titles: those set by request, those embedded in the audio, and the initial title.
+//! A source's titles: those set by request, and those embedded in the audio.
 
 use autoradio_icy::response::parse_title;
 use autoradio_machine::Level;
@@ -40,14 +40,6 @@ impl Pump {
         let title = self.claims.context().readable_title(title);
         self.title = Some(title.clone());
         self.enqueue([StreamItem::Title(title)]);
-    }
-
-    /// The title to show until this source sends one, if the log's current title belongs to another source.
-    pub(super) fn first_title(&self) -> Option<Title> {
-        let (shows, mount) = (self.claims.context().logs.shows(), self.live.name());
-        shows.record_claim(mount, self.epoch, &self.origin);
-        let (newest, logged) = self.live.with_log(|log| log.newest().zip(log.title()))?;
-        shows.first_title(mount, newest.epoch).filter(|title| title.text() != logged.text())
     }
 }
 

@@ -36,7 +36,8 @@ impl Pump {
     /// Takes the source off the air in favour of another source or a fallback, and keeps its connection open.
     pub(super) fn step_aside(&mut self, why: &str) {
         self.control.displace = CancellationToken::new();
-        if self.writer.take().is_some() {
+        if let Some(writer) = self.writer.take() {
+            self.title = self.title.take().or(writer.into_title());
             tracing::info!(mount = %self.live.name(), epoch = self.epoch, "the source is off the air but stays connected: {why}");
         }
         self.regulator.cover();
@@ -124,7 +125,7 @@ impl Pump {
         }
         writer.handle().set_codec(self.codec.clone());
         let stored_title = self.live.take_title(&self.origin.dj);
-        self.title = stored_title.clone().or(self.title.take()).or_else(|| self.first_title());
+        self.title = stored_title.clone().or(self.title.take());
         if let Some(title) = &self.title {
             writer.title(title);
         }

@@ -1,0 +1,114 @@
+//! Chooses between runs that were on air at the same time, on different sides of a partition.
+
+use std::cmp::Ordering;
+
+use autoradio_media::LogLimits;
+
+use super::{
+    clock::GAP_MS,
+    lineage::{Lineage, Relation},
+    timeline::Run,
+};
+
+/// The most audio that is dropped because its source resent it to the next origin. A longer end of a branch was one
+/// side of a partition.
+const RESENT_MS_MAX: u64 = 10_000;
+
+/// Drops the frames that an origin recorded but never passed on, if their source then resent them to another origin.
+/// The newest run is examined first, so that a dropped run cannot displace an earlier one.
+pub(super) fn drop_resent(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
+    // A source can resume only at a frame that is still in a mount log.
+    let resumes_within_ms = LogLimits::default().duration_us_max / 1_000;
+    let (mut kept, mut dropped_ms) = (Vec::<Run>::new(), 0);
+    for mut run in runs.into_iter().rev() {
+        let soon = kept.iter().rev().take_while(|next| next.start_ms <= run.end_ms + resumes_within_ms);
+        let resumed = soon.filter(|next| next.epoch > run.epoch && run.may_be_resent_by(next));
+        // The first frame of the run's epoch that no later run of its source descends from.
+        let first_lost = resumed
+            .filter_map(|next| lineage.ancestor(next.last(), run.epoch))
+            .map(|shared| if shared.epoch == run.epoch { shared.seq.saturating_add(1) } else { 0 })
+            .max();
+        let frames = run.last_seq + 1 - run.first_seq;
+        let lost = first_lost.map_or(0, |seq| (run.last_seq + 1).saturating_sub(seq).min(frames));
+        let lost_ms = (run.end_ms - run.start_ms).saturating_mul(lost) / frames;
+        if dropped_ms + lost_ms <= RESENT_MS_MAX {
+            if lost == frames {
+                dropped_ms += lost_ms;
+                continue;
+            }
+            (run.last_seq, run.end_ms) = (run.last_seq - lost, run.end_ms - lost_ms);
+        }
+        dropped_ms = 0;
+        kept.push(run);
+    }
+    kept.reverse();
+    kept
+}
+
+/// Whether `one` is preferred to `other`: the higher rank, and then the senior branch. `None` if they do not compete.
+fn is_preferred(one: &Run, other: &Run, lineage: &Lineage) -> Option<bool> {
+    if one.epoch > other.epoch {
+        return is_preferred(other, one, lineage).map(|is_other| !is_other);
+    }
+    match (lineage.relation(one.last(), other.last()), one.compare_rank(other)) {
+        // Without proof of a fork, equal sources may overlap only because a clock was set back.
+        (Relation::Sequential, _) | (Relation::Unknown, Ordering::Equal) => None,
+        (Relation::Concurrent { is_earlier_senior }, Ordering::Equal) => Some(is_earlier_senior),
+        (_, rank) => Some(rank.is_gt()),
+    }
+    .filter(|_| one.epoch != other.epoch)
+}
+
+/// Leaves each run only the time that no preferred run covers. `runs` must be sorted by position. The result is in the
+/// order in which the audio was on air.
+pub(super) fn drop_overlaps(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
+    let mut by_time: Vec<_> = runs.iter().enumerate().collect();
+    by_time.sort_by_key(|(_, run)| run.start_ms);
+    let mut covered = vec![Vec::new(); runs.len()];
+    for (at, &(index, run)) in by_time.iter().enumerate() {
+        for &(next_index, next) in by_time[at + 1..].iter().take_while(|(_, next)| next.start_ms < run.end_ms + GAP_MS)
+        {
+            match is_preferred(run, next, lineage) {
+                Some(true) => covered[next_index].push((run.start_ms, run.end_ms)),
+                Some(false) => covered[index].push((next.start_ms, next.end_ms)),
+                None => {}
+            }
+        }
+    }
+    let mut chosen = Vec::<Run>::with_capacity(runs.len());
+    for part in runs.into_iter().zip(covered).flat_map(|(run, covered)| uncovered_parts(run, covered)) {
+        // Times order only the runs of different branches, because a clock may have been set back.
+        let is_later = |other: &&Run| {
+            other.start_ms > part.start_ms
+                && other.end_ms >= part.end_ms
+                && is_preferred(other, &part, lineage).is_some()
+        };
+        let at = chosen.len() - chosen.iter().rev().take_while(is_later).count();
+        chosen.insert(at, part);
+    }
+    chosen
+}
+
+/// The parts of a run outside the covered times. The nodes' times for one moment differ by less than [`GAP_MS`], so a
+/// shorter hole is not filled, and a shorter overlap at the start is not cut off.
+fn uncovered_parts(run: Run, mut covered: Vec<(u64, u64)>) -> Vec<Run> {
+    if covered.is_empty() {
+        return vec![run];
+    }
+    covered.sort_unstable();
+    let (mut parts, mut free_ms) = (Vec::new(), 0);
+    for (from_ms, until_ms) in covered.into_iter().chain([(u64::MAX, u64::MAX)]) {
+        let is_start_cut = free_ms >= run.start_ms + GAP_MS;
+        let (start_ms, end_ms) = (if is_start_cut { free_ms } else { run.start_ms }, from_ms.min(run.end_ms));
+        let is_end_cut = end_ms < run.end_ms;
+        let shortest_ms = if is_start_cut || is_end_cut { GAP_MS } else { 0 };
+        if from_ms.saturating_sub(free_ms) >= GAP_MS && end_ms > free_ms && end_ms >= start_ms + shortest_ms {
+            let mut part = run.clone();
+            (part.start_ms, part.end_ms, part.is_start_cut, part.is_end_cut) =
+                (start_ms, end_ms, is_start_cut, is_end_cut);
+            parts.push(part);
+        }
+        free_ms = free_ms.max(until_ms);
+    }
+    parts
+}

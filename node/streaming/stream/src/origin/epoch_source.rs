@@ -1,0 +1,31 @@
+//! Derives what an epoch records about its source from the source's claim.
+
+use autoradio_machine::{Origin, TRANSCODER_PRIORITY};
+use autoradio_media::{EpochKind, EpochSource};
+use autoradio_placement::seeded_hash::{hash, mix};
+
+/// Identifies an encoder by DJ, user agent and stream name. The address is left out, because it can change on
+/// reconnection.
+pub(crate) fn encoder_id(origin: &Origin) -> u64 {
+    let name = origin.ice.get("name").map_or("", String::as_str);
+    [&origin.dj, &origin.user_agent, name].into_iter().fold(0, |id, text| mix(id ^ hash(text)))
+}
+
+pub(super) fn epoch_source(origin: &Origin) -> EpochSource {
+    let (kind, agent) = match origin.priority {
+        _ if origin.is_fallback() => (EpochKind::Fallback, &origin.user_agent),
+        _ if origin.is_relay() => (EpochKind::Relay, &origin.user_agent),
+        TRANSCODER_PRIORITY => (EpochKind::Transcoder, &origin.source),
+        _ => (EpochKind::Source, &origin.user_agent),
+    };
+    EpochSource {
+        kind,
+        node: Some(origin.node),
+        priority: origin.priority,
+        slot_start_ms: origin.slot_start_ms,
+        dj: origin.dj.clone(),
+        agent: agent.clone(),
+        encoder: encoder_id(origin),
+        resends: origin.sender.is_some() || kind != EpochKind::Source,
+    }
+}
