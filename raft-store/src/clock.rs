@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rustix::time::{ClockId, clock_gettime};
+use nix::time::ClockId;
 use tokio::time::Instant;
 
 /// A reading of a [`Clock`], relative to that clock's own origin.
@@ -45,10 +45,8 @@ impl Clock {
     #[must_use]
     pub fn now(self) -> Moment {
         match self {
-            Self::Machine => {
-                let now = clock_gettime(ClockId::Boottime);
-                Moment(Duration::new(now.tv_sec.try_into().unwrap_or(0), now.tv_nsec.try_into().unwrap_or(0)))
-            }
+            // Read through the C library, where the simulator replaces the clocks.
+            Self::Machine => Moment(ClockId::CLOCK_BOOTTIME.now().expect("Linux has this clock").into()),
             Self::Tokio(origin) => Moment(Instant::now().saturating_duration_since(origin)),
         }
     }

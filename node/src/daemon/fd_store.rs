@@ -9,9 +9,9 @@ use std::{
 
 use autoradio_http::handover::{HandoverState, Role, decode, encode};
 use autoradio_runtime::{fd_bundle::FdBundle, inherited};
+use autoradio_store::Clock;
 use autoradio_watchdog::notify;
 use bytes::Bytes;
-use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use tokio::{
     task::spawn_blocking,
@@ -116,5 +116,5 @@ pub(super) async fn catch_up(context: &Context, saved: &HandoverState) {
 }
 
 fn since_boot_s() -> i64 {
-    clock_gettime(ClockId::Boottime).tv_sec
+    (Clock::Machine.now().as_millis() / 1_000).cast_signed()
 }

@@ -8,12 +8,11 @@
 //! driven, and its clock jumps when it resumes, as after SIGSTOP. Killing a node drops its runtime; its disk keeps the
 //! synced data.
 //!
-//! [`continuity`] is a second simulation, of the audio that listeners hear during such faults.
+//! The crate `autoradio-simulator` runs the whole daemon, and checks what listeners hear.
 
 mod air;
 mod alone;
 mod client;
-pub mod continuity;
 mod disk;
 mod findings;
 mod holder;

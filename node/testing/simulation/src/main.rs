@@ -1,12 +1,12 @@
 //! `simulate [SEEDS] [FROM]` runs a range of seeds, and prints how to reproduce each failure. `--only KIND` injects
-//! single faults of one kind and reports the write outages. `--continuity` runs the audio simulation.
+//! single faults of one kind and reports the write outages.
 
 use std::{collections::BTreeMap, process::ExitCode};
 
-use autoradio_simulation::{Events, Report, Scenario, SingleFault, continuity, simulate};
+use autoradio_simulation::{Events, Report, Scenario, SingleFault, simulate};
 
 const USAGE: &str = "simulate [SEEDS (default 1000)] [FROM (default 1)]; simulate --twice SEEDS [FROM]; simulate --print SEED…; \
-                     simulate --only FAULT SEEDS [FROM]; simulate --continuity [SEEDS] [FROM]";
+                     simulate --only FAULT SEEDS [FROM]";
 
 fn main() -> ExitCode {
     let mut arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -32,9 +32,6 @@ fn main() -> ExitCode {
         (Some("--only"), [seeds, from]) => only(single, *seeds, *from),
         (Some("--twice"), [seeds]) => run(*seeds, 1, twice),
         (Some("--twice"), [seeds, from]) => run(*seeds, *from, twice),
-        (Some("--continuity"), []) => run_continuity(1_000, 1),
-        (Some("--continuity"), [seeds]) => run_continuity(*seeds, 1),
-        (Some("--continuity"), [seeds, from]) => run_continuity(*seeds, *from),
         (None, []) => run(1_000, 1, once),
         (None, [seeds]) => run(*seeds, 1, once),
         (None, [seeds, from]) => run(*seeds, *from, once),
@@ -113,22 +110,5 @@ fn run(seeds: u64, from: u64, report_of: impl Fn(u64) -> Report) -> ExitCode {
         }
     }
     println!("{seeds} seeds, {answered} operations answered, {faults} faults, failed: {failed:?}");
-    if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
-}
-
-/// Runs seeds of the continuity simulation. A single seed is run with its trace.
-fn run_continuity(seeds: u64, from: u64) -> ExitCode {
-    let (mut failed, mut counts) = (Vec::new(), BTreeMap::<_, u64>::new());
-    for seed in from..from.saturating_add(seeds) {
-        let report = continuity::simulate(&continuity::Scenario { seed, planted: None, is_printed: seeds == 1 });
-        report.counts.iter().for_each(|(kind, count)| *counts.entry(*kind).or_default() += count);
-        if !report.findings.is_empty() {
-            println!("seed {seed} failed; for its trace, run: scripts/simulate --continuity 1 {seed}");
-            report.findings.iter().for_each(|(check, finding)| println!("  {check:?}: {finding}"));
-            failed.push(seed);
-        }
-    }
-    counts.iter().for_each(|(kind, count)| println!("{count:>8} {kind}"));
-    println!("{seeds} seeds, failed: {failed:?}");
     if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -1,5 +1,4 @@
 //! Seeds, determinism, and planted faults.
 
-mod continuity;
 mod planted;
 mod seeds;

@@ -1,0 +1,108 @@
+//! Decides which symptoms the manual admits, and what must hold once the cluster has healed. This module does no IO.
+
+use crate::{
+    machine::links::Host,
+    plan::{Fallback, Fault, FaultKind, MountPlan},
+    station::{
+        listener::{Listener, Symptom},
+        source::Source,
+    },
+};
+
+/// How far a healed listener's buffer may differ from the burst, apart from the distance between two join points.
+const BUFFER_TOLERANCE_MS: u64 = 2_000;
+/// The time that a title may take from the encoder to a listener's connection.
+pub(crate) const TITLE_DELAY_MS: u64 = 6_000;
+/// A listener with less audio than this has nothing left to lose.
+const NEARLY_DRY_MS: u64 = 1_000;
+
+/// The circumstances of a symptom.
+pub(crate) struct Situation<'a> {
+    pub(crate) mount: &'a MountPlan,
+    pub(crate) sources: &'a [Source],
+    /// The faults of the current episode that have begun.
+    pub(crate) faults: Vec<&'a Fault>,
+    pub(crate) episode_start_ms: u64,
+    pub(crate) now_ms: u64,
+}
+
+impl Situation<'_> {
+    fn has(&self, is_it: impl Fn(&FaultKind) -> bool) -> bool {
+        self.faults.iter().any(|fault| is_it(&fault.kind))
+    }
+
+    fn has_died(&self, node: Host) -> bool {
+        self.has(|kind| [FaultKind::Kill(node), FaultKind::PowerCut(node)].contains(kind))
+    }
+
+    /// Whether a fault can have kept the mount's sources from a node.
+    fn may_lack_source(&self) -> bool {
+        self.has(|kind| match kind {
+            FaultKind::Stall(letter, _) => self.own_source(*letter).is_some(),
+            FaultKind::WrongClock(..) => false,
+            _ => true,
+        })
+    }
+
+    fn own_source(&self, letter: char) -> Option<&Source> {
+        let is_own = self.mount.sources.iter().any(|source| source.letter == letter);
+        self.sources.iter().find(|source| is_own && source.plan.letter == letter)
+    }
+
+    /// Whether `docs/operating/failover.md` or `docs/streaming/` admits the symptom.
+    pub(crate) fn excuses(&self, listener: &Listener, symptom: &Symptom) -> bool {
+        let node = listener.node;
+        let has_no_audio = self.mount.fallback == Fallback::None && self.may_lack_source();
+        match symptom {
+            Symptom::Undecodable(_) => false,
+            Symptom::Rejected(_) => self.has_died(node) || has_no_audio,
+            Symptom::Disconnected(buffered_ms) => self.has_died(node) || (has_no_audio && *buffered_ms < NEARLY_DRY_MS),
+            Symptom::Dry(_) => {
+                self.has(|kind| *kind == FaultKind::Pause(node))
+                    || (!self.mount.is_protected() && self.may_lack_source())
+            }
+            // A fallback mount starts with older audio each time.
+            Symptom::Repeated(letter, _) => self.own_source(*letter).is_none(),
+            Symptom::Lost(letter, _) => self.own_source(*letter).is_none_or(|source| {
+                source.interrupted_ms >= self.episode_start_ms
+                    || self.has(|kind| *kind == FaultKind::Stall(*letter, false))
+                    || listener.was_dry_ms >= Some(self.episode_start_ms)
+            }),
+        }
+    }
+
+    /// Checks a listener at the end of an episode.
+    pub(crate) fn check_healed(&self, listener: &Listener) -> Result<(), String> {
+        let Some(best) = self.mount.best_source(self.now_ms).and_then(|best| self.own_source(best.letter)) else {
+            return Ok(());
+        };
+        let (letter, frame_ms) = (best.plan.letter, self.mount.format.frame_ms());
+        let slack_ms = BUFFER_TOLERANCE_MS + self.mount.format.join_interval_ms();
+        let heard =
+            listener.sequence.runs.last().and_then(|(first, count)| first.map(|(it, number)| (it, number + count)));
+        let Some((_, next)) = heard.filter(|(heard, _)| *heard == letter) else {
+            return Err(format!("wrong source: it does not get {letter}"));
+        };
+        let (behind_ms, burst_ms) = (self.now_ms.saturating_sub(next * frame_ms), self.mount.burst_ms());
+        let buffered_ms = listener.dry_at_ms.unwrap_or(0).saturating_sub(self.now_ms);
+        // One more second passes between two writes to a listener.
+        if behind_ms + buffered_ms > burst_ms + slack_ms + 1_000 {
+            return Err(format!("lasting delay: it plays {} ms behind the source", behind_ms + buffered_ms));
+        }
+        if self.mount.is_protected() && listener.buffered_ms + slack_ms < burst_ms {
+            return Err(format!("drained buffer: it has only {} ms", listener.buffered_ms));
+        }
+        let titles = possible_titles(best, self.now_ms);
+        match titles.contains(&listener.title.as_str()) {
+            true => Ok(()),
+            false => Err(format!("wrong title: it has {:?} instead of {titles:?}", listener.title)),
+        }
+    }
+}
+
+/// The titles that may be current at this time, while the source is on air.
+pub(crate) fn possible_titles(source: &Source, at_ms: u64) -> Vec<&str> {
+    let first = source.titles.iter().rposition(|(set_ms, _)| set_ms + TITLE_DELAY_MS <= at_ms);
+    let recent = source.titles[first.unwrap_or(0)..].iter().filter(|(set_ms, _)| *set_ms <= at_ms + TITLE_DELAY_MS);
+    first.is_none().then_some("").into_iter().chain(recent.map(|(_, title)| title.as_str())).collect()
+}

@@ -1,0 +1,80 @@
+//! `simulate-audio` runs a range of seeds on all CPUs, and prints each one that fails.
+
+use std::{
+    process::ExitCode,
+    sync::atomic::{AtomicU64, Ordering::Relaxed},
+    thread,
+    time::Instant,
+};
+
+use anyhow::Context;
+use autoradio_simulator::{Options, pin_to_cpu, simulate};
+use clap::Parser;
+
+/// Run the real programs in virtual time, with faults from a seed.
+#[derive(Parser)]
+struct Arguments {
+    /// The number of seeds. A single seed that fails prints the episode of its first finding
+    #[arg(default_value_t = 100)]
+    seeds: u64,
+    /// The first seed
+    #[arg(default_value_t = 1)]
+    from: u64,
+    /// Print the whole trace of each seed, with the nodes' logs at this level
+    #[arg(long, value_name = "LEVEL", num_args = 0..=1, require_equals = true, default_missing_value = "info")]
+    trace: Option<String>,
+    /// Run each seed twice, and fail if the runs differ
+    #[arg(long)]
+    twice: bool,
+}
+
+#[derive(Default)]
+struct Totals {
+    started: AtomicU64,
+    failed: AtomicU64,
+    faults: AtomicU64,
+    simulated_ms: AtomicU64,
+}
+
+fn run_seeds(arguments: &Arguments, options: &Options, totals: &Totals) -> anyhow::Result<()> {
+    let next = || Some(totals.started.fetch_add(1, Relaxed)).filter(|index| *index < arguments.seeds);
+    while let Some(seed) = next().map(|index| arguments.from + index) {
+        let report = simulate(seed, options)?;
+        let differs = arguments.twice && simulate(seed, options)?.digest != report.digest;
+        if arguments.trace.is_some() {
+            report.setup.iter().chain(report.trace.iter().map(|(_, line)| line)).for_each(|line| println!("{line}"));
+        }
+        if arguments.seeds == 1 && arguments.trace.is_none() {
+            println!("{}", report.short_trace());
+        } else {
+            report
+                .findings
+                .iter()
+                .for_each(|finding| println!("seed {seed} at {} ms: {}", finding.at_ms, finding.text));
+        }
+        if differs {
+            println!("seed {seed}: the second run differs");
+        }
+        totals.failed.fetch_add((differs || !report.findings.is_empty()).into(), Relaxed);
+        totals.faults.fetch_add(report.faults as u64, Relaxed);
+        totals.simulated_ms.fetch_add(report.simulated_ms * if arguments.twice { 2 } else { 1 }, Relaxed);
+    }
+    Ok(())
+}
+
+fn main() -> anyhow::Result<ExitCode> {
+    let (arguments, totals, began) = (Arguments::parse(), Totals::default(), Instant::now());
+    let mut options = Options::new(std::env::current_exe()?.parent().context("the program has no folder")?);
+    options.log_level = arguments.trace.clone().unwrap_or(options.log_level);
+    let cpus = thread::available_parallelism()?.get().min(usize::try_from(arguments.seeds)?);
+    thread::scope(|scope| {
+        let (arguments, options, totals) = (&arguments, &options, &totals);
+        let run = |slot| scope.spawn(move || pin_to_cpu(slot).map(|()| run_seeds(arguments, options, totals))?);
+        let runs = Vec::from_iter((0..cpus).map(run));
+        runs.into_iter().try_for_each(|run| run.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    })?;
+    let (failed, faults) = (totals.failed.into_inner(), totals.faults.into_inner());
+    let speed = totals.simulated_ms.into_inner() as f64 / 1e3 / began.elapsed().as_secs_f64() / cpus as f64;
+    println!("{failed} of {} seeds failed; {faults} faults, at {speed:.0} times real time per CPU", arguments.seeds);
+    Ok(if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}

@@ -1,0 +1,100 @@
+//! Real streams in which every frame carries its source's letter and its number, and decoders that read them back.
+
+mod mp3;
+mod opus;
+mod video;
+
+/// Starts the mark of a frame. The source's letter and eight digits follow.
+const MARK: &[u8] = b"#!#";
+
+/// A stream's container and codec.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Format {
+    Mp3,
+    /// Opus in Ogg, with this many packets on a page.
+    Opus(u64),
+    /// H.264 and AAC in MPEG-TS, with a key frame after this many pictures.
+    Video(u64),
+}
+
+/// What a decoder finds in a stream.
+#[derive(Debug)]
+pub(crate) enum Decoded {
+    /// A frame with its mark. Silence and fallback files have none.
+    Frame(Option<(char, u64)>),
+    Title(String),
+    /// Data that a player cannot decode, and why.
+    Error(String),
+}
+
+/// Writes the frames of one connection.
+pub(crate) trait Encoder {
+    /// Returns the bytes that are ready once this frame has been added.
+    fn encode(&mut self, letter: char, number: u64) -> Vec<u8>;
+}
+
+/// Reads one connection's stream.
+pub(crate) trait Decoder {
+    /// Removes whole frames from the start of `bytes`.
+    fn decode(&mut self, bytes: &mut Vec<u8>) -> Vec<Decoded>;
+}
+
+impl Format {
+    pub(crate) fn extension(self) -> &'static str {
+        match self {
+            Self::Mp3 => "mp3",
+            Self::Opus(_) => "opus",
+            Self::Video(_) => "ts",
+        }
+    }
+
+    pub(crate) fn content_type(self) -> &'static str {
+        match self {
+            Self::Mp3 => "audio/mpeg",
+            Self::Opus(_) => "audio/ogg",
+            Self::Video(_) => "video/mp2t",
+        }
+    }
+
+    pub(crate) fn frame_ms(self) -> u64 {
+        match self {
+            Self::Mp3 => mp3::FRAME_MS,
+            Self::Opus(_) => opus::PACKET_MS,
+            Self::Video(_) => video::PICTURE_MS,
+        }
+    }
+
+    /// The time between two points at which a listener can join.
+    pub(crate) fn join_interval_ms(self) -> u64 {
+        match self {
+            Self::Mp3 => mp3::FRAME_MS,
+            Self::Opus(frames) | Self::Video(frames) => frames * self.frame_ms(),
+        }
+    }
+
+    pub(crate) fn encoder(self, serial: u32) -> Box<dyn Encoder> {
+        match self {
+            Self::Mp3 => Box::new(mp3::Mp3),
+            Self::Opus(packets) => Box::new(opus::OpusEncoder::new(serial, packets)),
+            Self::Video(pictures) => Box::new(video::VideoEncoder::new(pictures)),
+        }
+    }
+
+    pub(crate) fn decoder(self) -> Box<dyn Decoder> {
+        match self {
+            Self::Mp3 => Box::new(mp3::Mp3),
+            Self::Opus(_) => Box::<opus::OpusDecoder>::default(),
+            Self::Video(_) => Box::<video::VideoDecoder>::default(),
+        }
+    }
+}
+
+fn mark(letter: char, number: u64) -> Vec<u8> {
+    [MARK, format!("{letter}{number:08}").as_bytes()].concat()
+}
+
+/// Reads the mark at the start of `bytes`.
+fn read_mark(bytes: &[u8]) -> Option<(char, u64)> {
+    let (letter, digits) = bytes.strip_prefix(MARK)?.split_first()?;
+    Some(((*letter).into(), str::from_utf8(digits.get(..8)?).ok()?.parse().ok()?))
+}

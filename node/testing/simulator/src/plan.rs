@@ -1,0 +1,201 @@
+//! Derives a cluster, its mounts and its faults from a seed. This module does no IO.
+
+use fastrand::Rng;
+
+use crate::{machine::links::Host, media::Format};
+
+/// The time after an episode's last fault in which everything must heal.
+const HEALING_MS: u64 = 22_000;
+/// The time before the first fault, in which listeners connect and fallback files are converted.
+pub(crate) const WARM_UP_MS: u64 = 45_000;
+
+/// What a mount plays without a source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Fallback {
+    None,
+    Silence,
+    File,
+    /// The first mount, and then silence.
+    FirstMount,
+}
+
+/// An encoder.
+#[derive(Clone, Debug)]
+pub(crate) struct SourcePlan {
+    /// Marks the source's frames and titles.
+    pub(crate) letter: char,
+    /// The minute after the start at which a DJ's slot ends. A DJ outranks the mount's own user.
+    pub(crate) slot_end_minute: Option<u64>,
+    /// Whether the encoder connects through `radioctl send`.
+    pub(crate) is_sender: bool,
+    pub(crate) has_titles: bool,
+}
+
+/// A mount and its sources, in the order of their rank.
+#[derive(Clone, Debug)]
+pub(crate) struct MountPlan {
+    pub(crate) name: String,
+    pub(crate) format: Format,
+    pub(crate) fallback: Fallback,
+    pub(crate) burst_s: Option<u64>,
+    pub(crate) fallback_after_s: Option<u64>,
+    pub(crate) is_recorded: bool,
+    pub(crate) sources: Vec<SourcePlan>,
+}
+
+/// A kind of fault.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum FaultKind {
+    Kill(Host),
+    PowerCut(Host),
+    /// A restart with hand-over.
+    Restart(Host),
+    Pause(Host),
+    /// These nodes and the others cannot reach each other.
+    Partition(Vec<Host>),
+    /// The other nodes cannot connect to this one, or with `false`, it cannot connect to them.
+    OneWay(Host, bool),
+    /// The node's links have this much more delay, and this much more loss per mille.
+    Degrade(Host, u64, u64),
+    /// The node's clock is this many seconds ahead.
+    WrongClock(Host, i64),
+    /// The source with this letter holds back its audio, and then sends it. With `false`, the audio is lost.
+    Stall(char, bool),
+}
+
+/// A fault and when it lasts.
+#[derive(Clone, Debug)]
+pub(crate) struct Fault {
+    pub(crate) kind: FaultKind,
+    pub(crate) from_ms: u64,
+    pub(crate) until_ms: u64,
+}
+
+/// Faults that overlap or follow each other closely, and the time by which the cluster must have healed.
+#[derive(Clone, Debug)]
+pub(crate) struct Episode {
+    pub(crate) faults: Vec<Fault>,
+    pub(crate) end_ms: u64,
+}
+
+/// Everything that a seed decides in advance.
+#[derive(Clone, Debug)]
+pub(crate) struct Plan {
+    pub(crate) nodes: Host,
+    pub(crate) round_trip_ms: u64,
+    pub(crate) loss_per_mille: u64,
+    pub(crate) mounts: Vec<MountPlan>,
+    pub(crate) episodes: Vec<Episode>,
+}
+
+fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
+    choices[rng.usize(..choices.len())]
+}
+
+impl Plan {
+    pub(crate) fn new(rng: &mut Rng, episodes: usize) -> Self {
+        let nodes = pick(rng, &[1, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 6, 7]);
+        let (round_trip_ms, loss_per_mille) = pick(rng, &[(0, 0), (0, 0), (20, 0), (80, 10), (120, 0), (150, 0)]);
+        let mut plan = Self { nodes, round_trip_ms, loss_per_mille, mounts: Vec::new(), episodes: Vec::new() };
+        for _ in 0..rng.usize(1..=3) {
+            plan.add_mount(rng);
+        }
+        for _ in 0..episodes {
+            plan.add_episode(rng);
+        }
+        plan
+    }
+
+    fn add_mount(&mut self, rng: &mut Rng) {
+        let (opus, video) = (Format::Opus(pick(rng, &[10, 25, 50])), Format::Video(pick(rng, &[10, 20])));
+        let mut format = pick(rng, &[Format::Mp3, Format::Mp3, opus, opus, video]);
+        let choices = [Fallback::None, Fallback::Silence, Fallback::Silence, Fallback::File, Fallback::FirstMount];
+        let mut fallback = pick(rng, &choices);
+        match self.mounts.first() {
+            Some(first) if fallback == Fallback::FirstMount => format = first.format,
+            None if fallback == Fallback::FirstMount => fallback = Fallback::Silence,
+            _ => {}
+        }
+        if matches!(format, Format::Video(_)) && fallback != Fallback::None {
+            fallback = Fallback::File;
+        }
+        let (first_letter, has_dj) = (b'A' + 2 * self.mounts.len() as u8, rng.u8(..3) == 0);
+        let source = |index: u8| SourcePlan {
+            letter: (first_letter + index).into(),
+            slot_end_minute: (has_dj && index == 0).then(|| pick(rng, &[3, 25, 25])),
+            is_sender: rng.u8(..3) == 0,
+            has_titles: !matches!(format, Format::Video(_)) && rng.u8(..4) > 0,
+        };
+        let sources = (0..=u8::from(has_dj)).map(source).collect();
+        let settings =
+            [(None, None), (None, None), (None, None), (Some(15), None), (Some(15), Some(10)), (None, Some(10))];
+        let (burst_s, fallback_after_s) = pick(rng, &settings);
+        self.mounts.push(MountPlan {
+            name: format!("/{}.{}", char::from(first_letter).to_ascii_lowercase(), format.extension()),
+            format,
+            fallback,
+            burst_s,
+            fallback_after_s: fallback_after_s.filter(|_| fallback != Fallback::None),
+            is_recorded: rng.bool(),
+            sources,
+        });
+    }
+
+    /// One node fails in an episode, in one or several ways. Sources may stall meanwhile.
+    fn add_episode(&mut self, rng: &mut Rng) {
+        let start_ms = self.episodes.last().map_or(WARM_UP_MS, |episode| episode.end_ms) + rng.u64(1_000..4_000);
+        let (node, mut faults) = (rng.u8(1..=self.nodes), Vec::new());
+        let mut add = |kind: FaultKind, from_ms: u64, length_ms: u64| {
+            faults.push(Fault { kind, from_ms, until_ms: from_ms + length_ms });
+            from_ms + length_ms
+        };
+        let length_ms = if rng.bool() { rng.u64(300..4_000) } else { rng.u64(4_000..20_000) };
+        let side: Vec<_> =
+            (1..=self.nodes).filter(|other| *other == node || (self.nodes > 3 && rng.u8(..3) == 0)).collect();
+        match rng.u8(..if self.nodes == 1 { 4 } else { 12 }) {
+            0 => add(FaultKind::Kill(node), start_ms, length_ms),
+            1 => add(FaultKind::PowerCut(node), start_ms, length_ms),
+            2 => add(FaultKind::Restart(node), start_ms, 0),
+            3 | 4 => add(FaultKind::Pause(node), start_ms, length_ms),
+            5 | 6 => add(FaultKind::Partition(side), start_ms, length_ms),
+            7 => add(FaultKind::OneWay(node, rng.bool()), start_ms, length_ms),
+            8 => add(FaultKind::Degrade(node, rng.u64(..100), rng.u64(..30)), start_ms, length_ms),
+            9 => {
+                add(FaultKind::WrongClock(node, pick(rng, &[-3_600, 90, 3_600])), start_ms, length_ms + 10_000);
+                add(FaultKind::PowerCut(node), start_ms + pick(rng, &[0, 5_000]), length_ms)
+            }
+            _ => (0..rng.u8(2..6)).fold(start_ms, |from_ms, _| {
+                let kind = if rng.u8(..4) == 0 { FaultKind::Pause(node) } else { FaultKind::Partition(side.clone()) };
+                add(kind, from_ms, rng.u64(200..7_000)) + rng.u64(200..4_000)
+            }),
+        };
+        for source in self.mounts.iter().flat_map(|mount| &mount.sources) {
+            if rng.u8(..4) == 0 {
+                let stall_ms = if rng.bool() { rng.u64(300..3_000) } else { rng.u64(3_000..12_000) };
+                add(FaultKind::Stall(source.letter, rng.bool()), start_ms + rng.u64(..length_ms + 3_000), stall_ms);
+            }
+        }
+        let end_ms = faults.iter().map(|fault| fault.until_ms).max().unwrap_or(start_ms) + HEALING_MS;
+        self.episodes.push(Episode { faults, end_ms });
+    }
+}
+
+impl MountPlan {
+    /// The source that must be on air at this time; `None` while a slot has only just ended.
+    pub(crate) fn best_source(&self, now_ms: u64) -> Option<&SourcePlan> {
+        match self.sources[0].slot_end_minute.map(|minute| minute * 60_000) {
+            Some(end_ms) if now_ms >= end_ms => self.sources.get(1).filter(|_| now_ms >= end_ms + HEALING_MS),
+            _ => self.sources.first(),
+        }
+    }
+
+    /// The audio that a new listener receives at once.
+    pub(crate) fn burst_ms(&self) -> u64 {
+        1_000 * self.burst_s.unwrap_or(if matches!(self.format, Format::Opus(_)) { 8 } else { 5 })
+    }
+
+    /// Whether the fallback starts before the players' buffers are empty.
+    pub(crate) fn is_protected(&self) -> bool {
+        self.fallback != Fallback::None && self.fallback_after_s.is_none_or(|after_s| after_s * 1_000 < self.burst_ms())
+    }
+}

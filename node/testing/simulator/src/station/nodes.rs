@@ -1,0 +1,90 @@
+//! Starts the daemons as systemd would, and runs `radioctl`.
+
+use std::{
+    collections::BTreeMap,
+    fs::{self, File},
+    io::ErrorKind,
+    os::{fd::OwnedFd, unix::net::UnixDatagram},
+    path::PathBuf,
+    process::{Command, Stdio},
+};
+
+use crate::machine::{
+    Machines,
+    links::{Host, ip},
+    protocol,
+};
+
+/// The name of a `radioctl` command's process, and of the file with its output.
+pub(crate) const RADIOCTL: &str = "radioctl";
+
+pub(crate) fn name(node: Host) -> String {
+    format!("n{node}")
+}
+
+/// The service manager of all nodes.
+pub(crate) struct Nodes {
+    count: Host,
+    programs: PathBuf,
+    log_level: String,
+    notifications: BTreeMap<Host, UnixDatagram>,
+}
+
+impl Nodes {
+    pub(crate) fn new(count: Host, programs: PathBuf, log_level: String) -> Self {
+        Self { count, programs, log_level, notifications: BTreeMap::new() }
+    }
+
+    /// A command without the settings of the machine that runs the simulation.
+    pub(crate) fn command(&self, program: &str, arguments: &str) -> Command {
+        let mut command = Command::new(self.programs.join(program));
+        command.env_clear().envs(std::env::var_os("PATH").map(|path| ("PATH", path))).env("TZ", "UTC");
+        command.args(arguments.split_whitespace()).stdout(Stdio::null());
+        command
+    }
+
+    /// Starts a node, with the connections that its previous process handed over.
+    pub(crate) fn start(&mut self, machines: &mut Machines, node: Host) -> anyhow::Result<()> {
+        let (name, address, stored) = (name(node), ip(node), self.take_stored(node)?);
+        let members: Vec<_> = (1..=self.count).map(|node| format!("n{node}=http://{}:2380", ip(node))).collect();
+        let arguments = format!(
+            "run --name {name} --data-dir {name} --domain radio.test --public-ip {address} --peer-ip {address} \
+             --initial-cluster {} --listen-peer-urls http://{address}:2380 --initial-advertise-peer-urls \
+             http://{address}:2380 --http-listen {address}:80 --https-listen none --dns-listen none --admin-socket none \
+             --icecast off --liquidsoap off --max-clients 1000 --bwlimit 1000 --log-level {}",
+            members.join(","),
+            self.log_level
+        );
+        let socket = machines.folder.join(format!("{name}.notify"));
+        if !self.notifications.contains_key(&node) {
+            let bound = UnixDatagram::bind(&socket)?;
+            bound.set_nonblocking(true)?;
+            self.notifications.insert(node, bound);
+        }
+        machines.start(&name, node, self.command("autoradio-node", &arguments).env("NOTIFY_SOCKET", socket), stored)
+    }
+
+    /// Reads a node's notifications, and returns the descriptor that it stored last. The socket holds only ten of them.
+    pub(crate) fn take_stored(&self, node: Host) -> anyhow::Result<Option<OwnedFd>> {
+        let mut stored = None;
+        while let Some(socket) = self.notifications.get(&node) {
+            match protocol::receive(socket) {
+                Ok(message) => stored = message.and_then(|(_, descriptor)| descriptor).or(stored),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => break,
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(stored)
+    }
+
+    /// Starts `radioctl` on a node. It reaches the node through the simulated network.
+    pub(crate) fn start_radioctl(&self, machines: &mut Machines, node: Host, arguments: &[&str]) -> anyhow::Result<()> {
+        let mut command = self.command(RADIOCTL, "--server 127.0.0.1 -o json");
+        command.args(arguments).stdout(File::create(machines.folder.join(RADIOCTL))?);
+        machines.start(RADIOCTL, node, &mut command, None)
+    }
+
+    pub(crate) fn radioctl_output(machines: &Machines) -> std::io::Result<Vec<u8>> {
+        fs::read(machines.folder.join(RADIOCTL))
+    }
+}

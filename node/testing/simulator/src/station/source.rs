@@ -1,0 +1,167 @@
+//! A live encoder that reconnects when its connection fails, and sends a title for each song.
+
+use std::net::SocketAddrV4;
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+
+use super::{split_response, status_of};
+use crate::{
+    machine::{
+        Machines,
+        links::{FIRST_CLIENT, Host, ip},
+        tcp::SocketId,
+    },
+    media::{Encoder, Format},
+    plan::{MountPlan, SourcePlan},
+};
+
+/// The port on which `radioctl send` accepts the encoder.
+pub(crate) const SENDER_PORT: u16 = 8000;
+pub(crate) const SONG_MS: u64 = 20_000;
+/// The time between two writes.
+pub(crate) const WRITE_INTERVAL_MS: u64 = 100;
+const RECONNECT_AFTER_MS: u64 = 1_000;
+/// An encoder gives up on a node that does not acknowledge its data for this long.
+const NETWORK_TIMEOUT_MS: u64 = 3_000;
+const RESPONSE_TIMEOUT_MS: u64 = 10_000;
+
+pub(crate) fn host(plan: &SourcePlan) -> Host {
+    FIRST_CLIENT + 1 + (plan.letter as u8 - b'A')
+}
+
+pub(crate) fn user(plan: &SourcePlan) -> String {
+    plan.slot_end_minute.map_or("source".into(), |_| format!("dj-{}", plan.letter.to_ascii_lowercase()))
+}
+
+struct Connection {
+    socket: SocketId,
+    to: SocketAddrV4,
+    since_ms: u64,
+    /// `None` until the node has accepted the source.
+    encoder: Option<Box<dyn Encoder>>,
+    /// The song whose title was sent last.
+    song: Option<u64>,
+}
+
+/// One encoder. The number of a frame is the time at which it was recorded, counted in frames.
+pub(crate) struct Source {
+    pub(crate) plan: SourcePlan,
+    mount: String,
+    format: Format,
+    login: String,
+    connection: Option<Connection>,
+    connect_at_ms: u64,
+    next_frame: u64,
+    /// Set during a stall: whether the audio is sent afterwards.
+    pub(crate) stall: Option<bool>,
+    title_request: Option<(SocketId, String)>,
+    /// The titles that a node has acknowledged, and when.
+    pub(crate) titles: Vec<(u64, String)>,
+    /// When the encoder last lost its connection.
+    pub(crate) interrupted_ms: u64,
+}
+
+impl Source {
+    pub(crate) fn new(mount: &MountPlan, plan: &SourcePlan, password: &str, connect_at_ms: u64) -> Self {
+        Self {
+            plan: plan.clone(),
+            mount: mount.name.clone(),
+            format: mount.format,
+            login: BASE64_STANDARD.encode(format!("{}:{password}", user(plan))),
+            connection: None,
+            connect_at_ms,
+            next_frame: 0,
+            stall: None,
+            title_request: None,
+            titles: Vec::new(),
+            interrupted_ms: 0,
+        }
+    }
+
+    /// Does what is due. `node` is where a new connection goes. Returns the response if a node has rejected the source.
+    pub(crate) fn step(&mut self, machines: &mut Machines, node: Host) -> Option<String> {
+        let now_ms = machines.now_ms();
+        let is_in_slot = self.plan.slot_end_minute.is_none_or(|minute| now_ms + RESPONSE_TIMEOUT_MS < minute * 60_000);
+        let Some(mut connection) = self.connection.take() else {
+            self.connection = (now_ms >= self.connect_at_ms && is_in_slot).then(|| self.connect(machines, node));
+            return None;
+        };
+        let (bytes, mut is_open) = machines.tcp.read(connection.socket);
+        let response = split_response(&bytes).filter(|_| connection.encoder.is_none());
+        let status = response.as_ref().map(|(head, _)| status_of(head));
+        if status == Some(200) {
+            connection.encoder = Some(self.format.encoder(connection.socket as u32));
+            self.next_frame = now_ms / self.format.frame_ms();
+        }
+        is_open &=
+            connection.encoder.is_some() || (status.is_none() && now_ms < connection.since_ms + RESPONSE_TIMEOUT_MS);
+        if is_open {
+            self.send_audio(machines, &mut connection);
+            self.send_title(machines, &mut connection);
+            self.connection = Some(connection);
+            return None;
+        }
+        machines.tcp.close(connection.socket);
+        machines.note(&format!("source {}", self.plan.letter), "lost its connection");
+        (self.connect_at_ms, self.interrupted_ms) = (now_ms + RECONNECT_AFTER_MS, now_ms);
+        let (head, body) = response.filter(|_| status != Some(200))?;
+        Some(format!("{} {}", status_of(&head), String::from_utf8_lossy(body).trim()))
+    }
+
+    fn connect(&self, machines: &mut Machines, node: Host) -> Connection {
+        let to = match self.plan.is_sender {
+            true => SocketAddrV4::new(ip(host(&self.plan)), SENDER_PORT),
+            false => SocketAddrV4::new(ip(node), 80),
+        };
+        machines.note(&format!("source {}", self.plan.letter), format_args!("connects to {to}"));
+        let socket = self.request(machines, to, &format!("PUT {}", self.mount));
+        Connection { socket, to, since_ms: machines.now_ms(), encoder: None, song: None }
+    }
+
+    fn request(&self, machines: &mut Machines, to: SocketAddrV4, line: &str) -> SocketId {
+        let (login, content_type, letter) = (&self.login, self.format.content_type(), self.plan.letter);
+        let head = format!(
+            "{line} HTTP/1.0\r\nAuthorization: Basic {login}\r\nContent-Type: {content_type}\r\n\
+             User-Agent: encoder-{letter}\r\n\r\n"
+        );
+        let socket = machines.tcp.connect(host(&self.plan), to);
+        machines.tcp.sockets.entry(socket).and_modify(|socket| socket.timeout_ms = NETWORK_TIMEOUT_MS);
+        machines.tcp.write(socket, head.into_bytes());
+        socket
+    }
+
+    fn send_audio(&mut self, machines: &mut Machines, connection: &mut Connection) {
+        let Some(encoder) = connection.encoder.as_mut().filter(|_| self.stall != Some(true)) else { return };
+        let due = machines.now_ms() / self.format.frame_ms();
+        let numbers = std::mem::replace(&mut self.next_frame, due)..due;
+        if self.stall.is_some() {
+            // Pictures that follow lost ones cannot be decoded, so a real encoder sends a key frame.
+            if matches!(self.format, Format::Video(_)) {
+                *encoder = self.format.encoder(0);
+            }
+            return;
+        }
+        let bytes = numbers.map(|number| encoder.encode(self.plan.letter, number)).collect::<Vec<_>>().concat();
+        if !bytes.is_empty() {
+            machines.tcp.write(connection.socket, bytes);
+        }
+    }
+
+    fn send_title(&mut self, machines: &mut Machines, connection: &mut Connection) {
+        if let Some((socket, title)) = self.title_request.take() {
+            match machines.tcp.read(socket) {
+                (bytes, true) if bytes.is_empty() => return self.title_request = Some((socket, title)),
+                (bytes, _) if bytes.get(9..12) == Some(b"200") => self.titles.push((machines.now_ms(), title)),
+                _ => connection.song = None,
+            }
+            machines.tcp.close(socket);
+        }
+        let song = machines.now_ms() / SONG_MS;
+        let is_sending = connection.encoder.is_some() && self.stall.is_none();
+        if self.plan.has_titles && is_sending && connection.song.replace(song) != Some(song) {
+            let title = format!("{}{song}", self.plan.letter);
+            let line = format!("GET /admin/metadata?mode=updinfo&mount={}&song={title}", self.mount);
+            self.title_request = Some((self.request(machines, connection.to, &line), title));
+        }
+    }
+}

@@ -1,0 +1,323 @@
+//! Runs one plan: sets up the station, injects the faults, and collects the findings.
+
+use std::{collections::BTreeSet, fs};
+
+use anyhow::{Context, bail};
+use serde_json::Value;
+
+use crate::{
+    Finding, Options,
+    checks::Situation,
+    machine::{
+        Machines,
+        links::{Host, ip},
+    },
+    plan::{Episode, Fallback, Fault, FaultKind, MountPlan, Plan, WARM_UP_MS},
+    records,
+    station::{
+        listener::Listener,
+        nodes::{self, Nodes, RADIOCTL},
+        source::{self, SENDER_PORT, Source, WRITE_INTERVAL_MS},
+    },
+};
+
+/// The time that the nodes get to elect a leader and to raise the feature level.
+const START_MS: u64 = 10_000;
+/// The time that a new listener gets before its node may fail.
+const JOIN_MS: u64 = 6_000;
+/// The time after the last episode in which recordings and plays are written and copied.
+const WRITE_OUT_MS: u64 = 70_000;
+const RADIOCTL_TIMEOUT_MS: u64 = 120_000;
+const FALLBACK_FILE: &str = "night";
+
+/// The state of a run.
+pub(crate) struct World<'a> {
+    pub(crate) machines: Machines,
+    pub(crate) findings: Vec<Finding>,
+    plan: &'a Plan,
+    episode: Option<(u64, &'a Episode)>,
+    nodes: Nodes,
+    sources: Vec<Source>,
+    listeners: Vec<Listener>,
+    /// For each mount, the frames of its first source that listeners who have left received.
+    heard: Vec<BTreeSet<u64>>,
+    /// The nodes that were asked to restart.
+    restarting: BTreeSet<Host>,
+    rng: fastrand::Rng,
+}
+
+impl<'a> World<'a> {
+    pub(crate) fn new(plan: &'a Plan, machines: Machines, options: &Options, rng: fastrand::Rng) -> Self {
+        let nodes = Nodes::new(plan.nodes, options.programs.clone(), options.log_level.clone());
+        let (findings, sources, listeners, restarting) = Default::default();
+        let heard = vec![BTreeSet::new(); plan.mounts.len()];
+        Self { machines, findings, plan, episode: None, nodes, sources, listeners, heard, restarting, rng }
+    }
+
+    pub(crate) fn run(&mut self) -> anyhow::Result<()> {
+        for node in 1..=self.plan.nodes {
+            self.nodes.start(&mut self.machines, node)?;
+        }
+        self.run_until(START_MS)?;
+        for mount in &self.plan.mounts {
+            self.create(mount)?;
+        }
+        self.run_until(self.machines.now_ms() + JOIN_MS)?;
+        for mount in &self.plan.mounts {
+            self.set_fallback(mount)?;
+        }
+        self.run_until(WARM_UP_MS - JOIN_MS)?;
+        for episode in &self.plan.episodes {
+            self.run_episode(episode)?;
+        }
+        self.listeners.iter_mut().for_each(|listener| listener.disconnect(&mut self.machines));
+        self.remove_listeners();
+        self.run_until(self.machines.now_ms() + WRITE_OUT_MS)?;
+        self.check_records()
+    }
+
+    fn report(&mut self, at_ms: u64, text: String) {
+        self.machines.note("FINDING", &text);
+        let from_ms = self.plan.episodes.iter().map(|it| it.end_ms).take_while(|end_ms| *end_ms < at_ms).last();
+        self.findings.push(Finding { at_ms, episode_start_ms: from_ms.unwrap_or(0), text });
+    }
+
+    /// Runs a command on the first node, and returns its output.
+    fn radioctl(&mut self, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
+        self.nodes.start_radioctl(&mut self.machines, 1, arguments)?;
+        let deadline_ms = self.machines.now_ms() + RADIOCTL_TIMEOUT_MS;
+        while self.machines.processes.contains_key(RADIOCTL) && self.machines.now_ms() < deadline_ms {
+            self.run_until(self.machines.now_ms() + 1)?;
+        }
+        if !self.machines.exited.remove(RADIOCTL).is_some_and(|status| status.success()) {
+            bail!("radioctl {} failed", arguments.join(" "));
+        }
+        Ok(Nodes::radioctl_output(&self.machines)?)
+    }
+
+    fn radioctl_json(&mut self, arguments: &[&str]) -> anyhow::Result<Value> {
+        Ok(serde_json::from_slice(&self.radioctl(arguments)?)?)
+    }
+
+    /// Sets a mount's fallback. The source is on air by now, so a file is converted only once.
+    fn set_fallback(&mut self, mount: &MountPlan) -> anyhow::Result<()> {
+        let fallback = match mount.fallback {
+            Fallback::None => return Ok(()),
+            Fallback::Silence => "silence".into(),
+            Fallback::FirstMount => format!("{},silence", self.plan.mounts[0].name),
+            Fallback::File => {
+                let (file, mut encoder) =
+                    (format!("{FALLBACK_FILE}.{}", mount.format.extension()), mount.format.encoder(1));
+                let frames = (0..4_000 / mount.format.frame_ms()).flat_map(|number| encoder.encode('F', number));
+                fs::write(self.machines.folder.join(&file), Vec::from_iter(frames))?;
+                self.radioctl(&["put-file", &file])?;
+                format!("file:{file}")
+            }
+        };
+        let after = mount.fallback_after_s.map(|seconds| format!("--fallback-after={seconds}s"));
+        let arguments = ["edit-mount", &mount.name, "--fallback", &fallback];
+        self.radioctl(&Vec::from_iter(arguments.into_iter().chain(after.as_deref()))).map(drop)
+    }
+
+    /// Creates a mount and its DJ, and starts its sources.
+    fn create(&mut self, mount: &MountPlan) -> anyhow::Result<()> {
+        let burst = mount.burst_s.map(|seconds| format!("--burst={seconds}s"));
+        let settings = burst.as_deref().into_iter().chain(mount.is_recorded.then_some("--record=1d"));
+        let created = self.radioctl_json(&Vec::from_iter(["create-mount", &mount.name].into_iter().chain(settings)))?;
+        let connect_at_ms = self.machines.now_ms() + 2_000;
+        for plan in &mount.sources {
+            let (user, host) = (source::user(plan), source::host(plan));
+            let login = match plan.slot_end_minute.map(|minute| format!("--slot=daily 20:00-20:{}", 30 + minute)) {
+                Some(slot) => {
+                    self.radioctl_json(&["dj", "create", &mount.name, &user, "--priority=10", &slot])?["dj"].take()
+                }
+                None => created.clone(),
+            };
+            let password = login["password"].as_str().context("radioctl printed no password")?;
+            if plan.is_sender {
+                let to = Vec::from_iter((1..=self.plan.nodes).map(|node| ip(node).to_string())).join(",");
+                let arguments =
+                    format!("send {} --user {user} --to {to} --listen {}:{SENDER_PORT}", mount.name, ip(host));
+                let mut command = self.nodes.command(RADIOCTL, &arguments);
+                self.machines.start(
+                    &format!("send {}", plan.letter),
+                    host,
+                    command.env("AUTORADIO_PASSWORD", password),
+                    None,
+                )?;
+            }
+            self.sources.push(Source::new(mount, plan, password, connect_at_ms + self.rng.u64(..300)));
+        }
+        Ok(())
+    }
+
+    fn run_episode(&mut self, episode: &'a Episode) -> anyhow::Result<()> {
+        self.episode = Some((self.machines.now_ms(), episode));
+        self.add_listeners();
+        let starts = episode.faults.iter().map(|fault| (fault.from_ms, true, fault));
+        let mut changes =
+            Vec::from_iter(starts.chain(episode.faults.iter().map(|fault| (fault.until_ms, false, fault))));
+        changes.sort_by_key(|(at_ms, ..)| *at_ms);
+        for (at_ms, begins, fault) in changes {
+            self.run_until(at_ms)?;
+            self.switch(fault, begins)?;
+        }
+        self.run_until(episode.end_ms - JOIN_MS)?;
+        self.add_listeners();
+        self.run_until(episode.end_ms)?;
+        let check = |it: &Listener| self.situation(it).check_healed(it).err().map(|why| format!("{why} ({})", it.name));
+        for finding in Vec::from_iter(self.listeners.iter().filter(|it| it.is_connected()).filter_map(check)) {
+            self.report(episode.end_ms, finding);
+        }
+        Ok(())
+    }
+
+    /// Begins or ends a fault.
+    fn switch(&mut self, fault: &Fault, begins: bool) -> anyhow::Result<()> {
+        let machines = &mut self.machines;
+        machines.note("FAULT", format_args!("{} {:?}", if begins { "begins" } else { "ends" }, fault.kind));
+        let (all, links) = (1..=self.plan.nodes, &mut machines.tcp.links);
+        match (&fault.kind, begins) {
+            (FaultKind::Kill(node) | FaultKind::PowerCut(node), true) => {
+                if fault.kind == FaultKind::PowerCut(*node) {
+                    machines.tcp.cut_power(*node);
+                }
+                machines.kill(&nodes::name(*node))?;
+                self.listeners.iter_mut().filter(|it| it.node == *node).for_each(|it| it.disconnect(machines));
+            }
+            (FaultKind::Kill(node) | FaultKind::PowerCut(node), false) => self.nodes.start(machines, *node)?,
+            (FaultKind::Restart(node), true) => {
+                machines.processes.entry(nodes::name(*node)).and_modify(|it| it.signal = Some(libc::SIGUSR2));
+                self.restarting.insert(*node);
+                self.nodes.take_stored(*node)?;
+            }
+            (FaultKind::Restart(_), false) => {}
+            (FaultKind::Pause(node), _) => {
+                drop(machines.processes.entry(nodes::name(*node)).and_modify(|it| it.is_paused = begins))
+            }
+            (FaultKind::Partition(side), true) => {
+                for (one, other) in
+                    side.iter().flat_map(|one| all.clone().filter(|it| !side.contains(it)).map(|it| (*one, it)))
+                {
+                    links.cut.extend([(one, other), (other, one)]);
+                }
+            }
+            (FaultKind::OneWay(node, is_inbound), true) => {
+                let others = all.filter(|other| other != node);
+                links.cut.extend(others.map(|other| if *is_inbound { (other, *node) } else { (*node, other) }));
+            }
+            (FaultKind::Partition(_) | FaultKind::OneWay(..), false) => links.cut.clear(),
+            (FaultKind::Degrade(node, delay_ms, loss), _) => {
+                links.degraded = begins.then_some((*node, *delay_ms, *loss))
+            }
+            (FaultKind::WrongClock(node, error_s), _) => {
+                machines.clock_errors_ms.insert(*node, if begins { error_s * 1_000 } else { 0 });
+            }
+            (FaultKind::Stall(letter, is_sent), _) => {
+                let stalled = self.sources.iter_mut().filter(|source| source.plan.letter == *letter);
+                stalled.for_each(|source| source.stall = begins.then_some(*is_sent));
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives each mount listeners on up to three nodes. One that has run dry without a fallback starts again.
+    fn add_listeners(&mut self) {
+        for listener in &mut self.listeners {
+            let is_drained = !self.plan.mounts[listener.mount].is_protected() && listener.was_dry_ms.is_some();
+            if is_drained && self.episode.is_some_and(|(start_ms, _)| start_ms == self.machines.now_ms()) {
+                listener.disconnect(&mut self.machines);
+            }
+        }
+        self.remove_listeners();
+        for mount in self.plan.mounts.iter().enumerate() {
+            let taken = Vec::from_iter(self.listeners.iter().filter(|it| it.mount == mount.0).map(|it| it.node));
+            let mut free = Vec::from_iter((1..=self.plan.nodes).filter(|node| !taken.contains(node)));
+            self.rng.shuffle(&mut free);
+            for node in free.into_iter().take(3 - taken.len()) {
+                self.listeners.push(Listener::connect(&mut self.machines, node, mount));
+            }
+        }
+    }
+
+    fn remove_listeners(&mut self) {
+        for listener in self.listeners.extract_if(.., |listener| !listener.is_connected()) {
+            let first_source = self.plan.mounts[listener.mount].sources[0].letter;
+            for (first, count) in listener.sequence.runs {
+                let first = first.filter(|(letter, _)| *letter == first_source);
+                self.heard[listener.mount].extend(first.into_iter().flat_map(|(_, number)| number..number + count));
+            }
+        }
+    }
+
+    fn situation(&self, listener: &Listener) -> Situation<'_> {
+        let (now_ms, faults) = (self.machines.now_ms(), self.episode.iter().flat_map(|(_, episode)| &episode.faults));
+        Situation {
+            mount: &self.plan.mounts[listener.mount],
+            sources: &self.sources,
+            faults: faults.filter(|fault| fault.from_ms <= now_ms).collect(),
+            episode_start_ms: self.episode.map_or(0, |(start_ms, _)| start_ms),
+            now_ms,
+        }
+    }
+
+    fn run_until(&mut self, until_ms: u64) -> anyhow::Result<()> {
+        while self.machines.now_ms() < until_ms {
+            let turn_ms = (self.machines.now_ms() + 1).next_multiple_of(WRITE_INTERVAL_MS);
+            self.machines.step(turn_ms.min(until_ms))?;
+            if self.machines.now_ms() == turn_ms {
+                self.restart_nodes()?;
+                self.step_clients();
+            }
+        }
+        Ok(())
+    }
+
+    /// Starts the nodes that have exited, as systemd does.
+    fn restart_nodes(&mut self) -> anyhow::Result<()> {
+        for node in 1..=if self.machines.exited.is_empty() { 0 } else { self.plan.nodes } {
+            let Some(status) = self.machines.exited.remove(&nodes::name(node)) else { continue };
+            if !(self.restarting.remove(&node) && status.success()) {
+                bail!("n{node} has exited: {status}");
+            }
+            self.nodes.start(&mut self.machines, node)?;
+        }
+        Ok(())
+    }
+
+    fn step_clients(&mut self) {
+        let now_ms = self.machines.now_ms();
+        for index in 0..self.sources.len() {
+            let (source, node) = (&mut self.sources[index], self.rng.u8(1..=self.plan.nodes));
+            if let Some(response) =
+                source.step(&mut self.machines, node).filter(|response| !response.starts_with("503"))
+            {
+                let finding = format!("source rejected: {} got {response}", source.plan.letter);
+                self.report(now_ms, finding);
+            }
+        }
+        for index in 0..self.listeners.len() {
+            for symptom in self.listeners[index].step(&mut self.machines) {
+                let listener = &self.listeners[index];
+                if self.situation(listener).excuses(listener, &symptom) {
+                    self.machines.note(&listener.name, format_args!("{symptom:?}, which the manual admits"));
+                } else {
+                    self.report(now_ms, format!("{symptom:?} ({})", listener.name));
+                }
+            }
+        }
+    }
+
+    fn check_records(&mut self) -> anyhow::Result<()> {
+        for (index, mount) in self.plan.mounts.iter().enumerate() {
+            let history = self.radioctl_json(&["history", &mount.name])?;
+            let mut differences = records::check_play_log(self.plan, mount, &self.sources, &history);
+            if mount.is_recorded {
+                let recording = self.radioctl(&["recording", "get", &mount.name, "--from=1h", "--raw"])?;
+                differences.extend(records::check_recording(self.plan, mount, &self.heard[index], recording));
+            }
+            differences.into_iter().for_each(|(at_ms, text)| self.report(at_ms, text));
+        }
+        Ok(())
+    }
+}
