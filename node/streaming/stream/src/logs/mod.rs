@@ -32,3 +32,4 @@ pub use peer_queries::{PeerQueries, Tail};
 pub use registry::MountLogs;
 pub use replication_state::ReplicationState;
 pub use shows::Shows;
+pub(crate) use shows::encoder_id;

@@ -9,13 +9,15 @@ use std::{
 
 use autoradio_icy::head::first_chars;
 use autoradio_machine::{Catalog, MountName, Origin, Relay};
-use autoradio_placement::{MountLoad, playing::ChangeTimes};
+use autoradio_placement::{
+    MountLoad,
+    playing::ChangeTimes,
+    seeded_hash::{hash, mix},
+};
 use autoradio_runtime::watched::WatchExt;
 use autoradio_text::{redact, sanitize};
 use tokio::sync::watch;
 use tracing_mutex::stdsync::Mutex;
-
-use crate::origin::encoder_id;
 
 /// How long the status shows why a source was refused. Long enough for an operator to check.
 const REFUSAL_TTL: Duration = Duration::from_secs(300);
@@ -26,6 +28,13 @@ const REFUSALS_MAX: usize = 16;
 const RELAY_FAILURES_MAX: usize = 32;
 const RELAY_FAILURE_CHARS_MAX: usize = 400;
 const UNPOISONED: &str = "the show table lock is not poisoned";
+
+/// Identifies an encoder by DJ, user agent and stream name. The address is left out, because it can change on
+/// reconnection.
+pub(crate) fn encoder_id(origin: &Origin) -> u64 {
+    let name = origin.ice.get("name").map_or("", String::as_str);
+    [&origin.dj, &origin.user_agent, name].into_iter().fold(0, |id, text| mix(id ^ hash(text)))
+}
 
 /// The period during which one encoder holds a mount, across reconnections.
 #[derive(Debug, Default)]

@@ -2,14 +2,8 @@
 
 use autoradio_machine::{Origin, TRANSCODER_PRIORITY};
 use autoradio_media::{EpochKind, EpochSource};
-use autoradio_placement::seeded_hash::{hash, mix};
 
-/// Identifies an encoder by DJ, user agent and stream name. The address is left out, because it can change on
-/// reconnection.
-pub(crate) fn encoder_id(origin: &Origin) -> u64 {
-    let name = origin.ice.get("name").map_or("", String::as_str);
-    [&origin.dj, &origin.user_agent, name].into_iter().fold(0, |id, text| mix(id ^ hash(text)))
-}
+use crate::logs::encoder_id;
 
 pub(super) fn epoch_source(origin: &Origin) -> EpochSource {
     let (kind, agent) = match origin.priority {

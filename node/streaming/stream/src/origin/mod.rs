@@ -22,7 +22,6 @@ mod writer;
 
 pub use body::Body;
 pub use claim::{Claims, HeldClaim, Urgency, claim, release};
-pub(crate) use epoch_source::encoder_id;
 pub use epochs::highest_epoch;
 pub use error::{BodyError, ClaimError, ReclaimError};
 pub use gap_filler::GapFiller;
