@@ -11,6 +11,7 @@ use autoradio_text::Title;
 
 use crate::{
     block::{Contents, RecordedMark},
+    file_name::RecordedSource,
     format::{Records, VERSION},
     sample::{START_US, contents, files, frame, mount, store},
 };
@@ -65,8 +66,12 @@ fn copy_tree(from: &Path, to: &Path) {
 fn fixture_of_every_version_opens_whole() {
     let mut with_id = sample();
     with_id.description.mount_id = UniqueId(0x0123_4567_89ab_cdef);
+    let mut with_source = with_id.clone();
+    with_source.description.source =
+        Some(RecordedSource { priority: -5, slot_start_ms: Some(1_798_401_600_000), resends: true });
     let versions = (1..=VERSION).map(|version| (format!("v{version}"), sample()));
-    for (name, expected) in versions.chain([("v1-mount-id".to_owned(), with_id)]) {
+    for (name, expected) in versions.chain([("v1-mount-id".to_owned(), with_id), ("v1-source".to_owned(), with_source)])
+    {
         let fixture = Path::new("fixtures").join(&name);
         if std::env::var_os("AUTORADIO_WRITE_FIXTURES").is_some() && !fixture.exists() {
             let (folder, store) = store();

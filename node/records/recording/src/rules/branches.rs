@@ -10,10 +10,6 @@ use super::{
     timeline::Run,
 };
 
-/// The most audio that is dropped because its source resent it to the next origin. A longer end of a branch was one
-/// side of a partition.
-const RESENT_MS_MAX: u64 = 10_000;
-
 /// Drops the frames that an origin recorded but never passed on, if their source then resent them to another origin.
 /// The newest run is examined first, so that a dropped run cannot displace an earlier one.
 pub(super) fn drop_resent(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
@@ -31,7 +27,7 @@ pub(super) fn drop_resent(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
         let frames = run.last_seq + 1 - run.first_seq;
         let lost = first_lost.map_or(0, |seq| (run.last_seq + 1).saturating_sub(seq).min(frames));
         let lost_ms = (run.end_ms - run.start_ms).saturating_mul(lost) / frames;
-        if dropped_ms + lost_ms <= RESENT_MS_MAX {
+        if dropped_ms + lost_ms <= run.resent_ms_max() {
             if lost == frames {
                 dropped_ms += lost_ms;
                 continue;

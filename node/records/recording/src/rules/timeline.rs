@@ -2,6 +2,7 @@
 
 use std::cmp::Ordering;
 
+use autoradio_machine::TRANSCODER_PRIORITY;
 use autoradio_media::Position;
 
 use super::{
@@ -11,6 +12,11 @@ use super::{
     lineage::Lineage,
 };
 use crate::file_name::RecordedSource;
+
+/// The most audio that `radioctl send` resends to a new origin: the length of its backlog.
+const SENDER_RESENT_MS_MAX: u64 = 30_000;
+/// The most audio that other sources are assumed to resend, such as a relay with its upstream's burst.
+const RESENT_MS_MAX: u64 = 10_000;
 
 /// Consecutive frames of one epoch without a pause, and the files that hold them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,6 +101,12 @@ impl Run {
     pub(super) fn compare_rank(&self, other: &Self) -> Ordering {
         let ranks = self.source.zip(other.source).map(|(own, other)| own.rank().cmp(&other.rank()));
         other.is_fallback.cmp(&self.is_fallback).then(ranks.unwrap_or(Ordering::Equal))
+    }
+
+    /// The longest end of a branch that the run's source can have resent. A longer one was one side of a partition.
+    pub(super) fn resent_ms_max(&self) -> u64 {
+        let is_sender = self.source.is_some_and(|source| source.priority > TRANSCODER_PRIORITY);
+        if is_sender { SENDER_RESENT_MS_MAX } else { RESENT_MS_MAX }
     }
 
     /// Whether both runs may come from one source that resends frames.
@@ -270,6 +282,8 @@ pub(crate) mod tests {
             files[index].file.source.as_mut().unwrap().resends = true;
         }
         assert_eq!(seconds(&files), [(5, 0, 100), (7, 100, 112), (9, 112, 162)]);
+        (files[0].file.last_seq, files[0].file.end_ms) = (124, 125_000);
+        assert_eq!(seconds(&files), [(5, 0, 100), (7, 100, 112), (9, 112, 162)], "the whole backlog is resent");
     }
 
     #[test]
