@@ -110,7 +110,9 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
         name: matches!(kind, Kind::Fallback | Kind::Transcoder).then(|| label.to_owned()),
         dj: (kind == Kind::Dj).then(|| label.to_owned()),
         since_ms,
-        for_s: since_ms.zip(own).map(|(since_ms, own)| own.clock_ms.saturating_sub(since_ms) / 1_000),
+        for_s: since_ms.zip(own).map(|(since_ms, own)| {
+            own.cluster_time.map_or(own.clock_ms, |time| time.now_ms).saturating_sub(since_ms) / 1_000
+        }),
         reason,
         detail: relay_failure.or_else(rejection).map(|error| redact::urls_in(error)),
         impaired: relay_failure.is_some() || (lacks_programme && (origin.is_some() || is_always_relayed)),
@@ -152,8 +154,7 @@ fn programme<'a>(view: &'a ClusterView, logs: &LogHolders<'_>, name: &MountName)
 }
 
 /// The kind of source that holds a claim, and the name of its DJ, fallback or transcoder input.
-#[must_use]
-pub fn kind_of<'a>(mount: &Mount, origin: &'a Origin) -> (Kind, &'a str) {
+fn kind_of<'a>(mount: &Mount, origin: &'a Origin) -> (Kind, &'a str) {
     if origin.is_fallback() {
         (Kind::Fallback, &origin.user_agent)
     } else if origin.is_relay() {

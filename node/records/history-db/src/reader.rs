@@ -119,6 +119,15 @@ impl Reader {
         self.snapshot(|db| plays::each_play(db, selection, plays::Listing::OnAir, |play| Ok(visit(play)?)))
     }
 
+    /// Like [`Self::plays`], and also passes the name of the DJ who played the title. It is empty for other sources.
+    pub fn plays_with_djs(
+        &self,
+        selection: &Selection,
+        mut visit: impl FnMut(PlayRow, &str) -> io::Result<()>,
+    ) -> Result<Coverage> {
+        self.snapshot(|db| plays::each_play_with_dj(db, selection, |play, dj| Ok(visit(play, dj)?)))
+    }
+
     /// Returns the source sessions that touch the selection, oldest first.
     pub fn sources(&self, selection: &Selection) -> Result<Vec<SourceRow>> {
         self.snapshot(|db| plays::sources(db, selection))

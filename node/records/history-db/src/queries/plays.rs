@@ -8,7 +8,7 @@ use super::rollup;
 use crate::{
     error::{Error, Result},
     query::{Coverage, MAX_SOURCE_ROWS, PlayRow, Selection, SourceRow},
-    record::{Source, Track},
+    record::{Source, Track, WriterId},
     rules::{
         audience::Audiences,
         calendar::DAY_MS,
@@ -47,6 +47,36 @@ pub(crate) fn each_play(
     listing: Listing,
     mut visit: impl FnMut(PlayRow) -> Result<()>,
 ) -> Result<Coverage> {
+    each_play_with_writers(db, selection, listing, |play, _| visit(play))
+}
+
+/// Passes the plays that are on air in the range to `visit`, each with the name of its DJ, which may be empty.
+pub(crate) fn each_play_with_dj(
+    db: &Connection,
+    selection: &Selection,
+    mut visit: impl FnMut(PlayRow, &str) -> Result<()>,
+) -> Result<Coverage> {
+    let sessions = sessions(db, selection)?;
+    each_play_with_writers(db, selection, Listing::OnAir, |play, writers| {
+        // A source's first title can be dated slightly before the source, so the middle of the play decides.
+        let middle_ms = play.start_ms.midpoint(play.end_ms);
+        let mut begun = sessions.iter().take(sessions.partition_point(|session| session.start_ms <= middle_ms));
+        // During a partition, each side has a source. An origin records the plays of its own source only.
+        let session = begun.rfind(|session| {
+            session.end_ms >= middle_ms
+                && session.mount == play.mount
+                && session.writers.iter().any(|writer| writers.contains(writer))
+        });
+        visit(play, session.map_or("", |session| &session.subject.0.dj))
+    })
+}
+
+fn each_play_with_writers(
+    db: &Connection,
+    selection: &Selection,
+    listing: Listing,
+    mut visit: impl FnMut(PlayRow, &[WriterId]) -> Result<()>,
+) -> Result<Coverage> {
     selection.check()?;
     let raw_from_ms = days::raw_from_ms(db)?;
     let mut from_ms = selection.from_ms;
@@ -58,9 +88,9 @@ pub(crate) fn each_play(
             count_audiences(db, &widened(&day), raw_from_ms, &plays, &mut names, &mut audiences)?;
         }
         let mut audiences = audiences.finish(&names).peekable();
-        for (index, Entry { mount, start_ms, end_ms, open, subject }) in plays.into_iter().enumerate() {
+        for (index, Entry { mount, start_ms, end_ms, open, subject, writers }) in plays.into_iter().enumerate() {
             let audience = audiences.next_if(|(own, _)| *own == index).map(|(_, audience)| audience);
-            visit(PlayRow { mount, start_ms, end_ms, open, track: subject, audience })?;
+            visit(PlayRow { mount, start_ms, end_ms, open, track: subject, audience }, &writers)?;
         }
         from_ms = scan::first_ms(db, Kind::Play, until_ms - 1)?.map_or(i64::MAX, |next_ms| next_ms.max(until_ms));
     }
@@ -120,7 +150,11 @@ fn count_audiences(
     Ok(())
 }
 
-pub(crate) fn sources(db: &Connection, selection: &Selection) -> Result<Vec<SourceRow>> {
+/// A source and its DJ's id.
+type Session = Entry<(Source, Option<u64>)>;
+
+/// The source sessions in and around the range, in order of start time.
+fn sessions(db: &Connection, selection: &Selection) -> Result<Vec<Session>> {
     selection.check()?;
     let mut timeline = Timeline::<(Source, Option<u64>)>::new();
     scan::parts(db, &widened(selection), |part| {
@@ -132,8 +166,12 @@ pub(crate) fn sources(db: &Connection, selection: &Selection) -> Result<Vec<Sour
         }
         Ok(ControlFlow::Continue(()))
     })?;
+    Ok(timeline.finish())
+}
+
+pub(crate) fn sources(db: &Connection, selection: &Selection) -> Result<Vec<SourceRow>> {
     let touches = |entry: &Entry<_>| entry.start_ms < selection.until_ms && entry.end_ms > selection.from_ms;
-    let into_row = |Entry { mount, start_ms, end_ms, open, subject: (source, dj_id) }| SourceRow {
+    let into_row = |Entry { mount, start_ms, end_ms, open, subject: (source, dj_id), .. }| SourceRow {
         mount,
         start_ms,
         end_ms,
@@ -141,5 +179,5 @@ pub(crate) fn sources(db: &Connection, selection: &Selection) -> Result<Vec<Sour
         source,
         dj_id,
     };
-    Ok(timeline.finish().into_iter().filter(touches).map(into_row).collect())
+    Ok(sessions(db, selection)?.into_iter().filter(touches).map(into_row).collect())
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::record::{Source, Track};
+use crate::record::{Source, Track, WriterId};
 
 /// The longest gap within a play or a source session. It covers a lost heartbeat and a failover.
 pub(crate) const MAX_GAP_MS: i64 = 60_000;
@@ -51,6 +51,8 @@ pub(crate) struct Entry<T> {
     pub end_ms: i64,
     pub open: bool,
     pub subject: T,
+    /// The origins that recorded the entry's parts.
+    pub writers: Vec<WriterId>,
 }
 
 pub(crate) struct Timeline<T> {
@@ -75,6 +77,8 @@ impl<T: Subject> Timeline<T> {
             let gap_ms = part.start_ms - entry.end_ms;
             if entry.subject.is_same(&part.subject) && (gap_ms < 0 || (age == 0 && gap_ms <= MAX_GAP_MS)) {
                 entry.subject.absorb(&part.subject);
+                entry.writers.extend(part.writers);
+                entry.writers.dedup();
                 if part.end_ms >= entry.end_ms {
                     (entry.end_ms, entry.open) = (part.end_ms, part.open);
                 }

@@ -135,7 +135,8 @@ pub(crate) fn parts<T: Stored>(
 ) -> Result<()> {
     each(db, T::KIND, range, |row| {
         let (start_ms, end_ms) = (time(row, 0)?, time(row, 3)?);
-        visit(Entry { start_ms, end_ms, open: row.get(4)?, mount: row.get(5)?, subject: T::read(row)? })
+        let writers = vec![row.get::<_, i64>(1)? as u64];
+        visit(Entry { start_ms, end_ms, open: row.get(4)?, mount: row.get(5)?, subject: T::read(row)?, writers })
     })
 }
 

@@ -50,6 +50,26 @@ fn play_continues_across_a_change_of_origin_and_gains_late_tags() {
 }
 
 #[test]
+fn each_side_of_a_partition_is_credited_with_its_own_plays() {
+    let (mut near, mut far) = (Node::new(1), Node::new(2));
+    near.add(
+        [show("ann", T0, HOUR), play("Live", T0, 12 * MINUTE), play("Later", T0 + 12 * MINUTE, MINUTE)],
+        T0 + HOUR,
+    );
+    for (dj, title, start_ms) in [("", "Automation", T0 + MINUTE), ("bob", "Standby", T0 + 5 * MINUTE)] {
+        far.add([show(dj, start_ms, 4 * MINUTE), play(title, start_ms, 4 * MINUTE)], T0 + HOUR);
+    }
+    near.fetch(&far);
+    let mut credits = Vec::new();
+    let collect = |play: PlayRow, dj: &str| {
+        credits.push(format!("{}/{dj}", play.track.title));
+        Ok(())
+    };
+    near.reader.plays_with_djs(&range(T0, T0 + HOUR), collect).unwrap();
+    assert_eq!(credits, ["Live/ann", "Automation/", "Standby/bob", "Later/ann"]);
+}
+
+#[test]
 fn repeated_title_is_a_new_play_after_another_title_or_a_long_gap() {
     let starts = [("One", 0), ("Two", 10), ("One", 20), ("One", 90), ("One", 161)];
     let node = Node::with(starts.map(|(title, second)| play(title, T0 + second * SECOND, 10 * SECOND)));

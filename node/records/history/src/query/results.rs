@@ -103,12 +103,7 @@ fn stats(
     Ok(sink.send(&reply)?)
 }
 
-/// `shows` must be in order of their start.
-fn play_info(play: PlayRow, shows: &[SourceRow]) -> PlayInfo {
-    // A source's first title can be dated slightly before the source, so the middle of the play decides.
-    let middle_ms = play.start_ms.midpoint(play.end_ms);
-    let begun = shows.get(..shows.partition_point(|show| show.start_ms <= middle_ms)).unwrap_or_default();
-    let show = begun.last().filter(|show| show.end_ms >= middle_ms);
+fn play_info(play: PlayRow, dj: &str) -> PlayInfo {
     PlayInfo {
         mount: play.mount,
         start_ms: unsigned(play.start_ms),
@@ -121,17 +116,14 @@ fn play_info(play: PlayRow, shows: &[SourceRow]) -> PlayInfo {
         isrc: play.track.isrc,
         listeners: play.audience.as_ref().map(|audience| audience.listeners),
         unique_listeners: play.audience.as_ref().map(|audience| audience.unique),
-        dj: show.map(|show| show.source.dj.clone()).unwrap_or_default(),
+        dj: dj.to_owned(),
     }
 }
 
 fn plays(reader: &Reader, selection: &Selection, found: HistoryCoverage, sink: &Sink) -> db::Result<()> {
-    let mut shows = reader.sources(selection)?;
-    shows.retain(|show| !show.source.dj.is_empty());
-    shows.sort_by_key(|show| show.start_ms);
     let mut reply = PlaysReply { coverage: Some(found), plays: Vec::new() };
-    reader.plays(selection, |play| {
-        reply.plays.push(play_info(play, &shows));
+    reader.plays_with_djs(selection, |play, dj| {
+        reply.plays.push(play_info(play, dj));
         if reply.plays.len() == ROWS_PER_MESSAGE { sink.send(&mem::take(&mut reply)) } else { Ok(()) }
     })?;
     Ok(sink.send(&reply)?)

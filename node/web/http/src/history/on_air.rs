@@ -6,9 +6,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_events::history::{Observer, PartGuard, Play, Source, SourceKind};
-use autoradio_machine::{Fallback, Mount, MountName, Origin, UniqueId};
-use autoradio_media::{FrameKind, MountLog, Position};
-use autoradio_placement::playing::{Kind, kind_of};
+use autoradio_machine::{Catalog, MountName};
+use autoradio_media::{EpochKind, EpochSource, FrameKind, MountLog, Position};
 use autoradio_runtime::aligned;
 use autoradio_text::{Title, redact, sanitize};
 
@@ -26,12 +25,12 @@ struct Sample {
     /// When the newest frame arrived.
     audio_ms: u64,
     /// The titles that began since the previous poll, oldest first, each with the play time of the audio after it.
-    /// The last entry is the current title, which may be older. It is empty while the fallback `silence` plays.
+    /// The last entry is the current title, which may be older.
     titles: Vec<(Title, u64)>,
-    /// The mount's source, if it is connected to this node.
+    /// The source of the newest frame, if this node wrote that frame.
     source: Option<Source>,
-    /// When that source connected.
-    connected_ms: Option<u64>,
+    /// The play time of the newest epoch's frames since the previous poll.
+    epoch_age_ms: u64,
 }
 
 /// What this node remembers about a mount between polls.
@@ -58,7 +57,7 @@ impl Tracker {
     fn update(&mut self, poll: &Poll<'_>, sample: Sample) {
         let recent = |time_ms: u64| time_ms.max(poll.previous_ms).min(poll.now_ms);
         if sample.source.as_ref() != self.source.as_ref().map(|(source, _)| source) {
-            let changed_ms = recent(sample.connected_ms.unwrap_or(poll.now_ms));
+            let changed_ms = recent(sample.audio_ms.saturating_sub(sample.epoch_age_ms));
             end(self.source.take().map(|(_, part)| part), changed_ms);
             self.source = sample.source.map(|it| (it.clone(), poll.history.source(poll.mount, changed_ms, it)));
         }
@@ -97,7 +96,11 @@ pub(super) fn start(ctx: &Context) {
         Box::pin(async move {
             let (mut trackers, mut previous_ms) = (BTreeMap::new(), ctx.reporter.history.now_ms());
             while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
-                previous_ms = poll_logs(ctx, &mut trackers, previous_ms);
+                let time = ctx.peers.keyring().time();
+                ctx.reporter.history.set_clock(time.now_ms());
+                if time.is_settled() {
+                    previous_ms = poll_logs(ctx, &mut trackers, previous_ms);
+                }
             }
         })
     });
@@ -105,42 +108,45 @@ pub(super) fn start(ctx: &Context) {
 
 /// Updates the tracker of each mount that has a log on this node. Returns the time of the poll.
 fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previous_ms: u64) -> u64 {
-    let (history, catalog, silence) = (&ctx.reporter.history, ctx.raft.catalog(), Fallback::Silence.to_string());
+    let (history, catalog) = (&ctx.reporter.history, ctx.raft.catalog());
     let now_ms = history.now_ms();
     trackers.retain(|mount, _| ctx.logs.get(mount).is_some());
     for live in ctx.logs.all() {
         let (mount, Some(idle)) = (live.name(), live.idle_for()) else { continue };
         let (tracker, audio_ms) =
             (trackers.entry(mount.clone()).or_default(), now_ms.saturating_sub(idle.as_millis() as u64));
-        let claim = catalog.origins.get(mount).filter(|_| live.live());
-        let Some((claim, settings)) = claim.zip(catalog.mounts.get(mount)) else {
+        if !live.live() {
             tracker.go_off_air(audio_ms);
             continue;
-        };
-        // Until the claim's first frame arrives, the log's title belongs to the previous source.
-        if live.newest().is_none_or(|newest| newest.epoch < claim.epoch) {
-            continue;
         }
-        let origin = &*claim.origin;
-        let is_silence = origin.is_fallback() && origin.user_agent == silence;
-        let (titles, newest) = live.with_log(|log| (titles_after(log, tracker.seen), log.newest()));
-        tracker.seen = newest;
-        let sample = Sample {
-            audio_ms,
-            titles: if is_silence { vec![(Title::default(), 0)] } else { titles },
-            source: (origin.node == ctx.raft.node_id())
-                .then(|| source_of(settings, origin, catalog.dj_id(mount, &origin.dj))),
-            connected_ms: origin.since_ms,
-        };
+        let sample = live.with_log(|log| {
+            let seen = std::mem::replace(&mut tracker.seen, log.newest());
+            let newest = log.newest_epoch()?;
+            let own = Some(&newest.source).filter(|source| source.node == Some(ctx.raft.node_id()));
+            let before_epoch = Position { epoch: newest.epoch, seq: 0 }.before();
+            Some(Sample {
+                audio_ms,
+                titles: titles_after(log, seen),
+                source: own.and_then(|source| source_of(&catalog, mount, source)),
+                epoch_age_ms: log.audio_us_after(before_epoch.max(seen.unwrap_or_default())).unsigned_abs() / 1_000,
+            })
+        });
+        let Some(sample) = sample else { continue };
         tracker.update(&Poll { history, mount, previous_ms, now_ms }, sample);
     }
     now_ms
 }
 
-/// The value of [`Sample::titles`]. At a log's first poll, it holds only the current title.
+/// The value of [`Sample::titles`]. At a log's first poll, it holds only the current title. The titles of an earlier
+/// origin are left out, because that origin records them.
 fn titles_after(log: &MountLog, seen: Option<Position>) -> Vec<(Title, u64)> {
     let (mut titles, mut age_us) = (Vec::new(), 0);
+    let origin = |position: Position| log.epoch_start(position.epoch).and_then(|start| start.source.node);
+    let newest_origin = log.newest().and_then(origin);
     for frame in log.frames().rev().take_while(|frame| Some(frame.position) > seen) {
+        if !titles.is_empty() && origin(frame.position) != newest_origin {
+            break;
+        }
         if frame.kind == FrameKind::Title {
             titles.push((Title::decode(&frame.data), age_us / 1_000));
             if seen.is_none() || titles.len() == TITLES_PER_POLL_MAX {
@@ -156,15 +162,17 @@ fn titles_after(log: &MountLog, seen: Option<Position>) -> Vec<(Title, u64)> {
     titles
 }
 
-fn source_of(mount: &Mount, origin: &Origin, dj_id: Option<UniqueId>) -> Source {
-    let (kind, agent) = match kind_of(mount, origin) {
-        (Kind::Transcoder, input) => (SourceKind::Transcoder, input),
-        (Kind::Fallback, name) => (SourceKind::Fallback, name),
-        (Kind::Relay, _) => (SourceKind::Relay, origin.user_agent.as_str()),
-        (Kind::Dj, _) => (SourceKind::Dj, origin.user_agent.as_str()),
-        (Kind::Source | Kind::Nothing, _) => (SourceKind::Source, origin.user_agent.as_str()),
+fn source_of(catalog: &Catalog, mount: &MountName, source: &EpochSource) -> Option<Source> {
+    let kind = match source.kind {
+        EpochKind::Source if source.dj.is_empty() => SourceKind::Source,
+        EpochKind::Source => SourceKind::Dj,
+        EpochKind::Relay => SourceKind::Relay,
+        EpochKind::Transcoder => SourceKind::Transcoder,
+        EpochKind::Fallback => SourceKind::Fallback,
+        EpochKind::Silence | EpochKind::Unknown => return None,
     };
-    Source { kind, dj: origin.dj.clone(), dj_id, agent: sanitize::line(&redact::urls_in(agent)) }
+    let agent = sanitize::line(&redact::urls_in(&source.agent));
+    Some(Source { kind, dj: source.dj.clone(), dj_id: catalog.dj_id(mount, &source.dj), agent })
 }
 
 fn play_of(title: &Title) -> Play {
@@ -197,7 +205,7 @@ mod tests {
             let source =
                 is_origin.then(|| Source { kind: SourceKind::Dj, dj: "ann".into(), dj_id: None, agent: String::new() });
             let titles = titles.iter().map(|&(title, age_ms)| (title.into(), age_ms)).collect();
-            let sample = Sample { audio_ms: now_ms, titles, source, connected_ms: None };
+            let sample = Sample { audio_ms: now_ms, titles, source, epoch_age_ms: 0 };
             let poll = Poll { history: &history, mount: &mount, previous_ms: now_ms - 1_000, now_ms };
             tracker.update(&poll, sample);
         }
