@@ -86,6 +86,12 @@ pub fn is_alive(view: &ClusterView, node: NodeId) -> bool {
     view.loads.get(&node).is_some_and(|report| report.is_within(LIVENESS_TIMEOUT_MS, view.me))
 }
 
+/// Whether the node is alive, and this node can open connections to it. Audio travels only on such connections.
+#[must_use]
+pub fn can_supply(view: &ClusterView, node: NodeId) -> bool {
+    is_alive(view, node) && view.reachability.get(&view.me).is_none_or(|own| !own.unreached.contains_key(&node))
+}
+
 /// Whether the node's last report arrived on time. Use this check where a false alarm is cheap and a late reaction is
 /// costly.
 #[must_use]

@@ -7,7 +7,7 @@ use autoradio_text::{InvalidValue, invalid};
 
 use crate::{
     ClusterView,
-    eligibility::{eligibility, has_fresh_report, is_alive},
+    eligibility::{can_supply, eligibility, has_fresh_report, is_alive},
     seeded_hash::{hash, mix},
     settings::ClusterSettings,
     task_assignment,
@@ -21,6 +21,8 @@ pub const DEAD_AIR: &str = "fallback for dead air";
 
 /// The maximum length of a chain of mounts that feed each other. Longer chains are rejected when they are configured.
 const CHAIN_MAX: usize = 16;
+/// The longest time that other audio needs to start once it is due, possibly on another node.
+pub(crate) const START_TIME: Duration = Duration::from_secs(10);
 
 /// How long this mount must have no source before its fallback starts.
 #[must_use]
@@ -42,13 +44,11 @@ pub fn hold(view: &ClusterView, mount: &MountName) -> Option<Duration> {
 /// Computes a mount's [`hold`] time from the given mounts and settings instead of from a cluster view.
 #[must_use]
 pub fn hold_of(mount: &Mount, mounts: &SharedMap<MountName, Arc<Mount>>, settings: &ClusterSettings) -> Duration {
-    /// The time that a fallback needs to start, possibly on another node.
-    const MARGIN: Duration = Duration::from_secs(10);
     let own = |mount: &Mount| mount.hold_ms.map(|ms| Duration::from_millis(ms.into()));
     let chain =
         || successors(Some(mount), |mount| Some(&**mounts.get(&mount.transcode.as_ref()?.source)?)).take(CHAIN_MAX);
     let hold = own(mount).unwrap_or_else(|| chain().filter_map(own).fold(settings.hold, Ord::max));
-    chain().filter(|mount| !mount.fallback.is_empty()).map(|mount| delay(mount) + MARGIN).fold(hold, Ord::max)
+    chain().filter(|mount| !mount.fallback.is_empty()).map(|mount| delay(mount) + START_TIME).fold(hold, Ord::max)
 }
 
 /// This node's position in the order of nodes that start the fallback: 0 goes first, and each later node waits a little
@@ -64,17 +64,18 @@ pub fn turn(view: &ClusterView, mount: &MountName) -> Option<u32> {
 /// that holds the claim, other nodes may still receive its frames and forward them.
 #[must_use]
 pub fn is_received(view: &ClusterView, mount: &MountName, epoch: u64) -> bool {
-    let mut logs = view.loads.iter().filter(|(node, _)| is_alive(view, **node));
+    let mut logs = view.loads.iter().filter(|(node, _)| can_supply(view, **node));
     logs.any(|(_, report)| report.load.mounts.get(mount).is_some_and(|log| log.live && log.epoch >= epoch))
 }
 
-/// Whether another node holds this claim and may have died: its report is late, or no longer lists the claim.
+/// Whether another node holds this claim and may have died: it cannot be reached, or its report is late or no longer
+/// lists the claim.
 #[must_use]
 pub fn is_holder_suspect(view: &ClusterView, mount: &MountName, claim: &Claim) -> bool {
     let node = claim.origin.node;
     let reported = view.loads.get(&node).and_then(|report| report.load.claims.get(mount)?.claim());
     let is_forgotten = claim.origin.epoch.is_some() && reported.is_none_or(|reported| reported.epoch < claim.epoch);
-    node != view.me && (!has_fresh_report(view, node) || is_forgotten)
+    node != view.me && (!has_fresh_report(view, node) || !can_supply(view, node) || is_forgotten)
 }
 
 /// Whether a source waits for this mount at any reachable node.
@@ -96,7 +97,9 @@ pub fn is_programme(claim: &Claim) -> bool {
 #[must_use]
 pub fn has_audio_for(view: &ClusterView, catalog: &Catalog, other: &MountName, mount: &MountName) -> bool {
     let Some(claim) = catalog.origins.get(other).filter(|claim| is_programme(claim)) else { return false };
-    is_received(view, other, claim.epoch)
+    // The last report of a node that has just died still says that it has audio.
+    let mut logs = view.loads.iter().filter(|(node, _)| has_fresh_report(view, **node) && can_supply(view, **node));
+    logs.any(|(_, report)| report.load.mounts.get(other).is_some_and(|log| log.live && log.epoch >= claim.epoch))
         && !(claim.origin.is_fallback() && may_lead_to(catalog, other, mount))
         && catalog.permit_audio(AudioCaller::Fallback(mount), Audio::Live(other)).is_ok()
 }

@@ -6,20 +6,21 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{Catalog, MountName, NodeId};
+use autoradio_machine::{Catalog, Fallback, MountName, NodeId};
 
 use crate::{
     ClusterView,
     eligibility::{eligibility, is_alive},
+    fallback::{START_TIME, delay, has_waiting_source, is_received},
     senders::may_be_cut_off,
 };
 
 /// A node counts as isolated after this long without a leader. The value is for a LAN, where an election takes less
 /// than a second.
 pub const ISOLATED_AFTER: Duration = Duration::from_secs(3);
-/// A mount on an isolated node counts as starved after this long without audio. The delay gives an encoder time to
-/// reconnect, or a fallback time to start. By the end of it, players' buffers are empty.
-pub const STARVED_AFTER: Duration = Duration::from_secs(6);
+/// How many mounts in a row are searched for audio that is about to start. A mount may have several fallback mounts, so
+/// the search grows quickly.
+const INPUT_DEPTH_MAX: usize = 4;
 /// The maximum number of mounts without audio that an isolated node names in its load report. The limit is low because
 /// the report goes to every node each second.
 pub const REPORTED_MAX: usize = 3;
@@ -33,6 +34,8 @@ pub struct LocalMountState {
     pub idle_for: Option<Duration>,
     /// How long the mount has continuously had listeners on this node.
     pub wanted_for: Duration,
+    /// How long after the last frame the players' buffers are empty.
+    pub dry_after: Duration,
 }
 
 /// Whether an isolated node has no audio for a mount, so that its listeners should move to another node. `stored` holds
@@ -42,13 +45,14 @@ pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local
     let (Some(settings), Some(hold)) = (view.catalog.mounts.get(mount), crate::fallback::hold(view, mount)) else {
         return false;
     };
-    if local.has_source || local.idle_for.is_some_and(|silent| silent < STARVED_AFTER) {
+    let replacement = replacement_time(view, mount, local.dry_after, INPUT_DEPTH_MAX).unwrap_or_default();
+    if local.has_source || local.idle_for.is_some_and(|silent| silent < local.dry_after.max(replacement)) {
         return false;
     }
     // An on-demand relay is fetched only when a listener requests it.
     let is_available =
         settings.relay.as_ref().is_some_and(|relay| relay.on_demand) || !nodes_with_audio(view, mount).is_empty();
-    if is_available && local.wanted_for < STARVED_AFTER {
+    if is_available && local.wanted_for < local.dry_after {
         return false;
     }
     let may_play_elsewhere = stored.origins.get(mount).is_some_and(|claim| {
@@ -56,6 +60,25 @@ pub fn is_starved(view: &ClusterView, stored: &Catalog, mount: &MountName, local
         !is_alive(view, claim.origin.node) && report.is_none_or(|report| report.released < claim.epoch)
     });
     may_play_elsewhere || local.idle_for.is_some_and(|silent| silent < hold)
+}
+
+/// How long after a mount's last frame this side of the cluster may still bring it other audio: from a waiting source,
+/// a relay, a fallback or a transcoder. `None` if it has none of them. `depth` limits the search through other mounts.
+fn replacement_time(view: &ClusterView, name: &MountName, dry_after: Duration, depth: usize) -> Option<Duration> {
+    let mount = view.catalog.mounts.get(name).filter(|_| depth > 0)?;
+    let of_input = |input: &MountName| match view.catalog.origins.get(input) {
+        Some(claim) if is_received(view, input, claim.epoch) => Some(Duration::ZERO),
+        _ => replacement_time(view, input, dry_after, depth - 1),
+    };
+    let own = |delay: Duration| delay.max(dry_after) + START_TIME;
+    let of_fallback = |fallback: &Fallback| match fallback {
+        Fallback::Mount(other) => Some(own(delay(mount)).max(of_input(other)?)),
+        Fallback::File(_) | Fallback::Silence => Some(own(delay(mount))),
+    };
+    let is_fetched = has_waiting_source(view, name) || mount.relay.is_some();
+    let transcoded =
+        mount.transcode.as_ref().and_then(|transcode| Some(own(Duration::ZERO).max(of_input(&transcode.source)?)));
+    mount.fallback.iter().filter_map(of_fallback).chain(transcoded).chain(is_fetched.then(|| own(Duration::ZERO))).max()
 }
 
 /// Whether a load balancer should stop using this node, because the node is isolated and has no audio for a mount. In a
@@ -104,7 +127,11 @@ mod tests {
     }
 
     fn silent(seconds: u64) -> LocalMountState {
-        LocalMountState { idle_for: Some(Duration::from_secs(seconds)), ..LocalMountState::default() }
+        LocalMountState { idle_for: Some(Duration::from_secs(seconds)), ..never_played() }
+    }
+
+    fn never_played() -> LocalMountState {
+        LocalMountState { dry_after: Duration::from_secs(6), ..LocalMountState::default() }
     }
 
     fn starved(cluster: &Example, local: LocalMountState) -> bool {
@@ -140,6 +167,27 @@ mod tests {
     }
 
     #[test]
+    fn listeners_stay_while_they_have_audio_or_are_about_to_get_some() {
+        let first_starved_s = |edit: &dyn Fn(&mut Example), dry_after_s| {
+            let (mut cluster, dry_after) = (cut_off(), Duration::from_secs(dry_after_s));
+            cluster.on_air("/input", 2, 7, 9, &[2]);
+            edit(&mut cluster);
+            (0..).find(|seconds| starved(&cluster, LocalMountState { dry_after, ..silent(*seconds) })).unwrap()
+        };
+        assert_eq!(first_starved_s(&|_| {}, 16), 16);
+        assert_eq!(first_starved_s(&|cluster| cluster.mount("/a").fallback = vec![Fallback::Silence], 6), 16);
+        assert_eq!(first_starved_s(&|cluster| cluster.log("/a", 1, 7, 9).has_waiting_source = true, 6), 16);
+        let of_input = |cluster: &mut Example| cluster.mount("/a").fallback = vec![Fallback::Mount(name("/input"))];
+        assert_eq!(first_starved_s(&of_input, 6), 6);
+        let late_input = |cluster: &mut Example| {
+            of_input(cluster);
+            let input = cluster.mount("/input");
+            (input.fallback, input.fallback_after_ms) = (vec![Fallback::Silence], Some(10_000));
+        };
+        assert_eq!(first_starved_s(&late_input, 6), 20);
+    }
+
+    #[test]
     fn unclaimed_mount_is_starved_only_during_its_hold() {
         let mut cluster = cut_off();
         cluster.view.catalog.origins.clear();
@@ -156,8 +204,8 @@ mod tests {
         with_neighbour.report(3).age_ms = 0;
         assert_eq!(nodes_with_audio(&with_neighbour.view, &name("/a")), [3]);
         for cluster in [on_demand, with_neighbour] {
-            assert!(!starved(&cluster, silent(20)) && !starved(&cluster, LocalMountState::default()));
-            assert!(starved(&cluster, LocalMountState { wanted_for: STARVED_AFTER, ..silent(20) }));
+            assert!(!starved(&cluster, silent(20)) && !starved(&cluster, never_played()));
+            assert!(starved(&cluster, LocalMountState { wanted_for: Duration::from_secs(6), ..silent(20) }));
         }
     }
 

@@ -3,7 +3,7 @@
 
 use autoradio_machine::{MountName, NodeId};
 
-use crate::{ClusterView, LoadReport, eligibility::is_alive};
+use crate::{ClusterView, LoadReport, eligibility::can_supply};
 
 /// Epoch and sequence of a frame.
 pub type LogPosition = (u64, u64);
@@ -19,7 +19,7 @@ const LATE_CHECKS_MAX: u32 = 60;
 /// The reachable node that reported the newest frame of the mount, excluding this node and `except`.
 #[must_use]
 pub fn furthest(view: &ClusterView, mount: &MountName, except: Option<NodeId>) -> Option<(NodeId, LogPosition)> {
-    let others = view.loads.iter().filter(|(id, _)| **id != view.me && Some(**id) != except && is_alive(view, **id));
+    let others = view.loads.iter().filter(|(id, _)| **id != view.me && Some(**id) != except && can_supply(view, **id));
     let position =
         |(id, report): (&NodeId, &LoadReport)| report.load.mounts.get(mount).map(|log| (*id, (log.epoch, log.seq)));
     others.filter_map(position).max_by_key(|(_, position)| *position)

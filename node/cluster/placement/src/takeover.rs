@@ -18,9 +18,6 @@ pub const SUSPECT_HOLDER_TIMEOUT_MS: u64 = 1_000;
 /// When listeners' buffers are running out, a source counts as stalled after this long without data, instead of after
 /// [`SOURCE_STALLED_MS`].
 pub const URGENT_IDLE_MS: u64 = 1_000;
-/// How long the node that holds a claim has to respond when listeners' buffers are running out. This is enough for one
-/// request to time out.
-const URGENT_TIMEOUT_MS: u64 = 450;
 /// A lossless source counts as stalled after this long without data. Lossless silence compresses so well that an Ogg
 /// page takes 27 s to fill.
 const LOSSLESS_STALLED_MS: u64 = 30_000;
@@ -221,7 +218,9 @@ pub fn decide(claim: Option<&Claim>, me: NodeId, report_age_ms: Option<u64>, ans
 #[must_use]
 pub fn by_urgency(present: &Claim, newcomer: &Origin, answer: HolderResponse) -> Option<Decision> {
     let why = match answer {
-        HolderResponse::NoResponse { waited_ms } if waited_ms >= URGENT_TIMEOUT_MS => {
+        HolderResponse::NoResponse { waited_ms }
+            if Duration::from_millis(waited_ms) >= crate::deadline::RESPONSE_TIME =>
+        {
             format!("its node did not respond for {waited_ms} ms")
         }
         // The holder's own node starts the fallback for a stalled source.

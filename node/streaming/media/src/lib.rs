@@ -73,7 +73,9 @@ pub use format_change::{Chain, Change};
 pub use format_tracker::FormatTracker;
 pub use frame::{Cut, Frame, FrameKind, Position};
 pub use intro::{Intro, IntroCursor, IntroMismatch, Retimer};
-pub use log::{EpochKind, EpochSource, EpochStart, JoinPoint, LogLimits, MountLog, Progress, SourceTitle};
+pub use log::{
+    CopyEnd, EpochKind, EpochSource, EpochStart, JoinPoint, Joint, LogLimits, MountLog, Progress, Resume, SourceTitle,
+};
 pub use ogg_unchain::UnchainedLog;
 pub use overlap::Overlap;
 pub use parser::Parser;

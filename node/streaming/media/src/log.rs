@@ -15,6 +15,7 @@ mod history;
 mod marks;
 mod progress;
 mod read;
+mod resume;
 mod start;
 
 #[cfg(test)]
@@ -25,6 +26,7 @@ mod tests;
 use epoch::Epoch;
 use frames::Frames;
 pub use progress::Progress;
+pub use resume::{CopyEnd, Joint, Resume};
 pub use start::{EpochKind, EpochSource, EpochStart, SourceTitle};
 
 /// Maximum number of epochs without frames that the log remembers. Each source that connects and sends nothing leaves

@@ -4,7 +4,7 @@
 //! source has a [`Regulator`], which uses that clock to decide which frames to play, hold or drop, and which gaps to
 //! fill.
 
-mod fork_offset;
+mod listener_clock;
 mod queue;
 mod regulator;
 #[cfg(test)]
@@ -13,7 +13,7 @@ mod trend;
 
 use std::time::Duration;
 
-pub use fork_offset::ForkOffset;
+pub use listener_clock::ListenerClock;
 pub use regulator::{Regulator, SourceKind, Step};
 pub use trend::LeadTrend;
 
@@ -92,6 +92,10 @@ impl PlayoutClock {
         if audio_us > 0 {
             self.end_us = Some(self.end_us.map_or(micros(now), |end| end.saturating_add(audio_us)));
         }
+    }
+
+    fn shift(&mut self, by_us: i64) {
+        self.end_us = self.end_us.map(|end| end.saturating_add(by_us));
     }
 
     /// Caps the amount of audio that listeners are behind (the deficit) at `max`. A player pauses when its buffer runs

@@ -16,7 +16,7 @@ use crate::context::Context;
 
 /// Interval between writes to listeners. With the default burst, players buffer enough audio to cover this interval
 /// (`docs/benchmarks.md`).
-const SEAL_INTERVAL: Duration = Duration::from_secs(1);
+pub(super) const SEAL_INTERVAL: Duration = Duration::from_secs(1);
 /// The period of the timer that turns new frames into chunks. Mounts are spread over different ticks, so that a node
 /// does not write to all its listeners at once.
 pub(super) const TICK: Duration = Duration::from_millis(125);
@@ -69,7 +69,7 @@ fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>) {
     for live in ctx.logs.all() {
         let name = live.name();
         // Skip mounts that are not due. On most ticks, this avoids the catalog lookups below.
-        if due.get(name).is_some_and(|next| now < next.at && !next.is_starved) && !live.awaits_backlog() {
+        if due.get(name).is_some_and(|next| now < next.at && !next.is_starved) {
             continue;
         }
         let exists = live.is_in(&catalog);
@@ -90,8 +90,8 @@ fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>) {
             due.remove(name);
             continue;
         }
-        if live.awaits_backlog() {
-            live.skip_backlog(catalog.mounts.get(name).map(AsRef::as_ref));
+        live.track_listeners(catalog.mounts.get(name).map(AsRef::as_ref));
+        if !live.skip_surplus() {
             continue;
         }
         // Keep a fixed rate: a late tick does not delay the next seal.

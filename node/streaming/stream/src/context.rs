@@ -3,10 +3,15 @@
 use std::{path::PathBuf, sync::Arc};
 
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
+use autoradio_media::playout::PlayerBuffer;
+use autoradio_placement::deadline::Deadline;
 use autoradio_runtime::supervisor::Supervisor;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-use crate::{Metrics, logs::MountLogs};
+use crate::{
+    Metrics,
+    logs::{LiveMount, MountLogs},
+};
 
 /// The handles shared by origins and replication. Cheap to clone.
 #[derive(Clone)]
@@ -31,4 +36,17 @@ pub struct Context {
     pub tasks: TaskTracker,
     /// Restarts tasks that must run for as long as the node does.
     pub supervisor: Supervisor,
+}
+
+impl Context {
+    /// How much audio a mount's players have buffered while it plays normally.
+    pub fn player_buffer(&self, live: &LiveMount) -> PlayerBuffer {
+        let settings = self.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
+        live.player_buffer(settings.as_deref())
+    }
+
+    /// How much time there is to bring a mount new audio, if any node may be involved.
+    pub fn deadline(&self, live: &LiveMount) -> Deadline {
+        Deadline::new(self.player_buffer(live).min, live.deficit().unwrap_or_default(), self.peers.longest_round_trip())
+    }
 }

@@ -11,7 +11,7 @@ use autoradio_placement::isolation::{ISOLATED_AFTER, LocalMountState, is_starved
 use autoradio_runtime::aligned;
 use tokio_util::sync::CancellationToken;
 
-use crate::context::Context;
+use crate::{chunk_clock::SEAL_INTERVAL, context::Context, logs::LiveMount};
 
 /// How often mounts are checked. It is much shorter than the several seconds without audio after which a mount counts
 /// as starved.
@@ -40,8 +40,13 @@ fn starved(ctx: &Context, wanted_since: &mut BTreeMap<MountName, Duration>, now:
     *wanted_since = ctx.logs.with_listeners().into_iter().map(since).collect();
     let local = |name: &MountName| {
         let live = ctx.logs.get(name);
+        let buffer = view.catalog.mounts.get(name).map(|mount| match &live {
+            Some(live) => live.player_buffer(Some(mount)),
+            None => LiveMount::default_buffer(mount),
+        });
         LocalMountState {
             has_source: live.as_ref().is_some_and(|live| live.source().is_some()),
+            dry_after: SEAL_INTERVAL + buffer.map_or(Duration::ZERO, |buffer| buffer.max + buffer.frame),
             idle_for: live.and_then(|live| live.idle_for()),
             wanted_for: wanted_since.get(name).map_or(Duration::ZERO, |since| now.saturating_sub(*since)),
         }

@@ -23,6 +23,9 @@ struct Arguments {
     /// Print the whole trace of each seed, with the nodes' logs at this level
     #[arg(long, value_name = "LEVEL", num_args = 0..=1, require_equals = true, default_missing_value = "info")]
     trace: Option<String>,
+    /// End each seed after this many episodes
+    #[arg(long, default_value_t = 10)]
+    episodes: usize,
     /// Run each seed twice, and fail if the runs differ
     #[arg(long)]
     twice: bool,
@@ -66,10 +69,15 @@ fn main() -> anyhow::Result<ExitCode> {
     let (arguments, totals, began) = (Arguments::parse(), Totals::default(), Instant::now());
     let mut options = Options::new(std::env::current_exe()?.parent().context("the program has no folder")?);
     options.log_level = arguments.trace.clone().unwrap_or(options.log_level);
+    options.episodes = arguments.episodes;
     let cpus = thread::available_parallelism()?.get().min(usize::try_from(arguments.seeds)?);
     thread::scope(|scope| {
         let (arguments, options, totals) = (&arguments, &options, &totals);
-        let run = |slot| scope.spawn(move || pin_to_cpu(slot).map(|()| run_seeds(arguments, options, totals))?);
+        let run = |slot| {
+            scope.spawn(move || {
+                pin_to_cpu(slot + arguments.from as usize % 64).map(|()| run_seeds(arguments, options, totals))?
+            })
+        };
         let runs = Vec::from_iter((0..cpus).map(run));
         runs.into_iter().try_for_each(|run| run.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
     })?;

@@ -311,6 +311,12 @@ impl<'a> World<'a> {
     fn check_records(&mut self) -> anyhow::Result<()> {
         for (index, mount) in self.plan.mounts.iter().enumerate() {
             let history = self.radioctl_json(&["history", &mount.name])?;
+            for play in history["plays"].as_array().into_iter().flatten() {
+                self.machines.note(
+                    &mount.name,
+                    format_args!("{} {} {} s {}", play["start"], play["text"], play["length_s"], play["dj"]),
+                );
+            }
             let mut differences = records::check_play_log(self.plan, mount, &self.sources, &history);
             if mount.is_recorded {
                 let recording = self.radioctl(&["recording", "get", &mount.name, "--from=1h", "--raw"])?;

@@ -36,7 +36,7 @@ impl MountLog {
         }
     }
 
-    fn progress_at(&self, position: Position) -> Option<Progress> {
+    pub(super) fn progress_at(&self, position: Position) -> Option<Progress> {
         let after = self.progress.partition_point(|known| known.position <= position);
         let mark = self.progress.get(after.checked_sub(1)?).filter(|mark| mark.position.epoch == position.epoch)?;
         Some(Progress { position, next: mark.next.saturating_add(position.seq - mark.position.seq), ..*mark })

@@ -50,6 +50,11 @@ impl Queue {
         self.items.iter().any(|item| matches!(kind(item), Some(FrameKind::Join | FrameKind::Header)))
     }
 
+    /// Whether a decoder can start at the first item.
+    pub(super) fn starts_stream(&self) -> bool {
+        self.front().is_some_and(|item| matches!(kind(item), Some(FrameKind::Join | FrameKind::Header)))
+    }
+
     /// Whether other audio can be inserted before the first item.
     pub(super) fn starts_at_join_point(&self) -> bool {
         self.front().is_some_and(|item| kind(item) == Some(FrameKind::Join))

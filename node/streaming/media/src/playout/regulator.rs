@@ -108,6 +108,8 @@ pub struct Regulator {
     /// How far the playout clock was ahead of real time when this source went on air, in microseconds. The source's
     /// queue grows by this much while the earlier audio finishes playing. That growth is not counted in `reserve_us`.
     inherited_us: i64,
+    /// Whether playing stops before the next join point.
+    stops_at_join_point: bool,
     start_period_end: Duration,
     trend: LeadTrend,
     /// A constant shortage of audio, which is filled at the next point where a decoder can join the stream.
@@ -136,6 +138,7 @@ impl Regulator {
             was_throttled: false,
             has_run_dry: false,
             inherited_us: 0,
+            stops_at_join_point: false,
             start_period_end: Duration::ZERO,
             trend: LeadTrend::default(),
             shortfall: None,
@@ -269,6 +272,23 @@ impl Regulator {
         self.needs_splice = true;
     }
 
+    /// Sets whether playing stops before the next join point, so that a new epoch can begin there.
+    pub fn stop_at_join_point(&mut self, stops: bool) {
+        self.stops_at_join_point = stops;
+    }
+
+    /// Whether playing has stopped before a join point.
+    #[must_use]
+    pub fn has_stopped(&self) -> bool {
+        self.stops_at_join_point && self.queue.starts_stream()
+    }
+
+    /// Whether the caller must act again even if no more frames arrive.
+    #[must_use]
+    pub fn is_waiting(&self) -> bool {
+        self.has_queued() || self.stops_at_join_point
+    }
+
     /// Whether the source missed air time because it was replaced or stalled, and has not been on air since.
     #[must_use]
     pub fn is_covered(&self) -> bool {
@@ -347,7 +367,11 @@ impl Regulator {
         let is_filled = gap_us > TOLERANCE_US;
         // After missed air time or a filled gap, the queued audio belongs to a period that has passed. It does not
         // count as a reserve.
-        self.reserve_us = (self.is_covered || is_filled).then(|| self.kept_us());
+        // The exception is the distance back to a join point, which listeners would notice if it were dropped later.
+        let rounding_us =
+            clock.deficit(now).map_or(0, |deficit| self.queue.audio_us() - self.kept_us() - micros(deficit));
+        let rounding_us = rounding_us.clamp(0, micros(buffer.min) / 2);
+        self.reserve_us = (self.is_covered || is_filled).then(|| self.kept_us() + rounding_us);
         (self.state, self.has_run_dry) = (State::Splicing, false);
         self.inherited_us = clock.lead_us(now).unwrap_or(0).max(0);
         (self.is_covered, self.trend, self.window, self.shortfall) = (false, LeadTrend::default(), None, None);
@@ -390,6 +414,7 @@ impl Regulator {
         let sets_clock = !self.is_timed || now < self.start_period_end;
         let (lead_us, mut played_us, mut items) = (clock.lead_us(now).unwrap_or(0), 0, Vec::new());
         while let Some(length_us) = self.queue.front().map(|item| i64::from(item.item.duration_us()))
+            && !self.has_stopped()
             && (sets_clock || lead_us + played_us + length_us.min(FRAME_US_MAX) <= TOLERANCE_US)
         {
             played_us += length_us;

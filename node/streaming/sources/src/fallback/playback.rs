@@ -28,8 +28,6 @@ use crate::Context;
 
 /// How often to check for a better fallback.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The timeout for replicating another mount's log to this node.
-const COPY_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// A fallback that was skipped is retried after this time.
 const SKIPPED_RETRY_AFTER: Duration = Duration::from_secs(60);
 
@@ -69,7 +67,7 @@ pub(super) async fn play_fallbacks(
     let (displaced, mut held) = (live.source().map(|source| source.epoch), None);
     while let Some(mount) = ctx.raft.catalog().mounts.get(name).cloned() {
         let available = available(ctx, &live, &mount);
-        let Some(choice) = Choice::best(ctx, &live, &mount, ctx.peers.consensus_timeout(COPY_TIMEOUT)).await else {
+        let Some(choice) = Choice::best(ctx, &live, &mount, claims.context().deadline(&live).timeout()).await else {
             // Release the claim, because another node may be able to play a fallback. This node can also try again
             // later.
             if let Some(epoch) = held {
@@ -171,8 +169,10 @@ async fn play(
         live.limit_deficit(ctx.raft.catalog().mounts.get(live.name()).map(Arc::as_ref));
         match writer.claim_status(&catalogs.latest(), leases.latest()) {
             ClaimStatus::Held => {}
-            ClaimStatus::Lost if writer.claim_again().await.is_ok() => {}
-            ClaimStatus::Deleted | ClaimStatus::Overtaken(_) | ClaimStatus::Lost => return EndReason::Source,
+            ClaimStatus::Lost | ClaimStatus::Forked if writer.claim_again().await.is_ok() => {}
+            ClaimStatus::Deleted | ClaimStatus::Overtaken(_) | ClaimStatus::Lost | ClaimStatus::Forked => {
+                return EndReason::Source;
+            }
         }
     };
     // When another fallback follows, it replaces the claim, so the claim is not released.

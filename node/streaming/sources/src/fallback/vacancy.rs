@@ -5,20 +5,12 @@ use std::time::Duration;
 use crate::Context;
 use autoradio_machine::{Catalog, Mount, MountName, NodeId};
 use autoradio_media::{MountLog, playout::PlayerBuffer};
-use autoradio_placement::{ClusterView, eligibility::is_alive, fallback};
+use autoradio_placement::{ClusterView, deadline::Deadline, eligibility::can_supply, fallback};
 use autoradio_stream::logs::LiveMount;
 
-/// The approximate time needed to probe an unreachable origin and wait for its last frames. The takeover starts this
-/// much earlier to compensate.
-const PROBE_TIME: Duration = Duration::from_millis(700);
-/// How long a source that has just gone on air may take to send its first frames before the fallback starts.
-const NEW_SOURCE_TIME: Duration = Duration::from_millis(500);
 /// How long `radioctl send` may take to send its first frames before the fallback starts. The sender first resends the
 /// audio that listeners missed, which takes several round trips if it is on another continent.
 const NEW_SENDER_TIME: Duration = Duration::from_millis(1_500);
-/// If the node that plays a fallback may have died, another node takes over once listeners have missed this much audio
-/// plus one frame.
-const HANDOFF_DEFICIT: Duration = Duration::from_millis(1_200);
 
 /// Why a mount needs its fallback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,13 +55,13 @@ impl Cause {
     }
 
     /// How much audio listeners may miss before the fallback is due. `after` is the mount's `--fallback-after`.
-    fn limit(self, after: Option<Duration>, buffer: PlayerBuffer) -> Duration {
+    fn limit(self, after: Option<Duration>, buffer: PlayerBuffer, deadline: Deadline) -> Duration {
         let stall_limit = buffer.stall_limit().max(after.unwrap_or_default());
         match self {
             Self::NeverConnected | Self::Disconnected => after.unwrap_or(fallback::DEFAULT_DELAY.min(stall_limit)),
             Self::Stalled | Self::Interrupted => stall_limit,
-            Self::Unreachable(_) => stall_limit.saturating_sub(PROBE_TIME),
-            Self::FallbackEnded(Some(_)) => HANDOFF_DEFICIT + buffer.frame,
+            Self::Unreachable(_) => stall_limit.saturating_sub(deadline.dead_holder_time()),
+            Self::FallbackEnded(Some(_)) => 2 * deadline.dead_holder_time() + buffer.frame,
             Self::FallbackEnded(None) | Self::DeadAir => Duration::ZERO,
         }
     }
@@ -100,7 +92,10 @@ impl Vacancy {
         let current = live.as_ref().filter(|live| source.is_some() || !live.is_behind(view));
         let deficit = current.and_then(|live| live.deficit());
         let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
-        let start_time = if is_sender { NEW_SENDER_TIME } else { NEW_SOURCE_TIME };
+        let buffer =
+            live.as_ref().map_or_else(|| LiveMount::default_buffer(mount), |live| live.player_buffer(Some(mount)));
+        let deadline = Deadline::new(buffer.min, deficit.unwrap_or_default(), ctx.peers.longest_round_trip());
+        let start_time = if is_sender { NEW_SENDER_TIME } else { deadline.dead_holder_time() };
         let cause = match (source, catalog.origins.get(name)) {
             // The source is still claiming the mount, or is so new that it has had no time to fill the preceding gap.
             (Some(source), _) if source.epoch == 0 || source.held_for < start_time => return None,
@@ -122,7 +117,7 @@ impl Vacancy {
                 let node = claim.origin.node;
                 let is_gone = match deficit {
                     Some(_) => fallback::is_holder_suspect(view, name, claim),
-                    None => !is_alive(view, node) && !fallback::is_received(view, name, claim.epoch),
+                    None => !can_supply(view, node) && !fallback::is_received(view, name, claim.epoch),
                 };
                 is_gone.then_some(if claim.origin.is_fallback() {
                     Cause::FallbackEnded(Some(node))
@@ -132,8 +127,11 @@ impl Vacancy {
             }
         };
         let after = mount.fallback_after_ms.map(|ms| Duration::from_millis(ms.into()));
-        let buffer = live.map_or_else(|| LiveMount::default_buffer(mount), |live| live.player_buffer(Some(mount)));
-        Some(Self { cause, deficit: deficit.or(source.map(|source| source.idle)), limit: cause.limit(after, buffer) })
+        Some(Self {
+            cause,
+            deficit: deficit.or(source.map(|source| source.idle)),
+            limit: cause.limit(after, buffer, deadline),
+        })
     }
 }
 
@@ -179,19 +177,19 @@ mod tests {
             Cause::FallbackEnded(Some(1)),
             Cause::FallbackEnded(None),
         ];
-        causes.map(|cause| cause.limit(after_ms.map(ms), buffer).as_millis())
+        causes.map(|cause| cause.limit(after_ms.map(ms), buffer, Deadline::new(buffer.min, ms(0), ms(0))).as_millis())
     }
 
     #[test]
     fn stall_is_tolerated_as_long_as_the_buffer_covers_it() {
-        assert_eq!(limits_ms(None, 5_000), [2_000, 3_500, 2_800, 1_200, 0]);
-        assert_eq!(limits_ms(None, 10_000), [2_000, 8_500, 7_800, 1_200, 0]);
-        assert_eq!(limits_ms(None, 2_000), [1_500, 1_500, 800, 1_200, 0]);
+        assert_eq!(limits_ms(None, 5_000), [2_000, 3_500, 2_900, 1_200, 0]);
+        assert_eq!(limits_ms(None, 10_000), [2_000, 8_500, 7_900, 1_200, 0]);
+        assert_eq!(limits_ms(None, 2_000), [1_500, 1_500, 900, 1_200, 0]);
     }
 
     #[test]
     fn fallback_after_does_not_delay_a_fallback_that_was_playing() {
-        assert_eq!(limits_ms(Some(60_000), 5_000), [60_000, 60_000, 59_300, 1_200, 0]);
+        assert_eq!(limits_ms(Some(60_000), 5_000), [60_000, 60_000, 59_400, 1_200, 0]);
     }
 
     #[test]

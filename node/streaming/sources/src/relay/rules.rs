@@ -13,7 +13,7 @@ use std::{cmp::Reverse, time::Duration};
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{
     ClusterView,
-    eligibility::{eligibility, is_alive},
+    eligibility::{can_supply, eligibility, is_alive},
     seeded_hash::{hash, mix},
     task_assignment,
 };
@@ -39,7 +39,7 @@ pub fn turn(view: &ClusterView, mount: &MountName, gone: Option<NodeId>) -> Opti
     let seed = hash(mount.as_str());
     let has_log = |node: NodeId| view.loads.get(&node).is_some_and(|report| report.load.mounts.contains_key(mount));
     let rank = |node: NodeId| (eligibility(view, node).is_err(), !has_log(node), Reverse(mix(seed ^ mix(node))), node);
-    task_assignment::turn(view, |node| Some(node) != gone && is_alive(view, node), rank)
+    task_assignment::turn(view, |node| Some(node) != gone && can_supply(view, node), rank)
 }
 
 /// Whether the mount has a listener on another live node.

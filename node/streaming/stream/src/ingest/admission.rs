@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     logs::{LiveMount, SourceControl},
-    origin::{Login, Urgency, seize},
+    origin::{ClaimError, Login, Urgency, seize},
     schedule::Access,
 };
 
@@ -224,7 +224,16 @@ impl Ingest {
                 return Err(IngestError::AlreadyOnAir);
             }
         }
-        let (handle, held) = seize(self.claims(), live, (origin, control), Urgency::Normal).await?;
-        Ok(Start::OnAir(handle, held))
+        let seized = seize(self.claims(), live, (origin, control), Urgency::Normal).await;
+        // A source of a higher rank may have connected at the same moment. Its claim may still be pending.
+        let is_outranked = || {
+            live.source().is_some_and(|source| source.priority > origin.priority)
+                || ctx.raft.catalog().origins.get(live.name()).is_some_and(|claim| claim.origin.rank() > origin.rank())
+        };
+        match seized {
+            Ok((handle, held)) => Ok(Start::OnAir(handle, held)),
+            Err(ClaimError::MountInUse) if is_outranked() => Ok(Start::Deferred(Deferral::Covered)),
+            Err(error) => Err(error.into()),
+        }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Each listener then costs one write per second and no copying (`docs/benchmarks.md`).
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use autoradio_media::{
     Chain, Change, Container, Frame, FrameKind, JoinPoint, LogError, MountLog, Position, buffer_size::bytes_for,
@@ -130,14 +130,20 @@ impl Chunks {
         loop {
             let frames = match log.after(self.upto, CHUNK_BYTES_MAX) {
                 Ok(frames) => frames,
-                // The log evicted the next frame while there were no listeners. Start at its oldest frame.
-                Err(LogError::Evicted { .. }) => log.after(None, CHUNK_BYTES_MAX).unwrap_or_default(),
+                Err(LogError::Evicted { .. }) => {
+                    let Some(oldest) = log.join_point(u64::MAX) else { return };
+                    self.resume_at(log, oldest.first);
+                    log.frames_from(oldest.first).take(1).collect()
+                }
                 Err(_) => Vec::new(),
             };
             let Some(chunk) = self.cut(log, frames) else { return };
-            if chunk.bytes.is_empty() {
-                continue;
-            }
+            self.push(chunk);
+        }
+    }
+
+    fn push(&mut self, chunk: Chunk) {
+        if !chunk.bytes.is_empty() {
             self.kept += chunk.bytes.len();
             self.chunks.push_back((self.turn, chunk));
             self.newest += 1;
@@ -181,25 +187,41 @@ impl Chunks {
         self.upto = log.newest();
     }
 
-    /// Skips the frames that are not in a chunk yet, except for the last `keep_us` microseconds of audio. Does nothing
-    /// if that would skip a format change.
-    pub(super) fn skip_to_last(&mut self, log: &MountLog, keep_us: u64) {
-        let Some((upto, point)) = self.upto.zip(log.join_point(keep_us)).filter(|(upto, point)| *upto < point.first)
-        else {
-            return;
-        };
-        let mut skipped = log.frames_from(upto).filter(|frame| upto < frame.position && frame.position <= point.first);
-        let is_same_stream = |frame: &Frame| {
+    /// Skips up to `time` of the audio that is not in a chunk yet, to a join point. Listeners cannot skip a format
+    /// change. Returns the skipped time, or `None` if less than `time` is waiting.
+    pub(super) fn skip_ahead(&mut self, log: &MountLog, time: Duration) -> Option<Duration> {
+        let Some(upto) = self.upto else { return Some(time) };
+        let is_change = |frame: &Frame| {
             let types = log.epoch_start(frame.position.epoch).zip(self.content_type.as_deref());
-            frame.kind != FrameKind::Header
-                && log.change(frame).is_none()
-                && types.is_some_and(|(start, sent)| Container::same_stream(&start.content_type, sent))
+            log.change(frame).is_some()
+                || types.is_none_or(|(start, sent)| !Container::same_stream(&start.content_type, sent))
         };
-        if self.chain.header == point.header.map(|header| header.position)
-            && skipped.all(|frame| is_same_stream(&frame))
-        {
-            (self.upto, self.title) = (Some(point.first.before()), log.title().or(self.title.take()));
+        let (mut passed, mut target) = (Duration::ZERO, None);
+        for frame in log.frames_from(upto).filter(|frame| frame.position > upto) {
+            if is_change(&frame) {
+                passed = time;
+                break;
+            }
+            if frame.kind == FrameKind::Join && passed <= time {
+                target = Some((frame.position, passed));
+            }
+            passed += Duration::from_micros(frame.duration_us.into());
         }
+        let (first, skipped) = (passed >= time).then(|| target.unwrap_or_default())?;
+        if !skipped.is_zero() {
+            self.resume_at(log, first);
+        }
+        Some(skipped)
+    }
+
+    /// Continues at the join point `first`. If it belongs to a later chain, listeners get that chain's headers.
+    fn resume_at(&mut self, log: &MountLog, first: Position) {
+        self.title = log.title_before(first).or(self.title.take());
+        let header = log.header_for(first).filter(|header| Some(header.position) > self.upto);
+        if let Some(chunk) = header.and_then(|header| self.cut(log, vec![header])) {
+            self.push(chunk);
+        }
+        self.upto = Some(first.before());
     }
 
     /// Concatenates the frames' data. Title frames update `self.title` and add no bytes.

@@ -250,21 +250,30 @@ impl LiveMount {
 
     /// Sets the stream headers and the title for the first frame that this node copies from another node. If the
     /// headers start a new logical stream that began during a gap in this log, they are appended to the log as a frame.
-    /// If the log `has_forked`, its title belongs to the other side of a partition, and is replaced.
+    /// After a break, the log's title is out of date, and is replaced.
     ///
     /// # Errors
     /// The headers' epoch is stale.
-    pub fn prepare(&self, header: Option<Frame>, title: Option<Bytes>, has_forked: bool) -> Result<(), LogError> {
+    pub fn prepare(
+        &self,
+        content_type: &str,
+        header: Option<Frame>,
+        title: Option<Bytes>,
+        is_break: bool,
+    ) -> Result<(), LogError> {
         let mut log = self.log.write().expect(UNPOISONED);
         match title.map(|title| Title::decode(&title)) {
-            Some(title) if has_forked => log.replace_title(title),
+            title if is_break && log.title().is_some() => log.replace_title(title.unwrap_or_default()),
             Some(title) => log.set_title(title),
             None => {}
         }
         let Some(header) = header else { return Ok(()) };
         match log.newest() {
             None => log.set_header(header),
-            Some(newest) if header.position > newest && log.epoch_start(header.position.epoch).is_some() => {
+            Some(newest) if header.position > newest => {
+                if log.epoch_start(header.position.epoch).is_none() {
+                    log.begin_epoch(EpochStart::new(header.position.epoch, content_type, None))?;
+                }
                 log.append_after_gap(header)?;
             }
             Some(_) => {}
@@ -289,6 +298,7 @@ impl LiveMount {
         mut over_gaps: Option<&mut u64>,
     ) -> Result<(), LogError> {
         let (mut result, mut appended, mut audio_us) = (Ok(()), 0, 0);
+        let first_us = frames.iter().map(|frame| frame.duration_us).find(|us| *us > 0).unwrap_or(0);
         let is_past = self.is_stale();
         {
             let mut log = self.log.write().expect(UNPOISONED);
@@ -309,7 +319,7 @@ impl LiveMount {
                 (appended, audio_us) = (appended + 1, audio_us + i64::from(duration_us));
             }
             // Advance the playout clock while the log is locked, so that readers see a lead that matches the frames.
-            self.with_playout_clock(|clock, now| clock.advance(now, audio_us));
+            self.advance_clocks(audio_us, Duration::from_micros(first_us.into()));
         }
         if appended > 0 {
             if self.idle_for() >= Some(LIVE_WITHIN) || over_gaps.is_some_and(|lost| *lost > 0) {

@@ -29,10 +29,7 @@ use crate::{
 const CLAIM_ATTEMPTS: usize = 3;
 /// The delay before the current holder of the mount is queried again.
 const HOLDER_QUERY_INTERVAL: Duration = Duration::from_millis(100);
-/// If a claim is not stored within this time, it becomes provisional. This timeout is shorter than the audio left in
-/// listeners' buffers.
-const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The timeout used instead of [`STORE_TIMEOUT`] for a sender that has moved here from another node. It is short
+/// The time after which the claim of a sender that has moved here from another node becomes provisional. It is short
 /// because the sender must be on air before the fallback starts, and because there is no competing claim. On a LAN, the
 /// claim is stored within this time.
 const MOVED_STORE_TIMEOUT: Duration = Duration::from_millis(100);
@@ -133,8 +130,8 @@ pub async fn claim(
         let replaces = present.as_ref().map_or(0, |claim| claim.epoch).max(stored);
         let holder = present.as_ref().map(|claim| &claim.origin);
         let has_moved = holder.is_some_and(|holder| has_moved(holder, origin));
-        match record(claims, live, origin, replaces, if has_moved { MOVED_STORE_TIMEOUT } else { STORE_TIMEOUT }).await
-        {
+        let store_timeout = if has_moved { MOVED_STORE_TIMEOUT } else { claims.context().deadline(live).timeout() };
+        match record(claims, live, origin, replaces, store_timeout).await {
             Ok((epoch, lease)) => {
                 return Ok(HeldClaim { epoch, lease, previous_holder: holder.map(|holder| holder.node) });
             }

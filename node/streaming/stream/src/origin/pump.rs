@@ -263,7 +263,7 @@ impl Pump {
 
     /// The longest time between two calls of [`Pump::react`].
     fn poll_interval(&self) -> Duration {
-        if self.overlap.is_some() || self.regulator.has_queued() || self.conversion.has_pending() {
+        if self.overlap.is_some() || self.regulator.is_waiting() || self.conversion.has_pending() {
             QUEUE_POLL_INTERVAL
         } else if self.origin.dj.is_empty() && !self.health.is_enabled() {
             Duration::MAX
@@ -296,19 +296,35 @@ impl Pump {
             return Some(ended);
         }
         self.apply_settings(catalog);
-        self.play().await;
-        match self.writer.as_ref().map(|writer| writer.claim_status(catalog, lease)) {
-            Some(ClaimStatus::Held) => None,
+        let status = self.writer.as_ref().map(|writer| writer.claim_status(catalog, lease));
+        let contests = matches!(&status, Some(ClaimStatus::Overtaken(rival)) if self.contests(rival));
+        // Listeners on other nodes can enter a merge epoch at once only if it begins at a join point.
+        let must_merge = contests || status == Some(ClaimStatus::Forked);
+        self.regulator.stop_at_join_point(must_merge);
+        if must_merge || status == Some(ClaimStatus::Held) {
+            self.play().await;
+        }
+        if must_merge && !self.regulator.has_stopped() {
+            return None;
+        }
+        self.regulator.stop_at_join_point(false);
+        let ended = match status {
+            Some(ClaimStatus::Held) => return None,
             Some(ClaimStatus::Deleted) => Some(EndReason::Deleted),
-            Some(ClaimStatus::Overtaken(rival)) => self.overtaken_by(&rival).await,
-            Some(ClaimStatus::Lost) => self.claim_again().await.err().map(|why| EndReason::ClaimLost(why.to_string())),
+            Some(ClaimStatus::Overtaken(rival)) => self.overtaken_by(&rival, contests).await,
+            Some(ClaimStatus::Lost | ClaimStatus::Forked) => {
+                self.claim_again().await.err().map(|why| EndReason::ClaimLost(why.to_string()))
+            }
             None if self.is_needless_relay(catalog) => Some(EndReason::Overtaken),
             None => {
                 self.try_to_return(catalog).await;
-                self.play().await;
                 None
             }
+        };
+        if ended.is_none() {
+            self.play().await;
         }
+        ended
     }
 
     /// Applies the mount's current settings to this source: silence detection, and a takeover that raises its priority.

@@ -26,8 +26,10 @@ pub enum ClaimStatus {
     Deleted,
     /// The given origin has claimed the mount with a higher epoch.
     Overtaken(Arc<Origin>),
-    /// The mount must be claimed again: the claim is gone, the priority has risen, or a merge epoch is needed.
+    /// The mount must be claimed again, because the claim is gone or the priority has risen.
     Lost,
+    /// The mount must be claimed again, because another node needs a merge epoch.
+    Forked,
 }
 
 /// A sender's progress before and after the item that is being written to the log.
@@ -234,7 +236,7 @@ impl Writer {
             Some(claim) if claim.epoch < self.held.epoch || claim.origin.priority < self.origin.priority => {
                 ClaimStatus::Lost
             }
-            Some(_) if self.live.needs_merge() && self.claims.can_claim() => ClaimStatus::Lost,
+            Some(_) if self.live.needs_merge() && self.claims.can_claim() => ClaimStatus::Forked,
             // Without a majority the node's lease is unknown, and the claim counts as held.
             Some(_) if self.held.lease.zip(lease).is_none_or(|(held, now)| held == now) => ClaimStatus::Held,
             _ => ClaimStatus::Lost,

@@ -9,7 +9,7 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::NodeId;
 use autoradio_media::Position;
-use autoradio_placement::{eligibility::is_alive, lag, tail_timeouts as timeouts, takeover::HolderResponse};
+use autoradio_placement::{eligibility::is_alive, lag, takeover::HolderResponse};
 use autoradio_proto::peer::{HeadReply, HeadRequest};
 use autoradio_runtime::backoff::Backoff;
 use autoradio_runtime::watched::WatchExt;
@@ -20,11 +20,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{
-    Replication,
-    replicate::{Feed, apply_batch},
-    wire::position_from_wire,
-};
+use super::{Replication, replicate::Feed, wire::position_from_wire};
 use crate::{
     context::Context,
     logs::{LiveMount, PeerQueries, Tail},
@@ -32,6 +28,8 @@ use crate::{
 
 /// The initial and maximum backoff before a request is retried after its connection broke.
 const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
+/// The shortest timeout for the holder of a claim, which may lose the mount if it responds too late.
+const HOLDER_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 /// A node with an empty log fetches another node's whole log only if the round trip is at most this long. On a lossy
 /// link, fetching 40 s of audio can take 10 s.
 const WHOLE_LOG_ROUND_TRIP_MAX: Duration = Duration::from_millis(20);
@@ -47,7 +45,8 @@ type Longest = Option<(Position, NodeId)>;
 #[async_trait::async_trait]
 impl PeerQueries for Replication {
     async fn query_holder(&self, node: NodeId, live: &LiveMount) -> HolderResponse {
-        let limit = timeouts::holder(self.ctx().peers.round_trip(node));
+        let limit =
+            self.ctx().deadline(live).at(self.ctx().peers.round_trip(node)).request_time().max(HOLDER_TIMEOUT_MIN);
         match head(self.ctx(), node, &request(live), limit).await {
             Ok(reply) => HolderResponse::Responded {
                 has_source: reply.has_source,
@@ -60,19 +59,23 @@ impl PeerQueries for Replication {
     }
 
     async fn fetch_tail(&self, live: &Arc<LiveMount>, (epoch, priority): (u64, i32), former: Option<NodeId>) -> Tail {
-        let (ctx, longest) = (self.ctx(), watch::Sender::new(None));
+        let (ctx, longest, has_forked) = (self.ctx(), watch::Sender::new(None), CancellationToken::new());
         let request = HeadRequest { epoch, priority: Some(priority), ..request(live) };
         let fetched = async {
             find_longest(ctx, live, (&request, former), &longest).await;
             let (end, node) = longest.value()?;
-            let _is_checked_below =
-                timeout(timeouts::fetch(ctx.peers.round_trip(node)), until_fetched(live, end)).await;
+            let limit = ctx.deadline(live).at(ctx.peers.round_trip(node)).timeout();
+            let _is_checked_below = has_forked.run_until_cancelled(timeout(limit, until_fetched(live, end))).await;
             Some(end)
         };
         // Start fetching at the first response, without waiting for the request to a dead holder to time out.
         let end = tokio::select! {
             end = fetched => end,
-            never = keep_fetching(ctx, live, &longest) => match never {},
+            never = async {
+                keep_fetching(ctx, live, &longest).await;
+                has_forked.cancel();
+                std::future::pending::<Infallible>().await
+            } => match never {},
         };
         // Check the load reports too, because a node that did not respond in time may have a longer log.
         let reported =
@@ -138,8 +141,8 @@ async fn find_longest(
     longest: &watch::Sender<Longest>,
 ) {
     let (view, began, former_has_stopped) = (&ctx.view.now(), Instant::now(), &CancellationToken::new());
-    let stall_limit = live.player_buffer(view.catalog.mounts.get(live.name()).map(Arc::as_ref)).stall_limit();
-    let buffered = stall_limit.saturating_sub(live.deficit().unwrap_or_default());
+    let deadline = ctx.deadline(live);
+    let deadline = |node| deadline.at(ctx.peers.round_trip(node));
     let former = former.filter(|node| *node != view.me && view.catalog.members.contains_key(node));
     let note = |node: NodeId, reply: HeadReply| {
         let end = reply.newest.map(|newest| (position_from_wire(newest), node));
@@ -148,7 +151,7 @@ async fn find_longest(
     let query = |node| async move {
         let round_trip = ctx.peers.round_trip(node);
         if Some(node) == former || !is_alive(view, node) {
-            if let Ok(reply) = head(ctx, node, request, timeouts::suspect(round_trip)).await {
+            if let Ok(reply) = head(ctx, node, request, deadline(node).request_time()).await {
                 note(node, reply);
                 if Some(node) == former {
                     former_has_stopped.cancel();
@@ -156,7 +159,7 @@ async fn find_longest(
             }
             return;
         }
-        let Some(reply) = head_with_retries(ctx, node, request, timeouts::reachable(round_trip, buffered)).await else {
+        let Some(reply) = head_with_retries(ctx, node, request, deadline(node).timeout()).await else {
             return;
         };
         let has_log = reply.newest.is_some();
@@ -164,10 +167,10 @@ async fn find_longest(
         // An unresponsive holder may keep feeding `node` until it learns of the claim, so query `node` again.
         // The second response is timed to arrive when the wait for the holder ends.
         let Some(former) = former.filter(|_| has_log) else { return };
-        let again = began + timeouts::suspect(ctx.peers.round_trip(former)).saturating_sub(round_trip);
+        let again = began + deadline(former).request_time().saturating_sub(round_trip);
         let query_again = async {
             sleep_until(again).await;
-            head(ctx, node, request, timeouts::suspect(round_trip)).await
+            head(ctx, node, request, deadline(node).request_time()).await
         };
         if let Some(Ok(reply)) = former_has_stopped.run_until_cancelled(query_again).await {
             note(node, reply);
@@ -202,13 +205,17 @@ async fn until_fetched(live: &LiveMount, end: Position) {
     while lacks(live, end) && appends.changed().await.is_ok() {}
 }
 
-/// Fetches frames from the node with the longest log whenever that log is longer than this node's.
-async fn keep_fetching(ctx: &Context, live: &Arc<LiveMount>, longest: &watch::Sender<Longest>) -> Infallible {
+/// Fetches frames from the node with the longest log whenever that log is longer than this node's. Returns if
+/// this log cannot continue with those frames, because the logs have forked.
+async fn keep_fetching(ctx: &Context, live: &Arc<LiveMount>, longest: &watch::Sender<Longest>) {
     let (mut changes, mut backoff) = (longest.subscribe(), Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1));
     loop {
         match longest.value().filter(|(end, _)| lacks(live, *end)) {
             Some((end, node)) => {
                 if let Err(status) = fetch(ctx, live, node, end).await {
+                    if status.code() == tonic::Code::FailedPrecondition {
+                        return;
+                    }
                     tracing::debug!(mount = %live.name(), %status, "cannot fetch the end of the previous epoch; retrying");
                     sleep(backoff.next_delay()).await;
                 }
@@ -227,7 +234,8 @@ async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, end: Position
     let is_tail = live.newest().is_some() || (is_small && ctx.peers.round_trip(node) <= WHOLE_LOG_ROUND_TRIP_MAX);
     let mut feed = Feed::open(ctx, live, node, is_tail).await?;
     while lacks(live, end) {
-        apply_batch(ctx, live, feed.next().await?.ok_or_else(|| tonic::Status::unavailable("the stream ended"))?)?;
+        let batch = feed.next().await?.ok_or_else(|| tonic::Status::unavailable("the stream ended"))?;
+        feed.apply(ctx, live, batch)?;
     }
     Ok(())
 }

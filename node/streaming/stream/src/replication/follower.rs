@@ -1,7 +1,12 @@
 //! Manages the subscription for one replicated log. [`UpstreamChoice`] and the distribution tree choose the upstream
 //! node.
 
-use std::{cell::OnceCell, collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    cell::OnceCell,
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use autoradio_machine::{Claim, MountName, NodeId, hex_id};
 use autoradio_media::Position;
@@ -91,9 +96,9 @@ pub(super) struct Pass<'a> {
     pub(super) must_retry: bool,
     /// For each upstream node, the largest replication lag found during this reconciler pass.
     pub(super) lag_ms: BTreeMap<NodeId, u32>,
-    /// Whether video mounts must not subscribe. Audio then stays on its connections, because a move would send its
+    /// The peers from which video is paused. Audio stays on its connections meanwhile, because a move would send its
     /// backlog twice.
-    pub(super) is_video_paused: bool,
+    pub(super) video_paused: BTreeSet<NodeId>,
 }
 
 impl<'a> Pass<'a> {
@@ -112,7 +117,7 @@ impl<'a> Pass<'a> {
             claims_changed: false,
             must_retry: false,
             lag_ms: BTreeMap::new(),
-            is_video_paused: false,
+            video_paused: BTreeSet::new(),
         }
     }
 
@@ -129,6 +134,8 @@ pub(super) struct Follower {
     choice: UpstreamChoice,
     traffic: Traffic,
     subscription: Option<Subscription>,
+    /// The node of the current or last subscription.
+    pub(super) upstream: Option<NodeId>,
     /// The mount's claim at the time when the upstream was chosen.
     claim: Option<Claim>,
     /// Whether a newer claim is being ignored. See [`will_be_contested`].
@@ -168,6 +175,7 @@ impl Follower {
             choice,
             traffic: Traffic::Audio,
             subscription: None,
+            upstream: None,
             claim: None,
             is_contested: false,
             parent: None,
@@ -185,16 +193,13 @@ impl Follower {
         self.traffic == Traffic::Video
     }
 
-    /// How far the copy is behind its upstream. 0 for audio that stopped long ago, which video cannot cause.
+    /// How far the copy is behind its upstream. 0 for audio that video cannot have delayed: audio that stopped long ago,
+    /// and a subscription that waits for its first frame, as for a merge epoch.
     pub(super) fn lag_ms(&self, view: &ClusterView, now_ms: u64) -> u32 {
         let Some((subscription, newest)) = self.subscription.as_ref().zip(self.live.newest()) else { return 0 };
         let copy = CopyState { view, mount: self.live.name(), newest: (newest.epoch, newest.seq), now_ms };
-        if self.live.is_stale() && !self.is_video() { 0 } else { lag_ms(&self.live, &copy, subscription) }
-    }
-
-    /// Ends the subscription without counting a failure of the upstream.
-    pub(super) fn unsubscribe(&mut self) {
-        self.subscription = None;
+        let is_waiting = self.live.is_stale() || subscription.after == Some(newest);
+        if is_waiting && !self.is_video() { 0 } else { lag_ms(&self.live, &copy, subscription) }
     }
 
     pub(super) fn on_ended(&mut self, ended: &EndedSubscription, now_ms: u64) {
@@ -202,7 +207,7 @@ impl Follower {
         tracing::debug!(mount = %ended.mount, node = %hex_id(subscription.node), status = %ended.status, "subscription ended");
         let code = ended.status.code();
         // Retire the connection, unless the status code concerns only this mount.
-        if !matches!(code, Code::NotFound | Code::Aborted | Code::OutOfRange) {
+        if !matches!(code, Code::NotFound | Code::FailedPrecondition | Code::Aborted | Code::OutOfRange) {
             subscription.share.retire();
         }
         self.fail(if code == Code::DeadlineExceeded { Failure::TimedOut } else { Failure::Ended }, now_ms);
@@ -221,7 +226,11 @@ impl Follower {
         // Return early if the subscription needs no change, which is nearly always the case.
         let is_settled =
             self.subscription.as_ref().is_some_and(|it| Some(it.node) == self.parent) && !self.is_contested;
-        if is_settled && !is_review && !pass.claims_changed && live.idle_for().is_some_and(|silent| silent < STALL_MIN)
+        if is_settled
+            && pass.video_paused.is_empty()
+            && !is_review
+            && !pass.claims_changed
+            && live.idle_for().is_some_and(|silent| silent < STALL_MIN)
         {
             return;
         }
@@ -249,7 +258,8 @@ impl Follower {
         if is_review {
             self.review(pass, &copy);
         }
-        if pass.is_video_paused && self.is_video() {
+        if self.is_video() && self.upstream.is_some_and(|node| pass.video_paused.contains(&node)) {
+            self.subscription = None;
             return;
         }
         let upstream = self.subscription.as_ref().map(|subscription| subscription.node);
@@ -281,7 +291,7 @@ impl Follower {
             tracing::info!(mount = %copy.mount, from = %hex_id(node), "switching to another upstream node: the current upstream sends audio slower than real time");
             subscription.share.retire();
             self.fail(Failure::Stalled, copy.now_ms);
-        } else if !pass.is_video_paused
+        } else if pass.video_paused.is_empty()
             && pass.ctx.logs.connections().should_move(copy.view, &mut subscription.share, bits_per_s(copy, node))
         {
             self.subscription = None;
@@ -322,6 +332,7 @@ impl Follower {
             };
             (live.name().clone(), status)
         });
+        self.upstream = Some(node);
         self.subscription = Some(Subscription { node, share, task, began_ms: copy.now_ms, after });
     }
 }

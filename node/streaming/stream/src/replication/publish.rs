@@ -15,6 +15,7 @@ use super::{
         epoch_to_wire, mark_to_wire, position_from_wire, position_to_wire, progress_to_wire, title_to_wire, to_wire,
     },
 };
+use crate::context::Context;
 use crate::logs::{LiveMount, Subscriber};
 
 /// Bytes of audio per batch. Small enough that a subscriber on a slow link sees progress well within its stall timeout.
@@ -44,6 +45,7 @@ impl Publisher {
     /// Finds the position at which the subscription starts. May wait until this node has fetched the older frames that
     /// it lacks, or until the origin starts a merge epoch (an epoch that depends on no earlier frame).
     pub(super) async fn start(
+        ctx: &Context,
         subscriber: Subscriber,
         request: &SubscribeRequest,
         settings: Option<&Mount>,
@@ -51,13 +53,15 @@ impl Publisher {
         let (live, after) = (subscriber.live(), request.after.map(position_from_wire));
         let edge = if request.may_skip { live_edge(live, after, request.is_heard, settings).await } else { None };
         let needs_history = edge.is_none() && !request.is_tail && after < live.with_log(MountLog::oldest);
-        if needs_history && !live.wait_for_history().await && (after.is_some() || request.before.is_some()) {
+        if needs_history
+            && !live.wait_for_history(ctx.deadline(live).timeout()).await
+            && (after.is_some() || request.before.is_some())
+        {
             return Err(Status::out_of_range("this node is still fetching the older frames"));
         }
         let after = match after.zip(request.lead_us) {
             _ if edge.is_some() => edge,
-            Some((after, lead_us)) if request.is_tail => Some(fork::tail_after(live, after, lead_us)),
-            Some((after, lead_us)) => Some(fork::resume_after(live, after, lead_us).await),
+            Some(end) => Some(fork::resume_after(ctx, live, end, request).await?),
             None => after,
         };
         Ok(Self {
@@ -94,17 +98,18 @@ impl Publisher {
         // Hold one lock throughout, so that the frames' headers and marks cannot be evicted before they are read.
         live.with_log(|log| {
             let mut frames = match log.after(self.after, BATCH_BYTES) {
-                // The position was evicted. Restart and resend the headers. The subscriber detects the gap.
+                // The position was evicted. The subscriber detects the gap.
                 Err(LogError::Evicted { .. }) => {
-                    self.is_first = true;
                     log.after(restart_after(log).filter(|_| self.before.is_none()), BATCH_BYTES)
                 }
                 other => other,
             }?;
             frames.truncate(RUN_FRAMES_MAX);
             frames.retain(|frame| self.before.is_none_or(|before| frame.position < before));
-            let Some(last) = frames.last().map(|frame| frame.position) else { return Ok(()) };
             for frames in frames.chunk_by(|a, b| a.position.epoch == b.position.epoch) {
+                // This log may have a break here, after which the subscriber needs the headers and the title again.
+                self.is_first |= frames.first().map(|frame| frame.position.before()) != self.after;
+                self.after = frames.last().map(|frame| frame.position);
                 let unsent_us = frames.last().map_or(0, |frame| log.audio_us_after(frame.position));
                 self.queued.push_back(FrameBatch {
                     lead_us: live.lead_us().map(|lead| lead - unsent_us),
@@ -112,7 +117,6 @@ impl Publisher {
                     ..batch(log, frames, std::mem::take(&mut self.is_first))
                 });
             }
-            self.after = Some(last);
             Ok(())
         })?;
         if !self.queued.is_empty() {
@@ -163,7 +167,10 @@ fn batch(log: &MountLog, frames: &[Frame], is_first: bool) -> FrameBatch {
     let (first, last) = (position(frames.first()), position(frames.last()));
     FrameBatch {
         header: is_first.then(|| log.header_for(first)).flatten().filter(|it| it.position != first).map(to_wire),
-        title: is_first.then(|| log.title()).flatten().map(|title| title_to_wire(&title)),
+        title: is_first
+            .then(|| log.title_before(first).or_else(|| log.title()))
+            .flatten()
+            .map(|title| title_to_wire(&title)),
         progress: log.progress_between(first, last).into_iter().map(progress_to_wire).collect(),
         marks: log.marks().filter(|mark| (first..=last).contains(&mark.frame)).cloned().map(mark_to_wire).collect(),
         frames: frames.iter().cloned().map(to_wire).collect(),

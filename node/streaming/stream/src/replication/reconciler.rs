@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::followers::FollowedMounts;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 use tokio_util::sync::CancellationToken;
@@ -72,8 +72,7 @@ async fn run(ctx: &Context, stop: CancellationToken) {
         let view = ctx.view.now();
         let mut pass = Pass::new(ctx, &view, millis(began.elapsed()), &mut subscriptions);
         pass.claims_changed = !std::mem::replace(&mut claims, view.catalog.origins.clone()).ptr_eq(&claims);
-        video.update(ctx, &mut followers, millis(began.elapsed()));
-        pass.is_video_paused = video.pause.is_paused();
+        pass.video_paused = video.update(ctx, &followers, millis(began.elapsed()));
         followers.values_mut().for_each(|follower| follower.update(&mut pass, is_review));
         let wait = if pass.must_retry { RETRY_DELAY } else { POLL_INTERVAL };
         poll_at = (!followers.is_empty()).then(|| Instant::now() + wait);
@@ -84,30 +83,35 @@ async fn run(ctx: &Context, stop: CancellationToken) {
     }
 }
 
-/// Whether this node's video mounts are paused, and the problem that reports it.
+/// The pause of the video from each peer, and the problem that reports any pause.
 #[derive(Default)]
 struct VideoState {
-    pause: VideoPause,
+    pauses: BTreeMap<NodeId, VideoPause>,
     problem: Option<Problem>,
 }
 
 impl VideoState {
-    fn update(&mut self, ctx: &Context, followers: &mut BTreeMap<MountName, Follower>, now_ms: u64) {
-        if !followers.values().any(Follower::is_video) {
-            *self = Self::default();
-            return;
+    /// Returns the peers from which video is paused.
+    fn update(&mut self, ctx: &Context, followers: &BTreeMap<MountName, Follower>, now_ms: u64) -> BTreeSet<NodeId> {
+        let senders: BTreeSet<_> = followers.values().filter(|it| it.is_video()).filter_map(|it| it.upstream).collect();
+        let (view, mut lags_ms) = (ctx.view.now(), BTreeMap::new());
+        for follower in followers.values().filter(|_| !senders.is_empty()) {
+            for key in [(follower.is_video(), follower.upstream), (follower.is_video(), None)] {
+                let worst_ms = lags_ms.entry(key).or_insert(0);
+                *worst_ms = follower.lag_ms(&view, now_ms).max(*worst_ms);
+            }
         }
-        let view = ctx.view.now();
-        let [audio_ms, video_ms] = [false, true].map(|is_video| {
-            let of_kind = followers.values().filter(|follower| follower.is_video() == is_video);
-            of_kind.map(|follower| follower.lag_ms(&view, now_ms)).max().unwrap_or(0)
-        });
-        self.pause.record(now_ms, Lags { audio_ms, video_ms });
-        if !self.pause.is_paused() {
+        self.pauses.retain(|node, _| senders.contains(node));
+        for node in senders {
+            let keys = [(false, Some(node)), (false, None), (true, Some(node))];
+            let [audio_ms, any_audio_ms, video_ms] = keys.map(|key| lags_ms.get(&key).copied().unwrap_or(0));
+            self.pauses.entry(node).or_default().record(now_ms, Lags { audio_ms, any_audio_ms, video_ms });
+        }
+        let paused: BTreeSet<_> = self.pauses.iter().filter(|(_, it)| it.is_paused()).map(|(node, _)| *node).collect();
+        if paused.is_empty() {
             self.problem = None;
-            return;
+            return paused;
         }
-        followers.values_mut().filter(|follower| follower.is_video()).for_each(Follower::unsubscribe);
         self.problem.get_or_insert_with(|| {
             ctx.metrics.video_pauses_total.inc();
             ctx.metrics.problems.raise(
@@ -116,6 +120,7 @@ impl VideoState {
                  the nodes, or lower the video's bit rate",
             )
         });
+        paused
     }
 }
 

@@ -9,16 +9,18 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::peer::{Client, Lane};
 use autoradio_machine::NodeId;
-use autoradio_media::LogError;
+use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError, MountLog};
 use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
+use bytes::Bytes;
 use tonic::{Status, Streaming};
 
 use super::{
     compact::Compact,
-    fork::{fill_shortfall, has_forked, has_other_headers},
+    fork::fill_shortfall,
     wire::{
-        audio_bytes, from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire, take_epoch,
+        audio_bytes, from_wire, mark_from_wire, position_from_wire, position_to_wire, progress_from_wire,
+        progress_to_wire, take_epoch,
     },
 };
 use crate::{context::Context, logs::LiveMount};
@@ -32,7 +34,8 @@ pub(super) fn request(live: &LiveMount) -> SubscribeRequest {
     SubscribeRequest {
         mount: live.name().to_string(),
         after: live.newest().map(position_to_wire),
-        lead_us: live.listeners_lead_us(),
+        lead_us: live.with_listener_clock(|listeners, log, now| listeners.lead_us(log, now)),
+        progress: live.with_log(MountLog::sender_progress).map(progress_to_wire),
         created: live.created(),
         is_compact: true,
         ..SubscribeRequest::default()
@@ -43,6 +46,10 @@ pub(super) fn request(live: &LiveMount) -> SubscribeRequest {
 pub(super) struct Feed {
     stream: Streaming<FrameBatch>,
     compact: Compact,
+    /// The headers and the title for the next frame that is appended. They arrive with the first batch, whose frames
+    /// are dropped if it has no join point.
+    header: Option<Frame>,
+    title: Option<Bytes>,
 }
 
 impl Feed {
@@ -64,7 +71,7 @@ impl Feed {
         let limit = link::timeout(OPEN_TIMEOUT, ctx.peers.round_trip(node), LOSSY_ROUND_TRIPS);
         let opened = tokio::time::timeout(limit, Box::pin(client.subscribe(request))).await;
         let stream = opened.map_err(|_| Status::deadline_exceeded("no response"))??.into_inner();
-        Ok(Self { stream, compact: Compact::default() })
+        Ok(Self { stream, compact: Compact::default(), header: None, title: None })
     }
 
     pub(super) async fn next(&mut self) -> Result<Option<FrameBatch>, Status> {
@@ -82,70 +89,95 @@ pub(super) async fn copy(
     let copied = async {
         let mut feed = Feed::subscribe(ctx, client, node, request).await?;
         while let Some(batch) = feed.next().await? {
-            apply_batch(ctx, live, batch)?;
+            feed.apply(ctx, live, batch)?;
         }
         Ok(Status::unavailable("the stream ended"))
     };
     copied.await.unwrap_or_else(|status| status)
 }
 
-/// Appends a received batch to the log.
-pub(super) fn apply_batch(ctx: &Context, live: &Arc<LiveMount>, mut batch: FrameBatch) -> Result<(), Status> {
-    let unusable = |error: LogError| Status::aborted(error.to_string());
-    ctx.metrics.replication_received_bytes_total.inc_by(audio_bytes(&batch));
-    let Some(start) = take_epoch(&mut batch) else { return Ok(()) };
-    let frames: Vec<_> = batch.frames.into_iter().filter_map(from_wire).collect();
-    let Some((first, last)) = frames.first().zip(frames.last()) else { return Ok(()) };
-    if batch.has_skipped {
-        live.restart_at(first.position);
+impl Feed {
+    /// Appends a received batch to the log.
+    pub(super) fn apply(&mut self, ctx: &Context, live: &Arc<LiveMount>, mut batch: FrameBatch) -> Result<(), Status> {
+        ctx.metrics.replication_received_bytes_total.inc_by(audio_bytes(&batch));
+        let Some(start) = take_epoch(&mut batch) else { return Ok(()) };
+        let mut frames: Vec<_> = std::mem::take(&mut batch.frames).into_iter().filter_map(from_wire).collect();
+        if let Some(first) = frames.first().filter(|_| batch.has_skipped) {
+            live.restart_at(first.position);
+        }
+        self.header = batch.header.take().and_then(from_wire).or(self.header.take());
+        self.title = batch.title.take().or(self.title.take());
+        let progress = batch.progress.first().copied().and_then(progress_from_wire);
+        let joint = live.with_log(|log| log.joint(&start, &frames, self.header.as_ref(), progress));
+        match joint {
+            Joint::Seamless => {}
+            Joint::At(index) => {
+                let title = frames.drain(..index).rfind(|frame| frame.kind == FrameKind::Title);
+                self.title = title.map(|title| title.data).or(self.title.take());
+                self.header.take_if(|_| frames.first().is_some_and(|first| first.kind == FrameKind::Header));
+            }
+            Joint::OtherHeaders => return Err(reject_headers(ctx, live, &start)),
+        }
+        match self.append(ctx, live, (start, frames), batch, joint != Joint::Seamless) {
+            // These are duplicates from an epoch that has ended.
+            Ok(()) | Err(LogError::StaleEpoch { .. }) => Ok(()),
+            Err(error) => Err(Status::aborted(error.to_string())),
+        }
     }
-    let header = batch.header.and_then(from_wire);
-    if live.with_log(|log| has_other_headers(log, &start, header.as_ref())) && live.source().is_none() {
+
+    /// `is_break` means that the frames do not continue the log's last frame.
+    fn append(
+        &mut self,
+        ctx: &Context,
+        live: &LiveMount,
+        (start, frames): (EpochStart, Vec<Frame>),
+        batch: FrameBatch,
+        is_break: bool,
+    ) -> Result<(), LogError> {
+        let Some(last) = frames.last().map(|frame| frame.position) else { return Ok(()) };
+        let has_forked = is_break && live.newest().is_some_and(|newest| newest.epoch < start.epoch);
+        if let Some(lead_us) = batch.lead_us.filter(|_| has_forked) {
+            let first_epoch = self.header.as_ref().map(|header| header.position).filter(|at| Some(*at) > live.newest());
+            let audio_us: i64 = frames.iter().map(|frame| i64::from(frame.duration_us)).sum();
+            fill_shortfall(ctx, live, first_epoch.map_or(start.epoch, |at| at.epoch), lead_us - audio_us);
+            live.with_listener_clock(|listeners, log, now| listeners.diverge(log, now));
+        }
+        let content_type = start.content_type.clone();
+        live.begin_epoch(start)?;
+        // Record the remote end before appending, so that listeners woken by these frames know that the log is behind.
+        if live.catching_up() || !live.live() {
+            // Use the load reports too: the stream may have advanced while this batch was queued, and the upstream's own
+            // log may be behind.
+            live.catch_up(live.reported_end(&ctx.view.now()));
+        }
+        live.catch_up(batch.end.map(position_from_wire).filter(|end| *end > last));
+        // After a fork, listeners have heard other audio in place of the frames that are left out.
+        let (is_loss, mut lost) = (is_break && (!has_forked || live.is_stale()), 0);
+        let header = self.header.take().filter(|_| is_break || live.newest().is_none());
+        live.prepare(&content_type, header, self.title.take(), is_break)?;
+        live.mark_progress(batch.progress.into_iter().filter_map(progress_from_wire));
+        let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();
+        let appended = live.append_marked(frames, &marks, Some(&mut lost));
+        if let Some(lead_us) = (live.newest() == Some(last)).then(|| batch.lead_us.unwrap_or(0)) {
+            live.with_playout_clock(
+                |clock, now| if has_forked { clock.set_lead(now, lead_us) } else { clock.follow(now, lead_us) },
+            );
+        }
+        if is_loss && lost > 0 {
+            tracing::warn!(mount = %live.name(), lost, "skipped frames that are no longer available on any node");
+            ctx.metrics.frames_lost_total.inc_by(lost);
+        }
+        appended
+    }
+}
+
+/// Ends a subscription whose frames need other headers than the log has. In Ogg, the next subscription can wait for a
+/// new chain, unless a merge epoch has begun without one. Otherwise the log starts again.
+fn reject_headers(ctx: &Context, live: &Arc<LiveMount>, start: &EpochStart) -> Status {
+    let may_chain = Container::of_mime(&start.content_type) == Container::Ogg && start.continues.is_some();
+    if !may_chain && live.source().is_none() {
         tracing::warn!(mount = %live.name(), "the stream's headers have changed, so this node's listeners must reconnect");
         ctx.logs.discard(live);
-        return Err(Status::aborted("the log's stream headers differ from the upstream's"));
     }
-    let (last_position, has_forked) = (last.position, live.with_log(|log| has_forked(log, &start, first.position)));
-    if let Some(lead_us) = batch.lead_us.filter(|_| has_forked) {
-        fill_shortfall(
-            ctx,
-            live,
-            &start,
-            lead_us - frames.iter().map(|frame| i64::from(frame.duration_us)).sum::<i64>(),
-        );
-    }
-    match live.begin_epoch(start) {
-        // These are duplicates from an epoch that has ended.
-        Err(LogError::StaleEpoch { .. }) => return Ok(()),
-        other => other.map_err(unusable)?,
-    }
-    // Record the remote end before appending, so that listeners woken by these frames know that the log is behind.
-    if live.catching_up() || !live.live() {
-        // Use the load reports too: the stream may have advanced while this batch was queued, and the upstream's own
-        // log may be behind.
-        live.catch_up(live.reported_end(&ctx.view.now()));
-    }
-    live.catch_up(batch.end.map(position_from_wire).filter(|end| *end > last.position));
-    live.prepare(header, batch.title, has_forked).map_err(unusable)?;
-    let settings = ctx.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
-    // Never skip the audio of `radioctl send`, which guarantees lossless delivery.
-    if batch.progress.is_empty() || batch.is_fallback {
-        live.expect_backlog(settings.as_deref(), Duration::from_micros(first.duration_us.into()));
-    }
-    live.mark_progress(batch.progress.into_iter().filter_map(progress_from_wire));
-    let mut lost = 0;
-    let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();
-    let appended = live.append_marked(frames, &marks, Some(&mut lost));
-    if live.newest() == Some(last_position) {
-        live.follow_lead(batch.lead_us.unwrap_or(0), has_forked);
-    }
-    live.skip_backlog(settings.as_deref());
-    if lost > 0 {
-        tracing::warn!(mount = %live.name(), lost, "skipped frames that are no longer available on any node");
-        ctx.metrics.frames_lost_total.inc_by(lost);
-    }
-    match appended {
-        Err(LogError::StaleEpoch { .. }) => Ok(()),
-        other => other.map_err(unusable),
-    }
+    Status::failed_precondition("the log's stream headers differ from the upstream's")
 }

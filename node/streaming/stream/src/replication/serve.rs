@@ -56,7 +56,8 @@ impl ReplicationService for Replication {
         let settings = self.ctx.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
         // Find the start position inside the stream, so that the subscriber receives the response headers without
         // waiting for it.
-        let started = async move { Publisher::start(Subscriber::new(live), &request, settings.as_deref()).await };
+        let ctx = self.ctx.clone();
+        let started = async move { Publisher::start(&ctx, Subscriber::new(live), &request, settings.as_deref()).await };
         let batches = stream::once(started).map_ok(|publisher| {
             stream::try_unfold(Box::new(publisher), |mut it| async {
                 Ok::<_, Status>(it.next().await?.map(|batch| (batch, it)))
@@ -72,6 +73,9 @@ impl ReplicationService for Replication {
     async fn head(&self, request: HeadRequest) -> Result<HeadReply, Status> {
         let Some(live) = self.live(&request.mount)? else { return Ok(HeadReply::default()) };
         let source = live.source();
+        if request.needs_merge && source.is_some() {
+            live.set_needs_merge(true);
+        }
         let is_working =
             |source: &SourceState| !source.is_dead_air && source.idle < Duration::from_millis(URGENT_IDLE_MS);
         let will_contest =

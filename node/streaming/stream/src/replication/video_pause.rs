@@ -1,4 +1,4 @@
-//! Decides when this node stops copying video, so that its audio can catch up.
+//! Decides when this node stops copying video from one peer, so that its audio can catch up.
 //!
 //! Video has its own connections, but TCP shares a full link equally between connections. That is too little for a
 //! connection with many audio mounts.
@@ -19,10 +19,13 @@ const RECOVERED_AFTER_MS: u64 = 60_000;
 /// If the audio's lag has not fallen for this long during a pause, video is not the cause.
 const TRIAL_MS: u64 = 7_500;
 
-/// The largest replication lag among this node's audio mounts, and among its video mounts.
+/// The largest replication lags among this node's mounts.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Lags {
+    /// Of the audio from the peer that sends the video.
     pub(super) audio_ms: u32,
+    /// Of the audio from any peer. It counts only if the video lags too, which shows that this node's own link is full.
+    pub(super) any_audio_ms: u32,
     pub(super) video_ms: u32,
 }
 
@@ -58,7 +61,8 @@ impl VideoPause {
 
     /// Takes the current lags. Call it several times a second.
     pub(super) fn record(&mut self, now_ms: u64, lags: Lags) {
-        self.peak.audio_ms = self.peak.audio_ms.max(lags.audio_ms);
+        let audio_ms = if self.is_paused() || lags.video_ms >= LAG_MS_MAX { lags.any_audio_ms } else { lags.audio_ms };
+        self.peak.audio_ms = self.peak.audio_ms.max(audio_ms);
         self.peak.video_ms = self.peak.video_ms.max(lags.video_ms);
         if now_ms >= self.next_review_ms {
             self.next_review_ms = now_ms + REVIEW_INTERVAL_MS;
@@ -67,7 +71,7 @@ impl VideoPause {
     }
 
     fn review(&mut self, now_ms: u64) {
-        let Lags { audio_ms: lag_ms, video_ms } = std::mem::take(&mut self.peak);
+        let Lags { audio_ms: lag_ms, video_ms, .. } = std::mem::take(&mut self.peak);
         let (before_ms, has_caught_up) = (std::mem::replace(&mut self.lag_ms, lag_ms), lag_ms < CAUGHT_UP_MS);
         if self.is_paused() {
             self.resumed_ms = now_ms;
@@ -78,8 +82,9 @@ impl VideoPause {
             LAG_MS_MAX.. => lag_ms >= FULL_LINK_LAG_MS_MAX,
             _ => lag_ms >= LAG_MS_MAX && (is_relapse || before_ms >= CAUGHT_UP_MS),
         };
+        // On a full link, the lag grows more slowly than time passes. A jump is the backlog of an outage.
         self.state = match self.state {
-            State::Running if is_late && lag_ms > before_ms => {
+            State::Running if is_late && (1..=LAG_MS_MAX).contains(&lag_ms.saturating_sub(before_ms)) => {
                 self.pause_ms = if is_relapse { (self.pause_ms * 2).min(PAUSE_MS.1) } else { PAUSE_MS.0 };
                 State::Paused { until_ms: now_ms + self.pause_ms, helped_ms: now_ms, least_ms: lag_ms }
             }
@@ -98,11 +103,33 @@ impl VideoPause {
 mod tests {
     use super::*;
 
+    fn lags(audio_ms: u32, video_ms: u32) -> Lags {
+        Lags { audio_ms, any_audio_ms: audio_ms, video_ms }
+    }
+
+    #[test]
+    fn late_audio_from_another_peer_pauses_only_video_that_lags_too() {
+        let is_paused = |video_ms| {
+            let mut pause = VideoPause::default();
+            (0..4)
+                .for_each(|step| pause.record(step * 1_000, Lags { audio_ms: 0, ..lags(step as u32 * 500, video_ms) }));
+            pause.is_paused()
+        };
+        assert_eq!([0, 1_000].map(is_paused), [false, true]);
+    }
+
+    #[test]
+    fn backlog_of_an_outage_causes_no_pause() {
+        let mut pause = VideoPause::default();
+        (0..).zip([0, 12_000, 0]).for_each(|(step, lag_ms)| pause.record(step * 1_000, lags(lag_ms, lag_ms)));
+        assert!(!pause.is_paused());
+    }
+
     /// One character per review: `P` while video is paused.
     fn pauses(lags_ms: &[u32]) -> String {
         let mut pause = VideoPause::default();
         let review = |(index, lag_ms): (u64, &u32)| {
-            pause.record(index * 2_000, Lags { audio_ms: *lag_ms, video_ms: 0 });
+            pause.record(index * 2_000, lags(*lag_ms, 0));
             if pause.is_paused() { 'P' } else { '-' }
         };
         (0..).zip(lags_ms).map(review).collect()
@@ -111,8 +138,8 @@ mod tests {
     #[test]
     fn video_that_lags_itself_pauses_sooner_but_only_if_audio_suffers() {
         let mut pause = VideoPause::default();
-        pause.record(0, Lags { audio_ms: 100, video_ms: 9_000 });
-        pause.record(500, Lags { audio_ms: 400, video_ms: 9_000 });
+        pause.record(0, lags(100, 9_000));
+        pause.record(500, lags(400, 9_000));
         assert!(!pause.is_paused());
         pause.record(1_000, Lags::default());
         assert!(pause.is_paused());

@@ -15,9 +15,6 @@ use tokio::{sync::watch, time::timeout};
 
 use super::{LiveMount, UNPOISONED};
 
-/// How long a subscriber waits for the older frames before it is sent only the frames that this node has.
-const HISTORY_TIMEOUT: Duration = Duration::from_secs(2);
-
 #[derive(Debug, Default)]
 pub(super) struct CopyStatus {
     history: watch::Sender<History>,
@@ -111,9 +108,8 @@ impl LiveMount {
 
     /// Requests the frames that are older than this node's copy of the log, and waits for them. Returns false on
     /// timeout.
-    pub(crate) async fn wait_for_history(&self) -> bool {
-        !self.request_history()
-            || timeout(HISTORY_TIMEOUT, self.until_history(|it| it == History::Settled)).await.is_ok()
+    pub(crate) async fn wait_for_history(&self, limit: Duration) -> bool {
+        !self.request_history() || timeout(limit, self.until_history(|it| it == History::Settled)).await.is_ok()
     }
 
     pub(crate) async fn until_history_is_missing(&self) {

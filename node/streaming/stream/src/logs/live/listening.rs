@@ -86,6 +86,7 @@ impl ListenerHandle {
             // appends frames.
             if self.live.newest().is_some()
                 && !self.live.catching_up()
+                && self.live.skip_surplus()
                 && let Some(joined) =
                     self.live.with_chunks(self.delivery, |chunks, log| chunks.join_at(log, minimum(log)))
             {

@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use autoradio_machine::Mount;
-use autoradio_media::playout::{ForkOffset, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
+use autoradio_media::{
+    Format,
+    playout::{ListenerClock, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, is_timed, micros},
+};
 
 use super::{Delivery, LiveMount, UNPOISONED};
 use crate::logs::Burst;
@@ -11,12 +14,6 @@ use crate::logs::Burst;
 /// The minimum initial burst for a new listener, in microseconds. It applies however far the mount's audio has fallen
 /// behind real time.
 const BURST_US_MIN: i64 = 1_000_000;
-/// The tolerance for the playout deficit, that is, how far the mount's audio is behind real time. Players are assumed
-/// to have run out of audio if the deficit exceeds their buffer by this margin. A source's delayed audio is assumed to
-/// have arrived once the deficit is below this margin.
-const DRY_MARGIN: Duration = Duration::from_millis(1_500);
-/// How long listeners wait for delayed audio. After this time, they are sent the part that has arrived.
-const BACKLOG_TIMEOUT: Duration = Duration::from_secs(3);
 /// The minimum bit rate that is assumed when the burst size is converted from bytes to time. A lower measured rate
 /// indicates silence.
 const BITS_PER_S_MIN: u64 = 24_000;
@@ -24,14 +21,13 @@ const BITS_PER_S_MIN: u64 = 24_000;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Playout {
     clock: PlayoutClock,
-    fork_offset: ForkOffset,
+    /// The listeners' clock and the size of their buffers. `None` while the mount has no listeners here.
+    listeners: Option<(ListenerClock, Duration)>,
     /// Whether the mount has a fallback, whose audio can fill the gap if the log falls behind the playout clock.
     has_fallback: bool,
     /// Whether another node's log has diverged from this log. If so, the origin must start a new epoch to merge the
     /// logs.
     needs_merge: bool,
-    /// When listeners with empty buffers started to wait for a backlog.
-    backlog_since: Option<Duration>,
 }
 
 fn burst_of(settings: Option<&Mount>) -> Burst {
@@ -80,67 +76,53 @@ impl LiveMount {
         self.with_playout_clock(|clock, now| clock.set_lead(now, lead_us));
     }
 
-    /// How far the audio sent to this node's listeners is ahead of real time, in microseconds. The value differs from
-    /// the playout clock's lead after the log has forked.
-    pub(crate) fn listeners_lead_us(&self) -> Option<i64> {
+    /// Advances the clocks by audio that was appended to the log. Players wait for its `first` frame to be complete.
+    pub(super) fn advance_clocks(&self, audio_us: i64, first: Duration) {
         let now = self.playout_time();
-        self.with_playout(|playout| playout.fork_offset.lead_us(playout.clock, now))
-    }
-
-    /// How much audio this node's listeners are missing before a merge epoch (an epoch that depends on no earlier
-    /// frame) begins. See [`ForkOffset::shortfall`].
-    pub(crate) fn shortfall_before_merge(&self, start_lead_us: i64, settings: &Mount) -> Option<Duration> {
-        let (buffer, now) = (self.player_buffer(Some(settings)), self.playout_time());
-        self.with_playout(|playout| playout.fork_offset.shortfall(playout.clock, now, start_lead_us, buffer))
-    }
-
-    /// Updates the playout lead from `lead_us`, the lead of a batch that was just appended. `has_forked` means that the
-    /// batch did not continue from the end of the log.
-    pub(crate) fn follow_lead(&self, lead_us: i64, has_forked: bool) {
-        let now = self.playout_time();
-        self.with_playout(|Playout { clock, fork_offset, .. }| match has_forked {
-            true => fork_offset.adopt(clock, now, lead_us),
-            false => clock.follow(now, lead_us),
+        self.with_playout(|Playout { clock, listeners, .. }| {
+            if let Some((listeners, buffer)) = listeners.as_mut().filter(|_| audio_us > 0) {
+                listeners.advance(*clock, now, audio_us, *buffer + first);
+            }
+            clock.advance(now, audio_us);
         });
     }
 
-    /// Checks whether this node's listeners have run out of buffered audio. If so, the node sends them nothing until
-    /// the delayed frames (the backlog) have arrived. The log still keeps the whole backlog for HLS.
-    ///
-    /// Call this before appending frames from another node. `frame` is the duration of the first of those frames.
-    pub(crate) fn expect_backlog(&self, settings: Option<&Mount>, frame: Duration) {
-        // The deficit is checked first, because this runs for every batch.
-        let deficit = self.deficit().filter(|deficit| *deficit > DRY_MARGIN && self.listeners() > 0);
-        if deficit.is_some_and(|deficit| deficit > self.player_buffer(settings).max + DRY_MARGIN + frame) {
-            let now = self.playout_time();
-            self.with_playout(|playout| playout.backlog_since = playout.backlog_since.or(Some(now)));
-        }
+    /// Calls `f` with the listeners' clock, the log's clock and the time.
+    pub(crate) fn with_listener_clock<R>(&self, f: impl FnOnce(&mut ListenerClock, PlayoutClock, Duration) -> R) -> R {
+        let now = self.playout_time();
+        self.with_playout(|playout| match &mut playout.listeners {
+            Some((listeners, _)) => f(listeners, playout.clock, now),
+            None => f(&mut ListenerClock::default(), playout.clock, now),
+        })
     }
 
-    /// Whether listeners have run out of audio and are waiting for delayed audio to arrive.
-    pub(crate) fn awaits_backlog(&self) -> bool {
-        self.with_playout(|playout| playout.backlog_since.is_some())
+    /// Starts or stops the listeners' clock, and updates the size of their buffers.
+    pub(crate) fn track_listeners(&self, settings: Option<&Mount>) {
+        let buffer = (self.listeners() > 0).then(|| self.player_buffer(settings).max);
+        // The first listeners join only when the log has caught up, and miss nothing before that.
+        let new = (self.live() && !self.catching_up()).then(ListenerClock::default);
+        self.with_playout(|playout| {
+            playout.listeners = playout.listeners.map(|(listeners, _)| listeners).or(new).zip(buffer);
+        });
     }
 
-    /// Once the backlog has arrived, makes listeners skip the part that does not fit into a player's buffer. Sending
-    /// the whole backlog would delay the listeners permanently.
-    pub(crate) fn skip_backlog(&self, settings: Option<&Mount>) {
-        let Some(since) = self.with_playout(|playout| playout.backlog_since) else { return };
-        let (buffer, deficit) = (self.player_buffer(settings), self.deficit().unwrap_or_default());
-        let has_arrived = deficit <= DRY_MARGIN + buffer.frame;
-        if has_arrived || self.playout_time() >= since + BACKLOG_TIMEOUT {
-            // Leave room in the buffer for audio that is still to arrive. If the upstream has no more frames, the
-            // source itself caused the deficit, so no room is needed.
-            let to_come = if has_arrived || self.catching_up() { deficit } else { Duration::ZERO };
-            let keep_us = micros(buffer.max.saturating_sub(to_come)).unsigned_abs();
-            for delivery in [Delivery::AsSent, Delivery::OneChain]
-                .into_iter()
-                .filter(|delivery| self.feed(*delivery).listeners() > 0)
-            {
-                self.with_chunks(delivery, |chunks, log| chunks.skip_to_last(log, keep_us));
-            }
-            self.with_playout(|playout| playout.backlog_since = None);
-        }
+    /// Makes listeners skip the audio for the time in which they were dry. The log keeps it for HLS and recordings.
+    /// Returns false while they must get nothing, because too little of that audio has arrived.
+    pub(crate) fn skip_surplus(&self) -> bool {
+        let Some(surplus) = self.with_listener_clock(|listeners, log, now| listeners.surplus(log, now)) else {
+            return true;
+        };
+        let has_fallback = self.with_playout(|playout| playout.has_fallback);
+        // Without a fallback, `radioctl send` is lossless even if its listeners have to wait.
+        let may_skip = self.with_log(|log| {
+            (has_fallback || log.sender_progress().is_none())
+                && Format::of(log).is_some_and(|it| is_timed(&it.describe()))
+        });
+        let feeds = [Delivery::AsSent, Delivery::OneChain].into_iter().filter(|it| self.feed(*it).listeners() > 0);
+        let skip = |delivery| self.with_chunks(delivery, |chunks, log| chunks.skip_ahead(log, surplus));
+        let skipped = if may_skip { feeds.filter_map(skip).max() } else { Some(surplus) };
+        self.with_listener_clock(|listeners, _, _| listeners.skip(skipped.unwrap_or_default()));
+        skipped.is_some() || !self.live()
     }
 
     /// Records whether the mount has a fallback, which can fill in for missing audio.

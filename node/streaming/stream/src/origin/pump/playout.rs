@@ -11,8 +11,7 @@ use super::Pump;
 
 impl Pump {
     pub(super) fn buffer(&self) -> PlayerBuffer {
-        let settings = self.claims.context().raft.with_catalog(|catalog| catalog.mounts.get(self.live.name()).cloned());
-        self.live.player_buffer(settings.as_deref())
+        self.claims.context().player_buffer(&self.live)
     }
 
     /// Passes received frames and titles to the regulator.

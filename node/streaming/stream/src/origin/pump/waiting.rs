@@ -4,7 +4,11 @@ use std::time::Duration;
 
 use autoradio_machine::{Catalog, Origin};
 use autoradio_media::StreamItem;
-use autoradio_placement::{claims::may_contest, fallback::is_holder_suspect, takeover::may_return};
+use autoradio_placement::{
+    claims::may_contest,
+    fallback::is_holder_suspect,
+    takeover::{has_moved, may_return},
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{EndReason, Login, Pump};
@@ -17,11 +21,6 @@ use crate::{
 const DISPLACED_DELAY: Duration = Duration::from_secs(1);
 /// The time between a waiting source's attempts to go on air.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
-/// When the active source stalls, a waiting source takes over this long before the fallback would start.
-const BEFORE_FALLBACK: Duration = Duration::from_millis(400);
-/// If the node that holds the mount may be dead, a waiting source takes over this much earlier than the fallback would.
-/// The value exceeds [`BEFORE_FALLBACK`] because querying that node takes time.
-const BEFORE_FALLBACK_IF_SUSPECT: Duration = Duration::from_millis(1_200);
 /// A source counts as sending while its mount's audio is behind real time by less than this duration plus one frame.
 const SENDING_DEFICIT: Duration = Duration::from_secs(1);
 
@@ -44,11 +43,16 @@ impl Pump {
         (self.waiting, self.next_attempt) = (Some(WaitingSource::new(&self.live)), self.now() + DISPLACED_DELAY);
     }
 
-    /// Reacts to a claim with a higher epoch. Returns the end reason if the source must end.
-    pub(super) async fn overtaken_by(&mut self, rival: &Origin) -> Option<EndReason> {
+    /// Whether to claim the mount back from a rival with a higher epoch.
+    pub(super) fn contests(&self, rival: &Origin) -> bool {
         let is_fenced = self.live.with_log(|log| log.fenced_below()) > self.epoch;
         let is_recent = self.live.deficit().is_some_and(|deficit| deficit < SENDING_DEFICIT + self.buffer().frame);
-        let contests = may_contest(&self.origin, rival, is_fenced, is_recent && !self.health.is_dead_air());
+        !has_moved(&self.origin, rival)
+            && may_contest(&self.origin, rival, is_fenced, is_recent && !self.health.is_dead_air())
+    }
+
+    /// Reacts to a claim with a higher epoch. Returns the end reason if the source must end.
+    pub(super) async fn overtaken_by(&mut self, rival: &Origin, contests: bool) -> Option<EndReason> {
         if contests {
             self.live.set_needs_merge(true);
             match self.claim_again().await {
@@ -95,11 +99,10 @@ impl Pump {
             return;
         }
         let is_suspect = present.is_some_and(|claim| is_holder_suspect(&view, name, claim));
-        let limit = self.buffer().stall_limit().saturating_sub(if is_suspect {
-            BEFORE_FALLBACK_IF_SUSPECT
-        } else {
-            BEFORE_FALLBACK
-        });
+        // Take over one request earlier than the fallback would.
+        let deadline = self.claims.context().deadline(&self.live);
+        let lead = deadline.request_time() + if is_suspect { deadline.dead_holder_time() } else { Duration::ZERO };
+        let limit = self.buffer().stall_limit().saturating_sub(lead).max(SENDING_DEFICIT + self.buffer().frame);
         let is_low = self.live.deficit().is_none_or(|deficit| deficit >= limit) && !self.live.is_behind(&view);
         if is_low || (!yields && may_return(&view, name, present, &self.origin)) {
             let urgency = if is_low && self.live.deficit().is_some() { Urgency::BuffersLow } else { Urgency::Normal };

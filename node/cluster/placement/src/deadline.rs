@@ -1,0 +1,76 @@
+//! Derives the timeouts of a takeover from the time at which a mount's listeners run dry, and from the round trip.
+
+use std::time::Duration;
+
+/// The time that a busy machine may need to respond.
+pub(crate) const RESPONSE_TIME: Duration = Duration::from_millis(300);
+/// The longest wait on a LAN, however much audio is left. A connecting source is kept waiting during this time.
+const WAIT_MAX: Duration = Duration::from_secs(2);
+/// The round trips that a request needs if a packet is lost: the request and its response, the wait for the
+/// retransmission, and the retransmission itself.
+const ROUND_TRIPS_WITH_LOSS: u32 = 4;
+
+/// How much time there is to bring a mount new audio.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Deadline {
+    /// The audio that the players have left.
+    pub left: Duration,
+    /// The round trip to the nodes that must respond.
+    pub round_trip: Duration,
+}
+
+impl Deadline {
+    /// The deadline of players that have missed `deficit` of their `buffer`. Once they are dry, haste gains nothing.
+    #[must_use]
+    pub fn new(buffer: Duration, deficit: Duration, round_trip: Duration) -> Self {
+        Self { left: buffer.checked_sub(deficit).unwrap_or(buffer), round_trip }
+    }
+
+    /// The same deadline for a request to one node.
+    #[must_use]
+    pub fn at(self, round_trip: Duration) -> Self {
+        Self { round_trip, ..self }
+    }
+
+    /// The time for one request, and so the timeout for a node that is probably dead.
+    #[must_use]
+    pub fn request_time(self) -> Duration {
+        RESPONSE_TIME + self.round_trip * 3 / 2
+    }
+
+    /// How much longer a takeover from a dead node takes. That node is asked about its source, and then for its last
+    /// frames.
+    #[must_use]
+    pub fn dead_holder_time(self) -> Duration {
+        2 * self.request_time()
+    }
+
+    /// The timeout for a step that is expected to succeed. It leaves half of the audio for the later steps, and is
+    /// always long enough to retransmit a lost packet.
+    #[must_use]
+    pub fn timeout(self) -> Duration {
+        (self.left / 2).min(WAIT_MAX).max(RESPONSE_TIME + self.round_trip * ROUND_TRIPS_WITH_LOSS)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn times_ms(deficit_ms: u64, round_trip_ms: u64) -> [u128; 3] {
+        let [buffer, deficit, round_trip] = [5_000, deficit_ms, round_trip_ms].map(Duration::from_millis);
+        let deadline = Deadline::new(buffer, deficit, round_trip);
+        [deadline.request_time(), deadline.dead_holder_time(), deadline.timeout()].map(|time| time.as_millis())
+    }
+
+    #[test]
+    fn times_grow_with_the_round_trip() {
+        assert_eq!(times_ms(5_000, 0), [300, 600, 300]);
+        assert_eq!(times_ms(5_000, 300), [750, 1_500, 1_500]);
+    }
+
+    #[test]
+    fn step_gets_half_of_the_audio_that_is_left() {
+        assert_eq!([0, 2_600, 4_000, 9_000].map(|deficit_ms| times_ms(deficit_ms, 0)[2]), [2_000, 1_200, 500, 2_000]);
+    }
+}

@@ -1,0 +1,77 @@
+use super::*;
+use crate::LogLimits;
+
+fn at(epoch: u64, seq: u64) -> Position {
+    Position { epoch, seq }
+}
+
+/// Frames of 100 ms: `J` is a join point, `c` depends on earlier frames, and any other letter is a header.
+fn frames(epoch: u64, first: u64, kinds: &str) -> Vec<Frame> {
+    let frame = |(seq, letter): (u64, u8)| {
+        let (kind, duration_us) = match letter {
+            b'J' => (FrameKind::Join, 100_000),
+            b'c' => (FrameKind::Continue, 100_000),
+            _ => (FrameKind::Header, 0),
+        };
+        Frame { position: at(epoch, seq), kind, duration_us, data: vec![letter].into() }
+    };
+    (first..).zip(kinds.bytes()).map(frame).collect()
+}
+
+fn log(content_type: &str, epochs: &[(u64, &str)]) -> MountLog {
+    let mut log = MountLog::new(LogLimits::default());
+    for (epoch, kinds) in epochs {
+        log.begin_epoch(EpochStart::new(*epoch, content_type, log.newest().or(Some(at(0, 0))))).unwrap();
+        frames(*epoch, 0, kinds).into_iter().for_each(|frame| log.append(frame).unwrap());
+    }
+    log
+}
+
+fn copy(position: Position, missing_us: i64) -> CopyEnd {
+    CopyEnd { position, leads_us: (0, -missing_us), progress: None }
+}
+
+#[test]
+fn forked_video_resumes_at_the_key_frame_that_covers_what_it_missed() {
+    let log = log("video/mp2t", &[(1, "Jccc"), (5, "JcccJcccJcccJc")]);
+    assert_eq!(log.resume_point(copy(at(1, 2), 0)), Resume::After(at(1, 2)));
+    assert_eq!(log.resume_point(copy(at(3, 9), 300_000)), Resume::After(at(5, 7)));
+    assert_eq!(log.resume_point(copy(at(3, 9), -300_000)), Resume::Later);
+    assert_eq!(log.resume_point(copy(at(7, 0), 0)), Resume::Later);
+}
+
+#[test]
+fn forked_ogg_resumes_only_in_a_chain_that_began_after_the_fork() {
+    let resume = |kinds| log("audio/ogg", &[(1, "HJJ"), (5, kinds)]).resume_point(copy(at(3, 9), 300_000));
+    assert_eq!(resume("JJJJJJJJJJ"), Resume::NeedsChain);
+    assert_eq!(resume("JIJJJJJJJJJJ"), Resume::After(at(5, 8)));
+    assert_eq!(resume("JJJJJJJJJJIJ"), Resume::After(at(5, 9)));
+}
+
+#[test]
+fn frames_that_a_sender_has_resent_are_left_out() {
+    let (mut upstream, mut former) = (log("audio/mpeg", &[(1, "JJ"), (5, "JJJJ")]), log("audio/mpeg", &[(1, "JJJJ")]));
+    upstream.mark_progress(Progress { position: at(5, 0), sender: 7, next: 3 });
+    former.mark_progress(Progress { position: at(1, 0), sender: 7, next: 1 });
+    let end = CopyEnd { progress: former.sender_progress(), ..copy(at(1, 3), 0) };
+    assert_eq!(upstream.resume_point(end), Resume::After(at(5, 1)));
+    let (start, next) = (upstream.epoch_start(5).unwrap(), upstream.progress_between(at(5, 2), at(5, 3))[0]);
+    assert_eq!(former.joint(start, &frames(5, 2, "cc"), None, Some(next)), Joint::Seamless);
+    let ahead = CopyEnd { progress: Some(Progress { next: 9, ..next }), ..end };
+    assert_eq!(upstream.resume_point(ahead), Resume::Later);
+}
+
+#[test]
+fn copy_continues_after_a_break_only_at_a_join_point_whose_headers_it_has() {
+    let log = log("audio/ogg", &[(3, "HJc")]);
+    let joint = |epoch, first, kinds, header: (u64, &str)| {
+        let start = EpochStart::new(epoch, "audio/ogg", None);
+        log.joint(&start, &frames(epoch, first, kinds), frames(header.0, 0, header.1).first(), None)
+    };
+    assert_eq!(joint(3, 3, "cJ", (3, "H")), Joint::Seamless);
+    assert_eq!(joint(3, 7, "cJ", (3, "H")), Joint::At(1));
+    assert_eq!(joint(5, 0, "cc", (3, "H")), Joint::At(2));
+    assert_eq!(joint(5, 0, "cJ", (2, "I")), Joint::OtherHeaders);
+    assert_eq!(joint(5, 0, "cKJ", (2, "I")), Joint::At(1));
+    assert_eq!(joint(5, 7, "J", (4, "I")), Joint::At(0));
+}
