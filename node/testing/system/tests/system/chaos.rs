@@ -11,6 +11,7 @@ use autoradio_system::{Cluster, Host, program, record_time, wait_until};
 use faults::{Fault, Kind};
 use nemesis::{HOSTS, Nemesis};
 
+mod audio;
 mod faults;
 mod nemesis;
 mod perf;
@@ -29,6 +30,14 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(super) fn number_from(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
+}
+
+/// Chooses the run's seed, and prints it.
+fn seed() -> u64 {
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis() as u64;
+    let seed = number_from("AUTORADIO_CHAOS_SEED").unwrap_or(now).max(1);
+    println!("AUTORADIO_CHAOS_SEED={seed} makes the same faults, though not at the same instants");
+    seed
 }
 
 /// The faults to inject: those in `AUTORADIO_CHAOS_FAULTS`, or by default all that this machine supports.
@@ -51,9 +60,7 @@ fn skip_fault(kind: Kind, reason: &str) {
 #[ignore = "needs root and network namespaces"]
 fn no_promise_is_broken_under_chaos() {
     let seconds = number_from("AUTORADIO_CHAOS_SECONDS").unwrap_or(SECONDS);
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis() as u64;
-    let seed = number_from("AUTORADIO_CHAOS_SEED").unwrap_or(now).max(1);
-    println!("AUTORADIO_CHAOS_SEED={seed} makes the same faults, though not at the same instants");
+    let seed = seed();
     let mut cluster = Cluster::idle(HOSTS, &["--icecast", "off"]);
     let kinds = kinds(&mut cluster);
     cluster.form(HOSTS);
