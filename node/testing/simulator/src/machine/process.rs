@@ -22,6 +22,9 @@ const STUCK_AFTER: Duration = Duration::from_secs(120);
 /// The monotonic clock's reading at the start of the simulation.
 const UPTIME_MS: u64 = 1_000_000;
 const NS_PER_MS: u64 = 1_000_000;
+/// Each process's clocks are ahead by less than this. `fastrand` takes its seed from the clock, so processes that start
+/// together would otherwise draw the same numbers.
+const SKEW_NS_MAX: u64 = 100_000;
 
 /// Dropping a process kills it.
 pub(crate) struct Process {
@@ -68,8 +71,8 @@ impl Process {
         mut handle: impl FnMut(Words) -> io::Result<(Words, Option<OwnedFd>)>,
     ) -> anyhow::Result<Option<ExitStatus>> {
         let signal = self.signal.take().unwrap_or(0) as u64;
-        let mut reply =
-            ([(UPTIME_MS + now_ms) * NS_PER_MS, wall_ms * NS_PER_MS, signal, self.seed, 0, 0], self.stored.take());
+        let [monotonic_ns, wall_ns] = [UPTIME_MS + now_ms, wall_ms].map(|ms| ms * NS_PER_MS + self.seed % SKEW_NS_MAX);
+        let mut reply = ([monotonic_ns, wall_ns, signal, self.seed, 0, 0], self.stored.take());
         loop {
             protocol::send(&self.control, &reply.0, reply.1.take().as_ref().map(AsFd::as_fd))?;
             match protocol::receive(&self.control)
