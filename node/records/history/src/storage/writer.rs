@@ -1,6 +1,11 @@
 //! The state of the writer thread, which owns the database's only write connection.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeSet,
+    hash::{BuildHasher, RandomState},
+    sync::Arc,
+    time::Duration,
+};
 
 use autoradio_history_db::{self as db, Batch, Reader, Record, Retention, Store, WriterId};
 use autoradio_placement::history::HistoryRole;
@@ -23,6 +28,12 @@ use crate::{
 const IDLE_HEARTBEAT_MS: i64 = 60_000;
 /// The retention that stands for "forever": a thousand years.
 const FOREVER_MS: u64 = 1_000 * 365 * 86_400_000;
+
+/// A number that no other process draws. `RandomState` gets its keys from the kernel, whereas `fastrand` is seeded with the
+/// machine's uptime. Two nodes with one writer id would overwrite each other's records.
+fn random() -> u64 {
+    RandomState::new().hash_one(())
+}
 
 /// An open database. Each opening has a new writer id, so a restored or copied file never reuses a sequence number.
 struct Open {
@@ -143,7 +154,7 @@ impl Writer {
     }
 
     fn open_database(&mut self) -> Result<(), HistoryError> {
-        let (folder, file, writer) = (self.context.folder(), self.context.database_file(), fastrand::u64(..));
+        let (folder, file, writer) = (self.context.folder(), self.context.database_file(), random());
         folder::create(&folder)?;
         if !file.try_exists()? {
             folder::mark_complete(&folder, false)?;
@@ -156,7 +167,7 @@ impl Writer {
         let (writers, is_marked_complete) = (reader.writers()?, folder::is_marked_complete(&folder)?);
         self.state.send_modify(|state| {
             if !state.is_open() {
-                state.inventory = Inventory::new(fastrand::u32(..));
+                state.inventory = Inventory::new(random() as u32);
             }
             writers.into_iter().for_each(|known| state.inventory.advance(known.into()));
             (state.writer, state.is_marked_complete, state.uncopied_since_ms) =
