@@ -1,25 +1,41 @@
 //! Compares a mount's recording and its play log with what was broadcast. This module does no IO.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, ops::Range};
 
 use serde_json::Value;
 
 use crate::{
-    checks::possible_titles,
+    checks::{TITLE_DELAY_MS, possible_titles},
     machine::START_WALL_MS,
     media::Decoded,
-    plan::{FaultKind, MountPlan, Plan},
+    plan::{Fault, FaultKind, MountPlan, Plan},
     station::{
         listener::{Sequence, Symptom},
-        source::{self, Source},
+        source::{self, SONG_MS, Source},
     },
 };
 
 /// A node that dies may take the audio of this long with it, which it has not passed on or written.
 const LOST_WITH_NODE_MS: u64 = 3_000;
+/// A node that dies takes the changes to the play log of this long with it: one poll and one write interval.
+const PLAYS_LOST_WITH_NODE_MS: u64 = 6_000;
+/// How far a play's time may differ from the time at which the encoder recorded its audio.
+const PLAY_TOLERANCE_MS: u64 = 3_000;
 
 /// A finding, and the time of the programme that it concerns.
 pub(crate) type Difference = (u64, String);
+
+/// The time and the title of a play.
+type Play<'a> = (Range<u64>, &'a str);
+
+fn faults(plan: &Plan) -> impl Iterator<Item = &Fault> {
+    plan.episodes.iter().flat_map(|episode| &episode.faults)
+}
+
+fn precedes_death(plan: &Plan, at_ms: u64, margin_ms: u64) -> bool {
+    let mut deaths = faults(plan).filter(|it| matches!(it.kind, FaultKind::Kill(_) | FaultKind::PowerCut(_)));
+    deaths.any(|death| (at_ms..at_ms + margin_ms).contains(&death.from_ms))
+}
 
 /// `heard` holds the numbers of the frames of the mount's first source that any listener received.
 pub(crate) fn check_recording(
@@ -47,12 +63,8 @@ pub(crate) fn check_recording(
             Decoded::Title(_) => {}
         }
     }
-    let faults = || plan.episodes.iter().flat_map(|episode| &episode.faults);
-    let deaths: Vec<_> = faults().filter(|it| matches!(it.kind, FaultKind::Kill(_) | FaultKind::PowerCut(_))).collect();
     let margin_ms = LOST_WITH_NODE_MS + mount.format.join_interval_ms();
-    missing.retain(|number| {
-        deaths.iter().all(|death| !(0..margin_ms).contains(&death.from_ms.wrapping_sub(number * frame_ms)))
-    });
+    missing.retain(|number| !precedes_death(plan, number * frame_ms, margin_ms));
     for run in Vec::from_iter(missing).chunk_by(|one, next| one + 1 == *next) {
         found.push((
             run[0] * frame_ms,
@@ -63,7 +75,13 @@ pub(crate) fn check_recording(
 }
 
 /// `history` is the output of `radioctl history`.
-pub(crate) fn check_play_log(plan: &Plan, mount: &MountPlan, sources: &[Source], history: &Value) -> Vec<Difference> {
+pub(crate) fn check_play_log(
+    plan: &Plan,
+    mount: &MountPlan,
+    sources: &[Source],
+    heard: &BTreeSet<u64>,
+    history: &Value,
+) -> Vec<Difference> {
     let source_of = |letter: char| sources.iter().find(|source| source.plan.letter == letter);
     let (mut found, mut plays) = (Vec::new(), Vec::new());
     for play in history["plays"].as_array().into_iter().flatten() {
@@ -81,10 +99,63 @@ pub(crate) fn check_play_log(plan: &Plan, mount: &MountPlan, sources: &[Source],
         let logged: Vec<_> = plays.iter().filter(|(time, _)| time.contains(&at_ms)).map(|(_, text)| *text).collect();
         let titles = possible_titles(best, at_ms);
         // A song may end a moment before the next one begins.
-        let is_between_songs = logged.is_empty() && titles.len() > 1;
-        if logged.len() > 1 || !(titles.contains(logged.first().unwrap_or(&"")) || is_between_songs) {
+        let is_excused =
+            logged.is_empty() && (titles.len() > 1 || precedes_death(plan, at_ms, PLAYS_LOST_WITH_NODE_MS));
+        if logged.len() > 1 || !(titles.contains(logged.first().unwrap_or(&"")) || is_excused) {
             found.push((at_ms, format!("play log title: {} has {logged:?} instead of {titles:?}", mount.name)));
         }
     }
+    for source in mount.sources.iter().filter_map(|source| source_of(source.letter)) {
+        found.extend(check_songs(source, &plays));
+    }
+    found.extend(
+        source_of(mount.sources[0].letter).into_iter().flat_map(|it| check_gaps(plan, mount, it, heard, &plays)),
+    );
     found
+}
+
+/// Finds the plays that exceed their song, and the songs that are split although no other title came between.
+fn check_songs(source: &Source, plays: &[Play<'_>]) -> Vec<Difference> {
+    let song_of = |title: &str| title.strip_prefix(source.plan.letter)?.parse::<u64>().ok();
+    let mut found = Vec::new();
+    for (index, (time, text)) in plays.iter().enumerate() {
+        let Some(song) = song_of(text) else { continue };
+        let next = source.titles.iter().find(|(_, title)| song_of(title) > Some(song));
+        let is_late = next.is_some_and(|(set_ms, _)| time.end > set_ms + TITLE_DELAY_MS);
+        if is_late || time.start + PLAY_TOLERANCE_MS < song * SONG_MS {
+            found.push((time.start, format!("play log length: {text} lasts until {} ms", time.end)));
+        }
+        if plays.get(index + 1).is_some_and(|(_, next)| next == text) {
+            found.push((time.end, format!("play log repeats: {text} is split")));
+        }
+    }
+    found
+}
+
+/// Finds the audio that listeners received, and that no play covers.
+fn check_gaps(
+    plan: &Plan,
+    mount: &MountPlan,
+    source: &Source,
+    heard: &BTreeSet<u64>,
+    plays: &[Play<'_>],
+) -> Vec<Difference> {
+    let (letter, frame_ms) = (source.plan.letter, mount.format.frame_ms());
+    let is_missing = |at_ms: u64| {
+        let titles = possible_titles(source, at_ms);
+        let covers = |(time, text): &Play<'_>| {
+            titles.contains(text) && time.start < at_ms + PLAY_TOLERANCE_MS && at_ms < time.end + PLAY_TOLERANCE_MS
+        };
+        // Audio that a source holds back goes on air later than its number says.
+        let is_held_back = faults(plan)
+            .any(|it| it.kind == FaultKind::Stall(letter, true) && (it.from_ms..it.until_ms).contains(&at_ms));
+        let is_excused = titles.contains(&"") || is_held_back || precedes_death(plan, at_ms, PLAYS_LOST_WITH_NODE_MS);
+        !is_excused && !plays.iter().any(covers)
+    };
+    let missing = Vec::from_iter(heard.iter().filter(|number| is_missing(*number * frame_ms)));
+    let describe = |run: &[&u64]| {
+        let length_ms = run.len() as u64 * frame_ms;
+        (run[0] * frame_ms, format!("play log incomplete: {} lacks {length_ms} ms of {letter}", mount.name))
+    };
+    missing.chunk_by(|one, next| **one + 1 == **next).map(describe).collect()
 }

@@ -317,7 +317,8 @@ impl<'a> World<'a> {
                     format_args!("{} {} {} s {}", play["start"], play["text"], play["length_s"], play["dj"]),
                 );
             }
-            let mut differences = records::check_play_log(self.plan, mount, &self.sources, &history);
+            let mut differences =
+                records::check_play_log(self.plan, mount, &self.sources, &self.heard[index], &history);
             if mount.is_recorded {
                 let recording = self.radioctl(&["recording", "get", &mount.name, "--from=1h", "--raw"])?;
                 differences.extend(records::check_recording(self.plan, mount, &self.heard[index], recording));
