@@ -20,10 +20,10 @@ pub struct Deadline {
 }
 
 impl Deadline {
-    /// The deadline of players that have missed `deficit` of their `buffer`. Once they are dry, haste gains nothing.
+    /// The deadline of players that have missed `deficit` of their `buffer`.
     #[must_use]
     pub fn new(buffer: Duration, deficit: Duration, round_trip: Duration) -> Self {
-        Self { left: buffer.checked_sub(deficit).unwrap_or(buffer), round_trip }
+        Self { left: buffer.saturating_sub(deficit), round_trip }
     }
 
     /// The same deadline for a request to one node.
@@ -71,6 +71,6 @@ mod tests {
 
     #[test]
     fn step_gets_half_of_the_audio_that_is_left() {
-        assert_eq!([0, 2_600, 4_000, 9_000].map(|deficit_ms| times_ms(deficit_ms, 0)[2]), [2_000, 1_200, 500, 2_000]);
+        assert_eq!([0, 2_600, 4_000, 9_000].map(|deficit_ms| times_ms(deficit_ms, 0)[2]), [2_000, 1_200, 500, 300]);
     }
 }

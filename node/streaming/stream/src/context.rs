@@ -47,6 +47,8 @@ impl Context {
 
     /// How much time there is to bring a mount new audio, if any node may be involved.
     pub fn deadline(&self, live: &LiveMount) -> Deadline {
-        Deadline::new(self.player_buffer(live).min, live.deficit().unwrap_or_default(), self.peers.longest_round_trip())
+        // Nobody is waiting for a mount that has long been off air.
+        let deficit = live.deficit().filter(|_| !live.is_stale());
+        Deadline::new(self.player_buffer(live).min, deficit.unwrap_or_default(), self.peers.longest_round_trip())
     }
 }

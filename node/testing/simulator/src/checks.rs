@@ -86,7 +86,8 @@ impl Situation<'_> {
         let (behind_ms, burst_ms) = (self.now_ms.saturating_sub(next * frame_ms), self.mount.burst_ms());
         let buffered_ms = listener.dry_at_ms.unwrap_or(0).saturating_sub(self.now_ms);
         // One more second passes between two writes to a listener.
-        if behind_ms + buffered_ms > burst_ms + slack_ms + 1_000 {
+        let is_lossless = best.plan.is_sender && !self.mount.is_protected() && listener.was_dry_ms.is_some();
+        if behind_ms + buffered_ms > burst_ms + slack_ms + 1_000 && !is_lossless {
             return Err(format!("lasting delay: it plays {} ms behind the source", behind_ms + buffered_ms));
         }
         if self.mount.is_protected() && listener.buffered_ms + slack_ms < burst_ms {

@@ -200,10 +200,11 @@ impl MountLog {
     #[must_use]
     pub fn title_before(&self, next: Position) -> Option<Title> {
         let mut titles = self.frames.iter().filter(|frame| frame.kind == FrameKind::Title);
-        match titles.clone().rfind(|title| title.position < next) {
-            Some(title) => Some(Title::decode(&title.data)),
-            None => self.title().filter(|_| titles.next().is_none()),
+        // After a fork, the current title may have come without a frame.
+        if titles.clone().next_back().is_none_or(|last| last.position < next) {
+            return self.title();
         }
+        titles.rfind(|title| title.position < next).map(|title| Title::decode(&title.data))
     }
 
     /// The average bit rate of the audio in the log, or 0 if unknown. Only audio with the newest content type is

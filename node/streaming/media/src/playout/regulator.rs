@@ -320,7 +320,7 @@ impl Regulator {
                 (self.state, self.needs_splice) = (State::Playing, false);
                 Step::Splice(self.queue.preamble())
             }),
-            State::Playing => self.correct(now, clock).or_else(|| self.play(now, clock)),
+            State::Playing => self.correct(now, clock, buffer).or_else(|| self.play(now, clock)),
         }
     }
 
@@ -344,14 +344,18 @@ impl Regulator {
         if !resends || self.kind != SourceKind::LiveSender {
             clock.limit_deficit(now, buffer.max.max(arrivals.frame));
         }
-        let mut gap_us = 0;
+        let (mut gap_us, mut rounding_us) = (0, 0);
         match clock.deficit(now) {
             None => {}
             // There is no gap to measure if a sender is about to resend its backlog, or if the queue has no timed
             // audio. A source may send only headers for a long time.
             Some(_) if resends || !self.is_timed || self.queue.audio_us() == 0 => {}
             Some(deficit) => {
-                gap_us = micros(deficit) - self.queue.audio_us();
+                // A waiting source is not read while the node claims the mount for it, so that audio is about to arrive.
+                let unread = now.saturating_sub(arrivals.last + arrivals.frame);
+                let missing_us =
+                    micros(deficit) - if self.is_covered && !self.has_run_dry { micros(unread) } else { 0 };
+                gap_us = missing_us - self.queue.audio_us();
                 let is_settled = now >= arrivals.steady_since + SETTLE;
                 // Stop waiting for the backlog when the players' buffers are about to run empty. If the buffers are
                 // already empty, keep waiting, because the backlog will be dropped.
@@ -360,17 +364,16 @@ impl Regulator {
                     return None;
                 }
                 if self.is_covered {
-                    self.needs_splice |= self.queue.keep_newest((micros(deficit) + self.kept_us()).max(1));
+                    self.needs_splice |= self.queue.keep_newest((missing_us + self.kept_us()).max(1));
+                    // The distance back to a join point stays queued. Listeners would notice if it were dropped later.
+                    rounding_us =
+                        (self.queue.audio_us() - self.kept_us() - missing_us).clamp(0, micros(buffer.min) / 2);
                 }
             }
         }
         let is_filled = gap_us > TOLERANCE_US;
         // After missed air time or a filled gap, the queued audio belongs to a period that has passed. It does not
         // count as a reserve.
-        // The exception is the distance back to a join point, which listeners would notice if it were dropped later.
-        let rounding_us =
-            clock.deficit(now).map_or(0, |deficit| self.queue.audio_us() - self.kept_us() - micros(deficit));
-        let rounding_us = rounding_us.clamp(0, micros(buffer.min) / 2);
         self.reserve_us = (self.is_covered || is_filled).then(|| self.kept_us() + rounding_us);
         (self.state, self.has_run_dry) = (State::Splicing, false);
         self.inherited_us = clock.lead_us(now).unwrap_or(0).max(0);
@@ -379,11 +382,12 @@ impl Regulator {
     }
 
     /// Compensates for an encoder clock that runs slow or fast, and for gaps whose audio the source will never deliver.
-    fn correct(&mut self, now: Duration, clock: &mut PlayoutClock) -> Option<Step> {
+    fn correct(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
         if self.queue.starts_at_join_point()
             && let Some(shortfall) = self.shortfall.take()
         {
             self.state = State::Splicing;
+            clock.limit_deficit(now, buffer.max);
             return Some(Step::Fill(shortfall.min(clock.deficit(now)?)));
         }
         let queued_us = self.queue.audio_us();

@@ -93,7 +93,6 @@ impl Reconciler {
         self.running.retain(|_, stand_in| !stand_in.task.is_finished());
         for name in self.candidates.poll(catalog, logs.iter().map(|live| live.name())) {
             let mount = catalog.mounts.get(&name).filter(|mount| !mount.fallback.is_empty());
-            ctx.logs.get(&name).iter().for_each(|live| live.set_has_fallback(mount.is_some()));
             let Some(mount) = mount else {
                 self.mounts.remove(&name);
                 self.running.remove(&name);

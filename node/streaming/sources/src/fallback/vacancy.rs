@@ -89,7 +89,7 @@ impl Vacancy {
         let source = live.as_ref().and_then(|live| live.source());
         // Ignore a log that lags behind the origin, because its playout clock does not show how much audio listeners
         // have missed.
-        let current = live.as_ref().filter(|live| source.is_some() || !live.is_behind(view));
+        let current = live.as_ref().filter(|live| source.is_some() || live.reported_end(view) <= live.newest());
         let deficit = current.and_then(|live| live.deficit());
         let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
         let buffer =

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
 use autoradio_placement::{
-    eligibility::has_fresh_report,
+    eligibility::{can_supply, has_fresh_report},
     takeover::{
         Decision, HolderResponse, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved, is_idle_since,
         is_only_link_broken, may_be_reconnect, outlives_restart, stalled_ms,
@@ -158,11 +158,13 @@ async fn record(
     }
     let epoch = claims.epochs.next(ctx, live).await;
     let (origin, began) = (Origin { epoch: Some(epoch), ..origin.clone() }, Instant::now());
-    // Do not wait for a leader whose reports have stopped. With a long election timeout, electing its successor takes
+    // Do not wait for a leader that cannot be reached. With a long election timeout, electing its successor takes
     // too long.
     let is_leader_overdue = || {
         let view = ctx.view.now();
-        view.leader.is_some_and(|leader| view.loads.contains_key(&leader) && !has_fresh_report(&view, leader))
+        view.leader.is_some_and(|leader| {
+            view.loads.contains_key(&leader) && !(has_fresh_report(&view, leader) && can_supply(&view, leader))
+        })
     };
     let stored = tokio::select! {
         biased;

@@ -9,7 +9,7 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::NodeId;
 use autoradio_media::Position;
-use autoradio_placement::{eligibility::is_alive, lag, takeover::HolderResponse};
+use autoradio_placement::{eligibility::can_supply, lag, takeover::HolderResponse};
 use autoradio_proto::peer::{HeadReply, HeadRequest};
 use autoradio_runtime::backoff::Backoff;
 use autoradio_runtime::watched::WatchExt;
@@ -150,7 +150,7 @@ async fn find_longest(
     };
     let query = |node| async move {
         let round_trip = ctx.peers.round_trip(node);
-        if Some(node) == former || !is_alive(view, node) {
+        if Some(node) == former || !can_supply(view, node) {
             if let Ok(reply) = head(ctx, node, request, deadline(node).request_time()).await {
                 note(node, reply);
                 if Some(node) == former {

@@ -7,6 +7,7 @@ use autoradio_media::{
     Format,
     playout::{ListenerClock, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, is_timed, micros},
 };
+use autoradio_placement::fallback;
 
 use super::{Delivery, LiveMount, UNPOISONED};
 use crate::logs::Burst;
@@ -25,6 +26,8 @@ pub(super) struct Playout {
     listeners: Option<(ListenerClock, Duration)>,
     /// Whether the mount has a fallback, whose audio can fill the gap if the log falls behind the playout clock.
     has_fallback: bool,
+    /// Whether the fallback starts before the players run dry.
+    has_timely_fallback: bool,
     /// Whether another node's log has diverged from this log. If so, the origin must start a new epoch to merge the
     /// logs.
     needs_merge: bool,
@@ -96,12 +99,14 @@ impl LiveMount {
         })
     }
 
-    /// Starts or stops the listeners' clock, and updates the size of their buffers.
+    /// Applies the mount's settings, and starts or stops the listeners' clock.
     pub(crate) fn track_listeners(&self, settings: Option<&Mount>) {
         let buffer = (self.listeners() > 0).then(|| self.player_buffer(settings).max);
         // The first listeners join only when the log has caught up, and miss nothing before that.
         let new = (self.live() && !self.catching_up()).then(ListenerClock::default);
+        let delay = settings.filter(|mount| !mount.fallback.is_empty()).map(fallback::delay);
         self.with_playout(|playout| {
+            (playout.has_fallback, playout.has_timely_fallback) = (delay.is_some(), delay.is_some() && delay < buffer);
             playout.listeners = playout.listeners.map(|(listeners, _)| listeners).or(new).zip(buffer);
         });
     }
@@ -112,8 +117,8 @@ impl LiveMount {
         let Some(surplus) = self.with_listener_clock(|listeners, log, now| listeners.surplus(log, now)) else {
             return true;
         };
-        let has_fallback = self.with_playout(|playout| playout.has_fallback);
-        // Without a fallback, `radioctl send` is lossless even if its listeners have to wait.
+        let has_fallback = self.with_playout(|playout| playout.has_timely_fallback);
+        // `radioctl send` is lossless even if its listeners have to wait, unless a fallback is to keep them from waiting.
         let may_skip = self.with_log(|log| {
             (has_fallback || log.sender_progress().is_none())
                 && Format::of(log).is_some_and(|it| is_timed(&it.describe()))
@@ -123,11 +128,6 @@ impl LiveMount {
         let skipped = if may_skip { feeds.filter_map(skip).max() } else { Some(surplus) };
         self.with_listener_clock(|listeners, _, _| listeners.skip(skipped.unwrap_or_default()));
         skipped.is_some() || !self.live()
-    }
-
-    /// Records whether the mount has a fallback, which can fill in for missing audio.
-    pub fn set_has_fallback(&self, has_fallback: bool) {
-        self.with_playout(|playout| playout.has_fallback = has_fallback);
     }
 
     /// Whether the source on this node must start a new epoch to merge logs that have diverged.

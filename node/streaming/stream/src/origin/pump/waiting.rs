@@ -103,7 +103,8 @@ impl Pump {
         let deadline = self.claims.context().deadline(&self.live);
         let lead = deadline.request_time() + if is_suspect { deadline.dead_holder_time() } else { Duration::ZERO };
         let limit = self.buffer().stall_limit().saturating_sub(lead).max(SENDING_DEFICIT + self.buffer().frame);
-        let is_low = self.live.deficit().is_none_or(|deficit| deficit >= limit) && !self.live.is_behind(&view);
+        let is_low = self.live.deficit().is_none_or(|deficit| deficit >= limit)
+            && self.live.reported_end(&view) <= self.live.newest();
         if is_low || (!yields && may_return(&view, name, present, &self.origin)) {
             let urgency = if is_low && self.live.deficit().is_some() { Urgency::BuffersLow } else { Urgency::Normal };
             match seize(&self.claims, &self.live, (&self.origin, &self.control), urgency).await {
