@@ -12,6 +12,7 @@ use crate::{
     rules::{
         audience::Audiences,
         calendar::DAY_MS,
+        credits::Credits,
         names::Names,
         sessions::{LOOKBACK_MS, MAX_UNRECORDED_MS},
         timeline::{Entry, MAX_GAP_MS, Timeline},
@@ -47,7 +48,7 @@ pub(crate) fn each_play(
     listing: Listing,
     mut visit: impl FnMut(PlayRow) -> Result<()>,
 ) -> Result<Coverage> {
-    each_play_with_writers(db, selection, listing, |play, _| visit(play))
+    each_play_with_first_part(db, selection, listing, |play, _| visit(play))
 }
 
 /// Passes the plays that are on air in the range to `visit`, each with the name of its DJ, which may be empty.
@@ -56,26 +57,20 @@ pub(crate) fn each_play_with_dj(
     selection: &Selection,
     mut visit: impl FnMut(PlayRow, &str) -> Result<()>,
 ) -> Result<Coverage> {
-    let sessions = sessions(db, selection)?;
-    each_play_with_writers(db, selection, Listing::OnAir, |play, writers| {
-        // A source's first title can be dated slightly before the source, so the middle of the play decides.
-        let middle_ms = play.start_ms.midpoint(play.end_ms);
-        let mut begun = sessions.iter().take(sessions.partition_point(|session| session.start_ms <= middle_ms));
-        // During a partition, each side has a source. An origin records the plays of its own source only.
-        let session = begun.rfind(|session| {
-            session.end_ms >= middle_ms
-                && session.mount == play.mount
-                && session.writers.iter().any(|writer| writers.contains(writer))
-        });
-        visit(play, session.map_or("", |session| &session.subject.0.dj))
+    selection.check()?;
+    let mut credits = Credits::default();
+    scan::parts(db, &widened(selection), |part| check_sessions(credits.push(part)))?;
+    each_play_with_first_part(db, selection, Listing::OnAir, |play, first_part| {
+        let dj = credits.dj(&play.mount, play.start_ms, first_part);
+        visit(play, dj)
     })
 }
 
-fn each_play_with_writers(
+fn each_play_with_first_part(
     db: &Connection,
     selection: &Selection,
     listing: Listing,
-    mut visit: impl FnMut(PlayRow, &[WriterId]) -> Result<()>,
+    mut visit: impl FnMut(PlayRow, (WriterId, i64)) -> Result<()>,
 ) -> Result<Coverage> {
     selection.check()?;
     let raw_from_ms = days::raw_from_ms(db)?;
@@ -88,9 +83,9 @@ fn each_play_with_writers(
             count_audiences(db, &widened(&day), raw_from_ms, &plays, &mut names, &mut audiences)?;
         }
         let mut audiences = audiences.finish(&names).peekable();
-        for (index, Entry { mount, start_ms, end_ms, open, subject, writers }) in plays.into_iter().enumerate() {
+        for (index, Entry { mount, start_ms, end_ms, open, subject, first_part }) in plays.into_iter().enumerate() {
             let audience = audiences.next_if(|(own, _)| *own == index).map(|(_, audience)| audience);
-            visit(PlayRow { mount, start_ms, end_ms, open, track: subject, audience }, &writers)?;
+            visit(PlayRow { mount, start_ms, end_ms, open, track: subject, audience }, first_part)?;
         }
         from_ms = scan::first_ms(db, Kind::Play, until_ms - 1)?.map_or(i64::MAX, |next_ms| next_ms.max(until_ms));
     }
@@ -150,26 +145,21 @@ fn count_audiences(
     Ok(())
 }
 
-/// A source and its DJ's id.
-type Session = Entry<(Source, Option<u64>)>;
+fn check_sessions(count: usize) -> Result<ControlFlow<()>> {
+    if count > MAX_SOURCE_ROWS {
+        let message = format!("the time range has more than {MAX_SOURCE_ROWS} source sessions: choose a shorter one");
+        return Err(Error::Invalid(message));
+    }
+    Ok(ControlFlow::Continue(()))
+}
 
-/// The source sessions in and around the range, in order of start time.
-fn sessions(db: &Connection, selection: &Selection) -> Result<Vec<Session>> {
+pub(crate) fn sources(db: &Connection, selection: &Selection) -> Result<Vec<SourceRow>> {
     selection.check()?;
     let mut timeline = Timeline::<(Source, Option<u64>)>::new();
     scan::parts(db, &widened(selection), |part| {
         timeline.push(part);
-        if timeline.count() > MAX_SOURCE_ROWS {
-            let message =
-                format!("the time range has more than {MAX_SOURCE_ROWS} source sessions: choose a shorter one");
-            return Err(Error::Invalid(message));
-        }
-        Ok(ControlFlow::Continue(()))
+        check_sessions(timeline.count())
     })?;
-    Ok(timeline.finish())
-}
-
-pub(crate) fn sources(db: &Connection, selection: &Selection) -> Result<Vec<SourceRow>> {
     let touches = |entry: &Entry<_>| entry.start_ms < selection.until_ms && entry.end_ms > selection.from_ms;
     let into_row = |Entry { mount, start_ms, end_ms, open, subject: (source, dj_id), .. }| SourceRow {
         mount,
@@ -179,5 +169,5 @@ pub(crate) fn sources(db: &Connection, selection: &Selection) -> Result<Vec<Sour
         source,
         dj_id,
     };
-    Ok(sessions(db, selection)?.into_iter().filter(touches).map(into_row).collect())
+    Ok(timeline.finish().into_iter().filter(touches).map(into_row).collect())
 }

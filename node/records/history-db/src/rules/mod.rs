@@ -2,6 +2,7 @@
 
 pub(crate) mod audience;
 pub(crate) mod calendar;
+pub(crate) mod credits;
 pub(crate) mod names;
 pub(crate) mod sessions;
 pub(crate) mod text;

@@ -8,7 +8,7 @@ use crate::record::{Source, Track, WriterId};
 pub(crate) const MAX_GAP_MS: i64 = 60_000;
 /// An overlap of up to this length with the next entry is clock skew, and is cut off. A longer overlap means that a
 /// partitioned cluster had two origins.
-const MAX_SKEW_MS: i64 = 10_000;
+const MAX_SKEW_MS: i64 = 3_000;
 /// The number of a mount's latest entries that an overlapping part is compared with.
 const RECENT: usize = 4;
 
@@ -51,8 +51,8 @@ pub(crate) struct Entry<T> {
     pub end_ms: i64,
     pub open: bool,
     pub subject: T,
-    /// The origins that recorded the entry's parts.
-    pub writers: Vec<WriterId>,
+    /// The writer and the end of the entry's first part.
+    pub first_part: (WriterId, i64),
 }
 
 pub(crate) struct Timeline<T> {
@@ -77,8 +77,6 @@ impl<T: Subject> Timeline<T> {
             let gap_ms = part.start_ms - entry.end_ms;
             if entry.subject.is_same(&part.subject) && (gap_ms < 0 || (age == 0 && gap_ms <= MAX_GAP_MS)) {
                 entry.subject.absorb(&part.subject);
-                entry.writers.extend(part.writers);
-                entry.writers.dedup();
                 if part.end_ms >= entry.end_ms {
                     (entry.end_ms, entry.open) = (part.end_ms, part.open);
                 }

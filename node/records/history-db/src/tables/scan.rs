@@ -135,8 +135,8 @@ pub(crate) fn parts<T: Stored>(
 ) -> Result<()> {
     each(db, T::KIND, range, |row| {
         let (start_ms, end_ms) = (time(row, 0)?, time(row, 3)?);
-        let writers = vec![row.get::<_, i64>(1)? as u64];
-        visit(Entry { start_ms, end_ms, open: row.get(4)?, mount: row.get(5)?, subject: T::read(row)?, writers })
+        let first_part = (row.get::<_, i64>(1)? as u64, end_ms);
+        visit(Entry { start_ms, end_ms, open: row.get(4)?, mount: row.get(5)?, subject: T::read(row)?, first_part })
     })
 }
 

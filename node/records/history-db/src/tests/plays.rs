@@ -10,6 +10,17 @@ fn timeline(plays: &[PlayRow]) -> Vec<(&str, i64, i64)> {
         .collect()
 }
 
+/// Each play's title and DJ.
+fn credits(node: &Node) -> Vec<String> {
+    let mut credits = Vec::new();
+    let collect = |play: PlayRow, dj: &str| {
+        credits.push(format!("{}/{dj}", play.track.title));
+        Ok(())
+    };
+    node.reader.plays_with_djs(&range(T0, T0 + HOUR), collect).unwrap();
+    credits
+}
+
 #[test]
 fn audience_counts_each_session_that_heard_any_part() {
     let node = Node::with([
@@ -60,13 +71,35 @@ fn each_side_of_a_partition_is_credited_with_its_own_plays() {
         far.add([show(dj, start_ms, 4 * MINUTE), play(title, start_ms, 4 * MINUTE)], T0 + HOUR);
     }
     near.fetch(&far);
-    let mut credits = Vec::new();
-    let collect = |play: PlayRow, dj: &str| {
-        credits.push(format!("{}/{dj}", play.track.title));
-        Ok(())
-    };
-    near.reader.plays_with_djs(&range(T0, T0 + HOUR), collect).unwrap();
-    assert_eq!(credits, ["Live/ann", "Automation/", "Standby/bob", "Later/ann"]);
+    assert_eq!(credits(&near), ["Live/ann", "Automation/", "Standby/bob", "Later/ann"]);
+}
+
+#[test]
+fn new_origin_that_completes_a_play_does_not_credit_its_own_plays_to_that_dj() {
+    let (mut near, mut far) = (Node::new(1), Node::new(2));
+    near.add([show("ann", T0, HOUR), play("Live", T0 + 1, 5 * MINUTE)], T0 + HOUR);
+    far.add([show("ann", T0, MINUTE), play("Live", T0, MINUTE)], T0 + HOUR);
+    far.add([show("", T0 + MINUTE, MINUTE), play("Automation", T0 + MINUTE, MINUTE)], T0 + HOUR);
+    near.fetch(&far);
+    assert_eq!(credits(&near), ["Live/ann", "Automation/"]);
+}
+
+#[test]
+fn play_keeps_its_dj_across_a_fallback_without_a_title() {
+    let node = Node::with([
+        show("ann", T0, SECOND),
+        play("Live", T0, SECOND),
+        show("", T0 + SECOND, 20 * SECOND),
+        show("ann", T0 + 21 * SECOND, SECOND),
+        play("Live", T0 + 21 * SECOND, SECOND),
+    ]);
+    assert_eq!(credits(&node), ["Live/ann"]);
+}
+
+#[test]
+fn play_is_not_shortened_by_the_other_side_of_a_short_partition() {
+    let node = Node::with([play("Live", T0, MINUTE), play("Automation", T0 + 53 * SECOND, 7 * SECOND)]);
+    assert_eq!(timeline(&node.plays(T0, T0 + HOUR)), [("Live", 0, 60), ("Automation", 53, 60)]);
 }
 
 #[test]

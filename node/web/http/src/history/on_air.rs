@@ -1,7 +1,7 @@
 //! Records the plays and source sessions of the mounts whose origin is this node.
 //!
-//! Every node that has a mount's log notes when the title began. A new origin reports the play from that time on, so the
-//! play is complete even if the previous origin died before its record was copied.
+//! Every node that has a mount's log notes what is on air. A new origin records the previous origin's last play again, so
+//! that play is complete even if its origin died before it stored the record.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -15,34 +15,39 @@ use crate::context::Context;
 
 /// How often the logs are checked.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// A mount was off air if its audio falls this far behind the clock between two polls, as when this process was paused.
+const GAP_MS: u64 = 2_000;
 /// How long a mount may have no audio before its title counts as a new play. A failover takes less time.
 const INTERRUPTION_MS_MAX: u64 = 30_000;
-/// The most titles that are recorded per mount and poll. It bounds the records that a faulty encoder can cause.
-const TITLES_PER_POLL_MAX: usize = 10;
+/// The most segments that are recorded per mount and poll. It bounds the records that a faulty encoder can cause.
+const SEGMENTS_PER_POLL_MAX: usize = 10;
 
-/// The state of a mount's log at one poll.
-struct Sample {
-    /// When the newest frame arrived.
-    audio_ms: u64,
-    /// The titles that began since the previous poll, oldest first, each with the play time of the audio after it.
-    /// The last entry is the current title, which may be older.
-    titles: Vec<(Title, u64)>,
-    /// The source of the newest frame, if this node wrote that frame.
+/// The title and the source of some audio.
+#[derive(Default, PartialEq)]
+struct Content {
+    title: Title,
+    /// `None` for audio that has no record, such as inserted silence.
     source: Option<Source>,
-    /// The play time of the newest epoch's frames since the previous poll.
-    epoch_age_ms: u64,
+    /// Whether this node is the origin.
+    is_own: bool,
 }
+
+/// Consecutive new frames with the same content, and the play time from the first of them to the end of the log.
+type Segment = (Content, u64);
 
 /// What this node remembers about a mount between polls.
 #[derive(Default)]
 struct Tracker {
-    title: Title,
-    title_start_ms: u64,
+    content: Content,
+    /// When the content began.
+    since_ms: u64,
+    /// When the newest frame arrived.
     audio_ms: u64,
-    /// The newest frame at the previous poll.
-    seen: Option<Position>,
+    is_on_air: bool,
+    /// The newest frame and the title at the previous poll.
+    seen: (Option<Position>, Title),
     play: Option<PartGuard>,
-    source: Option<(Source, PartGuard)>,
+    session: Option<PartGuard>,
 }
 
 /// The mount that is polled, and the period since the previous poll.
@@ -54,34 +59,63 @@ struct Poll<'a> {
 }
 
 impl Tracker {
-    fn update(&mut self, poll: &Poll<'_>, sample: Sample) {
-        let recent = |time_ms: u64| time_ms.max(poll.previous_ms).min(poll.now_ms);
-        if sample.source.as_ref() != self.source.as_ref().map(|(source, _)| source) {
-            let changed_ms = recent(sample.audio_ms.saturating_sub(sample.epoch_age_ms));
-            end(self.source.take().map(|(_, part)| part), changed_ms);
-            self.source = sample.source.map(|it| (it.clone(), poll.history.source(poll.mount, changed_ms, it)));
-        }
-        let was_interrupted = sample.audio_ms.saturating_sub(self.audio_ms) > INTERRUPTION_MS_MAX;
-        for (title, age_ms) in sample.titles {
-            if title != self.title || was_interrupted {
-                let changed_ms = recent(sample.audio_ms.saturating_sub(age_ms));
-                end(self.play.take(), changed_ms);
-                (self.title, self.title_start_ms) = (title, changed_ms);
+    /// `audio_ms` is when the last of the segments' frames arrived.
+    fn update(&mut self, poll: &Poll<'_>, audio_ms: u64, mut segments: Vec<Segment>) {
+        if let Some((content, age_ms)) = segments.first()
+            && self.is_on_air
+            && audio_ms > self.audio_ms + age_ms + GAP_MS
+        {
+            // Frames that continue the content arrived before the gap.
+            if *content == self.content {
+                self.audio_ms += age_ms - segments.get(1).map_or(0, |(_, later_ms)| *later_ms);
+                segments.remove(0);
             }
-            if self.source.is_some() && self.play.is_none() && !self.title.text().is_empty() {
-                self.play = Some(poll.history.play(poll.mount, self.title_start_ms, play_of(&self.title)));
+            self.go_off_air();
+        }
+        // Late audio fills a short gap, because the listeners' buffers covered it.
+        let is_continued = audio_ms.abs_diff(self.audio_ms) <= INTERRUPTION_MS_MAX;
+        let earliest_ms = if is_continued { self.audio_ms } else { poll.previous_ms };
+        let has_frames = !segments.is_empty();
+        for (content, age_ms) in segments {
+            if !self.is_on_air || content != self.content {
+                self.begin(poll, audio_ms.saturating_sub(age_ms).max(earliest_ms).min(poll.now_ms), content);
             }
         }
-        if self.source.is_none() {
-            end(self.play.take(), self.audio_ms);
+        if has_frames {
+            self.audio_ms = audio_ms;
         }
-        self.audio_ms = sample.audio_ms;
+    }
+
+    fn begin(&mut self, poll: &Poll<'_>, start_ms: u64, content: Content) {
+        let end_ms = if self.is_on_air { start_ms } else { self.audio_ms };
+        if content.is_own && !self.content.is_own {
+            self.open_parts(poll, self.since_ms);
+        }
+        end(self.play.take(), end_ms);
+        if (content.is_own, &content.source) != (self.content.is_own, &self.content.source) {
+            end(self.session.take(), end_ms);
+        }
+        if content != self.content || start_ms.abs_diff(end_ms) > INTERRUPTION_MS_MAX {
+            self.since_ms = start_ms;
+        }
+        (self.content, self.is_on_air) = (content, true);
+        if self.content.is_own {
+            self.open_parts(poll, start_ms);
+        }
+    }
+
+    /// A play always lies within a source session of the same node, by which a query finds its DJ.
+    fn open_parts(&mut self, poll: &Poll<'_>, start_ms: u64) {
+        let Content { title, source: Some(source), .. } = &self.content else { return };
+        self.session.get_or_insert_with(|| poll.history.source(poll.mount, start_ms, source.clone()));
+        self.play = (!title.text().is_empty()).then(|| poll.history.play(poll.mount, start_ms, play_of(title)));
     }
 
     /// Ends the open parts with the last frame, because the mount has no audio any more.
-    fn go_off_air(&mut self, audio_ms: u64) {
-        end(self.play.take(), audio_ms);
-        end(self.source.take().map(|(_, part)| part), audio_ms);
+    fn go_off_air(&mut self) {
+        end(self.play.take(), self.audio_ms);
+        end(self.session.take(), self.audio_ms);
+        self.is_on_air = false;
     }
 }
 
@@ -113,53 +147,56 @@ fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previou
     trackers.retain(|mount, _| ctx.logs.get(mount).is_some());
     for live in ctx.logs.all() {
         let (mount, Some(idle)) = (live.name(), live.idle_for()) else { continue };
-        let (tracker, audio_ms) =
-            (trackers.entry(mount.clone()).or_default(), now_ms.saturating_sub(idle.as_millis() as u64));
-        if !live.live() {
-            tracker.go_off_air(audio_ms);
-            continue;
-        }
-        let sample = live.with_log(|log| {
-            let seen = std::mem::replace(&mut tracker.seen, log.newest());
-            let newest = log.newest_epoch()?;
-            let own = Some(&newest.source).filter(|source| source.node == Some(ctx.raft.node_id()));
-            let before_epoch = Position { epoch: newest.epoch, seq: 0 }.before();
-            Some(Sample {
-                audio_ms,
-                titles: titles_after(log, seen),
-                source: own.and_then(|source| source_of(&catalog, mount, source)),
-                epoch_age_ms: log.audio_us_after(before_epoch.max(seen.unwrap_or_default())).unsigned_abs() / 1_000,
-            })
+        let tracker = trackers.entry(mount.clone()).or_default();
+        let content_of = |title: Title, source: &EpochSource| Content {
+            title,
+            source: source_of(&catalog, mount, source),
+            is_own: source.node == Some(ctx.raft.node_id()),
+        };
+        let segments = live.with_log(|log| {
+            let seen = std::mem::replace(&mut tracker.seen, (log.newest(), log.title().unwrap_or_default()));
+            segments_after(log, seen, content_of)
         });
-        let Some(sample) = sample else { continue };
-        tracker.update(&Poll { history, mount, previous_ms, now_ms }, sample);
+        if live.live() {
+            let audio_ms = now_ms.saturating_sub(idle.as_millis() as u64);
+            tracker.update(&Poll { history, mount, previous_ms, now_ms }, audio_ms, segments);
+        } else {
+            tracker.go_off_air();
+        }
     }
     now_ms
 }
 
-/// The value of [`Sample::titles`]. At a log's first poll, it holds only the current title. The titles of an earlier
-/// origin are left out, because that origin records them.
-fn titles_after(log: &MountLog, seen: Option<Position>) -> Vec<(Title, u64)> {
-    let (mut titles, mut age_us) = (Vec::new(), 0);
-    let origin = |position: Position| log.epoch_start(position.epoch).and_then(|start| start.source.node);
-    let newest_origin = log.newest().and_then(origin);
-    for frame in log.frames().rev().take_while(|frame| Some(frame.position) > seen) {
-        if !titles.is_empty() && origin(frame.position) != newest_origin {
-            break;
+/// Splits the frames after `seen` at each title and each epoch, oldest first. At a log's first poll, it returns only the
+/// newest segment.
+fn segments_after(
+    log: &MountLog,
+    (seen, mut title): (Option<Position>, Title),
+    content_of: impl Fn(Title, &EpochSource) -> Content,
+) -> Vec<Segment> {
+    let frames = log.frames_from(seen.unwrap_or_default()).filter(|frame| Some(frame.position) > seen);
+    let (mut starts, mut played_us) = (Vec::<(u64, Title, u64)>::new(), 0);
+    for frame in frames {
+        let (epoch, is_title) = (frame.position.epoch, frame.kind == FrameKind::Title);
+        if is_title {
+            title = Title::decode(&frame.data);
         }
-        if frame.kind == FrameKind::Title {
-            titles.push((Title::decode(&frame.data), age_us / 1_000));
-            if seen.is_none() || titles.len() == TITLES_PER_POLL_MAX {
-                break;
-            }
+        if is_title || starts.last().is_none_or(|(before, ..)| *before != epoch) {
+            // A segment without audio was never on air.
+            starts.pop_if(|(.., start_us)| *start_us == played_us);
+            starts.push((epoch, title.clone(), played_us));
         }
-        age_us += u64::from(frame.duration_us);
+        played_us += u64::from(frame.duration_us);
     }
-    if titles.is_empty() {
-        titles.push((log.title().unwrap_or_default(), age_us / 1_000));
+    // A log that joins an epoch in the middle learns the title without its frame.
+    if let Some((_, newest, _)) = starts.last_mut() {
+        *newest = log.title().unwrap_or_default();
     }
-    titles.reverse();
-    titles
+    let surplus = starts.len().saturating_sub(if seen.is_some() { SEGMENTS_PER_POLL_MAX } else { 1 });
+    let segment = |(epoch, title, start_us): (u64, Title, u64)| {
+        Some((content_of(title, &log.epoch_start(epoch)?.source), (played_us - start_us) / 1_000))
+    };
+    starts.into_iter().skip(surplus).filter_map(segment).collect()
 }
 
 fn source_of(catalog: &Catalog, mount: &MountName, source: &EpochSource) -> Option<Source> {
@@ -190,59 +227,126 @@ fn play_of(title: &Title) -> Play {
 #[cfg(test)]
 mod tests {
     use autoradio_events::history::{Part, Subject};
+    use autoradio_media::{Frame, LogLimits};
 
     use super::*;
 
-    /// The second of a poll, the titles with their ages in ms, and whether this node is the origin.
+    /// The second of a poll, the titles with their ages in ms, and whether this node is the origin. A step without
+    /// titles finds the mount off air.
     type Step<'a> = (u64, &'a [(&'a str, u64)], bool);
+    /// A play's text or a session's DJ, with its start and its end.
+    type Row = (String, u64, Option<u64>);
 
-    /// Returns each play's text, start and end.
-    fn plays(steps: &[Step<'_>]) -> Vec<(String, u64, Option<u64>)> {
+    fn row(text: &str, start_ms: u64, end_ms: Option<u64>) -> Row {
+        (text.into(), start_ms, end_ms)
+    }
+
+    /// Returns the plays and the sessions.
+    fn record(steps: &[Step<'_>]) -> (Vec<Row>, Vec<Row>) {
         let (history, mount, mut tracker) = (Observer::default(), MountName::parse("/a").unwrap(), Tracker::default());
         history.start(0);
-        for &(second, titles, is_origin) in steps {
+        for &(second, titles, is_own) in steps {
             let now_ms = second * 1_000;
-            let source =
-                is_origin.then(|| Source { kind: SourceKind::Dj, dj: "ann".into(), dj_id: None, agent: String::new() });
-            let titles = titles.iter().map(|&(title, age_ms)| (title.into(), age_ms)).collect();
-            let sample = Sample { audio_ms: now_ms, titles, source, epoch_age_ms: 0 };
+            let source = Source { kind: SourceKind::Dj, dj: "ann".into(), dj_id: None, agent: String::new() };
+            let content = |title: &str| Content { title: title.into(), source: Some(source.clone()), is_own };
             let poll = Poll { history: &history, mount: &mount, previous_ms: now_ms - 1_000, now_ms };
-            tracker.update(&poll, sample);
+            tracker.update(&poll, now_ms, titles.iter().map(|&(title, age_ms)| (content(title), age_ms)).collect());
+            if titles.is_empty() {
+                tracker.go_off_air();
+            }
         }
-        let play = |part: Part| match part.subject {
-            Subject::Play(play) => Some((play.text, part.start_ms, part.end_ms)),
-            _ => None,
-        };
-        history.drain().unwrap().parts.into_iter().filter_map(play).collect()
+        let (mut plays, mut sessions) = (Vec::new(), Vec::new());
+        for Part { subject, start_ms, end_ms, .. } in history.drain().unwrap().parts {
+            match subject {
+                Subject::Play(play) => plays.push((play.text, start_ms, end_ms)),
+                Subject::Source(source) => sessions.push((source.dj, start_ms, end_ms)),
+                Subject::Listening(_) => {}
+            }
+        }
+        (plays, sessions)
     }
 
     #[test]
     fn play_ends_exactly_where_the_next_begins() {
-        let found = plays(&[
+        let (plays, sessions) = record(&[
             (101, &[("A", 400)], true),
-            (102, &[("A", 1_400)], true),
-            (103, &[("B", 250)], true),
+            (102, &[("A", 1_000)], true),
+            (103, &[("A", 1_000), ("B", 250)], true),
             (104, &[("", 0)], true),
         ]);
-        assert_eq!(found, [("A".into(), 100_600, Some(102_750)), ("B".into(), 102_750, Some(104_000))]);
+        assert_eq!(plays, [row("A", 100_600, Some(102_750)), row("B", 102_750, Some(104_000))]);
+        assert_eq!(sessions, [row("ann", 100_600, None)]);
     }
 
     #[test]
     fn title_that_is_replaced_between_two_polls_is_recorded() {
-        let found = plays(&[(101, &[("A", 400)], true), (102, &[("B", 700), ("C", 200)], true)]);
-        let expected = [("A", 100_600, Some(101_300)), ("B", 101_300, Some(101_800)), ("C", 101_800, None)];
-        assert_eq!(found, expected.map(|(text, start_ms, end_ms)| (text.to_owned(), start_ms, end_ms)));
+        let (plays, _) = record(&[(101, &[("A", 400)], true), (102, &[("B", 700), ("C", 200)], true)]);
+        let expected = [row("A", 100_600, Some(101_300)), row("B", 101_300, Some(101_800)), row("C", 101_800, None)];
+        assert_eq!(plays, expected);
     }
 
     #[test]
-    fn new_origin_reports_the_play_from_its_start() {
-        let found = plays(&[(101, &[("A", 400)], false), (102, &[("A", 1_400)], false), (107, &[("A", 100)], true)]);
-        assert_eq!(found, [("A".into(), 100_600, None)]);
+    fn new_origin_reports_the_last_play_of_the_previous_one_from_its_start() {
+        for title in ["A", "Fallback"] {
+            let (plays, sessions) = record(&[
+                (101, &[("A", 400)], false),
+                (102, &[("A", 1_000)], false),
+                (105, &[], false),
+                (107, &[(title, 100)], true),
+            ]);
+            assert_eq!(plays, [row("A", 100_600, Some(102_000)), row(title, 106_900, None)]);
+            assert_eq!(sessions, [row("ann", 100_600, Some(102_000)), row("ann", 106_900, None)]);
+        }
     }
 
     #[test]
     fn same_title_after_a_long_interruption_is_a_new_play() {
-        let found = plays(&[(101, &[("A", 400)], false), (200, &[("A", 300)], true)]);
-        assert_eq!(found, [("A".into(), 199_700, None)]);
+        let (plays, _) = record(&[
+            (101, &[("A", 400)], false),
+            (104, &[], false),
+            (200, &[("A", 300)], false),
+            (201, &[("B", 500)], true),
+        ]);
+        assert_eq!(plays, [row("A", 199_700, Some(200_500)), row("B", 200_500, None)]);
+    }
+
+    #[test]
+    fn play_does_not_cover_the_time_off_air() {
+        let (plays, _) = record(&[(101, &[("A", 400)], true), (120, &[], true), (121, &[("A", 300)], true)]);
+        assert_eq!(plays, [row("A", 100_600, Some(101_000)), row("A", 120_700, None)]);
+    }
+
+    #[test]
+    fn pause_of_the_process_ends_the_play_unless_its_audio_is_caught_up() {
+        let (before, ended) = ((101, [("A", 400)].as_slice(), true), row("A", 100_600, Some(101_500)));
+        let (plays, _) = record(&[before, (120, &[("A", 700), ("B", 200)], true)]);
+        assert_eq!(plays, [ended.clone(), row("B", 119_800, None)]);
+        let (plays, _) = record(&[before, (110, &[("A", 500)], true), (111, &[("A", 9_500), ("B", 200)], true)]);
+        assert_eq!(plays, [ended, row("A", 101_500, Some(110_800)), row("B", 110_800, None)]);
+    }
+
+    #[test]
+    fn each_segment_has_the_title_and_the_source_of_its_own_frames() {
+        let mut log = MountLog::new(LogLimits::default());
+        for (epoch, frames) in [(1, vec!["", "", "B", ""]), (2, vec!["", "C", "D", ""]), (3, vec![""])] {
+            let source = EpochSource { node: Some(epoch), ..EpochSource::default() };
+            log.begin_epoch(log.next_epoch(epoch, "audio/aac", source, false)).unwrap();
+            for (seq, title) in (0..).zip(frames) {
+                let (kind, duration_us) =
+                    if title.is_empty() { (FrameKind::Join, 100_000) } else { (FrameKind::Title, 0) };
+                let data = Title::from(title).encoded().to_owned().into();
+                log.append(Frame { position: Position { epoch, seq }, kind, duration_us, data }).unwrap();
+            }
+        }
+        let found = |seen| {
+            let content_of =
+                |title, source: &EpochSource| Content { title, source: None, is_own: source.node == Some(2) };
+            let describe = |(it, age_ms): Segment| format!("{} {} {age_ms}", it.title.text(), it.is_own);
+            segments_after(&log, (seen, "Old".into()), content_of).into_iter().map(describe).collect::<Vec<_>>()
+        };
+        let expected = ["Old false 500", "B false 400", "B true 300", "D true 200", "D false 100"];
+        assert_eq!(found(Some(Position { epoch: 1, seq: 0 })), expected);
+        assert_eq!(found(None), ["D false 100"]);
+        assert!(found(log.newest()).is_empty());
     }
 }
