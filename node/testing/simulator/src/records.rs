@@ -106,7 +106,7 @@ pub(crate) fn check_play_log(
         }
     }
     for source in mount.sources.iter().filter_map(|source| source_of(source.letter)) {
-        found.extend(check_songs(source, &plays));
+        found.extend(check_songs(plan, source, &plays));
     }
     found.extend(
         source_of(mount.sources[0].letter).into_iter().flat_map(|it| check_gaps(plan, mount, it, heard, &plays)),
@@ -115,14 +115,20 @@ pub(crate) fn check_play_log(
 }
 
 /// Finds the plays that exceed their song, and the songs that are split although no other title came between.
-fn check_songs(source: &Source, plays: &[Play<'_>]) -> Vec<Difference> {
+fn check_songs(plan: &Plan, source: &Source, plays: &[Play<'_>]) -> Vec<Difference> {
     let song_of = |title: &str| title.strip_prefix(source.plan.letter)?.parse::<u64>().ok();
     let mut found = Vec::new();
     for (index, (time, text)) in plays.iter().enumerate() {
         let Some(song) = song_of(text) else { continue };
         let next = source.titles.iter().find(|(_, title)| song_of(title) > Some(song));
         let is_late = next.is_some_and(|(set_ms, _)| time.end > set_ms + TITLE_DELAY_MS);
-        if is_late || time.start + PLAY_TOLERANCE_MS < song * SONG_MS {
+        // A title takes another connection than the audio, so it can overtake audio that was held back.
+        let holds_back = |it: &&Fault| {
+            (matches!(it.kind, FaultKind::Pause(_)) || it.kind == FaultKind::Stall(source.plan.letter, true))
+                && (it.from_ms..it.until_ms + PLAY_TOLERANCE_MS).contains(&(song * SONG_MS))
+        };
+        let earliest_ms = faults(plan).filter(holds_back).map(|it| it.from_ms).min().unwrap_or(song * SONG_MS);
+        if is_late || time.start + PLAY_TOLERANCE_MS < earliest_ms {
             found.push((time.start, format!("play log length: {text} lasts until {} ms", time.end)));
         }
         if plays.get(index + 1).is_some_and(|(_, next)| next == text) {
