@@ -182,14 +182,16 @@ impl Station {
         }
     }
 
-    fn check_healed(&self, mount: &str, listener: &NumberedListener) -> Result<(), String> {
+    /// `dry_time` is how long the listener's buffer has been empty since the fault began.
+    fn check_healed(&self, mount: &str, listener: &NumberedListener, dry_time: Duration) -> Result<(), String> {
         let best = if mount == SHOW { DJ } else { SENDER };
         let (run, (at, buffered)) = listener.runs().pop().zip(listener.buffered()).ok_or("no audio")?;
         if char::from(run.tag) != best {
             return Err(format!("wrong source: {:?} instead of {best:?}", char::from(run.tag)));
         }
         let delay = self.sources[&best].age_of(run.last) + buffered.saturating_sub(at.elapsed());
-        if delay > DELAY_MAX {
+        // Without a fallback, the sender delivers all delayed audio, so a player stays behind by its dry time.
+        if delay > DELAY_MAX + if mount == SENT { dry_time } else { Duration::ZERO } {
             return Err(format!("lasting delay: it plays {delay:?} behind the source"));
         }
         if mount == SHOW && buffered < BUFFER_MIN {
@@ -210,20 +212,20 @@ impl Station {
         sleep(JOIN);
     }
 
-    /// Judges the symptoms since the last call, and removes the listeners that are disconnected. `dry` collects the
-    /// listeners that have run dry since the fault began.
-    fn check_symptoms(&mut self, fault: Fault, began: Instant, dry: &mut Vec<(usize, &'static str)>) {
+    /// Judges the symptoms since the last call, and removes the listeners that are disconnected. `dry` adds up how
+    /// long each listener's buffer has been empty since the fault began.
+    fn check_symptoms(&mut self, fault: Fault, began: Instant, dry: &mut BTreeMap<(usize, &str), Duration>) {
         let symptoms = self.listeners.iter().flat_map(|(key, it)| it.take_symptoms().into_iter().map(|it| (*key, it)));
         for (key @ (node, mount), (at, symptom)) in Vec::from_iter(symptoms) {
             // A player that ran dry skips the backlog.
-            let has_skipped = matches!(symptom, Symptom::Lost(..)) && dry.contains(&key);
+            let has_skipped = matches!(symptom, Symptom::Lost(..)) && dry.contains_key(&key);
             if at >= began && (has_skipped || self.excuses(fault, began, key, symptom)) {
                 self.log(at, &format!("host{node}{mount}: {symptom:?}, which the manual admits"));
             } else {
                 self.report(at, &format!("host{node}{mount} after {fault:?}: {symptom:?}"));
             }
             match symptom {
-                Symptom::Dry(_) => dry.push(key),
+                Symptom::Dry(length) => *dry.entry(key).or_default() += length,
                 Symptom::Disconnected(_) => drop(self.listeners.remove(&key)),
                 Symptom::Lost(..) | Symptom::Repeated(..) => {}
             }
@@ -232,7 +234,7 @@ impl Station {
 
     /// Injects a fault, gives the cluster time to heal, and checks the listeners.
     fn run_episode(&mut self, fault: Fault, rng: &mut Rng) {
-        let (began, mut dry) = (Instant::now(), Vec::new());
+        let (began, mut dry) = (Instant::now(), BTreeMap::new());
         self.inject(fault, rng);
         sleep(HEALING - JOIN);
         self.check_symptoms(fault, began, &mut dry);
@@ -242,7 +244,7 @@ impl Station {
         self.check_symptoms(fault, began, &mut dry);
 
         let mut problems = Vec::from_iter(self.listeners.iter().filter_map(|((node, mount), listener)| {
-            self.check_healed(mount, listener)
+            self.check_healed(mount, listener, dry.get(&(*node, *mount)).copied().unwrap_or_default())
                 .err()
                 .map(|problem| format!("host{node}{mount} after {fault:?}: {problem}"))
         }));
@@ -253,7 +255,7 @@ impl Station {
         (1..=self.nodes).for_each(|n| assert!(self.cluster.is_running(n), "host{n} has exited after {fault:?}"));
 
         // Without a fallback nothing refills a buffer, so such a listener could not show the next fault's losses.
-        self.listeners.retain(|key, _| key.1 != SENT || !dry.contains(key));
+        self.listeners.retain(|key, _| key.1 != SENT || !dry.contains_key(key));
         if self.listeners.len() < 2 * self.nodes {
             self.add_listeners();
         }
