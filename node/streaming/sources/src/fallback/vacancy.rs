@@ -87,9 +87,10 @@ impl Vacancy {
     ) -> Option<Self> {
         let live = ctx.logs.get(name);
         let source = live.as_ref().and_then(|live| live.source());
-        // Ignore a log that lags behind the origin, because its playout clock does not show how much audio listeners
-        // have missed.
-        let current = live.as_ref().filter(|live| source.is_some() || live.reported_end(view) <= live.newest());
+        // The clock of a log that lags behind the origin matters only if listeners wait for it and no frames arrive.
+        let is_behind = source.is_none() && live.as_ref().is_some_and(|live| live.reported_end(view) > live.newest());
+        let current =
+            live.as_ref().filter(|live| !is_behind || (!live.live() && !live.is_stale() && live.listeners() > 0));
         let deficit = current.and_then(|live| live.deficit());
         let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
         let buffer =
@@ -116,7 +117,7 @@ impl Vacancy {
             (None, Some(claim)) => {
                 let node = claim.origin.node;
                 let is_gone = match deficit {
-                    Some(_) => fallback::is_holder_suspect(view, name, claim),
+                    Some(_) => is_behind || fallback::is_holder_suspect(view, name, claim),
                     None => !can_supply(view, node) && !fallback::is_received(view, name, claim.epoch),
                 };
                 is_gone.then_some(if claim.origin.is_fallback() {

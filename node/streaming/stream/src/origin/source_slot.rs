@@ -29,7 +29,10 @@ pub async fn seize(
 ) -> Result<(SourceHandle, HeldClaim), ClaimError> {
     let ctx = claims.context();
     let present = ctx.raft.catalog().origins.get(live.name()).map(|claim| claim.origin.clone());
-    if !present.is_some_and(|present| present.rank() < origin.rank() || has_moved(&present, origin)) {
+    let is_outranked_here = live.source().is_some_and(|source| source.priority > control.priority);
+    if is_outranked_here
+        || !present.is_some_and(|present| present.rank() < origin.rank() || has_moved(&present, origin))
+    {
         let handle = free_slot(ctx, live, (origin, control), urgency).await.ok_or(ClaimError::MountInUse)?;
         return Ok((handle, claim(claims, live, origin, urgency).await?));
     }
