@@ -73,6 +73,12 @@ impl<'a> World<'a> {
         self.listeners.iter_mut().for_each(|listener| listener.disconnect(&mut self.machines));
         self.remove_listeners();
         self.run_until(self.machines.now_ms() + WRITE_OUT_MS)?;
+        // The simulated links are never full.
+        let pauses =
+            self.machines.trace.lines.iter().filter(|(_, line)| line.contains("replication of video is paused"));
+        for at_ms in Vec::from_iter(pauses.map(|(at_ms, _)| *at_ms)) {
+            self.report(at_ms, "needless video pause".into());
+        }
         self.check_records()
     }
 

@@ -98,3 +98,32 @@ fn read_mark(bytes: &[u8]) -> Option<(char, u64)> {
     let (letter, digits) = bytes.strip_prefix(MARK)?.split_first()?;
     Some(((*letter).into(), str::from_utf8(digits.get(..8)?).ok()?.parse().ok()?))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Decodes a stream from which the writes in `lost` are missing. Returns the numbers of its frames, and the errors.
+    fn decode(format: Format, lost: std::ops::Range<u64>) -> (Vec<u64>, usize) {
+        let mut encoder = format.encoder(1);
+        let writes = (0..60).map(|number| (number, encoder.encode('A', number)));
+        let mut bytes = writes.filter(|(number, _)| !lost.contains(number)).flat_map(|(_, bytes)| bytes).collect();
+        let found = format.decoder().decode(&mut bytes);
+        let number = |it: &Decoded| if let Decoded::Frame(Some(('A', number))) = it { Some(*number) } else { None };
+        (found.iter().filter_map(number).collect(), found.iter().filter(|it| matches!(it, Decoded::Error(_))).count())
+    }
+
+    #[test]
+    fn decoders_read_the_marks_back() {
+        assert_eq!(decode(Format::Mp3, 0..0), ((0..60).collect(), 0));
+        assert_eq!(decode(Format::Opus(10), 0..0), ((0..60).collect(), 0));
+        // A picture is complete only when the next one begins.
+        assert_eq!(decode(Format::Video(10), 0..0), ((0..59).collect(), 0));
+    }
+
+    #[test]
+    fn pages_without_headers_and_pictures_without_their_key_frame_are_errors() {
+        assert_eq!(decode(Format::Opus(10), 0..1).1, 6);
+        assert_eq!([13..20, 13..22].map(|lost| decode(Format::Video(10), lost).1), [0, 1]);
+    }
+}

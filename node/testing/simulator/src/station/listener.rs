@@ -177,3 +177,17 @@ impl Listener {
         symptoms
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_direct_jump_counts_as_lost_and_any_return_as_repeated() {
+        let mut sequence = Sequence::default();
+        let marks =
+            [Some(('A', 1)), Some(('A', 2)), Some(('A', 5)), None, Some(('A', 9)), Some(('B', 9)), Some(('A', 8))];
+        let symptoms: Vec<_> = marks.into_iter().filter_map(|mark| sequence.push(mark)).collect();
+        assert_eq!(symptoms, [Symptom::Lost('A', 2), Symptom::Repeated('A', 2)]);
+    }
+}
