@@ -170,9 +170,7 @@ impl Station {
         let may_lack_audio = mount == SENT && fault != Fault::Stall(DJ);
         match symptom {
             Symptom::Dry(_) => fault == Fault::Pause(node) || may_lack_audio,
-            Symptom::Disconnected(buffered) => {
-                [Fault::Kill(node), Fault::PowerCut(node)].contains(&fault) || (may_lack_audio && buffered < NEARLY_DRY)
-            }
+            Symptom::Disconnected(buffered) => fault == Fault::Kill(node) || (may_lack_audio && buffered < NEARLY_DRY),
             // An encoder loses audio when it reconnects. No node's fault may disconnect the sender's encoder.
             Symptom::Lost(tag, _) => {
                 (tag != SENDER || fault == Fault::Stall(SENDER))
@@ -235,11 +233,12 @@ impl Station {
     /// Injects a fault, gives the cluster time to heal, and checks the listeners.
     fn run_episode(&mut self, fault: Fault, rng: &mut Rng) {
         let (began, mut dry) = (Instant::now(), BTreeMap::new());
+        self.check_symptoms(fault, began, &mut dry);
+        // The host's kernel survives a simulated power cut, and would send these listeners its old data afterwards.
+        self.listeners.retain(|(node, _), _| fault != Fault::PowerCut(*node));
         self.inject(fault, rng);
         sleep(HEALING - JOIN);
         self.check_symptoms(fault, began, &mut dry);
-        // These listeners may not have noticed that their connections are gone.
-        self.listeners.retain(|(node, _), _| fault != Fault::PowerCut(*node));
         self.add_listeners();
         self.check_symptoms(fault, began, &mut dry);
 
