@@ -76,8 +76,8 @@ fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>) {
         let hold = || {
             catalog.mounts.get(name).map_or(settings.hold, |mount| fallback::hold_of(mount, &catalog.mounts, &settings))
         };
-        let idle = live.listeners() == 0
-            && live.source().is_none()
+        let idle = live.feeds().listeners() == 0
+            && live.slot().source().is_none()
             && live.idle_for().is_none_or(|silent| silent > hold() + IDLE_TIMEOUT)
             // Keep the log while this node is the mount's origin.
             && catalog.origins.get(name).is_none_or(|claim| claim.origin.node != ctx.raft.node_id());
@@ -96,10 +96,10 @@ fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>) {
         }
         // Keep a fixed rate: a late tick does not delay the next seal.
         let next = due.entry(name.clone()).or_insert(SealSchedule { at: now, newest: None, is_starved: false });
-        if next.at <= now || (next.is_starved && live.listeners() > 0 && live.newest() != next.newest) {
+        if next.at <= now || (next.is_starved && live.feeds().listeners() > 0 && live.newest() != next.newest) {
             let newest = live.newest();
-            live.seal();
-            should_notify |= live.listeners() > 0;
+            live.feeds().seal();
+            should_notify |= live.feeds().listeners() > 0;
             let at = (next.at.min(now) + SEAL_INTERVAL).max(now + SEAL_INTERVAL / 2);
             *next = SealSchedule { at, newest, is_starved: newest == next.newest };
         }

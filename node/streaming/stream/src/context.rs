@@ -48,7 +48,7 @@ impl Context {
     /// How much time there is to bring a mount new audio, if any node may be involved.
     pub fn deadline(&self, live: &LiveMount) -> Deadline {
         // Nobody is waiting for a mount that has long been off air.
-        let deficit = live.deficit().filter(|_| !live.is_stale());
+        let deficit = live.playout().deficit().filter(|_| !live.is_stale());
         Deadline::new(self.player_buffer(live).min, deficit.unwrap_or_default(), self.peers.longest_round_trip())
     }
 }

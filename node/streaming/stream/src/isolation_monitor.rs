@@ -45,7 +45,7 @@ fn starved(ctx: &Context, wanted_since: &mut BTreeMap<MountName, Duration>, now:
             None => LiveMount::default_buffer(mount),
         });
         LocalMountState {
-            has_source: live.as_ref().is_some_and(|live| live.source().is_some()),
+            has_source: live.as_ref().is_some_and(|live| live.slot().source().is_some()),
             dry_after: SEAL_INTERVAL + buffer.map_or(Duration::ZERO, |buffer| buffer.max + buffer.frame),
             idle_for: live.and_then(|live| live.idle_for()),
             wanted_for: wanted_since.get(name).map_or(Duration::ZERO, |since| now.saturating_sub(*since)),

@@ -47,7 +47,7 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
         if used > limit {
             let view = ctx.view.now();
             let (video, audio): (Vec<_>, Vec<_>) = all.iter().cloned().partition(|live| live.is_video(&view));
-            if let Some(largest) = video.iter().max_by_key(|live| live.buffer_bytes().iter().sum::<usize>()) {
+            if let Some(largest) = video.iter().max_by_key(|live| live.feeds().buffer_bytes().iter().sum::<usize>()) {
                 let shortage = shrink(&video, limit.saturating_sub(bytes_of(&audio)));
                 let raise = || {
                     ctx.metrics.problems.raise(Scope::Node, &explain(shortage, ctx.buffer_memory_mib, largest.name()))
@@ -68,7 +68,7 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
 pub fn shrink_for_handover<'a>(mounts: impl IntoIterator<Item = &'a Arc<LiveMount>>) {
     let video: Vec<_> = mounts.into_iter().filter(|live| live.has_video_log()).cloned().collect();
     // The next process builds its HLS segments from the logs.
-    video.iter().for_each(|live| live.forget_window());
+    video.iter().for_each(|live| live.feeds().forget_window());
     if bytes_of(&video) > HANDOVER_BYTES_MAX && shrink(&video, HANDOVER_BYTES_MAX) == Shortage::Severe {
         tracing::warn!(
             "too much video to hand over, so HLS viewers may stall; drain this node before the next restart"
@@ -77,16 +77,16 @@ pub fn shrink_for_handover<'a>(mounts: impl IntoIterator<Item = &'a Arc<LiveMoun
 }
 
 fn bytes_of(mounts: &[Arc<LiveMount>]) -> usize {
-    mounts.iter().flat_map(|live| live.buffer_bytes()).sum()
+    mounts.iter().flat_map(|live| live.feeds().buffer_bytes()).sum()
 }
 
 /// Lowers a common size limit for all buffers of `mounts` until their sum fits into `room`.
 fn shrink(mounts: &[Arc<LiveMount>], room: usize) -> Shortage {
     for (floor, shortage) in [(PLAYABLE, Shortage::Mild), (BARE, Shortage::Severe)] {
-        let mut bytes_max = mounts.iter().flat_map(|live| live.buffer_bytes()).max().unwrap_or(0);
+        let mut bytes_max = mounts.iter().flat_map(|live| live.feeds().buffer_bytes()).max().unwrap_or(0);
         while bytes_max > 0 {
             bytes_max -= bytes_max.div_ceil(STEP_DIVISOR);
-            mounts.iter().for_each(|live| live.shrink_buffers(bytes_max, floor));
+            mounts.iter().for_each(|live| live.feeds().shrink_buffers(bytes_max, floor));
             if bytes_of(mounts) <= room {
                 return shortage;
             }

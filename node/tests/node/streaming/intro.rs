@@ -235,8 +235,10 @@ async fn only_new_listeners_hear_the_intro() {
     };
     let (_, regular) = listen(http_addr(context), "/a.mp3", "User-Agent: regular\r\n", 8).await;
     drop(regular);
-    eventually("the listener has left", async || (context.http.logs.all().first()?.listeners() == 0).then_some(()))
-        .await;
+    eventually("the listener has left", async || {
+        (context.http.logs.all().first()?.feeds().listeners() == 0).then_some(())
+    })
+    .await;
     for (target, headers, expected) in [
         ("/a.mp3", "User-Agent: regular\r\n", 'p'),
         ("/a.mp3", "User-Agent: another\r\n", 'j'),

@@ -60,7 +60,7 @@ impl Track {
     /// Writes the mount's new frames, and returns the number of bytes written. After an error, the next call writes the
     /// same frames to a new file.
     pub(super) fn write(&mut self, live: &LiveMount, tick: Tick) -> Result<u64, RecordingError> {
-        if live.request_history() && self.defer(HISTORY_TIMEOUT, tick) {
+        if live.copying().request_history() && self.defer(HISTORY_TIMEOUT, tick) {
             return Ok(0);
         }
         if self.bookmark.is_none() {

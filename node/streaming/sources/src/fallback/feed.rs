@@ -127,7 +127,7 @@ impl Feed {
     /// Waits until more audio is due according to the mount's playout clock, and returns the audio that is due. Cancel
     /// safe.
     pub(super) async fn next(&mut self, live: &LiveMount) -> Option<Vec<FeedItem>> {
-        let lead_us = || live.lead_us().unwrap_or(0);
+        let lead_us = || live.playout().lead_us().unwrap_or(0);
         let Self::Mount(reader) = self else {
             sleep(duration(lead_us()).max(STEP_MIN)).await;
             return self.take(duration(-lead_us()).max(STEP));

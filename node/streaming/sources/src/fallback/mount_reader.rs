@@ -80,7 +80,7 @@ impl MountReader {
     pub(super) fn seek(&mut self, progress: Option<Progress>, deficit: Duration) -> Duration {
         // Choose the start so that this mount's log and the fallback's log are equally far ahead of real time. Both
         // mounts then have the same jitter.
-        let wanted_us = (micros(deficit) + self.live.lead_us().unwrap_or(0)).max(0);
+        let wanted_us = (micros(deficit) + self.live.playout().lead_us().unwrap_or(0)).max(0);
         let found = self.live.with_log(|log| {
             let is_resume_point = |at: Position| {
                 progress.is_some_and(|it| it.next == at.seq + 1 && it.sender == self.progress_id(at.epoch))

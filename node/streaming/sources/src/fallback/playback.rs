@@ -64,7 +64,7 @@ pub(super) async fn play_fallbacks(
     stop: CancellationToken,
 ) {
     let live = ctx.logs.open(name, &ctx.raft.catalog());
-    let (displaced, mut held) = (live.source().map(|source| source.epoch), None);
+    let (displaced, mut held) = (live.slot().source().map(|source| source.epoch), None);
     while let Some(mount) = ctx.raft.catalog().mounts.get(name).cloned() {
         let available = available(ctx, &live, &mount);
         let Some(choice) = Choice::best(ctx, &live, &mount, claims.context().deadline(&live).timeout()).await else {
@@ -77,8 +77,9 @@ pub(super) async fn play_fallbacks(
             return;
         };
         // A stalled source keeps its slot if the fallback cannot claim the mount, or if the source has recovered.
-        let has_recovered =
-            cause == Cause::Stalled && held.is_none() && live.deficit().is_some_and(|it| micros(it) < TOLERANCE_US);
+        let has_recovered = cause == Cause::Stalled
+            && held.is_none()
+            && live.playout().deficit().is_some_and(|it| micros(it) < TOLERANCE_US);
         if !claims.can_claim() || has_recovered {
             return;
         }
@@ -90,7 +91,8 @@ pub(super) async fn play_fallbacks(
             stop: stop.child_token(),
             displace: CancellationToken::new(),
         };
-        let Some(handle) = take_slot(&live, &control, || live.displace(|source| Some(source.epoch) == displaced)).await
+        let Some(handle) =
+            take_slot(&live, &control, || live.slot().displace(|source| Some(source.epoch) == displaced)).await
         else {
             return;
         };
@@ -155,8 +157,8 @@ async fn play(
                 let Some(items) = items else { break EndReason::Fallback(writer.epoch()) };
                 write(&mut writer, items);
                 if !is_timed {
-                    live.set_lead_us(0);
-                } else if trend.record(live.playout_time(), live.lead_us().unwrap_or(0)).is_some() {
+                    live.playout().set_lead_us(0);
+                } else if trend.record(live.playout().now(), live.playout().lead_us().unwrap_or(0)).is_some() {
                     // The fallback mount's stream has gaps. Restarting the fallback fills them.
                     break EndReason::Fallback(writer.epoch());
                 }
@@ -185,9 +187,9 @@ async fn play(
 /// Starts the fallback's epoch in the log, and positions the feed so that it fills the gap since the last frame.
 async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mut Choice) {
     let settings = ctx.raft.catalog().mounts.get(live.name()).cloned();
-    if live.lead_us().is_none() {
+    if live.playout().lead_us().is_none() {
         // Start the playout clock behind real time, so that the log holds a burst for the first listeners.
-        live.set_lead_us(-micros(live.player_buffer(settings.as_deref()).min));
+        live.playout().set_lead_us(-micros(live.player_buffer(settings.as_deref()).min));
     }
     live.limit_deficit(settings.as_deref());
     if !choice.is_compatible {
@@ -195,11 +197,11 @@ async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mu
     }
     writer.begin(&choice.content_type);
     writer.handle().set_codec(choice.format.describe());
-    let missing = choice.feed.seek(live, live.deficit().unwrap_or_default()).await;
+    let missing = choice.feed.seek(live, live.playout().deficit().unwrap_or_default()).await;
     if missing > duration(TOLERANCE_US) && matches!(choice.feed, Feed::Mount(_)) {
         let cuts = if writer.continues_stream() { silence(live, missing) } else { Vec::new() };
         if cuts.is_empty() {
-            live.with_playout_clock(|clock, now| clock.advance(now, micros(missing)));
+            live.playout().with_clock(|clock, now| clock.advance(now, micros(missing)));
         } else {
             writer.push(cuts);
             writer.restart_splice();

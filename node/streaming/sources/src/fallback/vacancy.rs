@@ -86,12 +86,13 @@ impl Vacancy {
         (name, mount): (&MountName, &Mount),
     ) -> Option<Self> {
         let live = ctx.logs.get(name);
-        let source = live.as_ref().and_then(|live| live.source());
+        let source = live.as_ref().and_then(|live| live.slot().source());
         // The clock of a log that lags behind the origin matters only if listeners wait for it and no frames arrive.
         let is_behind = source.is_none() && live.as_ref().is_some_and(|live| live.reported_end(view) > live.newest());
-        let current =
-            live.as_ref().filter(|live| !is_behind || (!live.live() && !live.is_stale() && live.listeners() > 0));
-        let deficit = current.and_then(|live| live.deficit());
+        let current = live
+            .as_ref()
+            .filter(|live| !is_behind || (!live.live() && !live.is_stale() && live.feeds().listeners() > 0));
+        let deficit = current.and_then(|live| live.playout().deficit());
         let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
         let buffer =
             live.as_ref().map_or_else(|| LiveMount::default_buffer(mount), |live| live.player_buffer(Some(mount)));
@@ -103,7 +104,7 @@ impl Vacancy {
             (Some(source), _) if source.is_dead_air => Cause::DeadAir,
             // Never treat FLAC as stalled. A silent FLAC stream sends almost no data, so it looks the same as a stalled
             // stream.
-            (Some(_), _) if live.as_ref().is_some_and(|live| live.codec().contains("flac")) => return None,
+            (Some(_), _) if live.as_ref().is_some_and(|live| live.slot().codec().contains("flac")) => return None,
             (Some(_), _) => Cause::Stalled,
             (None, None) if current.is_some_and(|live| live.with_log(MountLog::ends_with_fallback)) => {
                 Cause::FallbackEnded(None)

@@ -165,17 +165,21 @@ impl Puller<'_> {
 
     /// Whether the relay is on air and receives audio.
     fn is_playing(&self) -> bool {
-        self.live.source().is_some_and(|source| source.priority == RELAY_PRIORITY && source.idle < HLS_STALL_TIMEOUT)
+        self.live
+            .slot()
+            .source()
+            .is_some_and(|source| source.priority == RELAY_PRIORITY && source.idle < HLS_STALL_TIMEOUT)
     }
 
     /// Whether the stream has been idle for longer than is normal for its kind.
     fn is_stalled(&self, station: &Station) -> bool {
         let idle = self
             .live
+            .slot()
             .source()
             .filter(|source| source.priority == RELAY_PRIORITY)
             .map_or(Duration::ZERO, |source| source.idle);
-        let is_flac = || self.live.codec().contains("flac");
+        let is_flac = || self.live.slot().codec().contains("flac");
         idle >= self.stall_timeout
             && (!station.is_segmented || idle >= HLS_STALL_TIMEOUT)
             && (idle >= FLAC_STALL_TIMEOUT || !is_flac())

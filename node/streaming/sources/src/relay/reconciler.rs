@@ -107,7 +107,7 @@ fn holder(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName
     let (node, live) = (claim.origin.node, ctx.logs.get(name));
     if node == view.me {
         // A claim without a source is stale, for example from before this node restarted.
-        let has_source = live.is_some_and(|live| live.source().is_some());
+        let has_source = live.is_some_and(|live| live.slot().source().is_some());
         return if has_source { Holder::Alive } else { Holder::Vacant };
     }
     // An idle log casts doubt on the origin node only if that node runs a relay. A node with an encoder gets more time,

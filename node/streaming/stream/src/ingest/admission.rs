@@ -91,7 +91,7 @@ impl Ingest {
         }
         let is_rival = |holder: &Origin| identity.ties_with(holder) && holder.source != from.to_string();
         let is_other = ctx.raft.catalog().origins.get(mount).is_some_and(|claim| is_rival(&claim.origin));
-        let local = ctx.logs.get(mount).and_then(|live| live.source());
+        let local = ctx.logs.get(mount).and_then(|live| live.slot().source());
         if is_other
             && local.is_some_and(|it| it.priority == identity.priority && it.idle < WORKING_WITHIN && !it.is_dead_air)
         {
@@ -215,7 +215,7 @@ impl Ingest {
             }
             // Reject a sender's redundant connection. Earlier versions of `radioctl send` keep reconnecting while their
             // node reports no majority, even if the existing connection works.
-            let is_working = live.source().is_some_and(|source| source.idle < WORKING_WITHIN);
+            let is_working = live.slot().source().is_some_and(|source| source.idle < WORKING_WITHIN);
             if is_working
                 && has_moved(&present.origin, origin)
                 && options == SenderOptions::default()
@@ -227,7 +227,7 @@ impl Ingest {
         let seized = seize(self.claims(), live, (origin, control), Urgency::Normal).await;
         // A source of a higher rank may have connected at the same moment. Its claim may still be pending.
         let is_outranked = || {
-            live.source().is_some_and(|source| source.priority > origin.priority)
+            live.slot().source().is_some_and(|source| source.priority > origin.priority)
                 || ctx.raft.catalog().origins.get(live.name()).is_some_and(|claim| claim.origin.rank() > origin.rank())
         };
         match seized {

@@ -82,7 +82,7 @@ impl Ingest {
         }
         if let (Some(false) | None, Some(live), Some(dj)) = (is_dj_on_air, ctx.logs.get(mount), &dj) {
             // This DJ's source may wait for hours for another source, far beyond the timeout below.
-            live.store_title(dj, title.clone());
+            live.slot().store_title(dj, title.clone());
         }
         let (ingest, mount, wait) = (self.clone(), mount.clone(), source_timeout(ctx, mount, dj.as_deref()));
         ctx.tasks.spawn(replaced.run_until_cancelled_owned(timeout(wait, async move {
@@ -97,7 +97,7 @@ impl Ingest {
                 }
             }
             if let Some((live, dj)) = ctx.logs.get(&mount).zip(dj) {
-                live.take_title(&dj);
+                live.slot().take_title(&dj);
             }
         })));
     }
@@ -130,7 +130,7 @@ fn cannot_carry_titles(ctx: &Context, mount: &MountName) -> bool {
 async fn set_at_origin(ctx: &Context, mount: &MountName, title: &Title, age: Duration) -> bool {
     let claim = ctx.raft.catalog().origins.get(mount).map(|claim| (claim.origin.node, claim.epoch));
     let epoch = claim.map_or(0, |(_, epoch)| epoch);
-    if ctx.logs.get(mount).is_some_and(|live| live.set_title_for(epoch, age, title.clone())) {
+    if ctx.logs.get(mount).is_some_and(|live| live.slot().set_title_for(epoch, age, title.clone())) {
         return true;
     }
     let Some((origin, _)) = claim else { return false };

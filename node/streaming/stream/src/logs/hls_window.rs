@@ -98,7 +98,7 @@ impl Window {
     pub fn new(live: Arc<LiveMount>, listening: ListenerHandle) -> Arc<Self> {
         let (cache, building) = Default::default();
         let window = Arc::new(Self { live, _listener: listening.as_probe(), cache, building });
-        window.live.set_window(&window);
+        window.live.feeds().set_window(&window);
         window
     }
 
@@ -129,7 +129,7 @@ impl Window {
             cache.refreshed_at = Some(now);
             // Segments cannot be added at the start of a playlist later, so wait until the log's older frames have been
             // fetched.
-            let lacks_history = self.live.request_history();
+            let lacks_history = self.live.copying().request_history();
             let is_behind = lacks_history || self.live.is_behind(view);
             if !lacks_history {
                 self.live.with_log(|log| cache.follow(log, now));

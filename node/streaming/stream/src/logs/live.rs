@@ -1,56 +1,48 @@
 //! A mount's state on this node: its log, its listeners, and its source if that is connected here.
 
 use std::{
-    collections::BTreeMap,
     sync::{
-        Arc, Weak,
-        atomic::{AtomicU32, AtomicU64, Ordering},
+        Arc,
+        atomic::{AtomicU32, Ordering},
     },
     time::Duration,
 };
 
-use autoradio_machine::{Catalog, MountName};
+use autoradio_machine::{Catalog, Mount, MountName};
 use autoradio_media::{
-    EpochSource, EpochStart, Frame, LogError, LogLimits, MountLog, Position, Progress, Splicer, UnchainedLog,
+    EpochSource, EpochStart, Format, Frame, LogError, LogLimits, MountLog, Position, Progress, Splicer,
+    buffer_size::is_high_rate,
     hls::SegmentMark,
+    playout::{ListenerClock, PlayerBuffer, is_timed},
+    video,
 };
-use autoradio_placement::MountLoad;
+use autoradio_placement::{ClusterView, MountLoad, lag};
 use autoradio_text::Title;
 use bytes::Bytes;
-use tokio::{
-    sync::{mpsc, watch},
-    time::Instant,
-};
-use tokio_util::sync::CancellationToken;
+use tokio::sync::watch;
 use tracing_mutex::stdsync::{Mutex, RwLock};
 
-use super::{Window, awake_clock::AwakeClock};
+use super::awake_clock::AwakeClock;
 
 mod copying;
-mod cursor;
-mod delivery_mode;
-mod lag;
-mod listening;
-mod memory;
+mod feeds;
 mod playout;
 mod saved;
-mod source_handle;
+mod source_slot;
 #[cfg(test)]
 mod tests;
-mod titles;
 
-use copying::CopyStatus;
-pub use copying::Subscriber;
-pub use cursor::{ChunkFeedId, Cursor, Next};
-use delivery_mode::ChunkFeed;
-pub use delivery_mode::Delivery;
-use lag::KnownEnd;
-pub use listening::ListenerHandle;
-pub(crate) use memory::Floor;
-use playout::Playout;
-pub use source_handle::SourceHandle;
-pub use source_handle::WaitingSource;
-pub(crate) use titles::TITLE_LEAD_MAX;
+pub use copying::{CopyStatus, Subscriber};
+pub(crate) use feeds::Floor;
+pub use feeds::{
+    Delivery, Feeds,
+    cursor::{ChunkFeedId, Cursor, Next},
+    listening::ListenerHandle,
+};
+pub use playout::Playout;
+use playout::{buffer_of, burst_of};
+pub(crate) use source_slot::TITLE_LEAD_MAX;
+pub use source_slot::{SourceControl, SourceHandle, SourceSlot, SourceState, WaitingSource};
 
 /// A mount is live if it has received a frame within this time.
 const LIVE_WITHIN: Duration = Duration::from_secs(2);
@@ -58,99 +50,23 @@ const LIVE_WITHIN: Duration = Duration::from_secs(2);
 const STALE_AFTER: Duration = Duration::from_secs(10);
 const UNPOISONED: &str = "the mount's locks are not poisoned";
 
-/// The state that listeners watch: the number of the newest chunk, and whether the mount has ended.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct SealState {
-    pub(super) number: u64,
-    /// The mount was deleted, so all listeners must disconnect.
-    pub(super) ended: bool,
-}
-
-/// A snapshot of a source that is connected to this node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SourceState {
-    /// The epoch of the source's claim, or 0 while the claim is pending.
-    pub epoch: u64,
-    /// The priority in the source's claim.
-    pub priority: i32,
-    /// Time since the source last sent data.
-    pub idle: Duration,
-    /// How long the source has had this epoch.
-    pub held_for: Duration,
-    /// Whether the audio has been silent for longer than the mount's `--silence-after`.
-    pub is_dead_air: bool,
-}
-
-/// The channels that control a source while it holds a mount's source slot.
-#[derive(Clone, Debug)]
-pub struct SourceControl {
-    /// When the source connected, which may be long before it goes on air.
-    pub connected: Instant,
-    /// The priority in the source's claim.
-    pub priority: i32,
-    /// Delivers titles that are set outside the stream, such as through `/admin/metadata`.
-    pub titles: mpsc::Sender<Title>,
-    /// Cancelling this token disconnects the source.
-    pub stop: CancellationToken,
-    /// Cancelling this token makes the source yield to another source. The displaced source stays connected and may go
-    /// back on air.
-    pub displace: CancellationToken,
-}
-
-#[derive(Debug)]
-struct Source {
-    title_order: titles::TitleOrder,
-    epoch: u64,
-    /// When the source last sent data, on the mount's clock that excludes pauses of this process.
-    last_byte: Duration,
-    epoch_began: Duration,
-    is_dead_air: bool,
-    control: SourceControl,
-}
-
-impl Source {
-    fn state(&self, now: Duration) -> SourceState {
-        SourceState {
-            epoch: self.epoch,
-            priority: self.control.priority,
-            idle: now.saturating_sub(self.last_byte),
-            held_for: now.saturating_sub(self.epoch_began),
-            is_dead_air: self.is_dead_air,
-        }
-    }
-}
-
 /// A mount's log, listeners and local source on this node.
 #[derive(Debug)]
 pub struct LiveMount {
     name: MountName,
     /// The revision at which the mount was created. It distinguishes the mount from a deleted one with the same name.
     created: u64,
-    log: RwLock<MountLog>,
+    log: Arc<RwLock<MountLog>>,
     /// Incremented on each append, to wake tasks that read the log directly.
     appended: watch::Sender<u64>,
-    as_sent: ChunkFeed,
-    one_chain: ChunkFeed,
-    /// The log with chained Ogg rewritten as one logical stream. It feeds `one_chain`, and is empty while `one_chain`
-    /// has no listeners.
-    unchained: Mutex<UnchainedLog>,
-    window: Mutex<Weak<Window>>,
-    /// Number of listeners that are only probes, and are not reported.
-    probes: AtomicU32,
-    source: Mutex<Option<Source>>,
-    codec: Mutex<String>,
-    /// The latest title of each waiting source, by DJ. Bounded by the mount's number of DJs.
-    pending_titles: Mutex<BTreeMap<String, Title>>,
-    /// Measures how long the source and the mount have been idle.
+    /// Measures how long the mount has been idle.
     clock: AwakeClock,
     last_frame: Mutex<Option<Duration>>,
     gaps: AtomicU32,
-    remote_end: Mutex<Option<KnownEnd>>,
-    playout: Mutex<Playout>,
-    waiting_sources: AtomicU32,
+    slot: SourceSlot,
+    playout: Playout,
     copying: CopyStatus,
-    /// The highest epoch that this node has chosen, used or not.
-    chosen_epoch: AtomicU64,
+    feeds: Feeds,
 }
 
 impl LiveMount {
@@ -159,44 +75,53 @@ impl LiveMount {
         // Reject frames of a deleted mount with the same name, which a node of an earlier version may still send. Such
         // nodes use store revisions as epochs, so those frames have epochs below `created`.
         log.fence(created);
+        let log = Arc::new(RwLock::new(log));
         Self {
             name,
             created,
-            log: RwLock::new(log),
             appended: watch::Sender::default(),
-            as_sent: ChunkFeed::default(),
-            one_chain: ChunkFeed::default(),
-            unchained: Mutex::default(),
-            window: Mutex::default(),
-            probes: AtomicU32::new(0),
-            source: Mutex::default(),
-            codec: Mutex::default(),
-            pending_titles: Mutex::default(),
-            clock,
             last_frame: Mutex::default(),
             gaps: AtomicU32::new(0),
-            remote_end: Mutex::default(),
-            playout: Mutex::default(),
-            waiting_sources: AtomicU32::new(0),
+            slot: SourceSlot::new(clock.clone()),
+            playout: Playout::new(clock.clone()),
             copying: CopyStatus::default(),
-            chosen_epoch: AtomicU64::new(0),
+            feeds: Feeds::new(log.clone()),
+            log,
+            clock,
         }
     }
 
+    /// The sources that are connected to this node.
+    pub fn slot(&self) -> &SourceSlot {
+        &self.slot
+    }
+
+    /// How far the log and its listeners are ahead of real time.
+    pub fn playout(&self) -> &Playout {
+        &self.playout
+    }
+
+    /// The replication state of the log.
+    pub fn copying(&self) -> &CopyStatus {
+        &self.copying
+    }
+
+    /// The listeners and their buffers.
+    pub fn feeds(&self) -> &Feeds {
+        &self.feeds
+    }
+
     /// The mount's name.
-    #[must_use]
     pub fn name(&self) -> &MountName {
         &self.name
     }
 
     /// The revision at which the mount was created.
-    #[must_use]
     pub fn created(&self) -> u64 {
         self.created
     }
 
     /// Whether the catalog contains this mount. False if the mount was deleted, even if a new mount has the same name.
-    #[must_use]
     pub fn is_in(&self, catalog: &Catalog) -> bool {
         catalog.mounts.contains_key(&self.name) && catalog.created(&self.name) == self.created
     }
@@ -236,16 +161,11 @@ impl LiveMount {
         self.log.write().expect(UNPOISONED).fence(epoch);
     }
 
-    /// Records an epoch that this node has chosen.
-    pub(crate) fn note_epoch(&self, epoch: u64) {
-        self.chosen_epoch.fetch_max(epoch, Ordering::Relaxed);
-    }
-
     /// The highest of three epochs: the log's newest epoch, the lowest epoch that the log still accepts, and the last
     /// epoch that this node has chosen.
     pub fn highest_epoch(&self) -> u64 {
         let logged = self.with_log(|log| log.fenced_below().max(log.newest().unwrap_or_default().epoch));
-        logged.max(self.chosen_epoch.load(Ordering::Relaxed))
+        logged.max(self.slot.chosen_epoch())
     }
 
     /// Sets the stream headers and the title for the first frame that this node copies from another node. If the
@@ -319,7 +239,7 @@ impl LiveMount {
                 (appended, audio_us) = (appended + 1, audio_us + i64::from(duration_us));
             }
             // Advance the playout clock while the log is locked, so that readers see a lead that matches the frames.
-            self.advance_clocks(audio_us, Duration::from_micros(first_us.into()));
+            self.playout.advance(audio_us, Duration::from_micros(first_us.into()));
         }
         if appended > 0 {
             if self.idle_for() >= Some(LIVE_WITHIN) || over_gaps.is_some_and(|lost| *lost > 0) {
@@ -340,46 +260,34 @@ impl LiveMount {
 
     /// The number of interruptions so far. An interruption is counted when frames resume after the mount was not live,
     /// or after frames were lost.
-    #[must_use]
     pub fn gaps(&self) -> u32 {
         self.gaps.load(Ordering::Relaxed)
     }
 
     /// Returns a receiver that is notified after each append.
-    #[must_use]
     pub fn appends(&self) -> watch::Receiver<u64> {
         self.appended.subscribe()
     }
 
     /// The number of tasks that each append wakes.
-    #[must_use]
     pub fn reader_count(&self) -> usize {
         self.appended.receiver_count()
     }
 
     /// The position of the newest frame.
-    #[must_use]
     pub fn newest(&self) -> Option<Position> {
         self.with_log(MountLog::newest)
     }
 
     /// Whether a frame has arrived within the last two seconds.
-    #[must_use]
     pub fn live(&self) -> bool {
         self.idle_for().is_some_and(|idle| idle < LIVE_WITHIN)
     }
 
     /// Time since the last frame, excluding pauses of this process. `None` if no frame has arrived yet.
-    #[must_use]
     pub fn idle_for(&self) -> Option<Duration> {
         let last = *self.last_frame.lock().expect(UNPOISONED);
         last.map(|at| self.clock.now().saturating_sub(at))
-    }
-
-    /// The format of the last local source, such as `mp3 44100 Hz stereo`. Empty if there was no local source.
-    #[must_use]
-    pub fn codec(&self) -> String {
-        self.codec.lock().expect(UNPOISONED).clone()
     }
 
     /// Counts a listener for as long as the guard lives.
@@ -388,72 +296,126 @@ impl LiveMount {
         ListenerHandle::new(self.clone())
     }
 
-    /// Number of listeners on this node, including probes, which are left out of the reported count.
-    #[must_use]
-    pub fn listeners(&self) -> u32 {
-        self.as_sent.listeners() + self.one_chain.listeners()
-    }
-
-    /// Number of listeners on this node, excluding probes.
-    #[must_use]
-    pub fn reported_listeners(&self) -> u32 {
-        self.listeners().saturating_sub(self.probes.load(Ordering::Relaxed))
-    }
-
     /// Disconnects all listeners and the source.
     pub fn end(&self) {
-        for delivery in [Delivery::AsSent, Delivery::OneChain] {
-            self.feed(delivery).sealed.send_modify(|sealed| sealed.ended = true);
-        }
-        self.stop_source();
+        self.feeds.end();
+        self.slot.stop_source();
     }
 
-    /// Acquires the mount's source slot on this node. Returns `None` if another source holds it.
-    #[must_use]
-    pub fn take_source(self: &Arc<Self>, control: &SourceControl) -> Option<SourceHandle> {
-        let mut source = self.source.lock().expect(UNPOISONED);
-        if source.is_some() {
-            return None;
+    /// Empties the log, because the upstream node has skipped ahead to `first`.
+    pub(crate) fn restart_at(&self, first: Position) {
+        if self.log.write().expect(UNPOISONED).restart_at(first) {
+            self.copying.set_history_missing(true);
         }
-        let now = self.clock.now();
-        *source = Some(Source {
-            epoch: 0,
-            last_byte: now,
-            epoch_began: now,
-            is_dead_air: false,
-            control: control.clone(),
-            title_order: titles::TitleOrder::new(control.connected),
+    }
+
+    /// Ends the wait for the history, and prepends the older frames to the log if they were fetched. Returns whether
+    /// they were prepended.
+    pub(crate) fn settle_history(&self, older: Option<MountLog>) -> bool {
+        let fits = older.is_some_and(|older| self.log.write().expect(UNPOISONED).prepend(older));
+        self.copying.set_history_missing(false);
+        fits
+    }
+
+    /// Records that another node's log has frames up to `upto`. New listeners wait until this log has that frame, or
+    /// any frame of a later epoch.
+    pub fn catch_up(&self, upto: Option<Position>) {
+        if let Some(upto) = upto.filter(|upto| Some(*upto) > self.newest()) {
+            self.copying.note_remote_end(upto, self.clock.now());
+        }
+    }
+
+    /// The newest position known on this node or any other.
+    pub fn known_end(&self) -> Option<Position> {
+        self.copying.remote_end(self.clock.now()).max(self.newest())
+    }
+
+    /// Whether another node has newer frames than this log.
+    pub fn catching_up(&self) -> bool {
+        // Read the known end first, so that a frame that arrives between the two reads does not cause a wait.
+        self.known_end() > self.newest()
+    }
+
+    /// The newest position in the load reports of the nodes that are alive.
+    pub fn reported_end(&self, view: &ClusterView) -> Option<Position> {
+        let (_, (epoch, seq)) = lag::furthest(view, &self.name, None)?;
+        // Ignore the default position, which is what an empty log reports.
+        Some(Position { epoch, seq }).filter(|end| *end != Position::default())
+    }
+
+    /// Whether this log is known to be out of date, because it is still catching up or has not been replicated
+    /// recently.
+    pub fn is_behind(&self, view: &ClusterView) -> bool {
+        self.catching_up() || (!self.live() && self.reported_end(view) > self.newest())
+    }
+
+    /// Whether the log's last frame is too old to be played before a new source's audio. If the same source resumes,
+    /// the old audio is played regardless of its age.
+    pub fn is_stale(&self) -> bool {
+        self.idle_for().is_some_and(|silent| silent >= STALE_AFTER)
+    }
+
+    /// Makes listeners skip the audio for the time in which they were dry. The log keeps it for HLS and recordings.
+    /// Returns false while they must get nothing, because too little of that audio has arrived.
+    pub(crate) fn skip_surplus(&self) -> bool {
+        let Some(surplus) = self.playout.with_listener_clock(|listeners, log, now| listeners.surplus(log, now)) else {
+            return true;
+        };
+        let has_fallback = self.playout.has_timely_fallback();
+        // `radioctl send` is lossless even if its listeners have to wait, unless a fallback is to keep them from waiting.
+        let may_skip = self.with_log(|log| {
+            (has_fallback || log.sender_progress().is_none())
+                && Format::of(log).is_some_and(|it| is_timed(&it.describe()))
         });
-        Some(SourceHandle { live: self.clone() })
+        let skipped = if may_skip { self.feeds.skip_ahead(surplus) } else { Some(surplus) };
+        self.playout.with_listener_clock(|listeners, _, _| listeners.skip(skipped.unwrap_or_default()));
+        skipped.is_some() || !self.live()
     }
 
-    /// The state of the source that is connected to this node, if any.
-    #[must_use]
-    pub fn source(&self) -> Option<SourceState> {
-        let now = self.clock.now();
-        let source = self.source.lock().expect(UNPOISONED);
-        source.as_ref().map(|source| source.state(now))
+    /// Applies the mount's settings, and starts or stops the listeners' clock.
+    pub(crate) fn track_listeners(&self, settings: Option<&Mount>) {
+        let buffer = (self.feeds.listeners() > 0).then(|| self.player_buffer(settings).max);
+        // The first listeners join only when the log has caught up, and miss nothing before that.
+        let new = (self.live() && !self.catching_up()).then(ListenerClock::default);
+        self.playout.track_listeners(settings, new, buffer);
     }
 
-    /// Tells the local source to yield if `may_displace` returns true for it. Returns whether the source was told.
-    pub fn displace(&self, may_displace: impl FnOnce(SourceState) -> bool) -> bool {
-        let now = self.clock.now();
-        let displace_token_of =
-            |source: &Source| may_displace(source.state(now)).then(|| source.control.displace.clone());
-        let displace = self.source.lock().expect(UNPOISONED).as_ref().and_then(displace_token_of);
-        displace.inspect(CancellationToken::cancel).is_some()
+    /// How much audio this mount's players have buffered when the stream is neither ahead of nor behind real time.
+    pub fn player_buffer(&self, settings: Option<&Mount>) -> PlayerBuffer {
+        self.with_log(|log| {
+            let burst = burst_of(settings).minimum(log.newest().and_then(|newest| log.container(newest.epoch)));
+            buffer_of(burst, log.bitrate_bits_per_s(), log.frames().next_back().map_or(0, |frame| frame.duration_us))
+        })
     }
 
-    /// Disconnects the local source, if there is one.
-    pub fn stop_source(&self) {
-        let stop = self.source.lock().expect(UNPOISONED).as_ref().map(|source| source.control.stop.clone());
-        if let Some(stop) = stop {
-            stop.cancel();
+    /// The default [`LiveMount::player_buffer`], for a mount that has no log on this node.
+    pub fn default_buffer(settings: &Mount) -> PlayerBuffer {
+        buffer_of(burst_of(Some(settings)).minimum(None), 0, 0)
+    }
+
+    /// Caps the amount by which the mount's audio counts as behind real time at the size of the players' buffer. Any
+    /// delay beyond that has already caused an underrun, so it is not made up.
+    pub fn limit_deficit(&self, settings: Option<&Mount>) {
+        let most = self.player_buffer(settings).max;
+        self.playout.with_clock(|clock, now| clock.limit_deficit(now, most));
+    }
+
+    /// Whether this node's own log shows that the mount carries video.
+    pub(crate) fn has_video_log(&self) -> bool {
+        is_video(&self.load()) || self.with_log(Format::of).is_some_and(|format| format.picture_size().is_some())
+    }
+
+    /// Whether the mount carries video. Without a report from its origin, the other nodes' reports decide.
+    pub(crate) fn is_video(&self, view: &ClusterView) -> bool {
+        let name = self.name();
+        let origin = view.catalog.origins.get(name).and_then(|claim| view.loads.get(&claim.origin.node));
+        match origin.and_then(|report| report.load.mounts.get(name)).filter(|log| !log.codec.is_empty()) {
+            Some(log) => is_video(log),
+            None => view.loads.values().filter_map(|report| report.load.mounts.get(name)).any(is_video),
         }
     }
 
     /// The mount's entry in this node's load report.
-    #[must_use]
     pub fn load(&self) -> MountLoad {
         let (newest, bitrate, title, content_type) = self.with_log(|log| {
             let content_type = log.newest_epoch().map(|start| start.content_type.clone()).unwrap_or_default();
@@ -464,17 +426,24 @@ impl LiveMount {
             epoch: newest.epoch,
             seq: newest.seq,
             live: self.live(),
-            listeners: self.reported_listeners(),
+            listeners: self.feeds.reported_listeners(),
             // `Shows::add_listener_peaks` fills in the peak later.
             listener_peak: 0,
             bitrate_bits_per_s: bitrate,
-            codec: self.codec(),
+            codec: self.slot.codec(),
             content_type,
             title: title.map(|title| title.without_url()).unwrap_or_default(),
-            has_waiting_source: self.has_waiting_source(),
-            is_leftover: self.is_leftover(),
+            has_waiting_source: self.slot.has_waiting_source(),
+            is_leftover: self.copying.is_leftover(),
             // `Public::add_songs` fills in the song later.
             song: autoradio_placement::song::Song::default(),
         }
     }
+}
+
+/// Only the origin reports the codec, and only for the formats that it parses. The content type alone is not enough,
+/// because encoders also send audio as `video/webm`.
+fn is_video(log: &MountLoad) -> bool {
+    video::resolution(&log.codec).is_some()
+        || (is_high_rate(log.bitrate_bits_per_s) && log.content_type.starts_with("video/"))
 }

@@ -57,16 +57,16 @@ async fn received(songs: &[(&str, u8)]) -> [Vec<(usize, Option<Change>)>; 2] {
     for (at, (title, gain)) in (1..).zip(songs) {
         append(&live, 2 * at, song(title, *gain));
     }
-    live.seal();
+    live.feeds().seal();
     for ((listening, received), number) in listeners.iter_mut().zip(&mut received).zip(&mut numbers) {
         while let Ok(Ok(Some(chunk))) = timeout(Duration::ZERO, listening.chunk_after(*number)).await {
             *number += 1;
             received.push((count(&chunk.bytes, b"OpusHead"), chunk.change));
         }
     }
-    assert_eq!(live.listeners(), 2);
+    assert_eq!(live.feeds().listeners(), 2);
     drop(listeners);
-    assert_eq!(live.listeners(), 0);
+    assert_eq!(live.feeds().listeners(), 0);
     received
 }
 

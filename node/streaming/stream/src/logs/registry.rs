@@ -132,7 +132,7 @@ impl MountLogs {
     pub fn listen(&self, name: &MountName, catalog: &Catalog) -> ListenerHandle {
         let live = self.open(name, catalog);
         let listening = live.listen();
-        if live.listeners() == 1 {
+        if live.feeds().listeners() == 1 {
             self.changed.send_replace(());
         }
         listening
@@ -186,7 +186,7 @@ impl MountLogs {
     /// Whether the mount has direct or indirect listeners on this node, including those that wait for audio.
     #[must_use]
     pub fn has_listeners(&self, name: &MountName) -> bool {
-        let has_listener = self.get(name).is_some_and(|live| live.listeners() > 0);
+        let has_listener = self.get(name).is_some_and(|live| live.feeds().listeners() > 0);
         has_listener || self.indirect_listeners(name) > 0
     }
 
@@ -194,7 +194,7 @@ impl MountLogs {
     #[must_use]
     pub fn with_listeners(&self) -> BTreeSet<MountName> {
         let mut names: BTreeSet<_> = self.indirect_listeners.read().expect(UNPOISONED).keys().cloned().collect();
-        names.extend(self.all().iter().filter(|live| live.listeners() > 0).map(|live| live.name().clone()));
+        names.extend(self.all().iter().filter(|live| live.feeds().listeners() > 0).map(|live| live.name().clone()));
         names
     }
 

@@ -51,7 +51,7 @@ impl EpochGenerator {
         let tag = epoch::tag(ctx.raft.catalog().members.keys().copied(), me);
         let next = epoch::next(highest_epoch(ctx, live).max(self.inherited), now_ms, tag);
         // Reserve the epoch before any await, so that a concurrent claim on this node gets a higher one.
-        live.note_epoch(next);
+        live.slot().note_epoch(next);
         if next > epoch::by_clock(now_ms) {
             let written =
                 timeout(WRITE_TIMEOUT, self.raise_limit(next)).await.unwrap_or_else(|elapsed| Err(elapsed.into()));

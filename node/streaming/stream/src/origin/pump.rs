@@ -143,7 +143,7 @@ impl Pump {
         };
         if writer.is_some() {
             // Discard the stored title. Otherwise it would replace newer titles when this source returns after a stall.
-            let _stale = live.take_title(&origin.dj);
+            let _stale = live.slot().take_title(&origin.dj);
             regulator.go_on_air();
         }
         let now = claims.context().logs.clock().now();
@@ -278,7 +278,7 @@ impl Pump {
             return QUEUE_POLL_INTERVAL;
         }
         let ahead = self.resume_at.saturating_duration_since(Instant::now()).min(PAUSE_MAX);
-        let ahead = if self.regulator.wants_more(self.live.playout_time()) { Duration::ZERO } else { ahead };
+        let ahead = if self.regulator.wants_more(self.live.playout().now()) { Duration::ZERO } else { ahead };
         let is_full = self.regulator.is_full() || self.conversion.is_full();
         let pause = if is_full { ahead.max(QUEUE_POLL_INTERVAL / 2) } else { ahead };
         if !pause.is_zero() {

@@ -29,7 +29,7 @@ pub async fn seize(
 ) -> Result<(SourceHandle, HeldClaim), ClaimError> {
     let ctx = claims.context();
     let present = ctx.raft.catalog().origins.get(live.name()).map(|claim| claim.origin.clone());
-    let is_outranked_here = live.source().is_some_and(|source| source.priority > control.priority);
+    let is_outranked_here = live.slot().source().is_some_and(|source| source.priority > control.priority);
     if is_outranked_here
         || !present.is_some_and(|present| present.rank() < origin.rank() || has_moved(&present, origin))
     {
@@ -38,7 +38,7 @@ pub async fn seize(
     }
     let held = claim(claims, live, origin, urgency).await?;
     let handle = take_slot(live, control, || {
-        live.displace(|present| present.epoch < held.epoch && present.priority <= control.priority)
+        live.slot().displace(|present| present.epoch < held.epoch && present.priority <= control.priority)
     })
     .await;
     handle.map(|handle| (handle, held)).ok_or_else(|| {
@@ -60,24 +60,24 @@ async fn free_slot(
     let clock = ctx.logs.clock();
     let began = clock.now();
     loop {
-        if let Some(handle) = live.take_source(control) {
+        if let Some(handle) = SourceHandle::acquire(live, control) {
             return Some(handle);
         }
         // A stalled source keeps its connection when a waiting source replaces it.
         let is_idle = |idle| {
             urgency == Urgency::BuffersLow
                 && idle >= Duration::from_millis(URGENT_IDLE_MS)
-                && !live.codec().contains("flac")
+                && !live.slot().codec().contains("flac")
         };
-        if live.displace(|present| present.priority < control.priority || is_idle(present.idle)) {
+        if live.slot().displace(|present| present.priority < control.priority || is_idle(present.idle)) {
             break;
         }
         let waited = clock.now().saturating_sub(began);
-        let Some(idle) = live.source().map(|source| source.idle) else { continue };
+        let Some(idle) = live.slot().source().map(|source| source.idle) else { continue };
         let holder = ctx.raft.catalog().origins.get(live.name()).cloned();
         let may_be_back = holder.is_some_and(|claim| may_be_reconnect(&claim.origin, newcomer));
-        if idle >= Duration::from_millis(stalled_ms(&live.codec(), may_be_back)) {
-            live.stop_source();
+        if idle >= Duration::from_millis(stalled_ms(&live.slot().codec(), may_be_back)) {
+            live.slot().stop_source();
             break;
         }
         // Reject the newcomer if the old connection has sent data meanwhile, because the newcomer is then a different
@@ -99,11 +99,11 @@ pub async fn take_slot(
 ) -> Option<SourceHandle> {
     let taken = async {
         loop {
-            if let Some(handle) = live.take_source(control) {
+            if let Some(handle) = SourceHandle::acquire(live, control) {
                 return Some(handle);
             }
             if !evict() {
-                return live.take_source(control);
+                return SourceHandle::acquire(live, control);
             }
             sleep(POLL_INTERVAL).await;
         }

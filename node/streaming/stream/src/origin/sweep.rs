@@ -96,7 +96,7 @@ pub async fn sweep(ctx: Context) {
                 }
                 ClaimState::Replaced(epoch) => release(&ctx, name, epoch),
                 ClaimState::Forked(_) if *times >= FORK_SWEEPS => {
-                    ctx.logs.get(mount).iter().for_each(|live| live.set_needs_merge(true))
+                    ctx.logs.get(mount).iter().for_each(|live| live.slot().set_needs_merge(true))
                 }
                 ClaimState::Provisional(origin) if may_write && writes.len() < WRITES_MAX => {
                     writes.spawn(async move {
@@ -139,7 +139,7 @@ fn claim_states(
     let stored =
         now.stored.origins.iter().filter(|(_, claim)| claim.origin.node == now.view.me).map(|(mount, _)| mount);
     let found = |mount: &MountName| {
-        let source_epoch = ctx.logs.get(mount).and_then(|live| live.source()).map(|source| source.epoch);
+        let source_epoch = ctx.logs.get(mount).and_then(|live| live.slot().source()).map(|source| source.epoch);
         let finding = now.finding(mount, own.get(mount).unwrap_or(&no_report), source_epoch);
         let times = before.get(mount).filter(|(earlier, _)| *earlier == finding).map_or(0, |(_, times)| *times);
         (mount.clone(), (finding, times.saturating_add(1)))

@@ -88,7 +88,7 @@ impl Writer {
         if !would_repeat {
             live.fence(held.epoch);
         }
-        live.set_needs_merge(false);
+        live.slot().set_needs_merge(false);
         handle.set_epoch(held.epoch);
         let (claims, live) = (claims.clone(), live.clone());
         Self {
@@ -170,8 +170,8 @@ impl Writer {
     /// Begins the epoch in the middle of a stream, continuing from the position of `splicer`. Call this only if no
     /// other source has been on air since the splicer was last used.
     pub fn resume(&mut self, mut splicer: Splicer) {
-        let is_merge = self.live.needs_merge();
-        self.live.set_needs_merge(false);
+        let is_merge = self.live.slot().needs_merge();
+        self.live.slot().set_needs_merge(false);
         drop(self.begin_epoch(is_merge));
         splicer.renew(self.held.epoch);
         if is_merge {
@@ -236,7 +236,7 @@ impl Writer {
             Some(claim) if claim.epoch < self.held.epoch || claim.origin.priority < self.origin.priority => {
                 ClaimStatus::Lost
             }
-            Some(_) if self.live.needs_merge() && self.claims.can_claim() => ClaimStatus::Forked,
+            Some(_) if self.live.slot().needs_merge() && self.claims.can_claim() => ClaimStatus::Forked,
             // Without a majority the node's lease is unknown, and the claim counts as held.
             Some(_) if self.held.lease.zip(lease).is_none_or(|(held, now)| held == now) => ClaimStatus::Held,
             _ => ClaimStatus::Lost,
@@ -276,7 +276,7 @@ impl Writer {
             Some(splicer) => self.resume(splicer),
             None => {
                 self.live.fence(self.held.epoch);
-                self.live.set_needs_merge(false);
+                self.live.slot().set_needs_merge(false);
             }
         }
         self.handle.set_epoch(self.held.epoch);

@@ -168,7 +168,7 @@ impl Drop for Subscription {
 impl Follower {
     pub(super) fn new(live: Arc<LiveMount>, last_wanted: Instant) -> Self {
         let (stale_end, choice) =
-            (live.newest().filter(|_| live.is_stale() && live.is_leftover()), UpstreamChoice::default());
+            (live.newest().filter(|_| live.is_stale() && live.copying().is_leftover()), UpstreamChoice::default());
         Self {
             live,
             last_wanted,
@@ -319,7 +319,7 @@ impl Follower {
                 }
             };
         let (after, is_heard) = (self.live.newest(), ctx.logs.has_listeners(copy.mount));
-        let is_read = self.live.has_subscribers() || (is_heard && after != self.stale_end);
+        let is_read = self.live.copying().has_subscribers() || (is_heard && after != self.stale_end);
         let request =
             SubscribeRequest { may_skip: after.is_none() || !is_read, is_heard, ..replicate::request(&self.live) };
         let (ctx, live, client, permits) =

@@ -24,14 +24,15 @@ pub(super) async fn resume_after(
 ) -> Result<Position, Status> {
     let (began, mut appends, mut has_asked) = (Instant::now(), live.appends(), false);
     let progress = request.progress.and_then(progress_from_wire);
-    if !request.is_tail && live.source().is_some_and(|source| (1..position.epoch).contains(&source.epoch)) {
+    if !request.is_tail && live.slot().source().is_some_and(|source| (1..position.epoch).contains(&source.epoch)) {
         // The subscriber has a newer epoch and would reject this source's frames, so request a merge epoch above it.
-        live.note_epoch(position.epoch);
-        live.set_needs_merge(true);
+        live.slot().note_epoch(position.epoch);
+        live.slot().set_needs_merge(true);
     }
     loop {
         appends.mark_unchanged();
-        let (own_us, copy_us) = (live.lead_us().unwrap_or(0), lead_us.saturating_sub(micros(began.elapsed())));
+        let (own_us, copy_us) =
+            (live.playout().lead_us().unwrap_or(0), lead_us.saturating_sub(micros(began.elapsed())));
         let leads_us = (own_us, if request.is_tail { copy_us.min(own_us) } else { copy_us });
         match live.with_log(|log| log.resume_point(CopyEnd { position, leads_us, progress })) {
             Resume::After(after) => return Ok(after),
@@ -47,8 +48,8 @@ pub(super) async fn resume_after(
 /// Makes the origin begin a merge epoch.
 async fn request_merge(ctx: &Context, live: &LiveMount) -> Result<(), Status> {
     let origin = ctx.raft.with_catalog(|catalog| Some(catalog.origins.get(live.name())?.origin.node));
-    let Some(origin) = origin.filter(|origin| *origin != ctx.raft.node_id() && live.source().is_none()) else {
-        live.set_needs_merge(true);
+    let Some(origin) = origin.filter(|origin| *origin != ctx.raft.node_id() && live.slot().source().is_none()) else {
+        live.slot().set_needs_merge(true);
         return Ok(());
     };
     let request = HeadRequest { mount: live.name().to_string(), needs_merge: true, ..HeadRequest::default() };
@@ -64,9 +65,10 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_l
     let (view, name) = (ctx.view.now(), live.name());
     let mount =
         view.catalog.mounts.get(name).filter(|mount| !mount.fallback.is_empty() || has_waiting_source(&view, name))?;
-    let may_fill = ctx.logs.has_listeners(name) && !live.is_stale() && live.source().is_none();
+    let may_fill = ctx.logs.has_listeners(name) && !live.is_stale() && live.slot().source().is_none();
     let buffer = live.player_buffer(Some(mount));
-    let gap = live.with_listener_clock(|listeners, log, now| listeners.shortfall(log, now, start_lead_us, buffer));
+    let gap =
+        live.playout().with_listener_clock(|listeners, log, now| listeners.shortfall(log, now, start_lead_us, buffer));
     let gap = gap.filter(|_| may_fill)?;
     let epoch = epoch::between(live.highest_epoch(), next, epoch::tag(view.catalog.members.keys().copied(), view.me))?;
     let (start, frames) = live.with_log(|log| {
@@ -77,7 +79,7 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_l
         let source = EpochSource { kind, node, priority: FALLBACK_PRIORITY, ..EpochSource::default() };
         Some((log.next_epoch(epoch, content_type, source, false), frames))
     })?;
-    live.note_epoch(epoch);
+    live.slot().note_epoch(epoch);
     live.limit_deficit(Some(mount));
     match live.begin_epoch(start).and_then(|()| live.append(frames, None)) {
         Ok(()) => {

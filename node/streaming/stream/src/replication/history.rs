@@ -29,10 +29,10 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Fetches the older frames of the mount's log from `node` whenever they are missing. Never returns.
 pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId, permits: &Semaphore) -> Status {
     loop {
-        live.until_history_is_missing().await;
+        live.copying().until_history_is_missing().await;
         let _permit = tokio::select! {
             permit = wait_for_turn(ctx, live, permits) => permit,
-            () = live.until_history_is_wanted() => None,
+            () = live.copying().until_history_is_wanted() => None,
         };
         live.settle_history(timeout(FETCH_TIMEOUT, Box::pin(fetch_with_retries(ctx, live, node))).await.ok());
     }

@@ -54,7 +54,7 @@ impl Publisher {
         let edge = if request.may_skip { live_edge(live, after, request.is_heard, settings).await } else { None };
         let needs_history = edge.is_none() && !request.is_tail && after < live.with_log(MountLog::oldest);
         if needs_history
-            && !live.wait_for_history(ctx.deadline(live).timeout()).await
+            && !live.copying().wait_for_history(ctx.deadline(live).timeout()).await
             && (after.is_some() || request.before.is_some())
         {
             return Err(Status::out_of_range("this node is still fetching the older frames"));
@@ -112,7 +112,7 @@ impl Publisher {
                 self.after = frames.last().map(|frame| frame.position);
                 let unsent_us = frames.last().map_or(0, |frame| log.audio_us_after(frame.position));
                 self.queued.push_back(FrameBatch {
-                    lead_us: live.lead_us().map(|lead| lead - unsent_us),
+                    lead_us: live.playout().lead_us().map(|lead| lead - unsent_us),
                     has_skipped: std::mem::take(&mut self.has_skipped),
                     ..batch(log, frames, std::mem::take(&mut self.is_first))
                 });
@@ -152,7 +152,9 @@ async fn live_edge(
     live.with_log(|log| {
         let first = log.join_point(micros(burst).unsigned_abs())?.first;
         let skips = match after {
-            None => log.frames().find(|it| it.kind == FrameKind::Join)?.position < first || live.lacks_history(),
+            None => {
+                log.frames().find(|it| it.kind == FrameKind::Join)?.position < first || live.copying().lacks_history()
+            }
             Some(after) => {
                 after < first.before() && (!log.contains(after) || log.audio_us_after(after) > micros(BACKLOG_MAX))
             }

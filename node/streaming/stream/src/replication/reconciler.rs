@@ -134,7 +134,8 @@ fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTree
     let mut needed = ctx.logs.with_listeners();
     // Also copy mounts that have a waiting source. That source needs the playout clock to take over, and the clock is
     // replicated with the frames.
-    needed.extend(ctx.logs.all().iter().filter(|live| live.has_waiting_source()).map(|live| live.name().clone()));
+    needed
+        .extend(ctx.logs.all().iter().filter(|live| live.slot().has_waiting_source()).map(|live| live.name().clone()));
     needed.extend(ctx.logs.recorded().into_iter().filter(|mount| view.catalog.origins.contains_key(mount)));
     let desired = followed.desired_logs(&view, &needed);
     for name in desired.iter().filter(|name| !followers.contains_key(*name)) {
@@ -144,7 +145,7 @@ fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTree
     // not follow it.
     let (mut maintained, mut before) = (BTreeSet::new(), std::mem::take(followers));
     for live in ctx.logs.all() {
-        let (name, has_source) = (live.name(), live.source().is_some());
+        let (name, has_source) = (live.name(), live.slot().source().is_some());
         let is_desired = desired.contains(name);
         // A mount that was deleted and created again has a new log, so its old follower is not reused.
         let known = before.remove(name).filter(|follower| Arc::ptr_eq(follower.live(), &live));
@@ -156,10 +157,10 @@ fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTree
             Some(follower) => Some(follower).filter(|follower| now < follower.last_wanted + LINGER),
             None => (is_desired && !has_source).then(|| Follower::new(live.clone(), now)),
         };
-        if follower.is_none() && live.lacks_history() {
+        if follower.is_none() && live.copying().lacks_history() {
             live.settle_history(None);
         }
-        live.set_leftover(!is_desired && !has_source);
+        live.copying().set_leftover(!is_desired && !has_source);
         let is_elsewhere = || view.catalog.origins.get(name).is_some_and(|claim| claim.origin.node != view.me);
         if follower.is_some() || has_source || !is_elsewhere() {
             maintained.insert(name.clone());

@@ -34,7 +34,7 @@ pub(super) fn request(live: &LiveMount) -> SubscribeRequest {
     SubscribeRequest {
         mount: live.name().to_string(),
         after: live.newest().map(position_to_wire),
-        lead_us: live.with_listener_clock(|listeners, log, now| listeners.lead_us(log, now)),
+        lead_us: live.playout().with_listener_clock(|listeners, log, now| listeners.lead_us(log, now)),
         progress: live.with_log(MountLog::sender_progress).map(progress_to_wire),
         created: live.created(),
         is_compact: true,
@@ -140,7 +140,7 @@ impl Feed {
             let first_epoch = self.header.as_ref().map(|header| header.position).filter(|at| Some(*at) > live.newest());
             let audio_us: i64 = frames.iter().map(|frame| i64::from(frame.duration_us)).sum();
             fill_shortfall(ctx, live, first_epoch.map_or(start.epoch, |at| at.epoch), lead_us - audio_us);
-            live.with_listener_clock(|listeners, log, now| listeners.diverge(log, now));
+            live.playout().with_listener_clock(|listeners, log, now| listeners.diverge(log, now));
         }
         let content_type = start.content_type.clone();
         live.begin_epoch(start)?;
@@ -159,9 +159,9 @@ impl Feed {
         let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();
         let appended = live.append_marked(frames, &marks, Some(&mut lost));
         if let Some(lead_us) = (live.newest() == Some(last)).then(|| batch.lead_us.unwrap_or(0)) {
-            live.with_playout_clock(
-                |clock, now| if has_forked { clock.set_lead(now, lead_us) } else { clock.follow(now, lead_us) },
-            );
+            live.playout().with_clock(|clock, now| {
+                if has_forked { clock.set_lead(now, lead_us) } else { clock.follow(now, lead_us) }
+            });
         }
         if is_loss && lost > 0 {
             tracing::warn!(mount = %live.name(), lost, "skipped frames that are no longer available on any node");
@@ -175,7 +175,7 @@ impl Feed {
 /// new chain, unless a merge epoch has begun without one. Otherwise the log starts again.
 fn reject_headers(ctx: &Context, live: &Arc<LiveMount>, start: &EpochStart) -> Status {
     let may_chain = Container::of_mime(&start.content_type) == Container::Ogg && start.continues.is_some();
-    if !may_chain && live.source().is_none() {
+    if !may_chain && live.slot().source().is_none() {
         tracing::warn!(mount = %live.name(), "the stream's headers have changed, so this node's listeners must reconnect");
         ctx.logs.discard(live);
     }

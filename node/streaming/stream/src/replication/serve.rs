@@ -72,9 +72,9 @@ impl ReplicationService for Replication {
 
     async fn head(&self, request: HeadRequest) -> Result<HeadReply, Status> {
         let Some(live) = self.live(&request.mount)? else { return Ok(HeadReply::default()) };
-        let source = live.source();
+        let source = live.slot().source();
         if request.needs_merge && source.is_some() {
-            live.set_needs_merge(true);
+            live.slot().set_needs_merge(true);
         }
         let is_working =
             |source: &SourceState| !source.is_dead_air && source.idle < Duration::from_millis(URGENT_IDLE_MS);
@@ -115,6 +115,6 @@ impl ReplicationService for Replication {
     async fn set_title(&self, request: SetTitleRequest) -> Result<SetTitleReply, Status> {
         let live = self.live(&request.mount)?;
         let (title, age) = (Title::decode(request.title.as_bytes()), Duration::from_millis(request.age_ms));
-        Ok(SetTitleReply { done: live.is_some_and(|live| live.set_title_for(request.epoch, age, title)) })
+        Ok(SetTitleReply { done: live.is_some_and(|live| live.slot().set_title_for(request.epoch, age, title)) })
     }
 }

@@ -224,7 +224,8 @@ pub(crate) fn check_mount(ctx: &Context, settings: &Mount, mount: &MountName) ->
     let view = ctx.view.now();
     let elsewhere = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(&view, **id));
     let elsewhere = elsewhere.filter_map(|(_, report)| report.load.mounts.get(mount)).map(|log| log.listeners);
-    let here = [ctx.logs.get(mount).map_or(0, |live| live.reported_listeners()), ctx.logs.indirect_listeners(mount)];
+    let here =
+        [ctx.logs.get(mount).map_or(0, |live| live.feeds().reported_listeners()), ctx.logs.indirect_listeners(mount)];
     if elsewhere.chain(here).fold(0, u32::saturating_add) >= limit {
         return Err(RefusalReason::Busy(format!("{mount} has reached its listener limit ({limit})")));
     }

@@ -15,7 +15,7 @@ impl Window {
     /// Builds the new segments of a stream with a high bit rate, on another thread. Call this before each lookup.
     /// Otherwise the lookup builds them itself, and blocks its thread and the mount's log meanwhile.
     pub async fn prepare(&self) {
-        if self.live.with_log(|log| is_high_rate(log.bitrate_bits_per_s())) && !self.live.request_history() {
+        if self.live.with_log(|log| is_high_rate(log.bitrate_bits_per_s())) && !self.live.copying().request_history() {
             Box::pin(self.build_new_segments()).await;
         }
     }

@@ -1,5 +1,4 @@
-//! The replication state of a mount's log: whether its older frames are still missing, and how many nodes subscribe to
-//! it.
+//! The replication state of a mount's log: which frames it lacks, and how many nodes subscribe to it.
 
 use std::{
     sync::{
@@ -9,14 +8,36 @@ use std::{
     time::Duration,
 };
 
-use autoradio_media::{MountLog, Position};
+use autoradio_media::Position;
 use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::{sync::watch, time::timeout};
+use tracing_mutex::stdsync::Mutex;
 
 use super::{LiveMount, UNPOISONED};
 
+/// The last known end position of another node's log is forgotten if no node reports that position for this long. By
+/// then, every node that had those frames must be gone.
+const KNOWN_END_TTL: Duration = Duration::from_secs(5);
+
+/// The reported end of another node's log. The value is kept after the subscription that reported it ends, because the
+/// upstream may change.
+#[derive(Clone, Copy, Debug)]
+struct KnownEnd {
+    position: Position,
+    /// When the end of the other node's log was last reported, measured on the mount's `AwakeClock`.
+    reported_at: Duration,
+}
+
+impl KnownEnd {
+    fn at(self, now: Duration) -> Option<Position> {
+        (now < self.reported_at + KNOWN_END_TTL).then_some(self.position)
+    }
+}
+
+/// The state of this node's copy of a mount's log.
 #[derive(Debug, Default)]
-pub(super) struct CopyStatus {
+pub struct CopyStatus {
+    remote_end: Mutex<Option<KnownEnd>>,
     history: watch::Sender<History>,
     subscribers: AtomicU32,
     is_leftover: AtomicBool,
@@ -58,45 +79,44 @@ impl Drop for Subscriber {
     }
 }
 
-impl LiveMount {
+impl CopyStatus {
+    pub(super) fn note_remote_end(&self, upto: Position, now: Duration) {
+        let mut end = self.remote_end.lock().expect(UNPOISONED);
+        let position = end.and_then(|end| end.at(now)).map_or(upto, |known| known.max(upto));
+        *end = Some(KnownEnd { position, reported_at: now });
+    }
+
+    pub(super) fn remote_end(&self, now: Duration) -> Option<Position> {
+        self.remote_end.lock().expect(UNPOISONED).and_then(|end| end.at(now))
+    }
+
+    pub(super) fn set_history_missing(&self, is_missing: bool) {
+        self.history.send_replace(if is_missing { History::Missing } else { History::Settled });
+    }
+
     pub(crate) fn has_subscribers(&self) -> bool {
-        self.copying.subscribers.load(Ordering::Relaxed) > 0
+        self.subscribers.load(Ordering::Relaxed) > 0
     }
 
     /// Whether this node is about to stop copying the log. See
     /// [`MountLoad::is_leftover`](autoradio_placement::MountLoad::is_leftover).
     pub(crate) fn is_leftover(&self) -> bool {
-        self.copying.is_leftover.load(Ordering::Relaxed)
+        self.is_leftover.load(Ordering::Relaxed)
     }
 
     pub(crate) fn set_leftover(&self, is_leftover: bool) {
-        self.copying.is_leftover.store(is_leftover, Ordering::Relaxed);
-    }
-
-    /// Empties the log, because the upstream node has skipped ahead to `first`.
-    pub(crate) fn restart_at(&self, first: Position) {
-        if self.log.write().expect(UNPOISONED).restart_at(first) {
-            self.copying.history.send_replace(History::Missing);
-        }
-    }
-
-    /// Ends the wait for the history, and prepends the older frames to the log if they were fetched. Returns whether
-    /// they were prepended.
-    pub(crate) fn settle_history(&self, older: Option<MountLog>) -> bool {
-        let fits = older.is_some_and(|older| self.log.write().expect(UNPOISONED).prepend(older));
-        self.copying.history.send_replace(History::Settled);
-        fits
+        self.is_leftover.store(is_leftover, Ordering::Relaxed);
     }
 
     /// Whether the log's older frames have yet to be fetched from another node.
     pub fn lacks_history(&self) -> bool {
-        self.copying.history.value() != History::Settled
+        self.history.value() != History::Settled
     }
 
-    /// Returns whether the older frames are still missing, like [`LiveMount::lacks_history`]. If they are, requests an
+    /// Returns whether the older frames are still missing, like [`Self::lacks_history`]. If they are, requests an
     /// immediate fetch.
     pub fn request_history(&self) -> bool {
-        self.copying.history.send_if_modified(|history| {
+        self.history.send_if_modified(|history| {
             let is_missing = *history == History::Missing;
             if is_missing {
                 *history = History::Wanted;
@@ -121,7 +141,18 @@ impl LiveMount {
     }
 
     async fn until_history(&self, holds: impl Fn(History) -> bool + Send + Sync) {
-        // The mount owns the sender, so the channel cannot close.
-        let _open = self.copying.history.subscribe().until(|history| holds(*history)).await;
+        // `self` owns the sender, so the channel cannot close.
+        let _open = self.history.subscribe().until(|history| holds(*history)).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn known_end_expires_without_new_reports() {
+        let end = KnownEnd { position: Position { epoch: 1, seq: 30 }, reported_at: Duration::from_secs(60) };
+        assert_eq!([64, 65].map(|now_s| end.at(Duration::from_secs(now_s))), [Some(end.position), None]);
     }
 }

@@ -39,10 +39,8 @@ impl LiveMount {
     pub fn save(&self) -> SavedMount {
         // Frames may arrive meanwhile. Clone the chunks before the logs that they derive from, so that they are never
         // ahead of those logs.
-        let as_sent = self.as_sent.chunks.lock().expect(UNPOISONED).clone();
-        let one_chain = self.one_chain.chunks.lock().expect(UNPOISONED).clone();
-        let one = self.unchained.lock().expect(UNPOISONED).clone();
-        let (log, lead_us) = self.with_log(|log| (log.clone(), self.lead_us()));
+        let (as_sent, one_chain, one) = self.feeds.save();
+        let (log, lead_us) = self.with_log(|log| (log.clone(), self.playout.lead_us()));
         let playout_end_us = lead_us.map(|lead| wall_clock_us().saturating_add(lead));
         let ends_with_fallback = log.ends_with_fallback();
         SavedMount { created: self.created, as_sent, one_chain, one, log, playout_end_us, ends_with_fallback }
@@ -56,7 +54,7 @@ impl LiveMount {
         }
         if saved.log.newest().is_some() {
             let lead_us = saved.playout_end_us.map_or(0, |end| end.saturating_sub(wall_clock_us()));
-            self.set_lead_us(lead_us.min(TOLERANCE_US));
+            self.playout.set_lead_us(lead_us.min(TOLERANCE_US));
         }
         if let Some(newest) = saved.log.newest_epoch().filter(|_| saved.ends_with_fallback).cloned()
             && let Err(error) = saved.log.begin_epoch(EpochStart { source: EpochSource::undescribed(true), ..newest })
@@ -64,9 +62,7 @@ impl LiveMount {
             tracing::debug!(mount = %self.name, %error, "cannot mark the newest epoch as a fallback's");
         }
         *self.log.write().expect(UNPOISONED) = saved.log;
-        *self.unchained.lock().expect(UNPOISONED) = saved.one;
-        *self.as_sent.chunks.lock().expect(UNPOISONED) = saved.as_sent;
-        *self.one_chain.chunks.lock().expect(UNPOISONED) = saved.one_chain;
+        self.feeds.restore(saved.as_sent, saved.one_chain, saved.one);
         // The handover does not count as idle time.
         *self.last_frame.lock().expect(UNPOISONED) = Some(self.clock.now());
         self.appended.send_modify(|n| *n += 1);

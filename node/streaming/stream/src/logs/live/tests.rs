@@ -1,6 +1,8 @@
 //! Tests of where listeners start in a replicated log.
 
 use autoradio_media::FrameKind;
+use tokio::{sync::mpsc, time::Instant};
+use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::logs::Burst;
@@ -21,7 +23,7 @@ fn append(live: &LiveMount, seqs: std::ops::RangeInclusive<u8>) {
     };
     live.append(seqs.map(frame).collect(), None).unwrap();
     // A batch from another node sets the lead too.
-    live.set_lead_us(0);
+    live.playout().set_lead_us(0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -81,9 +83,9 @@ fn replaced_source_does_not_get_its_successors_title() {
         displace: CancellationToken::new(),
     };
     for (epoch, is_accepted) in [(4, false), (5, true)] {
-        let source = live.take_source(&control).unwrap();
+        let source = SourceHandle::acquire(&live, &control).unwrap();
         source.set_epoch(epoch);
-        assert_eq!(live.set_title_for(5, Duration::ZERO, "Show".into()), is_accepted);
+        assert_eq!(live.slot().set_title_for(5, Duration::ZERO, "Show".into()), is_accepted);
         assert_eq!(received.try_recv().is_ok(), is_accepted);
     }
 }

@@ -207,7 +207,7 @@ impl Pump {
             }
             self.video_check.push(&self.claims.context().metrics.problems, self.live.name(), &self.codec, cut);
         }
-        self.regulator.push(self.live.playout_time(), item, self.last_buffer);
+        self.regulator.push(self.live.playout().now(), item, self.last_buffer);
     }
 
     /// Handles a result of [`Conversion::next`].

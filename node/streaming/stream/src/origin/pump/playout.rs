@@ -29,7 +29,7 @@ impl Pump {
         }
         self.last_buffer = self.buffer();
         while let Some(step) =
-            self.live.with_playout_clock(|clock, now| self.regulator.step(now, clock, self.last_buffer))
+            self.live.playout().with_clock(|clock, now| self.regulator.step(now, clock, self.last_buffer))
         {
             match step {
                 Step::Fill(gap) => self.fill(gap).await,
@@ -69,7 +69,7 @@ impl Pump {
             // If the source has not played yet, keep the deficit, because the source's initial burst may still make it
             // up.
             if self.has_played {
-                self.live.set_lead_us(0);
+                self.live.playout().set_lead_us(0);
             }
             return;
         }

@@ -46,7 +46,8 @@ impl Pump {
     /// Whether to claim the mount back from a rival with a higher epoch.
     pub(super) fn contests(&self, rival: &Origin) -> bool {
         let is_fenced = self.live.with_log(|log| log.fenced_below()) > self.epoch;
-        let is_recent = self.live.deficit().is_some_and(|deficit| deficit < SENDING_DEFICIT + self.buffer().frame);
+        let is_recent =
+            self.live.playout().deficit().is_some_and(|deficit| deficit < SENDING_DEFICIT + self.buffer().frame);
         !has_moved(&self.origin, rival)
             && may_contest(&self.origin, rival, is_fenced, is_recent && !self.health.is_dead_air())
     }
@@ -54,7 +55,7 @@ impl Pump {
     /// Reacts to a claim with a higher epoch. Returns the end reason if the source must end.
     pub(super) async fn overtaken_by(&mut self, rival: &Origin, contests: bool) -> Option<EndReason> {
         if contests {
-            self.live.set_needs_merge(true);
+            self.live.slot().set_needs_merge(true);
             match self.claim_again().await {
                 Ok(()) => return None,
                 Err(why) => {
@@ -85,7 +86,7 @@ impl Pump {
     /// Puts the waiting source on air if it has new frames. In addition, either the mount must be available to this
     /// source, or listeners' buffers must be about to run empty.
     pub(super) async fn try_to_return(&mut self, catalog: &Catalog) {
-        if self.now() < self.next_attempt || !self.regulator.is_ready(self.live.playout_time()) {
+        if self.now() < self.next_attempt || !self.regulator.is_ready(self.live.playout().now()) {
             return;
         }
         if self.is_early() {
@@ -103,10 +104,11 @@ impl Pump {
         let deadline = self.claims.context().deadline(&self.live);
         let lead = deadline.request_time() + if is_suspect { deadline.dead_holder_time() } else { Duration::ZERO };
         let limit = self.buffer().stall_limit().saturating_sub(lead).max(SENDING_DEFICIT + self.buffer().frame);
-        let is_low = self.live.deficit().is_none_or(|deficit| deficit >= limit)
+        let is_low = self.live.playout().deficit().is_none_or(|deficit| deficit >= limit)
             && self.live.reported_end(&view) <= self.live.newest();
         if is_low || (!yields && may_return(&view, name, present, &self.origin)) {
-            let urgency = if is_low && self.live.deficit().is_some() { Urgency::BuffersLow } else { Urgency::Normal };
+            let urgency =
+                if is_low && self.live.playout().deficit().is_some() { Urgency::BuffersLow } else { Urgency::Normal };
             match seize(&self.claims, &self.live, (&self.origin, &self.control), urgency).await {
                 Ok((handle, held)) => {
                     let writer = Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await;
@@ -128,7 +130,7 @@ impl Pump {
             writer.begin(&self.origin.content_type);
         }
         writer.handle().set_codec(self.codec.clone());
-        let stored_title = self.live.take_title(&self.origin.dj);
+        let stored_title = self.live.slot().take_title(&self.origin.dj);
         self.title = stored_title.clone().or(self.title.take());
         if let Some(title) = &self.title {
             writer.title(title);

@@ -260,8 +260,9 @@ async fn wait_for_segment(
             return Err(no_such_segment());
         }
         let open = window.live().with_log(|log| log.marks().next_back().map(|mark| mark.number));
-        may_arrive =
-            window.live().lacks_history() || window.live().is_behind(&ctx.view.now()) || open.is_none_or(&is_near);
+        may_arrive = window.live().copying().lacks_history()
+            || window.live().is_behind(&ctx.view.now())
+            || open.is_none_or(&is_near);
         sleep(POLL_INTERVAL).await;
     }
     Err(no_recent_segment())

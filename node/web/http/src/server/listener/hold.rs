@@ -48,7 +48,7 @@ pub(crate) async fn is_on_air(ctx: &Context, mount: &MountName, settings: &Mount
     // catalog may be stale too.
     let is_ours =
         ctx.raft.with_catalog(|catalog| Some(catalog.origins.get(mount)?.origin.node)) == Some(ctx.raft.node_id());
-    if !has_audio() || (is_ours && ctx.logs.get(mount).is_none_or(|live| live.source().is_none())) {
+    if !has_audio() || (is_ours && ctx.logs.get(mount).is_none_or(|live| live.slot().source().is_none())) {
         ctx.claims.context().catch_up().await;
         return has_audio();
     }
@@ -90,7 +90,7 @@ pub(crate) fn is_current(ctx: &Context, live: &LiveMount, waited: Duration) -> b
     let claimed = ctx.raft.with_catalog(|catalog| catalog.origins.get(live.name()).map(|claim| claim.epoch));
     match claimed {
         Some(epoch) if live.newest().is_some_and(|newest| newest.epoch >= epoch) => {
-            live.source().is_some() || waited >= LAG_CHECK_DELAY
+            live.slot().source().is_some() || waited >= LAG_CHECK_DELAY
         }
         // A source, a relay or a fallback is about to begin.
         Some(_) => !live.is_stale() && waited >= LAG_CHECK_DELAY,

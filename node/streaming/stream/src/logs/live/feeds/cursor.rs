@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use autoradio_runtime::watched::WatchExt;
 
-use super::{Delivery, LiveMount, UNPOISONED};
-use crate::logs::Chunk;
+use super::{Delivery, UNPOISONED};
+use crate::logs::{Chunk, LiveMount};
 
 /// Identifies one sequence of chunks: a mount and a delivery mode. A mount that is deleted and created again gets a new
 /// id.
@@ -50,7 +50,7 @@ impl Cursor {
 
     /// Advances by one chunk, if there is one.
     pub fn advance(&mut self) -> Next {
-        let feed = self.live.feed(self.delivery);
+        let feed = self.live.feeds.feed(self.delivery);
         if feed.sealed.with_value(|sealed| sealed.ended) {
             return Next::Lost;
         }

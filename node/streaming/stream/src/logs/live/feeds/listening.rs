@@ -9,9 +9,12 @@ use autoradio_media::{MountLog, Position};
 use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use tokio::sync::watch;
 
-use super::{ChunkFeedId, Cursor, Delivery, LiveMount, SealState, UNPOISONED};
+use super::{
+    Delivery, SealState, UNPOISONED,
+    cursor::{ChunkFeedId, Cursor},
+};
 use crate::logs::{
-    Burst,
+    Burst, LiveMount,
     chunks::{BurstPart, Chunk, Lagged, ListenerStart},
 };
 
@@ -27,10 +30,10 @@ pub struct ListenerHandle {
 }
 
 impl ListenerHandle {
-    pub(super) fn new(live: Arc<LiveMount>) -> Self {
+    pub(in crate::logs) fn new(live: Arc<LiveMount>) -> Self {
         let delivery = Delivery::AsSent;
-        live.feed(delivery).listeners.fetch_add(1, Ordering::Relaxed);
-        let sealed = live.feed(delivery).sealed.subscribe();
+        live.feeds.feed(delivery).listeners.fetch_add(1, Ordering::Relaxed);
+        let sealed = live.feeds.feed(delivery).sealed.subscribe();
         Self { live, one_chain: false, is_probe: false, delivery, sealed }
     }
 
@@ -46,14 +49,14 @@ impl ListenerHandle {
     #[must_use]
     pub fn as_probe(mut self) -> Self {
         if !std::mem::replace(&mut self.is_probe, true) {
-            self.live.probes.fetch_add(1, Ordering::Relaxed);
+            self.live.feeds.probes.fetch_add(1, Ordering::Relaxed);
         }
         self
     }
 
     /// Chooses the delivery mode for the stream's current container.
     fn choose_delivery(&mut self) {
-        self.set_delivery(self.live.delivery_for(self.one_chain));
+        self.set_delivery(self.live.feeds.delivery_for(self.one_chain));
     }
 
     /// The delivery mode whose chunks this listener receives.
@@ -64,9 +67,9 @@ impl ListenerHandle {
     /// Switches the listener to another delivery mode, so that it reads that mode's chunks.
     pub fn set_delivery(&mut self, delivery: Delivery) {
         if delivery != self.delivery {
-            self.live.feed(delivery).listeners.fetch_add(1, Ordering::Relaxed);
-            self.live.feed(self.delivery).listeners.fetch_sub(1, Ordering::Relaxed);
-            (self.delivery, self.sealed) = (delivery, self.live.feed(delivery).sealed.subscribe());
+            self.live.feeds.feed(delivery).listeners.fetch_add(1, Ordering::Relaxed);
+            self.live.feeds.feed(self.delivery).listeners.fetch_sub(1, Ordering::Relaxed);
+            (self.delivery, self.sealed) = (delivery, self.live.feeds.feed(delivery).sealed.subscribe());
         }
     }
 
@@ -76,7 +79,7 @@ impl ListenerHandle {
         let live = self.live.clone();
         let minimum = |log: &MountLog| {
             let uncorrected = burst.minimum(log.newest().and_then(|newest| log.container(newest.epoch)));
-            live.corrected_burst(uncorrected, log.frames().next_back().map_or(0, |frame| frame.duration_us))
+            live.playout.corrected_burst(uncorrected, log.frames().next_back().map_or(0, |frame| frame.duration_us))
         };
         let mut appends = self.live.appends();
         loop {
@@ -88,7 +91,7 @@ impl ListenerHandle {
                 && !self.live.catching_up()
                 && self.live.skip_surplus()
                 && let Some(joined) =
-                    self.live.with_chunks(self.delivery, |chunks, log| chunks.join_at(log, minimum(log)))
+                    self.live.feeds.with_chunks(self.delivery, |chunks, log| chunks.join_at(log, minimum(log)))
             {
                 return Some(joined);
             }
@@ -100,7 +103,7 @@ impl ListenerHandle {
 
     /// The part of a large burst that follows the frame `after`. See [`ListenerStart::rest`].
     pub fn burst_after(&self, after: Position) -> BurstPart {
-        self.live.with_chunks(self.delivery, |chunks, log| chunks.burst_after(log, after))
+        self.live.feeds.with_chunks(self.delivery, |chunks, log| chunks.burst_after(log, after))
     }
 
     /// The mount that the listener receives.
@@ -117,7 +120,7 @@ impl ListenerHandle {
             if self.sealed.latest().ended {
                 return Ok(None);
             }
-            if let Some(chunk) = self.live.feed(self.delivery).chunks.lock().expect(UNPOISONED).after(number)? {
+            if let Some(chunk) = self.live.feeds.feed(self.delivery).chunks.lock().expect(UNPOISONED).after(number)? {
                 return Ok(Some(chunk));
             }
             if self.sealed.changed().await.is_err() {
@@ -129,7 +132,7 @@ impl ListenerHandle {
     /// Whether `number` is the newest chunk and the mount has not ended.
     pub fn is_newest(&self, number: u64) -> bool {
         !self.sealed.with_value(|sealed| sealed.ended)
-            && matches!(self.live.feed(self.delivery).chunks.lock().expect(UNPOISONED).after(number), Ok(None))
+            && matches!(self.live.feeds.feed(self.delivery).chunks.lock().expect(UNPOISONED).after(number), Ok(None))
     }
 
     /// An id that is the same for all listeners that receive the same chunks.
@@ -143,7 +146,6 @@ impl ListenerHandle {
     }
 
     /// Time since the mount's last frame, or zero if it has had none.
-    #[must_use]
     pub fn idle_for(&self) -> Duration {
         self.live.idle_for().unwrap_or_default()
     }
@@ -151,9 +153,9 @@ impl ListenerHandle {
 
 impl Drop for ListenerHandle {
     fn drop(&mut self) {
-        self.live.feed(self.delivery).listeners.fetch_sub(1, Ordering::Relaxed);
+        self.live.feeds.feed(self.delivery).listeners.fetch_sub(1, Ordering::Relaxed);
         if self.is_probe {
-            self.live.probes.fetch_sub(1, Ordering::Relaxed);
+            self.live.feeds.probes.fetch_sub(1, Ordering::Relaxed);
         }
     }
 }

@@ -1,0 +1,305 @@
+//! The sources of a mount that are connected to this node.
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+
+use autoradio_text::Title;
+use tokio::{sync::mpsc, time::Instant};
+use tokio_util::sync::CancellationToken;
+use tracing_mutex::stdsync::Mutex;
+
+use super::{AwakeClock, LiveMount, UNPOISONED};
+
+/// How long before a source connects its first title may arrive. Encoders send it while they connect, and automation
+/// software sends it even earlier.
+pub(crate) const TITLE_LEAD_MAX: Duration = Duration::from_secs(60);
+
+/// A snapshot of a source that is connected to this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SourceState {
+    /// The epoch of the source's claim, or 0 while the claim is pending.
+    pub epoch: u64,
+    /// The priority in the source's claim.
+    pub priority: i32,
+    /// Time since the source last sent data.
+    pub idle: Duration,
+    /// How long the source has had this epoch.
+    pub held_for: Duration,
+    /// Whether the audio has been silent for longer than the mount's `--silence-after`.
+    pub is_dead_air: bool,
+}
+
+/// The channels that control a source while it holds a mount's source slot.
+#[derive(Clone, Debug)]
+pub struct SourceControl {
+    /// When the source connected, which may be long before it goes on air.
+    pub connected: Instant,
+    /// The priority in the source's claim.
+    pub priority: i32,
+    /// Delivers titles that are set outside the stream, such as through `/admin/metadata`.
+    pub titles: mpsc::Sender<Title>,
+    /// Cancelling this token disconnects the source.
+    pub stop: CancellationToken,
+    /// Cancelling this token makes the source yield to another source. The displaced source stays connected and may go
+    /// back on air.
+    pub displace: CancellationToken,
+}
+
+#[derive(Debug)]
+struct Source {
+    title_order: TitleOrder,
+    epoch: u64,
+    /// When the source last sent data, on the mount's clock that excludes pauses of this process.
+    last_byte: Duration,
+    epoch_began: Duration,
+    is_dead_air: bool,
+    control: SourceControl,
+}
+
+impl Source {
+    fn state(&self, now: Duration) -> SourceState {
+        SourceState {
+            epoch: self.epoch,
+            priority: self.control.priority,
+            idle: now.saturating_sub(self.last_byte),
+            held_for: now.saturating_sub(self.epoch_began),
+            is_dead_air: self.is_dead_air,
+        }
+    }
+}
+
+/// A mount's local source, and the sources that wait for its slot.
+#[derive(Debug, Default)]
+pub struct SourceSlot {
+    clock: AwakeClock,
+    source: Mutex<Option<Source>>,
+    codec: Mutex<String>,
+    /// The latest title of each waiting source, by DJ. Bounded by the mount's number of DJs.
+    pending_titles: Mutex<BTreeMap<String, Title>>,
+    waiting_sources: AtomicU32,
+    chosen_epoch: AtomicU64,
+    needs_merge: AtomicBool,
+}
+
+impl SourceSlot {
+    pub(super) fn new(clock: AwakeClock) -> Self {
+        Self { clock, ..Self::default() }
+    }
+
+    /// The state of the source that is connected to this node, if any.
+    pub fn source(&self) -> Option<SourceState> {
+        let now = self.clock.now();
+        let source = self.source.lock().expect(UNPOISONED);
+        source.as_ref().map(|source| source.state(now))
+    }
+
+    /// Tells the local source to yield if `may_displace` returns true for it. Returns whether the source was told.
+    pub fn displace(&self, may_displace: impl FnOnce(SourceState) -> bool) -> bool {
+        let now = self.clock.now();
+        let displace_token_of =
+            |source: &Source| may_displace(source.state(now)).then(|| source.control.displace.clone());
+        let displace = self.source.lock().expect(UNPOISONED).as_ref().and_then(displace_token_of);
+        displace.inspect(CancellationToken::cancel).is_some()
+    }
+
+    /// Disconnects the local source, if there is one.
+    pub fn stop_source(&self) {
+        let stop = self.source.lock().expect(UNPOISONED).as_ref().map(|source| source.control.stop.clone());
+        if let Some(stop) = stop {
+            stop.cancel();
+        }
+    }
+
+    /// The format of the last local source, such as `mp3 44100 Hz stereo`. Empty if there was no local source.
+    pub fn codec(&self) -> String {
+        self.codec.lock().expect(UNPOISONED).clone()
+    }
+
+    pub(crate) fn note_epoch(&self, epoch: u64) {
+        self.chosen_epoch.fetch_max(epoch, Ordering::Relaxed);
+    }
+
+    /// The highest epoch that this node has chosen, used or not.
+    pub(super) fn chosen_epoch(&self) -> u64 {
+        self.chosen_epoch.load(Ordering::Relaxed)
+    }
+
+    /// Whether the source on this node must start a new epoch to merge logs that have diverged.
+    pub(crate) fn needs_merge(&self) -> bool {
+        self.needs_merge.load(Ordering::SeqCst)
+    }
+
+    pub(crate) fn set_needs_merge(&self, needs_merge: bool) {
+        self.needs_merge.store(needs_merge, Ordering::SeqCst);
+    }
+
+    /// Whether a source is connected to this node and waiting to go on air on this mount.
+    pub fn has_waiting_source(&self) -> bool {
+        self.waiting_sources.load(Ordering::Relaxed) > 0
+    }
+
+    /// Stores a waiting source's title until that source goes on air.
+    pub fn store_title(&self, dj: &str, title: Title) {
+        self.pending_titles.lock().expect(UNPOISONED).insert(dj.to_owned(), title);
+    }
+
+    /// Removes and returns the title that was stored for a waiting source.
+    pub fn take_title(&self, dj: &str) -> Option<Title> {
+        self.pending_titles.lock().expect(UNPOISONED).remove(dj)
+    }
+
+    /// Passes a new title to whichever source is on air here. Returns whether a source accepted it.
+    #[must_use]
+    pub fn set_title(&self, title: Title) -> bool {
+        self.set_title_for(0, Duration::ZERO, title)
+    }
+
+    /// Passes a title that has waited for `age` to the source of `epoch` or a later one. A replaced source keeps its slot
+    /// for a moment, and must not get its successor's title. Returns false if the caller must retry.
+    pub(crate) fn set_title_for(&self, epoch: u64, age: Duration, title: Title) -> bool {
+        self.source.lock().expect(UNPOISONED).as_mut().filter(|source| source.epoch >= epoch).is_some_and(|source| {
+            let Ok(permit) = source.control.titles.try_reserve() else { return false };
+            if source.title_order.record(Instant::now(), age) {
+                permit.send(title);
+            }
+            true
+        })
+    }
+}
+
+/// Guard for a mount's source slot on this node. Dropping it frees the slot.
+#[derive(Debug)]
+pub struct SourceHandle {
+    live: Arc<LiveMount>,
+}
+
+impl SourceHandle {
+    /// Acquires the mount's source slot on this node. Returns `None` if another source holds it.
+    #[must_use]
+    pub fn acquire(live: &Arc<LiveMount>, control: &SourceControl) -> Option<Self> {
+        let mut source = live.slot.source.lock().expect(UNPOISONED);
+        if source.is_some() {
+            return None;
+        }
+        let now = live.slot.clock.now();
+        *source = Some(Source {
+            epoch: 0,
+            last_byte: now,
+            epoch_began: now,
+            is_dead_air: false,
+            control: control.clone(),
+            title_order: TitleOrder::new(control.connected),
+        });
+        Some(Self { live: live.clone() })
+    }
+
+    fn change(&self, f: impl FnOnce(&mut Source)) {
+        if let Some(source) = &mut *self.live.slot.source.lock().expect(UNPOISONED) {
+            f(source);
+        }
+    }
+
+    /// Records the epoch of a successful claim. Resets the idle time, so that the wait for the claim does not count
+    /// against the source.
+    pub fn set_epoch(&self, epoch: u64) {
+        let now = self.live.slot.clock.now();
+        self.change(|s| (s.epoch, s.last_byte, s.epoch_began) = (epoch, now, now));
+    }
+
+    /// Records that the source has just sent data.
+    pub fn received(&self) {
+        let now = self.live.slot.clock.now();
+        self.change(|s| s.last_byte = now);
+    }
+
+    /// Records whether the audio has been silent for longer than the mount's `--silence-after`.
+    pub fn set_dead_air(&self, is_dead_air: bool) {
+        self.change(|s| s.is_dead_air = is_dead_air);
+    }
+
+    /// Time since the source last sent data, excluding pauses of this process.
+    pub fn idle(&self) -> Duration {
+        self.live.slot.source().map_or(Duration::ZERO, |source| source.idle)
+    }
+
+    /// Records the audio format that the parser detected.
+    pub fn set_codec(&self, codec: String) {
+        *self.live.slot.codec.lock().expect(UNPOISONED) = codec;
+    }
+}
+
+impl Drop for SourceHandle {
+    fn drop(&mut self) {
+        let _former = self.live.slot.source.lock().expect(UNPOISONED).take();
+    }
+}
+
+/// Guard for a source that is connected to this node and waits for the mount.
+#[derive(Debug)]
+pub struct WaitingSource(Arc<LiveMount>);
+
+impl WaitingSource {
+    /// Counts a waiting source of the mount until the guard is dropped.
+    pub fn new(live: &Arc<LiveMount>) -> Self {
+        live.slot.waiting_sources.fetch_add(1, Ordering::Relaxed);
+        Self(live.clone())
+    }
+}
+
+impl Drop for WaitingSource {
+    fn drop(&mut self) {
+        self.0.slot.waiting_sources.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// Orders the titles of one source. Titles that have waited for the source at several nodes arrive in any order.
+#[derive(Debug)]
+struct TitleOrder {
+    /// When the newest title arrived here, and how long it had waited by then.
+    newest: (Instant, Duration),
+}
+
+impl TitleOrder {
+    /// Titles from long before `connected` belong to an earlier connection, such as a sound check.
+    fn new(connected: Instant) -> Self {
+        Self { newest: (connected, TITLE_LEAD_MAX) }
+    }
+
+    /// Records a title that has waited for `age`. Returns false if a newer title has arrived before it.
+    fn record(&mut self, now: Instant, age: Duration) -> bool {
+        let (arrived, waited) = self.newest;
+        let is_newest = age <= waited.saturating_add(now - arrived);
+        if is_newest {
+            self.newest = (now, age);
+        }
+        is_newest
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn title_that_has_waited_does_not_replace_a_newer_one() {
+        let connected = Instant::now();
+        let (mut order, start) = (TitleOrder::new(connected), connected + Duration::from_secs(600));
+        for (at_s, age_s, is_set) in [
+            (0, 700, false),
+            (0, 300, true),
+            (0, 600, false),
+            (1, 100, true),
+            (2, 0, true),
+            (2, 0, true),
+            (3, 2, false),
+        ] {
+            assert_eq!(order.record(start + Duration::from_secs(at_s), Duration::from_secs(age_s)), is_set, "{age_s}");
+        }
+    }
+}
