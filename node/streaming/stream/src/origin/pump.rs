@@ -5,57 +5,58 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_machine::{Catalog, LeaseId, Origin};
+use autoradio_icy::{response::parse_title, sender_messages::Report};
+use autoradio_machine::Origin;
 use autoradio_media::{
-    Cut, Detector, Overlap, Parser, PlayTime,
-    icy::IcyExtractor,
-    playout::{PlayerBuffer, Regulator, SourceKind},
+    Cut, Detector, FormatTracker, FrameKind, NumberedItem, StreamItem, UnplayableError, icy::Part, playout::SourceKind,
 };
 use autoradio_runtime::pace::Pacer;
-use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_text::Title;
+use bytes::Bytes;
+use futures_util::FutureExt;
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::AsyncRead,
-    sync::{mpsc, watch},
-    time::{Instant, sleep},
+    sync::watch,
+    time::{Instant, timeout},
 };
 
-use super::{
-    Body, ClaimStatus, Claims, HeldClaim, ReclaimError, Writer, health::SourceHealth, video_check::VideoCheck,
-};
+use super::{Body, BodyError, Claims, HeldClaim, Writer, health::SourceHealth};
 use crate::{
-    logs::{LiveMount, SourceControl, SourceHandle, WaitingSource},
-    schedule::Access,
+    Context,
+    convert::{
+        Converted,
+        rules::{Policy, Target},
+    },
+    logs::{LiveMount, SourceControl, SourceHandle},
 };
 
 mod conversion;
+mod decisions;
 mod ended;
-mod limits;
-mod parsing;
-mod playout;
+mod intake;
+mod numbering;
+mod output;
 mod read_interval;
 mod saved;
-mod sender_frames;
-mod slots;
-mod titles;
-mod waiting;
+mod schedule;
+mod standby;
 
 use conversion::Conversion;
 pub use ended::EndReason;
-use limits::JunkTracker;
-pub use limits::source_timeout;
-use read_interval::read_at;
+use intake::Intake;
+pub use intake::source_timeout;
+use numbering::Numbering;
+use output::Output;
+use read_interval::next_read;
 pub use saved::SavedPump;
-use sender_frames::SenderState;
-use slots::ScheduleState;
+use schedule::Schedule;
+use standby::Standby;
 
-/// The longest pause in reading a source that is ahead of real time. After each pause the source is marked as active.
-const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// The poll interval while frames are queued or held back, or while the source is waiting to go on air.
-const QUEUE_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The poll interval for a DJ's time slot and a source's health.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// The maximum number of consecutive reads before the pump handles other events. Over TLS each read returns one record.
+const READS_MAX: usize = 32;
+/// How long ffmpeg may take to convert the rest of a source that has ended.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Records how a source authenticated, so that a later password change can disconnect it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -79,51 +80,16 @@ pub struct Pump {
     live: Arc<LiveMount>,
     origin: Origin,
     login: Login,
-    schedule: ScheduleState,
     control: SourceControl,
-    /// Set while the source is on air.
-    writer: Option<Writer>,
-    /// Set while the source is not on air.
-    waiting: Option<WaitingSource>,
-    /// The earliest time at which the source may try to go on air again. The clock for this time stops while the
-    /// process is suspended.
-    next_attempt: Duration,
-    /// Decides when each frame is played. All frames pass through the regulator on their way to the writer.
-    regulator: Regulator,
-    /// The players' buffer size as of the pump's previous step.
-    last_buffer: PlayerBuffer,
-    /// Whether any of the source's audio was played since it went on air.
-    has_played: bool,
-    /// The source's current or most recent epoch.
-    epoch: u64,
-    /// Inspects the first bytes until the format is known.
-    detector: Detector,
-    parser: Option<Parser>,
-    conversion: Conversion,
-    /// Whether listeners are receiving this source's audio.
-    is_playing: watch::Sender<bool>,
-    /// The newest codec headers. When the source goes back on air, its stream starts with these headers and with
-    /// `title`.
-    header: Option<Cut>,
-    title: Option<Title>,
-    /// Detects whether a new stream starts by repeating audio that is already in the log. The `Instant` is the arrival
-    /// time of the first frames.
-    overlap: Option<(Overlap, Instant)>,
-    skip_overlap: bool,
-    codec: String,
-    pace: Pacer,
-    play_time: PlayTime,
-    health: SourceHealth,
-    video_check: VideoCheck,
-    /// When reading resumes, if the source is ahead of real time.
-    resume_at: Instant,
-    junk: JunkTracker,
-    /// Set if the source sends ICY titles inside its audio.
-    icy: Option<IcyExtractor>,
+    schedule: Schedule,
+    intake: Intake,
     /// Set if the source sends numbered frames.
-    numbering: Option<SenderState>,
-    /// When the source last sent data, by the clock that stops while the process is suspended.
-    last_received: Duration,
+    numbering: Option<Numbering>,
+    output: Output,
+    standby: Option<Standby>,
+    conversion: Conversion,
+    is_playing: watch::Sender<bool>,
+    health: SourceHealth,
 }
 
 impl Pump {
@@ -136,72 +102,104 @@ impl Pump {
         on_air: Option<(SourceHandle, HeldClaim)>,
         kind: SourceKind,
     ) -> Self {
-        let mut regulator = Regulator::new(kind);
-        let writer = match on_air {
-            Some((handle, held)) => Some(Writer::start(&claims, &live, handle, origin.clone(), held).await),
-            None => None,
-        };
-        if writer.is_some() {
+        let mut output = Output::new(live.clone(), kind);
+        if let Some((handle, held)) = on_air {
+            output.attach(Writer::start(&claims, &live, handle, origin.clone(), held).await);
             // Discard the stored title. Otherwise it would replace newer titles when this source returns after a stall.
             let _stale = live.slot().take_title(&origin.dj);
-            regulator.go_on_air();
+            output.regulator().go_on_air();
         }
         let now = claims.context().logs.clock().now();
+        let intake = Intake::new(Detector::new(&origin.content_type), now);
+        let health = SourceHealth::new(claims.context().metrics.clone(), live.name().clone());
+        let standby = output.writer().is_none().then(|| Standby::new(&live, now));
         Self {
-            epoch: writer.as_ref().map_or(0, Writer::epoch),
-            detector: Detector::new(&origin.content_type),
-            health: SourceHealth::new(claims.context().metrics.clone(), live.name().clone()),
-            video_check: VideoCheck::default(),
-            waiting: writer.is_none().then(|| WaitingSource::new(&live)),
-            last_buffer: live.player_buffer(None),
-            regulator,
-            has_played: false,
             claims,
             live,
             origin,
             login,
-            schedule: ScheduleState::default(),
             control,
-            writer,
-            next_attempt: now,
-            parser: None,
+            schedule: Schedule::new(),
+            intake,
+            numbering: None,
+            output,
+            standby,
             conversion: Conversion::default(),
             is_playing: watch::Sender::new(false),
-            header: None,
-            title: None,
-            overlap: None,
-            skip_overlap: false,
-            codec: String::new(),
-            pace: Pacer::new(Instant::now().into_std()),
-            play_time: PlayTime::default(),
-            resume_at: Instant::now(),
-            junk: JunkTracker::default(),
-            icy: None,
-            numbering: None,
-            last_received: now,
+            health,
         }
+    }
+
+    /// Marks the source as starting off air, because the mount is playing a fallback or a source with a higher
+    /// priority.
+    pub fn covered(mut self) -> Self {
+        self.output.regulator().cover();
+        self
+    }
+
+    /// Converts the source even if its format matches, and even if the mount does not have `--convert-sources`.
+    pub fn always_converted(mut self) -> Self {
+        self.conversion.force();
+        self
+    }
+
+    /// Extracts an ICY metadata block after every `bytes` bytes of audio. `None` means that the stream has no such
+    /// blocks.
+    pub fn with_metaint(self, bytes: Option<usize>) -> Self {
+        Self { intake: self.intake.with_metaint(bytes), ..self }
     }
 
     /// Skips the audio at the start of the stream that the log already has. Use it for a source that begins with a
     /// burst of past audio.
     pub fn skip_overlap(self) -> Self {
-        Self { skip_overlap: true, ..self }
+        Self { intake: self.intake.skip_overlap(), ..self }
     }
 
     /// Reads at an even rate from a source that delivers several seconds of audio at a time. `ahead` limits how far
     /// reading may run ahead of real time.
-    pub fn with_even_pace(self, ahead: Duration) -> Self {
-        Self { pace: Pacer::even(Instant::now().into_std(), ahead), ..self }
+    pub fn with_even_pace(mut self, ahead: Duration) -> Self {
+        *self.intake.pace() = Pacer::even(Instant::now().into_std(), ahead);
+        self
+    }
+
+    /// If the source is a sender, switches to numbered frames and returns the progress reports to send back.
+    /// `is_resumed` means that the stream was on air through an earlier connection.
+    pub fn enable_numbering(&mut self, is_resumed: bool) -> Option<watch::Receiver<Report>> {
+        let sender = self.origin.sender?.id;
+        let (own, newest) = self.live.with_log(|log| (log.progress_of(sender), log.newest()));
+        let waits = !self.is_on_air();
+        let (numbering, reports) = Numbering::new(sender, own.filter(|_| !waits).map(|own| own.next), waits);
+        self.numbering = Some(numbering);
+        let regulator = self.output.regulator();
+        if is_resumed || own.is_some_and(|own| Some(own.position) == newest && regulator.kind() == SourceKind::File) {
+            regulator.expect_backlog();
+        }
+        if own.map(|own| own.position) != newest && !waits {
+            regulator.require_join_point();
+            if is_resumed && own.is_some() && regulator.kind() == SourceKind::LiveSender {
+                regulator.cover();
+                regulator.go_on_air();
+            }
+        }
+        // Do not throttle the audio that the sender buffered during the outage. The sender must empty its buffer to
+        // have room for the next outage.
+        self.intake.pace().allow_catch_up();
+        Some(reports)
+    }
+
+    /// Whether the sender must reconnect to another node, because that node's log is longer than this node's log.
+    pub fn would_repeat(&self) -> bool {
+        self.output.writer().is_some_and(Writer::would_repeat)
     }
 
     /// The source's current or most recent epoch; 0 if it was never on air.
     pub fn epoch(&self) -> u64 {
-        self.epoch
+        self.output.stream().epoch
     }
 
     /// Whether the source holds the mount's claim.
     pub fn is_on_air(&self) -> bool {
-        self.writer.is_some()
+        self.output.writer().is_some()
     }
 
     /// Watches whether listeners are receiving this source's audio.
@@ -209,169 +207,258 @@ impl Pump {
         self.is_playing.subscribe()
     }
 
+    fn ctx(&self) -> &Context {
+        self.claims.context()
+    }
+
     fn now(&self) -> Duration {
-        self.claims.context().logs.clock().now()
-    }
-
-    /// Pumps until the source ends or must be disconnected, and returns the reason.
-    pub async fn run(
-        &mut self,
-        stream: &mut (impl AsyncRead + Unpin),
-        body: &mut Body,
-        mut titles: mpsc::Receiver<Title>,
-    ) -> EndReason {
-        let raft = self.claims.context().raft.clone();
-        let (mut catalogs, mut leases) = (raft.watch_catalog(), raft.watch_node_lease());
-        let stop = self.control.stop.clone();
-        let (_counted, mut read_due) = (self.claims.context().logs.count_source(), None);
-        self.last_buffer = self.buffer();
-        self.check_schedule(&raft.catalog()).await;
-        loop {
-            // Time during which this process was suspended does not count.
-            let left = self.idle_timeout().saturating_sub(self.now().saturating_sub(self.last_received));
-            if left.is_zero() {
-                return EndReason::TimedOut;
-            }
-            let (poll, pause, aside) = (self.poll_interval().min(left), self.pause(), self.control.displace.clone());
-            tokio::select! {
-                () = sleep(pause), if !pause.is_zero() => self.note_received(),
-                read = read_at(read_due, body, stream), if pause.is_zero() => match self.process_reads(read, body, stream).await {
-                    Ok(due) => read_due = due,
-                    Err(ended) => return ended,
-                },
-                converted = self.conversion.next() => self.receive_converted(converted),
-                Some(title) = titles.recv() => self.set_title(&title),
-                () = stop.cancelled() => return EndReason::Stopped,
-                () = aside.cancelled(), if self.reconnects_by_itself() => return EndReason::Overtaken,
-                () = aside.cancelled() => self.step_aside("another source has connected to this node"),
-                // Check the frames that were held back as possible duplicates. They may turn out to be new even if no
-                // more data arrives.
-                () = sleep(poll) => if self.overlap.is_some() { self.push_cuts(Vec::new()) },
-                Ok(()) = catalogs.changed() => {}
-                Ok(()) = leases.changed() => {}
-            }
-            let catalog = catalogs.latest();
-            match stop.run_until_cancelled(self.react(&catalog, leases.latest())).await {
-                None => return EndReason::Stopped,
-                Some(Some(ended)) => return ended,
-                Some(None) => {}
-            }
-            let is_playing = self.is_on_air() && self.has_played;
-            self.is_playing.send_if_modified(|known| std::mem::replace(known, is_playing) != is_playing);
-        }
-    }
-
-    /// The longest time between two calls of [`Pump::react`].
-    fn poll_interval(&self) -> Duration {
-        if self.overlap.is_some() || self.regulator.is_waiting() || self.conversion.has_pending() {
-            QUEUE_POLL_INTERVAL
-        } else if self.origin.dj.is_empty() && !self.health.is_enabled() {
-            Duration::MAX
-        } else {
-            CHECK_INTERVAL
-        }
-    }
-
-    /// How long to pause reading because the source is ahead of real time or of its slot.
-    fn pause(&mut self) -> Duration {
-        if self.is_early_file() {
-            return QUEUE_POLL_INTERVAL;
-        }
-        let ahead = self.resume_at.saturating_duration_since(Instant::now()).min(PAUSE_MAX);
-        let ahead = if self.regulator.wants_more(self.live.playout().now()) { Duration::ZERO } else { ahead };
-        let is_full = self.regulator.is_full() || self.conversion.is_full();
-        let pause = if is_full { ahead.max(QUEUE_POLL_INTERVAL / 2) } else { ahead };
-        if !pause.is_zero() {
-            self.regulator.note_throttled();
-        }
-        pause
-    }
-
-    /// Plays the frames that are due, and reacts to changes of the mount's claim. If the source must be disconnected,
-    /// returns the reason.
-    async fn react(&mut self, catalog: &Catalog, lease: Option<LeaseId>) -> Option<EndReason> {
-        self.check_schedule(catalog).await;
-        self.poll_conversion();
-        if let Some(ended) = self.end_reason(catalog).or_else(|| self.unplayable().map(EndReason::Unplayable)) {
-            return Some(ended);
-        }
-        self.apply_settings(catalog);
-        let status = self.writer.as_ref().map(|writer| writer.claim_status(catalog, lease));
-        let contests = matches!(&status, Some(ClaimStatus::Overtaken(rival)) if self.contests(rival));
-        // Listeners on other nodes can enter a merge epoch at once only if it begins at a join point.
-        let must_merge = contests || status == Some(ClaimStatus::Forked);
-        self.regulator.stop_at_join_point(must_merge);
-        if must_merge || status == Some(ClaimStatus::Held) {
-            self.play().await;
-        }
-        if must_merge && !self.regulator.has_stopped() {
-            return None;
-        }
-        self.regulator.stop_at_join_point(false);
-        let ended = match status {
-            Some(ClaimStatus::Held) => return None,
-            Some(ClaimStatus::Deleted) => Some(EndReason::Deleted),
-            Some(ClaimStatus::Overtaken(rival)) => self.overtaken_by(&rival, contests).await,
-            Some(ClaimStatus::Lost | ClaimStatus::Forked) => {
-                self.claim_again().await.err().map(|why| EndReason::ClaimLost(why.to_string()))
-            }
-            None if self.is_needless_relay(catalog) => Some(EndReason::Overtaken),
-            None => {
-                self.try_to_return(catalog).await;
-                None
-            }
-        };
-        if ended.is_none() {
-            self.play().await;
-        }
-        ended
-    }
-
-    /// Applies the mount's current settings to this source: silence detection, and a takeover that raises its priority.
-    fn apply_settings(&mut self, catalog: &Catalog) {
-        self.health.check(catalog, self.now().saturating_sub(self.last_received), self.is_early());
-        if let Some(writer) = &self.writer {
-            writer.handle().set_dead_air(self.health.is_dead_air());
-        }
-        let now_ms = self.claims.context().peers.keyring().time().now_ms();
-        let mount = catalog.mounts.get(self.live.name()).filter(|_| self.login != Login::internal());
-        if let Some(priority) = mount.and_then(|mount| mount.takeover_priority(&self.origin.dj, now_ms)) {
-            (self.origin.priority, self.control.priority) = (priority, priority);
-            self.writer.iter_mut().for_each(|writer| writer.raise_priority(priority));
-        }
-    }
-
-    /// Returns the end reason if the mount was deleted, or the source was kicked or is no longer authorized.
-    fn end_reason(&self, catalog: &Catalog) -> Option<EndReason> {
-        let mount = match catalog.mounts.get(self.live.name()) {
-            Some(mount) if self.writer.is_some() || self.live.is_in(catalog) => mount,
-            _ => return Some(EndReason::Deleted),
-        };
-        if self.writer.as_ref().is_some_and(|writer| mount.kicked_epoch == writer.epoch()) {
-            return Some(EndReason::Stopped);
-        }
-        let may_send = match mount.djs.get(&self.origin.dj) {
-            // Compare the password hash too, to detect a DJ who was deleted and created again.
-            Some(dj) if dj.password_hash != self.login.dj_hash => false,
-            Some(_) => return (self.schedule.access == Access::Closed).then_some(EndReason::SlotEnded),
-            None => self.origin.dj.is_empty() && self.login.revision >= mount.logins_from,
-        };
-        (!may_send).then_some(EndReason::Revoked)
-    }
-
-    async fn claim_again(&mut self) -> Result<(), ReclaimError> {
-        let Some(writer) = &mut self.writer else { return Ok(()) };
-        let claimed = writer.claim_again().await;
-        self.epoch = writer.epoch();
-        claimed?;
-        self.last_received = self.now();
-        Ok(())
+        self.ctx().logs.clock().now()
     }
 
     fn note_received(&mut self) {
-        self.last_received = self.now();
-        if let Some(writer) = &self.writer {
-            writer.handle().received();
+        self.intake.note_received(self.now());
+        self.output.writer().inspect(|writer| writer.handle().received());
+    }
+
+    /// Processes one read. If reads are batched, also processes all other data that has arrived. Returns the time of
+    /// the next read, or the end reason.
+    async fn process_reads(
+        &mut self,
+        mut read: Result<Option<Bytes>, BodyError>,
+        body: &mut Body,
+        stream: &mut (impl AsyncRead + Unpin),
+    ) -> Result<Option<Instant>, EndReason> {
+        // Video could fill the receive buffer between two batched reads.
+        let due = next_read(self.ctx().logs.running_sources(), Instant::now())
+            .filter(|_| !body.is_unbatched && !self.output.is_video());
+        for reads in 1.. {
+            match read {
+                Ok(Some(data)) => match self.push_bytes(&data) {
+                    Some(EndReason::Finished) => {
+                        self.drain_conversion().await;
+                        self.flush();
+                        return Err(self.conversion.failure().map_or(EndReason::Finished, EndReason::Unplayable));
+                    }
+                    Some(ended) => return Err(ended),
+                    None => {}
+                },
+                Ok(None) => return Err(self.finish(EndReason::Closed).await),
+                Err(error) => return Err(self.finish(EndReason::ReadFailed(error)).await),
+            }
+            if due.is_none() || reads == READS_MAX || !self.pause().is_zero() {
+                break;
+            }
+            let Some(next) = body.next(stream).now_or_never() else { return Ok(due) };
+            read = next;
+        }
+        Ok(None)
+    }
+
+    /// Processes received bytes from any kind of source. Returns the end reason if they end the stream or are invalid.
+    fn push_bytes(&mut self, data: &Bytes) -> Option<EndReason> {
+        let Some(numbering) = &mut self.numbering else {
+            for part in self.intake.split(data) {
+                match part {
+                    Part::Audio(sound) => self.push_audio(&sound),
+                    Part::Block(block) => self.push_icy_block(&block),
+                }
+            }
+            return None;
+        };
+        let (items, ended) = numbering.decode(data);
+        self.note_received();
+        self.ctx().metrics.received_bytes_total.inc_by(data.len() as u64);
+        let durations_us = items.iter().map(|it| it.item.duration_us()).collect();
+        items.into_iter().for_each(|item| self.push_numbered(item));
+        self.intake.record(durations_us);
+        ended
+    }
+
+    fn push_numbered(&mut self, NumberedItem { next, item }: NumberedItem) {
+        if self.intake.assume_format(&self.origin.content_type) {
+            self.begin_stream();
+        }
+        self.numbering.iter_mut().for_each(|numbering| numbering.set_received(next));
+        match item {
+            StreamItem::Cut(cut) => {
+                self.intake.inspect_frame(&cut);
+                self.append(vec![cut]);
+            }
+            StreamItem::Title(title) => self.set_title(&title),
+            StreamItem::End => {}
+        }
+    }
+
+    fn push_icy_block(&mut self, block: &[u8]) {
+        let catalog = self.ctx().raft.catalog();
+        let charset = catalog.mounts.get(self.live.name()).and_then(|mount| mount.charset.as_deref());
+        if let Some(title) = parse_title(block, charset).filter(|it| self.output.stream().title.as_ref() != Some(it)) {
+            self.set_title(&title);
+        }
+    }
+
+    fn push_audio(&mut self, data: &Bytes) {
+        self.note_received();
+        self.ctx().metrics.received_bytes_total.inc_by(data.len() as u64);
+        let is_first = self.intake.parser().is_none();
+        let Some(cuts) = self.intake.parse(data, &self.live, &mut self.origin.content_type) else { return };
+        if is_first {
+            self.begin_stream();
+        }
+        self.push_cuts(cuts);
+    }
+
+    /// Queues the given frames and any frames that were held back, except those that the log already has.
+    fn push_cuts(&mut self, cuts: Vec<Cut>) {
+        let (cuts, left_out_ms) = self.intake.admit(cuts);
+        if let Some(left_out_ms @ 1..) = left_out_ms {
+            self.output.regulator().expect_backlog();
+            tracing::info!(mount = %self.live.name(), epoch = self.epoch(), left_out_ms, "skipped resent audio that was already played");
+        }
+        self.append(cuts);
+    }
+
+    /// Plays the rest of a stream whose connection has ended. Returns the final end reason.
+    async fn finish(&mut self, ended: EndReason) -> EndReason {
+        // Do not play a sender's remaining frames, because `radioctl send` resends them when it reconnects.
+        if self.numbering.is_some() {
+            return ended;
+        }
+        let is_first = self.intake.parser().is_none();
+        let was_junk = is_first && self.intake.skipped_bytes() > 0;
+        let cuts = self.intake.finish(&self.live, &mut self.origin.content_type);
+        if is_first {
+            self.begin_stream();
+        }
+        self.append(cuts);
+        self.drain_conversion().await;
+        if !self.is_on_air() && !self.output.regulator().is_covered() {
+            // Try to go on air now, because a short file may end before its source has claimed the mount.
+            self.try_to_return(&self.ctx().raft.catalog()).await;
+        }
+        self.flush();
+        match ended {
+            EndReason::Closed if was_junk && self.output.stream().codec.is_empty() => {
+                EndReason::Unplayable(UnplayableError::NoFrames)
+            }
+            ended => self.conversion.failure().map_or(ended, EndReason::Unplayable),
+        }
+    }
+
+    /// Plays all queued frames, because the source has ended or is handed over.
+    pub fn flush(&mut self) {
+        self.output.flush(&mut self.numbering);
+    }
+
+    fn append(&mut self, mut cuts: Vec<Cut>) {
+        self.health.feed(self.conversion.content_type(), &cuts);
+        // A title embedded in the stream applies from its header on.
+        if let Some(title) = self.intake.take_title() {
+            let from = cuts.iter().rposition(|cut| cut.kind == FrameKind::Header).unwrap_or(0);
+            self.enqueue(cuts.drain(..from).map(StreamItem::Cut));
+            self.set_title(&title);
+        }
+        self.enqueue(cuts.into_iter().map(StreamItem::Cut));
+    }
+
+    fn set_title(&mut self, title: &Title) {
+        let title = self.ctx().readable_title(title);
+        self.output.set_title(title.clone());
+        self.enqueue([StreamItem::Title(title)]);
+    }
+
+    fn enqueue(&mut self, items: impl IntoIterator<Item = StreamItem>) {
+        let next = self.numbering.as_ref().map_or(0, Numbering::received);
+        items.into_iter().for_each(|item| self.route(NumberedItem { next, item }));
+    }
+
+    /// Starts routing a stream whose content type has been detected.
+    fn begin_stream(&mut self) {
+        self.conversion.set_source(FormatTracker::new(&self.origin.content_type, None));
+        if self.conversion.policy(self.ctx(), self.live.name(), self.origin.priority) == Policy::Never {
+            return self.output.begin(Some(&self.origin.content_type));
+        }
+        self.output.begin(None);
+        self.conversion.hold_until_format_is_known(self.claims.context(), &self.live, self.output.writer().is_some());
+    }
+
+    fn route(&mut self, item: NumberedItem) {
+        let Some(item) = self.conversion.hold(item) else { return };
+        let mut is_new_format = false;
+        if let StreamItem::Cut(cut) = &item.item {
+            is_new_format = self.conversion.track(cut);
+            if is_new_format && self.conversion.is_direct() {
+                is_new_format = false;
+                let target = self.conversion.target(self.ctx(), &self.live, self.origin.priority);
+                if target.is_some() || self.output.awaits_format() {
+                    self.switch_route(target, (cut.kind != FrameKind::Header).then(|| item.next.saturating_sub(1)));
+                }
+            }
+        }
+        let item = self.conversion.forward(item, is_new_format);
+        self.deliver(item);
+    }
+
+    /// Changes the route of a source that is off air, if the mount's format or its settings have changed.
+    fn review_route(&mut self) {
+        let (now, target) = (self.now(), self.conversion.target(self.ctx(), &self.live, self.origin.priority));
+        if self.conversion.review(target.as_ref(), now) {
+            self.switch_route(target, Some(self.numbering.as_ref().map_or(0, Numbering::received)));
+        }
+    }
+
+    /// If the new route starts in mid-stream, `header_next` is the item number for the repeated header.
+    fn switch_route(&mut self, target: Option<Target>, header_next: Option<u64>) {
+        if !self.is_on_air() {
+            self.discard_output();
+        }
+        self.conversion.switch_to(self.claims.context(), self.live.name(), target);
+        let header = header_next.and_then(|next| self.conversion.repeat_header(next));
+        self.deliver(header);
+    }
+
+    fn discard_output(&mut self) {
+        self.output.discard();
+        self.conversion.content_type().clone_into(&mut self.origin.content_type);
+    }
+
+    fn deliver(&mut self, items: impl IntoIterator<Item = NumberedItem>) {
+        let codec = || self.conversion.codec(self.intake.parser());
+        for item in items {
+            self.output.queue(self.claims.context(), item, &self.origin.content_type, codec);
+        }
+    }
+
+    fn receive_converted(&mut self, Converted { content_type, items }: Converted) {
+        if self.output.awaits_format() {
+            content_type.clone_into(&mut self.origin.content_type);
+        }
+        self.deliver(items);
+    }
+
+    /// Releases the items that are due, and checks the route of a waiting source.
+    fn poll_conversion(&mut self) {
+        let (now, is_on_air, converted) = (self.now(), self.is_on_air(), self.conversion.poll());
+        self.deliver(converted);
+        self.conversion.release(&self.live, now, is_on_air).into_iter().flatten().for_each(|item| self.route(item));
+        if !is_on_air && self.conversion.is_review_due(now) {
+            self.review_route();
+        }
+    }
+
+    /// Queues the audio that is still being converted. Call it when the source has ended or is handed over.
+    pub async fn drain_conversion(&mut self) {
+        self.conversion.release(&self.live, self.now(), true).into_iter().flatten().for_each(|item| self.route(item));
+        if !self.conversion.close() {
+            return;
+        }
+        let drain = async {
+            while let Some(converted) = self.conversion.next().await {
+                self.receive_converted(converted);
+            }
+        };
+        if timeout(DRAIN_TIMEOUT, drain).await.is_err() {
+            tracing::warn!(mount = %self.live.name(), "ffmpeg did not convert the end of the source in time");
         }
     }
 }

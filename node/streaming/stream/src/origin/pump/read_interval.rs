@@ -6,23 +6,19 @@
 
 use std::{sync::LazyLock, time::Duration};
 
-use futures_util::FutureExt;
 use tokio::{
     io::AsyncRead,
     time::{Instant, sleep_until},
 };
 
-use super::{Body, EndReason, Pump};
-use crate::origin::error::BodyError;
+use crate::origin::{Body, BodyError};
 
 /// The read interval by number of sources, as (minimum number of sources, interval). The longest interval is well below
 /// the playout clock's tolerance.
 const INTERVALS: [(usize, Duration); 2] = [(64, Duration::from_millis(250)), (16, Duration::from_millis(100))];
-/// The maximum number of consecutive reads before the pump handles other events. Over TLS each read returns one record.
-const READS_MAX: usize = 32;
 
 /// The time of the next batched read on a node with this many sources; `None` if reads are not batched.
-fn next_read(sources: usize, now: Instant) -> Option<Instant> {
+pub(super) fn next_read(sources: usize, now: Instant) -> Option<Instant> {
     static BASE: LazyLock<Instant> = LazyLock::new(Instant::now);
     let (_, interval) = INTERVALS.into_iter().find(|(least, _)| sources >= *least)?;
     let past_ns = now.saturating_duration_since(*BASE).as_nanos() % interval.as_nanos();
@@ -39,42 +35,6 @@ pub(super) async fn read_at(
         sleep_until(due).await;
     }
     body.next(stream).await
-}
-
-impl Pump {
-    /// Processes one read. If reads are batched, also processes all other data that has arrived. Returns the time of
-    /// the next read, or the end reason.
-    pub(super) async fn process_reads(
-        &mut self,
-        mut read: Result<Option<bytes::Bytes>, BodyError>,
-        body: &mut Body,
-        stream: &mut (impl AsyncRead + Unpin),
-    ) -> Result<Option<Instant>, EndReason> {
-        // Video could fill the receive buffer between two batched reads.
-        let due = next_read(self.claims.context().logs.running_sources(), Instant::now())
-            .filter(|_| !body.is_unbatched && !self.video_check.is_video());
-        for reads in 1.. {
-            match read {
-                Ok(Some(data)) => match self.push_bytes(&data) {
-                    Some(EndReason::Finished) => {
-                        self.drain_conversion().await;
-                        self.flush();
-                        return Err(self.conversion.failure().map_or(EndReason::Finished, EndReason::Unplayable));
-                    }
-                    Some(ended) => return Err(ended),
-                    None => {}
-                },
-                Ok(None) => return Err(self.finish(EndReason::Closed).await),
-                Err(error) => return Err(self.finish(EndReason::ReadFailed(error)).await),
-            }
-            if due.is_none() || reads == READS_MAX || !self.pause().is_zero() {
-                break;
-            }
-            let Some(next) = body.next(stream).now_or_never() else { return Ok(due) };
-            read = next;
-        }
-        Ok(None)
-    }
 }
 
 #[cfg(test)]

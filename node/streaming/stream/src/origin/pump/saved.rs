@@ -3,17 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::Origin;
-use autoradio_media::{
-    Cut, Detector, FormatTracker, Parser, Splicer,
-    icy::IcyExtractor,
-    playout::{SourceKind, is_timed},
-};
+use autoradio_media::{Cut, Detector, FormatTracker, Parser, Splicer, icy::IcyExtractor, playout::SourceKind};
 use autoradio_runtime::backoff::Backoff;
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
-use super::{Login, Pump};
+use super::{Login, Pump, output::StreamState};
 use crate::{
     logs::{LiveMount, SourceControl},
     origin::{ClaimError, Claims, Urgency, Writer, seize},
@@ -49,11 +45,12 @@ pub struct SavedPump {
 
 impl Pump {
     /// Saves the pump's state. Frees the source slot on this node, but keeps the claim.
-    pub fn save(self) -> SavedPump {
-        let joins = self.regulator.is_covered();
-        let Self { origin, login, epoch, writer, detector, parser, header, title, icy, codec, conversion, .. } = self;
-        let (is_on_air, splicer) = (writer.is_some(), writer.and_then(Writer::into_splicer));
-        let converted = conversion.save();
+    pub fn save(mut self) -> SavedPump {
+        let (joins, is_on_air) = (self.output.regulator().is_covered(), self.is_on_air());
+        let Self { origin, login, intake, conversion, output, .. } = self;
+        let awaits_format = output.awaits_format();
+        let (StreamState { epoch, header, title, codec }, splicer) = output.save();
+        let (converted, (detector, parser, icy)) = (conversion.save(awaits_format), intake.save());
         // The next process starts a new ffmpeg, whose output needs a new splice.
         let splicer = splicer.filter(|_| converted.is_none());
         SavedPump {
@@ -75,39 +72,26 @@ impl Pump {
 
     /// Restores a saved pump. It continues with the next byte of the stream, under a new epoch.
     pub async fn resume(claims: Claims, live: Arc<LiveMount>, control: SourceControl, saved: SavedPump) -> Self {
-        let SavedPump {
-            origin,
-            login,
-            epoch,
-            is_on_air,
-            detector,
-            parser,
-            splicer,
-            header,
-            title,
-            joins,
-            icy,
-            codec,
-            converted,
-        } = saved;
-        let fresh = Self::start(claims, live, control, (origin, login), None, SourceKind::Live).await;
-        let mut pump = Self { epoch, detector, parser, header, title, icy, codec, ..fresh };
-        pump.regulator.set_header(pump.header.clone());
-        pump.regulator.set_timed(pump.codec.is_empty() || is_timed(&pump.codec));
-        match converted {
-            Some(source) => pump.resume_conversion(source),
-            None => pump.conversion.source = FormatTracker::new(&pump.origin.content_type, pump.header.clone()),
+        let SavedPump { epoch, is_on_air, header, title, codec, .. } = saved;
+        let mut pump = Self::start(claims, live, control, (saved.origin, saved.login), None, SourceKind::Live).await;
+        pump.intake.restore(saved.detector, saved.parser, saved.icy);
+        pump.output.restore(StreamState { epoch, header: header.clone(), title, codec });
+        if let Some(source) = saved.converted {
+            pump.conversion.set_source(source);
+            pump.discard_output();
+            pump.conversion.hold_until_format_is_known(pump.claims.context(), &pump.live, false);
+        } else {
+            pump.conversion.set_source(FormatTracker::new(&pump.origin.content_type, header));
         }
-        let catalog = pump.claims.context().raft.catalog();
+        let catalog = pump.ctx().raft.catalog();
         // The source was kicked during the handover. Stop it here, because the kick would not apply to a new epoch.
         if is_on_air && catalog.mounts.get(pump.live.name()).is_some_and(|mount| mount.kicked_epoch == epoch) {
             pump.control.stop.cancel();
         } else if is_on_air && let Some(writer) = pump.claim_after_handover().await {
-            pump.resume_with(writer, splicer, joins);
-        } else if pump.parser.is_some() {
-            pump.regulator.cover();
+            pump.resume_with(writer, saved.splicer, saved.joins);
+        } else if pump.intake.parser().is_some() {
+            pump.output.regulator().cover();
         }
-        pump.junk = super::JunkTracker::after(pump.skipped_bytes());
         pump.note_received();
         pump
     }
@@ -129,23 +113,24 @@ impl Pump {
     }
 
     fn resume_with(&mut self, mut writer: Writer, splicer: Option<Splicer>, joins: bool) {
-        let is_uninterrupted = self.live.newest().is_none_or(|newest| newest.epoch <= self.epoch);
+        let is_uninterrupted = self.live.newest().is_none_or(|newest| newest.epoch <= self.epoch());
         match splicer {
             Some(splicer) if is_uninterrupted && !joins => {
                 writer.resume(splicer);
-                self.regulator.resume();
+                self.output.regulator().resume();
             }
             Some(_) => {
-                self.regulator.cover();
+                self.output.regulator().cover();
                 return self.return_with(writer);
             }
             // The source's format is not known yet.
             None => {
-                self.title.iter().for_each(|title| writer.title(title));
-                self.regulator.go_on_air();
+                self.output.stream().title.iter().for_each(|title| writer.title(title));
+                self.output.regulator().go_on_air();
             }
         }
-        writer.handle().set_codec(self.codec.clone());
-        (self.epoch, self.writer, self.waiting) = (writer.epoch(), Some(writer), None);
+        writer.handle().set_codec(self.output.stream().codec.clone());
+        self.output.attach(writer);
+        self.standby = None;
     }
 }

@@ -1,0 +1,351 @@
+//! A pump's loop. It decides when the source goes on air, when it is displaced, and when it ends.
+
+use std::time::Duration;
+
+use autoradio_machine::{Catalog, Dj, LeaseId, Origin};
+use autoradio_media::{StreamItem, playout::SourceKind};
+use autoradio_placement::{
+    claims::may_contest,
+    fallback::is_holder_suspect,
+    takeover::{has_moved, may_return},
+};
+use autoradio_runtime::watched::WatchReceiverExt;
+use autoradio_text::Title;
+use tokio::{io::AsyncRead, sync::mpsc, time::sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::{EndReason, Login, Pump, Standby, read_interval::read_at};
+use crate::{
+    origin::{Body, ClaimStatus, ReclaimError, Urgency, Writer, release, seize},
+    schedule::Access,
+};
+
+/// The longest pause in reading a source that is ahead of real time. After each pause the source is marked as active.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// The poll interval while frames are queued or held back, or while the source is waiting to go on air.
+const QUEUE_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The poll interval for a DJ's time slot and a source's health.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// A source counts as sending while its mount's audio is behind real time by less than this duration plus one frame.
+const SENDING_DEFICIT: Duration = Duration::from_secs(1);
+
+impl Pump {
+    /// Pumps until the source ends or must be disconnected, and returns the reason.
+    pub async fn run(
+        &mut self,
+        stream: &mut (impl AsyncRead + Unpin),
+        body: &mut Body,
+        mut titles: mpsc::Receiver<Title>,
+    ) -> EndReason {
+        let raft = self.ctx().raft.clone();
+        let (mut catalogs, mut leases) = (raft.watch_catalog(), raft.watch_node_lease());
+        let stop = self.control.stop.clone();
+        let (_counted, mut read_due) = (self.ctx().logs.count_source(), None);
+        self.output.update_buffer(self.claims.context());
+        self.check_schedule(&raft.catalog()).await;
+        loop {
+            // Time during which this process was suspended does not count.
+            let left = self.idle_timeout().saturating_sub(self.intake.idle(self.now()));
+            if left.is_zero() {
+                return EndReason::TimedOut;
+            }
+            let (poll, pause, aside) = (self.poll_interval().min(left), self.pause(), self.control.displace.clone());
+            tokio::select! {
+                () = sleep(pause), if !pause.is_zero() => self.note_received(),
+                read = read_at(read_due, body, stream), if pause.is_zero() => match self.process_reads(read, body, stream).await {
+                    Ok(due) => read_due = due,
+                    Err(ended) => return ended,
+                },
+                converted = self.conversion.next() => converted.into_iter().for_each(|it| self.receive_converted(it)),
+                Some(title) = titles.recv() => self.set_title(&title),
+                () = stop.cancelled() => return EndReason::Stopped,
+                () = aside.cancelled(), if self.reconnects_by_itself() => return EndReason::Overtaken,
+                () = aside.cancelled() => self.step_aside("another source has connected to this node"),
+                // Check the frames that were held back as possible duplicates. They may turn out to be new even if no
+                // more data arrives.
+                () = sleep(poll) => if self.intake.is_holding() { self.push_cuts(Vec::new()) },
+                Ok(()) = catalogs.changed() => {}
+                Ok(()) = leases.changed() => {}
+            }
+            let catalog = catalogs.latest();
+            match stop.run_until_cancelled(self.react(&catalog, leases.latest())).await {
+                None => return EndReason::Stopped,
+                Some(Some(ended)) => return ended,
+                Some(None) => {}
+            }
+            let is_playing = self.output.is_playing();
+            self.is_playing.send_if_modified(|known| std::mem::replace(known, is_playing) != is_playing);
+        }
+    }
+
+    /// The longest time between two calls of [`Pump::react`].
+    fn poll_interval(&mut self) -> Duration {
+        if self.intake.is_holding() || self.output.regulator().is_waiting() || self.conversion.has_pending() {
+            QUEUE_POLL_INTERVAL
+        } else if self.origin.dj.is_empty() && !self.health.is_enabled() {
+            Duration::MAX
+        } else {
+            CHECK_INTERVAL
+        }
+    }
+
+    /// How long to pause reading because the source is ahead of real time or of its slot.
+    pub(super) fn pause(&mut self) -> Duration {
+        // Do not read a file early, so that the slot begins with the start of the file.
+        if self.schedule.is_early() && self.output.regulator().kind() == SourceKind::File {
+            return QUEUE_POLL_INTERVAL;
+        }
+        let ahead = self.intake.ahead().min(PAUSE_MAX);
+        let ahead = if self.output.regulator().wants_more(self.live.playout().now()) { Duration::ZERO } else { ahead };
+        let is_full = self.output.regulator().is_full() || self.conversion.is_full();
+        let pause = if is_full { ahead.max(QUEUE_POLL_INTERVAL / 2) } else { ahead };
+        if !pause.is_zero() {
+            self.output.regulator().note_throttled();
+        }
+        pause
+    }
+
+    fn idle_timeout(&self) -> Duration {
+        // Read the catalog rather than the view. The view may lack a mount that was just created, and the timeout would
+        // not be computed again.
+        let catalog = self.ctx().raft.catalog();
+        let mount = catalog.mounts.get(self.live.name()).map(AsRef::as_ref);
+        self.intake.idle_timeout(self.origin.priority, mount, &self.output.stream().codec)
+    }
+
+    /// Plays the frames that are due, and reacts to changes of the mount's claim. If the source must be disconnected,
+    /// returns the reason.
+    async fn react(&mut self, catalog: &Catalog, lease: Option<LeaseId>) -> Option<EndReason> {
+        self.check_schedule(catalog).await;
+        self.poll_conversion();
+        let ended = self.end_reason(catalog).or_else(|| {
+            let now = self.now();
+            self.conversion.failure().or_else(|| self.intake.unplayable(now)).map(EndReason::Unplayable)
+        });
+        if ended.is_some() {
+            return ended;
+        }
+        self.apply_settings(catalog);
+        let status = self.output.writer().map(|writer| writer.claim_status(catalog, lease));
+        let contests = matches!(&status, Some(ClaimStatus::Overtaken(rival)) if self.contests(rival));
+        // Listeners on other nodes can enter a merge epoch at once only if it begins at a join point.
+        let must_merge = contests || status == Some(ClaimStatus::Forked);
+        self.output.regulator().stop_at_join_point(must_merge);
+        if must_merge || status == Some(ClaimStatus::Held) {
+            self.output.play(&self.claims, &mut self.numbering).await;
+        }
+        if must_merge && !self.output.regulator().has_stopped() {
+            return None;
+        }
+        self.output.regulator().stop_at_join_point(false);
+        let ended = match status {
+            Some(ClaimStatus::Held) => return None,
+            Some(ClaimStatus::Deleted) => Some(EndReason::Deleted),
+            Some(ClaimStatus::Overtaken(rival)) => self.overtaken_by(&rival, contests).await,
+            Some(ClaimStatus::Lost | ClaimStatus::Forked) => {
+                self.claim_again().await.err().map(|why| EndReason::ClaimLost(why.to_string()))
+            }
+            None if self.is_needless_relay(catalog) => Some(EndReason::Overtaken),
+            None => {
+                self.try_to_return(catalog).await;
+                None
+            }
+        };
+        if ended.is_none() {
+            self.output.play(&self.claims, &mut self.numbering).await;
+        }
+        ended
+    }
+
+    /// Applies the mount's current settings to this source: silence detection, and a takeover that raises its priority.
+    fn apply_settings(&mut self, catalog: &Catalog) {
+        self.health.check(catalog, self.intake.idle(self.now()), self.schedule.is_early());
+        if let Some(writer) = self.output.writer() {
+            writer.handle().set_dead_air(self.health.is_dead_air());
+        }
+        let now_ms = self.ctx().peers.keyring().time().now_ms();
+        let mount = catalog.mounts.get(self.live.name()).filter(|_| self.login != Login::internal());
+        if let Some(priority) = mount.and_then(|mount| mount.takeover_priority(&self.origin.dj, now_ms)) {
+            (self.origin.priority, self.control.priority) = (priority, priority);
+            self.output.raise_priority(priority);
+        }
+    }
+
+    /// Returns the end reason if the mount was deleted, or the source was kicked or is no longer authorized.
+    fn end_reason(&self, catalog: &Catalog) -> Option<EndReason> {
+        let mount = match catalog.mounts.get(self.live.name()) {
+            Some(mount) if self.is_on_air() || self.live.is_in(catalog) => mount,
+            _ => return Some(EndReason::Deleted),
+        };
+        if self.output.writer().is_some_and(|writer| mount.kicked_epoch == writer.epoch()) {
+            return Some(EndReason::Stopped);
+        }
+        let may_send = match mount.djs.get(&self.origin.dj) {
+            // Compare the password hash too, to detect a DJ who was deleted and created again.
+            Some(dj) if dj.password_hash != self.login.dj_hash => false,
+            Some(_) => return (*self.schedule.access() == Access::Closed).then_some(EndReason::SlotEnded),
+            None => self.origin.dj.is_empty() && self.login.revision >= mount.logins_from,
+        };
+        (!may_send).then_some(EndReason::Revoked)
+    }
+
+    /// Checks the schedule. A DJ whose slot has ended, and whose next slot starts soon, goes off air and waits for it.
+    async fn check_schedule(&mut self, catalog: &Catalog) {
+        let Some(dj) = catalog.mounts.get(self.live.name()).and_then(|mount| mount.djs.get(&self.origin.dj)) else {
+            return;
+        };
+        let (was_early, on_air) = (self.schedule.is_early(), self.is_on_air().then_some(&self.origin));
+        let now_ms = self.schedule.check(self.claims.context(), self.live.name(), dj, on_air).await;
+        if self.is_on_air() && self.schedule.is_early() {
+            self.step_aside("the DJ's slot has ended, and their next slot starts soon");
+            release(self.ctx(), self.live.name().clone(), self.epoch());
+        }
+        if was_early {
+            self.origin.since_ms = Some(now_ms);
+        }
+        // The rank of a source on air is part of its claim, so an edit applies when the source next goes on air.
+        if !self.is_on_air() {
+            self.origin.slot_start_ms = self.schedule.access().slot_start_ms();
+            if Dj::PRIORITIES.contains(&self.origin.priority) {
+                (self.origin.priority, self.control.priority) = (dj.priority, dj.priority);
+            }
+        }
+    }
+
+    async fn claim_again(&mut self) -> Result<(), ReclaimError> {
+        self.output.claim_again().await?;
+        self.intake.note_received(self.now());
+        Ok(())
+    }
+
+    /// Whether to close the connection when the source is displaced. Returns true for `radioctl send`, which reconnects
+    /// and resumes a file where the log ends. The exception is a `radioctl send` whose audio is silent: it stays
+    /// connected, so that the silence is skipped.
+    fn reconnects_by_itself(&self) -> bool {
+        self.numbering.is_some() && !self.health.is_dead_air()
+    }
+
+    /// Takes the source off the air in favour of another source or a fallback, and keeps its connection open.
+    fn step_aside(&mut self, why: &str) {
+        self.control.displace = CancellationToken::new();
+        if self.output.detach() {
+            tracing::info!(mount = %self.live.name(), epoch = self.epoch(), "the source is off the air but stays connected: {why}");
+        }
+        self.output.regulator().cover();
+        self.standby = Some(Standby::displaced(&self.live, self.now()));
+    }
+
+    /// Whether to claim the mount back from a rival with a higher epoch.
+    fn contests(&self, rival: &Origin) -> bool {
+        let is_fenced = self.live.with_log(|log| log.fenced_below()) > self.epoch();
+        let is_recent = self
+            .live
+            .playout()
+            .deficit()
+            .is_some_and(|deficit| deficit < SENDING_DEFICIT + self.ctx().player_buffer(&self.live).frame);
+        !has_moved(&self.origin, rival)
+            && may_contest(&self.origin, rival, is_fenced, is_recent && !self.health.is_dead_air())
+    }
+
+    /// Reacts to a claim with a higher epoch. Returns the end reason if the source must end.
+    async fn overtaken_by(&mut self, rival: &Origin, contests: bool) -> Option<EndReason> {
+        if contests {
+            self.live.slot().set_needs_merge(true);
+            match self.claim_again().await {
+                Ok(()) => return None,
+                Err(why) => {
+                    tracing::info!(mount = %self.live.name(), "another source has claimed the mount, and this node cannot claim it back: {why}")
+                }
+            }
+        }
+        // A working encoder that loses the mount after a partition stays connected, because the winning source's
+        // password may turn out to be revoked.
+        let stays = contests && self.login != Login::internal();
+        if (rival.rank() == self.origin.rank() && !stays) || self.reconnects_by_itself() {
+            return Some(EndReason::Overtaken);
+        }
+        self.step_aside("another source took the mount over");
+        None
+    }
+
+    /// Whether this is a relay that is off air because another source (not a fallback) holds the mount. Such a relay
+    /// can disconnect and reconnect later.
+    fn is_needless_relay(&self, catalog: &Catalog) -> bool {
+        let is_own = |origin: &Origin| origin.is_relay() && origin.node == self.origin.node;
+        let holder = catalog.origins.get(self.live.name()).map(|claim| &claim.origin);
+        self.origin.is_relay()
+            && !self.is_on_air()
+            && holder.is_some_and(|holder| !holder.is_fallback() && !is_own(holder))
+    }
+
+    /// Puts the waiting source on air if it has new frames. In addition, either the mount must be available to this
+    /// source, or listeners' buffers must be about to run empty.
+    pub(super) async fn try_to_return(&mut self, catalog: &Catalog) {
+        let is_due = self.standby.as_ref().is_some_and(|standby| standby.is_due(self.now()));
+        if !is_due || !self.output.regulator().is_ready(self.live.playout().now()) {
+            return;
+        }
+        if self.schedule.is_early() {
+            return self.output.regulator().cover();
+        }
+        let (ctx, name) = (self.claims.context(), self.live.name());
+        let (present, mount) = (catalog.origins.get(name), catalog.mounts.get(name));
+        let yields = if let (None, Some(mount)) = (present, mount) {
+            self.schedule.yields(ctx, name, mount, &self.origin).await
+        } else {
+            false
+        };
+        let view = ctx.view.now();
+        // A source that sends dead air may take an unclaimed mount, but never replaces other audio.
+        if self.health.is_dead_air() && present.is_some() {
+            return;
+        }
+        let is_suspect = present.is_some_and(|claim| is_holder_suspect(&view, name, claim));
+        // Take over one request earlier than the fallback would.
+        let deadline = ctx.deadline(&self.live);
+        let lead = deadline.request_time() + if is_suspect { deadline.dead_holder_time() } else { Duration::ZERO };
+        let buffer = ctx.player_buffer(&self.live);
+        let limit = buffer.stall_limit().saturating_sub(lead).max(SENDING_DEFICIT + buffer.frame);
+        let is_low = self.live.playout().deficit().is_none_or(|deficit| deficit >= limit)
+            && self.live.reported_end(&view) <= self.live.newest();
+        if is_low || (!yields && may_return(&view, name, present, &self.origin)) {
+            let urgency =
+                if is_low && self.live.playout().deficit().is_some() { Urgency::BuffersLow } else { Urgency::Normal };
+            match seize(&self.claims, &self.live, (&self.origin, &self.control), urgency).await {
+                Ok((handle, held)) => {
+                    let writer = Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await;
+                    return self.return_with(writer);
+                }
+                Err(error) => tracing::debug!(mount = %name, "the waiting source cannot go on air yet: {error}"),
+            }
+            self.standby.iter_mut().for_each(|standby| standby.retry_later(ctx.logs.clock().now()));
+        }
+        self.output.regulator().cover();
+    }
+
+    /// Puts the waiting source on air with `writer`, replacing the audio that the mount has played meanwhile.
+    pub(super) fn return_with(&mut self, mut writer: Writer) {
+        // The writer has fetched the end of the log, which may show another format than this node knew.
+        self.review_route();
+        if !self.output.awaits_format() {
+            writer.begin(&self.origin.content_type);
+        }
+        writer.handle().set_codec(self.output.stream().codec.clone());
+        let stored_title = self.live.slot().take_title(&self.origin.dj);
+        stored_title.iter().for_each(|title| self.output.set_title(title.clone()));
+        if let Some(title) = &self.output.stream().title {
+            writer.title(title);
+        }
+        // The stored title is newer than the titles in the queue.
+        self.enqueue(stored_title.map(StreamItem::Title));
+        let what = if self.origin.is_relay() {
+            "the mount is now fetched from another station"
+        } else {
+            "the waiting source is on air"
+        };
+        tracing::info!(mount = %self.live.name(), epoch = writer.epoch(), "{what}");
+        self.output.regulator().go_on_air();
+        self.output.attach(writer);
+        self.standby = None;
+    }
+}
