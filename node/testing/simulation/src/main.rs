@@ -1,7 +1,7 @@
 //! `simulate [SEEDS] [FROM]` runs a range of seeds, and prints how to reproduce each failure. `--only KIND` injects
 //! single faults of one kind and reports the write outages.
 
-use std::{collections::BTreeMap, process::ExitCode};
+use std::process::ExitCode;
 
 use autoradio_simulation::{Events, Report, Scenario, SingleFault, simulate};
 

@@ -18,7 +18,8 @@ pub(super) fn drop_resent(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
     let (mut kept, mut dropped_ms) = (Vec::<Run>::new(), 0);
     for mut run in runs.into_iter().rev() {
         let soon = kept.iter().rev().take_while(|next| next.start_ms <= run.end_ms + resumes_within_ms);
-        let resumed = soon.filter(|next| next.epoch > run.epoch && run.may_be_resent_by(next));
+        let later = soon.filter(|next| next.epoch > run.epoch && run.may_share_source(next));
+        let resumed = later.take_while(|next| next.may_resend());
         // The first frame of the run's epoch that no later run of its source descends from.
         let first_lost = resumed
             .filter_map(|next| lineage.ancestor(next.last(), run.epoch))

@@ -109,10 +109,14 @@ impl Run {
         if is_sender { SENDER_RESENT_MS_MAX } else { RESENT_MS_MAX }
     }
 
-    /// Whether both runs may come from one source that resends frames.
-    pub(super) fn may_be_resent_by(&self, next: &Self) -> bool {
-        let may_resend = |run: &Self| !run.is_fallback && run.source.is_none_or(|source| source.resends);
-        may_resend(self) && may_resend(next) && self.compare_rank(next).is_eq()
+    /// Whether both runs may come from one source.
+    pub(super) fn may_share_source(&self, next: &Self) -> bool {
+        !self.is_fallback && !next.is_fallback && self.compare_rank(next).is_eq()
+    }
+
+    /// Whether the run's source may have begun by resending the frames that the log lacked.
+    pub(super) fn may_resend(&self) -> bool {
+        self.source.is_none_or(|source| source.resends)
     }
 }
 
@@ -278,9 +282,9 @@ pub(crate) mod tests {
         let mut files =
             [ranked(file(1, 5, (0, 106), 0), 10), branch(7, (5, 99), 100, 12, 0), branch(9, (7, 11), 112, 50, 10)];
         assert_eq!(seconds(&files), [(5, 0, 107), (7, 107, 112), (9, 112, 162)]);
-        for index in [0, 2] {
-            files[index].file.source.as_mut().unwrap().resends = true;
-        }
+        files[0].file.source.as_mut().unwrap().resends = true;
+        assert_eq!(seconds(&files), [(5, 0, 107), (7, 107, 112), (9, 112, 162)], "a sender returns from standby");
+        files[2].file.source.as_mut().unwrap().resends = true;
         assert_eq!(seconds(&files), [(5, 0, 100), (7, 100, 112), (9, 112, 162)]);
         (files[0].file.last_seq, files[0].file.end_ms) = (124, 125_000);
         assert_eq!(seconds(&files), [(5, 0, 100), (7, 100, 112), (9, 112, 162)], "the whole backlog is resent");

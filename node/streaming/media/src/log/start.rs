@@ -65,7 +65,7 @@ pub struct EpochSource {
     pub agent: String,
     /// Identifies the encoder across reconnections.
     pub encoder: u64,
-    /// Whether the source resumes where the next origin's log ends, and so resends the frames that this log lacks.
+    /// Whether the source resumes where the log ends, and so resends the frames that only a former origin had.
     pub resends: bool,
 }
 

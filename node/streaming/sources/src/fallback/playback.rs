@@ -195,7 +195,7 @@ async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mu
     if !choice.is_compatible {
         tracing::warn!(mount = %live.name(), "the fallback is in another format ({}); players that cannot decode that format are disconnected", choice.format.describe());
     }
-    writer.begin(&choice.content_type);
+    writer.begin(&choice.content_type, false);
     writer.handle().set_codec(choice.format.describe());
     let missing = choice.feed.seek(live, live.playout().deficit().unwrap_or_default()).await;
     if missing > duration(TOLERANCE_US) && matches!(choice.feed, Feed::Mount(_)) {

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, LeaseId, Origin};
-use autoradio_media::{Container, Cut, Frame, Progress, SpliceKind, Splicer, hls::Segmenter};
+use autoradio_media::{Container, Cut, EpochSource, Frame, Progress, SpliceKind, Splicer, hls::Segmenter};
 use autoradio_runtime::backoff::Backoff;
 use autoradio_text::Title;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -131,20 +131,21 @@ impl Writer {
     }
 
     /// Begins the epoch. Listeners receive `content_type`, which is the detected type and may differ from the declared
-    /// one.
-    pub fn begin(&mut self, content_type: &str) {
+    /// one. A source that `is_covered` by other audio drops its backlog, so it resends nothing.
+    pub fn begin(&mut self, content_type: &str, is_covered: bool) {
         content_type.clone_into(&mut self.origin.content_type);
         let before = self.live.with_log(|log| Some(log.newest_epoch()?.content_type.clone()));
         self.continues_stream = before.is_some_and(|before| Container::same_stream(&before, content_type));
         let sent = self.title.take();
-        self.splicer = Some(self.begin_epoch(false));
+        let mut source = epoch_source(&self.origin);
+        source.resends &= !is_covered;
+        self.splicer = Some(self.begin_epoch(source, false));
         if let Some(title) = sent {
             self.title(&title);
         }
     }
 
-    fn begin_epoch(&mut self, is_merge: bool) -> Splicer {
-        let source = epoch_source(&self.origin);
+    fn begin_epoch(&mut self, source: EpochSource, is_merge: bool) -> Splicer {
         let (opening, logged) = self.live.with_log(|log| (log.opening_title(&source), log.title()));
         self.is_title_due |= is_merge || opening.is_some();
         self.title = self.title.take().or(opening).or(logged);
@@ -172,7 +173,7 @@ impl Writer {
     pub fn resume(&mut self, mut splicer: Splicer) {
         let is_merge = self.live.slot().needs_merge();
         self.live.slot().set_needs_merge(false);
-        drop(self.begin_epoch(is_merge));
+        drop(self.begin_epoch(epoch_source(&self.origin), is_merge));
         splicer.renew(self.held.epoch);
         if is_merge {
             splicer.force_chain();

@@ -1,7 +1,7 @@
 //! Starts the daemons as systemd would, and runs `radioctl`.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, btree_map::Entry},
     fs::{self, File},
     io::ErrorKind,
     os::{fd::OwnedFd, unix::net::UnixDatagram},
@@ -56,10 +56,10 @@ impl Nodes {
             self.log_level
         );
         let socket = machines.folder.join(format!("{name}.notify"));
-        if !self.notifications.contains_key(&node) {
+        if let Entry::Vacant(entry) = self.notifications.entry(node) {
             let bound = UnixDatagram::bind(&socket)?;
             bound.set_nonblocking(true)?;
-            self.notifications.insert(node, bound);
+            entry.insert(bound);
         }
         machines.start(&name, node, self.command("autoradio-node", &arguments).env("NOTIFY_SOCKET", socket), stored)
     }
