@@ -18,13 +18,14 @@ pub(super) fn drop_resent(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
     let (mut kept, mut dropped_ms) = (Vec::<Run>::new(), 0);
     for mut run in runs.into_iter().rev() {
         let soon = kept.iter().rev().take_while(|next| next.start_ms <= run.end_ms + resumes_within_ms);
-        let later = soon.filter(|next| next.epoch > run.epoch && run.may_share_source(next));
-        let resumed = later.take_while(|next| next.may_resend());
+        let mut later = soon.filter(|next| next.epoch > run.epoch && run.may_share_source(next)).peekable();
+        let is_resent = later.peek().is_some_and(|next| next.may_resend(&run));
         // The first frame of the run's epoch that no later run of its source descends from.
-        let first_lost = resumed
+        let first_lost = later
             .filter_map(|next| lineage.ancestor(next.last(), run.epoch))
             .map(|shared| if shared.epoch == run.epoch { shared.seq.saturating_add(1) } else { 0 })
-            .max();
+            .max()
+            .filter(|_| is_resent);
         let frames = run.last_seq + 1 - run.first_seq;
         let lost = first_lost.map_or(0, |seq| (run.last_seq + 1).saturating_sub(seq).min(frames));
         let lost_ms = (run.end_ms - run.start_ms).saturating_mul(lost) / frames;
@@ -48,8 +49,8 @@ fn is_preferred(one: &Run, other: &Run, lineage: &Lineage) -> Option<bool> {
         return is_preferred(other, one, lineage).map(|is_other| !is_other);
     }
     match (lineage.relation(one.last(), other.last()), one.compare_rank(other)) {
-        // Without proof of a fork, equal sources may overlap only because a clock was set back.
-        (Relation::Sequential, _) | (Relation::Unknown, Ordering::Equal) => None,
+        (Relation::Sequential, _) => None,
+        (Relation::Unknown, rank) => other.is_rival_of(one).then_some(rank.is_ge()),
         (Relation::Concurrent { is_earlier_senior }, Ordering::Equal) => Some(is_earlier_senior),
         (_, rank) => Some(rank.is_gt()),
     }

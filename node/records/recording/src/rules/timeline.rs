@@ -114,9 +114,17 @@ impl Run {
         !self.is_fallback && !next.is_fallback && self.compare_rank(next).is_eq()
     }
 
-    /// Whether the run's source may have begun by resending the frames that the log lacked.
-    pub(super) fn may_resend(&self) -> bool {
-        self.source.is_none_or(|source| source.resends)
+    /// Whether the run's source may have begun by resending the end of `before`. If the name has no rank, this is
+    /// assumed unless other audio came between the runs.
+    pub(super) fn may_resend(&self, before: &Self) -> bool {
+        let is_next = self.continues.is_some_and(|last| last.epoch <= before.epoch);
+        self.source.map_or(is_next, |source| source.resends)
+    }
+
+    /// Whether the runs competed although their lineage is incomplete. If not, a clock may have been set back.
+    pub(super) fn is_rival_of(&self, before: &Self) -> bool {
+        let ranks_differ = self.source.zip(before.source).is_some_and(|(own, other)| own.rank() != other.rank());
+        ranks_differ || (self.continues.is_some() && self.start_ms + GAP_MS <= before.end_ms)
     }
 }
 
@@ -291,6 +299,27 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn source_without_a_rank_resends_nothing_after_a_fallback() {
+        let (fallback, next) = (file(2, 7, (0, 39), 100), file(2, 9, (0, 9), 140));
+        let files = [file(1, 5, (0, 106), 0), after(fallback, 5, 99, true), after(next, 7, 39, false)];
+        assert_eq!(seconds(&files), [(5, 0, 107), (7, 107, 140), (9, 140, 150)]);
+    }
+
+    #[test]
+    fn sender_on_the_other_side_does_not_replace_a_show_that_continues() {
+        let mut sender = branch(7, (5, 99), 100, 25, 0);
+        sender.file.source.as_mut().unwrap().resends = true;
+        let files = [ranked(file(1, 5, (0, 124), 0), 0), sender, branch(9, (5, 124), 125, 10, 0)];
+        assert_eq!(seconds(&files), [(5, 0, 125), (9, 125, 135)]);
+    }
+
+    #[test]
+    fn one_side_of_a_partition_is_chosen_although_the_fork_is_not_listed() {
+        let files = [file(1, 5, (5_000, 5_099), 5_000), after(file(2, 11, (0, 49), 5_020), 7, 99, false)];
+        assert_eq!(seconds(&files), [(5, 5_000, 5_100)]);
+    }
+
+    #[test]
     fn long_end_of_a_branch_is_not_taken_for_resent_audio() {
         let files = [file(1, 5, (0, 699), 0), after(file(2, 7, (0, 9), 700), 5, 99, false)];
         assert_eq!(seconds(&files), [(5, 0, 700), (7, 700, 710)]);
@@ -301,5 +330,7 @@ pub(crate) mod tests {
         let files =
             [file(1, 5, (0, 99), 1_000), file(1, 5, (100, 199), 950), after(file(1, 6, (0, 9), 900), 5, 199, false)];
         assert_eq!(seconds(&files), [(5, 1_000, 1_100), (5, 950, 1_050), (6, 900, 910)]);
+        let restarted = [after(file(1, 5, (0, 99), 1_000), 3, 9, true), file(1, 6, (0, 99), 1_000)];
+        assert_eq!(seconds(&restarted), [(5, 1_000, 1_100), (6, 1_000, 1_100)]);
     }
 }
