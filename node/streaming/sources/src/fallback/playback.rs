@@ -52,6 +52,8 @@ struct CurrentFallback {
     fallback: Fallback,
     /// The fallbacks that are listed before this one and were skipped.
     skipped: Vec<Fallback>,
+    /// The skipped mounts whose copies had not arrived in time.
+    late: Vec<Fallback>,
     since: Instant,
 }
 
@@ -106,8 +108,9 @@ pub(super) async fn play_fallbacks(
             reason: outage.reason.clone(),
             ..Origin::default()
         };
-        let skipped = available.into_iter().take_while(|other| *other != choice.fallback).collect();
-        let playing = CurrentFallback { fallback: choice.fallback.clone(), skipped, since: Instant::now() };
+        let skipped: Vec<_> = available.into_iter().take_while(|other| *other != choice.fallback).collect();
+        let late = skipped.iter().filter(|other| lacks_copy(ctx, other)).cloned().collect();
+        let playing = CurrentFallback { fallback: choice.fallback.clone(), skipped, late, since: Instant::now() };
         match play(ctx, claims, &live, (handle, control), (origin, playing), choice).await {
             EndReason::Fallback(epoch) if !stop.is_cancelled() => held = Some(epoch),
             _ => return,
@@ -231,12 +234,20 @@ fn available(ctx: &Context, live: &LiveMount, mount: &Mount) -> Vec<Fallback> {
     mount.fallback.iter().filter(has_audio).cloned().collect()
 }
 
+/// Whether the fallback is a mount of which this node has no current copy.
+fn lacks_copy(ctx: &Context, fallback: &Fallback) -> bool {
+    matches!(fallback, Fallback::Mount(other) if ctx.logs.get(other).is_none_or(|live| !live.live() || live.catching_up()))
+}
+
 impl CurrentFallback {
     /// Whether the current fallback should end, either because it has no audio or because a preferred fallback now has
     /// audio.
     fn is_over(&self, ctx: &Context, live: &LiveMount) -> bool {
         let Some(mount) = ctx.raft.catalog().mounts.get(live.name()).cloned() else { return false };
-        let is_skipped = |other: &Fallback| self.since.elapsed() < SKIPPED_RETRY_AFTER && self.skipped.contains(other);
+        let is_skipped = |other: &Fallback| {
+            let has_arrived = self.late.contains(other) && !lacks_copy(ctx, other);
+            self.since.elapsed() < SKIPPED_RETRY_AFTER && self.skipped.contains(other) && !has_arrived
+        };
         available(ctx, live, &mount)
             .into_iter()
             .find(|other| !is_skipped(other))

@@ -61,7 +61,10 @@ impl Cause {
             Self::NeverConnected | Self::Disconnected => after.unwrap_or(fallback::DEFAULT_DELAY.min(stall_limit)),
             Self::Stalled | Self::Interrupted => stall_limit,
             Self::Unreachable(_) => stall_limit.saturating_sub(deadline.dead_holder_time()),
-            Self::FallbackEnded(Some(_)) => 2 * deadline.dead_holder_time() + buffer.frame,
+            Self::FallbackEnded(Some(_)) => {
+                let latest = buffer.stall_limit().saturating_sub(deadline.dead_holder_time());
+                latest.min(2 * deadline.dead_holder_time()) + buffer.frame
+            }
             Self::FallbackEnded(None) | Self::DeadAir => Duration::ZERO,
         }
     }
@@ -186,7 +189,7 @@ mod tests {
     fn stall_is_tolerated_as_long_as_the_buffer_covers_it() {
         assert_eq!(limits_ms(None, 5_000), [2_000, 3_500, 2_900, 1_200, 0]);
         assert_eq!(limits_ms(None, 10_000), [2_000, 8_500, 7_900, 1_200, 0]);
-        assert_eq!(limits_ms(None, 2_000), [1_500, 1_500, 900, 1_200, 0]);
+        assert_eq!(limits_ms(None, 2_000), [1_500, 1_500, 900, 900, 0]);
     }
 
     #[test]
