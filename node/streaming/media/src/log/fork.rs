@@ -39,12 +39,16 @@ impl MountLog {
         })
     }
 
-    /// The first frame of the newest merge epoch. A merge epoch has no fixed predecessor, so any log that ends before
-    /// this frame can continue with this frame.
+    /// The frame at which this log entered the newest merge epoch. A merge epoch has no fixed predecessor, so any log
+    /// that ends before this frame can continue with this frame.
     #[must_use]
     pub fn merge_point(&self) -> Option<Position> {
-        let merges = self.epochs.iter().rev().filter(|known| known.start.continues.is_none());
-        merges.map(|known| Position { epoch: known.start.epoch, seq: 0 }).find(|first| self.contains(*first))
+        let mut merges = self.epochs.iter().rev().filter(|known| known.start.continues.is_none());
+        merges.find_map(|known| {
+            let start = Position { epoch: known.start.epoch, seq: 0 };
+            let first = self.frames.range(start..).next()?.position;
+            (first.epoch == start.epoch && self.oldest() <= Some(start)).then_some(first)
+        })
     }
 }
 

@@ -100,7 +100,9 @@ impl MountLog {
     ) -> Joint {
         let Some((newest, first)) = self.newest.zip(frames.first()) else { return Joint::Seamless };
         let Position { epoch, seq } = first.position;
-        if first.position.before() <= newest && epoch <= newest.epoch || (seq == 0 && start.continues == Some(newest)) {
+        if first.position.before() <= newest && epoch <= newest.epoch
+            || (seq == 0 && start.predecessor() == Some(newest))
+        {
             return Joint::Seamless;
         }
         let is_own = |header: &Frame| self.header_for(newest).is_some_and(|own| own.data == header.data);

@@ -170,7 +170,7 @@ impl LiveMount {
 
     /// Sets the stream headers and the title for the first frame that this node copies from another node. If the
     /// headers start a new logical stream that began during a gap in this log, they are appended to the log as a frame.
-    /// After a break, the log's title is out of date, and is replaced.
+    /// `replaces_title` means that the log's title is out of date.
     ///
     /// # Errors
     /// The headers' epoch is stale.
@@ -179,11 +179,11 @@ impl LiveMount {
         content_type: &str,
         header: Option<Frame>,
         title: Option<Bytes>,
-        is_break: bool,
+        replaces_title: bool,
     ) -> Result<(), LogError> {
         let mut log = self.log.write().expect(UNPOISONED);
         match title.map(|title| Title::decode(&title)) {
-            title if is_break && log.title().is_some() => log.replace_title(title.unwrap_or_default()),
+            title if replaces_title && log.title().is_some() => log.replace_title(title.unwrap_or_default()),
             Some(title) => log.set_title(title),
             None => {}
         }

@@ -142,6 +142,8 @@ impl Feed {
             fill_shortfall(ctx, live, first_epoch.map_or(start.epoch, |at| at.epoch), lead_us - audio_us);
             live.playout().with_listener_clock(|listeners, log, now| listeners.diverge(log, now));
         }
+        // An earlier release sends no title with a merge epoch.
+        let replaces_title = is_break && (self.title.is_some() || start.source.node.is_some());
         let content_type = start.content_type.clone();
         live.begin_epoch(start)?;
         // Record the remote end before appending, so that listeners woken by these frames know that the log is behind.
@@ -154,7 +156,7 @@ impl Feed {
         // After a fork, listeners have heard other audio in place of the frames that are left out.
         let (is_loss, mut lost) = (is_break && (!has_forked || live.is_stale()), 0);
         let header = self.header.take().filter(|_| is_break || live.newest().is_none());
-        live.prepare(&content_type, header, self.title.take(), is_break)?;
+        live.prepare(&content_type, header, self.title.take(), replaces_title)?;
         live.mark_progress(batch.progress.into_iter().filter_map(progress_from_wire));
         let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();
         let appended = live.append_marked(frames, &marks, Some(&mut lost));
@@ -172,9 +174,12 @@ impl Feed {
 }
 
 /// Ends a subscription whose frames need other headers than the log has. In Ogg, the next subscription can wait for a
-/// new chain, unless a merge epoch has begun without one. Otherwise the log starts again.
+/// new chain, unless a merge epoch has begun without one or an earlier release is the origin. Otherwise the log starts
+/// again.
 fn reject_headers(ctx: &Context, live: &Arc<LiveMount>, start: &EpochStart) -> Status {
-    let may_chain = Container::of_mime(&start.content_type) == Container::Ogg && start.continues.is_some();
+    let may_chain = Container::of_mime(&start.content_type) == Container::Ogg
+        && start.continues.is_some()
+        && start.source.node.is_some();
     if !may_chain && live.slot().source().is_none() {
         tracing::warn!(mount = %live.name(), "the stream's headers have changed, so this node's listeners must reconnect");
         ctx.logs.discard(live);

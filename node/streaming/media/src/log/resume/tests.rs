@@ -75,3 +75,20 @@ fn copy_continues_after_a_break_only_at_a_join_point_whose_headers_it_has() {
     assert_eq!(joint(5, 0, "cKJ", (2, "I")), Joint::At(1));
     assert_eq!(joint(5, 7, "J", (4, "I")), Joint::At(0));
 }
+
+#[test]
+fn merge_epoch_is_no_break_for_a_copy_that_has_not_forked() {
+    let log = log("video/mp2t", &[(3, "Jcc")]);
+    let merge = log.next_epoch(5, "video/mp2t", crate::EpochSource::default(), true);
+    assert_eq!(log.joint(&merge, &frames(5, 0, "ccJ"), None, None), Joint::Seamless);
+}
+
+#[test]
+fn copy_that_joined_a_merge_epoch_late_can_serve_a_forked_copy() {
+    let mut log = log("audio/ogg", &[(1, "HJJ")]);
+    log.begin_epoch(EpochStart::new(5, "audio/ogg", None)).unwrap();
+    let [first, second] = frames(5, 1, "JJ").try_into().unwrap();
+    log.append_after_gap(first).unwrap();
+    log.append(second).unwrap();
+    assert_eq!(log.resume_point(copy(at(3, 9), 300_000)), Resume::After(at(5, 0)));
+}
