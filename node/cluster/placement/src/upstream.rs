@@ -147,9 +147,10 @@ impl UpstreamChoice {
     }
 
     /// Whether `upstream`, which has sent nothing for `idle_ms`, has stalled. Call it several times a second while no
-    /// frames arrive.
-    pub fn has_stalled(&mut self, copy: &CopyState<'_>, upstream: NodeId, idle_ms: u64) -> bool {
-        if lag::furthest(copy.view, copy.mount, None).is_none_or(|(_, position)| position <= copy.newest) {
+    /// frames arrive. `is_behind` means that a node has newer frames, even if no load report shows them.
+    pub fn has_stalled(&mut self, copy: &CopyState<'_>, upstream: NodeId, idle_ms: u64, is_behind: bool) -> bool {
+        if !is_behind && lag::furthest(copy.view, copy.mount, None).is_none_or(|(_, position)| position <= copy.newest)
+        {
             self.behind = None;
             return false;
         }

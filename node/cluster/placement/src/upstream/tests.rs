@@ -17,7 +17,7 @@ fn at<R>(it: &Example, now_ms: u64, f: impl FnOnce(&CopyState<'_>) -> R) -> R {
 /// How long node 3 must send nothing before it counts as stalled.
 fn stall_ms(it: &Example) -> Option<u64> {
     let mut choice = UpstreamChoice::default();
-    (0..60_000).step_by(250).find(|ms| at(it, *ms, |copy| choice.has_stalled(copy, 3, *ms)))
+    (0..60_000).step_by(250).find(|ms| at(it, *ms, |copy| choice.has_stalled(copy, 3, *ms, false)))
 }
 
 #[test]
@@ -36,7 +36,12 @@ fn silence_is_a_stall_only_if_another_node_has_more() {
 fn report_that_overtakes_a_slow_page_is_no_stall() {
     let mut it = cluster();
     it.log("/live", 3, 7, 101);
-    assert!(!at(&it, 9_000, |copy| UpstreamChoice::default().has_stalled(copy, 3, 9_000)));
+    let has_stalled = |is_behind| {
+        let mut choice = UpstreamChoice::default();
+        [8_000, 9_000].map(|ms| at(&it, ms, |copy| choice.has_stalled(copy, 3, ms, is_behind)))
+    };
+    assert_eq!(has_stalled(false), [false, false]);
+    assert_eq!(has_stalled(true), [false, true], "the holder's response shows newer frames");
 }
 
 #[test]

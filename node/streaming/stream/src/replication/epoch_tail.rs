@@ -48,11 +48,15 @@ impl PeerQueries for Replication {
         let limit =
             self.ctx().deadline(live).at(self.ctx().peers.round_trip(node)).request_time().max(HOLDER_TIMEOUT_MIN);
         match head(self.ctx(), node, &request(live), limit).await {
-            Ok(reply) => HolderResponse::Responded {
-                has_source: reply.has_source,
-                source_idle_ms: reply.source_idle_ms,
-                epoch: reply.source_epoch,
-            },
+            Ok(reply) => {
+                // After a partition, this response can show a stalled subscription before load reports arrive again.
+                live.catch_up(reply.newest.map(position_from_wire).filter(|_| reply.has_source && !live.live()));
+                HolderResponse::Responded {
+                    has_source: reply.has_source,
+                    source_idle_ms: reply.source_idle_ms,
+                    epoch: reply.source_epoch,
+                }
+            }
             Err(HeadError::Ended) => HolderResponse::Exited,
             Err(HeadError::Unreachable) => HolderResponse::NoResponse { waited_ms: 0 },
         }

@@ -272,7 +272,9 @@ impl Follower {
     fn check_for_stall(&mut self, copy: &CopyState<'_>) {
         let Some(subscription) = &self.subscription else { return };
         let silent_ms = self.live.idle_for().map_or(u64::MAX, millis).min(copy.now_ms - subscription.began_ms);
-        if silent_ms >= millis(STALL_MIN) && self.choice.has_stalled(copy, subscription.node, silent_ms) {
+        if silent_ms >= millis(STALL_MIN)
+            && self.choice.has_stalled(copy, subscription.node, silent_ms, self.live.catching_up())
+        {
             tracing::debug!(mount = %copy.mount, node = %hex_id(subscription.node), silent_ms, "upstream stalled");
             subscription.share.retire();
             self.fail(Failure::Stalled, copy.now_ms);
