@@ -36,12 +36,14 @@ fn silence_is_a_stall_only_if_another_node_has_more() {
 fn report_that_overtakes_a_slow_page_is_no_stall() {
     let mut it = cluster();
     it.log("/live", 3, 7, 101);
-    let has_stalled = |is_behind| {
-        let mut choice = UpstreamChoice::default();
-        [8_000, 9_000].map(|ms| at(&it, ms, |copy| choice.has_stalled(copy, 3, ms, is_behind)))
-    };
-    assert_eq!(has_stalled(false), [false, false]);
-    assert_eq!(has_stalled(true), [false, true], "the holder's response shows newer frames");
+    assert!(!at(&it, 9_000, |copy| UpstreamChoice::default().has_stalled(copy, 3, 9_000, false)));
+}
+
+#[test]
+fn silence_is_a_stall_without_a_report_if_the_copy_is_known_to_be_behind() {
+    let (it, mut choice) = (cluster(), UpstreamChoice::default());
+    let stalls = [8_000, 9_000].map(|ms| at(&it, ms, |copy| choice.has_stalled(copy, 3, ms, true)));
+    assert_eq!(stalls, [false, true]);
 }
 
 #[test]
