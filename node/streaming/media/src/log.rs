@@ -156,6 +156,11 @@ impl MountLog {
         self.fence = self.fence.max(epoch);
     }
 
+    /// Lowers the fence to `epoch`, and returns the former fence. Frames older than the newest frame are still rejected.
+    pub fn lower_fence(&mut self, epoch: u64) -> u64 {
+        std::mem::replace(&mut self.fence, epoch)
+    }
+
     /// The fencing epoch. The log rejects frames with a lower epoch.
     #[must_use]
     pub fn fenced_below(&self) -> u64 {

@@ -161,6 +161,16 @@ impl LiveMount {
         self.log.write().expect(UNPOISONED).fence(epoch);
     }
 
+    /// Accepts older epochs from other nodes again, unless this node is the origin. A fence that remains from a failed
+    /// claim would reject frames that lead up to the current epoch, including their headers.
+    pub(crate) fn remove_unused_fence(&self) {
+        let mut log = self.log.write().expect(UNPOISONED);
+        // Check this under the log's lock, because a writer sets its epoch and then its fence.
+        if log.fenced_below() > self.created && !self.slot.is_origin() {
+            self.slot.note_epoch(log.lower_fence(self.created));
+        }
+    }
+
     /// The highest of three epochs: the log's newest epoch, the lowest epoch that the log still accepts, and the last
     /// epoch that this node has chosen.
     pub fn highest_epoch(&self) -> u64 {

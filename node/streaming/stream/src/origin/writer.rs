@@ -85,11 +85,11 @@ impl Writer {
         let has_moved_here =
             origin.sender.is_some_and(|sender| sender.turn > 0) && held.previous_holder != Some(origin.node);
         let would_repeat = tail == Tail::Incomplete && has_moved_here;
+        live.slot().set_needs_merge(false);
+        handle.set_epoch(held.epoch);
         if !would_repeat {
             live.fence(held.epoch);
         }
-        live.slot().set_needs_merge(false);
-        handle.set_epoch(held.epoch);
         let (claims, live) = (claims.clone(), live.clone());
         Self {
             claims,

@@ -150,8 +150,7 @@ fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTree
         // A mount that was deleted and created again has a new log, so its old follower is not reused.
         let known = before.remove(name).filter(|follower| Arc::ptr_eq(follower.live(), &live));
         // Keep copying while a source or fallback only tries to claim the mount, because the holder may keep it.
-        let is_origin = live.slot().source().is_some_and(|source| source.epoch != 0);
-        let follower = match known.filter(|_| !is_origin) {
+        let follower = match known.filter(|_| !live.slot().is_origin()) {
             Some(mut follower) if is_desired => {
                 follower.last_wanted = now;
                 Some(follower)

@@ -102,6 +102,7 @@ impl Feed {
         ctx.metrics.replication_received_bytes_total.inc_by(audio_bytes(&batch));
         let Some(start) = take_epoch(&mut batch) else { return Ok(()) };
         let mut frames: Vec<_> = std::mem::take(&mut batch.frames).into_iter().filter_map(from_wire).collect();
+        live.remove_unused_fence();
         if let Some(first) = frames.first().filter(|_| batch.has_skipped) {
             live.restart_at(first.position);
         }

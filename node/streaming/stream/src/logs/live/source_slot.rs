@@ -99,6 +99,11 @@ impl SourceSlot {
         source.as_ref().map(|source| source.state(now))
     }
 
+    /// Whether the local source has claimed the mount, and so writes the log.
+    pub(crate) fn is_origin(&self) -> bool {
+        self.source().is_some_and(|source| source.epoch != 0)
+    }
+
     /// Tells the local source to yield if `may_displace` returns true for it. Returns whether the source was told.
     pub fn displace(&self, may_displace: impl FnOnce(SourceState) -> bool) -> bool {
         let now = self.clock.now();

@@ -1,4 +1,4 @@
-//! Tests of where listeners start in a replicated log.
+//! Tests of the frames that a replicated log accepts, and of where its listeners start.
 
 use autoradio_media::FrameKind;
 use tokio::{sync::mpsc, time::Instant};
@@ -88,4 +88,20 @@ fn replaced_source_does_not_get_its_successors_title() {
         assert_eq!(live.slot().set_title_for(5, Duration::ZERO, "Show".into()), is_accepted);
         assert_eq!(received.try_recv().is_ok(), is_accepted);
     }
+}
+
+#[test]
+fn fence_remains_only_while_this_node_is_the_origin() {
+    let (live, stop) = (mount(), CancellationToken::new());
+    let (titles, displace) = (mpsc::channel(1).0, stop.child_token());
+    let control = SourceControl { connected: Instant::now(), priority: 0, titles, stop, displace };
+    let source = SourceHandle::acquire(&live, &control).unwrap();
+    live.fence(5);
+    live.remove_unused_fence();
+    append(&live, 0..=3);
+    assert_eq!(live.highest_epoch(), 5);
+    source.set_epoch(7);
+    live.fence(7);
+    live.remove_unused_fence();
+    assert_eq!(live.with_log(MountLog::fenced_below), 7);
 }
