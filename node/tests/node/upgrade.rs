@@ -63,8 +63,9 @@ struct Source(TcpStream, Bytes);
 impl Source {
     async fn start(service: &Service, mount: &str, content_type: &str, all: &Bytes) -> Self {
         let mut admin = AdminClient::connect(format!("http://{}", service.clients)).await.expect("it answers");
-        let request =
-            CreateMountRequest { name: mount.into(), settings: Some(MountSettings::default()), ..Default::default() };
+        // The source pauses while the nodes restart. After a pause longer than the burst, its backlog would be dropped.
+        let settings = Some(MountSettings { burst_ms: Some(20_000), ..MountSettings::default() });
+        let request = CreateMountRequest { name: mount.into(), settings, ..Default::default() };
         let reply = admin.create_mount(request).await.expect("the mount is created").into_inner();
         let login = format!("{}:{}", reply.mount.expect("the mount").username, reply.password);
         let (login, length) = (base64::engine::general_purpose::STANDARD.encode(login), all.len());
