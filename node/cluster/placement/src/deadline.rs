@@ -1,6 +1,16 @@
 //! Derives the timeouts of a takeover from the time at which a mount's listeners run dry, and from the round trip.
+//! Also states the few intervals that all tasks of the audio path share.
 
 use std::time::Duration;
+
+/// How often a task checks a condition on which audio waits, if no event announces it.
+pub const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// How often a task reviews a state on which no audio waits. Load reports arrive at the same interval.
+pub const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
+/// The timeout of a request to the store. It is long enough for an election.
+pub const STORE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The first and the longest delay between the attempts of a step on which audio waits.
+pub const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 
 /// The time that a busy machine may need to respond.
 pub(crate) const RESPONSE_TIME: Duration = Duration::from_millis(300);
