@@ -96,7 +96,7 @@ fn ranked(
 /// Whether the mount's origin has audio that does not reach this node's listeners. A node without listeners never
 /// counts as stalled, because it fetches the audio when its first listener connects.
 pub fn is_stalled(view: &ClusterView, mount: &MountName, node: NodeId) -> bool {
-    let log_at = |node| view.loads.get(&node)?.load.mounts.get(mount);
+    let log_at = |node| view.log(node, mount);
     log_at(node).is_some_and(|log| !log.live && log.listeners > 0)
         && view.catalog.origins.get(mount).and_then(|claim| log_at(claim.origin.node)).is_some_and(|log| log.live)
 }
@@ -180,7 +180,7 @@ pub fn explain(view: &ClusterView, policy: &LbPolicy, mount: &MountName) -> Vec<
     let ratings = weights.into_iter().map(|WeightedNode { node, weight }| NodeRating {
         node,
         ineligible: eligibility(view, node).err(),
-        has_log: view.loads.get(&node).and_then(|report| report.load.mounts.get(mount)).is_some_and(|log| log.live),
+        has_log: view.log(node, mount).is_some_and(|log| log.live),
         score_percent: weight * 100 / largest,
         share_percent: firsts.get(&node).map_or(0, |count| (count * 100 + TRIALS / 2) / TRIALS),
     });

@@ -40,7 +40,7 @@ pub fn listener_bytes_per_s(bits_per_s: u64) -> u64 {
 /// A mount's bit rate as its origin reports it; 0 if it is unknown.
 #[must_use]
 pub fn reported_bits_per_s(view: &ClusterView, mount: &MountName) -> u64 {
-    let at_origin = || view.loads.get(&view.catalog.origins.get(mount)?.origin.node)?.load.mounts.get(mount);
+    let at_origin = || view.log(view.catalog.origins.get(mount)?.origin.node, mount);
     at_origin().map_or(0, |log| log.bitrate_bits_per_s)
 }
 

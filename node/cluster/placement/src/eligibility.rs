@@ -89,7 +89,12 @@ pub fn is_alive(view: &ClusterView, node: NodeId) -> bool {
 /// Whether the node is alive, and this node can open connections to it. Audio travels only on such connections.
 #[must_use]
 pub fn can_supply(view: &ClusterView, node: NodeId) -> bool {
-    is_alive(view, node) && view.reachability.get(&view.me).is_none_or(|own| !own.unreached.contains_key(&node))
+    is_alive(view, node) && is_reached(view, node)
+}
+
+/// Whether this node can open connections to the node, as far as it knows.
+pub(crate) fn is_reached(view: &ClusterView, node: NodeId) -> bool {
+    view.reachability.get(&view.me).is_none_or(|own| !own.unreached.contains_key(&node))
 }
 
 /// Whether the node's last report arrived on time. Use this check where a false alarm is cheap and a late reaction is

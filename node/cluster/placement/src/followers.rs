@@ -1,16 +1,12 @@
 //! Decides which nodes hold each mount's log, and which nodes they copy it from.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-};
+use std::{cmp::Reverse, collections::BTreeSet};
 
-use crate::eligibility::has_fresh_report;
 use autoradio_machine::{Claim, MountName, NodeId, SharedMap};
 
 use crate::{
-    ClusterView,
-    eligibility::{IneligibleReason, eligibility, is_alive},
+    ClusterView, MountLoad,
+    eligibility::{IneligibleReason, eligibility, has_fresh_report, is_alive},
     seeded_hash::{hash, mix},
 };
 
@@ -46,10 +42,7 @@ impl FollowerPool {
     pub fn once_ready(view: &ClusterView) -> Self {
         let mut pool = Self::of(view);
         if eligibility(view, view.me) == Err(IneligibleReason::NotReady) {
-            pool.0
-                .iter_mut()
-                .filter(|candidate| candidate.node == view.me)
-                .for_each(|candidate| candidate.is_ineligible = false);
+            pool.0.iter_mut().for_each(|candidate| candidate.is_ineligible &= candidate.node != view.me);
         }
         pool
     }
@@ -119,22 +112,14 @@ impl FollowedMounts {
 #[must_use]
 pub fn upstreams(view: &ClusterView, mount: &MountName, me: NodeId) -> Vec<NodeId> {
     let origin = view.catalog.origins.get(mount).map(|claim| claim.origin.node);
-    let mut found: BTreeMap<NodeId, (u64, u64)> = view
-        .loads
-        .iter()
-        .filter_map(|(id, report)| report.load.mounts.get(mount).map(|log| (*id, (log.epoch, log.seq))))
-        .collect();
-    if let Some(origin) = origin {
-        // Always list the origin, because its last report may predate its claim on the mount.
-        found.entry(origin).or_insert((0, 0));
-    }
-    let mut nodes: Vec<(NodeId, (u64, u64))> =
-        found.into_iter().filter(|(id, _)| *id != me && view.catalog.members.contains_key(id)).collect();
-    nodes.sort_by_key(|(id, log)| {
-        let alive = is_alive(view, *id);
-        (!alive, !(alive && Some(*id) == origin), Reverse(*log), mix(mix(*id) ^ me))
+    // Always list the origin, because its last report may predate its claim on the mount.
+    let may_have_log = |id: &NodeId| *id != me && (Some(*id) == origin || view.log(*id, mount).is_some());
+    let mut nodes: Vec<_> = view.catalog.members.keys().copied().filter(may_have_log).collect();
+    nodes.sort_by_cached_key(|&id| {
+        let (alive, end) = (is_alive(view, id), view.log(id, mount).map(MountLoad::position).unwrap_or_default());
+        (!alive, !(alive && Some(id) == origin), Reverse(end), mix(mix(id) ^ me))
     });
-    nodes.into_iter().map(|(id, _)| id).collect()
+    nodes
 }
 
 /// Whether the other nodes have a mount's log up to `upto` (epoch and sequence number).
@@ -148,7 +133,7 @@ pub fn is_replicated(view: &ClusterView, mount: &MountName, upto: (u64, u64), is
     let logs = others.filter_map(|(id, report)| report.load.mounts.get(mount).map(|log| (*id, log)));
     let (mut has_copy, mut is_being_copied, mut is_awaited) = (false, false, false);
     for (node, log) in logs {
-        let has = (log.epoch, log.seq) >= upto;
+        let has = log.position() >= upto;
         has_copy |= has;
         is_being_copied |= log.live;
         is_awaited |= !has && log.live && has_fresh_report(view, node);
@@ -174,7 +159,7 @@ mod tests {
     #[test]
     fn two_followers_spread_and_stable() {
         let cluster = Example::nodes(10);
-        let mut shares = BTreeMap::new();
+        let mut shares = std::collections::BTreeMap::new();
         for n in 0..1000 {
             let mount = name(&format!("/m{n}"));
             let found = followers(&cluster.view, &mount, 1);

@@ -3,7 +3,7 @@
 
 use autoradio_machine::{MountName, NodeId};
 
-use crate::{ClusterView, LoadReport, eligibility::can_supply};
+use crate::{ClusterView, eligibility::can_supply};
 
 /// Epoch and sequence of a frame.
 pub type LogPosition = (u64, u64);
@@ -20,46 +20,36 @@ const LATE_CHECKS_MAX: u32 = 60;
 #[must_use]
 pub fn furthest(view: &ClusterView, mount: &MountName, except: Option<NodeId>) -> Option<(NodeId, LogPosition)> {
     let others = view.loads.iter().filter(|(id, _)| **id != view.me && Some(**id) != except && can_supply(view, **id));
-    let position =
-        |(id, report): (&NodeId, &LoadReport)| report.load.mounts.get(mount).map(|log| (*id, (log.epoch, log.seq)));
-    others.filter_map(position).max_by_key(|(_, position)| *position)
+    others.filter_map(|(id, report)| Some((*id, report.load.mounts.get(mount)?.position()))).max_by_key(|(_, end)| *end)
 }
 
 /// Compares this node's copy of a log with the copies on other nodes, every few seconds.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct LagDetector {
     /// The log position of whichever other node was furthest ahead at the previous check.
     mark: Option<LogPosition>,
     late_checks: u32,
-    threshold: u32,
-}
-
-impl Default for LagDetector {
-    fn default() -> Self {
-        Self { mark: None, late_checks: 0, threshold: LATE_CHECKS_MIN }
-    }
+    /// The number of switches since the copy last kept up.
+    switches: u32,
 }
 
 impl LagDetector {
-    /// Compares this copy's position with that of the alternative upstream node that is furthest ahead. Returns that
-    /// node when it is time to switch to it.
-    pub fn check(&mut self, mine: LogPosition, furthest: Option<(NodeId, LogPosition)>) -> Option<NodeId> {
-        let Some((node, position)) = furthest else {
-            (self.mark, self.late_checks) = (None, 0);
-            return None;
-        };
+    /// Compares this copy's position with that of the alternative upstream node that is furthest ahead. Returns whether
+    /// it is time to switch.
+    pub fn check(&mut self, mine: LogPosition, furthest: Option<LogPosition>) -> bool {
         // The copy is late if it still lacks frames that the other nodes had at the previous check.
-        let is_late = self.mark.replace(position).is_some_and(|before| mine < before);
-        if !is_late {
-            *self = Self { mark: self.mark, ..Self::default() };
-            return None;
+        let is_late = Some(mine) < std::mem::replace(&mut self.mark, furthest);
+        (self.late_checks, self.switches) = match furthest {
+            None => (0, self.switches),
+            Some(_) if is_late => (self.late_checks + 1, self.switches),
+            Some(_) => (0, 0),
+        };
+        let must_switch = self.late_checks
+            >= LATE_CHECKS_MIN.saturating_mul(2_u32.saturating_pow(self.switches)).min(LATE_CHECKS_MAX);
+        if must_switch {
+            (self.late_checks, self.switches) = (0, self.switches + 1);
         }
-        self.late_checks += 1;
-        if self.late_checks < self.threshold {
-            return None;
-        }
-        (self.late_checks, self.threshold) = (0, (self.threshold * 2).min(LATE_CHECKS_MAX));
-        Some(node)
+        must_switch
     }
 }
 
@@ -69,7 +59,7 @@ mod tests {
 
     /// The checks at which a copy switches upstream, if it gains `mine` frames per check while the others gain 100.
     fn switches(lag: &mut LagDetector, start: u64, mine: u64, checks: u64) -> Vec<u64> {
-        let check = |n: &u64| lag.check((7, start + n * mine), Some((3, (7, 10_000 + n * 100)))) == Some(3);
+        let check = |n: &u64| lag.check((7, start + n * mine), Some((7, 10_000 + n * 100)));
         (0..checks).filter(check).collect()
     }
 
@@ -84,10 +74,10 @@ mod tests {
     #[test]
     fn copy_that_is_catching_up_does_not_switch() {
         let mut lag = LagDetector::default();
-        assert_eq!(lag.check((7, 0), Some((3, (7, 4_000)))), None);
-        assert_eq!(lag.check((7, 2_000), Some((3, (7, 4_100)))), None);
-        assert_eq!(lag.check((7, 4_150), Some((3, (7, 4_200)))), None);
+        assert!(!lag.check((7, 0), Some((7, 4_000))));
+        assert!(!lag.check((7, 2_000), Some((7, 4_100))));
+        assert!(!lag.check((7, 4_150), Some((7, 4_200))));
         assert_eq!(lag.late_checks, 0);
-        assert_eq!(lag.check((6, 9), None), None, "no other node has the log");
+        assert!(!lag.check((6, 9), None), "no other node has the log");
     }
 }

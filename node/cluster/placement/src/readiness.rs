@@ -35,14 +35,11 @@ pub fn catch_up(
 ) -> CatchUp {
     let spread = FollowerPool::once_ready(view);
     let awaits_reports = for_ms < REPORT_TIMEOUT_MS && !catalog.members.keys().all(|node| is_alive(view, *node));
-    let is_on_air = |mount: &MountName, origin| match view.loads.get(&origin).filter(|_| is_alive(view, origin)) {
-        Some(report) => report.load.mounts.get(mount).is_some_and(|log| log.live),
-        None => awaits_reports,
-    };
+    let is_live = |mount: &MountName, origin| view.log(origin, mount).is_some_and(|log| log.live);
     let is_behind = catalog.origins.iter().any(|(mount, claim)| {
         let origin = claim.origin.node;
         origin != view.me
-            && is_on_air(mount, origin)
+            && (if is_alive(view, origin) { is_live(mount, origin) } else { awaits_reports })
             && spread.followers(mount, origin).contains(&view.me)
             && !is_current(mount)
     });

@@ -37,8 +37,8 @@ pub fn should_sender_leave(view: &ClusterView) -> bool {
 pub fn addresses(view: &ClusterView, is_secure: bool, mount: &MountName, recent: Option<(u64, u64)>) -> Vec<Address> {
     let mut members: Vec<_> = view.catalog.members.values().collect();
     members.sort_by_cached_key(|member| {
-        let log = view.loads.get(&member.id).and_then(|report| report.load.mounts.get(mount)).filter(|log| log.live);
-        let lags = log.is_none_or(|log| Some((log.epoch, log.seq)) < recent);
+        let log = view.log(member.id, mount).filter(|log| log.live);
+        let lags = log.is_none_or(|log| Some(log.position()) < recent);
         (eligibility(view, member.id).is_err(), lags, log.is_none())
     });
     let endpoint = |member: &Member| {
@@ -76,13 +76,16 @@ mod tests {
         assert!(should_sender_leave(&cluster.view));
     }
 
+    /// A cluster whose nodes have only IPv4 addresses.
+    fn ipv4_nodes(nodes: u8) -> Example {
+        let mut cluster = Example::nodes(nodes);
+        (1..=nodes).for_each(|id| cluster.member(id.into()).public.ips.truncate(1));
+        cluster
+    }
+
     #[test]
     fn tls_sender_gets_only_nodes_with_https() {
-        let mut cluster = Example::nodes(3);
-        for id in 1..=3 {
-            let public = &mut cluster.member(id).public;
-            (public.ips, public.http_port) = (vec![[192, 0, 2, id as u8].into()], 80);
-        }
+        let mut cluster = ipv4_nodes(3);
         cluster.member(1).drained = true;
         cluster.load(2).https.url = "https://two.radio.test".into();
         let listed: Vec<_> =
@@ -94,11 +97,7 @@ mod tests {
 
     #[test]
     fn nodes_that_lag_or_have_no_log_come_last() {
-        let mut cluster = Example::nodes(4);
-        for id in 1..=4 {
-            let public = &mut cluster.member(id).public;
-            (public.ips, public.http_port) = (vec![[192, 0, 2, id as u8].into()], 80);
-        }
+        let mut cluster = ipv4_nodes(4);
         cluster.on_air("/a", 4, 7, 900, &[2, 3, 4]);
         cluster.log("/a", 2, 7, 100);
         let listed = addresses(&cluster.view(), false, &name("/a"), Some((7, 800)));

@@ -9,7 +9,7 @@ use autoradio_machine::{MountName, NodeId};
 
 use crate::{
     ClusterView,
-    eligibility::{has_fresh_report, is_alive},
+    eligibility::{can_supply, has_fresh_report, is_alive, is_reached},
     followers::upstreams,
     lag::{self, LagDetector, LogPosition},
     link,
@@ -34,8 +34,6 @@ const RETRY_MS: (u64, u64) = (50, 2_000);
 const RETURN_MS: (u64, u64) = (500, 300_000);
 /// A stall or a timeout counts as this many failures, because detecting it uses up seconds of the listeners' buffers.
 const STALL_STRIKES: u32 = 5;
-/// Failures are forgotten after this long.
-const FAILURE_EXPIRY_MS: u64 = 600_000;
 
 /// How an upstream has failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,19 +61,13 @@ pub struct CopyState<'a> {
 
 impl CopyState<'_> {
     fn is_ahead(&self, node: NodeId) -> bool {
-        let log = self.view.loads.get(&node).and_then(|report| report.load.mounts.get(self.mount));
-        is_alive(self.view, node) && log.is_some_and(|log| (log.epoch, log.seq) > self.newest)
+        is_alive(self.view, node) && self.view.log(node, self.mount).is_some_and(|log| log.position() > self.newest)
     }
 
     /// Whether the origin is sending, but `node` receives no frames.
     fn is_dormant(&self, node: NodeId) -> bool {
-        let is_live =
-            |node| self.view.loads.get(&node).and_then(|it| it.load.mounts.get(self.mount)).is_some_and(|log| log.live);
+        let is_live = |node| self.view.log(node, self.mount).is_some_and(|log| log.live);
         self.view.catalog.origins.get(self.mount).is_some_and(|claim| is_live(claim.origin.node)) && !is_live(node)
-    }
-
-    fn is_reached(&self, node: NodeId) -> bool {
-        self.view.reachability.get(&self.view.me).is_none_or(|told| !told.unreached.contains_key(&node))
     }
 }
 
@@ -108,7 +100,8 @@ fn backoff_ms((first, longest): (u64, u64), count: u32) -> u64 {
 impl UpstreamChoice {
     /// Records a failure. `had_frames` is whether the subscription had delivered any frame.
     pub fn fail(&mut self, node: NodeId, failure: Failure, had_frames: bool, now_ms: u64) {
-        self.failed.retain(|_, failed| now_ms < failed.at_ms + FAILURE_EXPIRY_MS);
+        // Forget a node's failures once it has outlasted the longest backoff, and as long again.
+        self.failed.retain(|_, failed| now_ms < failed.at_ms + 2 * RETURN_MS.1);
         let failed = self.failed.entry(node).or_default();
         failed.at_ms = now_ms;
         failed.in_a_row = if had_frames || failure == Failure::Stalled { 0 } else { failed.in_a_row.saturating_add(1) };
@@ -128,7 +121,7 @@ impl UpstreamChoice {
     /// Whether this node may switch its copy of the log to `node`, although the current upstream node still works.
     #[must_use]
     pub fn may_return_to(&self, copy: &CopyState<'_>, node: NodeId) -> bool {
-        copy.is_reached(node)
+        is_reached(copy.view, node)
             && !copy.is_dormant(node)
             && self.has_waited(node, copy.now_ms, |failed| backoff_ms(RETURN_MS, failed.strikes))
     }
@@ -141,7 +134,7 @@ impl UpstreamChoice {
             |node: &NodeId| self.has_waited(*node, copy.now_ms, |failed| backoff_ms(RETRY_MS, failed.in_a_row));
         let others = upstreams(copy.view, copy.mount, copy.view.me);
         in_tree.iter().chain(&others).copied().filter(may_retry).min_by_key(|&node| {
-            let is_usable = is_alive(copy.view, node) && copy.is_reached(node);
+            let is_usable = can_supply(copy.view, node);
             (!is_usable, needs_more && !copy.is_ahead(node), !self.may_return_to(copy, node), !in_tree.contains(&node))
         })
     }
@@ -173,7 +166,7 @@ impl UpstreamChoice {
 
     /// Whether `upstream` sends slower than the stream plays, while another node keeps up. Call it every two seconds.
     pub fn is_too_slow(&mut self, copy: &CopyState<'_>, upstream: NodeId) -> bool {
-        self.lag.check(copy.newest, lag::furthest(copy.view, copy.mount, Some(upstream))).is_some()
+        self.lag.check(copy.newest, lag::furthest(copy.view, copy.mount, Some(upstream)).map(|(_, end)| end))
     }
 }
 

@@ -10,6 +10,7 @@ use crate::{
     claims::ClaimReports,
     history::HistoryLoad,
     https::HttpsLoad,
+    lag::LogPosition,
     link::Link,
     playing::ChangeTimes,
     reach::{ConnectFailure, ReachabilityReport},
@@ -44,11 +45,17 @@ pub struct ClusterView {
 }
 
 impl ClusterView {
+    /// A node's log of a mount, as of that node's last report.
+    #[must_use]
+    pub fn log(&self, node: NodeId, mount: &MountName) -> Option<&MountLoad> {
+        self.loads.get(&node)?.load.mounts.get(mount)
+    }
+
     /// The description of a mount's format, from the newest log that has one.
     #[must_use]
     pub fn codec(&self, mount: &MountName) -> Option<&str> {
         let logs = self.loads.values().filter_map(|report| report.load.mounts.get(mount));
-        logs.filter(|log| !log.codec.is_empty()).max_by_key(|log| (log.epoch, log.seq)).map(|log| log.codec.as_str())
+        logs.filter(|log| !log.codec.is_empty()).max_by_key(|log| log.position()).map(|log| log.codec.as_str())
     }
 
     /// Why the mount's last source was refused, if that happened recently.
@@ -233,4 +240,12 @@ pub struct MountLoad {
     /// The current song. Only the origin of a publicly listed mount reports it, and earlier releases never do.
     #[serde(skip_serializing_if = "Song::is_none")]
     pub song: Song,
+}
+
+impl MountLoad {
+    /// The position of the newest frame.
+    #[must_use]
+    pub fn position(&self) -> LogPosition {
+        (self.epoch, self.seq)
+    }
 }

@@ -232,9 +232,8 @@ async fn keep_fetching(ctx: &Context, live: &Arc<LiveMount>, longest: &watch::Se
 }
 
 async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, end: Position) -> Result<(), tonic::Status> {
-    let view = ctx.view.now();
-    let log = view.loads.get(&node).and_then(|report| report.load.mounts.get(live.name()));
-    let is_small = log.is_none_or(|log| log.bitrate_bits_per_s <= WHOLE_LOG_BITS_PER_S_MAX);
+    let is_small =
+        ctx.view.now().log(node, live.name()).is_none_or(|log| log.bitrate_bits_per_s <= WHOLE_LOG_BITS_PER_S_MAX);
     let is_tail = live.newest().is_some() || (is_small && ctx.peers.round_trip(node) <= WHOLE_LOG_ROUND_TRIP_MAX);
     let mut feed = Feed::open(ctx, live, node, is_tail).await?;
     while lacks(live, end) {

@@ -340,14 +340,17 @@ impl Follower {
 }
 
 fn bits_per_s(copy: &CopyState<'_>, node: NodeId) -> u64 {
-    let log = copy.view.loads.get(&node).and_then(|report| report.load.mounts.get(copy.mount));
-    log.map(|log| log.bitrate_bits_per_s).filter(|rate| *rate > 0).unwrap_or(DEFAULT_BITS_PER_S)
+    copy.view
+        .log(node, copy.mount)
+        .map(|log| log.bitrate_bits_per_s)
+        .filter(|rate| *rate > 0)
+        .unwrap_or(DEFAULT_BITS_PER_S)
 }
 
 /// The duration of the audio that the upstream had at its last report and that this copy still lacks, in milliseconds.
 fn lag_ms(live: &LiveMount, copy: &CopyState<'_>, subscription: &Subscription) -> u32 {
-    let log = copy.view.loads.get(&subscription.node).and_then(|report| report.load.mounts.get(copy.mount));
-    let Some(log) = log.filter(|log| (log.epoch, log.seq) > copy.newest) else { return 0 };
+    let log = copy.view.log(subscription.node, copy.mount);
+    let Some(log) = log.filter(|log| log.position() > copy.newest) else { return 0 };
     let lag_ms = if log.epoch == copy.newest.0 {
         // Subtract one frame, because a report can overtake the frame that it mentions.
         (log.seq - copy.newest.1 - 1).saturating_mul(millis(live.player_buffer(None).frame))
