@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use crate::deadline::millis;
+
 /// The maximum number of audio connections from one peer. With a 150 ms round trip and 1 % packet loss, they carry
 /// about 25 Mbit/s in total.
 pub const CONNECTIONS_MAX: usize = 32;
@@ -21,7 +23,7 @@ const HEADROOM: u64 = 4;
 /// The bits per second that one connection may carry on a link.
 #[must_use]
 pub fn budget_bits_per_s(round_trip: Duration, loss_ppm: u32) -> u64 {
-    let round_trip_ms = u64::try_from(round_trip.as_millis()).unwrap_or(u64::MAX).max(1);
+    let round_trip_ms = millis(round_trip).max(1);
     let root_of_loss_permille = u64::from(loss_ppm.max(LOSS_PPM_MIN).isqrt());
     WINDOW_BITS * 1_000_000 / HEADROOM / root_of_loss_permille / round_trip_ms
 }

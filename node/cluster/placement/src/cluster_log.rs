@@ -6,15 +6,14 @@ use autoradio_machine::NodeId;
 
 use crate::{
     ClusterView,
+    deadline::millis,
     eligibility::is_alive,
+    isolation::ISOLATED_AFTER,
     label::{node_label, node_labels},
 };
 
 /// How long to wait for a member's first report after this node starts. It normally arrives within two seconds.
 const FIRST_REPORT_TIMEOUT_MS: u64 = 10_000;
-
-/// How long the cluster may have no leader before that is logged. An election takes less than a second.
-const LEADERLESS_TIMEOUT_MS: u64 = 3_000;
 
 /// A line to log, with its level.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,7 +86,7 @@ impl ClusterLog {
             });
         }
         let (since, is_logged) = self.minority.get_or_insert((now_ms, false));
-        if *is_logged || now_ms < *since + LEADERLESS_TIMEOUT_MS {
+        if *is_logged || now_ms < *since + millis(ISOLATED_AFTER) {
             return None;
         }
         *is_logged = true;
@@ -155,7 +154,7 @@ mod tests {
     fn loss_and_return_of_the_majority_are_logged_once() {
         let (mut cluster, mut log, mut now) = (Example::nodes(3), ClusterLog::default(), 1_000);
         cluster.view.quorum = false;
-        assert_eq!(watch(&mut log, &cluster, &mut now, LEADERLESS_TIMEOUT_MS), [], "an election is not logged");
+        assert_eq!(watch(&mut log, &cluster, &mut now, millis(ISOLATED_AFTER)), [], "an election is not logged");
         cluster.report(2).age_ms = 4_000;
         let lines = watch(&mut log, &cluster, &mut now, 60_000);
         assert_eq!(lines.len(), 2, "{lines:?}");

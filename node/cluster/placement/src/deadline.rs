@@ -20,6 +20,12 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 /// retransmission, and the retransmission itself.
 const ROUND_TRIPS_WITH_LOSS: u32 = 4;
 
+/// A duration in whole milliseconds.
+#[must_use]
+pub fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
 /// How much time there is to bring a mount new audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Deadline {

@@ -15,11 +15,14 @@ pub use self::{
     peer_status::{PeerStatus, peer_status},
     problems::{Problem, problems},
 };
-use crate::ClusterView;
+use crate::{ClusterView, deadline::millis};
 
 /// The longest round trip that timeouts adapt to. A geostationary satellite link takes 0.6 s, and a congested link must not
 /// delay the detection of a failure without bound.
 pub const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
+
+/// Round trips that differ by less than this many milliseconds count as equal, because the difference is noise.
+pub(crate) const NOISE_MS: u32 = 10;
 
 /// Round trips for a request and its response on an open connection, when TCP has to retransmit once.
 pub const REQUEST_ROUND_TRIPS: u32 = 3;
@@ -81,7 +84,7 @@ pub fn timeout(base: Duration, round_trip: Duration, round_trips: u32) -> Durati
 /// Like [`timeout`], but takes and returns milliseconds.
 #[must_use]
 pub fn timeout_ms(base_ms: u64, round_trip: Duration, round_trips: u32) -> u64 {
-    u64::try_from(timeout(Duration::from_millis(base_ms), round_trip, round_trips).as_millis()).unwrap_or(u64::MAX)
+    millis(timeout(Duration::from_millis(base_ms), round_trip, round_trips))
 }
 
 /// The link as `from` last reported it. `None` before the first measurement, and for a node of an earlier release.

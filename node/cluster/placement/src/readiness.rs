@@ -2,14 +2,15 @@
 
 use autoradio_machine::{Catalog, MountName};
 
-use crate::{ClusterView, eligibility::is_alive, followers::FollowerPool};
+use crate::{
+    ClusterView,
+    eligibility::{LIVENESS_TIMEOUT_MS, is_alive},
+    followers::FollowerPool,
+};
 
 /// After this long, a node counts as ready even if it still lacks some mounts' audio. Otherwise one bad link could keep
 /// the node from serving any mount.
 pub const CATCH_UP_MS_MAX: u64 = 60_000;
-/// How long a node that is catching up waits for a load report from an origin that may be dead. Other nodes retry their
-/// reports every two seconds.
-const REPORT_TIMEOUT_MS: u64 = 3_000;
 
 /// The progress of a node that is catching up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +35,8 @@ pub fn catch_up(
     is_current: impl Fn(&MountName) -> bool,
 ) -> CatchUp {
     let spread = FollowerPool::once_ready(view);
-    let awaits_reports = for_ms < REPORT_TIMEOUT_MS && !catalog.members.keys().all(|node| is_alive(view, *node));
+    // An origin that has not reported yet counts as dead only once this node has waited for that long.
+    let awaits_reports = for_ms < LIVENESS_TIMEOUT_MS && !catalog.members.keys().all(|node| is_alive(view, *node));
     let is_live = |mount: &MountName, origin| view.log(origin, mount).is_some_and(|log| log.live);
     let is_behind = catalog.origins.iter().any(|(mount, claim)| {
         let origin = claim.origin.node;

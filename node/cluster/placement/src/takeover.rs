@@ -7,14 +7,14 @@ use autoradio_machine::{
     Claim, FALLBACK_PRIORITY, MountName, NodeId, Origin, RELAY_PRIORITY, Revision, TRANSCODER_PRIORITY,
 };
 
-use crate::{ClusterView, eligibility::is_alive, fallback::is_received, link};
+use crate::{
+    ClusterView,
+    deadline::{RESPONSE_TIME, REVIEW_INTERVAL, millis},
+    eligibility::{LIVENESS_TIMEOUT_MS, is_alive},
+    fallback::is_received,
+    link,
+};
 
-/// A node loses its claim on a mount after this long without responding. The delay ensures that a working source does
-/// not lose the mount when the node's machine stalls briefly.
-pub const HOLDER_TIMEOUT_MS: u64 = 3_000;
-/// The timeout for querying a claim's holder whose load reports had already been missing for [`HOLDER_TIMEOUT_MS`]. It
-/// is not zero, because the reports may be missing only because the querying node was suspended.
-pub const SUSPECT_HOLDER_TIMEOUT_MS: u64 = 1_000;
 /// When listeners' buffers are running out, a source counts as stalled after this long without data, instead of after
 /// [`SOURCE_STALLED_MS`].
 pub const URGENT_IDLE_MS: u64 = 1_000;
@@ -97,9 +97,8 @@ pub fn by_turn(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     if has_moved(newcomer, &present.origin) {
         return Some(Decision::Busy);
     }
-    let expected_mod_revision = Revision::try_from(present.epoch).ok()?;
-    let why = || "the sender has reconnected to this node".to_owned();
-    has_moved(&present.origin, newcomer).then(|| Decision::TakeOver { expected_mod_revision, why: why() })
+    take_over(present, "the sender has reconnected to this node".into())
+        .filter(|_| has_moved(&present.origin, newcomer))
 }
 
 /// How long a source with this codec must be idle before a new source may take over its mount, in milliseconds.
@@ -109,9 +108,14 @@ pub fn stalled_ms(codec: &str, may_be_reconnect: bool) -> u64 {
 }
 
 /// How long a node may fail to respond before it counts as dead, given the age of its last report (`None` if it has
-/// never reported).
+/// never reported). A working source must not lose its mount when its machine stalls briefly. A node whose reports are
+/// already missing gets the time for one more, because the querying node may itself have been suspended.
 pub(crate) fn response_timeout_ms(report_age_ms: Option<u64>) -> u64 {
-    if report_age_ms.is_none_or(|age| age >= HOLDER_TIMEOUT_MS) { SUSPECT_HOLDER_TIMEOUT_MS } else { HOLDER_TIMEOUT_MS }
+    if report_age_ms.is_some_and(|age| age < LIVENESS_TIMEOUT_MS) {
+        LIVENESS_TIMEOUT_MS
+    } else {
+        millis(REVIEW_INTERVAL)
+    }
 }
 
 /// Whether the mount's current source has sent nothing since a new source connected, which was `waited_ms` ago.
@@ -123,7 +127,6 @@ pub fn is_idle_since(answer: HolderResponse, waited_ms: u64) -> bool {
 /// Decides whether a new source takes over the mount because its rank is higher than the current source's.
 #[must_use]
 pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
-    let expected_mod_revision = Revision::try_from(present.epoch).ok()?;
     let why = || match present.origin.is_fallback() || present.origin.is_relay() {
         true => "a source has connected".to_owned(),
         false if newcomer.priority == present.origin.priority => "a DJ's slot has begun".to_owned(),
@@ -132,7 +135,7 @@ pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
             present.origin.priority, newcomer.priority
         ),
     };
-    (newcomer.rank() > present.origin.rank()).then(|| Decision::TakeOver { expected_mod_revision, why: why() })
+    (newcomer.rank() > present.origin.rank()).then(|| take_over(present, why()))?
 }
 
 /// Whether the node that holds a claim still works, and only this node's link to it is broken. Two conditions must
@@ -141,7 +144,7 @@ pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
 #[must_use]
 pub fn is_only_link_broken(view: &ClusterView, mount: &MountName, claim: &Claim) -> bool {
     let is_long_gone =
-        view.loads.get(&claim.origin.node).is_none_or(|report| !report.is_within(2 * HOLDER_TIMEOUT_MS, view.me));
+        view.loads.get(&claim.origin.node).is_none_or(|report| !report.is_within(2 * LIVENESS_TIMEOUT_MS, view.me));
     is_long_gone && is_received(view, mount, claim.epoch)
 }
 
@@ -158,7 +161,7 @@ pub fn may_return(view: &ClusterView, mount: &MountName, claim: Option<&Claim>, 
     })
 }
 
-/// What to do with the new source.
+/// The decision on a new source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {
     /// The mount is unclaimed: claim it, provided that its key does not exist.
@@ -185,8 +188,6 @@ pub enum Decision {
 #[must_use]
 pub fn decide(claim: Option<&Claim>, me: NodeId, report_age_ms: Option<u64>, answer: HolderResponse) -> Decision {
     let Some(claim) = claim else { return Decision::Free };
-    // An epoch outside the range of etcd revisions cannot be compared, so leave the claim alone.
-    let Ok(expected_mod_revision) = Revision::try_from(claim.epoch) else { return Decision::Busy };
     let holder = if claim.origin.node == me { "this node".to_owned() } else { format!("node {:x}", claim.origin.node) };
     let why = match answer {
         HolderResponse::Responded { .. } if claim.origin.is_relay() && claim.origin.node != me => {
@@ -201,15 +202,18 @@ pub fn decide(claim: Option<&Claim>, me: NodeId, report_age_ms: Option<u64>, ans
         HolderResponse::Responded { has_source: false, .. } => format!("{holder} no longer has a source"),
         HolderResponse::Exited => format!("{holder} has exited"),
         HolderResponse::NoResponse { waited_ms } => {
-            if waited_ms
-                < if claim.origin.is_relay() { SUSPECT_HOLDER_TIMEOUT_MS } else { response_timeout_ms(report_age_ms) }
-            {
+            if waited_ms < response_timeout_ms(report_age_ms.filter(|_| !claim.origin.is_relay())) {
                 return Decision::Retry;
             }
             format!("{holder} did not respond for {waited_ms} ms")
         }
     };
-    Decision::TakeOver { expected_mod_revision, why }
+    take_over(claim, why).unwrap_or(Decision::Busy)
+}
+
+/// `None` if the claim must be left alone, because its epoch is outside the range of etcd revisions.
+fn take_over(present: &Claim, why: String) -> Option<Decision> {
+    Some(Decision::TakeOver { expected_mod_revision: Revision::try_from(present.epoch).ok()?, why })
 }
 
 /// Decides whether a fallback or a waiting source takes over when listeners' buffers are running out. The timeouts are
@@ -218,9 +222,7 @@ pub fn decide(claim: Option<&Claim>, me: NodeId, report_age_ms: Option<u64>, ans
 #[must_use]
 pub fn by_urgency(present: &Claim, newcomer: &Origin, answer: HolderResponse) -> Option<Decision> {
     let why = match answer {
-        HolderResponse::NoResponse { waited_ms }
-            if Duration::from_millis(waited_ms) >= crate::deadline::RESPONSE_TIME =>
-        {
+        HolderResponse::NoResponse { waited_ms } if waited_ms >= millis(RESPONSE_TIME) => {
             format!("its node did not respond for {waited_ms} ms")
         }
         // The holder's own node starts the fallback for a stalled source.
@@ -231,13 +233,16 @@ pub fn by_urgency(present: &Claim, newcomer: &Origin, answer: HolderResponse) ->
         }
         _ => return None,
     };
-    Some(Decision::TakeOver { expected_mod_revision: Revision::try_from(present.epoch).ok()?, why })
+    take_over(present, why)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::example::{Example, name};
+
+    fn claim_of_node_2(priority: i32) -> Claim {
+        Claim { epoch: 17, origin: Origin { node: 2, priority, ..Origin::default() }.into() }
+    }
 
     /// Regression test: a standby encoder that kept retrying took the mount of a DJ whose node was being upgraded.
     #[test]
@@ -256,14 +261,8 @@ mod tests {
     /// Regression test: a DJ whose network failed for a second was locked out by their own dead connection.
     #[test]
     fn reconnecting_encoder_is_recognized() {
-        let origin = |source: &str, user_agent: &str| Origin {
-            node: 2,
-            content_type: "audio/mpeg".into(),
-            source: source.into(),
-            user_agent: user_agent.into(),
-            ice: [].into(),
-            ..Origin::default()
-        };
+        let origin =
+            |source: &str, agent: &str| Origin { source: source.into(), user_agent: agent.into(), ..Origin::default() };
         let holder = origin("192.0.2.7", "butt 1.47");
         assert!(may_be_reconnect(&holder, &holder));
         assert!(!may_be_reconnect(&holder, &origin("192.0.2.8", "butt 1.47")));
@@ -278,11 +277,7 @@ mod tests {
 
     #[test]
     fn relay_is_taken_over_quickly_but_only_from_a_dead_node() {
-        let mut it = Example::nodes(3);
-        it.on_air("/a", 2, 17, 5, &[2]);
-        let claim = it.view.catalog.origins[&name("/a")].clone();
-        let origin = Origin { priority: RELAY_PRIORITY, ..Origin::clone(&claim.origin) };
-        let claim = Claim { origin: origin.into(), ..claim };
+        let claim = claim_of_node_2(RELAY_PRIORITY);
         let decide = |me, answer| decide(Some(&claim), me, Some(100), answer);
         let answered = |has_source| HolderResponse::Responded { has_source, source_idle_ms: 9_000, epoch: 17 };
         assert_eq!((decide(1, answered(true)), decide(1, answered(false))), (Decision::Busy, Decision::Busy));
@@ -300,9 +295,7 @@ mod tests {
 
     #[test]
     fn decision_depends_on_response_and_report_age() {
-        let mut it = Example::nodes(3);
-        it.on_air("/a", 2, 17, 5, &[2]);
-        let claim = it.view.catalog.origins[&name("/a")].clone();
+        let claim = claim_of_node_2(0);
         let answered = |has_source, source_idle_ms| HolderResponse::Responded { has_source, source_idle_ms, epoch: 17 };
         let no_response = |waited_ms| HolderResponse::NoResponse { waited_ms };
         let (busy, again, over) = ("busy", "again", "over");

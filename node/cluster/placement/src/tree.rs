@@ -11,6 +11,7 @@ use crate::{
     ClusterView, Load,
     eligibility::is_alive,
     followers::FollowerPool,
+    link::NOISE_MS,
     seeded_hash::{hash, mix},
 };
 
@@ -18,10 +19,7 @@ use crate::{
 /// this limit leaves room for one more child when another node fails.
 pub const CHILDREN_MAX: usize = 5;
 
-/// Round trips are compared in steps of this size, so that measurement noise does not rearrange a tree.
-const DISTANCE_STEP_MS: u32 = 10;
-/// The distance that is assumed between two nodes whose round trip has not been measured, in units of
-/// `DISTANCE_STEP_MS`.
+/// The distance that is assumed between two nodes whose round trip has not been measured, in units of `NOISE_MS`.
 const UNMEASURED: u32 = 10;
 /// The distance to an unreachable node. It is larger than the distance to any reachable node.
 const UNREACHABLE: u32 = 10_000;
@@ -39,7 +37,7 @@ pub struct Topology<'a> {
     view: &'a ClusterView,
     spread: FollowerPool,
     nodes: Vec<(NodeId, &'a Load)>,
-    /// The round-trip time between each pair of nodes, in units of `DISTANCE_STEP_MS`.
+    /// The round-trip time between each pair of nodes, in units of `NOISE_MS`, so that noise does not rearrange a tree.
     distances: Vec<Vec<u32>>,
 }
 
@@ -58,7 +56,7 @@ struct Member {
     /// The parent's index among the members.
     parent: Option<usize>,
     children: usize,
-    /// The length of the path from the origin, in units of `DISTANCE_STEP_MS`.
+    /// The length of the path from the origin, in units of `NOISE_MS`.
     path: u32,
     /// Whether other nodes can copy the mount from this node. False until the node has received a frame.
     can_feed: bool,
@@ -75,13 +73,8 @@ impl<'a> Topology<'a> {
             if at_a.unreached.contains_key(b) {
                 return UNREACHABLE;
             }
-            let links = [at_a.links.get(b), at_b.links.get(a)];
-            links
-                .into_iter()
-                .flatten()
-                .map(|link| (link.rtt_ms / DISTANCE_STEP_MS).min(UNREACHABLE))
-                .max()
-                .unwrap_or(UNMEASURED)
+            let links = [at_a.links.get(b), at_b.links.get(a)].into_iter().flatten();
+            links.map(|link| (link.rtt_ms / NOISE_MS).min(UNREACHABLE)).max().unwrap_or(UNMEASURED)
         };
         let distances = nodes.iter().map(|a| nodes.iter().map(|b| distance(a, b)).collect()).collect();
         Self { view, spread: FollowerPool::of(view), nodes, distances }
@@ -145,12 +138,6 @@ impl<'a> Topology<'a> {
 }
 
 impl Tree {
-    /// Builds the tree of one mount. To build many trees, create one [`Topology`] and reuse it.
-    #[must_use]
-    pub fn of(view: &ClusterView, mount: &MountName) -> Self {
-        Topology::of(view).tree(mount, None)
-    }
-
     fn position(&self, node: NodeId) -> Option<usize> {
         self.members.iter().position(|member| member.node == node)
     }

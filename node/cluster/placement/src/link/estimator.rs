@@ -2,15 +2,14 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use super::Link;
+use super::{Link, NOISE_MS};
 
 /// The round trip is estimated as the minimum of this many samples, which arrive once a second. The minimum is used
 /// because stalls, retransmissions and a busy CPU can only lengthen a sample.
 const WINDOW_SAMPLES: usize = 6;
 
-/// The minimum error that causes the published round-trip time to be updated. The error must also be at least 25 %, and
-/// must last for [`CONFIRMING_SAMPLES`] consecutive samples.
-const MATERIAL_MS: u32 = 10;
+/// The published round-trip time is updated when it has been wrong for this many consecutive samples, by at least
+/// [`NOISE_MS`] and 25 %.
 const CONFIRMING_SAMPLES: u32 = 5;
 
 /// A measurement that exceeds the usual round-trip time by this much indicates an outage. Retransmissions during an
@@ -78,7 +77,7 @@ impl Estimator {
         self.count_pending();
         let rtt_ms = u32::try_from(self.round_trip().as_millis()).unwrap_or(u32::MAX);
         let before = self.published.unwrap_or(Link { rtt_ms, ..Link::default() });
-        let is_off = rtt_ms.abs_diff(before.rtt_ms) >= MATERIAL_MS.max(before.rtt_ms / 4);
+        let is_off = rtt_ms.abs_diff(before.rtt_ms) >= NOISE_MS.max(before.rtt_ms / 4);
         self.disagreeing = if is_off { self.disagreeing + 1 } else { 0 };
         let rtt_ms = if self.disagreeing >= CONFIRMING_SAMPLES { rtt_ms } else { before.rtt_ms };
         self.disagreeing %= CONFIRMING_SAMPLES;

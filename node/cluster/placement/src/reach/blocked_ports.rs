@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// A port is reported as blocked only after this long, so that a restart raises no alarm.
-const REPORT_AFTER_MS: u64 = 5_000;
+pub(super) const REPORT_AFTER_MS: u64 = 5_000;
 
 /// The peer port of a running node that other nodes cannot reach.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -109,13 +109,10 @@ fn dead_and_restarting_nodes_are_not_reported_as_blocked() {
     let only = problem_text(&cluster);
     assert!(only.starts_with("host1 does not reach port 2380 of host2") && !only.contains("Start"), "{only}");
     let mut restarted = partitioned(3, 1, &[(1, 2)]);
-    let unreached = ConnectFailure { for_ms: BELOW_THRESHOLD_MS, ..ConnectFailure::default() };
+    let unreached = ConnectFailure { for_ms: blocked_ports::REPORT_AFTER_MS - 1, ..ConnectFailure::default() };
     restarted.view.reachability.get_mut(&1).unwrap().unreached = Arc::new([(2, unreached)].into());
     assert_eq!(problem_text(&restarted), "");
 }
-
-/// Just below the time after which a blocked port is reported.
-const BELOW_THRESHOLD_MS: u64 = 4_999;
 
 /// Regression test: two of three nodes were down. For a second after one restarted, it was reported as blocked, and it
 /// seemed to reach the dead node.

@@ -16,7 +16,7 @@ fn cluster(size: u8, rtt_ms: impl Fn(NodeId, NodeId) -> u32) -> Example {
 }
 
 fn tree(it: &Example) -> Tree {
-    Tree::of(&it.view, &name("/live"))
+    Topology::of(&it.view).tree(&name("/live"), None)
 }
 
 #[test]

@@ -45,9 +45,8 @@ type Longest = Option<(Position, NodeId)>;
 #[async_trait::async_trait]
 impl PeerQueries for Replication {
     async fn query_holder(&self, node: NodeId, live: &LiveMount) -> HolderResponse {
-        let limit =
-            self.ctx().deadline(live).at(self.ctx().peers.round_trip(node)).request_time().max(HOLDER_TIMEOUT_MIN);
-        match head(self.ctx(), node, &request(live), limit).await {
+        let limit = self.ctx.deadline(live).at(self.ctx.peers.round_trip(node)).request_time().max(HOLDER_TIMEOUT_MIN);
+        match head(&self.ctx, node, &request(live), limit).await {
             Ok(reply) => {
                 // After a partition, this response can show a stalled subscription before load reports arrive again.
                 live.catch_up(reply.newest.map(position_from_wire).filter(|_| reply.has_source && !live.live()));
@@ -63,7 +62,7 @@ impl PeerQueries for Replication {
     }
 
     async fn fetch_tail(&self, live: &Arc<LiveMount>, (epoch, priority): (u64, i32), former: Option<NodeId>) -> Tail {
-        let (ctx, longest, has_forked) = (self.ctx(), watch::Sender::new(None), CancellationToken::new());
+        let (ctx, longest, has_forked) = (&self.ctx, watch::Sender::new(None), CancellationToken::new());
         let request = HeadRequest { epoch, priority: Some(priority), ..request(live) };
         let fetched = async {
             find_longest(ctx, live, (&request, former), &longest).await;

@@ -12,6 +12,7 @@ use autoradio_machine::{Claim, MountName, NodeId, hex_id};
 use autoradio_media::Position;
 use autoradio_placement::{
     ClusterView,
+    deadline::millis,
     tree::Topology,
     upstream::{CopyState, Failure, UpstreamChoice},
 };
@@ -23,7 +24,7 @@ use tokio::{
 };
 use tonic::{Code, Status};
 
-use super::{history, reconciler::millis, replicate};
+use super::{history, replicate};
 use crate::{
     audio_connections::{ConnectionShare, Traffic},
     context::Context,

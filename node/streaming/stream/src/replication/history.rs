@@ -5,6 +5,7 @@ use std::time::Duration;
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::{NodeId, hex_id};
 use autoradio_media::{LogLimits, MountLog, Position};
+use autoradio_placement::deadline::REVIEW_INTERVAL;
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use autoradio_text::Title;
 use tokio::{
@@ -24,7 +25,6 @@ pub(super) const CONCURRENT_MAX: usize = 2;
 /// The timeout for fetching the older frames. After 20 s, new live audio has already pushed half of those frames out of
 /// the log.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(20);
-const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Fetches the older frames of the mount's log from `node` whenever they are missing. Never returns.
 pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId, permits: &Semaphore) -> Status {
@@ -45,7 +45,7 @@ async fn wait_for_turn<'a>(ctx: &Context, live: &LiveMount, permits: &'a Semapho
         return permits.acquire().await.ok();
     }
     while live.catching_up() {
-        sleep(RETRY_DELAY).await;
+        sleep(REVIEW_INTERVAL).await;
     }
     None
 }
@@ -58,7 +58,7 @@ async fn fetch_with_retries(ctx: &Context, live: &LiveMount, node: NodeId) -> Mo
                 tracing::debug!(mount = %live.name(), node = %hex_id(node), %status, "cannot fetch the older frames; retrying")
             }
         }
-        sleep(RETRY_DELAY).await;
+        sleep(REVIEW_INTERVAL).await;
     }
 }
 

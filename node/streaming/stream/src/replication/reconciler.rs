@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_machine::{MountName, NodeId};
-use autoradio_placement::followers::FollowedMounts;
+use autoradio_placement::{deadline::millis, followers::FollowedMounts};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 use tokio_util::sync::CancellationToken;
 
@@ -122,10 +122,6 @@ impl VideoState {
         });
         paused
     }
-}
-
-pub(super) fn millis(time: Duration) -> u64 {
-    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
 fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTreeMap<MountName, Follower>) {

@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::server::{BatchStream, ReplicationService};
 use autoradio_machine::MountName;
-use autoradio_placement::takeover::URGENT_IDLE_MS;
+use autoradio_placement::{deadline::millis, takeover::URGENT_IDLE_MS};
 use autoradio_proto::peer::{
     HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest, SubscribeRequest,
     listeners_request::Action,
@@ -25,7 +25,7 @@ use crate::{
 /// This node's replication service. It also sends the queries that this node makes to other nodes as a mount's origin.
 #[derive(Clone)]
 pub struct Replication {
-    ctx: Context,
+    pub(super) ctx: Context,
 }
 
 impl Replication {
@@ -33,10 +33,6 @@ impl Replication {
     #[must_use]
     pub fn new(ctx: Context) -> Self {
         Self { ctx }
-    }
-
-    pub(super) fn ctx(&self) -> &Context {
-        &self.ctx
     }
 
     fn live(&self, mount: &str) -> Result<Option<Arc<LiveMount>>, Status> {
@@ -76,10 +72,10 @@ impl ReplicationService for Replication {
         if request.needs_merge && source.is_some() {
             live.slot().set_needs_merge(true);
         }
-        let is_working =
-            |source: &SourceState| !source.is_dead_air && source.idle < Duration::from_millis(URGENT_IDLE_MS);
-        let will_contest =
-            |source: &SourceState| request.priority.is_some_and(|rival| rival < source.priority) && is_working(source);
+        let will_contest = |source: &SourceState| {
+            let is_working = !source.is_dead_air && millis(source.idle) < URGENT_IDLE_MS;
+            is_working && request.priority.is_some_and(|rival| rival < source.priority)
+        };
         if source.is_some_and(|source| source.epoch < request.epoch && !will_contest(&source)) {
             // Fence the log, so that the end reported below is final.
             live.fence(request.epoch);
@@ -90,7 +86,7 @@ impl ReplicationService for Replication {
             oldest: oldest.map(position_to_wire),
             has_source: source.is_some(),
             source_epoch: source.map_or(0, |s| s.epoch),
-            source_idle_ms: source.map_or(0, |s| u64::try_from(s.idle.as_millis()).unwrap_or(u64::MAX)),
+            source_idle_ms: source.map_or(0, |s| millis(s.idle)),
         })
     }
 

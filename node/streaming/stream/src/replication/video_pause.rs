@@ -3,13 +3,12 @@
 //! Video has its own connections, but TCP shares a full link equally between connections. That is too little for a
 //! connection with many audio mounts.
 
+use autoradio_placement::deadline::{REVIEW_INTERVAL, millis};
+
 /// Video pauses when audio lags this much and the lag is growing. Players have buffered about five times as much.
 const LAG_MS_MAX: u32 = 1_000;
 /// The lower limit that applies while video lags by [`LAG_MS_MAX`], which shows that the link is full.
 const FULL_LINK_LAG_MS_MAX: u32 = 400;
-/// Lag is measured against load reports, and is exact only when one has just arrived. So each decision uses the largest
-/// lag in the interval of the reports.
-const REVIEW_INTERVAL_MS: u64 = 1_000;
 /// Below this lag, the audio has caught up.
 const CAUGHT_UP_MS: u32 = 250;
 /// The first and the longest pause. Viewers' buffers outlast the first one. Each further pause is twice as long.
@@ -59,13 +58,14 @@ impl VideoPause {
         matches!(self.state, State::Paused { .. })
     }
 
-    /// Takes the current lags. Call it several times a second.
+    /// Takes the current lags. Call it several times a second. Lag is exact only when a load report has just arrived, so
+    /// each decision uses the largest lag in the interval of the reports.
     pub(super) fn record(&mut self, now_ms: u64, lags: Lags) {
         let audio_ms = if self.is_paused() || lags.video_ms >= LAG_MS_MAX { lags.any_audio_ms } else { lags.audio_ms };
         self.peak.audio_ms = self.peak.audio_ms.max(audio_ms);
         self.peak.video_ms = self.peak.video_ms.max(lags.video_ms);
         if now_ms >= self.next_review_ms {
-            self.next_review_ms = now_ms + REVIEW_INTERVAL_MS;
+            self.next_review_ms = now_ms + millis(REVIEW_INTERVAL);
             self.review(now_ms);
         }
     }
