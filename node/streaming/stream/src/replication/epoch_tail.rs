@@ -35,9 +35,6 @@ const HOLDER_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 const WHOLE_LOG_ROUND_TRIP_MAX: Duration = Duration::from_millis(20);
 /// The highest bit rate at which a whole log is fetched. The log then takes 1.5 s on a link of 100 Mbit/s.
 const WHOLE_LOG_BITS_PER_S_MAX: u64 = 3_000_000;
-/// The control and the data connection. An urgent request is sent on both connections, so that one lost packet does not
-/// delay the response.
-const BOTH_LANES: &[Lane] = &[Lane::Control, Lane::Data];
 
 /// The end of the longest log that is known, and the node that has it.
 type Longest = Option<(Position, NodeId)>;
@@ -83,23 +80,14 @@ impl PeerQueries for Replication {
         // Check the load reports too, because a node that did not respond in time may have a longer log.
         let reported =
             lag::furthest(&ctx.view.now(), live.name(), former).map(|(_, (epoch, seq))| Position { epoch, seq });
-        match end.max(reported).filter(|end| lacks(live, *end)) {
-            None => Tail::Complete,
-            Some(end) => {
-                tracing::warn!(mount = %live.name(), has = ?live.newest(), ?end, "could not fetch the end of the previous epoch in time");
-                Tail::Incomplete
-            }
-        }
+        let Some(end) = end.max(reported).filter(|end| lacks(live, *end)) else { return Tail::Complete };
+        tracing::warn!(mount = %live.name(), has = ?live.newest(), ?end, "could not fetch the end of the previous epoch in time");
+        Tail::Incomplete
     }
 }
 
 fn request(live: &LiveMount) -> HeadRequest {
     HeadRequest { mount: live.name().to_string(), ..HeadRequest::default() }
-}
-
-fn others(ctx: &Context) -> Vec<NodeId> {
-    let view = ctx.view.now();
-    view.catalog.members.keys().copied().filter(|id| *id != view.me).collect()
 }
 
 /// Why a node has not responded with the end of its log.
@@ -110,11 +98,11 @@ enum HeadError {
     Unreachable,
 }
 
-/// Sends the request on both the control and the data connection, and returns the first response.
+/// Returns the first response to the request. It is sent on two connections, so that one lost packet does not delay it.
 async fn head(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duration) -> Result<HeadReply, HeadError> {
     let mut requests = Vec::new();
-    for lane in BOTH_LANES {
-        let mut client = ctx.peers.client_on(node, *lane).map_err(|_| HeadError::Ended)?;
+    for lane in [Lane::Control, Lane::Data] {
+        let mut client = ctx.peers.client_on(node, lane).map_err(|_| HeadError::Ended)?;
         requests.push(Box::pin(async move {
             match client.head(request.clone()).await {
                 Ok(response) => Ok(Some(response.into_inner())),
@@ -162,9 +150,7 @@ async fn find_longest(
             }
             return;
         }
-        let Some(reply) = head_with_retries(ctx, node, request, deadline(node).timeout()).await else {
-            return;
-        };
+        let Some(reply) = head_with_retries(ctx, node, request, deadline(node).timeout()).await else { return };
         let has_log = reply.newest.is_some();
         note(node, reply);
         // An unresponsive holder may keep feeding `node` until it learns of the claim, so query `node` again.
@@ -179,10 +165,7 @@ async fn find_longest(
             note(node, reply);
         }
     };
-    let mut requests = Vec::new();
-    for node in others(ctx) {
-        requests.push(query(node));
-    }
+    let requests: Vec<_> = view.catalog.members.keys().copied().filter(|id| *id != view.me).map(query).collect();
     join_all(requests).await;
 }
 
@@ -213,20 +196,16 @@ async fn until_fetched(live: &LiveMount, end: Position) {
 async fn keep_fetching(ctx: &Context, live: &Arc<LiveMount>, longest: &watch::Sender<Longest>) {
     let (mut changes, mut backoff) = (longest.subscribe(), Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1));
     loop {
-        match longest.value().filter(|(end, _)| lacks(live, *end)) {
-            Some((end, node)) => {
-                if let Err(status) = fetch(ctx, live, node, end).await {
-                    if status.code() == tonic::Code::FailedPrecondition {
-                        return;
-                    }
-                    tracing::debug!(mount = %live.name(), %status, "cannot fetch the end of the previous epoch; retrying");
-                    sleep(backoff.next_delay()).await;
-                }
-            }
-            None => {
-                let _sender_is_borrowed = changes.changed().await;
-            }
+        let Some((end, node)) = longest.value().filter(|(end, _)| lacks(live, *end)) else {
+            let _sender_is_borrowed = changes.changed().await;
+            continue;
+        };
+        let Err(status) = fetch(ctx, live, node, end).await else { continue };
+        if status.code() == tonic::Code::FailedPrecondition {
+            return;
         }
+        tracing::debug!(mount = %live.name(), %status, "cannot fetch the end of the previous epoch; retrying");
+        sleep(backoff.next_delay()).await;
     }
 }
 
@@ -236,8 +215,7 @@ async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, end: Position
     let is_tail = live.newest().is_some() || (is_small && ctx.peers.round_trip(node) <= WHOLE_LOG_ROUND_TRIP_MAX);
     let mut feed = Feed::open(ctx, live, node, is_tail).await?;
     while lacks(live, end) {
-        let batch = feed.next().await?.ok_or_else(|| tonic::Status::unavailable("the stream ended"))?;
-        feed.apply(ctx, live, batch)?;
+        feed.copy_batch(ctx, live).await?;
     }
     Ok(())
 }

@@ -19,7 +19,7 @@ use autoradio_placement::{
 use autoradio_proto::peer::SubscribeRequest;
 use tokio::{
     sync::Semaphore,
-    task::{AbortHandle, Id, JoinError, JoinSet},
+    task::{AbortHandle, Id, JoinSet},
     time::Instant,
 };
 use tonic::{Code, Status};
@@ -38,59 +38,18 @@ const STALL_MIN: Duration = Duration::from_millis(500);
 /// The bit rate assumed for a mount whose rate is unknown.
 const DEFAULT_BITS_PER_S: u64 = 128_000;
 
-/// The replication tasks, one per subscription.
-pub(super) struct Subscriptions {
-    tasks: JoinSet<(MountName, Status)>,
-    history_permits: Arc<Semaphore>,
-}
-
-/// A subscription whose task has ended without being aborted.
-pub(super) struct EndedSubscription {
-    pub(super) mount: MountName,
-    task: Id,
-    status: Status,
-}
-
-impl Default for Subscriptions {
-    fn default() -> Self {
-        Self { tasks: JoinSet::new(), history_permits: Arc::new(Semaphore::new(history::CONCURRENT_MAX)) }
-    }
-}
-
-impl EndedSubscription {
-    /// Converts a finished task's result; `None` if the task was aborted. A panic is passed on to the reconciler, whose
-    /// supervisor restarts it.
-    fn of(joined: Result<(Id, (MountName, Status)), JoinError>) -> Option<Self> {
-        match joined.map_err(JoinError::try_into_panic) {
-            Ok((task, (mount, status))) => Some(Self { mount, task, status }),
-            Err(Ok(panic)) => std::panic::resume_unwind(panic),
-            Err(Err(_aborted)) => None,
-        }
-    }
-}
-
-impl Subscriptions {
-    /// Waits for a subscription to end. Returns `None` if there are no tasks.
-    pub(super) async fn next_ended(&mut self) -> Option<EndedSubscription> {
-        loop {
-            if let Some(ended) = EndedSubscription::of(self.tasks.join_next_with_id().await?) {
-                return Some(ended);
-            }
-        }
-    }
-
-    pub(super) fn try_next_ended(&mut self) -> Option<EndedSubscription> {
-        std::iter::from_fn(|| self.tasks.try_join_next_with_id()).find_map(EndedSubscription::of)
-    }
-}
+/// The replication tasks, one per subscription. Each returns its mount and the reason why it ended.
+pub(super) type Subscriptions = JoinSet<(MountName, Status)>;
 
 /// The state of one reconciler pass over all followers.
 pub(super) struct Pass<'a> {
-    ctx: &'a Context,
-    view: &'a ClusterView,
-    now_ms: u64,
-    subscriptions: &'a mut Subscriptions,
-    topology: OnceCell<Topology<'a>>,
+    pub(super) ctx: &'a Context,
+    pub(super) view: &'a ClusterView,
+    pub(super) now_ms: u64,
+    pub(super) subscriptions: &'a mut Subscriptions,
+    /// Limits the concurrent fetches of older frames.
+    pub(super) history_permits: &'a Arc<Semaphore>,
+    pub(super) topology: OnceCell<Topology<'a>>,
     /// Whether any claim has changed since the last pass.
     pub(super) claims_changed: bool,
     /// Whether a follower is waiting to retry an upstream that has just failed.
@@ -103,25 +62,6 @@ pub(super) struct Pass<'a> {
 }
 
 impl<'a> Pass<'a> {
-    pub(super) fn new(
-        ctx: &'a Context,
-        view: &'a ClusterView,
-        now_ms: u64,
-        subscriptions: &'a mut Subscriptions,
-    ) -> Self {
-        Self {
-            ctx,
-            view,
-            now_ms,
-            subscriptions,
-            topology: OnceCell::new(),
-            claims_changed: false,
-            must_retry: false,
-            lag_ms: BTreeMap::new(),
-            video_paused: BTreeSet::new(),
-        }
-    }
-
     fn topology(&self) -> &Topology<'a> {
         self.topology.get_or_init(|| Topology::of(self.view))
     }
@@ -129,7 +69,7 @@ impl<'a> Pass<'a> {
 
 /// Replicates one log until it is dropped.
 pub(super) struct Follower {
-    live: Arc<LiveMount>,
+    pub(super) live: Arc<LiveMount>,
     /// When this node last needed its copy of the log.
     pub(super) last_wanted: Instant,
     choice: UpstreamChoice,
@@ -168,26 +108,20 @@ impl Drop for Subscription {
 
 impl Follower {
     pub(super) fn new(live: Arc<LiveMount>, last_wanted: Instant) -> Self {
-        let (stale_end, choice) =
-            (live.newest().filter(|_| live.is_stale() && live.copying().is_leftover()), UpstreamChoice::default());
         Self {
+            stale_end: live.newest().filter(|_| live.is_stale() && live.copying().is_leftover()),
             live,
             last_wanted,
-            choice,
+            choice: UpstreamChoice::default(),
             traffic: Traffic::Audio,
             subscription: None,
             upstream: None,
             claim: None,
             is_contested: false,
             parent: None,
-            stale_end,
             failed_ms: None,
             reported_end: None,
         }
-    }
-
-    pub(super) fn live(&self) -> &Arc<LiveMount> {
-        &self.live
     }
 
     pub(super) fn is_video(&self) -> bool {
@@ -203,10 +137,11 @@ impl Follower {
         if is_waiting && !self.is_video() { 0 } else { lag_ms(&self.live, &copy, subscription) }
     }
 
-    pub(super) fn on_ended(&mut self, ended: &EndedSubscription, now_ms: u64) {
-        let Some(subscription) = self.subscription.as_ref().filter(|it| it.task.id() == ended.task) else { return };
-        tracing::debug!(mount = %ended.mount, node = %hex_id(subscription.node), status = %ended.status, "subscription ended");
-        let code = ended.status.code();
+    /// Handles the end of a task that was not aborted.
+    pub(super) fn on_ended(&mut self, task: Id, status: &Status, now_ms: u64) {
+        let Some(subscription) = self.subscription.as_ref().filter(|it| it.task.id() == task) else { return };
+        tracing::debug!(mount = %self.live.name(), node = %hex_id(subscription.node), %status, "subscription ended");
+        let code = status.code();
         // Retire the connection, unless the status code concerns only this mount.
         if !matches!(code, Code::NotFound | Code::FailedPrecondition | Code::Aborted | Code::OutOfRange) {
             subscription.share.retire();
@@ -239,16 +174,15 @@ impl Follower {
         let copy = CopyState { view: pass.view, mount: live.name(), newest, now_ms: pass.now_ms };
         let claim = pass.view.catalog.origins.get(live.name());
         let is_new = claim.map(|it| it.epoch) != self.claim.as_ref().map(|it| it.epoch);
-        let is_contested =
+        self.is_contested =
             is_new && self.claim.as_ref().zip(claim).is_some_and(|(old, new)| will_be_contested(&live, old, new));
-        self.is_contested = is_contested;
-        if is_new && !is_contested {
+        if is_new && !self.is_contested {
             claim.into_iter().for_each(|claim| self.choice.clear_failures(claim.origin.node));
             self.claim = claim.cloned();
         }
         // Also recompute the parent while it is unknown. After a partition, a claim may arrive before its holder's
         // report, and the tree needs both.
-        if !is_contested && (is_new || is_review || (claim.is_some() && self.parent.is_none())) {
+        if !self.is_contested && (is_new || is_review || (claim.is_some() && self.parent.is_none())) {
             self.parent = pass.topology().tree(live.name(), Some(pass.view.me)).parent(pass.view.me);
         }
         if is_review || self.subscription.is_none() {
@@ -264,7 +198,8 @@ impl Follower {
             return;
         }
         let upstream = self.subscription.as_ref().map(|subscription| subscription.node);
-        let returns = |parent| !is_contested && Some(parent) != upstream && self.choice.may_return_to(&copy, parent);
+        let returns =
+            |parent| !self.is_contested && Some(parent) != upstream && self.choice.may_return_to(&copy, parent);
         if upstream.is_none() || self.parent.is_some_and(returns) {
             self.subscribe(pass, &copy);
         }
@@ -309,10 +244,10 @@ impl Follower {
             pass.must_retry |= self.failed_ms.is_some_and(|at_ms| copy.now_ms < at_ms + millis(STALL_MIN));
             return;
         };
-        if self.subscription.as_ref().is_some_and(|subscription| subscription.node == node) {
+        self.subscription.take_if(|subscription| subscription.node != node);
+        if self.subscription.is_some() {
             return;
         }
-        self.subscription = None;
         let share =
             match ctx.logs.connections().reserve(&ctx.peers, copy.view, node, self.traffic, bits_per_s(copy, node)) {
                 Ok(share) => share,
@@ -326,12 +261,12 @@ impl Follower {
         let request =
             SubscribeRequest { may_skip: after.is_none() || !is_read, is_heard, ..replicate::request(&self.live) };
         let (ctx, live, client, permits) =
-            (ctx.clone(), self.live.clone(), share.client(), pass.subscriptions.history_permits.clone());
-        let task = pass.subscriptions.tasks.spawn(async move {
-            let status = tokio::select! {
+            (ctx.clone(), self.live.clone(), share.client(), Arc::clone(pass.history_permits));
+        let task = pass.subscriptions.spawn(async move {
+            let Err(status) = tokio::select! {
                 biased;
-                status = replicate::copy(&ctx, &live, (client, node), request) => status,
-                status = history::keep_complete(&ctx, &live, node, &permits) => status,
+                ended = replicate::copy(&ctx, &live, (client, node), request) => ended,
+                never = history::keep_complete(&ctx, &live, node, &permits) => Ok(never),
             };
             (live.name().clone(), status)
         });

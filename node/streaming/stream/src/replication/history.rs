@@ -1,6 +1,6 @@
 //! Fetches the older frames of a copy that has started at the live edge. HLS playlists and longer bursts need them.
 
-use std::time::Duration;
+use std::{convert::Infallible, time::Duration};
 
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::{NodeId, hex_id};
@@ -16,7 +16,7 @@ use tonic::Status;
 
 use super::{
     replicate::{Feed, request},
-    wire::{audio_bytes, from_wire, mark_from_wire, position_to_wire, progress_from_wire, take_epoch},
+    wire::{from_wire, mark_from_wire, position_to_wire, progress_from_wire, take_epoch},
 };
 use crate::{context::Context, logs::LiveMount};
 
@@ -26,8 +26,8 @@ pub(super) const CONCURRENT_MAX: usize = 2;
 /// the log.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Fetches the older frames of the mount's log from `node` whenever they are missing. Never returns.
-pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId, permits: &Semaphore) -> Status {
+/// Fetches the older frames of the mount's log from `node` whenever they are missing.
+pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId, permits: &Semaphore) -> Infallible {
     loop {
         live.copying().until_history_is_missing().await;
         let _permit = tokio::select! {
@@ -52,12 +52,11 @@ async fn wait_for_turn<'a>(ctx: &Context, live: &LiveMount, permits: &'a Semapho
 
 async fn fetch_with_retries(ctx: &Context, live: &LiveMount, node: NodeId) -> MountLog {
     loop {
-        match fetch(ctx, live, node).await {
+        let status = match fetch(ctx, live, node).await {
             Ok(older) => return older,
-            Err(status) => {
-                tracing::debug!(mount = %live.name(), node = %hex_id(node), %status, "cannot fetch the older frames; retrying")
-            }
-        }
+            Err(status) => status,
+        };
+        tracing::debug!(mount = %live.name(), node = %hex_id(node), %status, "cannot fetch the older frames; retrying");
         sleep(REVIEW_INTERVAL).await;
     }
 }
@@ -72,8 +71,7 @@ async fn fetch(ctx: &Context, live: &LiveMount, node: NodeId) -> Result<MountLog
     let request = SubscribeRequest { after: None, before: Some(position_to_wire(oldest)), ..request(live) };
     let (mut feed, mut older) =
         (Feed::subscribe(ctx, client, node, request).await?, MountLog::new(LogLimits::default()));
-    while let Some(batch) = feed.next().await? {
-        ctx.metrics.replication_received_bytes_total.inc_by(audio_bytes(&batch));
+    while let Some(batch) = feed.next(ctx).await? {
         if append(&mut older, batch, oldest).map_err(|error| Status::aborted(error.to_string()))? {
             break;
         }

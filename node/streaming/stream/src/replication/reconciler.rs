@@ -1,6 +1,7 @@
 //! Keeps a [`Follower`] for each log that this node must copy.
 
 use std::{
+    cell::OnceCell,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::Duration,
@@ -8,11 +9,16 @@ use std::{
 
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{deadline::millis, followers::FollowedMounts};
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
+use tokio::{
+    sync::Semaphore,
+    task::JoinError,
+    time::{Instant, MissedTickBehavior, interval, sleep_until},
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{
     follower::{Follower, Pass, Subscriptions},
+    history,
     spare_connections::keep_open,
     video_pause::{Lags, VideoPause},
 };
@@ -48,7 +54,7 @@ async fn run(ctx: &Context, stop: CancellationToken) {
     reviews.set_missed_tick_behavior(MissedTickBehavior::Delay);
     views.mark_changed();
     let mut claims = ctx.view.now().catalog.origins.clone();
-    let mut video = VideoState::default();
+    let (mut video, history_permits) = (VideoState::default(), Arc::new(Semaphore::new(history::CONCURRENT_MAX)));
     loop {
         let mut is_review = false;
         tokio::select! {
@@ -57,11 +63,16 @@ async fn run(ctx: &Context, stop: CancellationToken) {
                 Err(_) => return,
             },
             _ = logs.changed() => reconcile(ctx, &mut followed, &mut followers),
-            Some(first) = subscriptions.next_ended() => {
+            Some(first) = subscriptions.join_next_with_id() => {
                 // Handle all ended subscriptions in one pass, because many end together when an upstream node dies.
-                for ended in std::iter::successors(Some(first), |_| subscriptions.try_next_ended()) {
-                    if let Some(follower) = followers.get_mut(&ended.mount) {
-                        follower.on_ended(&ended, millis(began.elapsed()));
+                let joined = std::iter::successors(Some(first), |_| subscriptions.try_join_next_with_id());
+                let ended: Vec<_> = joined.filter_map(unless_aborted).collect();
+                if ended.is_empty() {
+                    continue;
+                }
+                for (task, (mount, status)) in ended {
+                    if let Some(follower) = followers.get_mut(&mount) {
+                        follower.on_ended(task, &status, millis(began.elapsed()));
                     }
                 }
             }
@@ -69,10 +80,19 @@ async fn run(ctx: &Context, stop: CancellationToken) {
             () = sleep_until(poll_at.unwrap_or(began)), if poll_at.is_some() => {}
             () = stop.cancelled() => return,
         }
-        let view = ctx.view.now();
-        let mut pass = Pass::new(ctx, &view, millis(began.elapsed()), &mut subscriptions);
-        pass.claims_changed = !std::mem::replace(&mut claims, view.catalog.origins.clone()).ptr_eq(&claims);
-        pass.video_paused = video.update(ctx, &followers, millis(began.elapsed()));
+        let (view, now_ms) = (ctx.view.now(), millis(began.elapsed()));
+        let mut pass = Pass {
+            ctx,
+            view: &view,
+            now_ms,
+            subscriptions: &mut subscriptions,
+            history_permits: &history_permits,
+            topology: OnceCell::new(),
+            claims_changed: !std::mem::replace(&mut claims, view.catalog.origins.clone()).ptr_eq(&claims),
+            must_retry: false,
+            lag_ms: BTreeMap::new(),
+            video_paused: video.update(ctx, &followers, now_ms),
+        };
         followers.values_mut().for_each(|follower| follower.update(&mut pass, is_review));
         let wait = if pass.must_retry { RETRY_DELAY } else { POLL_INTERVAL };
         poll_at = (!followers.is_empty()).then(|| Instant::now() + wait);
@@ -80,6 +100,14 @@ async fn run(ctx: &Context, stop: CancellationToken) {
             pass.lag_ms.retain(|_, lag_ms| *lag_ms >= LAG_MS_MIN);
             ctx.logs.replication().set_lag_ms(pass.lag_ms);
         }
+    }
+}
+
+/// The result of a task, or `None` if it was aborted. A panic is passed on, so that the supervisor restarts the reconciler.
+fn unless_aborted<T>(joined: Result<T, JoinError>) -> Option<T> {
+    match joined.map_err(JoinError::try_into_panic) {
+        Err(Ok(panic)) => std::panic::resume_unwind(panic),
+        other => other.ok(),
     }
 }
 
@@ -93,19 +121,20 @@ struct VideoState {
 impl VideoState {
     /// Returns the peers from which video is paused.
     fn update(&mut self, ctx: &Context, followers: &BTreeMap<MountName, Follower>, now_ms: u64) -> BTreeSet<NodeId> {
-        let senders: BTreeSet<_> = followers.values().filter(|it| it.is_video()).filter_map(|it| it.upstream).collect();
-        let (view, mut lags_ms) = (ctx.view.now(), BTreeMap::new());
-        for follower in followers.values().filter(|_| !senders.is_empty()) {
-            for key in [(follower.is_video(), follower.upstream), (follower.is_video(), None)] {
-                let worst_ms = lags_ms.entry(key).or_insert(0);
-                *worst_ms = follower.lag_ms(&view, now_ms).max(*worst_ms);
+        let senders = followers.values().filter(|it| it.is_video()).filter_map(|it| it.upstream);
+        let mut lags: BTreeMap<_, _> = senders.map(|node| (node, Lags::default())).collect();
+        let (view, has_video, mut any_audio_ms) = (ctx.view.now(), !lags.is_empty(), 0);
+        for follower in followers.values().filter(|_| has_video) {
+            let lag_ms = follower.lag_ms(&view, now_ms);
+            let (audio_ms, video_ms) = if follower.is_video() { (0, lag_ms) } else { (lag_ms, 0) };
+            any_audio_ms = audio_ms.max(any_audio_ms);
+            if let Some(worst) = follower.upstream.and_then(|node| lags.get_mut(&node)) {
+                (worst.audio_ms, worst.video_ms) = (audio_ms.max(worst.audio_ms), video_ms.max(worst.video_ms));
             }
         }
-        self.pauses.retain(|node, _| senders.contains(node));
-        for node in senders {
-            let keys = [(false, Some(node)), (false, None), (true, Some(node))];
-            let [audio_ms, any_audio_ms, video_ms] = keys.map(|key| lags_ms.get(&key).copied().unwrap_or(0));
-            self.pauses.entry(node).or_default().record(now_ms, Lags { audio_ms, any_audio_ms, video_ms });
+        self.pauses.retain(|node, _| lags.contains_key(node));
+        for (node, worst) in lags {
+            self.pauses.entry(node).or_default().record(now_ms, Lags { any_audio_ms, ..worst });
         }
         let paused: BTreeSet<_> = self.pauses.iter().filter(|(_, it)| it.is_paused()).map(|(node, _)| *node).collect();
         if paused.is_empty() {
@@ -144,16 +173,14 @@ fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTree
         let (name, has_source) = (live.name(), live.slot().source().is_some());
         let is_desired = desired.contains(name);
         // A mount that was deleted and created again has a new log, so its old follower is not reused.
-        let known = before.remove(name).filter(|follower| Arc::ptr_eq(follower.live(), &live));
+        let known = before.remove(name).filter(|follower| Arc::ptr_eq(&follower.live, &live));
         // Keep copying while a source or fallback only tries to claim the mount, because the holder may keep it.
-        let follower = match known.filter(|_| !live.slot().is_origin()) {
-            Some(mut follower) if is_desired => {
-                follower.last_wanted = now;
-                Some(follower)
-            }
-            Some(follower) => Some(follower).filter(|follower| now < follower.last_wanted + LINGER),
-            None => (is_desired && !has_source).then(|| Follower::new(live.clone(), now)),
-        };
+        let mut follower = known.filter(|_| !live.slot().is_origin());
+        if is_desired {
+            follower = follower.or_else(|| (!has_source).then(|| Follower::new(live.clone(), now)));
+            follower.iter_mut().for_each(|follower| follower.last_wanted = now);
+        }
+        follower.take_if(|follower| now >= follower.last_wanted + LINGER);
         if follower.is_none() && live.copying().lacks_history() {
             live.settle_history(None);
         }

@@ -5,7 +5,7 @@
 //! in the upstream node's log. Frames of an older epoch are rejected only after the first frame of a newer epoch has
 //! arrived.
 
-use std::{sync::Arc, time::Duration};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use autoradio_cluster::peer::{Client, Lane};
 use autoradio_machine::NodeId;
@@ -42,6 +42,19 @@ pub(super) fn request(live: &LiveMount) -> SubscribeRequest {
     }
 }
 
+/// Replicates from one node until the subscription ends, and returns the reason.
+pub(super) async fn copy(
+    ctx: &Context,
+    live: &Arc<LiveMount>,
+    (client, node): (Client, NodeId),
+    request: SubscribeRequest,
+) -> Result<Infallible, Status> {
+    let mut feed = Feed::subscribe(ctx, client, node, request).await?;
+    loop {
+        feed.copy_batch(ctx, live).await?;
+    }
+}
+
 /// An open subscription.
 pub(super) struct Feed {
     stream: Streaming<FrameBatch>,
@@ -74,32 +87,15 @@ impl Feed {
         Ok(Self { stream, compact: Compact::default(), header: None, title: None })
     }
 
-    pub(super) async fn next(&mut self) -> Result<Option<FrameBatch>, Status> {
-        self.stream.message().await?.map(|batch| self.compact.unpack(batch)).transpose()
-    }
-}
-
-/// Replicates from one node until the subscription ends, and returns the reason.
-pub(super) async fn copy(
-    ctx: &Context,
-    live: &Arc<LiveMount>,
-    (client, node): (Client, NodeId),
-    request: SubscribeRequest,
-) -> Status {
-    let copied = async {
-        let mut feed = Feed::subscribe(ctx, client, node, request).await?;
-        while let Some(batch) = feed.next().await? {
-            feed.apply(ctx, live, batch)?;
-        }
-        Ok(Status::unavailable("the stream ended"))
-    };
-    copied.await.unwrap_or_else(|status| status)
-}
-
-impl Feed {
-    /// Appends a received batch to the log.
-    pub(super) fn apply(&mut self, ctx: &Context, live: &Arc<LiveMount>, mut batch: FrameBatch) -> Result<(), Status> {
+    pub(super) async fn next(&mut self, ctx: &Context) -> Result<Option<FrameBatch>, Status> {
+        let Some(batch) = self.stream.message().await? else { return Ok(None) };
         ctx.metrics.replication_received_bytes_total.inc_by(audio_bytes(&batch));
+        self.compact.unpack(batch).map(Some)
+    }
+
+    /// Waits for the next batch, and appends it to the log.
+    pub(super) async fn copy_batch(&mut self, ctx: &Context, live: &Arc<LiveMount>) -> Result<(), Status> {
+        let mut batch = self.next(ctx).await?.ok_or_else(|| Status::unavailable("the stream ended"))?;
         let Some(start) = take_epoch(&mut batch) else { return Ok(()) };
         let mut frames: Vec<_> = std::mem::take(&mut batch.frames).into_iter().filter_map(from_wire).collect();
         live.remove_unused_fence();
