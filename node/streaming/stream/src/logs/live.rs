@@ -164,9 +164,12 @@ impl LiveMount {
     /// Accepts older epochs from other nodes again, unless this node is the origin. A fence that remains from a failed
     /// claim would reject frames that lead up to the current epoch, including their headers.
     pub(crate) fn remove_unused_fence(&self) {
+        if self.with_log(MountLog::fenced_below) <= self.created {
+            return;
+        }
         let mut log = self.log.write().expect(UNPOISONED);
         // Check this under the log's lock, because a writer sets its epoch and then its fence.
-        if log.fenced_below() > self.created && !self.slot.is_origin() {
+        if !self.slot.is_origin() {
             self.slot.note_epoch(log.lower_fence(self.created));
         }
     }
