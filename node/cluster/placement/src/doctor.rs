@@ -81,7 +81,7 @@ pub struct Finding {
     pub topic: &'static str,
     /// How serious the finding is.
     pub severity: Severity,
-    /// What was found.
+    /// The result of the check.
     pub text: String,
     /// How to fix the problem; empty if there is nothing to do, or if `text` already includes the fix.
     pub fix: String,

@@ -31,7 +31,7 @@ const EARLIER_BEGINNINGS: [&str; 10] = [
 pub struct MountWarning {
     /// The mounts that have the problem.
     pub mounts: Vec<MountName>,
-    /// What is wrong, and how to fix it.
+    /// The problem and its fix.
     pub text: String,
 }
 

@@ -13,7 +13,7 @@ use crate::{ClusterView, eligibility::is_alive, fallback::DEAD_AIR, label::sorte
 const NOTICED_WITHIN_MS: u64 = 5_000;
 const RELAY_FAILED: &str = "all relay URLs failed";
 
-/// Where a mount's audio comes from. The numbers are the values of the metric `mount_playing`.
+/// The kind of source that supplies a mount's audio. The numbers are the values of the metric `mount_playing`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Kind {
@@ -44,10 +44,10 @@ impl fmt::Display for Kind {
     }
 }
 
-/// What a mount's listeners hear. Its JSON is for public pages, so it has no login name and no error text.
+/// The audio that a mount plays. Its JSON is for public pages, so it has no login name and no error text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Playing {
-    /// Where the audio comes from.
+    /// The kind of source.
     pub kind: Kind,
     /// The name of the fallback, or of the transcoder's input mount.
     pub name: Option<String>,
@@ -70,7 +70,7 @@ pub struct Playing {
     pub waiting_sources: Vec<String>,
 }
 
-/// What a mount plays according to this view.
+/// Describes the audio that a mount plays according to this view.
 #[must_use]
 pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, mount: &Mount) -> Playing {
     let origin = view.catalog.origins.get(name).map(|claim| &*claim.origin);

@@ -56,7 +56,7 @@ impl Default for LogLimits {
     }
 }
 
-/// Where a new listener starts.
+/// The starting point of a new listener.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinPoint {
     /// The first frame to send; its kind is `Join` or `Header`.
@@ -66,7 +66,7 @@ pub struct JoinPoint {
 }
 
 /// The last few seconds of a mount's audio, stored as numbered frames in order of position.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct MountLog {
     /// A restored log gets the limits of this version, not those of the version that saved it.
     #[serde(skip_deserializing)]
@@ -101,19 +101,7 @@ impl MountLog {
     /// An empty log.
     #[must_use]
     pub fn new(limits: LogLimits) -> Self {
-        Self {
-            limits,
-            frames: Frames::default(),
-            epochs: VecDeque::new(),
-            progress: VecDeque::new(),
-            header: None,
-            title: None,
-            newest: None,
-            fence: 0,
-            joins_from: 0,
-            bytes: 0,
-            marks: VecDeque::new(),
-        }
+        Self { limits, ..Self::default() }
     }
 
     /// Begins an epoch. Repeating the call can only add its source. Frames of older epochs are accepted until the new epoch's

@@ -33,7 +33,7 @@ pub(crate) const ALLOW_BBR: &str =
 pub struct Problem {
     /// The node that lacks the audio.
     pub node: NodeId,
-    /// What is wrong, why, and what to try.
+    /// The problem, its cause and a possible fix.
     pub text: String,
 }
 

@@ -54,25 +54,21 @@ impl MountLog {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
-
     use super::*;
     use crate::{
-        EpochSource, EpochStart, LogLimits,
+        EpochSource, EpochStart,
+        log::tests::{at, second},
         ogg::{Page, PageFields},
     };
 
     fn play(log: &mut MountLog, epoch: u64, continues: Option<Position>, seconds: u64) {
         log.begin_epoch(EpochStart::new(epoch, "audio/aac", continues)).unwrap();
-        for seq in 0..seconds {
-            let (position, data) = (Position { epoch, seq }, Bytes::from_static(&[0; 700]));
-            log.append(Frame { position, kind: FrameKind::Join, duration_us: 1_000_000, data }).unwrap();
-        }
+        (0..seconds).for_each(|seq| log.append(second(at(epoch, seq), &[0; 700])).unwrap());
     }
 
     #[test]
     fn merge_epoch_follows_either_side_without_a_gap() {
-        let mut log = MountLog::new(LogLimits::default());
+        let mut log = MountLog::default();
         play(&mut log, 1, None, 50);
         assert_eq!(log.merge_point(), None, "its first frame has left the log");
         let other_side = Position { epoch: 2, seq: 20 };
@@ -86,7 +82,7 @@ mod tests {
     #[test]
     fn origin_knows_when_other_logs_may_lack_its_last_frames() {
         for (continues, has_fork) in [(Some(4), false), (Some(2), true), (None, true)] {
-            let mut log = MountLog::new(LogLimits::default());
+            let mut log = MountLog::default();
             let source = EpochSource { node: Some(7), ..EpochSource::default() };
             log.begin_epoch(log.next_epoch(1, "audio/aac", source, false)).unwrap();
             play(&mut log, 1, None, 5);
@@ -97,7 +93,7 @@ mod tests {
 
     #[test]
     fn last_page_of_the_other_sides_chain_is_foreign() {
-        let mut log = MountLog::new(LogLimits::default());
+        let mut log = MountLog::default();
         log.begin_epoch(EpochStart::new(1, "audio/ogg", None)).unwrap();
         let frame = |seq, kind, data| Frame { position: Position { epoch: 1, seq }, kind, duration_us: 0, data };
         log.append(frame(0, FrameKind::Header, Page::of(0, 7, 0, &[b"OpusHead"]).data)).unwrap();
@@ -110,7 +106,7 @@ mod tests {
 
     #[test]
     fn burst_of_silence_is_not_longer_than_one_of_sound() {
-        let mut log = MountLog::new(LogLimits::default());
+        let mut log = MountLog::default();
         play(&mut log, 1, None, 40);
         assert_eq!(log.burst_us(log.newest().unwrap(), 5_000_000, 65_536), 5_000_000);
     }

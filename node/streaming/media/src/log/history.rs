@@ -44,24 +44,16 @@ impl MountLog {
 mod tests {
     use std::ops::Range;
 
-    use bytes::Bytes;
-
     use super::*;
-    use crate::{EpochStart, Frame, FrameKind, LogLimits, Progress};
+    use crate::{EpochStart, Progress, log::tests::second};
 
     fn log_of(epoch: u64, seconds: Range<u64>) -> MountLog {
-        let mut log = MountLog::new(LogLimits::default());
+        let mut log = MountLog::default();
         log.begin_epoch(EpochStart::new(epoch, "audio/aac", None)).unwrap();
         for seq in seconds {
             let position = Position { epoch, seq };
             log.mark_progress(Progress { position, sender: 9, next: seq + 100 });
-            log.append(Frame {
-                position,
-                kind: FrameKind::Join,
-                duration_us: 1_000_000,
-                data: Bytes::from_static(b"aac"),
-            })
-            .unwrap();
+            log.append(second(position, b"aac")).unwrap();
         }
         log
     }

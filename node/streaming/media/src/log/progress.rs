@@ -65,26 +65,24 @@ impl MountLog {
 
 #[cfg(test)]
 mod tests {
-    use bytes::Bytes;
-
     use super::*;
-    use crate::{EpochStart, Frame, FrameKind, LogLimits};
+    use crate::{EpochStart, log::tests::second};
 
     fn append(log: &mut MountLog, epoch: u64, seq: u64, progress_mark: Option<(u64, u64)>) {
         let position = Position { epoch, seq };
         log.begin_epoch(EpochStart::new(epoch, "audio/mpeg", None)).unwrap();
         progress_mark.into_iter().for_each(|(sender, next)| log.mark_progress(Progress { position, sender, next }));
-        log.append(Frame { position, kind: FrameKind::Join, duration_us: 1_000_000, data: Bytes::new() }).unwrap();
+        log.append(second(position, b"")).unwrap();
     }
 
     #[test]
     fn replica_of_any_range_knows_the_senders_progress() {
         let nexts = [11, 12, 12, 12, 13, 15, 16];
-        let mut log = MountLog::new(LogLimits::default());
+        let mut log = MountLog::default();
         (0..).zip(nexts).for_each(|(seq, next)| append(&mut log, 3, seq, Some((9, next))));
         assert_eq!(log.progress.len(), 4, "implied marks are not stored");
         for (first, last) in (0..7).flat_map(|first| (first..7).map(move |last| (first, last))) {
-            let mut copy = MountLog::new(LogLimits::default());
+            let mut copy = MountLog::default();
             // A replica may receive marks for frames that never arrive.
             let marks = log.progress_between(Position { epoch: 3, seq: first }, Position { epoch: 3, seq: 6 });
             marks.into_iter().for_each(|mark| copy.mark_progress(mark));
@@ -95,7 +93,7 @@ mod tests {
 
     #[test]
     fn progress_is_known_while_one_of_the_senders_frames_is_retained() {
-        let mut log = MountLog::new(LogLimits::default());
+        let mut log = MountLog::default();
         (0..1_000).for_each(|seq| append(&mut log, 3, seq, Some((9, 2 * seq))));
         assert!(log.progress.len() <= 50, "{} marks", log.progress.len());
         (0..47).for_each(|seq| append(&mut log, 4, seq, None));

@@ -18,7 +18,7 @@ pub struct CopyEnd {
     pub progress: Option<Progress>,
 }
 
-/// Where the frames for a copy start.
+/// The starting point of the frames for a copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resume {
     /// The copy continues with the frame after this position.

@@ -1,4 +1,4 @@
-//! What an epoch is: who wrote it, and which frame it follows.
+//! The description of an epoch: its source, and the frame that it follows.
 
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
@@ -19,7 +19,7 @@ pub struct EpochStart {
     /// In a merge epoch, the last frame that the origin's own log had.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub merged_after: Option<Position>,
-    /// Who writes the epoch.
+    /// The source that writes the epoch.
     #[serde(default, skip_serializing_if = "EpochSource::is_unknown")]
     pub source: EpochSource,
     /// In a fallback's epoch, the title of the source that the fallback replaces. Any node can therefore restore it
@@ -28,7 +28,7 @@ pub struct EpochStart {
     pub interrupted: Option<SourceTitle>,
 }
 
-/// Where an epoch's audio comes from.
+/// The kind of source that supplies an epoch's audio.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EpochKind {
     /// An encoder or a DJ.

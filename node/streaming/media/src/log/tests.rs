@@ -4,7 +4,7 @@ use crate::Container;
 const MP3: &str = "audio/mpeg";
 const OGG: &str = "application/ogg";
 
-fn at(epoch: u64, seq: u64) -> Position {
+pub(super) fn at(epoch: u64, seq: u64) -> Position {
     Position { epoch, seq }
 }
 
@@ -16,6 +16,11 @@ fn frame(epoch: u64, seq: u64, kind: FrameKind) -> Frame {
 
 fn join(epoch: u64, seq: u64) -> Frame {
     frame(epoch, seq, FrameKind::Join)
+}
+
+/// A join frame of one second.
+pub(super) fn second(position: Position, data: &'static [u8]) -> Frame {
+    Frame { position, kind: FrameKind::Join, duration_us: 1_000_000, data: Bytes::from_static(data) }
 }
 
 fn title(epoch: u64, seq: u64, text: &'static str) -> Frame {

@@ -4,7 +4,7 @@ use std::{convert::Infallible, time::Duration};
 
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::{NodeId, hex_id};
-use autoradio_media::{LogLimits, MountLog, Position};
+use autoradio_media::{MountLog, Position};
 use autoradio_placement::deadline::REVIEW_INTERVAL;
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use autoradio_text::Title;
@@ -69,8 +69,7 @@ async fn fetch(ctx: &Context, live: &LiveMount, node: NodeId) -> Result<MountLog
     let client = if is_video { ctx.peers.new_video_connection(node) } else { ctx.peers.client_on(node, Lane::Data) };
     let client = client.map_err(|error| Status::unavailable(error.to_string()))?;
     let request = SubscribeRequest { after: None, before: Some(position_to_wire(oldest)), ..request(live) };
-    let (mut feed, mut older) =
-        (Feed::subscribe(ctx, client, node, request).await?, MountLog::new(LogLimits::default()));
+    let (mut feed, mut older) = (Feed::subscribe(ctx, client, node, request).await?, MountLog::default());
     while let Some(batch) = feed.next(ctx).await? {
         if append(&mut older, batch, oldest).map_err(|error| Status::aborted(error.to_string()))? {
             break;

@@ -127,7 +127,7 @@ impl Publisher {
     }
 }
 
-/// Where a subscriber restarts after its position has left the log; `None` for the oldest frame. A stream with a high
+/// The new position of a subscriber whose position has left the log; `None` for the oldest frame. A stream with a high
 /// bit rate restarts at its newest join point, because a link that was too slow for it would never catch up.
 fn restart_after(log: &MountLog) -> Option<Position> {
     let first = is_high_rate(log.bitrate_bits_per_s()).then(|| log.join_point(0))??.first;

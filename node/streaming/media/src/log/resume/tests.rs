@@ -1,9 +1,5 @@
 use super::*;
-use crate::LogLimits;
-
-fn at(epoch: u64, seq: u64) -> Position {
-    Position { epoch, seq }
-}
+use crate::log::tests::at;
 
 /// Frames of 100 ms: `J` is a join point, `c` depends on earlier frames, and any other letter is a header.
 fn frames(epoch: u64, first: u64, kinds: &str) -> Vec<Frame> {
@@ -19,7 +15,7 @@ fn frames(epoch: u64, first: u64, kinds: &str) -> Vec<Frame> {
 }
 
 fn log(content_type: &str, epochs: &[(u64, &str)]) -> MountLog {
-    let mut log = MountLog::new(LogLimits::default());
+    let mut log = MountLog::default();
     for (epoch, kinds) in epochs {
         log.begin_epoch(EpochStart::new(*epoch, content_type, log.newest().or(Some(at(0, 0))))).unwrap();
         frames(*epoch, 0, kinds).into_iter().for_each(|frame| log.append(frame).unwrap());
