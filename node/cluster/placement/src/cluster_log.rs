@@ -6,14 +6,12 @@ use autoradio_machine::NodeId;
 
 use crate::{
     ClusterView,
+    claims::EXPIRY_MS,
     deadline::millis,
     eligibility::is_alive,
     isolation::ISOLATED_AFTER,
     label::{node_label, node_labels},
 };
-
-/// How long to wait for a member's first report after this node starts. It normally arrives within two seconds.
-const FIRST_REPORT_TIMEOUT_MS: u64 = 10_000;
 
 /// A line to log, with its level.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,10 +60,8 @@ impl ClusterLog {
                     lines.push(Line::Warn(format!("{name} is unreachable; other nodes take over its work")));
                     PeerState::Unreachable(now_ms)
                 }
-                // A member that was added but has never started is not a failure.
-                (PeerState::Unknown(since), false)
-                    if !member.client_urls.is_empty() && now_ms >= since + FIRST_REPORT_TIMEOUT_MS =>
-                {
+                // A member that has not reported yet is logged when its claims expire, unless it has never started.
+                (PeerState::Unknown(since), false) if !member.client_urls.is_empty() && now_ms >= since + EXPIRY_MS => {
                     lines.push(Line::Warn(format!("{name} has been unreachable since this node started")));
                     PeerState::Unreachable(since)
                 }
@@ -145,7 +141,7 @@ mod tests {
         cluster.view.loads.remove(&2);
         cluster.view.loads.remove(&3);
         cluster.member(3).client_urls.clear();
-        assert_eq!(watch(&mut log, &cluster, &mut now, FIRST_REPORT_TIMEOUT_MS), []);
+        assert_eq!(watch(&mut log, &cluster, &mut now, EXPIRY_MS), []);
         let unreachable = "host2 has been unreachable since this node started";
         assert_eq!(watch(&mut log, &cluster, &mut now, 60_000), [Line::Warn(unreachable.into())]);
     }
