@@ -9,7 +9,7 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::NodeId;
 use autoradio_media::Position;
-use autoradio_placement::{eligibility::can_supply, lag, takeover::HolderResponse};
+use autoradio_placement::{deadline::RETRY_BACKOFF, eligibility::can_supply, lag, takeover::HolderResponse};
 use autoradio_proto::peer::{HeadReply, HeadRequest};
 use autoradio_runtime::backoff::Backoff;
 use autoradio_runtime::watched::WatchExt;
@@ -26,8 +26,6 @@ use crate::{
     logs::{LiveMount, PeerQueries, Tail},
 };
 
-/// The initial and maximum backoff before a request is retried after its connection broke.
-const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(200));
 /// The shortest timeout for the holder of a claim, which may lose the mount if it responds too late.
 const HOLDER_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 /// A node with an empty log fetches another node's whole log only if the round trip is at most this long. On a lossy
@@ -170,14 +168,16 @@ async fn find_longest(
 }
 
 async fn head_with_retries(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duration) -> Option<HeadReply> {
-    let (until, mut backoff) = (Instant::now() + limit, Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1));
-    loop {
-        match head(ctx, node, request, until.saturating_duration_since(Instant::now())).await {
-            Ok(reply) => return Some(reply),
-            Err(HeadError::Unreachable) if Instant::now() < until => sleep(backoff.next_delay()).await,
-            Err(_) => return None,
+    let mut backoff = Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1);
+    let retried = async {
+        loop {
+            match head(ctx, node, request, limit).await {
+                Err(HeadError::Unreachable) => sleep(backoff.next_delay()).await,
+                ended => return ended.ok(),
+            }
         }
-    }
+    };
+    timeout(limit, retried).await.ok()?
 }
 
 /// Whether this node's log ends before `end`, and fencing still allows it to accept the frame at `end`.
