@@ -21,6 +21,10 @@ use crate::{ClusterView, deadline::millis};
 /// delay the detection of a failure without bound.
 pub const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 
+/// The longest round trip to a node that counts as near. Connecting to such a node takes less than 100 ms, and packet
+/// loss hardly slows a transfer from it.
+pub const NEAR_ROUND_TRIP_MAX: Duration = Duration::from_millis(20);
+
 /// Round trips that differ by less than this many milliseconds count as equal, because the difference is noise.
 pub(crate) const NOISE_MS: u32 = 10;
 

@@ -9,7 +9,9 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::NodeId;
 use autoradio_media::Position;
-use autoradio_placement::{deadline::RETRY_BACKOFF, eligibility::can_supply, lag, takeover::HolderResponse};
+use autoradio_placement::{
+    deadline::RETRY_BACKOFF, eligibility::can_supply, lag, link::NEAR_ROUND_TRIP_MAX, takeover::HolderResponse,
+};
 use autoradio_proto::peer::{HeadReply, HeadRequest};
 use autoradio_runtime::backoff::Backoff;
 use autoradio_runtime::watched::WatchExt;
@@ -28,9 +30,6 @@ use crate::{
 
 /// The shortest timeout for the holder of a claim, which may lose the mount if it responds too late.
 const HOLDER_TIMEOUT_MIN: Duration = Duration::from_millis(500);
-/// A node with an empty log fetches another node's whole log only if the round trip is at most this long. On a lossy
-/// link, fetching 40 s of audio can take 10 s.
-const WHOLE_LOG_ROUND_TRIP_MAX: Duration = Duration::from_millis(20);
 /// The highest bit rate at which a whole log is fetched. The log then takes 1.5 s on a link of 100 Mbit/s.
 const WHOLE_LOG_BITS_PER_S_MAX: u64 = 3_000_000;
 
@@ -212,7 +211,8 @@ async fn keep_fetching(ctx: &Context, live: &Arc<LiveMount>, longest: &watch::Se
 async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, end: Position) -> Result<(), tonic::Status> {
     let is_small =
         ctx.view.now().log(node, live.name()).is_none_or(|log| log.bitrate_bits_per_s <= WHOLE_LOG_BITS_PER_S_MAX);
-    let is_tail = live.newest().is_some() || (is_small && ctx.peers.round_trip(node) <= WHOLE_LOG_ROUND_TRIP_MAX);
+    // An empty log fetches a whole log only from a near node. On a long, lossy link, 40 s of audio can take 10 s.
+    let is_tail = live.newest().is_some() || (is_small && ctx.peers.round_trip(node) <= NEAR_ROUND_TRIP_MAX);
     let mut feed = Feed::open(ctx, live, node, is_tail).await?;
     while lacks(live, end) {
         feed.copy_batch(ctx, live).await?;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::NodeId;
-use autoradio_placement::eligibility::is_alive;
+use autoradio_placement::{eligibility::is_alive, link::NEAR_ROUND_TRIP_MAX};
 use autoradio_proto::peer::HeadRequest;
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
@@ -11,16 +11,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// A spare connection is kept only to nodes whose round-trip time is at least this long. Connecting to a nearer node
-/// takes less than 100 ms.
-const ROUND_TRIP_MIN: Duration = Duration::from_millis(25);
 /// Interval and timeout of the request that checks each connection. The check also reopens lost connections.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) async fn keep_open(ctx: &Context, stop: CancellationToken) {
     while stop.run_until_cancelled(sleep(CHECK_INTERVAL)).await.is_some() {
         let view = ctx.view.now();
-        let is_distant = |node: &NodeId| is_alive(&view, *node) && ctx.peers.round_trip(*node) >= ROUND_TRIP_MIN;
+        let is_distant = |node: &NodeId| is_alive(&view, *node) && ctx.peers.round_trip(*node) > NEAR_ROUND_TRIP_MAX;
         let distant: Vec<_> = view.catalog.members.keys().copied().filter(is_distant).collect();
         let spares = ctx.logs.connections().spares(&ctx.peers, &distant);
         let checks = spares.into_iter().map(|(node, mut client)| async move {
