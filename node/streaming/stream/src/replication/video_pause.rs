@@ -11,10 +11,9 @@ const LAG_MS_MAX: u32 = 1_000;
 const FULL_LINK_LAG_MS_MAX: u32 = 400;
 /// Below this lag, the audio has caught up.
 const CAUGHT_UP_MS: u32 = 250;
-/// The first and the longest pause. Viewers' buffers outlast the first one. Each further pause is twice as long.
+/// The first and the longest pause. Viewers' buffers outlast the first one. Each further pause is twice as long,
+/// until video has run for as long as the longest pause.
 const PAUSE_MS: (u64, u64) = (3_500, 56_000);
-/// After video has run for this long, the next pause is a first one again.
-const RECOVERED_AFTER_MS: u64 = 60_000;
 /// If the audio's lag has not fallen for this long during a pause, video is not the cause.
 const TRIAL_MS: u64 = 7_500;
 
@@ -77,7 +76,7 @@ impl VideoPause {
             self.resumed_ms = now_ms;
         }
         // A single sample may be a retransmission or a new copy. Soon after a pause, it is most likely the video again.
-        let is_relapse = self.pause_ms > 0 && now_ms < self.resumed_ms + RECOVERED_AFTER_MS;
+        let is_relapse = self.pause_ms > 0 && now_ms < self.resumed_ms + PAUSE_MS.1;
         let is_late = match video_ms {
             LAG_MS_MAX.. => lag_ms >= FULL_LINK_LAG_MS_MAX,
             _ => lag_ms >= LAG_MS_MAX && (is_relapse || before_ms >= CAUGHT_UP_MS),
