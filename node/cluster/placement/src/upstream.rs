@@ -164,6 +164,12 @@ impl UpstreamChoice {
         has_stalled
     }
 
+    /// Whether another node had newer frames at the last call of [`Self::has_stalled`].
+    #[must_use]
+    pub fn is_behind(&self) -> bool {
+        self.behind.is_some()
+    }
+
     /// Whether `upstream` sends slower than the stream plays, while another node keeps up. Call it every two seconds.
     pub fn is_too_slow(&mut self, copy: &CopyState<'_>, upstream: NodeId) -> bool {
         self.lag.check(copy.newest, lag::furthest(copy.view, copy.mount, Some(upstream)).map(|(_, end)| end))

@@ -32,9 +32,8 @@ use crate::{
 };
 
 /// The longest normal gap between two frames of a working source, not counting the duration of the frame itself.
-const FRAME_INTERVAL_MAX: Duration = Duration::from_millis(400);
 /// A subscription is checked for a stall only after this long without frames.
-const STALL_MIN: Duration = Duration::from_millis(500);
+pub(super) const FRAME_INTERVAL_MAX: Duration = Duration::from_millis(400);
 /// The bit rate assumed for a mount whose rate is unknown.
 const DEFAULT_BITS_PER_S: u64 = 128_000;
 
@@ -52,8 +51,6 @@ pub(super) struct Pass<'a> {
     pub(super) topology: OnceCell<Topology<'a>>,
     /// Whether any claim has changed since the last pass.
     pub(super) claims_changed: bool,
-    /// Whether a follower is waiting to retry an upstream that has just failed.
-    pub(super) must_retry: bool,
     /// For each upstream node, the largest replication lag found during this reconciler pass.
     pub(super) lag_ms: BTreeMap<NodeId, u32>,
     /// The peers from which video is paused. Audio stays on its connections meanwhile, because a move would send its
@@ -86,8 +83,6 @@ pub(super) struct Follower {
     /// The position at which the log ended when replication began. It is set only if the log was outdated and unused at
     /// that time, so that no listener needs the frames directly after this position.
     stale_end: Option<Position>,
-    /// When a subscription last failed.
-    failed_ms: Option<u64>,
     /// The newest position that other nodes had reported at the last review.
     reported_end: Option<Position>,
 }
@@ -119,7 +114,6 @@ impl Follower {
             claim: None,
             is_contested: false,
             parent: None,
-            failed_ms: None,
             reported_end: None,
         }
     }
@@ -128,13 +122,22 @@ impl Follower {
         self.traffic == Traffic::Video
     }
 
+    fn has_recent_frame(&self) -> bool {
+        self.live.idle_for().is_some_and(|idle| idle < FRAME_INTERVAL_MAX)
+    }
+
+    /// Whether a timeout is running: the backoff of an upstream, the wait for a contested claim, or a possible stall.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.subscription.is_none() || self.is_contested || (self.choice.is_behind() && !self.has_recent_frame())
+    }
+
     /// How far the copy is behind its upstream. 0 for audio that video cannot have delayed: audio that stopped long ago,
     /// and a subscription that waits for its first frame, as for a merge epoch.
     pub(super) fn lag_ms(&self, view: &ClusterView, now_ms: u64) -> u32 {
         let Some((subscription, newest)) = self.subscription.as_ref().zip(self.live.newest()) else { return 0 };
         let copy = CopyState { view, mount: self.live.name(), newest: (newest.epoch, newest.seq), now_ms };
-        let is_waiting = self.live.is_stale() || subscription.after == Some(newest);
-        if is_waiting && !self.is_video() { 0 } else { lag_ms(&self.live, &copy, subscription) }
+        let is_idle = self.live.is_stale() || subscription.after == Some(newest);
+        if is_idle && !self.is_video() { 0 } else { lag_ms(&self.live, &copy, subscription) }
     }
 
     /// Handles the end of a task that was not aborted.
@@ -152,24 +155,18 @@ impl Follower {
     fn fail(&mut self, failure: Failure, now_ms: u64) {
         if let Some(subscription) = self.subscription.take() {
             self.choice.fail(subscription.node, failure, self.live.newest() != subscription.after, now_ms);
-            self.failed_ms = Some(now_ms);
         }
     }
 
     /// Replaces the subscription if needed. With `is_review`, also checks for a better parent or connection.
     pub(super) fn update(&mut self, pass: &mut Pass<'_>, is_review: bool) {
-        let live = self.live.clone();
         // Return early if the subscription needs no change, which is nearly always the case.
         let is_settled =
             self.subscription.as_ref().is_some_and(|it| Some(it.node) == self.parent) && !self.is_contested;
-        if is_settled
-            && pass.video_paused.is_empty()
-            && !is_review
-            && !pass.claims_changed
-            && live.idle_for().is_some_and(|silent| silent < STALL_MIN)
-        {
+        if is_settled && pass.video_paused.is_empty() && !is_review && !pass.claims_changed && self.has_recent_frame() {
             return;
         }
+        let live = self.live.clone();
         let newest = live.newest().map_or((0, 0), |newest| (newest.epoch, newest.seq));
         let copy = CopyState { view: pass.view, mount: live.name(), newest, now_ms: pass.now_ms };
         let claim = pass.view.catalog.origins.get(live.name());
@@ -208,7 +205,7 @@ impl Follower {
     fn check_for_stall(&mut self, copy: &CopyState<'_>) {
         let Some(subscription) = &self.subscription else { return };
         let silent_ms = self.live.idle_for().map_or(u64::MAX, millis).min(copy.now_ms - subscription.began_ms);
-        if silent_ms >= millis(STALL_MIN)
+        if silent_ms >= millis(FRAME_INTERVAL_MAX)
             && self.choice.has_stalled(copy, subscription.node, silent_ms, self.live.catching_up())
         {
             tracing::debug!(mount = %copy.mount, node = %hex_id(subscription.node), silent_ms, "upstream stalled");
@@ -240,10 +237,7 @@ impl Follower {
         let (ctx, me) = (pass.ctx, copy.view.me);
         let tree = pass.topology().tree(copy.mount, Some(me));
         self.parent = tree.parent(me);
-        let Some(node) = self.choice.choose(copy, &pass.topology().upstreams(&tree, me)) else {
-            pass.must_retry |= self.failed_ms.is_some_and(|at_ms| copy.now_ms < at_ms + millis(STALL_MIN));
-            return;
-        };
+        let Some(node) = self.choice.choose(copy, &pass.topology().upstreams(&tree, me)) else { return };
         self.subscription.take_if(|subscription| subscription.node != node);
         if self.subscription.is_some() {
             return;

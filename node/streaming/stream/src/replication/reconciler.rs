@@ -8,7 +8,10 @@ use std::{
 };
 
 use autoradio_machine::{MountName, NodeId};
-use autoradio_placement::{deadline::millis, followers::FollowedMounts};
+use autoradio_placement::{
+    deadline::{CHECK_INTERVAL, millis},
+    followers::FollowedMounts,
+};
 use tokio::{
     sync::Semaphore,
     task::JoinError,
@@ -17,7 +20,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    follower::{Follower, Pass, Subscriptions},
+    follower::{FRAME_INTERVAL_MAX, Follower, Pass, Subscriptions},
     history,
     spare_connections::keep_open,
     video_pause::{Lags, VideoPause},
@@ -28,11 +31,7 @@ use crate::{
 };
 
 /// How often each replicated mount log is checked against the distribution tree and against the other nodes' copies.
-const REVIEW_INTERVAL: Duration = Duration::from_secs(2);
-/// How often to check replicated logs that are receiving no frames.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// Delay before a follower without an upstream retries.
-const RETRY_DELAY: Duration = Duration::from_millis(50);
+const TREE_REVIEW_INTERVAL: Duration = Duration::from_secs(2);
 /// Replication continues for this long after a log was last needed, so that child nodes can find another parent.
 const LINGER: Duration = Duration::from_secs(10);
 /// The smallest replication lag that is reported. Load reports are not precise enough to measure a smaller lag.
@@ -50,7 +49,7 @@ pub(crate) fn start(context: &Context) {
 async fn run(ctx: &Context, stop: CancellationToken) {
     let (mut followers, mut followed) = (BTreeMap::<MountName, Follower>::new(), FollowedMounts::default());
     let (mut views, mut logs, mut subscriptions) = (ctx.view.watch(), ctx.logs.watch_logs(), Subscriptions::default());
-    let (began, mut reviews, mut poll_at) = (Instant::now(), interval(REVIEW_INTERVAL), None);
+    let (began, mut reviews, mut poll_at) = (Instant::now(), interval(TREE_REVIEW_INTERVAL), None);
     reviews.set_missed_tick_behavior(MissedTickBehavior::Delay);
     views.mark_changed();
     let mut claims = ctx.view.now().catalog.origins.clone();
@@ -89,12 +88,13 @@ async fn run(ctx: &Context, stop: CancellationToken) {
             history_permits: &history_permits,
             topology: OnceCell::new(),
             claims_changed: !std::mem::replace(&mut claims, view.catalog.origins.clone()).ptr_eq(&claims),
-            must_retry: false,
             lag_ms: BTreeMap::new(),
             video_paused: video.update(ctx, &followers, now_ms),
         };
         followers.values_mut().for_each(|follower| follower.update(&mut pass, is_review));
-        let wait = if pass.must_retry { RETRY_DELAY } else { POLL_INTERVAL };
+        // No event announces that frames have stopped, or that a timeout has passed.
+        let is_waiting = followers.values().any(|follower| follower.is_waiting() || follower.is_video());
+        let wait = if is_waiting { CHECK_INTERVAL } else { FRAME_INTERVAL_MAX };
         poll_at = (!followers.is_empty()).then(|| Instant::now() + wait);
         if is_review {
             pass.lag_ms.retain(|_, lag_ms| *lag_ms >= LAG_MS_MIN);
