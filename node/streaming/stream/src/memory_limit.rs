@@ -4,6 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::MountName;
+use autoradio_placement::deadline::REVIEW_INTERVAL;
 use autoradio_runtime::aligned;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -14,8 +15,6 @@ use crate::{
     problems::{Problem, Scope},
 };
 
-/// The buffers can exceed the limit by what arrives in this time.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the problem stays in the status after the last shrinking. Buffers grow in steps of one HLS segment.
 const PROBLEM_TTL: Duration = Duration::from_secs(30);
 /// Enough for every viewer: two of the longest segments in the log, and one segment more than players start with.
@@ -34,13 +33,13 @@ enum Shortage {
     Severe,
 }
 
-/// Runs until `stop` is cancelled.
+/// Runs until `stop` is cancelled. The buffers can exceed the limit by what arrives between two reviews.
 pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     let limit = usize::try_from(u64::from(ctx.buffer_memory_mib) << 20).unwrap_or(usize::MAX);
     let gauge = |bytes: usize| i64::try_from(bytes).unwrap_or(i64::MAX);
     ctx.metrics.buffer_limit_bytes.set(gauge(limit));
     let mut shown: Option<(Shortage, Instant, Problem)> = None;
-    while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
+    while stop.run_until_cancelled(aligned::sleep(REVIEW_INTERVAL)).await.is_some() {
         shown.take_if(|(_, at, _)| at.elapsed() >= PROBLEM_TTL);
         let all = ctx.logs.all();
         let mut used = bytes_of(&all);

@@ -11,8 +11,8 @@ use autoradio_icy::head::bounded_text;
 use autoradio_machine::{Catalog, MountName};
 use autoradio_placement::rejected_sources::RejectedSource;
 
-/// How long `radioctl status` shows a rejection. An operator needs time to check why an encoder cannot connect.
-const TTL: Duration = Duration::from_secs(300);
+/// How long `radioctl status` shows why a source or a relay failed. An operator needs time to check.
+pub(crate) const REFUSAL_TTL: Duration = Duration::from_secs(300);
 /// The maximum number of rejections that a node keeps. The number is small because they are part of the load report,
 /// which goes to every node each second.
 const ENTRIES_MAX: usize = 16;
@@ -190,7 +190,7 @@ impl Table {
                 (entry.unlogged, entry.logged) = (0, now);
             }
         }
-        self.entries.retain(|entry| now.duration_since(entry.last) < TTL);
+        self.entries.retain(|entry| now.duration_since(entry.last) < REFUSAL_TTL);
         (lines, omitted)
     }
 }
@@ -211,7 +211,7 @@ mod tests {
         assert!(table.poll(|_, _| false, now).0.is_empty());
         let (lines, omitted) = table.poll(|_, _| false, now + LOG_INTERVAL);
         assert_eq!((lines.len(), lines[0].count, omitted, table.entries[0].count), (1, 99, 0, 100));
-        assert!(table.poll(|_, _| false, now + TTL).0.is_empty() && table.entries.is_empty());
+        assert!(table.poll(|_, _| false, now + REFUSAL_TTL).0.is_empty() && table.entries.is_empty());
     }
 
     #[test]

@@ -1,21 +1,15 @@
 //! Updates this node's record of each mount's current broadcast (its "show"), using claims and load reports.
 
-use std::time::Duration;
-
-use autoradio_placement::{log_holders::LogHolders, playing::ChangeTracker};
-use autoradio_runtime::aligned;
-use autoradio_runtime::watched::WatchReceiverExt;
+use autoradio_placement::{deadline::REVIEW_INTERVAL, log_holders::LogHolders, playing::ChangeTracker};
+use autoradio_runtime::{aligned, watched::WatchReceiverExt};
 use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// How often the shows are updated. It matches the interval of load reports.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
-
 /// Keeps this node's record of each mount's show up to date, until `stop` is cancelled.
 pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     let (shows, mut catalogs, mut polls) =
-        (ctx.logs.shows(), ctx.raft.watch_catalog(), aligned::interval(POLL_INTERVAL));
+        (ctx.logs.shows(), ctx.raft.watch_catalog(), aligned::interval(REVIEW_INTERVAL));
     let mut changes = ChangeTracker::default();
     loop {
         let catalog = catalogs.latest();

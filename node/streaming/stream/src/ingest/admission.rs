@@ -5,6 +5,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 use autoradio_icy::sender_messages::SenderOptions;
 use autoradio_machine::{MountName, Origin};
 use autoradio_placement::{
+    deadline::STORE_TIMEOUT,
     eligibility::eligibility,
     takeover::{HolderResponse, SOURCE_STALLED_MS, has_moved, is_same_sender, may_return},
 };
@@ -23,9 +24,6 @@ use crate::{
     schedule::Access,
 };
 
-/// How long to wait for the leader to confirm its majority when `sources-need-majority` is set. This is long enough for
-/// an election to complete.
-const MAJORITY_TIMEOUT: Duration = Duration::from_secs(2);
 /// A sender's connection counts as working if it has delivered data this recently.
 const WORKING_WITHIN: Duration = Duration::from_millis(300);
 /// The longest user agent that is stored in a claim.
@@ -133,7 +131,7 @@ impl Ingest {
             return Err(IngestError::SenderNeedsMajority);
         }
         if ctx.raft.settings().sources_need_majority {
-            let barrier = timeout(ctx.peers.consensus_timeout(MAJORITY_TIMEOUT), ctx.raft.barrier()).await;
+            let barrier = timeout(ctx.peers.consensus_timeout(STORE_TIMEOUT), ctx.raft.barrier()).await;
             if !matches!(barrier, Ok(Ok(()))) {
                 return Err(IngestError::ClusterNeedsMajority);
             }

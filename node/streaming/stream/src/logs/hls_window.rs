@@ -12,7 +12,7 @@ use autoradio_media::{
     FLICKS_PER_S, MountLog, Position,
     hls::{SEGMENT_S, Segment, playlist},
 };
-use autoradio_placement::{ClusterView, followers::is_replicated};
+use autoradio_placement::{ClusterView, deadline::CHECK_INTERVAL, followers::is_replicated};
 use autoradio_runtime::memory_file::MemoryFile;
 use bytes::Bytes;
 use tokio::time::Instant;
@@ -40,8 +40,6 @@ const OVERDUE_AFTER: Duration = Duration::from_secs(SEGMENT_S / 2);
 /// playlist waits for the log to catch up. Beyond it, the playlist restarts, because players' buffers would run empty
 /// during the wait.
 const NUMBERS_BEHIND_MAX: u64 = 2;
-/// The log is checked at most once in this interval, regardless of the request rate.
-const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The consecutive segments of the current playlist.
 #[derive(Default)]
@@ -123,9 +121,10 @@ impl Window {
         self.with_refreshed(view, |cache| cache.segment(number, checksum).cloned())
     }
 
+    /// Calls `read` with the cache. The log is checked at most once per [`CHECK_INTERVAL`], whatever the request rate.
     fn with_refreshed<R>(&self, view: &ClusterView, read: impl FnOnce(&SegmentCache) -> R) -> R {
         let (mut cache, now) = (self.cache.lock().expect("the segment cache lock is not poisoned"), Instant::now());
-        if cache.refreshed_at.is_none_or(|at| now >= at + REFRESH_INTERVAL) {
+        if cache.refreshed_at.is_none_or(|at| now >= at + CHECK_INTERVAL) {
             cache.refreshed_at = Some(now);
             // Segments cannot be added at the start of a playlist later, so wait until the log's older frames have been
             // fetched.

@@ -1,11 +1,7 @@
 //! Records details of each mount's most recent source. These details are in neither the claim nor the log, so every
 //! node keeps its own record.
 
-use std::{
-    collections::BTreeMap,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, sync::Arc, time::Instant};
 
 use autoradio_icy::head::first_chars;
 use autoradio_machine::{Catalog, MountName, Origin, Relay};
@@ -19,8 +15,8 @@ use autoradio_text::{redact, sanitize};
 use tokio::sync::watch;
 use tracing_mutex::stdsync::Mutex;
 
-/// How long the status shows why a source was refused. Long enough for an operator to check.
-const REFUSAL_TTL: Duration = Duration::from_secs(300);
+use crate::rejections::REFUSAL_TTL;
+
 /// Maximum number of refusals in a load report.
 const REFUSALS_MAX: usize = 16;
 /// The maximum number of relay failures in a load report. Their number and length are limited because the report is

@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
 use autoradio_placement::{
+    deadline::CHECK_INTERVAL,
     eligibility::{can_supply, has_fresh_report},
     takeover::{
         Decision, HolderResponse, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved, is_idle_since,
@@ -27,8 +28,6 @@ use crate::{
 
 /// How many times a claim is attempted when it conflicts with other claims on the mount.
 const CLAIM_ATTEMPTS: usize = 3;
-/// The delay before the current holder of the mount is queried again.
-const HOLDER_QUERY_INTERVAL: Duration = Duration::from_millis(100);
 /// The time after which the claim of a sender that has moved here from another node becomes provisional. It is short
 /// because the sender must be on air before the fallback starts, and because there is no competing claim. On a LAN, the
 /// claim is stored within this time.
@@ -254,7 +253,7 @@ async fn decision(
                 if may_be_reconnect(&present.origin, newcomer) && is_idle_since(answer, asked_ms(waited)) => {}
             decided => return decided,
         }
-        sleep(jittered(HOLDER_QUERY_INTERVAL)).await;
+        sleep(jittered(CHECK_INTERVAL)).await;
     }
 }
 

@@ -19,10 +19,6 @@ use crate::{context::Context, logs::LiveMount};
 const LIMIT_FILE: &str = "epoch-limit";
 /// The epoch limit is raised by this many seconds at a time, so that a burst of claims costs one disk write.
 const RESERVE_S: u64 = 2;
-/// How long a claim waits for the epoch limit to be written to disk. After this timeout, the claim proceeds anyway so
-/// that audio is not delayed. The risk is small: an epoch number could only be reused after both a restart and a
-/// network partition.
-const WRITE_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Generates this node's epochs.
 pub(super) struct EpochGenerator {
@@ -53,8 +49,10 @@ impl EpochGenerator {
         // Reserve the epoch before any await, so that a concurrent claim on this node gets a higher one.
         live.slot().note_epoch(next);
         if next > epoch::by_clock(now_ms) {
-            let written =
-                timeout(WRITE_TIMEOUT, self.raise_limit(next)).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
+            // The disk gets the time of a local request. The claim then proceeds anyway, so that audio is not delayed.
+            // The risk is small: an epoch could be reused only after both a restart and a network partition.
+            let limit = ctx.deadline(live).at(Duration::ZERO).request_time();
+            let written = timeout(limit, self.raise_limit(next)).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
             if let Err(error) = written {
                 tracing::warn!(path = %self.path.display(), %error, "cannot write the file that stores the highest reserved epoch");
             }

@@ -1,20 +1,14 @@
 //! Writes and deletes a mount's claim in the replicated store.
 
-use std::time::Duration;
-
 use autoradio_cluster::raft::{RaftError, RaftHandle};
 use autoradio_machine::{
     Command, LeaseId, MountName, Origin, RangeRequest, Refusal, Response, Revision, claim_origin, origin_key,
     release_origin,
 };
+use autoradio_placement::deadline::STORE_TIMEOUT;
 use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_store::ProposalResult;
 use tokio::time::timeout;
-
-/// How long to wait for a node lease after the node has started or lost its lease.
-const LEASE_TIMEOUT: Duration = Duration::from_secs(2);
-/// The timeout for deleting a stored claim. After a timeout, the periodic claim sweep tries again.
-const DELETE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a claim was not stored.
 #[derive(Debug, thiserror::Error)]
@@ -61,7 +55,7 @@ pub(super) async fn store(
         Err(error) if matches!(error.refusal(), Some(Refusal::LeaseNotFound)) => {
             // This node was partitioned and has not yet noticed that its lease expired. It gets a new lease at once.
             let renewed = timeout(
-                raft.peers().consensus_timeout(LEASE_TIMEOUT),
+                raft.peers().consensus_timeout(STORE_TIMEOUT),
                 raft.watch_node_lease().until(|now| *now != Some(lease)),
             )
             .await;
@@ -83,9 +77,10 @@ async fn propose(raft: &RaftHandle, command: Command) -> Result<ProposalResult, 
     raft.propose(command).await
 }
 
+/// Waits for the node lease, which is missing after the node has started or lost it.
 async fn node_lease(raft: &RaftHandle) -> Result<LeaseId, StoreError> {
     let (mut leases, mut leaders) = (raft.watch_node_lease(), raft.watch_leader());
-    let found = timeout(raft.peers().consensus_timeout(LEASE_TIMEOUT), async {
+    let found = timeout(raft.peers().consensus_timeout(STORE_TIMEOUT), async {
         // Wait for a leader as well as a lease. The node keeps its lease while there is no leader, but cannot store a
         // claim then.
         leaders.until(Option::is_some).await?;
@@ -99,9 +94,7 @@ pub(super) async fn delete(raft: &RaftHandle, mount: &MountName, epoch: u64) {
     let Some((_, revision)) = stored(raft, mount).filter(|(stored, _)| *stored == epoch && raft.has_majority()) else {
         return;
     };
-    match timeout(DELETE_TIMEOUT, raft.propose(Command::Txn(release_origin(mount, revision.unsigned_abs())))).await {
-        Ok(Ok(_)) => {}
-        Ok(Err(error)) => tracing::debug!(%mount, %error, "cannot delete a released claim; retrying"),
-        Err(_) => tracing::debug!(%mount, "timed out while deleting a released claim; retrying"),
+    if let Err(error) = raft.propose(Command::Txn(release_origin(mount, revision.unsigned_abs()))).await {
+        tracing::debug!(%mount, %error, "cannot delete a released claim; retrying");
     }
 }

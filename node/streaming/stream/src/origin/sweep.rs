@@ -3,11 +3,10 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
 use autoradio_machine::{Catalog, Claim, MountName, Origin};
-use autoradio_placement::{ClusterView, claims::ClaimReport, lag};
+use autoradio_placement::{ClusterView, claims::ClaimReport, deadline::REVIEW_INTERVAL, lag};
 use tokio::{task::JoinSet, time::sleep};
 
 use super::{
@@ -16,7 +15,6 @@ use super::{
 };
 use crate::context::Context;
 
-const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// A claim without a source is released after this many sweeps. By then a disconnected sender has reconnected or been
 /// replaced.
 const ORPHAN_SWEEPS: u32 = 4;
@@ -82,7 +80,7 @@ impl Snapshot {
 /// Checks this node's claims every second until the node stops. Releases abandoned claims and stores provisional ones.
 pub async fn sweep(ctx: Context) {
     let (mut seen, mut writes) = (BTreeMap::new(), JoinSet::new());
-    while ctx.stop.run_until_cancelled(sleep(SWEEP_INTERVAL)).await.is_some() {
+    while ctx.stop.run_until_cancelled(sleep(REVIEW_INTERVAL)).await.is_some() {
         while writes.try_join_next().is_some() {}
         // Start no writes while earlier writes are in flight, or this sweep would repeat them.
         let may_write = writes.is_empty() && ctx.raft.has_majority();
