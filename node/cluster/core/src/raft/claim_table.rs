@@ -8,8 +8,10 @@ use autoradio_placement::{
     claims::{ClaimInputs, ClaimReport, ClaimReports, EXPIRY_MS, to_relay},
     eligibility::LIVENESS_TIMEOUT_MS,
 };
-use autoradio_runtime::aligned;
-use autoradio_runtime::watched::WatchExt;
+use autoradio_runtime::{
+    aligned,
+    watched::{WatchExt, WatchReceiverExt},
+};
 use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;
@@ -81,6 +83,12 @@ impl ClaimTable {
     #[must_use]
     pub fn is_informed(&self) -> bool {
         self.0.is_informed.value()
+    }
+
+    /// Waits until [`Self::is_informed`] holds.
+    pub async fn until_informed(&self) {
+        // `self` owns the sender, so the channel cannot close.
+        let _open = self.0.is_informed.subscribe().until(|is_informed| *is_informed).await;
     }
 
     /// Edits this node's claim report for `mount`. The published catalog includes the edit when this method returns.

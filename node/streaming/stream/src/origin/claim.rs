@@ -5,6 +5,7 @@ use std::{sync::Arc, time::Duration};
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
 use autoradio_placement::{
+    ClusterView,
     deadline::CHECK_INTERVAL,
     eligibility::{can_supply, has_fresh_report},
     takeover::{
@@ -13,8 +14,8 @@ use autoradio_placement::{
     },
     transcode::by_lease,
 };
-use autoradio_runtime::backoff::jittered;
-use tokio::time::{Instant, sleep, timeout};
+use autoradio_runtime::{backoff::jittered, watched::WatchReceiverExt};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::{
     ClaimError, GapFiller,
@@ -35,7 +36,6 @@ const MOVED_STORE_TIMEOUT: Duration = Duration::from_millis(100);
 /// When the cluster has no majority, how long a claim waits for the first load reports from the other nodes. Those
 /// reports are due within 3 s.
 const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How long a claim waits for the mount's current holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -156,25 +156,17 @@ async fn record(
         return store(raft, mount, &origin, replaces).await.map(|(revision, lease)| (revision, Some(lease)));
     }
     let epoch = claims.epochs.next(ctx, live).await;
-    let (origin, began) = (Origin { epoch: Some(epoch), ..origin.clone() }, Instant::now());
-    // Do not wait for a leader that cannot be reached. With a long election timeout, electing its successor takes
-    // too long.
-    let is_leader_overdue = || {
-        let view = ctx.view.now();
-        view.leader.is_some_and(|leader| {
-            view.loads.contains_key(&leader) && !(has_fresh_report(&view, leader) && can_supply(&view, leader))
-        })
-    };
+    let origin = Origin { epoch: Some(epoch), ..origin.clone() };
     let stored = tokio::select! {
         biased;
-        () = wait_until_informed(raft, || !raft.has_majority() || is_leader_overdue() || began.elapsed() >= store_timeout) => Err(StoreError::NoMajority),
+        () = until_store_is_late(ctx, Instant::now() + store_timeout) => Err(StoreError::NoMajority),
         stored = store(raft, mount, &origin, replaces) => stored,
     };
     match stored {
         Ok(_) => {}
         Err(StoreError::Changed) => return Err(StoreError::Changed),
         Err(error) => {
-            timeout(REPORTS_TIMEOUT, wait_until_informed(raft, || true)).await.map_err(|_| StoreError::NoMajority)?;
+            timeout(REPORTS_TIMEOUT, raft.claims().until_informed()).await.map_err(|_| StoreError::NoMajority)?;
             if raft.catalog().origins.get(mount).is_some_and(|claim| claim.epoch > replaces && claim.epoch != epoch) {
                 return Err(StoreError::Changed);
             }
@@ -194,10 +186,22 @@ async fn record(
     Ok((epoch, None))
 }
 
-/// Waits until this node knows the claims of all reachable nodes, and `condition` holds.
-async fn wait_until_informed(raft: &RaftHandle, condition: impl Fn() -> bool) {
-    while !(raft.claims().is_informed() && condition()) {
-        sleep(POLL_INTERVAL).await;
+/// Waits until a claim must stop waiting for the store. That requires that this node knows the claims of all reachable
+/// nodes.
+async fn until_store_is_late(ctx: &Context, deadline: Instant) {
+    let (mut leaders, mut views) = (ctx.raft.watch_leader(), ctx.view.watch());
+    // Do not wait for a leader that cannot be reached. With a long election timeout, electing its successor takes
+    // too long.
+    let is_leader_overdue = |view: &Arc<ClusterView>| {
+        view.leader.is_some_and(|leader| {
+            view.loads.contains_key(&leader) && !(has_fresh_report(view, leader) && can_supply(view, leader))
+        })
+    };
+    ctx.raft.claims().until_informed().await;
+    tokio::select! {
+        Ok(_) = leaders.until(Option::is_none) => {}
+        Ok(_) = views.until(is_leader_overdue) => {}
+        () = sleep_until(deadline) => {}
     }
 }
 
