@@ -3,7 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::Origin;
-use autoradio_placement::takeover::{URGENT_IDLE_MS, has_moved, may_be_reconnect, stalled_ms};
+use autoradio_placement::{
+    deadline::CHECK_INTERVAL,
+    takeover::{URGENT_IDLE_MS, has_moved, may_be_reconnect, stalled_ms},
+};
 use tokio::time::{sleep, timeout};
 
 use super::{ClaimError, Claims, HeldClaim, Urgency, claim, release};
@@ -14,7 +17,6 @@ use crate::{
 
 /// How long a displaced source may take to leave the slot.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Claims a mount for a source, and makes it the mount's active source on this node. A working source is displaced only
 /// after its successor holds the claim.
@@ -76,7 +78,8 @@ async fn free_slot(
         let Some(idle) = live.slot().source().map(|source| source.idle) else { continue };
         let holder = ctx.raft.catalog().origins.get(live.name()).cloned();
         let may_be_back = holder.is_some_and(|claim| may_be_reconnect(&claim.origin, newcomer));
-        if idle >= Duration::from_millis(stalled_ms(&live.slot().codec(), may_be_back)) {
+        let until_stalled = Duration::from_millis(stalled_ms(&live.slot().codec(), may_be_back)).saturating_sub(idle);
+        if until_stalled.is_zero() {
             live.slot().stop_source();
             break;
         }
@@ -85,7 +88,7 @@ async fn free_slot(
         if !may_be_back || idle < waited {
             return None;
         }
-        sleep(POLL_INTERVAL).await;
+        sleep(until_stalled.min(CHECK_INTERVAL)).await;
     }
     take_slot(live, control, || true).await
 }
@@ -97,6 +100,7 @@ pub async fn take_slot(
     control: &SourceControl,
     evict: impl Fn() -> bool,
 ) -> Option<SourceHandle> {
+    let mut changes = live.slot().watch();
     let taken = async {
         loop {
             if let Some(handle) = SourceHandle::acquire(live, control) {
@@ -105,7 +109,7 @@ pub async fn take_slot(
             if !evict() {
                 return SourceHandle::acquire(live, control);
             }
-            sleep(POLL_INTERVAL).await;
+            changes.changed().await.ok()?;
         }
     };
     timeout(LEAVE_TIMEOUT, taken).await.ok().flatten()

@@ -10,7 +10,10 @@ use std::{
 };
 
 use autoradio_text::Title;
-use tokio::{sync::mpsc, time::Instant};
+use tokio::{
+    sync::{mpsc, watch},
+    time::Instant,
+};
 use tokio_util::sync::CancellationToken;
 use tracing_mutex::stdsync::Mutex;
 
@@ -79,6 +82,7 @@ impl Source {
 pub struct SourceSlot {
     clock: AwakeClock,
     source: Mutex<Option<Source>>,
+    changed: watch::Sender<()>,
     codec: Mutex<String>,
     /// The latest title of each waiting source, by DJ. Bounded by the mount's number of DJs.
     pending_titles: Mutex<BTreeMap<String, Title>>,
@@ -97,6 +101,11 @@ impl SourceSlot {
         let now = self.clock.now();
         let source = self.source.lock().expect(UNPOISONED);
         source.as_ref().map(|source| source.state(now))
+    }
+
+    /// Returns a receiver that is notified when the slot becomes free, and when its source gets an epoch.
+    pub(crate) fn watch(&self) -> watch::Receiver<()> {
+        self.changed.subscribe()
     }
 
     /// Whether the local source has claimed the mount, and so writes the log.
@@ -215,6 +224,7 @@ impl SourceHandle {
     pub fn set_epoch(&self, epoch: u64) {
         let now = self.live.slot.clock.now();
         self.change(|s| (s.epoch, s.last_byte, s.epoch_began) = (epoch, now, now));
+        self.live.slot.changed.send_replace(());
     }
 
     /// Records that the source has just sent data.
@@ -242,6 +252,7 @@ impl SourceHandle {
 impl Drop for SourceHandle {
     fn drop(&mut self) {
         let _former = self.live.slot.source.lock().expect(UNPOISONED).take();
+        self.live.slot.changed.send_replace(());
     }
 }
 
