@@ -6,7 +6,7 @@ use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
 use autoradio_placement::{
     ClusterView,
-    deadline::CHECK_INTERVAL,
+    deadline::{CHECK_INTERVAL, RETRY_BACKOFF},
     eligibility::{can_supply, has_fresh_report},
     takeover::{
         Decision, HolderResponse, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved, is_idle_since,
@@ -14,8 +14,11 @@ use autoradio_placement::{
     },
     transcode::by_lease,
 };
-use autoradio_runtime::{backoff::jittered, watched::WatchReceiverExt};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use autoradio_runtime::{
+    backoff::{Backoff, jittered},
+    watched::WatchReceiverExt,
+};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::{
     ClaimError, GapFiller,
@@ -36,6 +39,9 @@ const MOVED_STORE_TIMEOUT: Duration = Duration::from_millis(100);
 /// When the cluster has no majority, how long a claim waits for the first load reports from the other nodes. Those
 /// reports are due within 3 s.
 const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a source that was on air tries to claim its mount again, after a handover or a lost claim. The node needs
+/// time to reach the cluster. The source is not read meanwhile, and the kernel can buffer about this much audio.
+const RECLAIM_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long a claim waits for the mount's current holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,6 +145,23 @@ pub async fn claim(
         }
     }
     Err(ClaimError::MountInUse)
+}
+
+/// Repeats an `attempt` to claim the mount while the claim cannot be recorded. For example, the node's lease may have
+/// expired without the node knowing it yet.
+pub(super) async fn reclaim<T, F: Future<Output = Result<T, ClaimError>>>(
+    ctx: &Context,
+    live: &LiveMount,
+    attempt: impl Fn() -> F,
+) -> Result<T, ClaimError> {
+    let (until, mut backoff) = (Instant::now() + RECLAIM_TIMEOUT, Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1));
+    loop {
+        match timeout_at(until, attempt()).await.map_err(|_| ClaimError::NotRecorded(StoreError::NoMajority))? {
+            Err(ClaimError::NotRecorded(_)) if Instant::now() < until && live.is_in(&ctx.raft.catalog()) => {}
+            result => return result,
+        }
+        sleep(backoff.next_delay()).await;
+    }
 }
 
 /// Records a claim that supersedes all claims up to the epoch `replaces`. Returns its epoch and its lease, if it has

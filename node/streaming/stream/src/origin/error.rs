@@ -21,10 +21,7 @@ pub enum ClaimError {
 pub enum ReclaimError {
     /// The last attempt to claim the mount failed.
     #[error(transparent)]
-    Claim(ClaimError),
-    /// The cluster did not respond within this time.
-    #[error("no response within {0:?}")]
-    Timeout(std::time::Duration),
+    Claim(#[from] ClaimError),
     /// The log has another source's frames after the writer's own.
     #[error("another source was on air meanwhile")]
     Interrupted,

@@ -1,21 +1,18 @@
 //! Appends frames to a mount's log for as long as this node holds the claim.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use autoradio_machine::{Catalog, LeaseId, Origin};
 use autoradio_media::{Container, Cut, EpochSource, Frame, Progress, SpliceKind, Splicer, hls::Segmenter};
-use autoradio_runtime::backoff::Backoff;
 use autoradio_text::Title;
-use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{ClaimError, Claims, HeldClaim, ReclaimError, Urgency, claim, epoch_source::epoch_source, timeline};
+use super::{
+    Claims, HeldClaim, ReclaimError, Urgency,
+    claim::{claim, reclaim},
+    epoch_source::epoch_source,
+    timeline,
+};
 use crate::logs::{LiveMount, SourceHandle, Tail};
-
-/// How long a node keeps trying to claim a mount again after losing its lease. A node whose process was suspended needs
-/// this time to reach the cluster and get a new lease. The source's audio is not played in the meantime.
-const RECLAIM_TIMEOUT: Duration = Duration::from_secs(10);
-/// The initial and the maximum delay between attempts to claim the mount again.
-const RECLAIM_BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
 /// The status of a writer's claim, as this node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -250,21 +247,8 @@ impl Writer {
     /// The stream cannot continue.
     pub async fn claim_again(&mut self) -> Result<(), ReclaimError> {
         let before = self.held.epoch;
-        let (until, mut backoff) =
-            (Instant::now() + RECLAIM_TIMEOUT, Backoff::new(RECLAIM_BACKOFF.0, RECLAIM_BACKOFF.1));
-        self.held = loop {
-            let why = match timeout_at(until, claim(&self.claims, &self.live, &self.origin, Urgency::Normal)).await {
-                Ok(Ok(held)) => break held,
-                Ok(Err(error @ ClaimError::MountInUse)) => return Err(ReclaimError::Claim(error)),
-                // The node's lease may have expired without the node knowing it yet, so retry.
-                Ok(Err(error)) => ReclaimError::Claim(error),
-                Err(_) => ReclaimError::Timeout(RECLAIM_TIMEOUT),
-            };
-            if Instant::now() >= until || !self.live.is_in(&self.claims.context().raft.catalog()) {
-                return Err(why);
-            }
-            sleep(backoff.next_delay()).await;
-        };
+        let attempt = || claim(&self.claims, &self.live, &self.origin, Urgency::Normal);
+        self.held = reclaim(self.claims.context(), &self.live, attempt).await?;
         self.handle.received();
         tracing::info!(mount = %self.live.name(), epoch = self.held.epoch, "the mount was claimed again");
         // The parser and the splicer are in the middle of the source's stream, so they cannot continue after another

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{EndReason, Login, Pump, Standby, read_interval::read_at};
 use crate::{
-    origin::{Body, ClaimStatus, ReclaimError, Urgency, Writer, release, seize},
+    origin::{Body, ClaimError, ClaimStatus, ReclaimError, Urgency, Writer, release, seize},
     schedule::Access,
 };
 
@@ -311,16 +311,19 @@ impl Pump {
         if is_low || (!yields && may_return(&view, name, present, &self.origin)) {
             let urgency =
                 if is_low && self.live.playout().deficit().is_some() { Urgency::BuffersLow } else { Urgency::Normal };
-            match seize(&self.claims, &self.live, (&self.origin, &self.control), urgency).await {
-                Ok((handle, held)) => {
-                    let writer = Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await;
-                    return self.return_with(writer);
-                }
+            match self.take_mount(urgency).await {
+                Ok(writer) => return self.return_with(writer),
                 Err(error) => tracing::debug!(mount = %name, "the waiting source cannot go on air yet: {error}"),
             }
             self.standby.iter_mut().for_each(|standby| standby.retry_later(ctx.logs.clock().now()));
         }
         self.output.regulator().cover();
+    }
+
+    /// Claims the mount and its source slot, and fetches the end of the log.
+    pub(super) async fn take_mount(&self, urgency: Urgency) -> Result<Writer, ClaimError> {
+        let (handle, held) = seize(&self.claims, &self.live, (&self.origin, &self.control), urgency).await?;
+        Ok(Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await)
     }
 
     /// Puts the waiting source on air with `writer`, replacing the audio that the mount has played meanwhile.

@@ -1,25 +1,17 @@
 //! Saves and restores a pump in mid-stream, for the handover to the next process.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use autoradio_machine::Origin;
 use autoradio_media::{Cut, Detector, FormatTracker, Parser, Splicer, icy::IcyExtractor, playout::SourceKind};
-use autoradio_runtime::backoff::Backoff;
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
-use tokio::time::{Instant, sleep};
 
 use super::{Login, Pump, output::StreamState};
 use crate::{
     logs::{LiveMount, SourceControl},
-    origin::{ClaimError, Claims, Urgency, Writer, seize},
+    origin::{Claims, Urgency, Writer, claim::reclaim},
 };
-
-/// How long the new process tries to claim the mount before it resumes reading from the source. The kernel can buffer
-/// about this much audio. After the timeout, the source waits off air, as if another source had replaced it.
-const CLAIM_TIMEOUT: Duration = Duration::from_secs(15);
-/// The initial and the maximum delay between attempts to claim the mount.
-const CLAIM_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
 
 /// The state of a [`Pump`] that is passed to the next process. Other releases read its serialized form.
 #[derive(Serialize, Deserialize)]
@@ -96,20 +88,14 @@ impl Pump {
         pump
     }
 
+    /// If this fails, the source waits off air, as if another source had replaced it.
     async fn claim_after_handover(&self) -> Option<Writer> {
-        let (deadline, mut backoff) = (Instant::now() + CLAIM_TIMEOUT, Backoff::new(CLAIM_BACKOFF.0, CLAIM_BACKOFF.1));
-        loop {
-            match seize(&self.claims, &self.live, (&self.origin, &self.control), Urgency::Normal).await {
-                Ok((handle, held)) => {
-                    return Some(Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await);
-                }
-                Err(ClaimError::NotRecorded(_)) if Instant::now() < deadline => sleep(backoff.next_delay()).await,
-                Err(error) => {
-                    tracing::warn!(mount = %self.live.name(), "cannot claim the mount after the handover: {error}");
-                    return None;
-                }
-            }
-        }
+        reclaim(self.ctx(), &self.live, || self.take_mount(Urgency::Normal))
+            .await
+            .inspect_err(
+                |error| tracing::warn!(mount = %self.live.name(), "cannot claim the mount after the handover: {error}"),
+            )
+            .ok()
     }
 
     fn resume_with(&mut self, mut writer: Writer, splicer: Option<Splicer>, joins: bool) {
