@@ -6,6 +6,7 @@ use autoradio_machine::{Catalog, Dj, LeaseId, Origin};
 use autoradio_media::{StreamItem, playout::SourceKind};
 use autoradio_placement::{
     claims::may_contest,
+    deadline::CHECK_INTERVAL,
     fallback::is_holder_suspect,
     takeover::{has_moved, may_return},
 };
@@ -20,12 +21,6 @@ use crate::{
     schedule::Access,
 };
 
-/// The longest pause in reading a source that is ahead of real time. After each pause the source is marked as active.
-const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// The poll interval while frames are queued or held back, or while the source is waiting to go on air.
-const QUEUE_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The poll interval for a DJ's time slot and a source's health.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// A source counts as sending while its mount's audio is behind real time by less than this duration plus one frame.
 const SENDING_DEFICIT: Duration = Duration::from_secs(1);
 
@@ -49,9 +44,9 @@ impl Pump {
             if left.is_zero() {
                 return EndReason::TimedOut;
             }
-            let (poll, pause, aside) = (self.poll_interval().min(left), self.pause(), self.control.displace.clone());
+            let (pause, aside) = (self.pause(), self.control.displace.clone());
+            let poll = if pause.is_zero() { self.poll_interval() } else { pause.min(CHECK_INTERVAL) };
             tokio::select! {
-                () = sleep(pause), if !pause.is_zero() => self.note_received(),
                 read = read_at(read_due, body, stream), if pause.is_zero() => match self.process_reads(read, body, stream).await {
                     Ok(due) => read_due = due,
                     Err(ended) => return ended,
@@ -61,9 +56,16 @@ impl Pump {
                 () = stop.cancelled() => return EndReason::Stopped,
                 () = aside.cancelled(), if self.reconnects_by_itself() => return EndReason::Overtaken,
                 () = aside.cancelled() => self.step_aside("another source has connected to this node"),
-                // Check the frames that were held back as possible duplicates. They may turn out to be new even if no
-                // more data arrives.
-                () = sleep(poll) => if self.intake.is_holding() { self.push_cuts(Vec::new()) },
+                () = sleep(poll.min(left)) => {
+                    // A source is not idle while this node declines to read it.
+                    if !pause.is_zero() {
+                        self.note_received();
+                    }
+                    // Frames that were held back as possible duplicates may turn out to be new without more data.
+                    if self.intake.is_holding() {
+                        self.push_cuts(Vec::new());
+                    }
+                }
                 Ok(()) = catalogs.changed() => {}
                 Ok(()) = leases.changed() => {}
             }
@@ -80,25 +82,23 @@ impl Pump {
 
     /// The longest time between two calls of [`Pump::react`].
     fn poll_interval(&mut self) -> Duration {
-        if self.intake.is_holding() || self.output.regulator().is_waiting() || self.conversion.has_pending() {
-            QUEUE_POLL_INTERVAL
-        } else if self.origin.dj.is_empty() && !self.health.is_enabled() {
-            Duration::MAX
-        } else {
-            CHECK_INTERVAL
-        }
+        let has_queued =
+            self.intake.is_holding() || self.output.regulator().is_waiting() || self.conversion.has_pending();
+        // No event announces the end of a DJ's slot, or a frozen source.
+        let is_watched = !self.origin.dj.is_empty() || self.health.is_enabled();
+        if has_queued || is_watched { CHECK_INTERVAL } else { Duration::MAX }
     }
 
     /// How long to pause reading because the source is ahead of real time or of its slot.
     pub(super) fn pause(&mut self) -> Duration {
         // Do not read a file early, so that the slot begins with the start of the file.
         if self.schedule.is_early() && self.output.regulator().kind() == SourceKind::File {
-            return QUEUE_POLL_INTERVAL;
+            return CHECK_INTERVAL;
         }
-        let ahead = self.intake.ahead().min(PAUSE_MAX);
-        let ahead = if self.output.regulator().wants_more(self.live.playout().now()) { Duration::ZERO } else { ahead };
+        let wants_more = self.output.regulator().wants_more(self.live.playout().now());
+        let ahead = if wants_more { Duration::ZERO } else { self.intake.ahead() };
         let is_full = self.output.regulator().is_full() || self.conversion.is_full();
-        let pause = if is_full { ahead.max(QUEUE_POLL_INTERVAL / 2) } else { ahead };
+        let pause = if is_full { ahead.max(CHECK_INTERVAL / 2) } else { ahead };
         if !pause.is_zero() {
             self.output.regulator().note_throttled();
         }
