@@ -2,12 +2,12 @@
 
 use std::{sync::Arc, time::Duration};
 
+use autoradio_placement::deadline::CHECK_INTERVAL;
+
 use crate::logs::{LiveMount, WaitingSource};
 
 /// A displaced source waits this long before it tries to return, so that its successor can make its claim.
 const DISPLACED_DELAY: Duration = Duration::from_secs(1);
-/// The time between a waiting source's attempts to go on air.
-const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 /// Exists while a source is off air. Its times are on the clock that stops while the process is suspended.
 pub(super) struct Standby {
@@ -29,6 +29,6 @@ impl Standby {
     }
 
     pub(super) fn retry_later(&mut self, now: Duration) {
-        self.next_attempt = now + RETRY_AFTER;
+        self.next_attempt = now + CHECK_INTERVAL;
     }
 }
