@@ -9,6 +9,7 @@ use autoradio_machine::{MountName, TRANSCODER_PRIORITY};
 use autoradio_media::{
     Cut, Format, FormatTracker, NumberedItem, Parser, StreamItem, UnplayableError, video::resolution,
 };
+use autoradio_placement::deadline::REVIEW_INTERVAL;
 
 use crate::{
     Context,
@@ -19,12 +20,8 @@ use crate::{
     logs::LiveMount,
 };
 
-/// How long a waiting source's first frames are held until this node has a copy of the mount's audio.
-const HOLD_TIMEOUT: Duration = Duration::from_secs(2);
 /// The maximum number of items that are held.
 const HELD_MAX: usize = 1_024;
-/// How often the route of a waiting source is compared with the mount's format.
-const REVIEW_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Default)]
 enum Route {
@@ -117,10 +114,12 @@ impl Conversion {
         rules::target(policy, live.name().as_str(), live.with_log(MountFormat::of), self.source.format()?)
     }
 
+    /// Holds a waiting source's first frames until this node has a copy of the mount's audio.
     pub(super) fn hold_until_format_is_known(&mut self, ctx: &Context, live: &LiveMount, is_on_air: bool) {
         let is_claimed = ctx.raft.catalog().origins.contains_key(live.name());
         if is_claimed && !is_on_air && live.with_log(MountFormat::of).is_none() {
-            self.route = Route::Held { items: Vec::new(), until: ctx.logs.clock().now() + HOLD_TIMEOUT };
+            let until = ctx.logs.clock().now() + ctx.deadline(live).timeout();
+            self.route = Route::Held { items: Vec::new(), until };
         }
     }
 
