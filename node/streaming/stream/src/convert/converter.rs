@@ -25,7 +25,7 @@ const OUTPUTS_MAX: usize = 16;
 /// ffmpeg must produce output once it has received this much audio, in microseconds.
 const OUTPUT_DUE_US: u64 = 5_000_000;
 /// How long ffmpeg may produce nothing after output is due.
-const OUTPUT_TIMEOUT: Duration = Duration::from_secs(15);
+pub(super) const OUTPUT_TIMEOUT: Duration = Duration::from_secs(15);
 
 static PERMITS: Semaphore = Semaphore::const_new(CONVERSIONS_MAX);
 

@@ -1,7 +1,5 @@
 //! Runs the ffmpeg processes of one conversion, one at a time.
 
-use std::time::Duration;
-
 use autoradio_machine::MountName;
 use autoradio_media::{Cut, Encoding, Parser};
 use autoradio_runtime::child::Ffmpeg;
@@ -12,7 +10,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::{choose_encoding, rules::Target};
+use super::{choose_encoding, converter::OUTPUT_TIMEOUT, rules::Target};
 use crate::problems::{Problem, Problems, Scope};
 
 /// Makes ffmpeg start after the first frames. By default it would first read five seconds of audio.
@@ -21,8 +19,6 @@ const INPUT_OPTIONS: &str = "-probesize 32 -analyzeduration 1";
 const TS_INPUT_OPTIONS: &str = "-probesize 5000000 -analyzeduration 500000";
 /// Selects the first audio track and drops its tags. The node writes titles itself.
 const TRACK_OPTIONS: &str = "-i pipe:0 -map 0:a:0 -map_metadata -1 -map_chapters -1";
-/// How long ffmpeg may take to encode the sample.
-const SAMPLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The header of a WAV stream of unknown length: 8 kHz, mono, 16 bits.
 const SAMPLE_HEADER: &[u8] =
     b"RIFF\xff\xff\xff\xffWAVEfmt \x10\0\0\0\x01\0\x01\0\x40\x1f\0\0\x80\x3e\0\0\x02\0\x10\0data\xff\xff\xff\xff";
@@ -136,8 +132,8 @@ async fn encode_silence(options: String) -> Result<Vec<u8>, String> {
         drop(stdin);
         stdout.read_to_end(&mut encoded).await
     };
-    let exchanged = timeout(SAMPLE_TIMEOUT, exchange).await;
-    let exchanged = exchanged.map_err(|_| format!("ffmpeg did not encode a test sample within {SAMPLE_TIMEOUT:?}"))?;
+    let exchanged = timeout(OUTPUT_TIMEOUT, exchange).await;
+    let exchanged = exchanged.map_err(|_| format!("ffmpeg did not encode a test sample within {OUTPUT_TIMEOUT:?}"))?;
     ffmpeg.wait_for_exit().await.map_err(|error| error.to_string())?;
     exchanged.map_err(|error| format!("ffmpeg did not read a test sample: {error}"))?;
     Ok(encoded)

@@ -18,10 +18,9 @@ use crate::{
 
 /// The minimum time without data before a source counts as frozen. Some encoders pause almost this long between writes.
 const FROZEN_MIN: Duration = Duration::from_millis(3_500);
-/// The initial and the maximum delay before a failed decoder is restarted.
-const RESTART_BACKOFF: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
-/// The minimum time between decoder starts. It limits restarts when a source begins many Ogg chains in a row.
-const MIN_START_INTERVAL: Duration = Duration::from_secs(1);
+/// The initial and the maximum delay before a failed decoder is restarted. The initial delay also limits restarts
+/// when a source begins many Ogg chains in a row.
+const RESTART_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
 
 /// A problem with a source's audio.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,7 +78,7 @@ impl SourceHealth {
                 let meter =
                     SilenceMeter::start(content_type, self.header.as_ref(), self.reading.clone().unwrap_or_default());
                 self.meter = Some(meter).filter(|meter| self.header.iter().all(|header| meter.push(header)));
-                self.next_start = Instant::now() + MIN_START_INTERVAL;
+                self.next_start = Instant::now() + RESTART_BACKOFF.0;
             }
             if let Some(meter) = self.meter.take_if(|meter| !meter.push(&cut.data)) {
                 self.fail(
