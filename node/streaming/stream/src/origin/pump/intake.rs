@@ -20,9 +20,6 @@ use crate::logs::LiveMount;
 const SOURCE_TIMEOUT: Duration = Duration::from_secs(120);
 /// The idle timeout for a source that has not sent audio yet, and for a relay, which can simply reconnect.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(10);
-/// The idle timeout for a local transcoder. A transcoder sends nothing while its input mount has no source. In that
-/// case the node eventually stops the transcoder.
-const TRANSCODER_TIMEOUT: Duration = Duration::from_secs(90);
 /// How long a new source may send data before its first valid frame.
 const JUNK_AT_START_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long a source may send data that contains no valid frame, once its stream has started. Such data may be a
@@ -190,7 +187,8 @@ impl Intake {
 
     pub(super) fn idle_timeout(&self, priority: i32, mount: Option<&Mount>, codec: &str) -> Duration {
         match (priority, mount) {
-            (TRANSCODER_PRIORITY, _) => TRANSCODER_TIMEOUT,
+            // A transcoder sends nothing while its input mount has no source. The node eventually stops it then.
+            (TRANSCODER_PRIORITY, _) => SOURCE_TIMEOUT,
             (_, Some(mount)) if mount.source_timeout_ms.is_some() => source_timeout(mount),
             (RELAY_PRIORITY, _) if !codec.contains("flac") => SHORT_TIMEOUT,
             _ if self.parser.is_none() => SHORT_TIMEOUT,
