@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::MountName;
 use autoradio_media::Container;
+use autoradio_placement::deadline::RETRY_BACKOFF;
 use autoradio_proto::peer::SetTitleRequest;
 use autoradio_runtime::backoff::Backoff;
 use autoradio_text::Title;
@@ -16,8 +17,6 @@ use crate::{Context, logs::TITLE_LEAD_MAX, schedule::EARLY_MS};
 
 /// How long the origin may take to set a title.
 const ORIGIN_TIMEOUT: Duration = Duration::from_secs(2);
-/// The initial and the maximum delay between attempts to set a waiting title.
-const RETRY_BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(1));
 
 /// The result of a title update that was not rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,12 +87,15 @@ impl Ingest {
         ctx.tasks.spawn(replaced.run_until_cancelled_owned(timeout(wait, async move {
             let (ctx, _pending) = (ingest.context(), pending);
             let mut backoff = Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1);
-            while is_on_air(ctx, &mount, dj.as_deref()) != Some(true)
-                || !set_at_origin(ctx, &mount, &title, received.elapsed()).await
-            {
+            loop {
+                let is_due = is_on_air(ctx, &mount, dj.as_deref()) == Some(true);
+                if is_due && set_at_origin(ctx, &mount, &title, received.elapsed()).await {
+                    break;
+                }
                 tokio::select! {
-                    () = sleep(backoff.next_delay()) => {}
+                    () = sleep(backoff.next_delay()), if is_due => {}
                     Ok(()) = catalogs.changed() => backoff.reset(),
+                    else => return,
                 }
             }
             if let Some((live, dj)) = ctx.logs.get(&mount).zip(dj) {
