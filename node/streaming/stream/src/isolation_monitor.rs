@@ -7,28 +7,31 @@ use std::{
 };
 
 use autoradio_machine::MountName;
-use autoradio_placement::isolation::{ISOLATED_AFTER, LocalMountState, is_starved};
-use autoradio_runtime::aligned;
+use autoradio_placement::{
+    deadline::CHECK_INTERVAL,
+    isolation::{ISOLATED_AFTER, LocalMountState, is_starved},
+};
+use autoradio_runtime::{aligned, watched::WatchReceiverExt};
 use tokio_util::sync::CancellationToken;
 
 use crate::{chunk_clock::SEAL_INTERVAL, context::Context, logs::LiveMount};
 
-/// How often mounts are checked. It is much shorter than the several seconds without audio after which a mount counts
-/// as starved.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
-
 /// Runs until `stop` is cancelled. Mounts are checked only while the node has no majority.
 pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
-    let (clock, mut wanted_since) = (ctx.logs.clock(), BTreeMap::new());
-    let mut majority_seen = clock.now();
-    while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
-        let now = clock.now();
-        if ctx.raft.has_majority() {
-            majority_seen = now;
-            wanted_since.clear();
+    let mut leaders = ctx.raft.watch_leader();
+    loop {
+        ctx.logs.isolation().set(None);
+        tokio::select! {
+            Ok(_) = leaders.until(Option::is_none) => {}
+            () = stop.cancelled() => return,
         }
-        let is_isolated = now.saturating_sub(majority_seen) >= ctx.peers.consensus_timeout(ISOLATED_AFTER);
-        ctx.logs.isolation().set(is_isolated.then(|| starved(ctx, &mut wanted_since, now)));
+        let (lost_at, mut wanted_since) = (ctx.logs.clock().now(), BTreeMap::new());
+        while !ctx.raft.has_majority() {
+            let now = ctx.logs.clock().now();
+            let is_isolated = now.saturating_sub(lost_at) >= ctx.peers.consensus_timeout(ISOLATED_AFTER);
+            ctx.logs.isolation().set(is_isolated.then(|| starved(ctx, &mut wanted_since, now)));
+            let Some(()) = stop.run_until_cancelled(aligned::sleep(CHECK_INTERVAL)).await else { return };
+        }
     }
 }
 
