@@ -31,7 +31,7 @@ impl std::fmt::Debug for Pool {
     }
 }
 
-/// What a connection carries.
+/// The kind of streams that a connection carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Traffic {
     Audio,

@@ -47,9 +47,7 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
                 let before = std::mem::replace(&mut created, ctx.raft.catalog().created);
                 if before.diff(&created).any(|change| !matches!(change, DiffItem::Add(..))) {
                     let catalog = ctx.raft.catalog();
-                    ctx.logs.all().iter().filter(|live| !live.is_in(&catalog)).for_each(|live| {
-                        due.remove(live.name());
-                    });
+                    due.retain(|name, _| ctx.logs.get(name).is_some_and(|live| live.is_in(&catalog)));
                     on_tick(ctx, &mut due);
                 }
             }
@@ -82,9 +80,7 @@ fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>) {
             // Keep the log while this node is the mount's origin.
             && catalog.origins.get(name).is_none_or(|claim| claim.origin.node != ctx.raft.node_id());
         if !exists {
-            live.end();
-            should_notify = true;
-            ctx.logs.remove(&live);
+            ctx.logs.discard(&live);
         }
         if !exists || (idle && ctx.logs.remove_unused(&live)) {
             due.remove(name);

@@ -9,7 +9,7 @@ use autoradio_machine::MountName;
 const REPORTED_MAX: usize = 20;
 const UNPOISONED: &str = "the problem list lock is not poisoned";
 
-/// What a problem concerns.
+/// The subject of a problem.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Scope {
     /// The node itself, such as its disk or a port. The cluster is degraded.

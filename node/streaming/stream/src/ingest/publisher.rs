@@ -31,16 +31,7 @@ pub(super) enum Start {
 /// Creates a source's control channels, and the queue through which its pump receives titles.
 pub(super) fn new_control(ctx: &Context, priority: i32) -> (SourceControl, mpsc::Receiver<Title>) {
     let (titles, receiver) = mpsc::channel(TITLES_MAX);
-    (
-        SourceControl {
-            connected: tokio::time::Instant::now(),
-            priority,
-            titles,
-            stop: ctx.stop.child_token(),
-            displace: CancellationToken::new(),
-        },
-        receiver,
-    )
+    (SourceControl::new(priority, titles, ctx.stop.child_token()), receiver)
 }
 
 /// A source that was accepted, but whose client has not received the response yet.

@@ -1,4 +1,4 @@
-//! What a protocol extracts from a source's handshake.
+//! The request that a protocol extracts from a source's handshake.
 
 use std::{collections::BTreeMap, net::SocketAddr};
 

@@ -60,7 +60,7 @@ pub struct ListenerStart {
     pub rest: Option<Position>,
 }
 
-/// What follows a part of a large burst.
+/// The continuation of a large burst.
 #[derive(Clone, Debug)]
 pub enum BurstPart {
     /// The next part, and its last frame.

@@ -34,12 +34,9 @@ pub struct MountLogs {
     isolation: Isolation,
     replication: ReplicationState,
     connections: AudioConnections,
-    /// Each running source holds a clone of the inner `Arc`, so its reference count is the number of sources plus one.
-    source_count: Arc<SourceCount>,
+    /// Each running source holds a receiver.
+    sources: watch::Sender<()>,
 }
-
-#[derive(Debug, Default)]
-struct SourceCount(Arc<()>);
 
 impl MountLogs {
     /// The clock that measures how long sources and mounts have been idle.
@@ -89,11 +86,11 @@ impl MountLogs {
 
     /// Returns a guard that counts one source as running until the guard is dropped.
     pub(crate) fn count_source(&self) -> impl Send + use<> {
-        self.source_count.0.clone()
+        self.sources.subscribe()
     }
 
     pub(crate) fn running_sources(&self) -> usize {
-        Arc::strong_count(&self.source_count.0) - 1
+        self.sources.receiver_count()
     }
 
     /// A mount's log, if this node has one.
@@ -159,13 +156,7 @@ impl MountLogs {
 
     /// Sets the mounts whose logs are kept current here. Called by the replication reconciler.
     pub fn set_maintained(&self, mounts: BTreeSet<MountName>) {
-        self.maintained.send_if_modified(|known| {
-            let differs = *known != mounts;
-            if differs {
-                *known = mounts;
-            }
-            differs
-        });
+        self.maintained.send_if_modified(|known| std::mem::replace(known, mounts) != *known);
     }
 
     /// Sets each mount's number of indirect listeners: those served by something that this node feeds, such as the
@@ -231,7 +222,7 @@ impl MountLogs {
     }
 
     /// Removes a log, unless another log has replaced it.
-    pub fn remove(&self, live: &Arc<LiveMount>) {
+    fn remove(&self, live: &Arc<LiveMount>) {
         let mut mounts = self.mounts.write().expect(UNPOISONED);
         if mounts.get(live.name()).is_some_and(|known| Arc::ptr_eq(known, live)) {
             mounts.remove(live.name());

@@ -44,7 +44,7 @@ struct ChunkFeed {
     listeners: AtomicU32,
 }
 
-/// What a mount keeps when its buffers shrink.
+/// The minimum that a mount keeps when its buffers shrink.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Floor {
     pub(crate) log_us: u64,
@@ -92,10 +92,8 @@ impl Feeds {
 
     /// Chooses a listener's delivery mode. `one_chain` has an effect only on Ogg streams.
     fn delivery_for(&self, one_chain: bool) -> Delivery {
-        let is_ogg = |log: &MountLog| {
-            let start = log.newest().and_then(|newest| log.epoch_start(newest.epoch));
-            start.is_some_and(|start| Container::of_mime(&start.content_type) == Container::Ogg)
-        };
+        let is_ogg =
+            |log: &MountLog| log.newest().and_then(|newest| log.container(newest.epoch)) == Some(Container::Ogg);
         if one_chain && self.with_log_of(Delivery::AsSent, is_ogg) { Delivery::OneChain } else { Delivery::AsSent }
     }
 

@@ -54,6 +54,13 @@ pub struct SourceControl {
     pub displace: CancellationToken,
 }
 
+impl SourceControl {
+    /// The control of a source that connects now.
+    pub fn new(priority: i32, titles: mpsc::Sender<Title>, stop: CancellationToken) -> Self {
+        Self { connected: Instant::now(), priority, titles, stop, displace: CancellationToken::new() }
+    }
+}
+
 #[derive(Debug)]
 struct Source {
     title_order: TitleOrder,
@@ -125,9 +132,7 @@ impl SourceSlot {
     /// Disconnects the local source, if there is one.
     pub fn stop_source(&self) {
         let stop = self.source.lock().expect(UNPOISONED).as_ref().map(|source| source.control.stop.clone());
-        if let Some(stop) = stop {
-            stop.cancel();
-        }
+        stop.inspect(CancellationToken::cancel);
     }
 
     /// The format of the last local source, such as `mp3 44100 Hz stereo`. Empty if there was no local source.
@@ -236,11 +241,6 @@ impl SourceHandle {
     /// Records whether the audio has been silent for longer than the mount's `--silence-after`.
     pub fn set_dead_air(&self, is_dead_air: bool) {
         self.change(|s| s.is_dead_air = is_dead_air);
-    }
-
-    /// Time since the source last sent data, excluding pauses of this process.
-    pub fn idle(&self) -> Duration {
-        self.live.slot.source().map_or(Duration::ZERO, |source| source.idle)
     }
 
     /// Records the audio format that the parser detected.

@@ -1,7 +1,7 @@
 //! Tests of the frames that a replicated log accepts, and of where its listeners start.
 
 use autoradio_media::FrameKind;
-use tokio::{sync::mpsc, time::Instant};
+use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
@@ -13,15 +13,14 @@ fn mount() -> Arc<LiveMount> {
     live
 }
 
-/// Frames of one second, each with its number as its only byte.
+/// A frame of one second, with its number as its only byte.
+fn frame(epoch: u64, seq: u8) -> Frame {
+    let position = Position { epoch, seq: seq.into() };
+    Frame { position, kind: FrameKind::Join, duration_us: 1_000_000, data: Bytes::from(vec![seq]) }
+}
+
 fn append(live: &LiveMount, seqs: std::ops::RangeInclusive<u8>) {
-    let frame = |seq: u8| Frame {
-        position: Position { epoch: 1, seq: seq.into() },
-        kind: FrameKind::Join,
-        duration_us: 1_000_000,
-        data: Bytes::from(vec![seq]),
-    };
-    live.append(seqs.map(frame).collect(), None).unwrap();
+    live.append(seqs.map(|seq| frame(1, seq)).collect(), None).unwrap();
     // A batch from another node sets the lead too.
     live.playout().set_lead_us(0);
 }
@@ -49,39 +48,25 @@ fn new_epoch_ends_the_wait_for_lost_frames() {
     append(&live, 0..=10);
     assert!(live.catching_up());
     live.begin_epoch(EpochStart::new(2, "audio/mpeg", live.newest())).unwrap();
-    let position = Position { epoch: 2, seq: 0 };
-    let frame = Frame { position, kind: FrameKind::Join, duration_us: 1, data: Bytes::from_static(b"x") };
-    live.append(vec![frame], None).unwrap();
+    live.append(vec![frame(2, 0)], None).unwrap();
     assert!(!live.catching_up());
 }
 
 #[test]
 fn frames_of_a_deleted_mount_are_rejected_by_its_successor() {
     let live = LiveMount::new(MountName::parse("/live").unwrap(), 7, AwakeClock::default());
-    let frame = |epoch| Frame {
-        position: Position { epoch, seq: 0 },
-        kind: FrameKind::Join,
-        duration_us: 1_000_000,
-        data: Bytes::from_static(b"x"),
-    };
     for epoch in [6, 8] {
         live.begin_epoch(EpochStart::new(epoch, "audio/mpeg", None)).unwrap();
     }
-    assert!(matches!(live.append(vec![frame(6)], None), Err(LogError::StaleEpoch { epoch: 6, .. })));
-    live.append(vec![frame(8)], None).unwrap();
+    assert!(matches!(live.append(vec![frame(6, 0)], None), Err(LogError::StaleEpoch { epoch: 6, .. })));
+    live.append(vec![frame(8, 0)], None).unwrap();
 }
 
 #[test]
 fn replaced_source_does_not_get_its_successors_title() {
-    let live = Arc::new(LiveMount::new(MountName::parse("/live").unwrap(), 1, AwakeClock::default()));
+    let live = mount();
     let (titles, mut received) = mpsc::channel(4);
-    let control = SourceControl {
-        connected: Instant::now(),
-        priority: 0,
-        titles,
-        stop: CancellationToken::new(),
-        displace: CancellationToken::new(),
-    };
+    let control = SourceControl::new(0, titles, CancellationToken::new());
     for (epoch, is_accepted) in [(4, false), (5, true)] {
         let source = SourceHandle::acquire(&live, &control).unwrap();
         source.set_epoch(epoch);
@@ -92,9 +77,7 @@ fn replaced_source_does_not_get_its_successors_title() {
 
 #[test]
 fn fence_remains_only_while_this_node_is_the_origin() {
-    let (live, stop) = (mount(), CancellationToken::new());
-    let (titles, displace) = (mpsc::channel(1).0, stop.child_token());
-    let control = SourceControl { connected: Instant::now(), priority: 0, titles, stop, displace };
+    let (live, control) = (mount(), SourceControl::new(0, mpsc::channel(1).0, CancellationToken::new()));
     let source = SourceHandle::acquire(&live, &control).unwrap();
     live.fence(5);
     live.remove_unused_fence();

@@ -15,7 +15,7 @@ use crate::{
     origin::{Claims, ReclaimError, Writer, video_check::VideoCheck},
 };
 
-/// What a source plays. When the source goes back on air, its stream starts with this header and title.
+/// The stream that a source plays. When the source goes back on air, its stream starts with this header and title.
 #[derive(Default)]
 pub(super) struct StreamState {
     /// The source's current or most recent epoch.

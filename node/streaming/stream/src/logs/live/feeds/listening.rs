@@ -54,11 +54,6 @@ impl ListenerHandle {
         self
     }
 
-    /// Chooses the delivery mode for the stream's current container.
-    fn choose_delivery(&mut self) {
-        self.set_delivery(self.live.feeds.delivery_for(self.one_chain));
-    }
-
     /// The delivery mode whose chunks this listener receives.
     pub fn delivery(&self) -> Delivery {
         self.delivery
@@ -84,7 +79,7 @@ impl ListenerHandle {
         let mut appends = self.live.appends();
         loop {
             appends.mark_unchanged();
-            self.choose_delivery();
+            self.set_delivery(live.feeds.delivery_for(self.one_chain));
             // The order of these checks matters, because replication records the end of the upstream's log before it
             // appends frames.
             if self.live.newest().is_some()
