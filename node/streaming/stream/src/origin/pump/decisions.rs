@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::{Catalog, Dj, LeaseId, Origin};
-use autoradio_media::{StreamItem, playout::SourceKind};
+use autoradio_media::playout::SourceKind;
 use autoradio_placement::{
     claims::may_contest,
     deadline::CHECK_INTERVAL,
@@ -281,6 +281,7 @@ impl Pump {
     /// Puts the waiting source on air if it has new frames. In addition, either the mount must be available to this
     /// source, or listeners' buffers must be about to run empty.
     pub(super) async fn try_to_return(&mut self, catalog: &Catalog) {
+        self.queue_stored_title();
         let is_due = self.standby.as_ref().is_some_and(|standby| standby.is_due(self.now()));
         if !is_due || !self.output.regulator().is_ready(self.live.playout().now()) {
             return;
@@ -320,6 +321,11 @@ impl Pump {
         self.output.regulator().cover();
     }
 
+    /// Queues a title that arrived while the source was off air, so that it keeps its place among the frames.
+    fn queue_stored_title(&mut self) {
+        self.live.slot().take_title(&self.origin.dj).inspect(|title| self.set_title(title));
+    }
+
     /// Claims the mount and its source slot, and fetches the end of the log.
     pub(super) async fn take_mount(&self, urgency: Urgency) -> Result<Writer, ClaimError> {
         let (handle, held) = seize(&self.claims, &self.live, (&self.origin, &self.control), urgency).await?;
@@ -334,13 +340,10 @@ impl Pump {
             writer.begin(&self.origin.content_type, self.output.regulator().is_covered());
         }
         writer.handle().set_codec(self.output.stream().codec.clone());
-        let stored_title = self.live.slot().take_title(&self.origin.dj);
-        stored_title.iter().for_each(|title| self.output.set_title(title.clone()));
+        self.queue_stored_title();
         if let Some(title) = &self.output.stream().title {
             writer.title(title);
         }
-        // The stored title is newer than the titles in the queue.
-        self.enqueue(stored_title.map(StreamItem::Title));
         let what = if self.origin.is_relay() {
             "the mount is now fetched from another station"
         } else {
