@@ -2,6 +2,7 @@
 
 use crate::{
     machine::links::Host,
+    media::Format,
     plan::{Fallback, Fault, FaultKind, MountPlan},
     station::{
         listener::{Listener, Symptom},
@@ -85,9 +86,10 @@ impl Situation<'_> {
         };
         let (behind_ms, burst_ms) = (self.now_ms.saturating_sub(next * frame_ms), self.mount.burst_ms());
         let buffered_ms = listener.dry_at_ms.unwrap_or(0).saturating_sub(self.now_ms);
-        // One more second passes between two writes to a listener.
         let is_lossless = best.plan.is_sender && !self.mount.is_protected() && listener.was_dry_ms.is_some();
-        if behind_ms + buffered_ms > burst_ms + slack_ms + 1_000 && !is_lossless {
+        // An encoder sends an Ogg page when it is complete, and a second passes between two writes to a listener.
+        let page_ms = if let Format::Opus(frames) = self.mount.format { frames * frame_ms } else { 0 };
+        if behind_ms + buffered_ms > burst_ms + slack_ms + page_ms + 1_000 && !is_lossless {
             return Err(format!("lasting delay: it plays {} ms behind the source", behind_ms + buffered_ms));
         }
         if self.mount.is_protected() && listener.buffered_ms + slack_ms < burst_ms {
