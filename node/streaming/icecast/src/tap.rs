@@ -83,7 +83,7 @@ impl LogTap {
 
     /// Starts at a join point. Returns `None` if the mount is not live or has no join point.
     fn join(&mut self, live: &LiveMount) -> Option<StreamStart> {
-        if !live.live() || live.catching_up() {
+        if !live.is_current() {
             return None;
         }
         let (point, content_type, title) = live.with_log(|log| {

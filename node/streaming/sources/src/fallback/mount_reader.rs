@@ -18,8 +18,6 @@ use tokio::{sync::watch, time::timeout};
 use super::feed::FeedItem;
 use crate::Context;
 
-/// A fallback mount counts as stalled when its next frame is overdue by this long.
-const IDLE_MAX: Duration = Duration::from_secs(2);
 /// The maximum size of one read.
 const READ_BYTES: usize = 256 * 1024;
 
@@ -53,8 +51,7 @@ impl MountReader {
         };
         loop {
             appends.mark_unchanged();
-            if live.live()
-                && !live.catching_up()
+            if live.is_current()
                 && let Some((content_type, format)) = live.with_log(describe)
             {
                 let after = live.newest();
@@ -110,8 +107,7 @@ impl MountReader {
             if self.live.newest() > self.after {
                 return Some(());
             }
-            let left = (IDLE_MAX + self.live.player_buffer(None).frame).checked_sub(self.live.idle_for()?)?;
-            timeout(left, self.appends.changed()).await.ok()?.ok()?;
+            timeout(self.live.stalls_in()?, self.appends.changed()).await.ok()?.ok()?;
         }
     }
 

@@ -236,7 +236,7 @@ fn available(ctx: &Context, live: &LiveMount, mount: &Mount) -> Vec<Fallback> {
 
 /// Whether the fallback is a mount of which this node has no current copy.
 fn lacks_copy(ctx: &Context, fallback: &Fallback) -> bool {
-    matches!(fallback, Fallback::Mount(other) if ctx.logs.get(other).is_none_or(|live| !live.live() || live.catching_up()))
+    matches!(fallback, Fallback::Mount(other) if ctx.logs.get(other).is_none_or(|live| !live.is_current()))
 }
 
 impl CurrentFallback {

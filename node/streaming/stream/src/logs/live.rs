@@ -297,6 +297,16 @@ impl LiveMount {
         self.idle_for().is_some_and(|idle| idle < LIVE_WITHIN)
     }
 
+    /// Whether the mount is live, and no other node is known to have newer frames.
+    pub fn is_current(&self) -> bool {
+        self.live() && !self.catching_up()
+    }
+
+    /// How long the next frame may still take, allowing for the length of a frame. `None` if the mount has stalled.
+    pub fn stalls_in(&self) -> Option<Duration> {
+        (LIVE_WITHIN + self.player_buffer(None).frame).checked_sub(self.idle_for()?)
+    }
+
     /// Time since the last frame, excluding pauses of this process. `None` if no frame has arrived yet.
     pub fn idle_for(&self) -> Option<Duration> {
         let last = *self.last_frame.lock().expect(UNPOISONED);
@@ -389,7 +399,7 @@ impl LiveMount {
     pub(crate) fn track_listeners(&self, settings: Option<&Mount>) {
         let buffer = (self.feeds.listeners() > 0).then(|| self.player_buffer(settings).max);
         // The first listeners join only when the log has caught up, and miss nothing before that.
-        let new = (self.live() && !self.catching_up()).then(ListenerClock::default);
+        let new = self.is_current().then(ListenerClock::default);
         self.playout.track_listeners(settings, new, buffer);
     }
 
