@@ -4,23 +4,17 @@
 //! file quota bounds the total size.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
 };
 
 use autoradio_machine::{ContentId, FileName, MountName, Rendition, Value};
 use autoradio_media::{Intro, IntroMismatch, VideoTarget, video};
-use autoradio_runtime::aligned;
-use autoradio_stream::problems::{Problem, Scope};
 use tokio::task::spawn_blocking;
 
 use super::renditions::turn;
 use crate::Context;
-
-/// How often to check for new renditions.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A mount's intro, in memory.
 #[derive(Clone, Debug)]
@@ -67,33 +61,24 @@ enum IntroError {
     Video(MountName),
 }
 
-/// Loads new intros, and drops those that are no longer used. Never returns.
-pub(super) async fn reconcile(ctx: &Context) {
-    let mut problems = BTreeMap::<String, Problem>::new();
-    loop {
-        let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut problems));
-        ctx.intros.lock().retain(|mount, _| catalog.mounts.get(mount).is_some_and(|it| it.intro.is_some()));
-        for (mount, name) in catalog.mounts.iter().filter_map(|(mount, it)| Some((mount, it.intro.as_ref()?))) {
-            let loaded = load(ctx, mount, name).await;
-            match &loaded {
-                Ok(intro) => drop(ctx.intros.lock().insert(mount.clone(), intro.clone())),
-                Err(_) => drop(ctx.intros.lock().remove(mount)),
-            }
-            // Only one node reports the problem, to avoid duplicates. That node is the mount's origin, if the mount has
-            // an origin.
-            if turn(ctx, mount) == 0
-                && let Err(error) = loaded.and_then(|intro| check(ctx, mount, &intro.audio))
-            {
-                let message = format!("cannot use file:{name} as the intro of {mount}: {error}");
-                let problem = before
-                    .remove(&message)
-                    .unwrap_or_else(|| ctx.problems.raise(Scope::Mount(mount.clone()), &message));
-                problems.insert(message, problem);
-            }
+/// Loads new intros, and drops those that are no longer used. Returns the problems that this node must report.
+pub(super) async fn reload(ctx: &Context) -> BTreeSet<(MountName, String)> {
+    let (catalog, mut problems) = (ctx.raft.catalog(), BTreeSet::new());
+    ctx.intros.lock().retain(|mount, _| catalog.mounts.get(mount).is_some_and(|it| it.intro.is_some()));
+    for (mount, name) in catalog.mounts.iter().filter_map(|(mount, it)| Some((mount, it.intro.as_ref()?))) {
+        let loaded = load(ctx, mount, name).await;
+        match &loaded {
+            Ok(intro) => drop(ctx.intros.lock().insert(mount.clone(), intro.clone())),
+            Err(_) => drop(ctx.intros.lock().remove(mount)),
         }
-        drop(before);
-        aligned::sleep(POLL_INTERVAL).await;
+        // Only one node reports the problem, to avoid duplicates. That node is the mount's origin, if it has one.
+        if turn(ctx, mount) == 0
+            && let Err(error) = loaded.and_then(|intro| check(ctx, mount, &intro.audio))
+        {
+            problems.insert((mount.clone(), format!("cannot use file:{name} as the intro of {mount}: {error}")));
+        }
     }
+    problems
 }
 
 /// Returns the mount's intro, from memory if its rendition is unchanged. After the file is replaced, the old rendition

@@ -11,6 +11,7 @@ mod mount_reader;
 mod packet_list;
 mod playback;
 mod playlist;
+mod preparation;
 mod reconciler;
 mod render;
 mod render_slots;
@@ -30,15 +31,7 @@ use crate::Context;
 pub(crate) fn start(ctx: &Context, claims: &Claims) {
     ctx.supervisor.supervise("fallback file transcoder", ctx.clone(), |ctx, stop| {
         Box::pin(async move {
-            stop.run_until_cancelled(async {
-                tokio::join!(
-                    renditions::reconcile(ctx),
-                    renditions::sweep(ctx),
-                    silence_check::watch(ctx),
-                    intros::reconcile(ctx)
-                )
-            })
-            .await;
+            stop.run_until_cancelled(async { tokio::join!(preparation::run(ctx), renditions::sweep(ctx)) }).await;
         })
     });
     ctx.supervisor.supervise("fallback reconciler", (ctx.clone(), claims.clone()), |(ctx, claims), stop| {

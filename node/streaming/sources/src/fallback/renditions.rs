@@ -11,8 +11,7 @@ use std::{
 use autoradio_machine::{Catalog, Command, FileName, Machine, MountName, Rendition, Value};
 use autoradio_media::Format;
 use autoradio_placement::fallback;
-use autoradio_runtime::{aligned, backoff::Backoff};
-use autoradio_stream::problems::{Problem, Scope};
+use autoradio_runtime::backoff::Backoff;
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -22,8 +21,6 @@ use super::{
 };
 use crate::Context;
 
-/// How often to check for missing renditions.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The delay between the nodes' turns to transcode a file. Each node starts this much later than the node ranked before
 /// it, so it takes over if that node lacks ffmpeg. If two nodes transcode the same file at once, the only cost is CPU
 /// time.
@@ -37,22 +34,27 @@ const BACK_OFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_s
 /// is considered abandoned.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
-/// This node's attempts at one rendition. Dropping it stops ffmpeg and clears the problem.
+/// This node's attempts at one rendition. Dropping it stops ffmpeg.
 struct Attempts {
     wanted: RenditionRequest,
     due: Instant,
     backoff: Backoff,
     task: Option<AbortOnDropHandle<Result<RenderOutcome, String>>>,
-    problem: Option<(String, Problem)>,
+    problem: Option<String>,
 }
 
-/// Transcodes the files whose renditions are missing. Never returns.
-pub(super) async fn reconcile(ctx: &Context) {
-    let (mut pending, slots) = (BTreeMap::<(MountName, FileName, FileUse), Attempts>::new(), RenderSlots::default());
-    loop {
-        aligned::sleep(POLL_INTERVAL).await;
-        let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut pending));
-        for key in used_files(&catalog) {
+/// The renditions that are missing.
+#[derive(Default)]
+pub(super) struct Renditions {
+    pending: BTreeMap<(MountName, FileName, FileUse), Attempts>,
+    slots: RenderSlots,
+}
+
+impl Renditions {
+    /// Finds the missing renditions, and starts the attempts that are due.
+    pub(super) async fn reconcile(&mut self, ctx: &Context) {
+        let mut before = std::mem::take(&mut self.pending);
+        for key in used_files(&ctx.raft.catalog()) {
             let (mount, name, used_as) = &key;
             let mut attempts = match (before.remove(&key), wanted(ctx, mount, name, *used_as)) {
                 (_, Some(wanted)) if is_stored(ctx, &wanted) => continue,
@@ -63,9 +65,14 @@ pub(super) async fn reconcile(ctx: &Context) {
                 (Some(attempts), None) if attempts.task.is_some() && !is_stored(ctx, &attempts.wanted) => attempts,
                 (_, None) => continue,
             };
-            attempts.poll(ctx, &slots).await;
-            pending.insert(key, attempts);
+            attempts.poll(ctx, &self.slots).await;
+            self.pending.insert(key, attempts);
         }
+    }
+
+    /// The problems of the attempts that have failed, each with its mount.
+    pub(super) fn problems(&self) -> impl Iterator<Item = (MountName, String)> {
+        self.pending.values().filter_map(|it| Some((it.wanted.mount.clone(), it.problem.clone()?)))
     }
 }
 
@@ -91,23 +98,15 @@ impl Attempts {
             let result = task.await.unwrap_or_else(|error| Err(error.to_string()));
             let wait = if result == Ok(RenderOutcome::InOtherFormat) { BACK_OFF.1 } else { self.backoff.next_delay() };
             self.due = Instant::now() + wait;
-            self.show(ctx, self.wanted.problem(result));
+            self.problem = self.wanted.problem(result);
         } else if self.task.is_none() && self.due <= Instant::now() {
             if !ctx.raft.has_majority() {
-                let why = "cannot store the transcoded file while no majority is reachable; start the missing nodes"
-                    .to_owned();
-                return self.show(ctx, self.wanted.problem(Err(why)));
+                let why = "cannot store the transcoded file while no majority is reachable; start the missing nodes";
+                self.problem = self.wanted.problem(Err(why.to_owned()));
+                return;
             }
             let (ctx, wanted, slots) = (ctx.clone(), self.wanted.clone(), slots.clone());
             self.task = Some(AbortOnDropHandle::new(tokio::spawn(async move { render(&ctx, &wanted, &slots).await })));
-        }
-    }
-
-    fn show(&mut self, ctx: &Context, message: Option<String>) {
-        if self.problem.as_ref().map(|(shown, _)| shown) != message.as_ref() {
-            self.problem = message.map(|message| {
-                (message.clone(), ctx.problems.raise(Scope::Mount(self.wanted.mount.clone()), &message))
-            });
         }
     }
 }

@@ -1,39 +1,26 @@
 //! Reports a problem if a mount has a `silence` fallback but silence cannot be generated in the mount's format. The
 //! check runs while the source is still on air, before the fallback is needed. `renditions.rs` checks file fallbacks.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
-use crate::Context;
 use autoradio_machine::{Fallback, MountName};
 use autoradio_media::{Format, FrameKind, MountLog, Silence};
-use autoradio_runtime::aligned;
-use autoradio_stream::problems::{Problem, Scope};
 
-/// How often this node's mount logs are checked. Mounts without a log on this node are not visited.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+use crate::Context;
 
-/// Periodically checks that the `silence` fallbacks can play, and never returns. Only a mount's origin node reports a
-/// problem. The problem stays reported after the source disconnects.
-pub(super) async fn watch(ctx: &Context) {
-    let mut problems: BTreeMap<MountName, (String, Problem)> = BTreeMap::new();
-    loop {
-        aligned::sleep(POLL_INTERVAL).await;
-        let (catalog, mut before) = (ctx.raft.catalog(), std::mem::take(&mut problems));
-        for live in ctx.logs.all() {
-            let name = live.name();
-            let origin = catalog.origins.get(name).map(|claim| claim.origin.node);
-            let is_reporter = origin.map_or(before.contains_key(name), |node| node == ctx.raft.node_id());
-            let wants_silence = catalog.mounts.get(name).is_some_and(|it| it.fallback.contains(&Fallback::Silence));
-            if is_reporter
-                && wants_silence
-                && let Some(message) = live.with_log(|log| problem(name, log))
-            {
-                let shown = before.remove(name).filter(|(shown, _)| *shown == message);
-                let raise = || (message.clone(), ctx.problems.raise(Scope::Mount(name.clone()), &message));
-                problems.insert(name.clone(), shown.unwrap_or_else(raise));
-            }
+/// The problem of each mount whose `silence` fallback cannot play. Only a mount's origin node reports one. A problem
+/// that was reported `before` stays after the source disconnects.
+pub(super) fn problems(ctx: &Context, before: &BTreeMap<MountName, String>) -> BTreeMap<MountName, String> {
+    let (catalog, mut problems) = (ctx.raft.catalog(), BTreeMap::new());
+    for live in ctx.logs.all() {
+        let name = live.name();
+        let origin = catalog.origins.get(name).map(|claim| claim.origin.node);
+        let is_reporter = origin.map_or(before.contains_key(name), |node| node == ctx.raft.node_id());
+        if is_reporter && catalog.mounts.get(name).is_some_and(|it| it.fallback.contains(&Fallback::Silence)) {
+            problems.extend(live.with_log(|log| problem(name, log)).map(|message| (name.clone(), message)));
         }
     }
+    problems
 }
 
 /// Describes why silence cannot be generated for this mount. `None` if it can, or if the log's format is not known yet.
