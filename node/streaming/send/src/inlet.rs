@@ -34,6 +34,7 @@ use crate::{
     Options, SendError,
     input::READ_BYTES,
     paced_input::{Event, Feed, StreamInfo, emit},
+    timeouts::SOURCE_STALLED,
 };
 
 /// Maximum number of concurrent connections, enough for one encoder and its title updates. Further connections wait in
@@ -42,8 +43,6 @@ const CONNECTIONS_MAX: usize = 32;
 /// Timeout for reading a request head or writing a response. It is short because the encoder is on this machine or
 /// nearby.
 const IO_TIMEOUT: Duration = Duration::from_secs(5);
-/// An encoder that sends nothing for this long is disconnected if another encoder is waiting.
-const STALL_TIMEOUT: Duration = Duration::from_millis(SOURCE_STALLED_MS);
 /// How long a new encoder waits for the current encoder to stall. After this time the new encoder is rejected. The wait
 /// is needed because encoders do not retry after a rejection.
 const SLOT_TIMEOUT: Duration = Duration::from_millis(SOURCE_STALLED_MS + 500);
@@ -205,7 +204,7 @@ impl Inlet<'_> {
     async fn read(&self, stream: &mut (impl AsyncRead + Unpin)) -> Bytes {
         let mut read = BytesMut::with_capacity(READ_BYTES);
         let stalled = async {
-            sleep(STALL_TIMEOUT).await;
+            sleep(SOURCE_STALLED).await;
             while self.waiter.available_permits() > 0 {
                 sleep(RETRY_INTERVAL).await;
             }

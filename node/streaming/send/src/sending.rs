@@ -20,6 +20,7 @@ use crate::{
     nodes::{Nodes, look_up},
     paced_input::Event,
     streams::Streams,
+    timeouts::SOURCE_STALLED,
 };
 
 /// How often timeouts are checked.
@@ -33,9 +34,6 @@ const LOOKUP_INTERVAL: Duration = Duration::from_secs(2);
 /// If the encoder has sent nothing for this long, the sender does not reconnect, so that the mount's fallback keeps
 /// playing.
 const STALL_TIMEOUT: Duration = Duration::from_secs(2);
-/// If the mount is still in use after this long, the sender assumes that another source holds it, rather than the
-/// sender's own previous connection.
-const IN_USE_AFTER: Duration = Duration::from_secs(3);
 /// How long to keep trying to deliver the rest of a stream that has ended.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long to keep trying to deliver buffered audio after a stop request.
@@ -212,8 +210,9 @@ impl SendLoop {
             }
             Err(DialError::InUse) => {
                 self.in_use_since = Some(in_use_since);
-                if in_use_since.elapsed() >= IN_USE_AFTER && self.link.is_none() && self.kind != InputKind::File {
-                    // Discard the backlog, because listeners are hearing the other source.
+                if in_use_since.elapsed() >= SOURCE_STALLED && self.link.is_none() && self.kind != InputKind::File {
+                    // The sender's own previous connection would have given way by now. Discard the backlog, because
+                    // listeners are hearing another source.
                     stream.backlog.discard_below(stream.backlog.end());
                 }
                 SendError::InUse.to_string()

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use autoradio_icy::sender_messages::REPORT_INTERVAL_MS;
+use autoradio_icy::sender_messages::{REPORT_INTERVAL_MS, SOURCE_STALLED_MS};
 
+/// A source that has sent nothing for this long gives way to another source, both at a node and in the inlet.
+pub(crate) const SOURCE_STALLED: Duration = Duration::from_millis(SOURCE_STALLED_MS);
 /// The base timeout after which a node that sends no reports counts as stalled. It is 3.5 report intervals.
 const SILENT: Duration = Duration::from_millis(REPORT_INTERVAL_MS * 7 / 2);
 /// The base value of how long a node may report that it has no majority before the sender switches to another node.

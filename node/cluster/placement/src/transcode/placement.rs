@@ -14,6 +14,7 @@ use autoradio_text::{InvalidValue, invalid};
 use super::TranscoderLoad;
 use crate::{
     ClusterView,
+    deadline::RESPONSE_TIME,
     eligibility::{IneligibleReason, eligibility, is_alive},
     seeded_hash::{hash, mix},
     takeover::{Decision, HolderResponse, response_timeout_ms},
@@ -25,8 +26,6 @@ use crate::{
 const OUTPUTS_MAX: usize = 16;
 /// Idle CPU is compared in steps of this size, so that mounts are spread over nodes with similar load.
 const IDLE_STEP_PERCENT: u8 = 20;
-/// Each node in the ranking waits this much longer than the previous node, so that only one node claims a job.
-const STAGGER: Duration = Duration::from_millis(300);
 /// Mounts that are created within this time share one process, because a running process cannot add outputs.
 const BATCH_WINDOW: Duration = Duration::from_millis(1_500);
 /// A node that already transcodes a source may take another job for that source this much earlier than other nodes may.
@@ -160,7 +159,8 @@ pub fn claim_delay(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
         let idle = view.loads.get(&node).map_or(0, |report| report.load.transcoder.idle_percent);
         (out_of_service, Reverse(idle / IDLE_STEP_PERCENT), Reverse(mix(seed ^ mix(node))), node)
     };
-    let turn = STAGGER * turn(view, is_capable, rank)?;
+    // Each node gives the one before it time to take the leases, so that only one node claims a job.
+    let turn = RESPONSE_TIME * turn(view, is_capable, rank)?;
     Some(if transcoding_nodes.is_empty() { turn } else { batch_window + HEAD_START + turn })
 }
 

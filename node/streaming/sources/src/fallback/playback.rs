@@ -4,7 +4,10 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{FALLBACK_PRIORITY, Fallback, Mount, MountName, Origin};
 use autoradio_media::playout::{LeadTrend, TOLERANCE_US, duration, is_timed, micros};
-use autoradio_placement::fallback::{DEAD_AIR, has_audio_for};
+use autoradio_placement::{
+    deadline::REVIEW_INTERVAL,
+    fallback::{DEAD_AIR, has_audio_for},
+};
 use autoradio_runtime::backoff::jittered;
 use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_stream::{
@@ -26,8 +29,6 @@ use super::{
 };
 use crate::Context;
 
-/// How often to check for a better fallback.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A fallback that was skipped is retried after this time.
 const SKIPPED_RETRY_AFTER: Duration = Duration::from_secs(60);
 
@@ -75,7 +76,7 @@ pub(super) async fn play_fallbacks(
             if let Some(epoch) = held {
                 release(claims.context(), name.clone(), epoch);
             }
-            sleep(jittered(POLL_INTERVAL)).await;
+            sleep(jittered(REVIEW_INTERVAL)).await;
             return;
         };
         // A stalled source keeps its slot if the fallback cannot claim the mount, or if the source has recovered.
@@ -149,7 +150,7 @@ async fn play(
     };
     let (mut catalogs, mut leases) = (ctx.raft.watch_catalog(), ctx.raft.watch_node_lease());
     let (mut polls, mut trend, is_timed) =
-        (interval(POLL_INTERVAL), LeadTrend::default(), is_timed(&choice.format.describe()));
+        (interval(REVIEW_INTERVAL), LeadTrend::default(), is_timed(&choice.format.describe()));
     let over = loop {
         tokio::select! {
             biased;

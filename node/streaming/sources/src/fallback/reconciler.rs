@@ -3,7 +3,11 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::{Catalog, Claim, Fallback, Mount, MountName};
-use autoradio_placement::{ClusterView, fallback};
+use autoradio_placement::{
+    ClusterView,
+    deadline::{CHECK_INTERVAL, REVIEW_INTERVAL},
+    fallback,
+};
 use autoradio_runtime::aligned;
 use autoradio_stream::origin::Claims;
 use tokio::{task::JoinHandle, time::Instant};
@@ -17,13 +21,9 @@ use super::{
 use crate::Context;
 use crate::relay::rules as relay;
 
-/// How often the mounts that are in use are checked.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The poll interval while no mount has a fallback. Polls then serve only to detect pauses of this process, so the
 /// interval must be well below `PAUSE_MIN`.
 const IDLE_EVERY: Duration = Duration::from_millis(250);
-/// The shortest time between two searches for transcoded files: a search visits every mount that has a file.
-const RENDITION_SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 /// Each node waits this much longer than the one ranked before it, so that usually only one node claims the mount.
 const TURN_DELAY: Duration = Duration::from_millis(400);
 
@@ -66,7 +66,7 @@ pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: Cancellation
     catalogs.mark_changed();
     let (mut reconciler, mut searched_revision, mut next_search) = (Reconciler::default(), 0, Instant::now());
     loop {
-        let period = if reconciler.candidates.has_fallbacks() { POLL_INTERVAL } else { IDLE_EVERY };
+        let period = if reconciler.candidates.has_fallbacks() { CHECK_INTERVAL } else { IDLE_EVERY };
         tokio::select! {
             () = aligned::sleep(period) => {}
             changed = catalogs.changed() => if changed.is_err() { return },
@@ -74,12 +74,13 @@ pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: Cancellation
         }
         let catalog = ctx.raft.catalog();
         reconciler.poll(ctx, claims, &catalog, &stop);
+        // Searches are spaced out, because each visits every mount that has a file.
         if catalog.revision != searched_revision && Instant::now() >= next_search {
             searched_revision = ctx.raft.read(|machine| {
                 reconciler.candidates.find_renditions(|file, mount| machine.rendition(file, mount).is_some());
                 machine.revision().min(catalog.revision)
             });
-            next_search = Instant::now() + RENDITION_SEARCH_INTERVAL;
+            next_search = Instant::now() + REVIEW_INTERVAL;
         }
     }
 }

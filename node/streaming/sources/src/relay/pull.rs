@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Catalog, MountName, Origin, Relay};
+use autoradio_placement::deadline::REVIEW_INTERVAL;
 use autoradio_runtime::backoff::{Backoff, jittered};
 use autoradio_stream::{
     Context,
@@ -27,9 +28,6 @@ const STALL_TIMEOUT: (Duration, Duration) = (Duration::from_secs(2), Duration::f
 /// If the mount had audio within this time, the upstream HLS playlist may still list the next segments, so the relay
 /// can resume without a gap.
 const RECENT: Duration = Duration::from_secs(30);
-/// The delay before a relay may restart after a very short run. It applies, approximately, when the relay ran for less
-/// than this time.
-const RESTART_DELAY: Duration = Duration::from_secs(1);
 
 /// The index of a URL, and its open stream.
 pub(super) type OpenStream = (usize, Fetch);
@@ -95,9 +93,10 @@ pub(super) async fn pull(claims: &Claims, name: &MountName, stop: CancellationTo
     if let Some(epoch) = puller.claimed {
         release(ctx, name.clone(), epoch);
     }
-    // Pause if the relay ended quickly, because an immediate restart would probably fail in the same way.
-    if began.elapsed() < RESTART_DELAY {
-        let _stopped = stop.run_until_cancelled(sleep(jittered(RESTART_DELAY))).await;
+    // Pause if the relay ended quickly, because a restart before the next load reports would probably fail in the
+    // same way.
+    if began.elapsed() < REVIEW_INTERVAL {
+        let _stopped = stop.run_until_cancelled(sleep(jittered(REVIEW_INTERVAL))).await;
     }
 }
 

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use autoradio_machine::{Catalog, MountName, NodeId, Origin, Relay};
 use autoradio_placement::{
     ClusterView,
+    deadline::CHECK_INTERVAL,
     eligibility::is_alive,
     fallback::{DEAD_AIR, is_received},
 };
@@ -18,8 +19,6 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::{index::Relays, pull::pull};
 use crate::relay::rules::{TURN_DELAY, has_remote_listeners, turn};
 
-/// How often the relays are checked.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The number of ticks between two checks for listeners on other nodes. Nodes report their listeners only once a
 /// second.
 const REMOTE_LISTENER_TICKS: u32 = 5;
@@ -46,7 +45,7 @@ enum Holder {
 pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
     let ctx = claims.context();
     let mut catalogs = ctx.raft.watch_catalog();
-    let mut tick = interval(POLL_INTERVAL);
+    let mut tick = interval(CHECK_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut relays = Relays::default();
     let (mut vacant_since, mut running) = (BTreeMap::new(), BTreeMap::new());

@@ -9,7 +9,7 @@ use std::{
 };
 
 use autoradio_machine::Codec;
-use autoradio_placement::transcode::TranscoderLoad;
+use autoradio_placement::{deadline::CHECK_INTERVAL, transcode::TranscoderLoad};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -23,8 +23,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// The timeout for encoding half a second of audio on a busy machine.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
-/// How often the probe's output files are checked.
-const OUTPUT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Caches the probe's result in the data directory, so that a restarted node can transcode immediately.
 const CACHE_FILE: &str = "liquidsoap.json";
@@ -118,7 +116,7 @@ async fn probe(liquidsoap: &Liquidsoap, codecs: &[Codec]) -> BTreeSet<String> {
         let mut running = liquidsoap.start(&probe_script(codecs)).await?;
         let all = async {
             while encoded(&files).len() < files.len() {
-                sleep(OUTPUT_POLL_INTERVAL).await;
+                sleep(CHECK_INTERVAL).await;
             }
         };
         let ended = timeout(PROBE_TIMEOUT, async {
