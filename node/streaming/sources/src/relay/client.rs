@@ -20,21 +20,24 @@ use bytes::Bytes;
 use futures_util::StreamExt;
 use http_body_util::BodyDataStream;
 use hyper::{Method, header};
-use tokio::{sync::Semaphore, time::timeout};
+use tokio::sync::Semaphore;
 use url::Url;
 
 pub(super) use super::response::UpstreamResponse;
 use super::{
-    cookies::CookieJar, error::FetchError, icy_adapter::adapt, played_files::PlayedFiles, response::CharsetSetting,
-    rules::AddressError, stalled_playlists::StalledPlaylists,
+    cookies::CookieJar,
+    error::FetchError,
+    icy_adapter::adapt,
+    played_files::PlayedFiles,
+    response::{CharsetSetting, in_time},
+    rules::AddressError,
+    stalled_playlists::StalledPlaylists,
 };
 
 /// The connect timeout for each address.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The maximum number of addresses that are tried per host name.
 const ADDRESSES_MAX: usize = 4;
-/// The timeout for a response head, and again for the first bytes of its body. It allows for TLS to another continent.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of redirects per request. Stations behind advertising and statistics services redirect several
 /// times. ffmpeg follows 8.
 const REDIRECTS_MAX: usize = 10;
@@ -98,15 +101,11 @@ impl Client {
     async fn fetch(&self, url: &Url, range: Option<Range<u64>>) -> Result<UpstreamResponse, FetchError> {
         let mut url = url.clone();
         for _ in 0..=REDIRECTS_MAX {
-            let response = timeout(RESPONSE_TIMEOUT, self.send(&url, range.as_ref())).await;
-            let response = response.map_err(|_| FetchError::TimedOut { what: "the server's response" })??;
+            let response = in_time("the server's response", self.send(&url, range.as_ref())).await?;
             self.cookies.store(&url, &response.head);
             let location = response.head.header("location").filter(|_| (300..400).contains(&response.head.status));
             match (response.head.status, location) {
-                (200..300, _) => {
-                    let decoded = timeout(RESPONSE_TIMEOUT, response.decoded(range)).await;
-                    return decoded.map_err(|_| FetchError::TimedOut { what: "the first data of the response" })?;
-                }
+                (200..300, _) => return in_time("the first data of the response", response.decoded(range)).await,
                 (_, Some(to)) => url = url.join(to).map_err(|error| FetchError::Url(error.to_string()))?,
                 (status, None) => return Err(FetchError::Status(status)),
             }

@@ -1,7 +1,5 @@
 //! Tests the relay's HTTP client against mock upstream servers.
 
-use std::time::Duration;
-
 use async_compression::tokio::bufread::{DeflateEncoder, GzipEncoder, ZlibEncoder};
 use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncReadExt};
@@ -13,10 +11,8 @@ use super::{
     rules::AddressError,
 };
 
-const TIMEOUT: Duration = Duration::from_secs(30);
-
 async fn body(server: &Server, path: &str) -> Result<Bytes, FetchError> {
-    client().get(&server.url(path).parse().unwrap()).await?.read_all(100_000, TIMEOUT, "the body").await
+    client().get(&server.url(path).parse().unwrap()).await?.read_all(100_000, "the body").await
 }
 
 async fn encoded(mut encoder: impl AsyncRead + Unpin) -> Vec<u8> {
@@ -118,7 +114,7 @@ async fn byte_range_is_exact_whatever_the_server_sends() {
     server.ok("/short", "0");
     let get = async |path| client().get_range(&server.url(path).parse().unwrap(), 2..5).await;
     for path in ["/exact", "/wider", "/whole"] {
-        assert_eq!(get(path).await.unwrap().read_all(9, TIMEOUT, "the range").await.unwrap(), "234", "{path}");
+        assert_eq!(get(path).await.unwrap().read_all(9, "the range").await.unwrap(), "234", "{path}");
     }
     for path in ["/later", "/short"] {
         assert!(matches!(get(path).await, Err(FetchError::WrongRange)), "{path}");

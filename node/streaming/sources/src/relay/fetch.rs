@@ -7,7 +7,7 @@ use autoradio_text::{Title, redact};
 use tokio::{
     io::{DuplexStream, duplex},
     sync::{mpsc, oneshot},
-    time::{Instant, sleep_until, timeout, timeout_at},
+    time::{Instant, sleep_until, timeout_at},
 };
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use url::Url;
@@ -19,6 +19,7 @@ use super::{
     error::FetchError,
     hls::{Hls, StartAt},
     played_files::{EntryId, EntryIds, Played},
+    response::in_time,
     rules::{BodyKind, PlaylistContents},
 };
 
@@ -28,8 +29,6 @@ const REQUESTS_MAX: usize = 20;
 const NESTING_MAX: usize = 5;
 /// The timeout from the first request to the first audio. It allows for two playlist entries that do not respond.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(15);
-/// The timeout from the start of a body to the first audio frame.
-const FIRST_AUDIO_TIMEOUT: Duration = Duration::from_secs(5);
 /// The minimum time between the starts of two files, so that a tiny file does not cause a flood of requests.
 const FILE_INTERVAL: Duration = Duration::from_secs(1);
 /// The size of the pipe from a live server to the mount's log. The pipe has room for the data of several reads.
@@ -171,11 +170,10 @@ async fn first_stream(
 
 /// Requests one URL, and decides by the bytes of the response whether it is a playlist or audio.
 async fn step(client: &Client, url: &Url, entry: EntryId, start: StartAt) -> Result<Step, FetchError> {
-    let no_audio = |_| FetchError::TimedOut { what: "the first audio" };
     let mut response = client.get(url).await?;
-    let kind = timeout(FIRST_AUDIO_TIMEOUT, response.kind()).await.map_err(no_audio)??;
+    let kind = in_time("the first audio", response.kind()).await?;
     if kind != BodyKind::Text {
-        let audio = timeout(FIRST_AUDIO_TIMEOUT, Audio::open(response, kind)).await.map_err(no_audio)??;
+        let audio = in_time("the first audio", Audio::open(response, kind)).await?;
         return Ok(Step::Stream(Stream::Direct(Box::new(audio), entry)));
     }
     match response.playlist().await? {

@@ -63,5 +63,5 @@ async fn cookies_credentials_gzip_and_ranges_work_with_nginx() {
     assert_eq!((list.head.header("content-encoding"), list.head.is_chunked()), (Some("gzip"), true));
     let mut range = client.get_range(&list.url.join("show").unwrap(), 417..425).await.unwrap();
     assert_eq!(range.head.status, 206);
-    assert_eq!(range.read_all(8, TIMEOUT, "the range").await.unwrap(), audio[417..425]);
+    assert_eq!(range.read_all(8, "the range").await.unwrap(), audio[417..425]);
 }

@@ -24,8 +24,9 @@ use super::{
 /// The maximum size of a playlist after decompression. An HLS playlist that lists a day of two-second segments with
 /// signed URLs has about 10 MiB.
 const PLAYLIST_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// The timeout for the body of a playlist.
-const PLAYLIST_TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout for each step of a response: its head, its first bytes, the first audio, or the body of a playlist or a
+/// key. It allows for TLS to another continent.
+const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The maximum number of compression layers. A server may compress a file that is compressed already.
 const CODINGS_MAX: usize = 2;
 
@@ -141,12 +142,7 @@ impl UpstreamResponse {
     }
 
     /// Reads the rest of the body. `bytes_max` limits its size after decompression, and `what` names it in errors.
-    pub(super) async fn read_all(
-        &mut self,
-        bytes_max: usize,
-        read_timeout: Duration,
-        what: &'static str,
-    ) -> Result<Bytes, FetchError> {
+    pub(super) async fn read_all(&mut self, bytes_max: usize, what: &'static str) -> Result<Bytes, FetchError> {
         let read = async {
             let mut all = BytesMut::new();
             while let Some(chunk) = self.next().await? {
@@ -157,12 +153,12 @@ impl UpstreamResponse {
             }
             Ok(all.freeze())
         };
-        timeout(read_timeout, read).await.map_err(|_| FetchError::TimedOut { what })?
+        in_time(what, read).await
     }
 
     /// Reads the body as the text of a playlist.
     pub(super) async fn text(&mut self) -> Result<String, FetchError> {
-        let bytes = self.read_all(PLAYLIST_BYTES_MAX, PLAYLIST_TIMEOUT, "the playlist").await?;
+        let bytes = self.read_all(PLAYLIST_BYTES_MAX, "the playlist").await?;
         let charset = (self.charset)();
         off_runtime(move || Ok(decode_text(&bytes, charset.as_deref()))).await
     }
@@ -176,6 +172,14 @@ impl UpstreamResponse {
         })
         .await
     }
+}
+
+/// Runs one step of a response with [`STEP_TIMEOUT`]. `what` names the step in the error.
+pub(super) async fn in_time<T>(
+    what: &'static str,
+    step: impl Future<Output = Result<T, FetchError>>,
+) -> Result<T, FetchError> {
+    timeout(STEP_TIMEOUT, step).await.map_err(|_| FetchError::TimedOut { what })?
 }
 
 fn at_most(wanted: u64, available: usize) -> usize {

@@ -17,8 +17,6 @@ use crate::relay::{
 
 /// The maximum size of a segment or an initialization section. It allows ten seconds of video at 25 Mbit/s.
 const SEGMENT_BYTES_MAX: usize = 32 * 1024 * 1024;
-/// The timeout for the body of a key.
-const KEY_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl From<SegmentError> for FetchError {
     fn from(error: SegmentError) -> Self {
@@ -130,7 +128,7 @@ impl Loader {
         if let Some((_, key)) = self.key.as_ref().filter(|(known, _)| *known == url) {
             return Ok(key.clone());
         }
-        let fetch = async { self.client.get(&url).await?.read_all(KEY_BYTES, KEY_TIMEOUT, "the HLS key").await };
+        let fetch = async { self.client.get(&url).await?.read_all(KEY_BYTES, "the HLS key").await };
         let key = fetch.await.map_err(|error| match error {
             FetchError::TooLarge { .. } => SegmentError::InvalidKey.into(),
             other => FetchError::Playlist(format!("cannot fetch the HLS key: {other}")),
