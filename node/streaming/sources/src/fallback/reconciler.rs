@@ -21,14 +21,12 @@ use super::{
 use crate::Context;
 use crate::relay::rules as relay;
 
-/// The poll interval while no mount has a fallback. Polls then serve only to detect pauses of this process, so the
-/// interval must be well below `PAUSE_MIN`.
-const IDLE_EVERY: Duration = Duration::from_millis(250);
 /// Each node waits this much longer than the one ranked before it, so that usually only one node claims the mount.
 const TURN_DELAY: Duration = Duration::from_millis(400);
 
-/// If this much time passes between two polls, this process must have been paused. No fallback then starts for the same
-/// amount of time, so that sources and peers can deliver their backlog.
+/// If this much time passes between two polls, this process may have been paused. No fallback then starts for the same
+/// amount of time, so that sources and peers can deliver their backlog. The time before any mount has a fallback counts
+/// too, because there are no polls then.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// The delay before a fallback is started again after it has ended or failed to start. A source can claim the mount
 /// meanwhile.
@@ -66,9 +64,8 @@ pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: Cancellation
     catalogs.mark_changed();
     let (mut reconciler, mut searched_revision, mut next_search) = (Reconciler::default(), 0, Instant::now());
     loop {
-        let period = if reconciler.candidates.has_fallbacks() { CHECK_INTERVAL } else { IDLE_EVERY };
         tokio::select! {
-            () = aligned::sleep(period) => {}
+            () = aligned::sleep(CHECK_INTERVAL), if reconciler.candidates.has_fallbacks() => {}
             changed = catalogs.changed() => if changed.is_err() { return },
             () = stop.cancelled() => return,
         }
