@@ -19,9 +19,6 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 use super::{index::Relays, pull::pull};
 use crate::relay::rules::{TURN_DELAY, has_remote_listeners, turn};
 
-/// The number of ticks between two checks for listeners on other nodes. Nodes report their listeners only once a
-/// second.
-const REMOTE_LISTENER_TICKS: u32 = 5;
 /// The relaying node is probed when no frame has arrived for this long plus half the last frame's duration. Frames
 /// normally arrive several times a second, but Ogg pages can be longer.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(750);
@@ -49,10 +46,9 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut relays = Relays::default();
     let (mut vacant_since, mut running) = (BTreeMap::new(), BTreeMap::new());
-    let mut ticks = 0_u32;
     loop {
         tokio::select! {
-            _ = tick.tick(), if !relays.is_empty() => ticks = ticks.wrapping_add(1),
+            _ = tick.tick(), if !relays.is_empty() => {}
             changed = catalogs.changed() => if changed.is_err() { return },
             () = stop.cancelled() => return,
         }
@@ -62,7 +58,6 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
         running.retain(|name, running: &mut RelayTask| {
             !running.task.is_finished() && relay_of(name) == Some(&running.relay)
         });
-        let check_remote = ticks.is_multiple_of(REMOTE_LISTENER_TICKS);
         let due = relays.due(&view, &catalog, &ctx.logs.with_listeners());
         vacant_since.retain(|name, _| due.contains(name));
         for name in &due {
@@ -81,7 +76,7 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
                 false => turn(&view, name, gone),
                 // A node with a waiting listener starts at once, before the other nodes learn of that listener.
                 true if ctx.logs.has_listeners(name) => Some(0),
-                true if check_remote && has_remote_listeners(&view, name) => turn(&view, name, gone),
+                true if has_remote_listeners(&view, name) => turn(&view, name, gone),
                 true => None,
             };
             if turn.is_some_and(|turn| vacant >= TURN_DELAY * turn) {
