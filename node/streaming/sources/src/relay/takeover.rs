@@ -1,7 +1,5 @@
 //! Takes over a relay from a node that may be dead, and resumes where that node stopped.
 
-use std::time::Duration;
-
 use autoradio_machine::{Catalog, Origin, RELAY_PRIORITY};
 use autoradio_stream::origin::{Urgency, claim};
 use tokio::time::timeout;
@@ -9,14 +7,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::pull::{OpenStream, Puller};
 
-/// If the node that holds the claim has not responded within this time plus a round trip, it is probably dead. This
-/// node then connects to the upstream server without waiting for the takeover to be confirmed.
-const HOLDER_TIMEOUT: Duration = Duration::from_millis(600);
-
 impl Puller<'_> {
     /// Takes over the mount if necessary, and opens the first stream. Returns the epoch of the takeover, if any, and
     /// the stream. Returns `None` if the current holder is alive. The upstream server is contacted only once the holder
-    /// is probably dead.
+    /// is probably dead, but without waiting for the takeover to be confirmed.
     pub(super) async fn begin(&self, catalog: &Catalog) -> Option<(Option<u64>, Result<OpenStream, String>)> {
         let confirmed = CancellationToken::new();
         let takeover = async {
@@ -25,8 +19,7 @@ impl Puller<'_> {
             Ok(claimed)
         };
         let found = async {
-            let _confirmed =
-                timeout(self.claims.context().peers.consensus_timeout(HOLDER_TIMEOUT), confirmed.cancelled()).await;
+            let _confirmed = timeout(self.ctx().deadline(&self.live).dead_holder_time(), confirmed.cancelled()).await;
             Ok::<_, ()>(self.find(self.url_order()).await)
         };
         tokio::try_join!(takeover, found).ok()
