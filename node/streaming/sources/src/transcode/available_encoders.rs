@@ -13,16 +13,15 @@ use autoradio_placement::{deadline::CHECK_INTERVAL, transcode::TranscoderLoad};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{idle_cpu::CpuTicks, liquidsoap::Liquidsoap};
+use super::{
+    idle_cpu::CpuTicks,
+    liquidsoap::{Liquidsoap, RETRY_AFTER, START_TIMEOUT},
+};
 use crate::Context;
 use crate::transcode::script::probe_script;
 
 /// How often CPU usage is sampled and the executable is checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// How often to repeat a probe that found no codec. The machine may have been busy.
-const RETRY_INTERVAL: Duration = Duration::from_secs(60);
-/// The timeout for encoding half a second of audio on a busy machine.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Caches the probe's result in the data directory, so that a restarted node can transcode immediately.
 const CACHE_FILE: &str = "liquidsoap.json";
@@ -38,7 +37,7 @@ pub(super) async fn watch(ctx: &Context, stop: CancellationToken) {
         let found = Liquidsoap::find(&ctx.config);
         let stamp = found.as_ref().and_then(|it| stamp(&it.path));
         let has_no_codecs = found.is_some() && ctx.transcoders.load().codecs.is_empty();
-        if stamp != known || (has_no_codecs && tried.is_none_or(|tried| tried.elapsed() >= RETRY_INTERVAL)) {
+        if stamp != known || (has_no_codecs && tried.is_none_or(|tried| tried.elapsed() >= RETRY_AFTER)) {
             let file = ctx.config.data_dir.join(CACHE_FILE);
             let cached = stamp.as_ref().filter(|_| known.is_none()).and_then(|stamp| read_cache(&file, stamp));
             let detection = async {
@@ -119,7 +118,7 @@ async fn probe(liquidsoap: &Liquidsoap, codecs: &[Codec]) -> BTreeSet<String> {
                 sleep(CHECK_INTERVAL).await;
             }
         };
-        let ended = timeout(PROBE_TIMEOUT, async {
+        let ended = timeout(START_TIMEOUT, async {
             tokio::select! {
                 () = all => None,
                 why = running.wait() => Some(why),

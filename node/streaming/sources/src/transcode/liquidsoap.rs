@@ -14,8 +14,10 @@ use tokio::{io::AsyncWriteExt, process::Child, task::JoinSet, time::timeout};
 pub(super) const NAME: &str = "liquidsoap";
 /// If the daemon runs as root and the user `liquidsoap` does not exist, liquidsoap runs as this user.
 const OTHER_USER: &str = "nobody";
-/// How long liquidsoap may take to read its script or print its version.
-const IO_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long liquidsoap may take on a busy machine to read its script, print its version or encode its first audio.
+pub(super) const START_TIMEOUT: Duration = Duration::from_secs(15);
+/// The delay before this node tries liquidsoap again for work at which it has failed. The machine may have been busy.
+pub(super) const RETRY_AFTER: Duration = Duration::from_secs(60);
 /// How long to wait for the remaining output after liquidsoap exits.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
 /// The version string is truncated to this many characters.
@@ -65,7 +67,7 @@ impl Liquidsoap {
         child.stderr.take().map(|pipe| readers.spawn(log_output(NAME, pipe, last.clone())));
         let mut input = child.stdin.take().ok_or_else(|| io::Error::other("liquidsoap has no standard input"))?;
         // Only log a write error. If liquidsoap exits immediately, its last output line explains the failure better.
-        if let Ok(Err(error)) = timeout(IO_TIMEOUT, input.write_all(script.as_bytes())).await {
+        if let Ok(Err(error)) = timeout(START_TIMEOUT, input.write_all(script.as_bytes())).await {
             tracing::debug!(%error, "liquidsoap did not read its script");
         }
         Ok(LiquidsoapProcess { child, last, readers, _keeper: keeper })
@@ -74,9 +76,9 @@ impl Liquidsoap {
     /// The first line of `liquidsoap --version`.
     pub(super) async fn version(&self) -> io::Result<String> {
         let mut command = command(&self.path, &["--version"], &PathBuf::from("/"), self.user.as_ref());
-        let output = timeout(IO_TIMEOUT, command.env("HOME", "/nonexistent").output()).await;
-        let output =
-            output.map_err(|_| io::Error::other(format!("liquidsoap --version timed out after {IO_TIMEOUT:?}")))??;
+        let output = timeout(START_TIMEOUT, command.env("HOME", "/nonexistent").output()).await;
+        let output = output
+            .map_err(|_| io::Error::other(format!("liquidsoap --version timed out after {START_TIMEOUT:?}")))??;
         let first = String::from_utf8_lossy(&output.stdout);
         let first: String = first.lines().next().unwrap_or_default().chars().take(VERSION_MAX).collect();
         if first.is_empty() { Err(io::Error::other("liquidsoap --version printed nothing")) } else { Ok(first) }

@@ -27,13 +27,12 @@ use super::{
     holders::Holders,
     job::{Failure, Outputs, work},
     leases,
+    liquidsoap::RETRY_AFTER,
 };
 use crate::Context;
 
 /// How often to check for transcoding mounts that no node is transcoding.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// A mount whose liquidsoap keeps exiting is left to other nodes for this long.
-const RETRY_AFTER: Duration = Duration::from_secs(60);
 
 /// A task that runs a job, or releases leftover leases.
 struct Task {
@@ -54,7 +53,8 @@ struct Reconciler {
     /// The mounts that shared a liquidsoap process that kept exiting. Any of them may be the cause, so each mount gets
     /// its own process until it is edited.
     isolated: BTreeSet<MountName>,
-    /// The mounts whose dedicated liquidsoap process kept exiting, and when to retry each of them.
+    /// The mounts whose dedicated liquidsoap process kept exiting, and when to retry each of them. Until then
+    /// they are left to other nodes.
     failed: BTreeMap<MountName, (Instant, Problem)>,
 }
 
