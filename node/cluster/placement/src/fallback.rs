@@ -1,4 +1,4 @@
-//! Decides what a mount plays while no source is sending, and which node starts that fallback.
+//! Decides what a mount plays while no source is sending, and which node prepares its files.
 
 use std::{cmp::Reverse, collections::BTreeSet, iter::successors, sync::Arc, time::Duration};
 
@@ -51,7 +51,7 @@ pub fn hold_of(mount: &Mount, mounts: &SharedMap<MountName, Arc<Mount>>, setting
     chain().filter(|mount| !mount.fallback.is_empty()).map(|mount| delay(mount) + START_TIME).fold(hold, Ord::max)
 }
 
-/// This node's position in the order of nodes that start the fallback: 0 goes first, and each later node waits a little
+/// This node's position in the order of nodes that transcode the mount's files: 0 goes first, and each later node waits
 /// longer. `None` if this node is not a member.
 #[must_use]
 pub fn turn(view: &ClusterView, mount: &MountName) -> Option<u32> {

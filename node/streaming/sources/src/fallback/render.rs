@@ -24,7 +24,7 @@ const INPUT: &str = "-read_ahead_limit -1 -i cache:pipe:0 -map_metadata -1 -map_
 /// The longest file for a video mount. A longer one would not fit into [`FILE_BYTES_MAX`] even at the lowest bit rate.
 const VIDEO_LENGTH_MAX: Duration = Duration::from_secs(30 * 60);
 
-/// What a mount uses a file for. The file is transcoded separately for each use.
+/// The use that a mount makes of a file. The file is transcoded separately for each use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FileUse {
     Fallback,

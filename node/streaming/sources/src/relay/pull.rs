@@ -32,7 +32,7 @@ const RECENT: Duration = Duration::from_secs(30);
 /// The index of a URL, and its open stream.
 pub(super) type OpenStream = (usize, Fetch);
 
-/// What to do after a connection ends.
+/// The step that follows the end of a connection.
 pub(super) enum NextStep {
     /// Try the URLs again.
     Retry,

@@ -24,7 +24,7 @@ const TARGET_S: (u64, u64) = (1, 60);
 /// The maximum length of a line. One `#EXT-X-KEY` or `#EXT-X-MAP` line is copied into every kept segment.
 const LINE_BYTES_MAX: usize = 64 * 1024;
 
-/// Where an AES-128 key comes from.
+/// The source of an AES-128 key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeySource {
     /// The key is the body of a response.
