@@ -75,6 +75,7 @@ enum State {
 /// Arrival times, used to detect the end of a backlog.
 #[derive(Clone, Copy, Debug)]
 struct Arrivals {
+    /// The first arrival since the source's last stall.
     first: Duration,
     last: Duration,
     frame: Duration,
@@ -191,15 +192,18 @@ impl Regulator {
         let pause = now.saturating_sub(before.last).saturating_sub(frame.max(before.frame));
         let steady_audio_us = before.steady_audio_us + audio_us;
         let allowed_us = micros(now.saturating_sub(before.steady_since) * 5 / 4 + SETTLE + frame);
-        let delivery = if pause < PAUSE { (before.delivery.0, before.delivery.1 + audio_us) } else { new.delivery };
-        self.arrivals = Some(match pause < PAUSE && steady_audio_us <= allowed_us {
-            true => Arrivals { last: now, frame, steady_audio_us, delivery, ..before },
-            false => Arrivals { first: before.first, delivery, ..new },
-        });
         // A pause is not a stall if the source sends in large chunks or was being throttled.
         let chunk = duration(before.delivery.1).saturating_sub(before.last.saturating_sub(before.delivery.0));
         let is_chunked = before.last < before.delivery.0 + PAUSE && chunk >= pause / 2;
-        let has_stalled = !std::mem::take(&mut self.was_throttled) && !is_chunked && pause > buffer.max + PAUSE;
+        let is_expected = std::mem::take(&mut self.was_throttled) || is_chunked;
+        let delivery = (before.delivery.0, before.delivery.1 + audio_us);
+        self.arrivals = Some(match pause < PAUSE {
+            true if steady_audio_us <= allowed_us => Arrivals { last: now, frame, steady_audio_us, delivery, ..before },
+            true => Arrivals { first: before.first, delivery, ..new },
+            false if is_expected => Arrivals { first: before.first, ..new },
+            false => new,
+        });
+        let has_stalled = !is_expected && pause > buffer.max + PAUSE;
         // Rejoin after a stall that emptied the players' buffers. Sending the whole backlog now would add permanent
         // latency.
         if has_stalled && self.state == State::Playing && self.kind != SourceKind::LiveSender {
@@ -244,7 +248,8 @@ impl Regulator {
     /// Whether an off-air source has new frames and can go on air.
     ///
     /// A source that was replaced by other audio must also have delivered its backlog, and must still be sending. The
-    /// backlog alone proves nothing, because a stalled upstream server sends its old burst to each new connection.
+    /// backlog alone proves nothing, because the source may have stalled after it. A stalled upstream server even sends
+    /// its old burst to each new connection.
     #[must_use]
     pub fn is_ready(&self, now: Duration) -> bool {
         let Some(arrivals) = self.arrivals.filter(|_| self.queue.has_join_point()) else { return false };

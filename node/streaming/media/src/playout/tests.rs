@@ -142,6 +142,16 @@ fn old_burst_of_a_stalled_server_is_not_ready() {
 }
 
 #[test]
+fn source_that_stalls_after_its_backlog_is_not_ready() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.regulator.cover();
+    station.stall(17);
+    assert!((0..100).all(|tenth| !station.regulator.is_ready(station.now + Duration::from_millis(tenth * 100))));
+    station.live(2);
+    assert!(station.regulator.is_ready(station.now));
+}
+
+#[test]
 fn gaps_between_connections_are_filled() {
     let mut station = Station::new(SourceKind::Live, 25);
     for _ in 0..9 {
