@@ -6,7 +6,7 @@ use autoradio_machine::{Event, LogIndex, Machine};
 use openraft::testing::{StoreBuilder, Suite};
 
 use super::*;
-use crate::{log::LogStore, open, state::StateMachine, types::StorageError};
+use crate::{Identity, Observer, Options, log::LogStore, open, state::StateMachine, types::StorageError};
 
 struct NoopObserver;
 
