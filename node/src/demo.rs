@@ -2,7 +2,6 @@
 
 use std::{
     path::Path,
-    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -10,8 +9,7 @@ use autoradio_demo::{
     DemoError,
     node::{DemoNode, address, http_address},
 };
-use autoradio_machine::Settings;
-use autoradio_placement::ClusterView;
+use autoradio_machine::{MountName, Settings};
 use autoradio_runtime::open_files::ConnectionLimits;
 use tokio::{
     runtime::Runtime,
@@ -94,8 +92,19 @@ impl DemoNode for InProcessNode {
         &self.config.name
     }
 
-    fn view(&self) -> Option<Arc<ClusterView>> {
-        self.running.as_ref().map(|running| running.node.context().view.now())
+    fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+
+    fn is_leader(&self) -> bool {
+        let view = self.running.as_ref().map(|running| running.node.context().view.now());
+        view.is_some_and(|view| view.leader == Some(view.me))
+    }
+
+    fn origin(&self, mount: &MountName) -> Option<String> {
+        let view = self.running.as_ref()?.node.context().view.now();
+        let claim = view.catalog.origins.get(mount)?;
+        Some(view.catalog.members.get(&claim.origin.node)?.name.clone())
     }
 
     /// Retries for a while, because a killed node releases its files and ports with a delay.

@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use autoradio_machine::MountName;
 use autoradio_proto::admin::{
     CreateConsoleLinkRequest, CreateMountRequest, SetDrainedRequest, admin_client::AdminClient,
     logins_client::LoginsClient,
 };
+use autoradio_text::MountName;
 use tokio::time::sleep;
 use tonic::{
     Code,

@@ -1,9 +1,9 @@
-//! What the demo needs from its nodes, and the ports that they use.
+//! The interface of the demo's nodes, and the ports that they use.
 
-use std::{net::SocketAddr, path::Path, sync::Arc};
+use std::{net::SocketAddr, path::Path};
 
-use autoradio_placement::ClusterView;
 use autoradio_runtime::port_owner;
+use autoradio_text::MountName;
 
 use crate::DemoError;
 
@@ -21,8 +21,14 @@ pub trait DemoNode {
     /// The node's name.
     fn name(&self) -> &str;
 
-    /// The node's view of the cluster, if the node is running.
-    fn view(&self) -> Option<Arc<ClusterView>>;
+    /// Whether the node is running.
+    fn is_running(&self) -> bool;
+
+    /// Whether the node is running and is the leader.
+    fn is_leader(&self) -> bool;
+
+    /// The name of a mount's origin node, as this node sees it. `None` if this node is not running.
+    fn origin(&self, mount: &MountName) -> Option<String>;
 
     /// Starts the node, unless it is running. At their first start, node 0 creates the cluster and the others join it.
     fn start(&mut self) -> impl Future<Output = Result<(), DemoError>>;

@@ -6,9 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_machine::MountName;
 use autoradio_runtime::open_files::{self, ConnectionLimits, DEFAULT_MAX_CLIENTS};
-use autoradio_text::sanitize;
+use autoradio_text::{MountName, sanitize};
 use crossterm::{cursor, event, execute, queue, terminal};
 use tokio::{
     sync::mpsc,
@@ -177,21 +176,19 @@ impl<N: DemoNode> Demo<N> {
 
     /// The index of any running node, preferably the listeners' node.
     fn running_node(&self) -> Option<usize> {
-        self.members.iter().rposition(|member| member.view().is_some())
+        self.members.iter().rposition(N::is_running)
     }
 
     /// The index of the mount's origin node, as seen by a running node.
     fn origin(&self, mount: &MountName) -> Option<usize> {
-        let view = self.members.get(self.running_node()?)?.view()?;
-        let claim = view.catalog.origins.get(mount)?;
-        let name = &view.catalog.members.get(&claim.origin.node)?.name;
+        let name = self.members.get(self.running_node()?)?.origin(mount)?;
         self.members.iter().position(|member| member.name() == name)
     }
 
     fn kill_origin(&mut self) {
         let Some(origin) = self.stats.first().and_then(|(mount, _)| self.origin(mount)) else { return };
         let before = self.stats.iter().map(|(mount, stats)| (mount.to_string(), stats.counts().0)).collect();
-        let Some(member) = self.members.get_mut(origin).filter(|member| member.view().is_some()) else { return };
+        let Some(member) = self.members.get_mut(origin).filter(|member| member.is_running()) else { return };
         member.kill();
         self.deaths += 1;
         let kill = Kill { node: member.name().to_owned(), gap: None, before };
@@ -204,7 +201,7 @@ impl<N: DemoNode> Demo<N> {
     /// Records the failover time of each pending kill once the mount's origin is a running node again.
     fn measure_gaps(&mut self) {
         let holder = self.stats.first().and_then(|(mount, _)| self.origin(mount));
-        let lives = holder.and_then(|index| self.members.get(index)).is_some_and(|member| member.view().is_some());
+        let lives = holder.and_then(|index| self.members.get(index)).is_some_and(N::is_running);
         if lives {
             for (kill, at) in self.kills.iter_mut().filter(|(kill, _)| kill.gap.is_none()) {
                 kill.gap = Some(at.elapsed());
@@ -234,20 +231,19 @@ impl<N: DemoNode> Demo<N> {
     fn table(&self) -> Table {
         let mut table = Table::default();
         for (index, member) in self.members.iter().enumerate() {
-            let state = match member.view() {
-                None => "dead (press r to restart)".to_owned(),
-                Some(view) => {
-                    let role = if view.leader == Some(view.me) { "leader" } else { "running" };
-                    let drained = if self.drained == Some(index) { ", drained" } else { "" };
-                    let has_listener = self.stats.iter().any(|(_, stats)| stats.node() == Some(http_address(index)));
-                    let heard = if has_listener { ", has the listener" } else { "" };
-                    format!("http://{}  {role}{drained}{heard}", http_address(index))
-                }
+            let state = if member.is_running() {
+                let role = if member.is_leader() { "leader" } else { "running" };
+                let drained = if self.drained == Some(index) { ", drained" } else { "" };
+                let has_listener = self.stats.iter().any(|(_, stats)| stats.node() == Some(http_address(index)));
+                let heard = if has_listener { ", has the listener" } else { "" };
+                format!("http://{}  {role}{drained}{heard}", http_address(index))
+            } else {
+                "dead (press r to restart)".to_owned()
             };
             table.nodes.push((member.name().to_owned(), state));
         }
         for (mount, stats) in &self.stats {
-            let origin = self.origin(mount).and_then(|index| self.members.get(index)).filter(|s| s.view().is_some());
+            let origin = self.origin(mount).and_then(|index| self.members.get(index)).filter(|s| s.is_running());
             let (counts, connections) = stats.counts();
             table.mounts.push((mount.to_string(), origin.map(|member| member.name().to_owned()), counts, connections));
         }
