@@ -103,10 +103,9 @@ impl HttpClient {
         }
         let response = self.0.send(request.body(post.body.to_owned().into())?);
         let response = timeout(post.timeout, response).await.map_err(|_| PostError::TimedOut(post.timeout))??;
-        let headers = response.headers().iter();
-        let headers = headers
-            .map(|(name, value)| (name.to_string(), String::from_utf8_lossy(value.as_bytes()).trim().to_owned()));
-        Ok(ResponseHead { status: response.status().as_u16(), headers: headers.collect() })
+        Ok(ResponseHead::decode(response.status().as_u16(), response.headers(), |value| {
+            String::from_utf8_lossy(value).into()
+        }))
     }
 }
 

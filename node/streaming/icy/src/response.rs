@@ -47,6 +47,18 @@ pub struct ResponseHead {
 }
 
 impl ResponseHead {
+    /// Builds a head from raw headers. `decode` converts each value to text.
+    pub fn decode(
+        status: u16,
+        headers: impl IntoIterator<Item = (impl AsRef<str>, impl AsRef<[u8]>)>,
+        decode: impl Fn(&[u8]) -> String,
+    ) -> Self {
+        let headers = headers
+            .into_iter()
+            .map(|(name, value)| (name.as_ref().trim().to_ascii_lowercase(), decode(value.as_ref()).trim().to_owned()));
+        Self { status, headers: headers.collect() }
+    }
+
     /// The first header of this (lower-case) name.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
@@ -110,11 +122,9 @@ pub fn parse_response(bytes: &[u8]) -> ResponseHeadResult {
         .parse_response(&mut response, &text);
     match read {
         Ok(httparse::Status::Complete(len)) => {
-            let header = |h: &httparse::Header<'_>| {
-                (h.name.trim().to_ascii_lowercase(), to_text(h.value, None).trim().to_owned())
-            };
-            let headers = response.headers.iter().map(header).collect();
-            let response = ResponseHead { status: response.code.unwrap_or_default(), headers };
+            let headers = response.headers.iter().map(|header| (header.name, header.value));
+            let response =
+                ResponseHead::decode(response.code.unwrap_or_default(), headers, |value| to_text(value, None));
             ResponseHeadResult::Complete { response, body_offset: len.saturating_sub(added) }
         }
         Ok(httparse::Status::Partial) if bytes.len() < MAX_HEAD_BYTES => ResponseHeadResult::Incomplete,

@@ -135,9 +135,9 @@ impl Client {
         let (connection, from) = self.http.connect(request.uri()).await?;
         let (head, body) = exchange(adapt(connection), request).await?.into_parts();
         let setting = (self.charset)();
-        let decode = |value: &[u8]| charset::decode(value, setting.as_deref()).trim().to_owned();
-        let headers = head.headers.iter().map(|(name, value)| (name.to_string(), decode(value.as_bytes())));
-        let head = ResponseHead { status: head.status.as_u16(), headers: headers.collect() };
+        let head = ResponseHead::decode(head.status.as_u16(), &head.headers, |value| {
+            charset::decode(value, setting.as_deref())
+        });
         // Radio servers announce lengths that they never send, and close TLS connections without a notice.
         let is_truncated = |error: &io::Error| error.kind() == io::ErrorKind::UnexpectedEof;
         let body = BodyDataStream::new(body).take_while(move |chunk| ready(!chunk.as_ref().is_err_and(is_truncated)));
