@@ -1,9 +1,9 @@
 //! Clusters in this process: temporary folders, free loopback ports, no Icecast, no DNS.
 #![allow(dead_code, reason = "each module of the test uses what it needs")]
 
-use std::{net::Ipv4Addr, path::Path, time::Duration};
+use std::{collections::BTreeMap, net::Ipv4Addr, path::Path, time::Duration};
 
-use autoradio_launcher::eventually_within;
+use autoradio_launcher::{agreed_leader, eventually_within};
 pub(crate) use autoradio_launcher::{free_addr, free_port_pair};
 use autoradio_machine::{Command, PutRequest, RangeRequest, Setting, Settings};
 use autoradio_node::{
@@ -76,7 +76,7 @@ pub(crate) async fn eventually<T>(what: &str, check: impl AsyncFnMut() -> Option
 /// A cluster of nodes `n0`, `n1`, … in this process.
 pub(crate) struct Cluster {
     pub(crate) configs: Vec<Config>,
-    nodes: Vec<Option<Node>>,
+    nodes: BTreeMap<usize, Node>,
     // The last field, so that the folder is removed after the nodes are dropped.
     _dir: TempDir,
 }
@@ -96,7 +96,7 @@ impl Cluster {
     /// Like `start`, but calls `change` on each node's configuration first.
     pub(crate) async fn start_with(count: usize, change: impl Fn(usize, &mut Config)) -> Self {
         let dir = tempfile::tempdir().expect("a temporary folder can be made");
-        let mut cluster = Self { configs: vec![], nodes: vec![], _dir: dir };
+        let mut cluster = Self { configs: vec![], nodes: BTreeMap::new(), _dir: dir };
         for index in 0..count {
             let mut config = config(cluster._dir.path(), &format!("n{index}"));
             change(index, &mut config);
@@ -106,7 +106,7 @@ impl Cluster {
             };
             let node = Node::start_as(config.clone(), start).await.expect("the node starts");
             cluster.configs.push(config);
-            cluster.nodes.push(Some(node));
+            cluster.nodes.insert(index, node);
             let is_ready = async || cluster.is_ready(index + 1).then_some(());
             eventually_within("all nodes are ready", autoradio_launcher::TIMEOUT, is_ready).await;
         }
@@ -128,25 +128,19 @@ impl Cluster {
 
     /// The contexts of the running nodes.
     pub(crate) fn running(&self) -> impl Iterator<Item = &Context> {
-        self.nodes.iter().flatten().map(Node::context)
+        self.nodes.values().map(Node::context)
     }
 
     /// The context of a running node.
     pub(crate) fn context(&self, index: usize) -> &Context {
-        self.nodes[index].as_ref().expect("the node runs").context()
+        self.nodes.get(&index).expect("the node runs").context()
     }
 
     /// Waits until all running nodes agree on a leader, and returns its index.
     pub(crate) async fn leader(&self) -> usize {
-        let id = eventually("there is one leader", async || {
-            let mut leaders: Vec<_> = self.running().map(|context| context.raft.status().leader).collect();
-            leaders.dedup();
-            let running = |id: &u64| self.running().any(|context| context.raft.node_id() == *id);
-            leaders[..].first().filter(|_| leaders.len() == 1).copied().flatten().filter(running)
-        })
-        .await;
-        let is_it = |node: &Option<Node>| node.as_ref().is_some_and(|node| node.context().raft.node_id() == id);
-        self.nodes.iter().position(is_it).expect("the leader runs")
+        let index_of = |id| self.nodes.keys().copied().find(|&index| self.context(index).raft.node_id() == id);
+        let leader_of = |index| index_of(self.context(index).raft.status().leader?);
+        eventually("there is one leader", async || agreed_leader(&self.nodes, leader_of)).await
     }
 
     /// Waits until all running nodes have applied every committed write.
@@ -159,24 +153,21 @@ impl Cluster {
     /// The index of a running follower.
     pub(crate) async fn follower(&self) -> usize {
         let leader = self.leader().await;
-        (0..self.nodes.len())
-            .find(|&index| index != leader && self.nodes[index].is_some())
-            .expect("there is a follower")
+        self.nodes.keys().copied().find(|&index| index != leader).expect("there is a follower")
     }
 
     pub(crate) async fn stop(&mut self, index: usize) {
-        self.nodes[index].take().expect("the node runs").stop().await;
+        self.nodes.remove(&index).expect("the node runs").stop().await;
     }
 
     /// Restarts a stopped node from its data folder.
     pub(crate) async fn restart(&mut self, index: usize) {
-        let node = Node::start(self.configs[index].clone()).await.expect("the node starts again");
-        self.nodes[index] = Some(node);
+        self.nodes.insert(index, Node::start(self.configs[index].clone()).await.expect("the node starts again"));
     }
 
     /// Stops all nodes.
     pub(crate) async fn shutdown(mut self) {
-        for node in self.nodes.iter_mut().filter_map(Option::take) {
+        while let Some((_, node)) = self.nodes.pop_first() {
             node.stop().await;
         }
     }

@@ -2,9 +2,8 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    future::Future,
     sync::{Arc, Mutex},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use autoradio_machine::{Command, Event, LogIndex, Machine, NodeId, PutRequest, RangeRequest};
@@ -21,15 +20,8 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) const STEADY_ELECTION: (Duration, Duration) = (Duration::from_millis(2_500), Duration::from_secs(3));
 
 /// Polls `probe` until it returns a value, and panics on timeout.
-pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(what: &str, mut probe: impl FnMut() -> F) -> T {
-    let start = Instant::now();
-    loop {
-        if let Some(found) = probe().await {
-            return found;
-        }
-        assert!(start.elapsed() < TIMEOUT, "timed out waiting for: {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+pub(crate) async fn eventually<T>(what: &str, probe: impl AsyncFnMut() -> Option<T>) -> T {
+    autoradio_launcher::eventually_within(what, TIMEOUT, probe).await
 }
 
 pub(crate) fn put(key: &str, value: &str) -> Command {
@@ -263,7 +255,8 @@ impl Cluster {
         network.nodes.keys().filter(|id| !network.isolated.contains(id)).copied().collect()
     }
 
-    /// Waits for a leader whose term is the highest among the reachable nodes.
+    /// Waits for a leader whose term is the highest among the reachable nodes. The nodes need not agree on it, because
+    /// tests also run nodes that are not members or receive no requests.
     pub(crate) async fn leader(&self) -> NodeId {
         eventually("a leader", || async {
             let ids = self.ids();

@@ -128,7 +128,9 @@ async fn check_power_failures(
         while checks.len() < 8
             && let Some(cut) = cuts.next()
         {
-            checks.spawn(check_power_failure(cut, timeout));
+            // The compiler cannot prove that a future with an async closure is `Send`, so each check gets a thread.
+            let runtime = tokio::runtime::Handle::current();
+            checks.spawn_blocking(move || runtime.block_on(check_power_failure(cut, timeout)));
         }
         let Some(found) = checks.join_next().await else { break };
         match found.unwrap() {

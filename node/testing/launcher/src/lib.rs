@@ -1,13 +1,16 @@
-//! What all tests that start nodes share: free ports, daemon processes on loopback, and waits for conditions.
+//! Support for all tests that start nodes: free ports, the daemon's options, daemon processes on loopback, agreement on
+//! a leader, and waits for conditions.
 //!
 //! This crate depends on no other crate of the workspace, so the tests of any crate can use it. A failed expectation
 //! panics.
 
+mod cluster;
 mod node;
 mod ports;
 mod process;
 mod wait;
 
+pub use cluster::{agreed_leader, daemon_options};
 pub use node::LoopbackNode;
 pub use ports::{free_addr, free_port_pair};
 pub use process::Process;

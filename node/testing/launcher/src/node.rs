@@ -11,7 +11,7 @@ use std::{
 
 use tempfile::TempDir;
 
-use crate::{Process, TIMEOUT, free_addr, wait_until};
+use crate::{Process, TIMEOUT, daemon_options, free_addr, wait_until};
 
 /// How long a node may take to become healthy. On a busy machine, a cluster that is recreated needs several attempts.
 const HEALTHY_TIMEOUT: Duration = Duration::from_secs(90);
@@ -64,8 +64,13 @@ impl LoopbackNode {
         );
         let mut command = Command::new("sh");
         command.args(["-ec", &format!("{setup}\nexec \"$0\" \"$@\"")]).arg(&self.program);
-        command.args([subcommand, "--name", name]).args(addresses.split(' ')).args(&self.options);
-        command.arg("--data-dir").arg(dir.join("data")).arg("--admin-socket").arg(dir.join("admin"));
+        command.arg(subcommand).args(daemon_options(
+            name,
+            &dir.join("data"),
+            &dir.join("admin"),
+            &addresses,
+            &self.options,
+        ));
         command.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
         let log = || fs::File::options().create(true).append(true).open(dir.join("log")).expect("the log opens");
         command.env("AUTORADIO_ENVIRONMENT_FILES", "none").stdin(Stdio::null()).stdout(log()).stderr(log());

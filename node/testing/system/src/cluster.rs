@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, os::fd::OwnedFd, path::PathBuf, process::Stdio};
 
+use autoradio_launcher::{agreed_leader, daemon_options};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{
@@ -20,7 +21,7 @@ pub struct Cluster {
     // Drop order matters. The disks come first, because a node that writes to a frozen disk cannot exit. The nodes come
     // next, and the testbed last.
     disks: BTreeMap<usize, Disk>,
-    nodes: Vec<Option<Job>>,
+    nodes: BTreeMap<usize, Job>,
     clocks: BTreeMap<usize, Clock>,
     managers: BTreeMap<usize, ServiceManager>,
     options: Vec<String>,
@@ -58,7 +59,7 @@ impl Cluster {
     pub fn idle(hosts: usize, options: &[&str]) -> Self {
         Self {
             disks: BTreeMap::new(),
-            nodes: (0..hosts).map(|_| None).collect(),
+            nodes: BTreeMap::new(),
             clocks: BTreeMap::new(),
             managers: BTreeMap::new(),
             options: options.iter().map(|&o| o.to_owned()).collect(),
@@ -151,27 +152,24 @@ impl Cluster {
         });
     }
 
+    /// The host that all running nodes name as their leader.
+    #[must_use]
+    pub fn agreed_leader(&self) -> Option<usize> {
+        agreed_leader(&self.nodes, |n| self.leader(n))
+    }
+
     fn line(&self, n: usize, verb: &[&str]) -> Vec<String> {
         let ip = Host::Node(n).ip();
-        let binary = self.program(n, "autoradio-node");
-        let (data, socket) = (self.data_dir(n).display().to_string(), self.socket(n).display().to_string());
-        let (name, clients) = (format!("host{n}"), format!("http://127.0.0.1:2379,http://{ip}:2379"));
-        let mut line = vec![binary.to_str().expect("the path is UTF-8")];
-        line.extend(verb);
-        line.extend(["--name", &name, "--data-dir", &data, "--admin-socket", &socket, "--peer-ip", &ip]);
-        line.extend(["--public-ip", &ip, "--max-clients", "5000"]);
         // Pass the domain only to `init`. Other nodes and later starts get it from the cluster.
-        if verb == ["init"] {
-            line.extend(["--domain", "radio.test"]);
-        }
-        let mut line: Vec<String> = line.into_iter().map(str::to_owned).collect();
-        if !self.options.iter().any(|option| option == "--listen-client-urls") {
-            line.extend(["--listen-client-urls".to_owned(), clients]);
-        }
-        if !self.options.iter().any(|option| option == "--liquidsoap") && self.has_liquidsoap_option(n) {
-            line.extend(["--liquidsoap".to_owned(), "off".to_owned()]);
-        }
-        line.extend(self.options.iter().cloned());
+        let domain = if verb == ["init"] { " --domain=radio.test" } else { "" };
+        let liquidsoap = if self.has_liquidsoap_option(n) { " --liquidsoap=off" } else { "" };
+        let defaults = format!(
+            "--peer-ip={ip} --public-ip={ip} --max-clients=5000 \
+             --listen-client-urls=http://127.0.0.1:2379,http://{ip}:2379{domain}{liquidsoap}"
+        );
+        let mut line = vec![self.program(n, "autoradio-node").display().to_string()];
+        line.extend(verb.iter().map(|&word| word.to_owned()));
+        line.extend(daemon_options(&format!("host{n}"), &self.data_dir(n), &self.socket(n), &defaults, &self.options));
         line
     }
 
@@ -189,10 +187,10 @@ impl Cluster {
     }
 
     fn start_wrapped(&mut self, n: usize, wrapper: &[String], verb: &[&str], input: Stdio) {
-        assert!(self.nodes[n - 1].is_none(), "node {n} runs already");
+        assert!(!self.nodes.contains_key(&n), "node {n} runs already");
         let line = [&self.before[n - 1][..], wrapper, &self.line(n, verb)[..]].concat();
         let line: Vec<&str> = line.iter().map(String::as_str).collect();
-        self.nodes[n - 1] = Some(self.testbed.spawn_with_input(Host::Node(n), &format!("node{n}.log"), &line, input));
+        self.nodes.insert(n, self.testbed.spawn_with_input(Host::Node(n), &format!("node{n}.log"), &line, input));
     }
 
     /// Gives node `n`, which does not run yet, a notify socket and a descriptor store, as systemd does.
@@ -258,43 +256,43 @@ impl Cluster {
     /// The process id of a running node.
     #[must_use]
     pub fn pid(&self, n: usize) -> u32 {
-        self.nodes[n - 1].as_ref().expect("the node runs").pid()
+        self.nodes.get(&n).expect("the node runs").pid()
     }
 
     /// Whether the node is still running.
     pub fn is_running(&mut self, n: usize) -> bool {
-        self.nodes[n - 1].as_mut().is_some_and(Job::running)
+        self.nodes.get_mut(&n).is_some_and(Job::running)
     }
 
     /// Kills node `n` with `SIGKILL`.
     pub fn kill(&mut self, n: usize) {
-        self.nodes[n - 1].take().expect("the node runs").kill();
+        self.nodes.remove(&n).expect("the node runs").kill();
     }
 
     /// Sends `SIGTERM`, waits for the node to exit, and returns its exit code.
     pub fn terminate(&mut self, n: usize) -> i32 {
-        self.nodes[n - 1].iter().for_each(|job| job.signal("-TERM"));
+        self.nodes.get(&n).into_iter().for_each(|job| job.signal("-TERM"));
         self.wait_exit(n)
     }
 
     /// Waits for the node to exit, and returns its exit code.
     pub fn wait_exit(&mut self, n: usize) -> i32 {
-        self.nodes[n - 1].take().expect("the node runs").wait_exit(TIMEOUT)
+        self.nodes.remove(&n).expect("the node runs").wait_exit(TIMEOUT)
     }
 
     /// Pauses the node with `SIGSTOP`.
     pub fn pause(&self, n: usize) {
-        self.nodes[n - 1].iter().for_each(|job| job.signal("-STOP"));
+        self.nodes.get(&n).into_iter().for_each(|job| job.signal("-STOP"));
     }
 
     /// Resumes the node with `SIGCONT`.
     pub fn resume(&self, n: usize) {
-        self.nodes[n - 1].iter().for_each(|job| job.signal("-CONT"));
+        self.nodes.get(&n).into_iter().for_each(|job| job.signal("-CONT"));
     }
 
     /// Kills all nodes at once with `SIGKILL`.
     pub fn kill_all(&mut self) {
-        self.nodes.iter().flatten().for_each(|job| job.signal("-KILL"));
-        self.nodes.iter_mut().for_each(|node| *node = None);
+        self.nodes.values().for_each(|job| job.signal("-KILL"));
+        self.nodes.clear();
     }
 }

@@ -197,11 +197,7 @@ impl<'a> Nemesis<'a> {
 
     /// Waits until all nodes agree on a leader, and returns it.
     fn wait_for_leader(&self, after: &str) -> usize {
-        let (led_by, _) = wait_until(&format!("one leader to all, after: {after}"), RECOVERY_TIMEOUT, || {
-            let agreed: Vec<_> = (1..=HOSTS).map(|n| self.cluster.leader(n)).collect();
-            agreed[0].filter(|_| agreed.iter().all(|led_by| *led_by == agreed[0]))
-        });
-        led_by
+        wait_until(&format!("one leader to all, after: {after}"), RECOVERY_TIMEOUT, || self.cluster.agreed_leader()).0
     }
 }
 
