@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use autoradio_cluster::peer::{Envelope, Lane, endpoint, wire};
-use autoradio_launcher::eventually_within;
 use autoradio_machine::{Command, Response};
 use autoradio_proto::peer::{ReadIndexRequest, peer_client::PeerClient};
 use autoradio_store::Identity;
@@ -134,9 +133,10 @@ async fn node_holds_a_lease_and_revokes_it_on_shutdown() {
     let knows = |cluster: &Cluster, id| cluster.context(leader).raft.read(|m| m.leases().iter().any(|l| l.id == id));
     assert!(knows(&cluster, lease));
     cluster.stop(follower).await;
-    // The lease would expire by itself after eight to ten seconds.
-    let is_revoked = async || (!knows(&cluster, lease)).then_some(());
-    eventually_within("the stopped node's lease is revoked", Duration::from_secs(5), is_revoked).await;
+    // Each poll renews the lease, so it cannot expire. Only a revocation that the node sent before it stopped ends it.
+    let is_gone = async || matches!(cluster.context(leader).raft.renew_lease(lease).await, Ok(0)).then_some(());
+    eventually("the stopped node's lease is revoked", is_gone).await;
+    assert!(!knows(&cluster, lease), "a node that stops revokes its lease");
     cluster.shutdown().await;
 }
 

@@ -269,10 +269,15 @@ impl Cluster {
 
     /// Puts a key on the current leader, retrying while there is none.
     pub(crate) async fn put(&self, key: &str, value: &str) -> ProposalResult {
+        self.put_within(key, value, Duration::from_secs(2)).await
+    }
+
+    /// Like `put`, with this timeout for each attempt.
+    pub(crate) async fn put_within(&self, key: &str, value: &str, timeout: Duration) -> ProposalResult {
         let command = put(key, value);
         eventually("a put", || async {
             let leader = self.leader().await;
-            match self.node(leader).propose(&command, Duration::from_secs(2)).await {
+            match self.node(leader).propose(&command, timeout).await {
                 Ok(proposed) => Some(proposed),
                 Err(ConsensusError::NotLeader { .. } | ConsensusError::Timeout(_)) => None,
                 Err(error) => panic!("{error}"),

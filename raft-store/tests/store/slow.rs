@@ -2,11 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use autoradio_machine::{Command, PutRequest};
 use autoradio_store::Options;
 use faulty_disk::{Disk, Faults, MountGuard};
 
-use crate::{Cluster, TIMEOUT, eventually};
+use crate::{Cluster, TIMEOUT};
 
 const MOUNT_TIMEOUT: Duration = Duration::from_secs(100);
 /// How long a test watches for unwanted elections. Several elections would fit into this time.
@@ -41,8 +40,7 @@ async fn leader_is_elected_despite_slow_syncs() {
     cluster.isolate(old);
     let began = Instant::now();
     // One write takes nearly as long as an attempt of `Cluster::put` may.
-    let put = Command::Put(PutRequest { key: "after".into(), ..PutRequest::default() });
-    eventually("a put", || async { cluster.node(cluster.leader().await).propose(&put, TIMEOUT).await.ok() }).await;
+    cluster.put_within("after", "1", TIMEOUT).await;
     println!("writes resumed after {:?}", began.elapsed());
     disk.set_faults(Faults::default());
     for id in 1..=3 {

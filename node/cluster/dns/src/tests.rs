@@ -4,7 +4,7 @@ use std::{
     net::{SocketAddr, UdpSocket as StdUdp},
     process::Command,
     sync::Arc,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use hickory_proto::{
@@ -292,13 +292,21 @@ async fn flood_from_one_network_is_truncated_or_dropped() {
         let length = timeout(limit, socket.recv(&mut buffer)).await.ok()?.unwrap();
         Some(Message::from_vec(&buffer[..length]).unwrap().metadata.truncation)
     };
+    let (began, mut beyond_burst) = (Instant::now(), 0);
     for _ in 0..10 {
         assert_eq!(is_truncated(TIMEOUT).await, Some(false), "the burst is answered");
     }
     let flood = async {
-        while is_truncated(Duration::from_millis(1)).await != Some(true) || server.metrics.dropped_total.get() == 0 {}
+        loop {
+            match is_truncated(Duration::from_millis(1)).await {
+                Some(true) if server.metrics.dropped_total.get() > 0 => break,
+                Some(false) => beyond_burst += 1,
+                _ => {}
+            }
+        }
     };
     timeout(TIMEOUT, flood).await.expect("some responses are truncated, and some are dropped");
+    assert!(beyond_burst <= 5 * (began.elapsed().as_secs() + 1), "{beyond_burst} whole responses exceed the rate");
     server.stop().await;
 }
 

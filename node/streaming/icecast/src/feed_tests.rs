@@ -118,7 +118,8 @@ async fn feed_reconnects_after_a_disconnect_or_a_new_type() {
     log.send(FeedItem::Title("in the stream".into())).await.unwrap();
     drop(log);
     timeout(TIMEOUT, task).await.expect("the feed ends when the log ends").unwrap();
-    assert!(!requests.0.lock().unwrap().iter().any(|c| c.contains("song=in")), "Ogg has its own titles");
+    let last = requests.0.lock().unwrap().pop().unwrap();
+    assert!(last.contains("application/ogg"), "Ogg has its own titles, so no request follows its source: {last}");
     assert_eq!(connections.get(), 3);
     server.abort();
 }

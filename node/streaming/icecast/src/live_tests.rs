@@ -35,6 +35,7 @@ const LOOP: &[u8] = include_bytes!("../../demo/src/assets/loop.mp3");
 /// Repeats the loop in real time, four frames at a time.
 struct LoopTap {
     at: usize,
+    sent_bytes: Counter,
 }
 
 #[async_trait::async_trait]
@@ -48,6 +49,7 @@ impl Tap for LoopTap {
         sleep(Duration::from_millis(24 * 4)).await;
         let frames = &LOOP[self.at..self.at + 4 * 192];
         self.at = (self.at + frames.len()) % LOOP.len();
+        self.sent_bytes.inc_by(frames.len() as u64);
         FeedItem::Audio(vec![Bytes::from_static(frames)])
     }
 }
@@ -77,6 +79,22 @@ async fn listen(address: SocketAddr) -> Vec<u8> {
         assert!(began.elapsed() < TIMEOUT, "no audio: {}", String::from_utf8_lossy(&response));
         sleep(Duration::from_millis(100)).await;
     }
+}
+
+/// Reads a response for four seconds, and then until it has as many bytes as the source has sent meanwhile. Asserts
+/// that the audio has no gap.
+async fn assert_keeps_up(mut listener: TcpStream, sent_bytes: &Counter) {
+    let (mut response, began, sent_before) = (Vec::new(), Instant::now(), sent_bytes.get());
+    let is_behind = |bytes: usize| bytes <= 24_000 || (bytes as u64) < sent_bytes.get() - sent_before;
+    let read = async {
+        while began.elapsed() < Duration::from_secs(4) || is_behind(response.len()) {
+            assert!(listener.read_buf(&mut response).await.unwrap() > 0, "the listener was dropped");
+        }
+    };
+    timeout(TIMEOUT * 2, read).await.expect("the listener keeps up with the source");
+    let audio = &response[response.windows(4).position(|w| w == b"\r\n\r\n").unwrap() + 4..];
+    let source = LOOP.repeat(audio.len() / LOOP.len() + 2);
+    assert!(source.windows(audio.len()).any(|part| part == audio), "the audio has a gap");
 }
 
 async fn until(state: &SharedState, what: &str, test: impl Fn(&State) -> bool) {
@@ -140,7 +158,9 @@ async fn fed_mount_plays_and_recovers_from_a_crash() {
     let supervising = tokio::spawn(async move { supervisor.run().await });
     let target = Target::new(address, secrets.clone(), connections.clone());
     let (_live, receiver) = watch::channel(BTreeSet::from([name]));
-    let (tap, end) = (|_: &MountName| Some(LoopTap { at: 0 }), stop.clone());
+    let sent_bytes = Counter::default();
+    let (counter, end) = (sent_bytes.clone(), stop.clone());
+    let tap = move |_: &MountName| Some(LoopTap { at: 0, sent_bytes: counter.clone() });
     let mut receiver = receiver;
     let feeding = tokio::spawn(async move { feeds::run(&target, 8, &mut receiver, &tap, end).await });
 
@@ -159,18 +179,12 @@ async fn fed_mount_plays_and_recovers_from_a_crash() {
     let refused = get(address, "/admin/stats", 1_000).await;
     assert!(refused.starts_with(b"HTTP/1.0 401"), "{}", String::from_utf8_lossy(&refused));
 
-    // A reload disconnects no listener.
+    // A reload disconnects no listener, and loses no audio.
     let mut listener = TcpStream::connect(address).await.unwrap();
     listener.write_all(b"GET /loop.mp3 HTTP/1.0\r\n\r\n").await.unwrap();
     view.catalog.mounts.insert(MountName::parse("/new.mp3").unwrap(), Arc::default());
     config.send_replace(render(&view));
-    let (mut bytes, began) = (0, Instant::now());
-    while began.elapsed() < Duration::from_secs(4) || bytes <= 24_000 {
-        let mut chunk = [0; 4_096];
-        let length = timeout(TIMEOUT, listener.read(&mut chunk)).await.unwrap().unwrap();
-        assert!(length > 0, "the listener was dropped");
-        bytes += length;
-    }
+    assert_keeps_up(listener, &sent_bytes).await;
 
     let pid = pid_of(dir.path());
     kill_process(Pid::from_raw(pid).unwrap(), Signal::KILL).unwrap();
@@ -183,7 +197,7 @@ async fn fed_mount_plays_and_recovers_from_a_crash() {
     let began = Instant::now();
     stop.cancel();
     timeout(TIMEOUT, supervising).await.unwrap().unwrap();
-    assert!(began.elapsed() < TERM_TIMEOUT, "Icecast exits without being killed");
     timeout(TIMEOUT, feeding).await.unwrap().unwrap();
+    assert!(began.elapsed() < TERM_TIMEOUT, "Icecast exits without being killed");
     assert!(TcpStream::connect(address).await.is_err());
 }

@@ -74,11 +74,10 @@ async fn minority_is_unhealthy_but_passes_the_serializable_check() {
         cluster.stop(index).await;
     }
     let at = cluster.configs[0].client_listen[0];
-    let sick = eventually("it reports that it has no leader", async || {
-        let health = request(at, "GET", "/health", "", "").await;
-        (health.code == 503 && health.json()["reason"] == "RAFT NO LEADER").then_some(health)
-    })
-    .await;
+    eventually("the node has no leader", async || cluster.context(0).raft.status().leader.is_none().then_some(()))
+        .await;
+    let sick = request(at, "GET", "/health", "", "").await;
+    assert!(sick.code == 503 && sick.json()["reason"] == "RAFT NO LEADER", "{} {}", sick.code, sick.body);
     assert_eq!(sick.json()["health"], "false", "a string, as etcdctl 2 wants it");
     assert_eq!(request(at, "GET", "/health?serializable=true", "", "").await.code, 200);
     cluster.shutdown().await;

@@ -168,7 +168,9 @@ async fn hasleader_calls_fail_without_a_leader() {
     let mut answers = eventually("a watch opens while there is a leader", async || {
         let mut request = tonic::Request::new(tokio_stream::pending::<WatchRequest>());
         request.metadata_mut().insert("hasleader", "true".parse().unwrap());
-        client.watch(request).await.ok().map(tonic::Response::into_inner)
+        // An election on a busy machine is the only reason for a refusal.
+        let opened = client.watch(request).await.map(tonic::Response::into_inner);
+        opened.map_err(|status| assert_eq!(status.message(), "etcdserver: no leader")).ok()
     })
     .await;
     for index in (0..3).filter(|index| *index != last) {

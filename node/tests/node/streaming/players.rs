@@ -9,7 +9,7 @@ async fn probes_do_not_count_as_listeners_and_old_links_play() {
     let mounted = create(context, "/live", MountSettings::default()).await;
     let mut sender = source(context, &mounted, "/live", "").await;
     sender.write_all(&mp3("a").repeat(50)).await.unwrap();
-    let (_probe, head) = listener(context, "/live", "Range: bytes=0-1\r\nIcy-MetaData: 1\r\n").await;
+    let (mut probe, head) = listener(context, "/live", "Range: bytes=0-1\r\nIcy-MetaData: 1\r\n").await;
     for line in [
         " 200 OK",
         "Accept-Ranges: none",
@@ -20,6 +20,8 @@ async fn probes_do_not_count_as_listeners_and_old_links_play() {
     ] {
         assert!(head.contains(line), "{line} in {head}");
     }
+    read_to(&mut probe, "a").await;
+    assert_eq!(context.http.logs.all()[0].load().listeners, 0, "the probe is not counted");
     let (mut person, _) = listener(context, "/live", "Range: bytes=0-1073741822\r\n").await;
     read_to(&mut person, "a").await;
     eventually("one listener is counted", async || (context.http.logs.all()[0].load().listeners == 1).then_some(()))

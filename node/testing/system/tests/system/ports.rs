@@ -42,7 +42,7 @@ fn leader_behind_a_closed_port_hands_over_and_all_nodes_report_it() {
 
     let since = SystemTime::now();
     close(&cluster, shut);
-    wait_until("another leads", TIMEOUT, || cluster.leader(others[0]).filter(|leader| *leader != shut));
+    let (next, _) = wait_until("another leads", TIMEOUT, || cluster.leader(others[0]).filter(|leader| *leader != shut));
     writer.wait_more(200);
     let gap = writer.longest_gap(since);
     record_time("writes pause when the leader's port is closed", gap, Duration::from_secs(4));
@@ -59,7 +59,7 @@ fn leader_behind_a_closed_port_hands_over_and_all_nodes_report_it() {
         let member = cluster.member(others[0], &format!("host{shut}"));
         (member["unreached_by"].as_array().map(Vec::len) == Some(2)).then_some(())
     });
-    assert_ne!(cluster.wait_leader(others[1]), shut, "the closed node has not taken the leadership back");
+    assert_eq!(cluster.wait_leader(others[1]), next, "the closed node has not deposed its successor");
 
     open(&cluster, shut);
     (1..=3).for_each(|n| cluster.wait_healthy(n));
@@ -71,7 +71,9 @@ fn leader_behind_a_closed_port_hands_over_and_all_nodes_report_it() {
 #[test]
 #[ignore = "needs root, network namespaces and nft"]
 fn port_closed_to_one_node_is_reported() {
+    raise_priority();
     let cluster = Cluster::up(3);
+    let logged_bytes = cluster.log(2).len();
     nft(&cluster, 3, "add table inet shut");
     nft(&cluster, 3, "add chain inet shut in { type filter hook input priority 0 ; }");
     nft(&cluster, 3, "add rule inet shut in ip saddr 10.77.0.1 tcp dport 2380 reject with tcp reset");
@@ -84,4 +86,6 @@ fn port_closed_to_one_node_is_reported() {
         });
     }
     wait_until("host2 has a majority", TIMEOUT, || (cluster.status(2)["quorum"] == true).then_some(()));
+    let log = cluster.log(2).split_off(logged_bytes);
+    assert!(!log.contains("no majority of the"), "host2 lost its majority: {log}");
 }
