@@ -5,12 +5,14 @@
 //! panics.
 
 mod cluster;
+mod descriptors;
 mod node;
 mod ports;
 mod process;
 mod wait;
 
 pub use cluster::{agreed_leader, daemon_options};
+pub use descriptors::{DESCRIPTORS_MAX, PASS_STORED, receive};
 pub use node::LoopbackNode;
 pub use ports::{free_addr, free_port_pair};
 pub use process::Process;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, os::fd::OwnedFd, path::PathBuf, process::Stdio};
 
-use autoradio_launcher::{agreed_leader, daemon_options};
+use autoradio_launcher::{PASS_STORED, agreed_leader, daemon_options};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{
@@ -210,8 +210,8 @@ impl Cluster {
 
     /// Starts node `n` with the descriptor that its previous process stored.
     pub fn take_over(&mut self, n: usize, stored: OwnedFd) {
-        let script = r#"exec 3<&0 </dev/null; LISTEN_PID=$$ LISTEN_FDS=1 LISTEN_FDNAMES=handover exec "$@""#;
-        self.start_wrapped(n, &["bash", "-c", script, "bash"].map(str::to_owned), &["run"], stored.into());
+        let script = format!(r#"{PASS_STORED}; exec "$@""#);
+        self.start_wrapped(n, &["bash", "-c", &script, "bash"].map(str::to_owned), &["run"], stored.into());
     }
 
     /// Restarts a stopped node with `run`.

@@ -1,23 +1,15 @@
 //! The part of systemd that a restart needs: the notify socket and the file descriptor store.
 
 use std::{
-    io::{self, IoSliceMut},
-    mem::MaybeUninit,
     net::Shutdown,
-    os::{
-        fd::{AsFd, OwnedFd},
-        unix::net::UnixDatagram,
-    },
+    os::{fd::OwnedFd, unix::net::UnixDatagram},
     path::Path,
     sync::{Arc, Mutex, mpsc},
     thread::{self, JoinHandle},
     time::Duration,
 };
 
-use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
-
-/// The kernel's limit on descriptors in one message (`SCM_MAX_FD`).
-pub(crate) const DESCRIPTORS_MAX: usize = 253;
+use autoradio_launcher::receive;
 
 /// The timeout for receiving a stored descriptor. A node sends the descriptor before it exits, so only the reader
 /// thread's delay matters.
@@ -36,7 +28,7 @@ impl ServiceManager {
         let socket = Arc::new(UnixDatagram::bind(path).expect("the notify socket can be bound"));
         let ((store, stored), notifications) = (mpsc::channel(), socket.clone());
         let reader = thread::spawn(move || {
-            while let Some(descriptors) = receive(&*notifications).expect("the notify socket can be read") {
+            while let Some((_, descriptors)) = receive(&*notifications).expect("the notify socket can be read") {
                 descriptors.into_iter().for_each(|fd| store.send(fd).expect("the receiver outlives this thread"));
             }
         });
@@ -60,18 +52,4 @@ impl Drop for ServiceManager {
             eprintln!("the reader of the notify socket failed: {ended:?}");
         }
     }
-}
-
-/// Receives one message and returns its descriptors, or `None` at the end of the input.
-pub(crate) fn receive(socket: impl AsFd) -> io::Result<Option<Vec<OwnedFd>>> {
-    let (mut text, mut space) = ([0; 4_096], [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(DESCRIPTORS_MAX))]);
-    let mut control = RecvAncillaryBuffer::new(&mut space);
-    let received = recvmsg(socket, &mut [IoSliceMut::new(&mut text)], &mut control, RecvFlags::CMSG_CLOEXEC)?;
-    let mut descriptors = Vec::new();
-    for message in control.drain() {
-        if let RecvAncillaryMessage::ScmRights(batch) = message {
-            descriptors.extend(batch);
-        }
-    }
-    Ok((received.bytes > 0).then_some(descriptors))
 }

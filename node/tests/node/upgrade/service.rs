@@ -1,17 +1,12 @@
 //! Runs the daemon as a service. The test provides systemd's notify socket and file descriptor store.
 
 use std::{
-    io::IoSliceMut,
-    mem::MaybeUninit,
     net::SocketAddr,
     os::{fd::OwnedFd, unix::net::UnixDatagram},
 };
 
-use autoradio_launcher::{LoopbackNode, Process, free_addr};
-use rustix::{
-    net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg},
-    process::Signal,
-};
+use autoradio_launcher::{LoopbackNode, PASS_STORED, Process, free_addr, receive};
+use rustix::process::Signal;
 
 use crate::support::NODE;
 
@@ -38,6 +33,7 @@ impl Service {
 
     fn new(mut node: LoopbackNode) -> Self {
         let notify = UnixDatagram::bind(node.dir.path().join("notify")).expect("a socket");
+        notify.set_nonblocking(true).expect("a socket");
         let (http, rtmp, clients) = (node.http, free_addr(), node.clients);
         node.options.retain(|option| !option.starts_with("--domain"));
         node.options.push(format!("--rtmp-listen={rtmp}"));
@@ -49,8 +45,7 @@ impl Service {
 
     /// Starts a process, and passes it the stored descriptor if there is one.
     pub(super) fn start(&mut self) {
-        let passed = "exec 3<&0 </dev/null; export LISTEN_PID=$$ LISTEN_FDS=1 LISTEN_FDNAMES=handover";
-        let mut command = self.node.command(if self.stored.is_some() { passed } else { "" }, "run");
+        let mut command = self.node.command(if self.stored.is_some() { PASS_STORED } else { "" }, "run");
         if let Some(stored) = &self.stored {
             command.stdin(stored.try_clone().expect("a duplicate"));
         }
@@ -64,26 +59,14 @@ impl Service {
     /// Reads pending notifications, and returns whether the process has exited. Panics if it exited with an error.
     pub(super) fn has_ended(&mut self) -> bool {
         let status = self.process.as_mut().and_then(Process::status);
-        while self.read_notification() {}
-        status.inspect(|status| assert!(status.success(), "{status}")).is_some()
-    }
-
-    fn read_notification(&mut self) -> bool {
-        let (mut text, mut space) = ([0; 4096], [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))]);
-        let (mut control, flags) =
-            (RecvAncillaryBuffer::new(&mut space), RecvFlags::DONTWAIT | RecvFlags::CMSG_CLOEXEC);
-        let Ok(received) = recvmsg(&self.notify, &mut [IoSliceMut::new(&mut text)], &mut control, flags) else {
-            return false;
-        };
-        let text = String::from_utf8_lossy(&text[..received.bytes]);
-        match (&*text, control.drain().next()) {
-            ("FDSTORE=1\nFDNAME=handover\nFDPOLL=0\n", Some(RecvAncillaryMessage::ScmRights(mut sent))) => {
-                self.stored = sent.next()
+        while let Ok(Some((text, mut sent))) = receive(&self.notify) {
+            match &*text {
+                "FDSTORE=1\nFDNAME=handover\nFDPOLL=0\n" => self.stored = sent.pop(),
+                "FDSTOREREMOVE=1\nFDNAME=handover\n" => self.stored = None,
+                _ => {}
             }
-            ("FDSTOREREMOVE=1\nFDNAME=handover\n", _) => self.stored = None,
-            _ => {}
+            self.notifications.push_str(&text);
         }
-        self.notifications.push_str(&text);
-        true
+        status.inspect(|status| assert!(status.success(), "{status}")).is_some()
     }
 }

@@ -12,16 +12,16 @@ use std::{
     },
 };
 
+use autoradio_launcher::{DESCRIPTORS_MAX, receive};
 use rustix::{
     net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg},
     time::{ClockId, clock_gettime},
 };
 
-use crate::service_manager::{DESCRIPTORS_MAX, receive};
-
 /// Returns the state and the sockets.
 pub(super) fn open(parcel: &OwnedFd) -> (Vec<u8>, Vec<OwnedFd>) {
-    let mut descriptors = std::iter::from_fn(|| receive(parcel).expect("the parcel can be read")).flatten();
+    let mut descriptors =
+        std::iter::from_fn(|| receive(parcel).expect("the parcel can be read")).flat_map(|(_, batch)| batch);
     let mut state = Vec::new();
     File::from(descriptors.next().expect("the state comes first")).read_to_end(&mut state).expect("it can be read");
     (state, descriptors.collect())
