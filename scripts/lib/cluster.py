@@ -155,13 +155,13 @@ class Cluster:
         """The node's connections are reset."""
         self.stop(self.processes[node])
 
-    def form(self) -> None:
+    def form(self, domain: str = "radio.test") -> None:
         """`init` on host 1 and `join` on the others, so the nodes use TLS as they do in production."""
 
         def wait_for_log(host: int, text: str) -> None:
             wait_until(f"host{host} logs '{text}'", lambda: text in self.log(f"host{host}").read_text())
 
-        self.start(1, "init", "--domain", "radio.test")
+        self.start(1, "init", "--domain", domain)
         wait_for_log(1, "created")
         for host in self.hosts[1:]:
             token = self.folder / f"token{host}"
