@@ -131,12 +131,12 @@ impl Follower {
         self.subscription.is_none() || self.is_contested || (self.choice.is_behind() && !self.has_recent_frame())
     }
 
-    /// How far the copy is behind its upstream. 0 for audio that video cannot have delayed: audio that stopped long ago,
-    /// and a subscription that waits for its first frame, as for a merge epoch.
+    /// How far the copy is behind its upstream. 0 for audio that video has not delayed: audio that has stopped, as
+    /// after an outage, and a subscription that waits for its first frame, as for a merge epoch.
     pub(super) fn lag_ms(&self, view: &ClusterView, now_ms: u64) -> u32 {
         let Some((subscription, newest)) = self.subscription.as_ref().zip(self.live.newest()) else { return 0 };
         let copy = CopyState { view, mount: self.live.name(), newest: (newest.epoch, newest.seq), now_ms };
-        let is_idle = self.live.is_stale() || subscription.after == Some(newest);
+        let is_idle = !self.live.live() || subscription.after == Some(newest);
         if is_idle && !self.is_video() { 0 } else { lag_ms(&self.live, &copy, subscription) }
     }
 
