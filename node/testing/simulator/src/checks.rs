@@ -87,9 +87,11 @@ impl Situation<'_> {
         let (behind_ms, burst_ms) = (self.now_ms.saturating_sub(next * frame_ms), self.mount.burst_ms());
         let buffered_ms = listener.dry_at_ms.unwrap_or(0).saturating_sub(self.now_ms);
         let is_lossless = best.plan.is_sender && !self.mount.is_protected() && listener.was_dry_ms.is_some();
-        // An encoder sends an Ogg page when it is complete, and a second passes between two writes to a listener.
+        // An encoder sends an Ogg page when it is complete, a source returns at an earlier join point, and a second
+        // passes between two writes to a listener.
         let page_ms = if let Format::Opus(frames) = self.mount.format { frames * frame_ms } else { 0 };
-        if behind_ms + buffered_ms > burst_ms + slack_ms + page_ms + 1_000 && !is_lossless {
+        let delay_ms_max = burst_ms + slack_ms + page_ms + self.mount.format.join_interval_ms() + 1_000;
+        if behind_ms + buffered_ms > delay_ms_max && !is_lossless {
             return Err(format!("lasting delay: it plays {} ms behind the source", behind_ms + buffered_ms));
         }
         if self.mount.is_protected() && listener.buffered_ms + slack_ms < burst_ms {
