@@ -279,7 +279,7 @@ impl Cluster {
             let leader = self.leader().await;
             match self.node(leader).propose(&command, timeout).await {
                 Ok(proposed) => Some(proposed),
-                Err(ConsensusError::NotLeader { .. } | ConsensusError::Timeout(_)) => None,
+                Err(ConsensusError::NotLeader { .. } | ConsensusError::NoQuorum | ConsensusError::Timeout(_)) => None,
                 Err(error) => panic!("{error}"),
             }
         })
