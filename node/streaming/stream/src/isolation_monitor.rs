@@ -8,7 +8,7 @@ use std::{
 
 use autoradio_machine::MountName;
 use autoradio_placement::{
-    deadline::CHECK_INTERVAL,
+    deadline::REVIEW_INTERVAL,
     isolation::{ISOLATED_AFTER, LocalMountState, is_starved},
 };
 use autoradio_runtime::{aligned, watched::WatchReceiverExt};
@@ -30,7 +30,7 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
             let now = ctx.logs.clock().now();
             let is_isolated = now.saturating_sub(lost_at) >= ctx.peers.consensus_timeout(ISOLATED_AFTER);
             ctx.logs.isolation().set(is_isolated.then(|| starved(ctx, &mut wanted_since, now)));
-            let Some(()) = stop.run_until_cancelled(aligned::sleep(CHECK_INTERVAL)).await else { return };
+            let Some(()) = stop.run_until_cancelled(aligned::sleep(REVIEW_INTERVAL / 4)).await else { return };
         }
     }
 }

@@ -128,7 +128,8 @@ impl Follower {
 
     /// Whether a timeout is running: the backoff of an upstream, the wait for a contested claim, or a possible stall.
     pub(super) fn is_waiting(&self) -> bool {
-        self.subscription.is_none() || self.is_contested || (self.choice.is_behind() && !self.has_recent_frame())
+        let has_failed = self.subscription.is_none() && self.claim.is_some();
+        has_failed || self.is_contested || (self.choice.is_behind() && !self.has_recent_frame())
     }
 
     /// How far the copy is behind its upstream. 0 for audio that video has not delayed: audio that has stopped, as

@@ -6,7 +6,7 @@ use autoradio_machine::{Catalog, Dj, LeaseId, Origin};
 use autoradio_media::playout::SourceKind;
 use autoradio_placement::{
     claims::may_contest,
-    deadline::CHECK_INTERVAL,
+    deadline::{CHECK_INTERVAL, REVIEW_INTERVAL},
     fallback::is_holder_suspect,
     takeover::{has_moved, may_return},
 };
@@ -86,7 +86,11 @@ impl Pump {
             self.intake.is_holding() || self.output.regulator().is_waiting() || self.conversion.has_pending();
         // No event announces the end of a DJ's slot, or a frozen source.
         let is_watched = !self.origin.dj.is_empty() || self.health.is_enabled();
-        if has_queued || is_watched { CHECK_INTERVAL } else { Duration::MAX }
+        match (has_queued, is_watched) {
+            (true, _) => CHECK_INTERVAL,
+            (false, true) => REVIEW_INTERVAL / 2,
+            (false, false) => Duration::MAX,
+        }
     }
 
     /// How long to pause reading because the source is ahead of real time or of its slot.
