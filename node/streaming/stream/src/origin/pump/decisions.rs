@@ -285,7 +285,10 @@ impl Pump {
     /// Puts the waiting source on air if it has new frames. In addition, either the mount must be available to this
     /// source, or listeners' buffers must be about to run empty.
     pub(super) async fn try_to_return(&mut self, catalog: &Catalog) {
-        self.queue_stored_title();
+        // Leave the title to the encoder's new connection if this one is dead.
+        if self.intake.idle(self.now()) < SENDING_DEFICIT {
+            self.queue_stored_title();
+        }
         let is_due = self.standby.as_ref().is_some_and(|standby| standby.is_due(self.now()));
         if !is_due || !self.output.regulator().is_ready(self.live.playout().now()) {
             return;
