@@ -122,7 +122,7 @@ impl Follower {
         self.traffic == Traffic::Video
     }
 
-    fn has_recent_frame(&self) -> bool {
+    pub(super) fn has_recent_frame(&self) -> bool {
         self.live.idle_for().is_some_and(|idle| idle < FRAME_INTERVAL_MAX)
     }
 
