@@ -142,6 +142,14 @@ impl MountLog {
         Change::between(container, &before.data, &frame.data)
     }
 
+    /// The play time between the two newest join points, in microseconds. It is 0 if there are fewer.
+    #[must_use]
+    pub fn join_interval_us(&self) -> i64 {
+        let mut joins = self.frames.iter().rev().filter(|frame| frame.kind == FrameKind::Join);
+        let Some((newest, before)) = joins.next().zip(joins.next()) else { return 0 };
+        self.audio_us_after(before.position) - self.audio_us_after(newest.position)
+    }
+
     /// Returns the newest join point that has at least `burst_us` of audio after it. If there is none, returns the
     /// oldest join point since the last change of content type or format. Returns `None` if there is no join point.
     #[must_use]

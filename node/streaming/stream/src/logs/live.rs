@@ -13,7 +13,7 @@ use autoradio_media::{
     EpochSource, EpochStart, Format, Frame, LogError, LogLimits, MountLog, Position, Progress, Splicer,
     buffer_size::is_high_rate,
     hls::SegmentMark,
-    playout::{ListenerClock, PlayerBuffer, is_timed},
+    playout::{ListenerClock, PlayerBuffer, TOLERANCE_US, is_timed, micros},
     video,
 };
 use autoradio_placement::{ClusterView, MountLoad, lag};
@@ -381,9 +381,10 @@ impl LiveMount {
     /// Makes listeners skip the audio for the time in which they were dry. The log keeps it for HLS and recordings.
     /// Returns false while they must get nothing, because too little of that audio has arrived.
     pub(crate) fn skip_surplus(&self) -> bool {
-        let Some(surplus) = self.playout.with_listener_clock(|listeners, log, now| listeners.surplus(log, now)) else {
-            return true;
-        };
+        let surplus = self.playout.with_listener_clock(|listeners, log, now| listeners.surplus(log, now));
+        // Video resumes at an earlier key frame. A second jump to undo that rounding would disturb more than the delay.
+        let exceeds_rounding = |it: &Duration| micros(*it) > self.with_log(MountLog::join_interval_us) + TOLERANCE_US;
+        let Some(surplus) = surplus.filter(exceeds_rounding) else { return true };
         let has_fallback = self.playout.has_timely_fallback();
         // `radioctl send` is lossless even if its listeners have to wait, unless a fallback is to keep them from waiting.
         let may_skip = self.with_log(|log| {
