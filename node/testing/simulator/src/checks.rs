@@ -90,7 +90,8 @@ impl Situation<'_> {
         // An encoder sends an Ogg page when it is complete, a source returns at an earlier join point, and a second
         // passes between two writes to a listener.
         let page_ms = if let Format::Opus(frames) = self.mount.format { frames * frame_ms } else { 0 };
-        let delay_ms_max = burst_ms + slack_ms + page_ms + self.mount.format.join_interval_ms() + 1_000;
+        let return_ms = if listener.sequence.runs.len() > 1 { self.mount.format.join_interval_ms() } else { 0 };
+        let delay_ms_max = burst_ms + slack_ms + page_ms + return_ms + 1_000;
         if behind_ms + buffered_ms > delay_ms_max && !is_lossless {
             return Err(format!("lasting delay: it plays {} ms behind the source", behind_ms + buffered_ms));
         }

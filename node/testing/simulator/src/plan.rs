@@ -8,6 +8,8 @@ use crate::{machine::links::Host, media::Format};
 const HEALING_MS: u64 = 22_000;
 /// The time before the first fault, in which listeners connect and fallback files are converted.
 pub(crate) const WARM_UP_MS: u64 = 45_000;
+/// The name of each fallback file without its extension, and so its title.
+pub(crate) const FALLBACK_FILE: &str = "night";
 
 /// What a mount plays without a source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

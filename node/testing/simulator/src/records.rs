@@ -8,7 +8,7 @@ use crate::{
     checks::{TITLE_DELAY_MS, possible_titles},
     machine::START_WALL_MS,
     media::Decoded,
-    plan::{Fault, FaultKind, MountPlan, Plan},
+    plan::{FALLBACK_FILE, Fault, FaultKind, MountPlan, Plan},
     station::{
         listener::{Sequence, Symptom},
         source::{self, SONG_MS, Source},
@@ -101,6 +101,12 @@ pub(crate) fn check_play_log(
         // A song may end a moment before the next one begins.
         let is_excused =
             logged.is_empty() && (titles.len() > 1 || precedes_death(plan, at_ms, PLAYS_LOST_WITH_NODE_MS));
+        // The fallback's title counts once if it returns within a minute, and no other title came between.
+        let returns = |(time, text): &Play<'_>| {
+            let is_resumed = |it: &Fault| (at_ms..time.end + PLAY_TOLERANCE_MS).contains(&it.from_ms);
+            *text == FALLBACK_FILE && time.contains(&at_ms) && faults(plan).any(is_resumed)
+        };
+        let is_excused = is_excused || (!best.plan.has_titles && plays.iter().any(returns));
         if logged.len() > 1 || !(titles.contains(logged.first().unwrap_or(&"")) || is_excused) {
             found.push((at_ms, format!("play log title: {} has {logged:?} instead of {titles:?}", mount.name)));
         }

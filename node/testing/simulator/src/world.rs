@@ -12,7 +12,7 @@ use crate::{
         Machines,
         links::{Host, ip},
     },
-    plan::{Episode, Fallback, Fault, FaultKind, MountPlan, Plan, WARM_UP_MS},
+    plan::{Episode, FALLBACK_FILE, Fallback, Fault, FaultKind, MountPlan, Plan, WARM_UP_MS},
     records,
     station::{
         listener::Listener,
@@ -28,7 +28,6 @@ const JOIN_MS: u64 = 6_000;
 /// The time after the last episode in which recordings and plays are written and copied.
 const WRITE_OUT_MS: u64 = 70_000;
 const RADIOCTL_TIMEOUT_MS: u64 = 120_000;
-const FALLBACK_FILE: &str = "night";
 
 /// The state of a run.
 pub(crate) struct World<'a> {
