@@ -44,6 +44,9 @@ struct Tracker {
     /// When the newest frame arrived.
     audio_ms: u64,
     is_on_air: bool,
+    /// The last poll that found the mount live, and the first such poll after the last short gap.
+    live_ms: u64,
+    resumed_ms: u64,
     /// The newest frame and the title at the previous poll.
     seen: (Option<Position>, Title),
     play: Option<PartGuard>,
@@ -59,6 +62,16 @@ struct Poll<'a> {
 }
 
 impl Tracker {
+    /// Notes that the mount is live. After a short gap, a backlog may still be arriving, and its length dates its first
+    /// frame. A later poll therefore takes these frames.
+    fn awaits_backlog(&mut self, now_ms: u64) -> bool {
+        if (self.live_ms + GAP_MS..self.live_ms + INTERRUPTION_MS_MAX).contains(&now_ms) {
+            self.resumed_ms = now_ms;
+        }
+        self.live_ms = now_ms;
+        Duration::from_millis(now_ms.abs_diff(self.resumed_ms)) < POLL_INTERVAL / 2
+    }
+
     /// `audio_ms` is when the last of the segments' frames arrived.
     fn update(&mut self, poll: &Poll<'_>, audio_ms: u64, mut segments: Vec<Segment>) {
         if let Some((content, age_ms)) = segments.first()
@@ -148,6 +161,9 @@ fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previou
     for live in ctx.logs.all() {
         let (mount, Some(idle)) = (live.name(), live.idle_for()) else { continue };
         let tracker = trackers.entry(mount.clone()).or_default();
+        if live.live() && tracker.awaits_backlog(now_ms) {
+            continue;
+        }
         let content_of = |title: Title, source: &EpochSource| Content {
             title,
             source: source_of(&catalog, mount, source),
@@ -323,6 +339,13 @@ mod tests {
         assert_eq!(plays, [ended.clone(), row("B", 119_800, None)]);
         let (plays, _) = record(&[before, (110, &[("A", 500)], true), (111, &[("A", 9_500), ("B", 200)], true)]);
         assert_eq!(plays, [ended, row("A", 101_500, Some(110_800)), row("B", 110_800, None)]);
+    }
+
+    #[test]
+    fn polls_directly_after_a_gap_wait_for_the_backlog() {
+        let mut tracker = Tracker::default();
+        let waits = [100_000, 101_000, 109_990, 110_000, 111_000].map(|now_ms| tracker.awaits_backlog(now_ms));
+        assert_eq!(waits, [false, false, true, true, false]);
     }
 
     #[test]
