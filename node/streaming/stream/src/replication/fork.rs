@@ -65,12 +65,14 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_l
     let (view, name) = (ctx.view.now(), live.name());
     let mount =
         view.catalog.mounts.get(name).filter(|mount| !mount.fallback.is_empty() || has_waiting_source(&view, name))?;
-    let may_fill = ctx.logs.has_listeners(name) && !live.is_stale() && live.slot().source().is_none();
+    let may_fill = ctx.logs.has_listeners(name) && !live.is_stale() && !live.slot().is_origin();
     let buffer = live.player_buffer(Some(mount));
     let gap =
         live.playout().with_listener_clock(|listeners, log, now| listeners.shortfall(log, now, start_lead_us, buffer));
     let gap = gap.filter(|_| may_fill)?;
-    let epoch = epoch::between(live.highest_epoch(), next, epoch::tag(view.catalog.members.keys().copied(), view.me))?;
+    // A claim of this node that came to nothing may have chosen an epoch above `next`.
+    let highest = Some(live.highest_epoch()).filter(|highest| *highest < next).or(live.newest().map(|it| it.epoch))?;
+    let epoch = epoch::between(highest, next, epoch::tag(view.catalog.members.keys().copied(), view.me))?;
     let (start, frames) = live.with_log(|log| {
         let content_type = &log.newest_epoch()?.content_type;
         let mut splicer = Splicer::new(epoch, content_type, log);
