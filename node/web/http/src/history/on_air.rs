@@ -192,11 +192,16 @@ fn segments_after(
 ) -> Vec<Segment> {
     let frames = log.frames_from(seen.unwrap_or_default()).filter(|frame| Some(frame.position) > seen);
     let (mut starts, mut played_us) = (Vec::<(u64, Title, u64)>::new(), 0);
+    let mut previous_epoch = seen.map(|seen| seen.epoch);
     for frame in frames {
         let (epoch, is_title) = (frame.position.epoch, frame.kind == FrameKind::Title);
         if is_title {
             title = Title::decode(&frame.data);
+        } else if frame.position.seq > 0 && previous_epoch.is_some_and(|previous| previous != epoch) {
+            // The log has joined this epoch in the middle, so the last title belongs to other audio.
+            title = Title::default();
         }
+        previous_epoch = Some(epoch);
         if is_title || starts.last().is_none_or(|(before, ..)| *before != epoch) {
             // A segment without audio was never on air.
             starts.pop_if(|(.., start_us)| *start_us == played_us);
