@@ -154,9 +154,13 @@ fn check_gaps(
 ) -> Vec<Difference> {
     let (letter, frame_ms) = (source.plan.letter, mount.format.frame_ms());
     let is_missing = |at_ms: u64| {
-        let titles = possible_titles(source, at_ms);
+        // A paused node plays this audio when it wakes, under the titles that have waited for it too.
+        let pauses = faults(plan).filter(|it| matches!(it.kind, FaultKind::Pause(_)));
+        let mut pauses = pauses.map(|it| it.from_ms..it.until_ms);
+        let played_ms = pauses.find(|pause| pause.contains(&at_ms)).map_or(at_ms, |pause| pause.end);
+        let titles = [at_ms, played_ms].map(|at_ms| possible_titles(source, at_ms)).concat();
         let covers = |(time, text): &Play<'_>| {
-            titles.contains(text) && time.start < at_ms + PLAY_TOLERANCE_MS && at_ms < time.end + PLAY_TOLERANCE_MS
+            titles.contains(text) && time.start < played_ms + PLAY_TOLERANCE_MS && at_ms < time.end + PLAY_TOLERANCE_MS
         };
         // Audio that a source holds back goes on air later than its number says.
         let is_held_back = faults(plan)
