@@ -242,7 +242,7 @@ impl Regulator {
     /// Records that a fallback or another source is playing instead of this source. From now on, the queue keeps only
     /// recent frames.
     pub fn cover(&mut self) {
-        (self.state, self.is_covered, self.needs_splice) = (State::OffAir, true, true);
+        (self.state, self.is_covered, self.needs_splice, self.has_run_dry) = (State::OffAir, true, true, false);
     }
 
     /// Whether an off-air source has new frames and can go on air.

@@ -133,6 +133,22 @@ fn waiting_source_fills_the_gap_with_its_recent_frames() {
 }
 
 #[test]
+fn source_that_was_replaced_after_a_long_stall_returns_on_time_from_a_slow_claim() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.stall(7);
+    station.regulator.cover();
+    station.live(2);
+    // The claim takes 2 s, during which the source is not read.
+    station.now += Duration::from_secs(2);
+    station.clock.set_lead(station.now, -2_000_000);
+    station.regulator.go_on_air();
+    station.send(0);
+    station.send(station.frames_in(2));
+    station.live(3);
+    assert_eq!(station.unplayed_s(), 0);
+}
+
+#[test]
 fn old_burst_of_a_stalled_server_is_not_ready() {
     let mut station = Station::new(SourceKind::Live, 25);
     station.regulator = Regulator::new(SourceKind::Live);
