@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use autoradio_machine::MountName;
 use autoradio_media::{
     Container, Cut, Format, Frame, FrameKind, MountLog, Position, Progress,
-    playout::{duration, micros},
+    playout::{TOLERANCE_US, duration, micros},
 };
 use autoradio_placement::seeded_hash::mix;
 use autoradio_stream::{
@@ -76,8 +76,8 @@ impl MountReader {
     /// See [`super::feed::Feed::seek`].
     pub(super) fn seek(&mut self, progress: Option<Progress>, deficit: Duration) -> Duration {
         // Choose the start so that this mount's log and the fallback's log are equally far ahead of real time. Both
-        // mounts then have the same jitter.
-        let wanted_us = (micros(deficit) + self.live.playout().lead_us().unwrap_or(0)).max(0);
+        // mounts then have the same jitter. A larger deficit is that mount's own outage, and must not drain these buffers.
+        let wanted_us = (micros(deficit) + self.live.playout().lead_us().unwrap_or(0).max(-TOLERANCE_US)).max(0);
         let found = self.live.with_log(|log| {
             let is_resume_point = |at: Position| {
                 progress.is_some_and(|it| it.next == at.seq + 1 && it.sender == self.progress_id(at.epoch))
