@@ -86,7 +86,8 @@ impl Situation<'_> {
         };
         let (behind_ms, burst_ms) = (self.now_ms.saturating_sub(next * frame_ms), self.mount.burst_ms());
         let buffered_ms = listener.dry_at_ms.unwrap_or(0).saturating_sub(self.now_ms);
-        let is_lossless = best.plan.is_sender && !self.mount.is_protected() && listener.was_dry_ms.is_some();
+        let has_sender = self.mount.sources.iter().any(|source| source.is_sender);
+        let is_lossless = has_sender && !self.mount.is_protected() && listener.was_dry_ms.is_some();
         // An encoder sends an Ogg page when it is complete, a source returns at an earlier join point, and a second
         // passes between two writes to a listener.
         let page_ms = if let Format::Opus(frames) = self.mount.format { frames * frame_ms } else { 0 };
