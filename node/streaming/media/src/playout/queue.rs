@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use autoradio_text::Title;
+
 use crate::{Cut, FrameKind, NumberedItem, StreamItem};
 
 /// Bytes counted for each item in addition to its data, so that the size limit also bounds the number of empty items.
@@ -17,6 +19,8 @@ pub(super) struct Queue {
     header: Option<StreamItem>,
     /// The newest title that was dropped.
     title: Option<StreamItem>,
+    /// The title in effect at the front of the queue.
+    front_title: Option<Title>,
     /// [`NumberedItem::next`] of the last item that left the queue.
     next: u64,
 }
@@ -72,8 +76,16 @@ impl Queue {
         (self.audio_us, self.bytes, self.next) = (self.audio_us - us, self.bytes - bytes, item.next);
         if kind(&item) == Some(FrameKind::Header) {
             self.header = Some(item.item.clone());
+        } else if let StreamItem::Title(title) = &item.item {
+            self.front_title = Some(title.clone());
         }
         Some(item)
+    }
+
+    /// The title of the first queued frame, given the source's `newest` title.
+    pub(super) fn opening_title(&self, newest: Option<&Title>) -> Option<Title> {
+        let has_title = self.items.iter().any(|item| matches!(item.item, StreamItem::Title(_)));
+        if has_title { self.front_title.clone() } else { newest.cloned() }
     }
 
     /// Drops the first item.

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use autoradio_text::Title;
+
 use super::{LeadTrend, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros, queue::Queue};
 use crate::{Cut, NumberedItem, StreamItem, buffer_size::bytes_for};
 
@@ -259,6 +261,12 @@ impl Regulator {
         let is_flowing =
             arrivals.last >= arrivals.first + SETTLE_WAITING && now <= arrivals.last + arrivals.frame + PAUSE;
         now >= arrivals.steady_since + SETTLE_WAITING && (is_flowing || self.kind == SourceKind::Segmented)
+    }
+
+    /// The title of the audio that is played next, given the source's `newest` title.
+    #[must_use]
+    pub fn opening_title(&self, newest: Option<&Title>) -> Option<Title> {
+        self.queue.opening_title(newest)
     }
 
     /// Records that the source has claimed the mount.

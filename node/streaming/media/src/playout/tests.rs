@@ -149,6 +149,23 @@ fn source_that_was_replaced_after_a_long_stall_returns_on_time_from_a_slow_claim
 }
 
 #[test]
+fn queued_audio_keeps_the_title_under_which_it_was_sent() {
+    let (mut station, [old, new]) = (Station::new(SourceKind::Live, 25), ["Old", "New"].map(Into::into));
+    let set = |station: &mut Station, title: &autoradio_text::Title| {
+        let item = NumberedItem { next: station.sent, item: StreamItem::Title(title.clone()) };
+        station.regulator.push(station.now, item, BUFFER);
+        station.live(2);
+        station.regulator.opening_title(Some(title))
+    };
+    station.regulator.cover();
+    set(&mut station, &old);
+    station.live(10);
+    assert_eq!(set(&mut station, &new), Some(old));
+    station.live(10);
+    assert_eq!(station.regulator.opening_title(Some(&new)), Some(new));
+}
+
+#[test]
 fn old_burst_of_a_stalled_server_is_not_ready() {
     let mut station = Station::new(SourceKind::Live, 25);
     station.regulator = Regulator::new(SourceKind::Live);

@@ -85,6 +85,10 @@ impl Output {
         self.stream.title = Some(title);
     }
 
+    pub(super) fn opening_title(&self) -> Option<Title> {
+        self.regulator.opening_title(self.stream.title.as_ref())
+    }
+
     pub(super) fn update_buffer(&mut self, ctx: &Context) {
         self.last_buffer = ctx.player_buffer(&self.live);
     }
