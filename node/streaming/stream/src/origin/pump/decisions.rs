@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{Catalog, Dj, LeaseId, Origin};
-use autoradio_media::playout::SourceKind;
+use autoradio_machine::{Catalog, Claim, Dj, LeaseId, Origin};
+use autoradio_media::{EpochStart, playout::SourceKind};
 use autoradio_placement::{
     claims::may_contest,
     deadline::{CHECK_INTERVAL, REVIEW_INTERVAL},
@@ -239,16 +239,23 @@ impl Pump {
         self.standby = Some(Standby::displaced(&self.live, self.now()));
     }
 
+    fn is_mount_flowing(&self) -> bool {
+        let frame = self.ctx().player_buffer(&self.live).frame;
+        self.live.playout().deficit().is_some_and(|deficit| deficit < SENDING_DEFICIT + frame)
+    }
+
+    /// Whether a better source still feeds this node, although `claim` has replaced its claim. That happens when a
+    /// partition heals, and the source is about to claim the mount back.
+    fn will_be_contested(&self, claim: &Claim) -> bool {
+        let is_better = |start: &EpochStart| start.epoch < claim.epoch && start.source.priority > self.origin.priority;
+        self.live.with_log(|log| log.newest_epoch().is_some_and(is_better)) && self.is_mount_flowing()
+    }
+
     /// Whether to claim the mount back from a rival with a higher epoch.
     fn contests(&self, rival: &Origin) -> bool {
         let is_fenced = self.live.with_log(|log| log.fenced_below()) > self.epoch();
-        let is_recent = self
-            .live
-            .playout()
-            .deficit()
-            .is_some_and(|deficit| deficit < SENDING_DEFICIT + self.ctx().player_buffer(&self.live).frame);
         !has_moved(&self.origin, rival)
-            && may_contest(&self.origin, rival, is_fenced, is_recent && !self.health.is_dead_air())
+            && may_contest(&self.origin, rival, is_fenced, self.is_mount_flowing() && !self.health.is_dead_air())
     }
 
     /// Reacts to a claim with a higher epoch. Returns the end reason if the source must end.
@@ -301,7 +308,7 @@ impl Pump {
         let yields = if let (None, Some(mount)) = (present, mount) {
             self.schedule.yields(ctx, name, mount, &self.origin).await
         } else {
-            false
+            present.is_some_and(|claim| self.will_be_contested(claim))
         };
         let view = ctx.view.now();
         // A source that sends dead air may take an unclaimed mount, but never replaces other audio.
