@@ -360,9 +360,11 @@ impl Regulator {
         let (mut gap_us, mut rounding_us) = (0, 0);
         match clock.deficit(now) {
             None => {}
-            // There is no gap to measure if a sender is about to resend its backlog, or if the queue has no timed
-            // audio. A source may send only headers for a long time.
-            Some(_) if resends || !self.is_timed || self.queue.audio_us() == 0 => {}
+            // There is no gap to measure if a sender is about to resend its backlog, or if the audio is not timed.
+            Some(_) if resends || !self.is_timed => {}
+            // A source may send only headers for a long time. The gap is filled later, unless it would count as a stall.
+            Some(deficit)
+                if self.queue.audio_us() == 0 && deficit + buffer.frame + SETTLE * 2 < buffer.stall_limit() => {}
             Some(deficit) => {
                 // A waiting source is not read while the node claims the mount for it, so that audio is about to arrive.
                 let unread = now.saturating_sub(arrivals.last + arrivals.frame);

@@ -166,6 +166,20 @@ fn queued_audio_keeps_the_title_under_which_it_was_sent() {
 }
 
 #[test]
+fn headers_of_a_new_source_suffice_to_fill_a_gap_that_would_count_as_a_stall() {
+    for (deficit_s, filled_s) in [(1, 0), (4, 4)] {
+        let mut station = Station::new(SourceKind::Live, 25);
+        station.now += Duration::from_secs(deficit_s);
+        station.regulator = Regulator::new(SourceKind::Live);
+        station.regulator.go_on_air();
+        let header = Cut { kind: FrameKind::Header, duration_us: 0, data: Bytes::new() };
+        station.regulator.push(station.now, NumberedItem { next: 1, item: StreamItem::Cut(header) }, BUFFER);
+        station.send(0);
+        assert_eq!(station.filled.as_secs(), filled_s);
+    }
+}
+
+#[test]
 fn old_burst_of_a_stalled_server_is_not_ready() {
     let mut station = Station::new(SourceKind::Live, 25);
     station.regulator = Regulator::new(SourceKind::Live);
