@@ -48,6 +48,9 @@ pub use source_slot::{SourceControl, SourceHandle, SourceSlot, SourceState, Wait
 const LIVE_WITHIN: Duration = Duration::from_secs(2);
 /// If the gap between two sources is longer than this, a new listener's burst omits the audio from before the gap.
 const STALE_AFTER: Duration = Duration::from_secs(10);
+/// The most delay that listeners keep because they resumed at an earlier join point. It covers the recommended distance
+/// between key frames.
+const ROUNDING_US_MAX: i64 = 2_000_000;
 const UNPOISONED: &str = "the mount's locks are not poisoned";
 
 /// A mount's log, listeners and local source on this node.
@@ -383,7 +386,8 @@ impl LiveMount {
     pub(crate) fn skip_surplus(&self) -> bool {
         let surplus = self.playout.with_listener_clock(|listeners, log, now| listeners.surplus(log, now));
         // Video resumes at an earlier key frame. A second jump to undo that rounding would disturb more than the delay.
-        let exceeds_rounding = |it: &Duration| micros(*it) > self.with_log(MountLog::join_interval_us) + TOLERANCE_US;
+        let rounding_us = || self.with_log(MountLog::join_interval_us).min(ROUNDING_US_MAX);
+        let exceeds_rounding = |it: &Duration| micros(*it) > rounding_us() + TOLERANCE_US;
         let Some(surplus) = surplus.filter(exceeds_rounding) else { return true };
         let has_fallback = self.playout.has_timely_fallback();
         // `radioctl send` is lossless even if its listeners have to wait, unless a fallback is to keep them from waiting.
