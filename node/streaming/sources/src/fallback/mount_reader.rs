@@ -77,7 +77,8 @@ impl MountReader {
     pub(super) fn seek(&mut self, progress: Option<Progress>, deficit: Duration) -> Duration {
         // Choose the start so that this mount's log and the fallback's log are equally far ahead of real time. Both
         // mounts then have the same jitter. A larger deficit is that mount's own outage, and must not drain these buffers.
-        let wanted_us = (micros(deficit) + self.live.playout().lead_us().unwrap_or(0).max(-TOLERANCE_US)).max(0);
+        let jitter_us = TOLERANCE_US + micros(self.live.player_buffer(None).frame);
+        let wanted_us = (micros(deficit) + self.live.playout().lead_us().unwrap_or(0).max(-jitter_us)).max(0);
         let found = self.live.with_log(|log| {
             let is_resume_point = |at: Position| {
                 progress.is_some_and(|it| it.next == at.seq + 1 && it.sender == self.progress_id(at.epoch))
