@@ -311,8 +311,10 @@ impl Pump {
     /// Queues the given frames and any frames that were held back, except those that the log already has.
     fn push_cuts(&mut self, cuts: Vec<Cut>) {
         let (cuts, left_out_ms) = self.intake.admit(cuts);
-        if let Some(left_out_ms @ 1..) = left_out_ms {
+        if left_out_ms > Some(0) || self.intake.is_skipping() {
             self.output.regulator().expect_backlog();
+        }
+        if let Some(left_out_ms @ 1..) = left_out_ms {
             tracing::info!(mount = %self.live.name(), epoch = self.epoch(), left_out_ms, "skipped resent audio that was already played");
         }
         self.append(cuts);

@@ -155,6 +155,11 @@ impl Intake {
         self.overlap.is_some()
     }
 
+    /// Whether audio that the log already has is being left out.
+    pub(super) fn is_skipping(&self) -> bool {
+        self.overlap.as_ref().is_some_and(|(overlap, _)| overlap.dropped_us() > 0)
+    }
+
     /// Returns those of the given and the held frames that the log lacks. Once the end of the log has been located in
     /// the stream, also returns how many milliseconds were left out.
     pub(super) fn admit(&mut self, mut cuts: Vec<Cut>) -> (Vec<Cut>, Option<u64>) {
