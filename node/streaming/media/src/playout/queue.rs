@@ -85,7 +85,7 @@ impl Queue {
     /// The title of the first queued frame, given the source's `newest` title.
     pub(super) fn opening_title(&self, newest: Option<&Title>) -> Option<Title> {
         let has_title = self.items.iter().any(|item| matches!(item.item, StreamItem::Title(_)));
-        if has_title { self.front_title.clone() } else { newest.cloned() }
+        self.front_title.as_ref().or(newest.filter(|_| !has_title)).cloned()
     }
 
     /// Drops the first item.

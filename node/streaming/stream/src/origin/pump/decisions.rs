@@ -244,10 +244,10 @@ impl Pump {
         self.live.playout().deficit().is_some_and(|deficit| deficit < SENDING_DEFICIT + frame)
     }
 
-    /// Whether a better source still feeds this node, although `claim` has replaced its claim. That happens when a
-    /// partition heals, and the source is about to claim the mount back.
+    /// Whether a source that is at least as good still feeds this node, although `claim` has replaced its claim. That
+    /// happens when a partition heals, and the source is about to claim the mount back.
     fn will_be_contested(&self, claim: &Claim) -> bool {
-        let is_better = |start: &EpochStart| start.epoch < claim.epoch && start.source.priority > self.origin.priority;
+        let is_better = |start: &EpochStart| start.epoch < claim.epoch && start.source.priority >= self.origin.priority;
         self.live.with_log(|log| log.newest_epoch().is_some_and(is_better)) && self.is_mount_flowing()
     }
 
