@@ -86,7 +86,8 @@ impl Situation<'_> {
         };
         let (behind_ms, burst_ms) = (self.now_ms.saturating_sub(next * frame_ms), self.mount.burst_ms());
         let buffered_ms = listener.dry_at_ms.unwrap_or(0).saturating_sub(self.now_ms);
-        let has_sender = self.mount.sources.iter().any(|source| source.is_sender);
+        let mut letters = listener.sequence.runs.iter().filter_map(|(first, _)| first.map(|(letter, _)| letter));
+        let has_sender = letters.any(|letter| self.own_source(letter).is_some_and(|source| source.plan.is_sender));
         let is_lossless = has_sender && !self.mount.is_protected() && listener.was_dry_ms.is_some();
         // An encoder sends an Ogg page when it is complete, a source returns at an earlier join point, and a second
         // passes between two writes to a listener.

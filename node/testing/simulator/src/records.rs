@@ -19,6 +19,8 @@ use crate::{
 const LOST_WITH_NODE_MS: u64 = 3_000;
 /// A node that dies takes the changes to the play log of this long with it: one poll and one write interval.
 const PLAYS_LOST_WITH_NODE_MS: u64 = 6_000;
+/// The play log merges two plays of one title that are at most this far apart.
+const MERGED_WITHIN_MS: u64 = 60_000;
 /// How far a play's time may differ from the time at which the encoder recorded its audio.
 const PLAY_TOLERANCE_MS: u64 = 3_000;
 
@@ -74,12 +76,12 @@ pub(crate) fn check_recording(
     found
 }
 
-/// `history` is the output of `radioctl history`.
+/// `history` is the output of `radioctl history`. `file_starts_ms` holds the times at which the fallback file started.
 pub(crate) fn check_play_log(
     plan: &Plan,
     mount: &MountPlan,
     sources: &[Source],
-    heard: &BTreeSet<u64>,
+    (heard, file_starts_ms): (&BTreeSet<u64>, &[u64]),
     history: &Value,
 ) -> Vec<Difference> {
     let source_of = |letter: char| sources.iter().find(|source| source.plan.letter == letter);
@@ -103,8 +105,8 @@ pub(crate) fn check_play_log(
             logged.is_empty() && (titles.len() > 1 || precedes_death(plan, at_ms, PLAYS_LOST_WITH_NODE_MS));
         // The fallback's title counts once if it returns within a minute, and no other title came between.
         let returns = |(time, text): &Play<'_>| {
-            let is_resumed = |it: &Fault| (at_ms..time.end + PLAY_TOLERANCE_MS).contains(&it.from_ms);
-            *text == FALLBACK_FILE && time.contains(&at_ms) && faults(plan).any(is_resumed)
+            let later = at_ms..time.end.min(at_ms + MERGED_WITHIN_MS) + mount.burst_ms();
+            *text == FALLBACK_FILE && time.contains(&at_ms) && file_starts_ms.iter().any(|ms| later.contains(ms))
         };
         let is_excused = is_excused || (!best.plan.has_titles && plays.iter().any(returns));
         if logged.len() > 1 || !(titles.contains(logged.first().unwrap_or(&"")) || is_excused) {
@@ -155,7 +157,8 @@ fn check_gaps(
     let (letter, frame_ms) = (source.plan.letter, mount.format.frame_ms());
     let is_missing = |at_ms: u64| {
         // A paused node plays this audio when it wakes, under the titles that have waited for it too.
-        let pauses = faults(plan).filter(|it| matches!(it.kind, FaultKind::Pause(_)));
+        let pauses =
+            faults(plan).filter(|it| matches!(it.kind, FaultKind::Pause(node) if source.may_be_at(node, at_ms)));
         let mut pauses = pauses.map(|it| it.from_ms..it.until_ms);
         let played_ms = pauses.find(|pause| pause.contains(&at_ms)).map_or(at_ms, |pause| pause.end);
         let titles = [at_ms, played_ms].map(|at_ms| possible_titles(source, at_ms)).concat();

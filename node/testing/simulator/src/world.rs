@@ -322,8 +322,10 @@ impl<'a> World<'a> {
                     format_args!("{} {} {} s {}", play["start"], play["text"], play["length_s"], play["dj"]),
                 );
             }
-            let mut differences =
-                records::check_play_log(self.plan, mount, &self.sources, &self.heard[index], &history);
+            let start = format!("is heard mount={} ", mount.name);
+            let starts = self.machines.trace.lines.iter().filter(|(_, line)| line.contains(&start));
+            let heard = (&self.heard[index], &Vec::from_iter(starts.map(|(at_ms, _)| *at_ms))[..]);
+            let mut differences = records::check_play_log(self.plan, mount, &self.sources, heard, &history);
             if mount.is_recorded {
                 let recording = self.radioctl(&["recording", "get", &mount.name, "--from=1h", "--raw"])?;
                 differences.extend(records::check_recording(self.plan, mount, &self.heard[index], recording));

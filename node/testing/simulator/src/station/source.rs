@@ -59,6 +59,8 @@ pub(crate) struct Source {
     pub(crate) titles: Vec<(u64, String)>,
     /// When the encoder last lost its connection.
     pub(crate) interrupted_ms: u64,
+    /// When each connection began, and its node.
+    nodes: Vec<(u64, Host)>,
 }
 
 impl Source {
@@ -75,7 +77,14 @@ impl Source {
             title_request: None,
             titles: Vec::new(),
             interrupted_ms: 0,
+            nodes: Vec::new(),
         }
+    }
+
+    /// Whether the source's audio may have gone to `node` at that time. `radioctl send` chooses its node itself.
+    pub(crate) fn may_be_at(&self, node: Host, at_ms: u64) -> bool {
+        self.plan.is_sender
+            || self.nodes.iter().rfind(|(since_ms, _)| *since_ms <= at_ms).is_some_and(|it| it.1 == node)
     }
 
     /// Does what is due. `node` is where a new connection goes. Returns the response if a node has rejected the source.
@@ -84,6 +93,7 @@ impl Source {
         let is_in_slot = self.plan.slot_end_minute.is_none_or(|minute| now_ms + RESPONSE_TIMEOUT_MS < minute * 60_000);
         let Some(mut connection) = self.connection.take() else {
             self.connection = (now_ms >= self.connect_at_ms && is_in_slot).then(|| self.connect(machines, node));
+            self.nodes.extend(self.connection.as_ref().map(|_| (now_ms, node)));
             return None;
         };
         let (bytes, mut is_open) = machines.tcp.read(connection.socket);
