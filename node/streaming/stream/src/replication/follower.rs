@@ -12,7 +12,7 @@ use autoradio_machine::{Claim, MountName, NodeId, hex_id};
 use autoradio_media::Position;
 use autoradio_placement::{
     ClusterView,
-    deadline::{REVIEW_INTERVAL, millis},
+    deadline::millis,
     tree::Topology,
     upstream::{CopyState, Failure, UpstreamChoice},
 };
@@ -122,7 +122,7 @@ impl Follower {
         self.traffic == Traffic::Video
     }
 
-    pub(super) fn has_recent_frame(&self) -> bool {
+    fn has_recent_frame(&self) -> bool {
         self.live.idle_for().is_some_and(|idle| idle < FRAME_INTERVAL_MAX)
     }
 
@@ -132,13 +132,13 @@ impl Follower {
         has_failed || self.is_contested || (self.choice.is_behind() && !self.has_recent_frame())
     }
 
-    /// How far the copy is behind its upstream. 0 for audio that video has not delayed: audio that has stopped, as
-    /// after an outage, and a new subscription, which fetches a backlog or waits for a merge epoch.
+    /// How far the copy is behind its upstream. 0 for audio that video cannot have delayed: audio that stopped long ago,
+    /// and a subscription that waits for its first frame, as for a merge epoch.
     pub(super) fn lag_ms(&self, view: &ClusterView, now_ms: u64) -> u32 {
         let Some((subscription, newest)) = self.subscription.as_ref().zip(self.live.newest()) else { return 0 };
         let copy = CopyState { view, mount: self.live.name(), newest: (newest.epoch, newest.seq), now_ms };
-        let is_new = subscription.after == Some(newest) || now_ms < subscription.began_ms + 2 * millis(REVIEW_INTERVAL);
-        if (is_new || !self.live.live()) && !self.is_video() { 0 } else { lag_ms(&self.live, &copy, subscription) }
+        let is_idle = self.live.is_stale() || subscription.after == Some(newest);
+        if is_idle && !self.is_video() { 0 } else { lag_ms(&self.live, &copy, subscription) }
     }
 
     /// Handles the end of a task that was not aborted.

@@ -130,7 +130,6 @@ impl VideoState {
             any_audio_ms = audio_ms.max(any_audio_ms);
             if let Some(worst) = follower.upstream.and_then(|node| lags.get_mut(&node)) {
                 (worst.audio_ms, worst.video_ms) = (audio_ms.max(worst.audio_ms), video_ms.max(worst.video_ms));
-                worst.is_arriving |= follower.has_recent_frame();
             }
         }
         self.pauses.retain(|node, _| lags.contains_key(node));

@@ -25,8 +25,6 @@ pub(super) struct Lags {
     /// Of the audio from any peer. It counts only if the video lags too, which shows that this node's own link is full.
     pub(super) any_audio_ms: u32,
     pub(super) video_ms: u32,
-    /// Whether any frames arrive from that peer. Otherwise the link is down, not full.
-    pub(super) is_arriving: bool,
 }
 
 /// Whether video is paused, and for how long.
@@ -65,7 +63,6 @@ impl VideoPause {
         let audio_ms = if self.is_paused() || lags.video_ms >= LAG_MS_MAX { lags.any_audio_ms } else { lags.audio_ms };
         self.peak.audio_ms = self.peak.audio_ms.max(audio_ms);
         self.peak.video_ms = self.peak.video_ms.max(lags.video_ms);
-        self.peak.is_arriving |= lags.is_arriving && lags.any_audio_ms >= FULL_LINK_LAG_MS_MAX;
         if now_ms >= self.next_review_ms {
             self.next_review_ms = now_ms + millis(REVIEW_INTERVAL);
             self.review(now_ms);
@@ -73,7 +70,7 @@ impl VideoPause {
     }
 
     fn review(&mut self, now_ms: u64) {
-        let Lags { audio_ms: lag_ms, video_ms, is_arriving, .. } = std::mem::take(&mut self.peak);
+        let Lags { audio_ms: lag_ms, video_ms, .. } = std::mem::take(&mut self.peak);
         let (before_ms, has_caught_up) = (std::mem::replace(&mut self.lag_ms, lag_ms), lag_ms < CAUGHT_UP_MS);
         if self.is_paused() {
             self.resumed_ms = now_ms;
@@ -86,9 +83,7 @@ impl VideoPause {
         };
         // On a full link, the lag grows more slowly than time passes. A jump is the backlog of an outage.
         self.state = match self.state {
-            State::Running
-                if is_late && is_arriving && (1..=LAG_MS_MAX).contains(&lag_ms.saturating_sub(before_ms)) =>
-            {
+            State::Running if is_late && (1..=LAG_MS_MAX).contains(&lag_ms.saturating_sub(before_ms)) => {
                 self.pause_ms = if is_relapse { (self.pause_ms * 2).min(PAUSE_MS.1) } else { PAUSE_MS.0 };
                 State::Paused { until_ms: now_ms + self.pause_ms, helped_ms: now_ms, least_ms: lag_ms }
             }
@@ -108,7 +103,7 @@ mod tests {
     use super::*;
 
     fn lags(audio_ms: u32, video_ms: u32) -> Lags {
-        Lags { audio_ms, any_audio_ms: audio_ms, video_ms, is_arriving: true }
+        Lags { audio_ms, any_audio_ms: audio_ms, video_ms }
     }
 
     #[test]
@@ -126,15 +121,6 @@ mod tests {
     fn backlog_of_an_outage_causes_no_pause() {
         let mut pause = VideoPause::default();
         (0..).zip([0, 12_000, 0]).for_each(|(step, lag_ms)| pause.record(step * 1_000, lags(lag_ms, lag_ms)));
-        assert!(!pause.is_paused());
-    }
-
-    #[test]
-    fn outage_that_stops_audio_and_video_causes_no_pause() {
-        let mut pause = VideoPause::default();
-        for (step, lag_ms) in (0..).zip([0, 800, 1_700]) {
-            pause.record(step * 1_000, Lags { is_arriving: step == 0, ..lags(lag_ms, lag_ms) });
-        }
         assert!(!pause.is_paused());
     }
 
