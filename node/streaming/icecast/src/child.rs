@@ -184,7 +184,7 @@ impl ChildSupervisor {
     }
 
     async fn watch(&mut self, child: &mut Child) -> RunOutcome {
-        let ready = wait_ready(self.listen);
+        let ready = wait_ready(child.id(), self.listen);
         let hung = wait_until_hung(self.listen, self.health_check_interval, self.state.clone());
         tokio::pin!(ready, hung);
         let mut is_ready = false;
@@ -265,16 +265,27 @@ async fn until_is(flag: &mut watch::Receiver<bool>, wanted: bool) {
     }
 }
 
-async fn wait_ready(listen: SocketAddr) -> bool {
-    let target = reachable(listen);
-    let began = Instant::now();
+/// Waits until Icecast accepts connections. The first connection is made only after its threads have started.
+async fn wait_ready(pid: Option<u32>, listen: SocketAddr) -> bool {
+    let (target, began, mut is_started) = (reachable(listen), Instant::now(), false);
     while began.elapsed() < READY_TIMEOUT {
-        if matches!(timeout(Duration::from_secs(1), TcpStream::connect(target)).await, Ok(Ok(_))) {
+        is_started = is_started || has_started(pid).await;
+        if is_started && matches!(timeout(Duration::from_secs(1), TcpStream::connect(target)).await, Ok(Ok(_))) {
             return true;
         }
         sleep(READY_POLL_INTERVAL).await;
     }
     false
+}
+
+/// Like [`threads::has_started`], but true if the threads cannot be inspected, so that the port alone decides.
+async fn has_started(pid: Option<u32>) -> bool {
+    let Some(pid) = pid else { return true };
+    let inspected = tokio::task::spawn_blocking(move || threads::has_started(pid)).await;
+    inspected.map_err(io::Error::other).and_then(|started| started).unwrap_or_else(|error| {
+        tracing::debug!(%error, "cannot inspect the threads of the local Icecast");
+        true
+    })
 }
 
 /// Runs health checks, and returns after [`FAILED_CHECKS_MAX`] consecutive failures.

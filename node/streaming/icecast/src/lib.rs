@@ -30,6 +30,7 @@ mod version;
 pub use context::{Config, Context};
 pub use metrics::Metrics;
 pub use state::{SharedState, State};
+pub use threads::has_started;
 pub use version::{VersionError, icecast_version};
 
 #[cfg(test)]

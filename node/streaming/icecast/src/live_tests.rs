@@ -156,15 +156,14 @@ async fn fed_mount_plays_and_recovers_from_a_crash() {
         health_check_interval: child::HEALTH_CHECK_INTERVAL,
     };
     let supervising = tokio::spawn(async move { supervisor.run().await });
+    until(&state, "running", |state| *state == State::Running).await;
     let target = Target::new(address, secrets.clone(), connections.clone());
-    let (_live, receiver) = watch::channel(BTreeSet::from([name]));
+    let (_live, mut receiver) = watch::channel(BTreeSet::from([name]));
     let sent_bytes = Counter::default();
     let (counter, end) = (sent_bytes.clone(), stop.clone());
     let tap = move |_: &MountName| Some(LoopTap { at: 0, sent_bytes: counter.clone() });
-    let mut receiver = receiver;
     let feeding = tokio::spawn(async move { feeds::run(&target, 8, &mut receiver, &tap, end).await });
 
-    until(&state, "running", |state| *state == State::Running).await;
     let audio = listen(address).await;
     assert!(
         audio.chunks_exact(192).all(|frame| LOOP.chunks_exact(192).any(|of| of == frame)),

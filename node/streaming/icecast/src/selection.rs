@@ -51,9 +51,10 @@ impl Selection {
             };
             self.update_port(ctx);
             let view = views.latest();
-            // Feed nothing unless Icecast has the port, because another program could receive the feeds.
+            // Feed nothing unless Icecast accepts connections. Another program could have the port and receive the
+            // feeds, and a connection can crash an Icecast that is still starting.
             let has_port = !self.is_port_released.value()
-                && !matches!(ctx.metrics.icecast.get(), State::Off | State::PortTaken { .. });
+                && matches!(ctx.metrics.icecast.get(), State::Running | State::Unresponsive);
             let has_bans = !view.catalog.bans.is_empty();
             if !view.catalog.mounts.ptr_eq(&inputs.mounts) || (has_bans, has_port) != (inputs.has_bans, inputs.has_port)
             {

@@ -16,8 +16,7 @@ use tokio::{
 };
 use tokio_util::task::AbortOnDropHandle;
 
-use super::*;
-use crate::support::free_addr;
+use super::{widgets::Icecast, *};
 
 /// The jingle and the programme are loud tones. The jingle ends at its peak, so a transition without a fade causes a
 /// jump in the samples.
@@ -279,33 +278,19 @@ async fn listener_hears_what_icecast_plays() {
     if !autoradio_skip::require_program("ffmpeg") || !autoradio_skip::require_program("icecast2") {
         return;
     }
-    let (dir, icecast) = (tempfile::tempdir().unwrap(), free_addr());
+    let dir = tempfile::tempdir().unwrap();
     std::fs::set_permissions(dir.path(), PermissionsExt::from_mode(0o777)).unwrap();
     std::fs::write(dir.path().join("jingle.mp3"), encode(JINGLE, &format!("-ar 48000 {MP3}")).await).unwrap();
-    let (root, port) = (dir.path().display(), icecast.port());
-    let config = format!(
-        "<icecast><authentication><source-password>pw</source-password></authentication>\
-         <listen-socket><port>{port}</port><bind-address>127.0.0.1</bind-address></listen-socket>\
-         <mount><mount-name>/a.mp3</mount-name><intro>/jingle.mp3</intro></mount>\
-         <paths><logdir>{root}</logdir><webroot>{root}</webroot><adminroot>{root}</adminroot></paths>\
-         <security><changeowner><user>nobody</user><group>nogroup</group></changeowner></security></icecast>"
-    );
-    let path = dir.path().join("icecast.xml");
-    std::fs::write(&path, config).unwrap();
-    let _icecast = Command::new("icecast2").arg("-c").arg(path).kill_on_drop(true).spawn().expect("icecast2");
+    let mount = "<mount><mount-name>/a.mp3</mount-name><intro>/jingle.mp3</intro></mount>";
+    let icecast = Icecast::with_web_root(dir.path().to_str().unwrap(), mount).await;
     let cluster = Cluster::start(1).await;
     let (context, programme) = (cluster.context(0), encode(PROGRAMME, MP3).await);
     upload_jingle(context).await;
     let _ours = on_air(context, "/a.mp3", "audio/mpeg", programme.clone()).await;
     wait_for_intro(context, "/a.mp3").await;
-    let _theirs = play(icecast, "/a.mp3", ("Basic c291cmNlOnB3", "audio/mpeg"), programme).await;
-    eventually("Icecast plays the mount", async || {
-        let mut stream = TcpStream::connect(icecast).await.ok()?;
-        stream.write_all(b"GET /a.mp3 HTTP/1.0\r\n\r\n").await.ok()?;
-        head_of(&mut stream).await.contains(" 200 ").then_some(())
-    })
-    .await;
-    for server in [icecast, http_addr(context)] {
+    let _theirs = play(icecast.address, "/a.mp3", ("Basic c291cmNlOnB3", "audio/mpeg"), programme).await;
+    icecast.server().listen("/a.mp3").await;
+    for server in [icecast.address, http_addr(context)] {
         let (heard, _) = listen(server, "/a.mp3", "Icy-MetaData: 1\r\n", 5).await;
         let heard = seconds(&decode(&heard, "-v fatal ").await);
         assert!(heard.starts_with("jjjpp"), "{server}: {heard}");

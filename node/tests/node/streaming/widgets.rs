@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeSet, path::PathBuf, process::Stdio};
 
+use autoradio_icecast::has_started;
 use rustix::process::{Pid, Signal, geteuid, kill_process};
 use serde_json::Value;
 use tokio::process::{Child, Command};
@@ -9,6 +10,7 @@ use tokio::process::{Child, Command};
 use super::*;
 use crate::support::{free_addr, free_port_pair};
 
+const WEB_ROOT: &str = "/usr/share/icecast2/web";
 /// The elements of Icecast's `/admin/stats` that we lack. `docs/reference/compatibility.md` lists them.
 const MISSING_COUNTERS: &str = "client_connections connections file_connections listener_connections slow_listeners \
     source_client_connections source_relay_connections source_total_connections stats stats_connections \
@@ -35,21 +37,27 @@ pub(super) struct Icecast {
 
 impl Icecast {
     pub(super) async fn start(elements: &str) -> Self {
-        Self::start_on(free_addr(), "", "pw", elements).await
+        Self::with_web_root(WEB_ROOT, elements).await
+    }
+
+    /// Takes pages and intros from the folder `web_root`.
+    pub(super) async fn with_web_root(web_root: &str, elements: &str) -> Self {
+        Self::start_on(free_addr(), "", "pw", web_root, elements).await
     }
 
     /// Also accepts a SHOUTcast source for `/live` on the next port.
     pub(super) async fn with_shoutcast(password: &str, elements: &str) -> Self {
-        Self::start_on(free_port_pair(), "<shoutcast-mount>/live</shoutcast-mount>", password, elements).await
+        Self::start_on(free_port_pair(), "<shoutcast-mount>/live</shoutcast-mount>", password, WEB_ROOT, elements).await
     }
 
-    async fn start_on(address: SocketAddr, socket_elements: &str, password: &str, elements: &str) -> Self {
+    async fn start_on(address: SocketAddr, in_socket: &str, password: &str, web_root: &str, elements: &str) -> Self {
         let settings = format!(
             "<hostname>radio.test</hostname><limits><sources>50</sources></limits><authentication>\
              <source-password>{password}</source-password><admin-user>source</admin-user>\
              <admin-password>pw</admin-password><relay-user>source</relay-user><relay-password>pw</relay-password>\
              </authentication><listen-socket><port>{}</port><bind-address>127.0.0.1</bind-address>\
-             {socket_elements}</listen-socket>",
+             {in_socket}</listen-socket>\
+             <paths><webroot>{web_root}</webroot><adminroot>/usr/share/icecast2/admin</adminroot></paths>",
             address.port()
         );
         let dir = tempfile::tempdir().expect("a temporary folder can be made");
@@ -60,6 +68,8 @@ impl Icecast {
         command.arg("-c").arg(Self::configure(&dir, &settings, elements)).current_dir(dir.path());
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn();
         let icecast = Self { address, settings, child: child.expect("Icecast starts"), dir };
+        let pid = icecast.child.id().expect("Icecast runs");
+        eventually("Icecast has started", async || has_started(pid).expect("Icecast runs").then_some(())).await;
         wait_until_open(address).await;
         icecast
     }
@@ -69,7 +79,6 @@ impl Icecast {
         let (path, owner) = (dir.path().join("icecast.xml"), if geteuid().is_root() { owner } else { "" });
         let config = format!(
             "<icecast>{settings}{elements}\
-             <paths><webroot>/usr/share/icecast2/web</webroot><adminroot>/usr/share/icecast2/admin</adminroot></paths>\
              <logging><errorlog>-</errorlog><accesslog>-</accesslog></logging><security>{owner}</security></icecast>"
         );
         std::fs::write(&path, config).expect("the configuration is written");

@@ -231,6 +231,11 @@ fn station_moves_from_icecast_unchanged_and_survives_a_node_death() {
     // Icecast refuses to run as root. Its host becomes the first node.
     let line = ["setpriv", "--reuid", "nobody", "--regid", "nogroup", "--clear-groups", "icecast2", "-c", &file];
     let mut icecast = cluster.testbed.spawn(Host::Node(1), "icecast.log", &line);
+    wait_until("Icecast has started", TIMEOUT, || {
+        // Until the log has this line, the process may still be one of the programs that start Icecast.
+        cluster.testbed.log("icecast.log").contains("server started").then_some(())?;
+        autoradio_icecast::has_started(icecast.pid()).expect("Icecast runs").then_some(())
+    });
     let station = Station { testbed: &cluster.testbed, folder: folder.path() };
     station.write_etc("hosts", "127.0.0.1 localhost\n10.77.0.1 radio.test\n");
     station.write_etc(
