@@ -1,9 +1,9 @@
 //! Clusters in this process: temporary folders, free loopback ports, no Icecast, no DNS.
 #![allow(dead_code, reason = "each module of the test uses what it needs")]
 
-use std::{collections::BTreeMap, net::Ipv4Addr, path::Path, time::Duration};
+use std::{net::Ipv4Addr, path::Path, time::Duration};
 
-use autoradio_launcher::{agreed_leader, eventually_within};
+use autoradio_launcher::{AsyncHosting, Hosting, deref_to, eventually_within, voters_among};
 pub(crate) use autoradio_launcher::{free_addr, free_port_pair};
 use autoradio_machine::{Command, PutRequest, RangeRequest, Setting, Settings};
 use autoradio_node::{
@@ -73,13 +73,39 @@ pub(crate) async fn eventually<T>(what: &str, check: impl AsyncFnMut() -> Option
     eventually_within(what, TIMEOUT, check).await
 }
 
-/// A cluster of nodes `n0`, `n1`, … in this process.
-pub(crate) struct Cluster {
+/// Hosts nodes in this process.
+pub(crate) struct InProcess {
     pub(crate) configs: Vec<Config>,
-    nodes: BTreeMap<usize, Node>,
-    // The last field, so that the folder is removed after the nodes are dropped.
-    _dir: TempDir,
+    dir: TempDir,
 }
+
+impl Hosting for InProcess {
+    type Id = usize;
+    type Node = Node;
+
+    fn leader_seen_by(cluster: &autoradio_launcher::Cluster<Self>, index: usize) -> Option<usize> {
+        let raft = |index| &cluster.handle(index).context().raft;
+        let leader = raft(index).status().leader?;
+        cluster.running_ids().find(|&index| raft(index).node_id() == leader)
+    }
+}
+
+impl AsyncHosting for InProcess {
+    const TIMEOUT: Duration = TIMEOUT;
+
+    async fn start_node(&mut self, index: usize) -> Node {
+        Node::start(self.configs[index].clone()).await.expect("the node starts again")
+    }
+
+    async fn stop_node(&self, _: usize, node: Node) {
+        node.stop().await;
+    }
+}
+
+/// A cluster of nodes `n0`, `n1`, … in this process.
+pub(crate) struct Cluster(autoradio_launcher::Cluster<InProcess>);
+
+deref_to!(Cluster, 0: autoradio_launcher::Cluster<InProcess>);
 
 impl Cluster {
     /// Creates a cluster of `count` nodes: the first node with `init`, the others with `join`.
@@ -96,9 +122,9 @@ impl Cluster {
     /// Like `start`, but calls `change` on each node's configuration first.
     pub(crate) async fn start_with(count: usize, change: impl Fn(usize, &mut Config)) -> Self {
         let dir = tempfile::tempdir().expect("a temporary folder can be made");
-        let mut cluster = Self { configs: vec![], nodes: BTreeMap::new(), _dir: dir };
+        let mut cluster = Self(autoradio_launcher::Cluster::new(InProcess { configs: vec![], dir }));
         for index in 0..count {
-            let mut config = config(cluster._dir.path(), &format!("n{index}"));
+            let mut config = config(cluster.dir.path(), &format!("n{index}"));
             change(index, &mut config);
             let start = match cluster.configs.first() {
                 None => Start::Init,
@@ -106,7 +132,7 @@ impl Cluster {
             };
             let node = Node::start_as(config.clone(), start).await.expect("the node starts");
             cluster.configs.push(config);
-            cluster.nodes.insert(index, node);
+            cluster.insert(index, node);
             let is_ready = async || cluster.is_ready(index + 1).then_some(());
             eventually_within("all nodes are ready", autoradio_launcher::TIMEOUT, is_ready).await;
         }
@@ -114,8 +140,7 @@ impl Cluster {
     }
 
     fn is_ready(&self, members: usize) -> bool {
-        // A fourth node stays a learner.
-        let voters = if members == 4 { 3 } else { members };
+        let voters = voters_among(members);
         self.running().all(|context| {
             context.raft.status().voters.len() == voters
                 && context.metrics.life.ready()
@@ -128,19 +153,12 @@ impl Cluster {
 
     /// The contexts of the running nodes.
     pub(crate) fn running(&self) -> impl Iterator<Item = &Context> {
-        self.nodes.values().map(Node::context)
+        self.running_ids().map(|index| self.context(index))
     }
 
     /// The context of a running node.
     pub(crate) fn context(&self, index: usize) -> &Context {
-        self.nodes.get(&index).expect("the node runs").context()
-    }
-
-    /// Waits until all running nodes agree on a leader, and returns its index.
-    pub(crate) async fn leader(&self) -> usize {
-        let index_of = |id| self.nodes.keys().copied().find(|&index| self.context(index).raft.node_id() == id);
-        let leader_of = |index| index_of(self.context(index).raft.status().leader?);
-        eventually("there is one leader", async || agreed_leader(&self.nodes, leader_of)).await
+        self.handle(index).context()
     }
 
     /// Waits until all running nodes have applied every committed write.
@@ -150,26 +168,9 @@ impl Cluster {
         }
     }
 
-    /// The index of a running follower.
-    pub(crate) async fn follower(&self) -> usize {
-        let leader = self.leader().await;
-        self.nodes.keys().copied().find(|&index| index != leader).expect("there is a follower")
-    }
-
-    pub(crate) async fn stop(&mut self, index: usize) {
-        self.nodes.remove(&index).expect("the node runs").stop().await;
-    }
-
-    /// Restarts a stopped node from its data folder.
-    pub(crate) async fn restart(&mut self, index: usize) {
-        self.nodes.insert(index, Node::start(self.configs[index].clone()).await.expect("the node starts again"));
-    }
-
-    /// Stops all nodes.
+    /// Stops all nodes, and removes their folders.
     pub(crate) async fn shutdown(mut self) {
-        while let Some((_, node)) = self.nodes.pop_first() {
-            node.stop().await;
-        }
+        self.stop_all().await;
     }
 }
 

@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use autoradio_launcher::{AsyncHosting, Hosting, deref_to};
 use autoradio_machine::{Command, Event, LogIndex, Machine, NodeId, PutRequest, RangeRequest};
 use autoradio_store::{
     BoxFuture, Consensus, ConsensusError, Identity, Observer, Options, ProposalResult, Role, RpcKind, StoreError,
@@ -106,8 +107,8 @@ impl Observer for RecordingObserver {
     }
 }
 
-/// A set of nodes. Their folders persist across restarts.
-pub(crate) struct Cluster {
+/// Hosts stores on an in-memory network. Their folders persist across restarts.
+pub(crate) struct Stores {
     network: Arc<Mutex<Network>>,
     folder: std::path::PathBuf,
     _temporary: Option<tempfile::TempDir>,
@@ -120,26 +121,100 @@ pub(crate) struct Cluster {
     pub(crate) custom_folders: BTreeMap<NodeId, std::path::PathBuf>,
 }
 
+impl Hosting for Stores {
+    type Id = NodeId;
+    type Node = Consensus;
+
+    fn leader_seen_by(cluster: &autoradio_launcher::Cluster<Self>, id: NodeId) -> Option<NodeId> {
+        cluster.handle(id).status().leader
+    }
+
+    /// A leader whose term is the highest among the reachable nodes. The nodes need not agree on it, because tests also
+    /// run nodes that are not members or receive no requests.
+    fn settled_leader(cluster: &autoradio_launcher::Cluster<Self>) -> Option<NodeId> {
+        let reachable = || cluster.running_ids().filter(|id| cluster.is_reachable(*id));
+        let leader = reachable().find(|id| cluster.handle(*id).status().role == Role::Leader)?;
+        let term = cluster.handle(leader).status().term;
+        reachable().all(|id| cluster.handle(id).status().term <= term).then_some(leader)
+    }
+}
+
+impl AsyncHosting for Stores {
+    const TIMEOUT: Duration = TIMEOUT;
+
+    async fn start_node(&mut self, id: NodeId) -> Consensus {
+        self.open(id).await.unwrap()
+    }
+
+    async fn stop_node(&self, id: NodeId, node: Consensus) {
+        self.network.lock().unwrap().nodes.remove(&id);
+        match node.shutdown().await {
+            // The store only waits a few seconds for its last sync, which a busy machine may exceed.
+            Err(ConsensusError::Timeout(_)) => self.wait_closed(id).await,
+            closed => closed.unwrap(),
+        }
+    }
+}
+
+impl Stores {
+    pub(crate) fn folder(&self, id: NodeId) -> std::path::PathBuf {
+        self.custom_folders.get(&id).cloned().unwrap_or_else(|| self.folder.join(id.to_string()))
+    }
+
+    async fn open(&mut self, id: NodeId) -> Result<Consensus, StoreError> {
+        let mut options = Options {
+            heartbeat: Duration::from_millis(100),
+            election: (Duration::from_millis(400), Duration::from_millis(800)),
+            snapshot_every_entries: self.snapshot_every,
+            keep_entries: self.snapshot_every / 2,
+            ..Options::new(self.folder(id))
+        };
+        (self.adjust)(&mut options);
+        let counter = Arc::new(RecordingObserver::default());
+        let transport = Arc::new(MemoryTransport { from: id, network: self.network.clone() });
+        let identity = Identity { cluster_id: self.cluster_id, node_id: id };
+        let node = Consensus::open(options, identity, transport, counter.clone()).await?;
+        self.counters.insert(id, counter);
+        self.network.lock().unwrap().nodes.insert(id, node.clone());
+        Ok(node)
+    }
+
+    /// Waits until sled has released its lock on a node's database.
+    async fn wait_closed(&self, id: NodeId) {
+        let database = std::fs::File::open(self.folder(id).join("log/db")).unwrap();
+        eventually("the database is closed", || async { flock(&database, FlockOperation::NonBlockingLockShared).ok() })
+            .await;
+    }
+
+    fn is_reachable(&self, id: NodeId) -> bool {
+        !self.network.lock().unwrap().isolated.contains(&id)
+    }
+}
+
+pub(crate) struct Cluster(autoradio_launcher::Cluster<Stores>);
+
+deref_to!(Cluster, 0: autoradio_launcher::Cluster<Stores>);
+
 impl Cluster {
     pub(crate) fn empty(snapshot_every: u64) -> Self {
         let temporary = tempfile::tempdir().unwrap();
-        let cluster = Self::in_folder(temporary.path(), snapshot_every);
-        Self { _temporary: Some(temporary), ..cluster }
+        let mut cluster = Self::in_folder(temporary.path(), snapshot_every);
+        cluster._temporary = Some(temporary);
+        cluster
     }
 
     /// An empty cluster whose node folders are under `folder`, which outlives it.
     pub(crate) fn in_folder(folder: &std::path::Path, snapshot_every: u64) -> Self {
-        let folder = folder.to_owned();
-        Self {
+        Self(autoradio_launcher::Cluster::new(Stores {
             network: Arc::default(),
-            folder,
+            folder: folder.to_owned(),
             _temporary: None,
             counters: BTreeMap::new(),
             snapshot_every,
             cluster_id: 7,
             adjust: |_| {},
             custom_folders: BTreeMap::new(),
-        }
+        }))
     }
 
     /// Starts voters 1 to `voters` and waits for a leader.
@@ -164,56 +239,25 @@ impl Cluster {
     /// Starts and bootstraps voters 1 to `voters`, and waits for a leader.
     pub(crate) async fn bootstrap(&mut self, voters: NodeId) {
         for id in 1..=voters {
-            self.start(id).await.unwrap();
+            self.restart(id).await;
         }
         let all = (1..=voters).map(|id| (id, format!("http://host{id}:2380"))).collect();
         self.node(1).bootstrap(all).await.unwrap();
         self.leader().await;
     }
 
-    pub(crate) fn folder(&self, id: NodeId) -> std::path::PathBuf {
-        self.custom_folders.get(&id).cloned().unwrap_or_else(|| self.folder.join(id.to_string()))
-    }
-
+    /// Starts a node, unless its store cannot be opened.
     pub(crate) async fn start(&mut self, id: NodeId) -> Result<(), StoreError> {
-        let mut options = Options {
-            heartbeat: Duration::from_millis(100),
-            election: (Duration::from_millis(400), Duration::from_millis(800)),
-            snapshot_every_entries: self.snapshot_every,
-            keep_entries: self.snapshot_every / 2,
-            ..Options::new(self.folder(id))
-        };
-        (self.adjust)(&mut options);
-        let counter = Arc::new(RecordingObserver::default());
-        let transport = Arc::new(MemoryTransport { from: id, network: self.network.clone() });
-        let identity = Identity { cluster_id: self.cluster_id, node_id: id };
-        let node = Consensus::open(options, identity, transport, counter.clone()).await?;
-        self.counters.insert(id, counter);
-        self.network.lock().unwrap().nodes.insert(id, node);
+        let node = self.open(id).await?;
+        self.insert(id, node);
         Ok(())
     }
 
-    pub(crate) async fn stop(&self, id: NodeId) {
-        let node = self.network.lock().unwrap().nodes.remove(&id).unwrap();
-        match node.shutdown().await {
-            // The store only waits a few seconds for its last sync, which a busy machine may exceed.
-            Err(ConsensusError::Timeout(_)) => self.wait_closed(id).await,
-            closed => closed.unwrap(),
-        }
-    }
-
-    /// Waits until sled has released its lock on a node's database.
-    async fn wait_closed(&self, id: NodeId) {
-        let database = std::fs::File::open(self.folder(id).join("log/db")).unwrap();
-        eventually("the database is closed", || async { flock(&database, FlockOperation::NonBlockingLockShared).ok() })
-            .await;
-    }
-
     /// Shuts down a node whose consensus has already failed.
-    pub(crate) async fn abandon(&self, id: NodeId) {
-        let node = self.network.lock().unwrap().nodes.remove(&id).unwrap();
+    pub(crate) async fn abandon(&mut self, id: NodeId) {
+        self.network.lock().unwrap().nodes.remove(&id);
         // An error is expected, because the consensus has already stopped.
-        drop(node.shutdown().await);
+        drop(self.remove(id).shutdown().await);
     }
 
     pub(crate) fn isolate(&self, id: NodeId) {
@@ -234,7 +278,6 @@ impl Cluster {
         self.network.lock().unwrap().round_trip = round_trip;
     }
 
-    /// Drops all RPCs of this kind.
     pub(crate) fn drop_rpcs(&self, kind: RpcKind) {
         self.network.lock().unwrap().lost = Some(kind);
     }
@@ -247,24 +290,12 @@ impl Cluster {
     }
 
     pub(crate) fn node(&self, id: NodeId) -> Consensus {
-        self.network.lock().unwrap().nodes[&id].clone()
+        self.handle(id).clone()
     }
 
+    /// The running nodes that are not isolated.
     pub(crate) fn ids(&self) -> Vec<NodeId> {
-        let network = self.network.lock().unwrap();
-        network.nodes.keys().filter(|id| !network.isolated.contains(id)).copied().collect()
-    }
-
-    /// Waits for a leader whose term is the highest among the reachable nodes. The nodes need not agree on it, because
-    /// tests also run nodes that are not members or receive no requests.
-    pub(crate) async fn leader(&self) -> NodeId {
-        eventually("a leader", || async {
-            let ids = self.ids();
-            let leader = ids.iter().find(|id| self.node(**id).status().role == Role::Leader)?;
-            let term = self.node(*leader).status().term;
-            ids.iter().all(|id| self.node(*id).status().term <= term).then_some(*leader)
-        })
-        .await
+        self.running_ids().filter(|id| self.is_reachable(*id)).collect()
     }
 
     /// Puts a key on the current leader, retrying while there is none.

@@ -158,7 +158,7 @@ async fn corrupt_snapshot_is_fetched_from_another_node() {
 /// the same entry, so a fatal error could stop all of them together.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn failed_snapshot_write_is_retried_and_not_fatal() {
-    let cluster = Cluster::with(1, 20).await;
+    let mut cluster = Cluster::with(1, 20).await;
     let (folder, away) = (cluster.folder(1).join("snapshots"), cluster.folder(1).join("away"));
     std::fs::rename(&folder, &away).unwrap();
     for i in 0..60 {

@@ -82,8 +82,7 @@ async fn a_leader_that_is_cut_off_acknowledges_nothing_and_serves_no_reads() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lagging_node_catches_up_from_a_snapshot() {
     let mut cluster = Cluster::with(3, 40).await;
-    let leader = cluster.leader().await;
-    let away = (1..=3).find(|id| *id != leader).unwrap();
+    let away = cluster.follower().await;
     cluster.stop(away).await;
     // Enough state for several snapshot chunks.
     let large = "x".repeat(1_000_000);
@@ -141,7 +140,7 @@ async fn a_learner_becomes_a_voter_and_a_voter_is_removed() {
 async fn leadership_is_handed_over_while_writes_go_on_and_none_is_lost() {
     // With five voters, the target needs more votes than its own and the old leader's.
     for voters in [3, 5] {
-        let cluster = Cluster::of(voters).await;
+        let mut cluster = Cluster::of(voters).await;
         for round in 0..3 {
             let old = cluster.leader().await;
             let target = (1..=voters).find(|id| *id != old).unwrap();
@@ -161,9 +160,7 @@ async fn leadership_is_handed_over_while_writes_go_on_and_none_is_lost() {
                 cluster.wait_value(target, &format!("{round}-{i}"), "v").await;
             }
         }
-        for id in 1..=voters {
-            cluster.stop(id).await;
-        }
+        cluster.stop_all().await;
     }
 }
 
@@ -264,7 +261,7 @@ async fn unreachable_node_does_not_depose_the_leader() {
 /// learns of that term and campaigns again, the two live nodes never elect a leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leader_deposed_by_failed_election_campaigns_again() {
-    let cluster = Cluster::steady(3).await;
+    let mut cluster = Cluster::steady(3).await;
     cluster.put("a", "1").await;
     let old = cluster.leader().await;
     let before = cluster.node(old).status().term;

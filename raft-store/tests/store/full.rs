@@ -70,7 +70,7 @@ impl Disks {
         assert!(status.storage_failed, "{status:?}");
     }
 
-    async fn stop(&self) {
+    async fn stop(&mut self) {
         for id in self.cluster.ids() {
             self.cluster.stop(id).await;
         }
@@ -79,7 +79,7 @@ impl Disks {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn full_follower_blocks_no_writes_and_catches_up_later() {
-    let Some(all) = Disks::of(3).await else { return };
+    let Some(mut all) = Disks::of(3).await else { return };
     let leader = all.cluster.leader().await;
     let full = (1..=3).find(|id| *id != leader).unwrap();
     all.cluster.put("a", "0").await;
@@ -100,7 +100,7 @@ async fn full_follower_blocks_no_writes_and_catches_up_later() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn full_leader_transfers_and_full_majority_refuses_changes() {
-    let Some(all) = Disks::of(3).await else { return };
+    let Some(mut all) = Disks::of(3).await else { return };
     let old = all.cluster.leader().await;
     all.cluster.put("a", "1").await;
     all.set_free_space(old, MIB).await;
@@ -148,7 +148,7 @@ async fn full_leader_transfers_and_full_majority_refuses_changes() {
 async fn full_leader_without_successor_keeps_serving_reads() {
     let adjust =
         |options: &mut Options| (options.space_reserve_bytes, options.election) = (RESERVE_BYTES, STEADY_ELECTION);
-    let Some(all) = Disks::with(3, adjust).await else { return };
+    let Some(mut all) = Disks::with(3, adjust).await else { return };
     let leader = all.cluster.leader().await;
     let follower = (1..=3).find(|id| *id != leader).unwrap();
     all.set_free_space(follower, MIB).await;
@@ -174,7 +174,7 @@ async fn full_follower_does_not_block_log_purge() {
         (options.snapshot_every_entries, options.keep_entries) = (40, 20);
         options.space_reserve_bytes = RESERVE_BYTES;
     };
-    let Some(all) = Disks::with(3, adjust).await else { return };
+    let Some(mut all) = Disks::with(3, adjust).await else { return };
     all.cluster.put("a", "0").await;
     let leader = all.cluster.leader().await;
     let full = leader % 3 + 1;
@@ -196,7 +196,7 @@ async fn full_follower_does_not_block_log_purge() {
 /// If the leader kept sending heartbeats, no change could be made for as long as its disk was stalled.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_hangs_is_replaced() {
-    let Some(all) = Disks::of(3).await else { return };
+    let Some(mut all) = Disks::of(3).await else { return };
     all.cluster.put("a", "1").await;
     let hung = all.cluster.leader().await;
     all.disks[&hung].set_faults(Faults { sync_delay: Duration::from_secs(15), ..Faults::default() });

@@ -43,9 +43,7 @@ async fn leader_is_elected_despite_slow_syncs() {
     cluster.put_within("after", "1", TIMEOUT).await;
     println!("writes resumed after {:?}", began.elapsed());
     disk.set_faults(Faults::default());
-    for id in 1..=3 {
-        cluster.stop(id).await;
-    }
+    cluster.stop_all().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -73,7 +71,5 @@ async fn elections_do_not_flap_on_slow_disks() {
     println!("{writes} writes in {OBSERVATION_TIME:?}, the longest {longest:?}; terms {before} to {after}");
     // Allow one election, because other tests load the machine. Flapping would cause one every second or two.
     assert!(after <= before + 1, "the term went from {before} to {after} in {OBSERVATION_TIME:?}");
-    for id in 1..=3 {
-        cluster.stop(id).await;
-    }
+    cluster.stop_all().await;
 }

@@ -1,5 +1,5 @@
-//! Support for all tests that start nodes: free ports, the daemon's options, daemon processes on loopback, agreement on
-//! a leader, and waits for conditions.
+//! Support for all tests that start nodes: the cluster, free ports, the daemon's options, daemon processes on
+//! loopback, and waits for conditions.
 //!
 //! This crate depends on no other crate of the workspace, so the tests of any crate can use it. A failed expectation
 //! panics.
@@ -11,9 +11,9 @@ mod ports;
 mod process;
 mod wait;
 
-pub use cluster::{agreed_leader, daemon_options};
+pub use cluster::{AsyncHosting, Cluster, Hosting, voters_among};
 pub use descriptors::{DESCRIPTORS_MAX, PASS_STORED, receive};
-pub use node::LoopbackNode;
+pub use node::{LoopbackNode, daemon_options};
 pub use ports::{free_addr, free_port_pair};
 pub use process::Process;
 pub use wait::{TIMEOUT, eventually_within, wait_until};

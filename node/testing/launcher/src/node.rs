@@ -4,14 +4,14 @@ use std::{
     fs,
     io::{Read, Write},
     net::{SocketAddr, TcpStream},
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
     time::Duration,
 };
 
 use tempfile::TempDir;
 
-use crate::{Process, TIMEOUT, daemon_options, free_addr, wait_until};
+use crate::{Process, TIMEOUT, free_addr, wait_until};
 
 /// How long a node may take to become healthy. On a busy machine, a cluster that is recreated needs several attempts.
 const HEALTHY_TIMEOUT: Duration = Duration::from_secs(90);
@@ -119,4 +119,18 @@ impl Drop for LoopbackNode {
             eprintln!("--- the log of {}\n{}", self.name, self.log());
         }
     }
+}
+
+/// The daemon's options for one node. `defaults` has `--option=value` words, and each applies unless `options` has that
+/// option.
+#[must_use]
+pub fn daemon_options(name: &str, data_dir: &Path, socket: &Path, defaults: &str, options: &[String]) -> Vec<String> {
+    let is_given = |default: &&str| options.iter().any(|option| option.split('=').next() == default.split('=').next());
+    let own = [
+        format!("--name={name}"),
+        format!("--data-dir={}", data_dir.display()),
+        format!("--admin-socket={}", socket.display()),
+    ];
+    let defaults = defaults.split(' ').filter(|default| !is_given(default)).map(String::from);
+    own.into_iter().chain(defaults).chain(options.iter().cloned()).collect()
 }

@@ -4,7 +4,7 @@ use std::{path::PathBuf, process::Output};
 
 use serde_json::Value;
 
-use crate::{TIMEOUT, cluster::Cluster, testbed::Host, wait_until};
+use crate::{TIMEOUT, cluster::Hosts, testbed::Host, wait_until};
 
 /// A source login, as printed by `create-mount`.
 #[derive(Clone, Debug)]
@@ -23,7 +23,7 @@ pub(crate) fn split_output(output: &Output) -> (i32, String, String) {
     (output.status.code().unwrap_or(-1), text(&output.stdout), text(&output.stderr))
 }
 
-impl Cluster {
+impl Hosts {
     /// Runs radioctl on node `n`. Returns the exit code, standard output and standard error.
     #[must_use]
     pub fn radioctl(&self, n: usize, arguments: &[&str]) -> (i32, String, String) {
@@ -32,7 +32,7 @@ impl Cluster {
         self.exec(n, &line)
     }
 
-    /// Like [`Cluster::radioctl`], for a command that must succeed. Returns its standard output.
+    /// Like [`Hosts::radioctl`], for a command that must succeed. Returns its standard output.
     #[must_use]
     pub fn radioctl_ok(&self, n: usize, arguments: &[&str]) -> String {
         let (code, out, err) = self.radioctl(n, arguments);
@@ -40,7 +40,7 @@ impl Cluster {
         out
     }
 
-    /// Like [`Cluster::radioctl`] with `-o json`. Returns `Null` if the command failed.
+    /// Like [`Hosts::radioctl`] with `-o json`. Returns `Null` if the command failed.
     #[must_use]
     pub fn json(&self, n: usize, arguments: &[&str]) -> Value {
         let (_, out, _) = self.radioctl(n, &[&["-o", "json"], arguments].concat());

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, os::fd::OwnedFd, path::PathBuf, process::Stdio};
 
-use autoradio_launcher::{PASS_STORED, agreed_leader, daemon_options};
+use autoradio_launcher::{Hosting, PASS_STORED, daemon_options, deref_to, voters_among};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::{
@@ -15,21 +15,75 @@ use crate::{
     wait_until,
 };
 
-/// A cluster on a testbed.
+/// Hosts each node in its own network namespace.
 #[derive(Debug)]
-pub struct Cluster {
-    // Drop order matters. The disks come first, because a node that writes to a frozen disk cannot exit. The nodes come
-    // next, and the testbed last.
-    disks: BTreeMap<usize, Disk>,
-    nodes: BTreeMap<usize, Job>,
+pub struct Hosts {
     clocks: BTreeMap<usize, Clock>,
     managers: BTreeMap<usize, ServiceManager>,
     options: Vec<String>,
     before: Vec<Vec<String>>,
     versions: BTreeMap<usize, PathBuf>,
-    /// The hosts.
+    /// The namespaces. The last field, so that it is dropped last.
     pub testbed: Testbed,
 }
+
+impl Hosting for Hosts {
+    type Id = usize;
+    type Node = Job;
+
+    fn leader_seen_by(cluster: &autoradio_launcher::Cluster<Self>, n: usize) -> Option<usize> {
+        Self::leader(cluster, n)
+    }
+}
+
+impl Hosts {
+    /// The path of a program in the version that host `n` runs.
+    #[must_use]
+    pub fn program(&self, n: usize, name: &str) -> PathBuf {
+        self.versions.get(&n).map_or_else(|| program(name), |folder| folder.join(name))
+    }
+
+    /// Runs a program on node `n`'s host, with the node's command prefix. Returns the exit code, standard output and
+    /// standard error.
+    #[must_use]
+    pub fn exec(&self, n: usize, command: &[&str]) -> (i32, String, String) {
+        let before: Vec<&str> = self.before[n - 1].iter().map(String::as_str).collect();
+        split_output(&self.testbed.exec(Host::Node(n), &[&before[..], command].concat()))
+    }
+
+    /// A node's data folder.
+    #[must_use]
+    pub fn data_dir(&self, n: usize) -> PathBuf {
+        self.testbed.folder(&format!("data{n}"))
+    }
+
+    /// A node's admin socket.
+    #[must_use]
+    pub fn socket(&self, n: usize) -> PathBuf {
+        self.testbed.folder(&format!("run{n}")).join("admin.sock")
+    }
+
+    /// The node's log since its last start.
+    #[must_use]
+    pub fn log(&self, n: usize) -> String {
+        self.testbed.log(&format!("node{n}.log"))
+    }
+
+    /// Waits until the node's log contains `text`.
+    pub fn wait_log(&self, n: usize, text: &str) {
+        wait_until(&format!("{text:?} in node {n}'s log"), TIMEOUT, || self.log(n).contains(text).then_some(()));
+    }
+}
+
+/// A cluster on a testbed. It also has the methods of [`Hosts`].
+#[derive(Debug)]
+pub struct Cluster {
+    // The disks are dropped first, because a node that writes to a frozen disk cannot exit.
+    disks: BTreeMap<usize, Disk>,
+    nodes: autoradio_launcher::Cluster<Hosts>,
+}
+
+deref_to!(Cluster, nodes: autoradio_launcher::Cluster<Hosts>);
 
 impl Cluster {
     /// Creates the hosts, and a cluster of all of them with [`Cluster::form`].
@@ -50,23 +104,21 @@ impl Cluster {
     pub fn form(&mut self, hosts: usize) {
         self.init();
         (2..=hosts).for_each(|n| self.join(n));
-        // A fourth node stays a learner, and a cluster never has more than five voters.
-        self.wait_voters(1, if hosts == 4 { 3 } else { hosts.min(5) });
+        self.wait_voters(1, voters_among(hosts));
     }
 
     /// Creates the hosts without starting any node.
     #[must_use]
     pub fn idle(hosts: usize, options: &[&str]) -> Self {
-        Self {
-            disks: BTreeMap::new(),
-            nodes: BTreeMap::new(),
+        let hosts = Hosts {
             clocks: BTreeMap::new(),
             managers: BTreeMap::new(),
             options: options.iter().map(|&o| o.to_owned()).collect(),
             before: vec![Vec::new(); hosts],
             versions: BTreeMap::new(),
             testbed: Testbed::up(hosts),
-        }
+        };
+        Self { disks: BTreeMap::new(), nodes: autoradio_launcher::Cluster::new(hosts) }
     }
 
     /// Sets a prefix for every command run for node `n`, such as a wrapper program or `env` with variables.
@@ -78,12 +130,6 @@ impl Cluster {
     pub fn install(&mut self, n: usize, folder: Option<PathBuf>) {
         self.versions.remove(&n);
         self.versions.extend(folder.map(|folder| (n, folder)));
-    }
-
-    /// The path of a program in the version that host `n` runs.
-    #[must_use]
-    pub fn program(&self, n: usize, name: &str) -> PathBuf {
-        self.versions.get(&n).map_or_else(|| program(name), |folder| folder.join(name))
     }
 
     /// Gives node `n`, which does not run yet, a disk that can be frozen.
@@ -124,14 +170,6 @@ impl Cluster {
         self.clocks.get(&n).expect("the node was given a clock").set(offset);
     }
 
-    /// Runs a program on node `n`'s host, with the node's command prefix. Returns the exit code, standard output and
-    /// standard error.
-    #[must_use]
-    pub fn exec(&self, n: usize, command: &[&str]) -> (i32, String, String) {
-        let before: Vec<&str> = self.before[n - 1].iter().map(String::as_str).collect();
-        split_output(&self.testbed.exec(Host::Node(n), &[&before[..], command].concat()))
-    }
-
     /// Runs `autoradio-node init` on host 1.
     pub fn init(&mut self) {
         self.start(1, &["init"]);
@@ -150,12 +188,6 @@ impl Cluster {
         wait_until(&format!("{voters} voters"), TIMEOUT, || {
             (self.status(n)["voters"].as_u64() == Some(voters as u64)).then_some(())
         });
-    }
-
-    /// The host that all running nodes name as their leader.
-    #[must_use]
-    pub fn agreed_leader(&self) -> Option<usize> {
-        agreed_leader(&self.nodes, |n| self.leader(n))
     }
 
     fn line(&self, n: usize, verb: &[&str]) -> Vec<String> {
@@ -187,7 +219,7 @@ impl Cluster {
     }
 
     fn start_wrapped(&mut self, n: usize, wrapper: &[String], verb: &[&str], input: Stdio) {
-        assert!(!self.nodes.contains_key(&n), "node {n} runs already");
+        assert!(self.handle_mut(n).is_none(), "node {n} runs already");
         let line = [&self.before[n - 1][..], wrapper, &self.line(n, verb)[..]].concat();
         let line: Vec<&str> = line.iter().map(String::as_str).collect();
         self.nodes.insert(n, self.testbed.spawn_with_input(Host::Node(n), &format!("node{n}.log"), &line, input));
@@ -230,69 +262,52 @@ impl Cluster {
         out
     }
 
-    /// A node's data folder.
-    #[must_use]
-    pub fn data_dir(&self, n: usize) -> PathBuf {
-        self.testbed.folder(&format!("data{n}"))
-    }
-
-    /// A node's admin socket.
-    #[must_use]
-    pub fn socket(&self, n: usize) -> PathBuf {
-        self.testbed.folder(&format!("run{n}")).join("admin.sock")
-    }
-
-    /// The node's log since its last start.
-    #[must_use]
-    pub fn log(&self, n: usize) -> String {
-        self.testbed.log(&format!("node{n}.log"))
-    }
-
-    /// Waits until the node's log contains `text`.
-    pub fn wait_log(&self, n: usize, text: &str) {
-        wait_until(&format!("{text:?} in node {n}'s log"), TIMEOUT, || self.log(n).contains(text).then_some(()));
-    }
-
     /// The process id of a running node.
     #[must_use]
     pub fn pid(&self, n: usize) -> u32 {
-        self.nodes.get(&n).expect("the node runs").pid()
+        self.handle(n).pid()
     }
 
     /// Whether the node is still running.
     pub fn is_running(&mut self, n: usize) -> bool {
-        self.nodes.get_mut(&n).is_some_and(Job::running)
+        self.handle_mut(n).is_some_and(Job::running)
     }
 
     /// Kills node `n` with `SIGKILL`.
     pub fn kill(&mut self, n: usize) {
-        self.nodes.remove(&n).expect("the node runs").kill();
+        self.remove(n).kill();
     }
 
     /// Sends `SIGTERM`, waits for the node to exit, and returns its exit code.
     pub fn terminate(&mut self, n: usize) -> i32 {
-        self.nodes.get(&n).into_iter().for_each(|job| job.signal("-TERM"));
+        self.signal(n, "-TERM");
         self.wait_exit(n)
     }
 
     /// Waits for the node to exit, and returns its exit code.
     pub fn wait_exit(&mut self, n: usize) -> i32 {
-        self.nodes.remove(&n).expect("the node runs").wait_exit(TIMEOUT)
+        self.remove(n).wait_exit(TIMEOUT)
     }
 
     /// Pauses the node with `SIGSTOP`.
     pub fn pause(&self, n: usize) {
-        self.nodes.get(&n).into_iter().for_each(|job| job.signal("-STOP"));
+        self.signal(n, "-STOP");
     }
 
     /// Resumes the node with `SIGCONT`.
     pub fn resume(&self, n: usize) {
-        self.nodes.get(&n).into_iter().for_each(|job| job.signal("-CONT"));
+        self.signal(n, "-CONT");
+    }
+
+    /// Signals node `n`, unless it has been stopped. A test may kill a paused node before it resumes it.
+    fn signal(&self, n: usize, signal: &str) {
+        self.running_ids().filter(|id| *id == n).for_each(|n| self.handle(n).signal(signal));
     }
 
     /// Kills all nodes at once with `SIGKILL`.
     pub fn kill_all(&mut self) {
-        self.nodes.values().for_each(|job| job.signal("-KILL"));
-        self.nodes.clear();
+        let running: Vec<_> = self.running_ids().collect();
+        let jobs: Vec<_> = running.into_iter().map(|n| self.remove(n)).collect();
+        jobs.iter().for_each(|job| job.signal("-KILL"));
     }
 }

@@ -27,7 +27,7 @@ mod writer;
 
 pub use ask::Credentials;
 pub use autoradio_launcher::{TIMEOUT, wait_until};
-pub use cluster::Cluster;
+pub use cluster::{Cluster, Hosts};
 pub use decode::{Packet, decoder_complaints, mpv_complaints, packets};
 pub use encoder::{Encoding, FfmpegLoop, RawSource};
 pub use hls_listener::HlsListener;
