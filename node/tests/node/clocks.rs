@@ -1,37 +1,18 @@
 //! A clock that was briefly wrong must have no lasting effect.
 
-use std::time::Duration;
-
-use autoradio_cluster::trust::{CERTIFICATE_LIFETIME, Credentials, JoinToken, Keyring, now_ms};
-use autoradio_machine::{Command, TrustCommand};
-use autoradio_node::{config::Config, context::Context, daemon::Node};
+use autoradio_cluster::trust::{Credentials, Keyring, now_ms};
+use autoradio_node::{context::Context, daemon::Node};
 
 use crate::{
     support::{eventually, get, put},
-    trust::{MINUTE_MS, first, join, refusal, secure, token, wait_for_voters},
+    trust::{first, issue, refusal, secure, token_at, two_voters},
 };
 
 const DAY_S: u64 = 24 * 3_600;
 
 /// The credentials that a node would be issued at the time `now_s`.
 fn issued_at(keyring: &Keyring, now_s: u64) -> Credentials {
-    let (key, authority) = (
-        rcgen::KeyPair::generate().expect("the test can be set up"),
-        keyring.authority().expect("a voter has the CA's key"),
-    );
-    let issued = authority
-        .issue(keyring.name(), key.public_key_raw(), now_s, CERTIFICATE_LIFETIME)
-        .expect("the test can be set up");
-    Credentials::new(&key, issued, authority.certificate().clone()).expect("the test can be set up")
-}
-
-async fn two(dir: &std::path::Path) -> (Config, Node, Config, Node) {
-    let (one, node0) = first(dir).await;
-    let two = secure(dir, "n1");
-    let node1 = join(&one, &two, token(node0.context(), MINUTE_MS).await).await.expect("the test can be set up");
-    wait_for_voters(&node1, 2).await;
-    eventually("it has the CA's key", async || node1.context().peers.keyring().authority()).await;
-    (one, node0, two, node1)
+    issue(&keyring.authority().expect("a voter has the CA's key"), keyring.name(), now_s)
 }
 
 fn is_valid_now(context: &Context) -> bool {
@@ -44,7 +25,7 @@ fn is_valid_now(context: &Context) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn future_certificate_is_accepted_and_replaced_at_once() {
     let dir = tempfile::tempdir().unwrap();
-    let (_, node0, config, node1) = two(dir.path()).await;
+    let (_, node0, config, node1) = two_voters(dir.path()).await;
     let ahead = issued_at(node1.context().peers.keyring(), now_ms() / 1_000 + 80 * DAY_S);
     node1.stop().await;
     Keyring::initialise(&config.data_dir, &ahead, None).unwrap();
@@ -59,7 +40,7 @@ async fn future_certificate_is_accepted_and_replaced_at_once() {
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_recovers_after_all_certificates_expired() {
     let dir = tempfile::tempdir().unwrap();
-    let (one, node0, two, node1) = two(dir.path()).await;
+    let (one, node0, two, node1) = two_voters(dir.path()).await;
     put(node0.context(), "before", "1").await;
     for (node, config) in [(node0, &one), (node1, &two)] {
         let keyring = node.context().peers.keyring().clone();
@@ -82,16 +63,7 @@ async fn cluster_recovers_after_all_certificates_expired() {
 async fn token_from_the_future_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let (one, node) = first(dir.path()).await;
-    let token = JoinToken::create(node.context().peers.keyring().credentials().unwrap().ca()).unwrap();
-    let ahead_ms = now_ms() + 80 * DAY_S * 1_000;
-    let create = TrustCommand::TokenCreate {
-        id: token.id(),
-        verify_key: token.verify_key(),
-        learner: false,
-        now_ms: ahead_ms,
-        ends_ms: ahead_ms + Duration::from_secs(3_600).as_millis() as u64,
-    };
-    node.context().raft.propose(Command::Trust(create)).await.unwrap();
+    let token = token_at(node.context(), now_ms() + 80 * DAY_S * 1_000, 3_600_000, false).await;
     let text = refusal(&one, &secure(dir.path(), "n1"), token).await;
     assert!(text.contains("in the future") && text.contains("radioctl token create"), "{text}");
     node.stop().await;

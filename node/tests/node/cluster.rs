@@ -62,9 +62,7 @@ async fn writes_continue_without_the_leader_and_it_catches_up() {
 async fn minority_rejects_changes_and_still_serves_its_view() {
     let mut cluster = Cluster::start(3).await;
     let last = cluster.follower().await;
-    for index in (0..3).filter(|index| *index != last) {
-        cluster.stop(index).await;
-    }
+    cluster.stop_all_but(last).await;
     let context = cluster.context(last);
     let put = autoradio_machine::PutRequest { key: "k".into(), ..Default::default() };
     let error = context.raft.propose(Command::Put(put)).await.unwrap_err();
@@ -79,9 +77,7 @@ async fn minority_rejects_changes_and_still_serves_its_view() {
 async fn a_leader_that_lost_its_majority_refuses_changes_and_does_not_fill_its_log() {
     let mut cluster = Cluster::start(3).await;
     let leader = cluster.leader().await;
-    for index in (0..3).filter(|index| *index != leader) {
-        cluster.stop(index).await;
-    }
+    cluster.stop_all_but(leader).await;
     let raft = &cluster.context(leader).raft;
     eventually("it knows", async || (!raft.is_leader()).then_some(())).await;
     let last = raft.status().last_log_index;

@@ -28,6 +28,13 @@ pub(crate) async fn open(address: SocketAddr, target: &str, headers: &str) -> (T
     (stream, head)
 }
 
+/// Like [`open`], but retries until the mount plays.
+pub(crate) async fn wait_for_stream(address: SocketAddr, mount: &str, headers: &str) -> (TcpStream, String) {
+    let plays =
+        async || Some(open(address, mount, headers).await).filter(|(_, head)| head.starts_with("HTTP/1.0 200 "));
+    eventually("the mount plays", plays).await
+}
+
 /// Reads until the text ends in `end`.
 pub(crate) async fn read_to(stream: &mut TcpStream, end: &str) -> String {
     let mut read = Vec::new();

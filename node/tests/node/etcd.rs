@@ -86,6 +86,13 @@ impl WatchStream {
         Self::open_with(cluster, index, Request::new).await
     }
 
+    /// Opens a stream with one watch.
+    async fn watching(cluster: &Cluster, index: usize, request: WatchCreateRequest) -> Self {
+        let mut stream = Self::open(cluster, index).await;
+        stream.create(request).await;
+        stream
+    }
+
     /// Like `open`, but `change` builds the request, for example to add a token.
     async fn open_with(
         cluster: &Cluster,

@@ -163,12 +163,12 @@ async fn non_voter_gets_neither_the_ca_key_nor_another_nodes_certificate() {
     let hand_over = peer.hand_over(HandOverRequest {}).await.unwrap_err();
     assert!(hand_over.code() == Code::PermissionDenied && hand_over.message().contains("not a voter"), "{hand_over}");
     let proof = KeyProof { cluster_id, node_id: 0, public_key: key.public_key_raw() };
-    let for_another = CertifyRequest {
+    let certify_for = |node_id| CertifyRequest {
         node_id,
         public_key: key.public_key_raw().to_vec().into(),
         key_proof: sign_key(&key, &proof).unwrap().into(),
     };
-    let certify = peer.certify(for_another).await.unwrap_err();
+    let certify = peer.certify(certify_for(node_id)).await.unwrap_err();
     assert!(certify.code() == Code::PermissionDenied && certify.message().contains("has already started"), "{certify}");
     // A removed member still has its certificate, but all its requests are rejected. That includes requesting a
     // certificate for a member that has not started yet.
@@ -176,12 +176,7 @@ async fn non_voter_gets_neither_the_ca_key_nor_another_nodes_certificate() {
     let added = context.raft.propose(Command::MemberAdd(add)).await.unwrap().response;
     let autoradio_machine::Response::Member(announced) = added else { panic!("a member was added") };
     context.raft.propose(Command::MemberRemove { id: reply.node_id }).await.unwrap();
-    let for_the_next = CertifyRequest {
-        node_id: announced.id,
-        public_key: key.public_key_raw().to_vec().into(),
-        key_proof: sign_key(&key, &proof).unwrap().into(),
-    };
-    assert!(peer.certify(for_the_next).await.is_err());
+    assert!(peer.certify(certify_for(announced.id)).await.is_err());
     eventually("it is told nothing any more", async || {
         peer.read_index(ReadIndexRequest { timeout_ms: 1_000 }).await.is_err().then_some(())
     })

@@ -78,9 +78,12 @@ impl Station {
     }
 }
 
+/// Builds a request that carries the token, unless the token is empty.
 pub(crate) fn with<T>(token: &str, message: T) -> Request<T> {
     let mut request = Request::new(message);
-    request.metadata_mut().insert("token", token.parse().expect("tokens are plain"));
+    if !token.is_empty() {
+        request.metadata_mut().insert("token", token.parse().expect("tokens are plain"));
+    }
     request
 }
 

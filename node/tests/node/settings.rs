@@ -22,6 +22,10 @@ async fn resolves(config: &Config, name: &str) -> bool {
     Message::from_vec(&buffer[..length]).is_ok_and(|answer| !answer.answers.is_empty())
 }
 
+async fn wait_resolves(config: &Config, name: &str) {
+    eventually(&format!("{} serves {name}", config.name), async || resolves(config, name).await.then_some(())).await;
+}
+
 fn given(config: &mut Config, setting: Setting, text: &str) {
     config.given.insert(setting, text.into());
 }
@@ -43,17 +47,11 @@ async fn cluster_domain_overrides_each_nodes_options() {
         config.given.clear();
     }
     for index in 0..2 {
-        eventually("the cluster's domain is served", async || {
-            resolves(&cluster.configs[index], "radio.test.").await.then_some(())
-        })
-        .await;
+        wait_resolves(&cluster.configs[index], "radio.test.").await;
         assert!(!resolves(&cluster.configs[index], "other.test.").await);
         cluster.stop(index).await;
         cluster.restart(index).await;
-        eventually("it is after a start without options", async || {
-            resolves(&cluster.configs[index], "radio.test.").await.then_some(())
-        })
-        .await;
+        wait_resolves(&cluster.configs[index], "radio.test.").await;
     }
     // Change the domain at run time: set another domain, unset it, and restore the original.
     for (text, served) in [("new.test", Some("new.test.")), ("", None), ("radio.test", Some("radio.test."))] {
@@ -111,6 +109,6 @@ async fn dns_port_conflict_is_reported_and_dns_starts_when_it_is_free() {
     assert!(problem.contains("n0") && problem.contains(&address.to_string()), "{problem}");
     assert!(problem.contains(&format!("(process {})", std::process::id())), "{problem}");
     drop(taken);
-    eventually("it answers", async || resolves(&cluster.configs[0], "radio.test.").await.then_some(())).await;
+    wait_resolves(&cluster.configs[0], "radio.test.").await;
     cluster.shutdown().await;
 }

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use autoradio_icy::head::basic_authorization;
 use autoradio_node::context::Context;
 use autoradio_proto::admin::{
-    CreateMountRequest, DeleteMountRequest, EditMountRequest, MountSettings, admin_client::AdminClient,
+    CreateMountRequest, DeleteMountRequest, EditMountRequest, MountSettings, PutFileRequest, admin_client::AdminClient,
 };
 use base64::Engine;
 use tokio::{
@@ -15,7 +15,7 @@ use tokio::{
 };
 
 use crate::{
-    connection::{connect, head_of, open, read_to, until_closed, wait_until_open},
+    connection::{connect, head_of, open, read_to, until_closed, wait_for_stream, wait_until_open},
     support::{Cluster, TIMEOUT, eventually},
 };
 
@@ -76,6 +76,12 @@ async fn edit(context: &Context, mount: &str, settings: MountSettings) {
     admin(context).await.edit_mount(request).await.expect("the mount is edited");
 }
 
+async fn upload(context: &Context, name: &str, data: Vec<u8>) {
+    let total_bytes = data.len() as u64;
+    let request = PutFileRequest { name: name.into(), total_bytes, data: data.into(), ..Default::default() };
+    admin(context).await.put_file(request).await.expect("the file is stored");
+}
+
 fn http_addr(context: &Context) -> SocketAddr {
     context.config.http_listen[0]
 }
@@ -103,6 +109,31 @@ async fn source_of_type(context: &Context, mounted: &MountLogin, mount: &str, mi
     stream
 }
 
+/// Like [`source`], and sends `audio`.
+async fn sending(context: &Context, mounted: &MountLogin, mount: &str, audio: &[u8]) -> TcpStream {
+    let mut stream = source(context, mounted, mount, "").await;
+    stream.write_all(audio).await.expect("the node reads the audio");
+    stream
+}
+
+/// Creates a mount, and connects a source that sends `audio`.
+async fn start_mount(context: &Context, mount: &str, settings: MountSettings, audio: &[u8]) -> (MountLogin, TcpStream) {
+    let mounted = create(context, mount, settings).await;
+    let stream = sending(context, &mounted, mount, audio).await;
+    (mounted, stream)
+}
+
+async fn start_live(context: &Context, audio: &[u8]) -> (MountLogin, TcpStream) {
+    start_mount(context, "/live", MountSettings::default(), audio).await
+}
+
+/// Sends `audio` again after each pause, until the server disconnects.
+async fn keep_sending(mut stream: TcpStream, audio: Vec<u8>, pause_ms: u64) {
+    while stream.write_all(&audio).await.is_ok() {
+        tokio::time::sleep(std::time::Duration::from_millis(pause_ms)).await;
+    }
+}
+
 /// A frame of MP3 at 128 kbit/s and 44.1 kHz (26 ms) that ends in this text.
 fn mp3(mark: &str) -> Vec<u8> {
     [&[0xff, 0xfb, 0x90, 0xc4][..], &vec![0; 413 - mark.len()], mark.as_bytes()].concat()
@@ -127,18 +158,18 @@ async fn listener(context: &Context, mount: &str, more: &str) -> (TcpStream, Str
     open(http_addr(context), mount, more).await
 }
 
-/// Like [`listener`], but retries until the mount plays.
-async fn wait_for_audio(context: &Context, mount: &str, more: &str) -> (TcpStream, String) {
-    let plays = async || Some(listener(context, mount, more).await).filter(|(_, head)| head.contains(" 200 "));
-    eventually("the mount plays", plays).await
+/// Connects a listener whose stream must begin with `first`, up to its first semicolon.
+async fn hearing(context: &Context, mount: &str, first: &str) -> TcpStream {
+    let (mut stream, _) = listener(context, mount, "").await;
+    assert_eq!(read_to(&mut stream, ";").await, first);
+    stream
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn source_on_one_node_plays_on_every_node() {
     let cluster = Cluster::start(3).await;
     let mounted = create(cluster.context(2), "/live", MountSettings::default()).await;
-    let mut sender = source(cluster.context(0), &mounted, "/live", "").await;
-    sender.write_all(b"first;").await.unwrap();
+    let mut sender = sending(cluster.context(0), &mounted, "/live", b"first;").await;
     for index in 0..3 {
         let context = cluster.context(index);
         eventually("the origin is known", async || (!context.raft.catalog().origins.is_empty()).then_some(())).await;
@@ -205,8 +236,7 @@ async fn expect_continue_and_chunked_encoding_are_handled() {
     assert!(head_of(&mut sender).await.starts_with("HTTP/1.1 100 Continue\r\n"));
     assert_eq!(head_of(&mut sender).await, "HTTP/1.0 200 OK\r\n\r\n");
     sender.write_all(b"3\r\nabc\r\n3\r\nde;\r\n").await.unwrap();
-    let (mut stream, _) = listener(context, "/_stream/live", "").await;
-    assert_eq!(read_to(&mut stream, ";").await, "abcde;");
+    let _stream = hearing(context, "/_stream/live", "abcde;").await;
     cluster.shutdown().await;
 }
 
@@ -215,15 +245,11 @@ async fn listeners_are_held_for_a_returning_source_and_then_disconnected() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let hold = |hold_ms| MountSettings { hold_ms: Some(hold_ms), ..MountSettings::default() };
-    let mounted = create(context, "/live", hold(600_000)).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
-    let (mut stream, _) = listener(context, "/live", "").await;
-    assert_eq!(read_to(&mut stream, ";").await, "one;");
+    let (mounted, sender) = start_mount(context, "/live", hold(600_000), b"one;").await;
+    let mut stream = hearing(context, "/live", "one;").await;
     drop(sender);
     eventually("the claim is given back", async || context.raft.catalog().origins.is_empty().then_some(())).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(b"two;").await.unwrap();
+    let sender = sending(context, &mounted, "/live", b"two;").await;
     assert_eq!(read_to(&mut stream, ";").await, "two;", "in the same connection");
     edit(context, "/live", hold(3_000)).await;
     drop(sender);
@@ -264,11 +290,8 @@ async fn title_set_at_any_node_reaches_all_nodes() {
 async fn deleting_a_mount_disconnects_its_source_and_listeners() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
-    let mounted = create(context, "/live", MountSettings::default()).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
-    let (mut stream, _) = listener(context, "/live", "").await;
-    assert_eq!(read_to(&mut stream, ";").await, "one;");
+    let (_, mut sender) = start_live(context, b"one;").await;
+    let mut stream = hearing(context, "/live", "one;").await;
     admin(context).await.delete_mount(DeleteMountRequest { name: "/live".into() }).await.expect("deleted");
     assert_eq!(read_to(&mut stream, "never").await, "");
     assert_eq!(read_to(&mut sender, "never").await, "");
@@ -281,13 +304,10 @@ async fn another_nodes_source_takes_over_when_the_origin_stops_and_no_byte_is_lo
     let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
     let origin = cluster.follower().await;
     let others: Vec<_> = (0..3).filter(|index| *index != origin).collect();
-    let mut sender = source(cluster.context(origin), &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
-    let (mut stream, _) = listener(cluster.context(others[1]), "/live", "").await;
-    assert_eq!(read_to(&mut stream, ";").await, "one;");
+    let _sender = sending(cluster.context(origin), &mounted, "/live", b"one;").await;
+    let mut stream = hearing(cluster.context(others[1]), "/live", "one;").await;
     cluster.stop(origin).await;
-    let mut sender = source(cluster.context(others[0]), &mounted, "/live", "").await;
-    sender.write_all(b"two;").await.unwrap();
+    let _sender = sending(cluster.context(others[0]), &mounted, "/live", b"two;").await;
     assert_eq!(read_to(&mut stream, ";").await, "two;", "in the same connection, nothing twice");
     cluster.shutdown().await;
 }
@@ -320,8 +340,7 @@ async fn detected_format_overrides_the_declared_content_type() {
     sender.write_all(&frame.repeat(200)).await.expect("it is taken");
     for context in cluster.running() {
         eventually("it is shown as it is", async || {
-            let json =
-                timeout(TIMEOUT, round_trip(context, "GET /status.json HTTP/1.0\r\n\r\n")).await.expect("an answer");
+            let json = page(context, "/status.json").await;
             (json.contains("\"audio/aac\"") && json.contains("aac 44100 Hz stereo")).then_some(())
         })
         .await;

@@ -7,7 +7,7 @@ use autoradio_cluster::{
     peer::{PeerUrl, Reachability},
     trust::{Authority, CERTIFICATE_LIFETIME, Credentials, JoinToken, Keyring, PeerName, now_ms},
 };
-use autoradio_machine::{Command, Member, TrustCommand};
+use autoradio_machine::{Command, Member, PutRequest, TrustCommand};
 use autoradio_node::{
     config::Config,
     context::Context,
@@ -37,18 +37,34 @@ pub(crate) async fn first(dir: &Path) -> (Config, Node) {
 
 /// Creates a join token, as `radioctl token create` does.
 pub(crate) async fn token(context: &Context, ttl_ms: u64) -> JoinToken {
+    token_at(context, now_ms(), ttl_ms, false).await
+}
+
+/// Like [`token`], at the time `now_ms`, and optionally for a learner.
+pub(crate) async fn token_at(context: &Context, now_ms: u64, ttl_ms: u64, learner: bool) -> JoinToken {
     let credentials = context.peers.keyring().credentials().expect("the cluster speaks TLS");
     let token = JoinToken::create(credentials.ca()).expect("tokens can be made");
-    let now_ms = now_ms();
-    let create = TrustCommand::TokenCreate {
-        id: token.id(),
-        verify_key: token.verify_key(),
-        learner: false,
-        now_ms,
-        ends_ms: now_ms + ttl_ms,
-    };
+    let (id, verify_key) = (token.id(), token.verify_key());
+    let create = TrustCommand::TokenCreate { id, verify_key, learner, now_ms, ends_ms: now_ms + ttl_ms };
     context.raft.propose(Command::Trust(create)).await.expect("the token is made");
     token
+}
+
+/// Creates a cluster of two voters that use TLS.
+pub(crate) async fn two_voters(dir: &Path) -> (Config, Node, Config, Node) {
+    let ((one, node0), two) = (first(dir).await, secure(dir, "n1"));
+    let node1 = join(&one, &two, token(node0.context(), MINUTE_MS).await).await.expect("the node joins");
+    wait_for_voters(&node1, 2).await;
+    // Voters get the CA's key, so they can admit new nodes.
+    eventually("it has the CA's key", async || node1.context().peers.keyring().authority()).await;
+    (one, node0, two, node1)
+}
+
+/// The credentials that `authority` would issue to a node at the time `now_s`.
+pub(crate) fn issue(authority: &Authority, name: PeerName, now_s: u64) -> Credentials {
+    let key = rcgen::KeyPair::generate().expect("keys can be made");
+    let issued = authority.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFETIME).expect("it is issued");
+    Credentials::new(&key, issued, authority.certificate().clone()).expect("they fit")
 }
 
 pub(crate) async fn join(at: &Config, config: &Config, token: JoinToken) -> Result<Node, StartError> {
@@ -68,13 +84,8 @@ pub(crate) const MINUTE_MS: u64 = 60_000;
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_join_by_token_speak_tls_and_come_back() {
     let dir = tempfile::tempdir().unwrap();
-    let (one, node0) = first(dir.path()).await;
-    let (two, three) = (secure(dir.path(), "n1"), secure(dir.path(), "n2"));
-    let node1 = join(&one, &two, token(node0.context(), MINUTE_MS).await).await.unwrap();
-    wait_for_voters(&node1, 2).await;
+    let ((_, node0, two, node1), three) = (two_voters(dir.path()).await, secure(dir.path(), "n2"));
     put(node1.context(), "a", "1").await;
-    // Voters get the CA's key, so they can admit new nodes.
-    eventually("it has the CA's key", async || node1.context().peers.keyring().authority()).await;
     let node2 = join(&two, &three, token(node1.context(), MINUTE_MS).await).await.unwrap();
     wait_for_voters(&node2, 3).await;
     eventually("it has caught up", async || get(node2.context(), "a")).await;
@@ -145,11 +156,7 @@ async fn call(at: &Config, keyring: &Keyring, from: u64, cluster: u64, target: u
 /// A keyring with a certificate of this CA, for this node.
 fn keyring(dir: &Path, authority: &Authority, name: PeerName) -> Keyring {
     let data = dir.join(format!("keys-{}-{:x}", now_ms(), name.node_id));
-    let key = rcgen::KeyPair::generate().expect("keys can be made");
-    let now_s = now_ms() / 1_000;
-    let issued = authority.issue(name, key.public_key_raw(), now_s, CERTIFICATE_LIFETIME).expect("it is issued");
-    let credentials = Credentials::new(&key, issued, authority.certificate().clone()).expect("they fit");
-    Keyring::initialise(&data, &credentials, None).expect("they are written");
+    Keyring::initialise(&data, &issue(authority, name, now_ms() / 1_000), None).expect("they are written");
     Keyring::open(&data, &Identity { cluster_id: name.cluster_id, node_id: name.node_id }).expect("they are read")
 }
 
@@ -180,7 +187,8 @@ async fn peer_calls_need_the_right_certificate() {
     // The CA issues no certificate for a node of another cluster.
     assert!(own.issue(PeerName { cluster_id: 9, node_id: 7 }, &[4; 65], 0, CERTIFICATE_LIFETIME).is_err());
     // An expired certificate is not valid.
-    let old = own.issue(name(7), right_key().public_key_raw(), 0, Duration::from_secs(1)).unwrap();
+    let old =
+        own.issue(name(7), rcgen::KeyPair::generate().unwrap().public_key_raw(), 0, Duration::from_secs(1)).unwrap();
     assert!(!old.validity.contains_time(now_ms() / 1_000));
 
     // A client without TLS connects to the TLS port.
@@ -193,25 +201,15 @@ async fn peer_calls_need_the_right_certificate() {
     node0.stop().await;
 }
 
-fn right_key() -> rcgen::KeyPair {
-    rcgen::KeyPair::generate().expect("keys can be made")
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn certificate_is_renewed_without_breaking_connections() {
     let dir = tempfile::tempdir().unwrap();
-    let (one, node0) = first(dir.path()).await;
-    let two = secure(dir.path(), "n1");
-    let node1 = join(&one, &two, token(node0.context(), MINUTE_MS).await).await.unwrap();
-    wait_for_voters(&node1, 2).await;
+    let (_, node0, _, node1) = two_voters(dir.path()).await;
     // Install a certificate that is past two thirds of its life. The node or a voter renews it within one tick.
     let keyring = node1.context().peers.keyring();
-    eventually("it has the CA's key", async || keyring.authority()).await;
-    let (key, authority) = (right_key(), keyring.authority().unwrap());
-    let then_s = now_ms() / 1_000 - 80 * 24 * 3_600;
-    let old = authority.issue(keyring.name(), key.public_key_raw(), then_s, CERTIFICATE_LIFETIME).unwrap();
-    let old_end = old.validity.not_after_s;
-    keyring.install(Credentials::new(&key, old, authority.certificate().clone()).unwrap()).unwrap();
+    let old = issue(&keyring.authority().unwrap(), keyring.name(), now_ms() / 1_000 - 80 * 24 * 3_600);
+    let old_end = old.validity().not_after_s;
+    keyring.install(old).unwrap();
     put(node1.context(), "meanwhile", "1").await;
     eventually("it is renewed", async || {
         (keyring.credentials()?.validity().not_after_s > old_end + 70 * 24 * 3_600).then_some(())
@@ -225,31 +223,15 @@ async fn certificate_is_renewed_without_breaking_connections() {
     node0.stop().await;
 }
 
-/// Copies a data folder, as happens when an administrator clones a machine.
-fn copy(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).expect("a folder can be made");
-    for entry in std::fs::read_dir(from).expect("the folder is there") {
-        let entry = entry.expect("the folder can be read");
-        let target = to.join(entry.file_name());
-        if entry.file_type().expect("it has a type").is_dir() {
-            copy(&entry.path(), &target);
-        } else {
-            std::fs::copy(entry.path(), target).expect("the file can be copied");
-        }
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn copied_data_folder_is_detected_and_both_nodes_stop() {
     let dir = tempfile::tempdir().unwrap();
-    let (one, node0) = first(dir.path()).await;
-    let two = secure(dir.path(), "n1");
-    let node1 = join(&one, &two, token(node0.context(), MINUTE_MS).await).await.unwrap();
-    wait_for_voters(&node1, 2).await;
+    let (_, node0, two, node1) = two_voters(dir.path()).await;
     node1.stop().await;
     let mut clone = secure(dir.path(), "copied");
     clone.name = "n1".into();
-    copy(&two.data_dir, &clone.data_dir);
+    let copy = std::process::Command::new("cp").arg("--archive").args([&two.data_dir, &clone.data_dir]).status();
+    assert!(copy.unwrap().success());
     let (node1, twin) = (Node::start(two.clone()).await.unwrap(), Node::start(clone.clone()).await.unwrap());
     for (node, config) in [(node1, two), (twin, clone)] {
         let mut fatal = node.watch_fatal();
@@ -270,12 +252,7 @@ async fn write_on(contexts: Vec<Context>, stop: tokio_util::sync::CancellationTo
         if stop.is_cancelled() {
             break;
         }
-        let value = written.to_string();
-        let put = autoradio_machine::PutRequest {
-            key: "on and on".into(),
-            value: value.into(),
-            ..autoradio_machine::PutRequest::default()
-        };
+        let put = PutRequest { key: "on and on".into(), value: written.to_string().into(), ..PutRequest::default() };
         // On a busy machine a write may hit an election. It only matters that writes continue.
         if context.raft.propose(Command::Put(put)).await.is_ok() {
             written += 1;

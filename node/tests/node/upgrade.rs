@@ -2,12 +2,12 @@
 
 use std::net::SocketAddr;
 
+use autoradio_icy::head::basic_authorization;
 use autoradio_media::{
     Detector, EpochStart, LogLimits, MountLog, Splicer, UnchainedLog,
     icy::{IcyExtractor, Part},
 };
-use autoradio_proto::admin::{CreateMountRequest, MountSettings, admin_client::AdminClient};
-use base64::Engine;
+use autoradio_proto::admin::MountSettings;
 use bytes::{Bytes, BytesMut};
 use rustix::process::Signal;
 use tokio::{
@@ -16,7 +16,10 @@ use tokio::{
     time::timeout,
 };
 
-use crate::support::{TIMEOUT, eventually};
+use crate::{
+    connection::{connect, head_of, status_of, until_closed, wait_for_stream, wait_until_open},
+    support::{TIMEOUT, eventually},
+};
 
 mod access;
 mod conversion;
@@ -44,17 +47,8 @@ fn undisturbed(stream: &Bytes) -> [Bytes; 2] {
     [&log, one.log()].map(|log| log.frames().flat_map(|frame| frame.data).collect())
 }
 
-async fn send(front: SocketAddr, request: &str) -> std::io::Result<TcpStream> {
-    let mut stream = TcpStream::connect(front).await?;
-    stream.write_all(request.as_bytes()).await.map(|()| stream)
-}
-
 async fn is_ok(stream: &mut TcpStream) -> bool {
-    let mut head = Vec::new();
-    while !head.ends_with(b"\r\n\r\n") {
-        head.push(timeout(TIMEOUT, stream.read_u8()).await.expect("an answer").expect("a whole head"));
-    }
-    head[8..].starts_with(b" 200 ")
+    status_of(&head_of(stream).await) == 200
 }
 
 /// A source that sends its whole stream as one HTTP chunk, so that every restart happens in the middle of a chunk.
@@ -62,18 +56,14 @@ struct Source(TcpStream, Bytes);
 
 impl Source {
     async fn start(service: &Service, mount: &str, content_type: &str, all: &Bytes) -> Self {
-        let mut admin = AdminClient::connect(format!("http://{}", service.clients)).await.expect("it answers");
         // The source pauses while the nodes restart. After a pause longer than the burst, its backlog would be dropped.
-        let settings = Some(MountSettings { burst_ms: Some(20_000), ..MountSettings::default() });
-        let request = CreateMountRequest { name: mount.into(), settings, ..Default::default() };
-        let reply = admin.create_mount(request).await.expect("the mount is created").into_inner();
-        let login = format!("{}:{}", reply.mount.expect("the mount").username, reply.password);
-        let (login, length) = (base64::engine::general_purpose::STANDARD.encode(login), all.len());
+        let settings = MountSettings { burst_ms: Some(20_000), ..MountSettings::default() };
+        let (login, length) = (basic_authorization("source", service.create_mount(mount, settings).await), all.len());
         let request = format!(
-            "PUT {mount} HTTP/1.1\r\nHost: a\r\nAuthorization: Basic {login}\r\nContent-Type: {content_type}\r\n\
+            "PUT {mount} HTTP/1.1\r\nHost: a\r\nAuthorization: {login}\r\nContent-Type: {content_type}\r\n\
              Transfer-Encoding: chunked\r\n\r\n{length:x}\r\n"
         );
-        let mut source = Self(send(service.http, &request).await.expect("it answers"), all.clone());
+        let mut source = Self(connect(service.http, &request).await, all.clone());
         assert!(is_ok(&mut source.0).await);
         // Send less than a burst, so that all listeners start at the beginning of the stream.
         source.send(length / 8).await;
@@ -94,7 +84,7 @@ struct Listener {
 
 impl Listener {
     async fn start(front: SocketAddr, mount: &str, header: &str, expected: Bytes) -> Self {
-        let mut stream = send(front, &format!("GET {mount} HTTP/1.0\r\n{header}\r\n\r\n")).await.expect("it answers");
+        let mut stream = connect(front, &format!("GET {mount} HTTP/1.0\r\n{header}\r\n\r\n")).await;
         assert!(is_ok(&mut stream).await);
         Self { stream, icy: header.starts_with("Icy").then(|| IcyExtractor::new(16_000)), heard: Vec::new(), expected }
     }
@@ -141,8 +131,7 @@ async fn restart_all(services: &mut [Service], sources: &mut [Source]) {
         })
         .await;
         left.retain(|index| *index != ended);
-        let mut newcomer =
-            send(services[ended].http, "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n").await.expect("the port stays open");
+        let mut newcomer = connect(services[ended].http, "OPTIONS * HTTP/1.1\r\nHost: a\r\n\r\n").await;
         services[ended].start();
         assert!(is_ok(&mut newcomer).await);
     }
@@ -153,9 +142,9 @@ async fn move_to_extra_port(service: &mut Service) {
     service.http = crate::support::free_addr();
     let (name, value) = ("extra-http-ports".into(), service.http.port().to_string());
     let request = autoradio_proto::admin::SetSettingRequest { name, value };
-    let mut admin = AdminClient::connect(format!("http://{}", service.clients)).await.expect("it answers");
+    let mut admin = service.admin().await;
     eventually("the cluster accepts the setting", async || admin.set_setting(request.clone()).await.ok()).await;
-    eventually("the port is open", async || TcpStream::connect(service.http).await.ok()).await;
+    wait_until_open(service.http).await;
 }
 
 async fn assert_seamless_restart(nodes: usize, uses_extra_port: bool) {

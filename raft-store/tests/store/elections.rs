@@ -2,10 +2,14 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use autoradio_machine::{Command, PutRequest, Refusal};
+use autoradio_machine::{Command, Refusal};
 use autoradio_store::{ConsensusError, ProposalResult, Role, RpcKind};
 
-use crate::{Cluster, TIMEOUT, cluster::STEADY_ELECTION, eventually};
+use crate::{
+    Cluster, TIMEOUT,
+    cluster::{STEADY_ELECTION, put},
+    eventually,
+};
 
 /// The timeout for calls that are expected to fail.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -67,8 +71,7 @@ async fn a_leader_that_is_cut_off_acknowledges_nothing_and_serves_no_reads() {
     cluster.put("a", "1").await;
     let old = cluster.leader().await;
     cluster.isolate(old);
-    let put =
-        Command::Put(autoradio_machine::PutRequest { key: "a".into(), value: "lost".into(), ..Default::default() });
+    let put = put("a", "lost");
     let refused = cluster.node(old).propose(&put, SHORT_TIMEOUT).await;
     assert!(matches!(refused, Err(ConsensusError::Timeout(_) | ConsensusError::NotLeader { .. })), "{refused:?}");
     assert!(cluster.node(old).read_index(SHORT_TIMEOUT).await.is_err());
@@ -222,8 +225,7 @@ async fn large_value_on_slow_link_causes_no_election() {
     // The value takes longer to send than the longest election timeout.
     cluster.slow_down(STEADY_ELECTION.1);
     let large = "x".repeat(1_400_000);
-    let put = PutRequest { key: "large".into(), value: large.clone().into(), ..PutRequest::default() };
-    cluster.node(before).propose(&Command::Put(put), TIMEOUT).await.unwrap();
+    cluster.node(before).propose(&put("large", &large), TIMEOUT).await.unwrap();
     cluster.put("after", "1").await;
     for id in 1..=3 {
         cluster.wait_value(id, "large", &large).await;
@@ -268,8 +270,10 @@ async fn leader_deposed_by_failed_election_campaigns_again() {
     let others = [old % 3 + 1, (old + 1) % 3 + 1];
     cluster.drop_rpcs(RpcKind::Vote);
     cluster.isolate(old);
-    let put = Command::Put(PutRequest { key: "a".into(), value: "2".into(), ..PutRequest::default() });
-    assert!(cluster.node(old).propose(&put, SHORT_TIMEOUT).await.is_err(), "the entry is only in the old leader's log");
+    assert!(
+        cluster.node(old).propose(&put("a", "2"), SHORT_TIMEOUT).await.is_err(),
+        "the entry is only in the old leader's log"
+    );
     let candidate = eventually("another node to start an election", || async {
         let campaigning = others.into_iter().find(|id| cluster.node(*id).status().term > before);
         campaigning.filter(|_| !cluster.node(old).leads())

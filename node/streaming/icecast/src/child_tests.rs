@@ -1,6 +1,6 @@
 //! Tests the supervisor with shell scripts in place of Icecast. `live_tests` uses the real program.
 
-use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt, path::Path};
+use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt};
 
 use autoradio_launcher::free_addr;
 use autoradio_runtime::child::TERM_TIMEOUT;
@@ -49,6 +49,20 @@ impl Fixture {
         Self { dir, state, starts, stop, config, listen, task }
     }
 
+    /// Starts a script that creates the file `started`, and waits until it counts as running. Also returns its port.
+    async fn running(script: &str) -> (Self, TcpListener) {
+        let fixture = Self::start(script, free_addr());
+        let port = fixture.listen_once_started().await;
+        fixture.until("running", |fixture| fixture.state.get() == State::Running).await;
+        (fixture, port)
+    }
+
+    /// Opens the port on the script's behalf once the script has started.
+    async fn listen_once_started(&self) -> TcpListener {
+        self.until("the script", |fixture| fixture.dir.path().join("icecast/started").exists()).await;
+        TcpListener::bind(self.listen).expect("the port is still free")
+    }
+
     async fn until(&self, what: &str, mut test: impl FnMut(&Self) -> bool) {
         let began = Instant::now();
         while !test(self) {
@@ -68,18 +82,6 @@ impl Fixture {
     }
 }
 
-/// Opens the port on the script's behalf once the script has started.
-fn listen_once_started(address: SocketAddr, started: &Path) -> std::thread::JoinHandle<TcpListener> {
-    let started = started.to_owned();
-    std::thread::spawn(move || {
-        let began = Instant::now();
-        while !started.exists() && began.elapsed() < TIMEOUT {
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        TcpListener::bind(address).expect("the port is still free")
-    })
-}
-
 #[tokio::test]
 async fn crash_is_reported_and_restarted() {
     let fixture = Fixture::start("echo one; echo 'port is bad' >&2; exit 3", free_addr());
@@ -92,20 +94,15 @@ async fn crash_is_reported_and_restarted() {
 
 #[tokio::test]
 async fn reload_sends_sighup_and_stop_sends_sigterm() {
-    let listen = free_addr();
     let script = "trap 'cat icecast.xml >> hup' HUP; trap 'echo bye > term; exit 0' TERM; \
                   touch started; while :; do sleep 0.05; done";
-    let fixture = Fixture::start(script, listen);
-    let port = listen_once_started(listen, &fixture.dir.path().join("icecast/started"));
-    fixture.until("running", |fixture| fixture.state.get() == State::Running).await;
-    let _port = port.join().unwrap();
+    let (mut fixture, _port) = Fixture::running(script).await;
     fixture.config.send_replace("<second/>".into());
     fixture.until("a hang-up", |fixture| fixture.read_file("hup") == "<second/>").await;
     fixture.config.send_replace("<third/>".into());
     fixture.config.send_replace("<fourth/>".into());
     fixture.until("one hang-up for two changes", |fixture| fixture.read_file("hup") == "<second/><fourth/>").await;
     assert_eq!(fixture.starts.get(), 1);
-    let mut fixture = fixture;
     fixture.stop.cancel();
     timeout(TIMEOUT, fixture.task.take().unwrap()).await.expect("the supervisor stops").unwrap();
     assert_eq!(fixture.read_file("term"), "bye\n");
@@ -114,7 +111,6 @@ async fn reload_sends_sighup_and_stop_sends_sigterm() {
 
 #[tokio::test]
 async fn child_with_leaked_threads_is_restarted_instead_of_reloaded() {
-    let listen = free_addr();
     let script = format!(
         "[ -e started ] && exec sleep 60; exec /usr/bin/python3 -c 'import _thread, signal, time\n\
          signal.signal(signal.SIGHUP, signal.SIG_IGN)\n\
@@ -122,10 +118,7 @@ async fn child_with_leaked_threads_is_restarted_instead_of_reloaded() {
          open(\"started\", \"w\").close(); time.sleep(60)'",
         threads::limit("")
     );
-    let fixture = Fixture::start(&script, listen);
-    let port = listen_once_started(listen, &fixture.dir.path().join("icecast/started"));
-    fixture.until("running", |fixture| fixture.state.get() == State::Running).await;
-    drop(port.join().unwrap());
+    let (fixture, _) = Fixture::running(&script).await;
     fixture.config.send_replace("<second/>".into());
     fixture.until("a restart", |fixture| fixture.starts.get() == 2).await;
     assert_eq!(fixture.read_file("icecast.xml"), "<second/>");
@@ -134,11 +127,7 @@ async fn child_with_leaked_threads_is_restarted_instead_of_reloaded() {
 
 #[tokio::test]
 async fn child_that_ignores_sigterm_is_killed() {
-    let listen = free_addr();
-    let fixture = Fixture::start("trap '' TERM; touch started; while :; do sleep 0.05; done", listen);
-    let port = listen_once_started(listen, &fixture.dir.path().join("icecast/started"));
-    fixture.until("running", |fixture| fixture.state.get() == State::Running).await;
-    drop(port.join().unwrap());
+    let (fixture, _) = Fixture::running("trap '' TERM; touch started; while :; do sleep 0.05; done").await;
     let began = Instant::now();
     fixture.stop().await;
     assert!(began.elapsed() >= TERM_TIMEOUT, "the child gets its grace period");
@@ -148,12 +137,10 @@ async fn child_that_ignores_sigterm_is_killed() {
 /// it.
 #[tokio::test]
 async fn hung_child_is_restarted() {
-    let listen = free_addr();
     let script = "touch started; while :; do sleep 0.05; done";
-    let fixture = Fixture::start_with_interval(script, listen, Duration::from_millis(20));
-    let port = listen_once_started(listen, &fixture.dir.path().join("icecast/started"));
+    let fixture = Fixture::start_with_interval(script, free_addr(), Duration::from_millis(20));
+    let _port = fixture.listen_once_started().await;
     fixture.until("the reason", |fixture| fixture.state.get().to_string().contains("stopped responding")).await;
-    drop(port.join().unwrap());
     fixture.stop().await;
 }
 

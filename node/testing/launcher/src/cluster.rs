@@ -107,6 +107,13 @@ impl<H: AsyncHosting> Cluster<H> {
         self.insert(id, node);
     }
 
+    /// Stops all other nodes, in ascending order.
+    pub async fn stop_all_but(&mut self, survivor: H::Id) {
+        for id in self.running_ids().filter(|id| *id != survivor).collect::<Vec<_>>() {
+            self.stop(id).await;
+        }
+    }
+
     /// Stops all nodes, in ascending order.
     pub async fn stop_all(&mut self) {
         while let Some((id, node)) = self.nodes.pop_first() {

@@ -184,6 +184,12 @@ impl Testbed {
         self.on(host, command).output().expect("ip runs")
     }
 
+    /// Runs a program on the client host, and returns its standard output.
+    #[must_use]
+    pub fn client_output(&self, command: &[&str]) -> String {
+        String::from_utf8_lossy(&self.exec(Host::Client, command).stdout).into_owned()
+    }
+
     /// Starts a program on a host; its output goes to a file in the testbed's folder.
     #[must_use]
     pub fn spawn(&self, host: Host, log: &str, command: &[&str]) -> Job {

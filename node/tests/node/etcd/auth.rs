@@ -10,7 +10,7 @@ use autoradio_proto::etcd::{
         AuthStatusRequest, AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest,
         AuthUserGetRequest, AuthUserGrantRoleRequest, AuthUserListRequest, AuthenticateRequest, CompactionRequest,
         DefragmentRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
-        LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, MemberAddRequest, MemberListRequest, RequestOp,
+        LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, MemberAddRequest, MemberListRequest,
         SnapshotRequest, StatusRequest, TxnRequest, auth_client::AuthClient, request_op, watch_request::RequestUnion,
     },
     v3electionpb::{LeaderRequest, election_client::ElectionClient},
@@ -19,11 +19,13 @@ use autoradio_proto::etcd::{
 use tokio_stream::StreamExt;
 use tonic::{Code, Request, transport::Channel};
 
-use super::{WatchStream, bytes, channel, error_of, kv, lease, maintenance, members, put, range, watch};
+use super::{WatchStream, bytes, channel, error_of, kv, lease, maintenance, members, op, put, range, watch};
 use crate::{
     connection::{connect, until_closed},
     support::{Cluster, eventually},
 };
+
+pub(super) use crate::people::with;
 
 pub(super) const DENIED: (Code, &str) = (Code::PermissionDenied, "etcdserver: permission denied");
 pub(super) const NO_USER: (Code, &str) = (Code::InvalidArgument, "etcdserver: user name is empty");
@@ -32,15 +34,6 @@ const FAILED: (Code, &str) = (Code::InvalidArgument, "etcdserver: authentication
 
 pub(super) fn auth(cluster: &Cluster, index: usize) -> AuthClient<Channel> {
     AuthClient::new(channel(cluster, index))
-}
-
-/// Builds a request that carries the token, unless the token is empty.
-pub(super) fn with<T>(token: &str, message: T) -> Request<T> {
-    let mut request = Request::new(message);
-    if !token.is_empty() {
-        request.metadata_mut().insert("token", token.parse().expect("tokens are plain"));
-    }
-    request
 }
 
 pub(super) async fn token(cluster: &Cluster, index: usize, name: &str, password: &str) -> String {
@@ -62,20 +55,26 @@ pub(super) async fn grant(cluster: &Cluster, token: &str, kind: Type, key: &str,
     auth(cluster, 0).role_grant_permission(with(token, request)).await.expect("the permission is granted");
 }
 
-/// Starts a cluster with auth and the users `root` and `u`. `u` may read and write `[m, n)`, and read `[r, s)`. Returns
-/// both tokens.
-pub(super) async fn cluster_with_auth(count: usize, ttl: Duration) -> (Cluster, String, String) {
-    let cluster = Cluster::start_with(count, |_, config| config.auth_token_ttl = ttl).await;
-    let mut client = auth(&cluster, 0);
+/// Adds `root`, and the user `u` with permissions for these ranges. Then enables auth.
+pub(super) async fn enable_auth_for(cluster: &Cluster, user: AuthUserAddRequest, ranges: &[(Type, &str, &str)]) {
+    let mut client = auth(cluster, 0);
     client.user_add(add("root", "rootpw")).await.expect("it is taken");
-    client.user_add(add("u", "upw")).await.expect("it is taken");
+    client.user_add(user).await.expect("it is taken");
     let give = |user: &str, role: &str| AuthUserGrantRoleRequest { user: user.into(), role: role.into() };
     client.user_grant_role(give("root", "root")).await.expect("it is taken");
     client.role_add(AuthRoleAddRequest { name: "mine".into() }).await.expect("it is taken");
     client.user_grant_role(give("u", "mine")).await.expect("it is taken");
-    grant(&cluster, "", Type::Readwrite, "m", "n").await;
-    grant(&cluster, "", Type::Read, "r", "s").await;
+    for (kind, key, end) in ranges {
+        grant(cluster, "", *kind, key, end).await;
+    }
     client.auth_enable(AuthEnableRequest {}).await.expect("it is taken");
+}
+
+/// Starts a cluster with auth and the users `root` and `u`. `u` may read and write `[m, n)`, and read `[r, s)`. Returns
+/// both tokens.
+pub(super) async fn cluster_with_auth(count: usize, ttl: Duration) -> (Cluster, String, String) {
+    let cluster = Cluster::start_with(count, |_, config| config.auth_token_ttl = ttl).await;
+    enable_auth_for(&cluster, add("u", "upw"), &[(Type::Readwrite, "m", "n"), (Type::Read, "r", "s")]).await;
     let (root, user) = (token(&cluster, 0, "root", "rootpw").await, token(&cluster, count - 1, "u", "upw").await);
     (cluster, root, user)
 }
@@ -97,7 +96,6 @@ async fn every_node_checks_key_permissions_with_tokens_from_any_node() {
         let delete = DeleteRangeRequest { key: bytes("l"), range_end: bytes("n"), prev_kv: false };
         assert_eq!(error_of(client.delete_range(with(&user, delete)).await), owned(DENIED));
         // A nested read-only transaction is checked too (CVE-2026-33343).
-        let op = |op| RequestOp { request: Some(op) };
         let spy =
             TxnRequest { success: vec![op(request_op::Request::RequestRange(range("z", "")))], ..Default::default() };
         let nested = TxnRequest { success: vec![op(request_op::Request::RequestTxn(spy))], ..Default::default() };

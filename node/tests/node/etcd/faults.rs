@@ -94,8 +94,7 @@ async fn progress_is_never_ahead_of_events_under_load() {
     const EACH: usize = 40;
     let cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    let mut watching = WatchStream::open(&cluster, follower).await;
-    watching.create(watch("p", "q", 0)).await;
+    let mut watching = WatchStream::watching(&cluster, follower, watch("p", "q", 0)).await;
     let mut writers = JoinSet::new();
     for writer in 0..WRITERS {
         let mut client = kv(&cluster, leader);
@@ -148,8 +147,7 @@ async fn in_order(watching: &mut WatchStream, after: &mut (i64, i64), last: i64)
 async fn a_watch_never_travels_back() {
     let mut cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    let mut watching = WatchStream::open(&cluster, follower).await;
-    watching.create(watch("l", "m", 0)).await;
+    let mut watching = WatchStream::watching(&cluster, follower, watch("l", "m", 0)).await;
     let (mut client, mut seen_until) = (kv(&cluster, follower), (0, 0));
     let mut last = 0;
     for number in 0..10 {
@@ -166,8 +164,7 @@ async fn a_watch_never_travels_back() {
     in_order(&mut watching, &mut seen_until, last).await;
     // Resume the watch at a restarted node that has not caught up yet.
     cluster.restart(leader).await;
-    let mut elsewhere = WatchStream::open(&cluster, leader).await;
-    elsewhere.create(watch("l", "m", seen_until.0 + 1)).await;
+    let mut elsewhere = WatchStream::watching(&cluster, leader, watch("l", "m", seen_until.0 + 1)).await;
     let mut seen_there = (seen_until.0, 0);
     last = put_with_retries(&mut client, "l", "20").await;
     in_order(&mut elsewhere, &mut seen_there, last).await;
@@ -181,8 +178,7 @@ async fn events_of_a_transaction_come_once_and_together() {
     let cluster = Cluster::start(1).await;
     let mut client = kv(&cluster, 0);
     client.put(put("t/c", "0")).await.unwrap();
-    let mut live = WatchStream::open(&cluster, 0).await;
-    live.create(watch("t/", "t0", 0)).await;
+    let mut live = WatchStream::watching(&cluster, 0, watch("t/", "t0", 0)).await;
     let inner = TxnRequest { success: vec![op(Request::RequestPut(put("t/a", "1")))], ..TxnRequest::default() };
     let delete = super::DeleteRangeRequest { key: bytes("t/c"), ..super::DeleteRangeRequest::default() };
     let success = vec![
@@ -195,8 +191,7 @@ async fn events_of_a_transaction_come_once_and_together() {
     let last = revision(client.put(put("t/d", "1")).await.unwrap().into_inner().header);
     let expected = [(at, 0, "1".to_owned()), (at, 0, "1".into()), (at, 1, String::new()), (last, 0, "1".into())];
     assert_eq!(live.events(4).await, expected);
-    let mut replayed = WatchStream::open(&cluster, 0).await;
-    replayed.create(watch("t/", "t0", at)).await;
+    let mut replayed = WatchStream::watching(&cluster, 0, watch("t/", "t0", at)).await;
     assert_eq!(replayed.events(4).await, expected);
     for watching in [&mut live, &mut replayed] {
         watching.request_progress().await;
@@ -220,8 +215,7 @@ async fn a_delete_is_still_seen_when_its_own_revision_is_compacted() {
             cluster.stop(0).await;
             cluster.restart(0).await;
         }
-        let mut watching = WatchStream::open(&cluster, 0).await;
-        watching.create(watch("d", "", deleted)).await;
+        let mut watching = WatchStream::watching(&cluster, 0, watch("d", "", deleted)).await;
         assert_eq!(watching.events(1).await, [(deleted, 1, String::new())], "restarted: {restarted}");
     }
     cluster.shutdown().await;

@@ -52,8 +52,7 @@ async fn leases_are_granted_renewed_queried_and_revoked_through_a_follower() {
 async fn expired_lease_deletes_its_keys_and_notifies_watches() {
     let cluster = Cluster::start(1).await;
     let granted = lease(&cluster, 0).lease_grant(LeaseGrantRequest { ttl: 2, id: 0 }).await.unwrap().into_inner();
-    let mut watching = WatchStream::open(&cluster, 0).await;
-    watching.create(watch("x", "", 0)).await;
+    let mut watching = WatchStream::watching(&cluster, 0, watch("x", "", 0)).await;
     kv(&cluster, 0).put(PutRequest { lease: granted.id, ..put("x", "1") }).await.unwrap();
     let events = watching.events(2).await;
     assert_eq!(events.iter().map(|event| event.1).collect::<Vec<_>>(), [0, 1]);

@@ -2,13 +2,12 @@
 
 use autoradio_cluster::peer::endpoint;
 use autoradio_proto::etcd::etcdserverpb::{
-    PutRequest, RangeRequest, RequestOp, TxnRequest, kv_client::KvClient, request_op::Request,
+    PutRequest, RangeRequest, TxnRequest, kv_client::KvClient, request_op::Request,
 };
-use bytes::Bytes;
 use tokio::task::JoinHandle;
 use tonic::Code;
 
-use super::{WatchStream, error_of, http::call, kv, put, range, watch};
+use super::{RequestUnion, WatchRequest, WatchStream, error_of, http::call, kv, op, put, range, watch};
 use crate::support::{Cluster, eventually};
 
 /// etcd's `--max-request-bytes`.
@@ -17,11 +16,7 @@ const REQUEST_MAX_BYTES: usize = 1_572_864;
 #[tokio::test(flavor = "multi_thread")]
 async fn oversized_requests_get_etcds_errors() {
     let cluster = Cluster::start(1).await;
-    let sized = |bytes: usize| {
-        let mut request = put("a", "");
-        request.value = Bytes::from(vec![b'x'; bytes]);
-        request
-    };
+    let sized = |bytes| put("a", &"x".repeat(bytes));
     kv(&cluster, 0).put(sized(REQUEST_MAX_BYTES - 1_000)).await.unwrap();
     let large = error_of(kv(&cluster, 0).put(sized(REQUEST_MAX_BYTES + 1)).await);
     assert_eq!(large, (Code::InvalidArgument, "etcdserver: request is too large".into()));
@@ -33,9 +28,7 @@ async fn oversized_requests_get_etcds_errors() {
     );
 
     let mut watching = WatchStream::open(&cluster, 0).await;
-    let mut request = watch("a", "", 0);
-    request.key = Bytes::from(vec![b'x'; 3 << 20]);
-    watching.send(autoradio_proto::etcd::etcdserverpb::watch_request::RequestUnion::CreateRequest(request)).await;
+    watching.send(RequestUnion::CreateRequest(watch(&"x".repeat(3 << 20), "", 0))).await;
     let ended = tokio::time::timeout(crate::support::TIMEOUT, watching.responses.message()).await.unwrap();
     assert_eq!(error_of(ended).0, Code::ResourceExhausted);
     cluster.shutdown().await;
@@ -71,7 +64,6 @@ async fn unread_responses_share_a_memory_budget() {
 async fn large_reads_return_the_same_results_as_small_ones() {
     let cluster = Cluster::start(1).await;
     let mut client = kv(&cluster, 0);
-    let op = |request| RequestOp { request: Some(request) };
     for some in 0..90 {
         let puts = (0..120).map(|n| op(Request::RequestPut(put(&format!("k{some:02}{n:03}"), &"x".repeat(200)))));
         client.txn(TxnRequest { success: puts.collect(), ..TxnRequest::default() }).await.unwrap();
@@ -109,13 +101,10 @@ async fn watches_of_a_stream_are_bounded() {
     const MOST: usize = 10_000;
     let cluster = Cluster::start(1).await;
     let mut watching = WatchStream::open(&cluster, 0).await;
-    let WatchStream { requests, .. } = &watching;
-    let requests = requests.clone();
+    let requests = watching.requests.clone();
     let asking = tokio::spawn(async move {
         for _ in 0..=MOST {
-            let create =
-                autoradio_proto::etcd::etcdserverpb::watch_request::RequestUnion::CreateRequest(watch("w", "", 0));
-            let request = autoradio_proto::etcd::etcdserverpb::WatchRequest { request_union: Some(create) };
+            let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(watch("w", "", 0))) };
             requests.send(request).await.expect("the stream lives");
         }
     });

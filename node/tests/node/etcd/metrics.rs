@@ -7,8 +7,7 @@ use crate::support::{Cluster, eventually};
 async fn etcd_metrics_are_served_with_our_own() {
     let cluster = Cluster::start(1).await;
     let at = cluster.configs[0].client_listen[0];
-    let mut watching = super::WatchStream::open(&cluster, 0).await;
-    watching.create(watch("w", "", 0)).await;
+    let watching = super::WatchStream::watching(&cluster, 0, watch("w", "", 0)).await;
     kv(&cluster, 0).put(put("a", "1")).await.unwrap();
     let read = async |name: &str| {
         let page = request(at, "GET", "/metrics", "", "").await;
@@ -70,9 +69,7 @@ async fn pages_accept_only_get_and_head() {
 #[tokio::test(flavor = "multi_thread")]
 async fn minority_is_unhealthy_but_passes_the_serializable_check() {
     let mut cluster = Cluster::start(3).await;
-    for index in [1, 2] {
-        cluster.stop(index).await;
-    }
+    cluster.stop_all_but(0).await;
     let at = cluster.configs[0].client_listen[0];
     eventually("the node has no leader", async || cluster.context(0).raft.status().leader.is_none().then_some(()))
         .await;

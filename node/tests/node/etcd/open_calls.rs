@@ -79,16 +79,13 @@ async fn anonymous_watch_ends_when_auth_is_enabled() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_keeps_its_users_token_in_use() {
-    let (cluster, root, user) = cluster_with_auth(3, Duration::from_secs(2)).await;
+    let (cluster, _, user) = cluster_with_auth(3, Duration::from_secs(2)).await;
     let mut watching = watching(&cluster, cluster.follower().await, &user, "m", "").await;
     eventually("root's token has ended, which nobody used", async || {
         (cluster.context(0).raft.read(|machine| machine.auth_tokens().count()) == 1).then_some(())
     })
     .await;
-    let root = {
-        drop(root);
-        token(&cluster, 0, "root", "rootpw").await
-    };
+    let root = token(&cluster, 0, "root", "rootpw").await;
     auth(&cluster, 0).user_add(with(&root, add("v", "vpw"))).await.unwrap();
     kv(&cluster, 0).put(with(&root, put("m", "1"))).await.unwrap();
     assert_eq!(watching.events(1).await[0].2, "1", "it was not taken for one who was logged out");

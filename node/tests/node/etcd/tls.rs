@@ -4,15 +4,14 @@ use std::{net::SocketAddr, path::Path, sync::Arc};
 
 use autoradio_cluster::{
     tls::{TlsFiles, provider},
-    trust::{JoinToken, now_ms},
+    trust::now_ms,
 };
-use autoradio_machine::{Command, TrustCommand};
 use autoradio_node::daemon::{Node, Start};
 use autoradio_proto::etcd::{
     authpb::{UserAddOptions, permission::Type},
     etcdserverpb::{
-        AuthEnableRequest, AuthRoleAddRequest, AuthUserAddRequest, AuthUserDeleteRequest, AuthUserGrantRoleRequest,
-        WatchRequest, kv_client::KvClient, watch_client::WatchClient, watch_request::RequestUnion,
+        AuthUserAddRequest, AuthUserDeleteRequest, WatchRequest, kv_client::KvClient, watch_client::WatchClient,
+        watch_request::RequestUnion,
     },
 };
 use hyper_util::rt::TokioIo;
@@ -34,10 +33,14 @@ use tokio_stream::StreamExt;
 use tonic::transport::{Channel, Endpoint};
 
 use super::{
-    auth::{BAD_TOKEN, DENIED, NO_USER, add, auth, grant, owned, token, with},
+    auth::{BAD_TOKEN, DENIED, NO_USER, add, auth, enable_auth_for, owned, token, with},
     bytes, error_of, put, range, watch,
 };
-use crate::support::{Cluster, TIMEOUT, config, eventually, free_addr};
+use crate::{
+    connection::{connect, until_closed},
+    support::{Cluster, TIMEOUT, config, eventually, free_addr},
+    trust,
+};
 
 /// A test CA.
 struct Authority {
@@ -99,6 +102,14 @@ fn client(ca: CertificateDer<'static>, own: Option<&Pair>) -> TlsConnector {
 }
 
 impl Pair {
+    /// A node's own pair, and its cluster's CA.
+    fn of_node(data_dir: &Path) -> (Self, CertificateDer<'static>) {
+        let text = std::fs::read_to_string(data_dir.join("tls/node.json")).expect("the node has a certificate");
+        let stored: serde_json::Value = serde_json::from_str(&text).expect("it is JSON");
+        let [cert, key, ca] = ["certificate", "key", "ca"].map(|name| stored[name].as_str().expect(name).to_owned());
+        (Self { cert, key }, CertificateDer::from_pem_slice(ca.as_bytes()).expect("it is PEM"))
+    }
+
     fn write(&self, dir: &Path) {
         std::fs::write(dir.join("cert.pem"), &self.cert).expect("the folder is there");
         std::fs::write(dir.join("key.pem"), &self.key).expect("the folder is there");
@@ -178,10 +189,7 @@ async fn only_clients_with_a_certificate_from_the_ca_are_accepted() {
     let misled = health(&theirs.client(Some(&ours.pair("root"))), at).await.unwrap_err().to_string();
     assert!(misled.contains("invalid peer certificate"), "a client is as careful: {misled}");
 
-    let mut plain = TcpStream::connect(at).await.unwrap();
-    plain.write_all(b"GET /v2/members HTTP/1.1\r\nHost: x\r\n\r\n").await.unwrap();
-    let mut answer = String::new();
-    timeout(TIMEOUT, plain.read_to_string(&mut answer)).await.unwrap().unwrap();
+    let answer = until_closed(connect(at, "GET /v2/members HTTP/1.1\r\nHost: x\r\n\r\n").await).await;
     assert!(answer.starts_with("HTTP/1.0 400") && answer.contains("HTTP request to an HTTPS server"), "{answer}");
 
     // The plain listener is not affected.
@@ -239,15 +247,10 @@ async fn a_node_does_not_start_with_files_that_cannot_be_used() {
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_ca_is_used_without_certificate_files() {
     let (dir, at) = (tempfile::tempdir().unwrap(), free_addr());
-    let mut config = config(dir.path(), "n0");
-    config.peer_urls = vec![format!("https://{}", config.peer_listen[0])];
+    let mut config = trust::secure(dir.path(), "n0");
     config.client_tls.listen = vec![at];
     let node = Node::start_as(config.clone(), Start::Init).await.unwrap();
-    let text = std::fs::read_to_string(config.data_dir.join("tls/node.json")).unwrap();
-    let stored: serde_json::Value = serde_json::from_str(&text).unwrap();
-    let field = |name: &str| stored[name].as_str().expect("the file has it").to_owned();
-    let ca = CertificateDer::from_pem_slice(field("ca").as_bytes()).unwrap();
-    let own = Pair { cert: field("certificate"), key: field("key") };
+    let (own, ca) = Pair::of_node(&config.data_dir);
     let member = client(ca.clone(), Some(&own));
     eventually("members are served", async || {
         health(&member, at).await.ok().filter(|answer| answer.contains(r#""health":"true""#))
@@ -265,30 +268,12 @@ async fn cluster_ca_is_used_without_certificate_files() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_learner_has_its_certificate_made_by_a_voter() {
     let (dir, at) = (tempfile::tempdir().unwrap(), free_addr());
-    let secure = |name: &str| {
-        let mut config = config(dir.path(), name);
-        config.peer_urls = vec![format!("https://{}", config.peer_listen[0])];
-        config
-    };
-    let (first, mut second) = (secure("n0"), secure("n1"));
+    let ((first, voter), mut second) = (trust::first(dir.path()).await, trust::secure(dir.path(), "n1"));
     second.client_tls.listen = vec![at];
-    let voter = Node::start_as(first.clone(), Start::Init).await.unwrap();
-    eventually("it can be written to", async || voter.context().raft.barrier().await.ok()).await;
     let ca = voter.context().peers.keyring().credentials().unwrap().ca().clone();
-    let (token, now_ms) = (JoinToken::create(&ca).unwrap(), now_ms());
-    let create = TrustCommand::TokenCreate {
-        id: token.id(),
-        verify_key: token.verify_key(),
-        learner: true,
-        now_ms,
-        ends_ms: now_ms + 60_000,
-    };
-    voter.context().raft.propose(Command::Trust(create)).await.unwrap();
-    let learner = Node::start_as(second.clone(), Start::JoinByToken(first.peer_urls[0].clone(), token)).await.unwrap();
-    let text = std::fs::read_to_string(second.data_dir.join("tls/node.json")).unwrap();
-    let stored: serde_json::Value = serde_json::from_str(&text).unwrap();
-    let field = |name: &str| stored[name].as_str().expect("the file has it").to_owned();
-    let member = client(ca, Some(&Pair { cert: field("certificate"), key: field("key") }));
+    let token = trust::token_at(voter.context(), now_ms(), trust::MINUTE_MS, true).await;
+    let learner = trust::join(&first, &second, token).await.unwrap();
+    let member = client(ca, Some(&Pair::of_node(&second.data_dir).0));
     eventually("the learner serves", async || health(&member, at).await.ok()).await;
     assert!(learner.context().peers.keyring().authority().is_none(), "voters alone have the CA's key");
     for node in [learner, voter] {
@@ -299,19 +284,8 @@ async fn a_learner_has_its_certificate_made_by_a_voter() {
 /// Creates the users `root` and `u` through the plain listener, and enables auth. `u` has no password and may write
 /// `m`.
 async fn enable_auth(cluster: &Cluster) {
-    let mut client = auth(cluster, 0);
-    client.user_add(add("root", "rootpw")).await.expect("it is taken");
     let options = Some(UserAddOptions { no_password: true });
-    client.user_add(AuthUserAddRequest { options, ..add("u", "") }).await.expect("it is taken");
-    client.role_add(AuthRoleAddRequest { name: "mine".into() }).await.expect("it is taken");
-    for (user, role) in [("root", "root"), ("u", "mine")] {
-        client
-            .user_grant_role(AuthUserGrantRoleRequest { user: user.into(), role: role.into() })
-            .await
-            .expect("it is taken");
-    }
-    grant(cluster, "", Type::Readwrite, "m", "").await;
-    client.auth_enable(AuthEnableRequest {}).await.expect("it is taken");
+    enable_auth_for(cluster, AuthUserAddRequest { options, ..add("u", "") }, &[(Type::Readwrite, "m", "")]).await;
 }
 
 /// etcd's `--client-cert-auth`: the certificate's common name is the user, and a token takes precedence. The gateway

@@ -64,8 +64,7 @@ async fn watches_on_one_stream_get_past_and_new_events() {
 #[tokio::test(flavor = "multi_thread")]
 async fn progress_comes_after_the_events_before_it() {
     let cluster = Cluster::start(1).await;
-    let mut watching = WatchStream::open(&cluster, 0).await;
-    watching.create(watch("p", "q", 0)).await;
+    let mut watching = WatchStream::watching(&cluster, 0, watch("p", "q", 0)).await;
     for round in 0..20 {
         let revision = put_one(&cluster, 0, "p", &round.to_string()).await;
         watching.request_progress().await;
@@ -96,8 +95,7 @@ async fn a_watch_from_compacted_history_is_created_and_canceled_with_the_revisio
 async fn watch_on_a_future_revision_waits_for_it() {
     let cluster = Cluster::start(1).await;
     let now = put_one(&cluster, 0, "f", "1").await;
-    let mut watching = WatchStream::open(&cluster, 0).await;
-    watching.create(watch("f", "", now + 2)).await;
+    let mut watching = WatchStream::watching(&cluster, 0, watch("f", "", now + 2)).await;
     let mut future = None;
     for number in 2..=3 {
         let revision = put_one(&cluster, 0, "f", &number.to_string()).await;
@@ -115,8 +113,7 @@ const MANY: usize = 1_500;
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_that_reads_slowly_gets_every_event_once_and_in_order() {
     let cluster = Cluster::start(1).await;
-    let mut watching = WatchStream::open(&cluster, 0).await;
-    watching.create(watch("s", "t", 0)).await;
+    let mut watching = WatchStream::watching(&cluster, 0, watch("s", "t", 0)).await;
     let filler = "x".repeat(4_000);
     let mut writers = tokio::task::JoinSet::new();
     for writer in 0..50 {
@@ -142,8 +139,7 @@ async fn a_client_that_reads_slowly_gets_every_event_once_and_in_order() {
 async fn a_watch_on_a_follower_goes_on_when_the_leader_dies() {
     let mut cluster = Cluster::start(3).await;
     let (leader, follower) = (cluster.leader().await, cluster.follower().await);
-    let mut watching = WatchStream::open(&cluster, follower).await;
-    watching.create(watch("l", "m", 0)).await;
+    let mut watching = WatchStream::watching(&cluster, follower, watch("l", "m", 0)).await;
     let mut revisions = Vec::new();
     for number in 0..10 {
         revisions.push(put_one(&cluster, leader, &format!("l{number}"), "x").await);
@@ -173,9 +169,7 @@ async fn hasleader_calls_fail_without_a_leader() {
         opened.map_err(|status| assert_eq!(status.message(), "etcdserver: no leader")).ok()
     })
     .await;
-    for index in (0..3).filter(|index| *index != last) {
-        cluster.stop(index).await;
-    }
+    cluster.stop_all_but(last).await;
     let ended = tokio::time::timeout(crate::support::TIMEOUT, answers.message()).await.expect("it ends in time");
     assert_eq!(super::error_of(ended), (tonic::Code::Unavailable, "etcdserver: no leader".to_owned()));
     let mut request = tonic::Request::new(super::range("a", ""));
@@ -230,8 +224,7 @@ async fn compressed_requests_and_unknown_methods_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn idle_watch_gets_the_next_event_after_a_compaction() {
     let cluster = Cluster::start(1).await;
-    let mut watching = WatchStream::open(&cluster, 0).await;
-    watching.create(watch("quiet/", "quiet0", 0)).await;
+    let mut watching = WatchStream::watching(&cluster, 0, watch("quiet/", "quiet0", 0)).await;
     let mut last = 0;
     for number in 0..50 {
         last = put_one(&cluster, 0, "busy", &number.to_string()).await;

@@ -1,7 +1,5 @@
 //! Who may listen: signed links, accounts, bans and time limits, on every way of listening.
 
-use std::time::Duration;
-
 use autoradio_access::link::LinkKey;
 use autoradio_cluster::trust::now_ms;
 use autoradio_proto::admin::{
@@ -51,9 +49,7 @@ async fn last_segment(context: &Context, playlist: &str, headers: &str) -> Strin
 /// Creates a mount whose listeners stay connected without audio, and sends `count` frames. 470 frames make two segments.
 async fn on_air(cluster: &Cluster, mount: &str, settings: MountSettings, count: u32) -> (MountLogin, TcpStream) {
     let settings = MountSettings { hold_ms: Some(120_000), source_timeout_ms: Some(120_000), ..settings };
-    let mounted = create(cluster.context(0), mount, settings).await;
-    let mut sender = source(cluster.context(0), &mounted, mount, "").await;
-    sender.write_all(&frames(0..count)).await.expect("the frames are sent");
+    let (mounted, sender) = start_mount(cluster.context(0), mount, settings, &frames(0..count)).await;
     let has_source = |context: &Context| context.raft.catalog().origins.keys().any(|name| name.as_str() == mount);
     eventually("all nodes know the source", async || cluster.running().all(has_source).then_some(())).await;
     (mounted, sender)
@@ -177,11 +173,7 @@ async fn icecast_on_air(authentication: &str) -> (Icecast, tokio_util::task::Abo
     let request = format!("SOURCE /live HTTP/1.0\r\n{}Content-Type: audio/mpeg\r\n\r\n", login("source", "pw"));
     let mut sender = connect(icecast.server().address, &request).await;
     assert_eq!(status_of(&head_of(&mut sender).await), 200);
-    let sending = tokio::spawn(async move {
-        while sender.write_all(&frames(0..4)).await.is_ok() {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    });
+    let sending = tokio::spawn(keep_sending(sender, frames(0..4), 100));
     let is_live = async || {
         let status = until_closed(open(icecast.server().address, "/status-json.xsl", "").await.0).await;
         status.contains("stream_start").then_some(())

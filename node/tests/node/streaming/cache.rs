@@ -64,9 +64,7 @@ async fn a_thousand_players_behind_nginx_cause_about_one_request_per_segment() {
     }
     let (cluster, folder, cache) = (Cluster::start(3).await, tempfile::tempdir().unwrap(), free_addr());
     let mut nginx = nginx(&cluster, folder.path(), cache).await;
-    let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
-    let mut sender = source(cluster.context(0), &mounted, "/live", "").await;
-    sender.write_all(&frames(0..470)).await.unwrap();
+    let (_, _sender) = start_live(cluster.context(0), &frames(0..470)).await;
 
     let began = std::time::Instant::now();
     let players = stream::iter(0..PLAYERS).map(|player| play(cache, player));
@@ -88,9 +86,7 @@ async fn a_thousand_players_behind_nginx_cause_about_one_request_per_segment() {
 async fn only_successful_responses_of_hls_are_cacheable() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
-    let mounted = create(context, "/live", MountSettings::default()).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(&frames(0..470)).await.unwrap();
+    let (mounted, _sender) = start_live(context, &frames(0..470)).await;
     let (_, playlist) = get(context, "/live.m3u8", "a").await;
     let (path, checksum) = playlist.lines().find_map(|line| line.split_once("?v=")).expect(&playlist);
     for (target, caching) in [

@@ -11,9 +11,7 @@ use super::{
 
 /// Puts `/live` on air, with two segments of HLS. Returns the source and the path of the first segment.
 async fn on_air(context: &Context) -> (TcpStream, String) {
-    let mounted = create(context, "/live", MountSettings::default()).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(&frames(0..470)).await.expect("the frames are sent");
+    let (_, sender) = start_live(context, &frames(0..470)).await;
     (sender, format!("/live.hls/{}.mp3", first_listed(context, "/live", "player 0").await))
 }
 

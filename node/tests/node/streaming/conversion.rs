@@ -46,7 +46,7 @@ struct Player {
 
 impl Player {
     async fn connect(context: &Context, mount: &str) -> Self {
-        let (stream, head) = wait_for_audio(context, mount, "Icy-MetaData: 1\r\n").await;
+        let (stream, head) = wait_for_stream(http_addr(context), mount, "Icy-MetaData: 1\r\n").await;
         let header = |name| head.lines().find_map(|line| line.strip_prefix(name));
         let content_type = header("Content-Type: ").expect("a stream has a content type");
         let icy = header("icy-metaint: ").map(|bytes| IcyExtractor::new(bytes.parse().expect("a number")));

@@ -17,9 +17,7 @@ async fn crowded() -> Cluster {
 async fn idle_connections_do_not_block_sources_or_listeners() {
     let cluster = crowded().await;
     let context = cluster.context(0);
-    let mounted = create(context, "/live", MountSettings::default()).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
+    let (_, mut sender) = start_live(context, b"one;").await;
     let (mut first, _) = listener(context, "/live", "").await;
     let (mut idle, began) = (Vec::new(), std::time::Instant::now());
     for number in 0..CONNECTIONS_MAX + 100 {
@@ -47,9 +45,7 @@ async fn idle_connections_do_not_block_sources_or_listeners() {
 async fn listener_over_the_limit_is_refused_with_the_reason() {
     let cluster = crowded().await;
     let context = cluster.context(0);
-    let mounted = create(context, "/live", MountSettings::default()).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
+    let (_, _sender) = start_live(context, b"one;").await;
     let mut listeners = Vec::new();
     for _ in 0..LISTENERS {
         let (stream, head) = listener(context, "/live", "").await;
@@ -74,9 +70,7 @@ async fn plain_listeners_need_no_tasks_and_get_every_byte_once() {
     const MANY: usize = 300;
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
-    let mounted = create(context, "/live", MountSettings::default()).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
+    let (_, mut sender) = start_live(context, b"one;").await;
     let (before, mut listeners) = (context.http.tasks.len(), Vec::new());
     for _ in 0..MANY {
         listeners.push(listener(context, "/live", "").await.0);

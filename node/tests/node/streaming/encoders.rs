@@ -38,8 +38,7 @@ async fn inline_and_admin_titles_use_the_mounts_charset() {
     let mut sender = source(context, &mounted, "/live", "icy-metaint: 3\r\n").await;
     sender.write_all(b"abc\x01StreamTitle='\xdf';def\0g;").await.unwrap();
     wait_for_title(context, "g;", "Я").await;
-    let (mut stream, _) = listener(context, "/live", "").await;
-    assert_eq!(read_to(&mut stream, ";").await, "abcdefg;");
+    let _stream = hearing(context, "/live", "abcdefg;").await;
     get_as(context, &mounted, &format!("{TITLE}&song=%c6")).await;
     wait_for_title(context, "", "Ж").await;
     cluster.shutdown().await;
@@ -76,8 +75,7 @@ async fn ogg_players_get_titles_and_browsers_get_one_chain() {
     let context = cluster.context(0);
     let mounted = create(context, "/live", MountSettings::default()).await;
     let pages: Vec<usize> = (0..OPUS.len()).filter(|at| OPUS[*at..].starts_with(b"OggS")).collect();
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(&OPUS[..pages[2]]).await.unwrap();
+    let mut sender = sending(context, &mounted, "/live", &OPUS[..pages[2]]).await;
     let (mut player, head) = listener(context, "/live", "").await;
     assert!(head.contains("Content-Type: application/ogg"), "{head}");
     let (browser, _) = listener(context, "/live", "Sec-Fetch-Dest: audio\r\n").await;
@@ -101,9 +99,7 @@ async fn idle_source_times_out_and_all_pages_show_it() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let settings = MountSettings { source_timeout_ms: Some(2_000), hold_ms: Some(600_000), ..Default::default() };
-    let mounted = create(context, "/live", settings).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
+    let (mounted, mut sender) = start_mount(context, "/live", settings, b"one;").await;
     assert_eq!(read_to(&mut sender, "never").await, "");
     eventually("nobody says that it is on air", async || {
         let is_listed = get_as(context, &mounted, "/status-json.xsl").await.contains("listenurl");
@@ -121,8 +117,7 @@ async fn aac_rate_change_disconnects_only_players_that_cannot_follow() {
     let context = cluster.context(0);
     let mounted = create(context, "/live", MountSettings::default()).await;
     let aac = |rate: u8, fill: u8| [&[0xff, 0xf1, rate, 0x80, 0x25, 0x9f, 0xfc][..], &[fill; 293]].concat().repeat(9);
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(&aac(0x50, b'a')).await.unwrap();
+    let mut sender = sending(context, &mounted, "/live", &aac(0x50, b'a')).await;
     let (mut browser, _) = listener(context, "/live", "Sec-Fetch-Dest: audio\r\n").await;
     let (mut ffmpeg, _) = listener(context, "/live", "User-Agent: Lavf/59.27.100\r\n").await;
     let [vlc, vlc_with_titles] = ["User-Agent: VLC/3.0.24\r\n", "User-Agent: VLC/3.0.24\r\nIcy-MetaData: 1\r\n"];

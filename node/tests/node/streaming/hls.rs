@@ -50,11 +50,8 @@ async fn segments_are_identical_on_all_nodes_across_a_change_of_origin() {
         let context = cluster.context(node);
         async move { get(context, &format!("/a/live.hls/{}.mp3", first + n), "a").await.1 }
     };
-    let go_on = async {
-        let mut sender = source(cluster.context(other), &mounted, "/a/live", "").await;
-        sender.write_all(&frames(480..700)).await.unwrap();
-        sender
-    };
+    let rest = frames(480..700);
+    let go_on = sending(cluster.context(other), &mounted, "/a/live", &rest);
     let (held, _sender) = tokio::join!(segment(one, 2), go_on);
     let mut all = Vec::new();
     for n in 0..3 {
@@ -81,9 +78,13 @@ async fn segments_are_identical_on_all_nodes_across_a_change_of_origin() {
 async fn listener_counts_once_and_limits_and_kicks_apply_on_all_nodes() {
     let cluster = Cluster::start(3).await;
     let here = cluster.context(0);
-    let mounted = create(here, "/live", MountSettings { max_listeners: Some(3), ..MountSettings::default() }).await;
-    let mut sender = source(here, &mounted, "/live", "").await;
-    sender.write_all(&frames(0..700)).await.unwrap();
+    let (mounted, _sender) = start_mount(
+        here,
+        "/live",
+        MountSettings { max_listeners: Some(3), ..MountSettings::default() },
+        &frames(0..700),
+    )
+    .await;
     let first = first_listed(here, "/live", "monitor").await;
     let fetch =
         async |node, n, agent| get(cluster.context(node), &format!("/live.hls/{}.mp3", first + n), agent).await.0;
@@ -109,9 +110,7 @@ async fn listener_counts_once_and_limits_and_kicks_apply_on_all_nodes() {
 async fn a_segment_url_with_another_checksum_is_not_found() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
-    let mounted = create(context, "/live", MountSettings::default()).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(&frames(0..470)).await.unwrap();
+    let (_, _sender) = start_live(context, &frames(0..470)).await;
     let (_, playlist) = get(context, "/live.m3u8", "a").await;
     let (path, checksum) = playlist.lines().find_map(|line| line.split_once("?v=")).expect(&playlist);
     let (head, body) = get(context, &format!("/{path}?v={checksum}"), "a").await;
@@ -154,9 +153,7 @@ async fn variants_are_listed_and_the_aac_sibling_follows_its_mount() {
 async fn repeated_segment_fetches_count_up_to_the_listener_limit() {
     let cluster = Cluster::start_with(1, |_, config| config.max_clients = 5).await;
     let context = cluster.context(0);
-    let mounted = create(context, "/live", MountSettings::default()).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(&frames(0..470)).await.unwrap();
+    let (mounted, _sender) = start_live(context, &frames(0..470)).await;
     let segment = format!("/live.hls/{}.mp3", first_listed(context, "/live", "a").await);
     for _ in 0..20 {
         assert!(get(context, &segment, "a").await.0.contains(" 200 "));
@@ -170,10 +167,13 @@ async fn repeated_segment_fetches_count_up_to_the_listener_limit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rewind_serves_the_live_bytes_from_the_recording_under_the_current_rules() {
     let mut cluster = Cluster::start(2).await;
-    let mounted =
-        create(cluster.context(0), "/live", MountSettings { rewind_s: Some(600), ..Default::default() }).await;
-    let mut sender = source(cluster.context(0), &mounted, "/live", "").await;
-    sender.write_all(&frames(0..470)).await.unwrap();
+    let (_, sender) = start_mount(
+        cluster.context(0),
+        "/live",
+        MountSettings { rewind_s: Some(600), ..Default::default() },
+        &frames(0..470),
+    )
+    .await;
     let (_, playlist) = get(cluster.context(0), "/live.m3u8", "a").await;
     let name = playlist.lines().find_map(|line| line.strip_prefix("live.hls/")).expect(&playlist);
     let (segment, rewind) = (format!("/live.hls/{name}"), "/live.hls/rewind.m3u8");
@@ -183,9 +183,7 @@ async fn rewind_serves_the_live_bytes_from_the_recording_under_the_current_rules
 
     // After both nodes have restarted, the mount is off air and only the recording has the segment.
     drop(sender);
-    for node in 0..2 {
-        cluster.stop(node).await;
-    }
+    cluster.stop_all().await;
     for node in 0..2 {
         cluster.restart(node).await;
     }

@@ -24,7 +24,7 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 use super::{
     create, listener, round_trip,
     sender::{Studio, frames, read_numbers, wait_for_frames},
-    source,
+    source, start_live, start_mount,
 };
 use crate::support::{Cluster, TIMEOUT, eventually, free_addr};
 
@@ -104,9 +104,7 @@ async fn certificate_reload_keeps_listeners_and_bad_files_are_reported() {
         health(&station.context().view.now()).problems.concat().contains("cannot load the newest certificate for HTTPS")
     };
     eventually("status tells", async || is_reported().then_some(())).await;
-    let mounted = create(station.context(), "/live", MountSettings::default()).await;
-    let mut sender = source(station.context(), &mounted, "/live", "").await;
-    sender.write_all(b"first;").await.unwrap();
+    let (_, mut sender) = start_live(station.context(), b"first;").await;
     let mut listener = station.get("/live").await;
     listener.read_u8().await.unwrap();
     station.trusted = renew(&station.files);
@@ -200,9 +198,9 @@ async fn http2_connection_carries_source_and_listeners_and_a_restart_ends_them_c
 async fn private_mount_needs_a_link_over_https_and_http2() {
     let station = Station::start().await;
     let context = station.context();
-    let mounted = create(context, "/live", MountSettings { private: Some(true), ..Default::default() }).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(&frames(0..50)).await.unwrap();
+    let (_, _sender) =
+        start_mount(context, "/live", MountSettings { private: Some(true), ..Default::default() }, &frames(0..50))
+            .await;
     let secret = eventually("the cluster has a link secret", async || context.raft.catalog().link_key).await;
     let link = autoradio_access::link::LinkKey::new(secret.as_str()).sign("/live", u64::MAX);
     let (mut client, connection) = h2::client::handshake(station.connect("h2").await).await.unwrap();

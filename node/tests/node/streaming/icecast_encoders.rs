@@ -32,11 +32,7 @@ async fn wait_for_status(address: SocketAddr, text: &str) {
 /// Sends audio, and returns the response head of a listener that has received it.
 async fn play(source: &mut TcpStream, address: SocketAddr, mount: &str) -> String {
     source.write_all(&mp3("mark;").repeat(60)).await.expect("the audio is sent");
-    let (mut stream, head) = eventually("the mount plays", async || {
-        let (stream, head) = open(address, mount, "").await;
-        head.starts_with("HTTP/1.0 200 ").then_some((stream, head))
-    })
-    .await;
+    let (mut stream, head) = wait_for_stream(address, mount, "").await;
     source.write_all(&mp3("mark;").repeat(20)).await.expect("the audio is sent");
     assert!(read_to(&mut stream, "mark;").await.ends_with("mark;"), "{mount} at {address}");
     head.replace(": ", ":")
@@ -230,8 +226,7 @@ async fn dj_logs_in_with_the_name_in_the_password() {
     for (priority, name, separator) in [(1, "anna", ':'), (2, "ben", ',')] {
         let password = create_dj(context, DjInfo { name: name.into(), priority, ..DjInfo::default() }).await;
         let login = MountLogin { login: basic_authorization("source", format!("{name}{separator}{password}")) };
-        let mut sender = source(context, &login, "/live", "").await;
-        sender.write_all(&mp3("").repeat(60)).await.unwrap();
+        let mut sender = sending(context, &login, "/live", &mp3("").repeat(60)).await;
         wait_for_dj(context, "/live", name).await;
         get_as(context, &login, &format!("/admin/metadata?mode=updinfo&mount=/live&song=By+{name}")).await;
         sender.write_all(&mp3("").repeat(20)).await.unwrap();

@@ -7,7 +7,6 @@ use autoradio_media::{
     Parser,
     icy::{IcyExtractor, Part},
 };
-use autoradio_proto::admin::PutFileRequest;
 use bytes::{Bytes, BytesMut};
 use futures_util::future::join_all;
 use tokio::{
@@ -66,17 +65,13 @@ fn seconds(samples: &[f32]) -> String {
 }
 
 async fn upload_jingle(context: &Context) {
-    let data = encode(JINGLE, "-f flac").await;
-    let total_bytes = data.len() as u64;
-    let request = PutFileRequest { name: "jingle.flac".into(), total_bytes, data: data.into(), ..Default::default() };
-    admin(context).await.put_file(request).await.expect("the file is stored");
+    upload(context, "jingle.flac", encode(JINGLE, "-f flac").await).await;
 }
 
 /// Sends `stream` to a server in the background. The server reads it at its own pace.
 async fn play(server: SocketAddr, mount: &str, (login, mime): (&str, &str), stream: Vec<u8>) -> AbortOnDropHandle<()> {
-    let mut socket = eventually("the server listens", async || TcpStream::connect(server).await.ok()).await;
     let request = format!("PUT {mount} HTTP/1.1\r\nHost: a\r\nAuthorization: {login}\r\nContent-Type: {mime}\r\n\r\n");
-    socket.write_all(request.as_bytes()).await.expect("the request is taken");
+    let mut socket = connect(server, &request).await;
     assert!(head_of(&mut socket).await.contains(" 200 "));
     AbortOnDropHandle::new(tokio::spawn(async move {
         // Icecast does not pace a source, so send at most four times as fast as real time at 128 kbit/s.
@@ -254,10 +249,7 @@ async fn only_new_listeners_hear_the_intro() {
 async fn intro_that_cannot_play_is_reported_and_listeners_start_live() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
-    let data = b"RIFF, but no audio".to_vec();
-    let total_bytes = data.len() as u64;
-    let request = PutFileRequest { name: "jingle.flac".into(), total_bytes, data: data.into(), ..Default::default() };
-    admin(context).await.put_file(request).await.expect("the file is stored");
+    upload(context, "jingle.flac", b"RIFF, but no audio".to_vec()).await;
     let _source = on_air(context, "/a.mp3", "audio/mpeg", mp3("live").repeat(2_000)).await;
     let is_reported = async |text: &str| {
         let has =

@@ -13,14 +13,7 @@ async fn claim_without_a_source_is_released() {
     let context = cluster.context(0);
     create(context, "/live", MountSettings::default()).await;
     let lease = eventually("the node has its lease", async || context.raft.watch_node_lease().value()).await;
-    let origin = Origin {
-        node: context.raft.node_id(),
-        content_type: "audio/mpeg".into(),
-        source: String::new(),
-        user_agent: String::new(),
-        ice: [].into(),
-        ..Origin::default()
-    };
+    let origin = Origin { node: context.raft.node_id(), content_type: "audio/mpeg".into(), ..Origin::default() };
     let mount = MountName::parse("/live").unwrap();
     let claim = context.raft.propose(Command::Txn(claim_origin(&mount, 0, &origin, lease))).await.expect("claimed");
     assert!(matches!(claim.response, Response::Txn { succeeded: true, .. }), "{claim:?}");
@@ -60,8 +53,7 @@ async fn a_title_may_come_before_its_source() {
     let mounted = create(context, "/live", MountSettings::default()).await;
     let set = "GET /admin/metadata?mode=updinfo&mount=/live&song=First HTTP/1.0\r\nAuthorization: ";
     let mut title = send(context, &format!("{set}{}\r\n\r\n", mounted.login)).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
+    let _sender = sending(context, &mounted, "/live", b"one;").await;
     assert!(read_to(&mut title, "</iceresponse>\n").await.contains("Metadata update successful"));
     eventually("it is in force", async || {
         let live = context.http.logs.all().into_iter().next()?;
@@ -79,12 +71,7 @@ async fn upload_faster_than_real_time_plays_without_gaps() {
     let mounted = create(context, "/live.mp3", MountSettings::default()).await;
     let mut sender = source_of_type(context, &mounted, "/live.mp3", "audio/mpeg", "").await;
     // Silent frames of 26 ms, each with its number.
-    let frame = |number: u32| {
-        let mut frame = vec![0xff, 0xfb, 0x90, 0xc4];
-        frame.resize(413, 0);
-        frame.extend(number.to_be_bytes());
-        frame
-    };
+    let frame = |number: u32| [&mp3("")[..413], &number.to_be_bytes()].concat();
     sender.write_all(&(0..10).flat_map(frame).collect::<Vec<_>>()).await.unwrap();
     let (mut stream, _) = listener(context, "/live.mp3", "").await;
     // Five minutes of audio.
@@ -131,12 +118,9 @@ async fn recreated_mount_plays_on_every_node() {
     let cluster = Cluster::start(2).await;
     let (here, other) = (cluster.context(0), cluster.context(1));
     for round in ["first;", "second;"] {
-        let mounted = create(here, "/live", MountSettings::default()).await;
-        let mut sender = source(here, &mounted, "/live", "").await;
-        sender.write_all(round.as_bytes()).await.unwrap();
+        let (_, _sender) = start_live(here, round.as_bytes()).await;
         eventually("the origin is known", async || (!other.raft.catalog().origins.is_empty()).then_some(())).await;
-        let (mut stream, _) = listener(other, "/live", "").await;
-        assert_eq!(read_to(&mut stream, ";").await, round);
+        let mut stream = hearing(other, "/live", round).await;
         admin(here).await.delete_mount(DeleteMountRequest { name: "/live".into() }).await.expect("deleted");
         assert_eq!(read_to(&mut stream, "never").await, "");
     }
@@ -147,12 +131,9 @@ async fn recreated_mount_plays_on_every_node() {
 async fn recreating_a_mount_at_once_disconnects_its_old_clients() {
     let cluster = Cluster::start(2).await;
     let (here, other) = (cluster.context(0), cluster.context(1));
-    let mounted = create(here, "/live", MountSettings::default()).await;
-    let mut sender = source(here, &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
+    let (_, mut sender) = start_live(here, b"one;").await;
     eventually("the origin is known", async || (!other.raft.catalog().origins.is_empty()).then_some(())).await;
-    let (mut stream, _) = listener(other, "/live", "").await;
-    assert_eq!(read_to(&mut stream, ";").await, "one;");
+    let mut stream = hearing(other, "/live", "one;").await;
     // Delete and recreate almost at once, so that a node may never see the mount as missing.
     let name = MountName::parse("/live").unwrap();
     let value = here.raft.catalog().mounts[&name].to_json();
@@ -173,9 +154,7 @@ async fn half_closed_listener_stays_until_the_source_leaves() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let settings = MountSettings { hold_ms: Some(0), ..MountSettings::default() };
-    let mounted = create(context, "/live", settings).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
+    let (_, mut sender) = start_mount(context, "/live", settings, b"one;").await;
     let (mut stream, _) = listener(context, "/live", "").await;
     stream.shutdown().await.unwrap();
     assert_eq!(read_to(&mut stream, ";").await, "one;");

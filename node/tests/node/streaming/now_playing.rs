@@ -1,6 +1,6 @@
 //! Tests the now-playing API, the covers and the public page.
 
-use autoradio_proto::admin::{DeleteFileRequest, EditMountRequest, ListFilesRequest, PutFileRequest};
+use autoradio_proto::admin::{DeleteFileRequest, EditMountRequest, ListFilesRequest};
 use serde_json::Value;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -105,15 +105,8 @@ async fn recent_songs_are_the_same_on_every_node_and_outlive_the_origin() {
 async fn only_public_mounts_and_their_covers_are_served() {
     let cluster = Cluster::start(1).await;
     let (context, mut client) = (cluster.context(0), admin(cluster.context(0)).await);
-    for (name, data) in [("logo.png", PNG), ("night.mp3", b"ID3")] {
-        let upload = PutFileRequest {
-            name: name.into(),
-            total_bytes: data.len() as u64,
-            data: data.into(),
-            ..Default::default()
-        };
-        client.put_file(upload).await.unwrap();
-    }
+    upload(context, "logo.png", PNG.into()).await;
+    upload(context, "night.mp3", b"ID3".into()).await;
     let covered = || MountSettings { cover: Some("file:logo.png".into()), ..Default::default() };
     create(context, "/secret1", MountSettings { hidden: Some(true), ..covered() }).await;
     create(context, "/secret2", MountSettings { private: Some(true), ..covered() }).await;

@@ -1,6 +1,6 @@
 //! Password hashes: limits on their cost, so that a node can check many sources quickly after a failover.
 
-use autoradio_machine::{Command, MountName, PutRequest};
+use autoradio_machine::MountName;
 use autoradio_proto::etcd::etcdserverpb::{PutRequest as Put, kv_client::KvClient};
 
 use super::*;
@@ -31,8 +31,7 @@ async fn expensive_hash_is_rejected_and_a_stored_one_blocks_nothing() {
     let refused = client.put(put).await.unwrap_err();
     assert!(refused.message().contains("costs too much to check"), "{refused}");
     // Store the hash directly, as if it predated the check.
-    let put = PutRequest { key: "autoradio/mounts/bad".into(), value: mount(ENDLESS).into(), ..PutRequest::default() };
-    context.raft.propose(Command::Put(put)).await.unwrap();
+    crate::support::put(context, "autoradio/mounts/bad", &mount(ENDLESS)).await;
     for _ in 0..4 {
         let guess = "PUT /bad HTTP/1.0\r\nAuthorization: Basic c291cmNlOng=\r\nContent-Type: audio/mpeg\r\n\r\n";
         assert!(round_trip(context, guess).await.starts_with("HTTP/1.0 401 "));
@@ -46,11 +45,9 @@ async fn expensive_hash_is_rejected_and_a_stored_one_blocks_nothing() {
 async fn old_hash_of_a_generated_password_is_upgraded_at_login() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
-    let made = create(context, "/new", MountSettings::default()).await;
+    create(context, "/new", MountSettings::default()).await;
     assert!(hash_of(context, "/new").starts_with("$pbkdf2-sha256$i=1,"), "checked at once");
-    drop(made);
-    let put = PutRequest { key: "autoradio/mounts/old".into(), value: mount(OLD).into(), ..PutRequest::default() };
-    context.raft.propose(Command::Put(put)).await.unwrap();
+    crate::support::put(context, "autoradio/mounts/old", &mount(OLD)).await;
     let mounted = MountLogin { login: basic_authorization("source", PASSWORD) };
     let mut sender = source(context, &mounted, "/old", "").await;
     eventually("it is renewed", async || hash_of(context, "/old").starts_with("$pbkdf2-sha256$").then_some(())).await;

@@ -6,9 +6,7 @@ use super::*;
 async fn probes_do_not_count_as_listeners_and_old_links_play() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
-    let mounted = create(context, "/live", MountSettings::default()).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(&mp3("a").repeat(50)).await.unwrap();
+    let (_, _sender) = start_live(context, &mp3("a").repeat(50)).await;
     let (mut probe, head) = listener(context, "/live", "Range: bytes=0-1\r\nIcy-MetaData: 1\r\n").await;
     for line in [
         " 200 OK",
@@ -41,9 +39,7 @@ async fn paused_player_affects_no_others_and_skips_ahead() {
     const WRITE_BYTES: usize = 6 << 20;
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
-    let mounted = create(context, "/live", MountSettings::default()).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(b"a").await.unwrap();
+    let (_, mut sender) = start_live(context, b"a").await;
     let (mut paused, _) = listener(context, "/live", "").await;
     socket2::SockRef::from(&paused).set_recv_buffer_size(256 << 10).unwrap();
     let (mut quick, _) = listener(context, "/live", "").await;
@@ -69,9 +65,7 @@ async fn forwarded_headers_are_honoured_only_from_trusted_proxies() {
     let cluster =
         Cluster::start_with(2, |index, config| config.trusted_proxies = vec![proxies[index].parse().unwrap()]).await;
     let (trusting, other) = (cluster.context(0), cluster.context(1));
-    let mounted = create(trusting, "/live", MountSettings::default()).await;
-    let mut sender = source(trusting, &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
+    let (mounted, _sender) = start_live(trusting, b"one;").await;
     let forwarded = "X-Forwarded-For: 192.0.2.1\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: radio.example\r\n";
     for page in ["/live.m3u", "/status-json.xsl"] {
         let is_outside = async |context| {

@@ -1,6 +1,6 @@
 //! Tests the extra ports. Also tests sources and access rules with a real local Icecast.
 
-use std::{fs, net::SocketAddr, time::Duration};
+use std::{fs, net::SocketAddr};
 
 use autoradio_icecast::rules::config_marker;
 use autoradio_node::{config::ProgramMode, context::Context};
@@ -10,10 +10,10 @@ use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpSocket, TcpStream},
     task::JoinSet,
-    time::{sleep, timeout},
+    time::timeout,
 };
 
-use super::{MountLogin, admin, create, edit, head_of, http_addr, mp3, read_to};
+use super::{MountLogin, admin, create, edit, head_of, http_addr, keep_sending, mp3, read_to};
 use crate::support::{Cluster, TIMEOUT, eventually, free_addr};
 
 pub(super) async fn set_extra_ports(context: &Context, ports: &str) -> Result<(), tonic::Status> {
@@ -56,13 +56,9 @@ fn source_headers(login: &str) -> String {
 /// Connects an encoder at the first attempt, and sends MP3 in real time until `tasks` is dropped.
 async fn start_encoder(tasks: &mut JoinSet<()>, to: SocketAddr, mount: &str, login: &MountLogin) {
     let response = request_from([127, 0, 0, 1], to, &format!("SOURCE {mount}"), &source_headers(&login.login)).await;
-    let (mut stream, head) = response.expect("the port is open");
+    let (stream, head) = response.expect("the port is open");
     assert!(head.starts_with("HTTP/1.0 200"), "{head}");
-    tasks.spawn(async move {
-        while stream.write_all(&mp3("audio").repeat(4)).await.is_ok() {
-            sleep(Duration::from_millis(104)).await;
-        }
-    });
+    tasks.spawn(keep_sending(stream, mp3("audio").repeat(4), 104));
 }
 
 async fn hear(stream: &mut TcpStream, text: &str) {

@@ -48,8 +48,7 @@ async fn each_event_is_posted_once_also_to_a_hook_that_fails_at_first() {
         event
     };
     let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
-    let mut sender = source(cluster.context(1), &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
+    let sender = sending(cluster.context(1), &mounted, "/live", b"one;").await;
     assert_eq!(next("source-up", "n1").await["mount"], "/live");
     let (mut stream, head) = listener(cluster.context(2), "/live", "").await;
     read_to(&mut stream, "one;").await;

@@ -47,7 +47,7 @@ impl Station {
 
     /// Checks the mount's format, and returns the first second that a listener receives.
     async fn play(&self, mount: &str, content_type: &str, format: &str) -> Vec<u8> {
-        let (mut stream, head) = wait_for_audio(self.cluster.context(0), mount, "").await;
+        let (mut stream, head) = wait_for_stream(http_addr(self.cluster.context(0)), mount, "").await;
         assert!(head.contains(content_type), "{head}");
         let mut parser = Parser::new(content_type);
         let received = watch(&mut stream, &mut parser, 1).await;

@@ -15,9 +15,7 @@ async fn read_response(stream: &mut TcpStream) -> (String, String) {
 async fn keep_alive_connection_is_reused_and_can_become_a_listener() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
-    let mounted = create(context, "/live", MountSettings::default()).await;
-    let mut sender = source(context, &mounted, "/live", "").await;
-    sender.write_all(b"one;").await.unwrap();
+    let (_, _sender) = start_live(context, b"one;").await;
     // Two pipelined requests, and the start of a third.
     let requests =
         "GET /live.m3u HTTP/1.1\r\nHost: a\r\n\r\nGET /healthz HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\nGET /no";

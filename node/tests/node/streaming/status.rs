@@ -40,8 +40,7 @@ async fn a_node_without_majority_and_audio_turns_listeners_away_until_either_ret
     let settings = MountSettings { hold_ms: Some(600_000), ..Default::default() };
     let mounted = create(cluster.context(0), "/live", settings).await;
     create(cluster.context(0), "/idle", MountSettings::default()).await;
-    let mut sender = source(cluster.context(1), &mounted, "/live", "").await;
-    sender.write_all(&frames(0..470)).await.unwrap();
+    let _sender = sending(cluster.context(1), &mounted, "/live", &frames(0..470)).await;
     assert!(page(cluster.context(0), "/live.m3u8").await.contains(" 200 "));
     let (mut held, _) = listener(cluster.context(0), "/live", "").await;
     cluster.stop(1).await;
@@ -81,8 +80,7 @@ async fn a_problem_of_a_mount_is_its_warning_on_every_node_and_the_cluster_stays
     let mounted = create(cluster.context(0), "/live", settings).await;
     create(cluster.context(0), "/other", MountSettings::default()).await;
     // The source stays connected, and sends nothing more.
-    let mut sender = source(cluster.context(1), &mounted, "/live", "").await;
-    sender.write_all(&frames(0..40)).await.unwrap();
+    let _sender = sending(cluster.context(1), &mounted, "/live", &frames(0..40)).await;
     for context in cluster.running() {
         let warned = async || {
             let status = admin(context).await.status(StatusRequest {}).await.ok()?.into_inner();

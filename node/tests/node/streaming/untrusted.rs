@@ -68,10 +68,7 @@ async fn audio_is_sandboxed_and_a_senders_title_is_clean_on_every_output() {
         let (mut stream, _) = listener(context, "/live", "Icy-MetaData: 1\r\n").await;
         assert!(read_to(&mut stream, "';").await.ends_with(&format!("StreamTitle='{clean}';")));
         eventually("the status has the clean title", async || {
-            round_trip(context, "GET /status.json HTTP/1.0\r\n\r\n")
-                .await
-                .contains(&format!("\"{clean}\""))
-                .then_some(())
+            page(context, "/status.json").await.contains(&format!("\"{clean}\"")).then_some(())
         })
         .await;
     }

@@ -1,7 +1,7 @@
 //! Files as the fallback of a video mount, checked by decoding what a viewer receives.
 
 use autoradio_media::Parser;
-use autoradio_proto::admin::{ListFilesRequest, PutFileRequest};
+use autoradio_proto::admin::ListFilesRequest;
 use bytes::BytesMut;
 use futures_util::future::join_all;
 
@@ -34,11 +34,8 @@ async fn viewer_sees_a_looping_file_after_the_source() {
     let cluster = Cluster::start(1).await;
     let context = cluster.context(0);
     let gray = encode("color=gray:s=30x50:r=24:d=1", &format!("{H264} -f mpegts")).await;
-    for (name, data) in [("gray.ts", gray), ("tone.mp3", encode("sine=d=1", "-f mp3").await)] {
-        let total_bytes = data.len() as u64;
-        let request = PutFileRequest { name: name.into(), total_bytes, data: data.into(), ..Default::default() };
-        admin(context).await.put_file(request).await.expect("the file is stored");
-    }
+    upload(context, "gray.ts", gray).await;
+    upload(context, "tone.mp3", encode("sine=d=1", "-f mp3").await).await;
     let cases = [
         ("/ts", "video/mp2t", format!("{H264} -c:a aac -f mpegts"), "gray.ts", "gray"),
         ("/webm", "video/webm", "-c:v libvpx -c:a libopus -f webm".into(), "tone.mp3", "black"),
@@ -47,7 +44,7 @@ async fn viewer_sees_a_looping_file_after_the_source() {
         let settings = MountSettings { hold_ms: Some(60_000), convert_sources: Some(true), ..MountSettings::default() };
         let mounted = create(context, mount, settings).await;
         let source = play(context, &mounted, mount, &encode(STUDIO, &options).await).await;
-        let (mut stream, _) = wait_for_audio(context, mount, "").await;
+        let (mut stream, _) = wait_for_stream(http_addr(context), mount, "").await;
         drop(source);
         edit(context, mount, MountSettings { fallback: vec![format!("file:{file}")], ..Default::default() }).await;
         eventually("the file is transcoded", async || {

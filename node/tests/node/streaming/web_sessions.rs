@@ -92,8 +92,7 @@ async fn session_is_valid_at_every_node_until_logout() {
     }
 
     let session = log_in(first, "", &password).await;
-    cluster.stop(1).await;
-    cluster.stop(2).await;
+    cluster.stop_all_but(0).await;
     let alone = cluster.context(0);
     eventually("the majority is lost", async || (!alone.raft.has_majority()).then_some(())).await;
     assert_eq!(log_in(alone, "", &json!({ "ticket": session.text("ticket") })).await.cookie(), session.cookie());

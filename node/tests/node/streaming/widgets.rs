@@ -140,11 +140,7 @@ impl Server {
         let mut stream = self.open(&format!("SOURCE {mount}"), &headers).await;
         let head = head_of(&mut stream).await;
         assert!(head.starts_with("HTTP/1.0 200 "), "{head}");
-        tokio_util::task::AbortOnDropHandle::new(tokio::spawn(async move {
-            while stream.write_all(&mp3("mark;").repeat(8)).await.is_ok() {
-                tokio::time::sleep(std::time::Duration::from_millis(8 * 26)).await;
-            }
-        }))
+        tokio_util::task::AbortOnDropHandle::new(tokio::spawn(keep_sending(stream, mp3("mark;").repeat(8), 8 * 26)))
     }
 
     /// Connects a listener, and returns its response head without the spaces after colons.

@@ -8,12 +8,9 @@ use super::*;
 async fn converted_source_and_its_listener_stay_connected() {
     let mut services = Service::cluster(1);
     let settings = MountSettings { convert_sources: Some(true), hold_ms: Some(60_000), ..Default::default() };
-    let request = CreateMountRequest { name: "/a.mp3".into(), settings: Some(settings), ..Default::default() };
-    let mut admin = AdminClient::connect(format!("http://{}", services[0].clients)).await.unwrap();
-    let password = admin.create_mount(request).await.unwrap().into_inner().password;
-    let login = base64::engine::general_purpose::STANDARD.encode(format!("source:{password}"));
-    let request = format!("SOURCE /a.mp3 HTTP/1.0\r\nAuthorization: Basic {login}\r\n\r\n");
-    let mut source = send(services[0].http, &request).await.unwrap();
+    let login = basic_authorization("source", services[0].create_mount("/a.mp3", settings).await);
+    let mut source =
+        connect(services[0].http, &format!("SOURCE /a.mp3 HTTP/1.0\r\nAuthorization: {login}\r\n\r\n")).await;
     assert!(is_ok(&mut source).await);
     let cuts = Parser::new("audio/ogg").push(&Bytes::from_static(SONG));
     let ends_us = cuts.iter().scan(0, |total_us, cut| {
@@ -23,11 +20,7 @@ async fn converted_source_and_its_listener_stay_connected() {
     let (before, after) = cuts.split_at(ends_us.take_while(|end_us| *end_us <= 2_000_000).count());
     let joined = |cuts: &[autoradio_media::Cut]| cuts.iter().flat_map(|cut| cut.data.to_vec()).collect::<Vec<u8>>();
     source.write_all(&joined(before)).await.unwrap();
-    let mut listener = eventually("the mount plays", async || {
-        let mut stream = send(services[0].http, "GET /a.mp3 HTTP/1.0\r\n\r\n").await.ok()?;
-        is_ok(&mut stream).await.then_some(stream)
-    })
-    .await;
+    let (mut listener, _) = wait_for_stream(services[0].http, "/a.mp3", "").await;
     restart_all(&mut services, &mut []).await;
     source.write_all(&joined(after)).await.unwrap();
     // Three seconds at 128 kbit/s, so more than the first process has converted.

@@ -20,7 +20,7 @@ struct OggListener {
 impl OggListener {
     async fn start(service: &Service, agent: &str) -> Self {
         let request = format!("GET /a.opus?chain=0 HTTP/1.0\r\nUser-Agent: {agent}\r\n\r\n");
-        let mut stream = send(service.http, &request).await.expect("it answers");
+        let mut stream = connect(service.http, &request).await;
         assert!(is_ok(&mut stream).await);
         Self { stream, parser: Parser::new("audio/ogg"), audio: Vec::new() }
     }
@@ -49,7 +49,7 @@ async fn listener_keeps_the_intro_and_its_timeline_across_restarts() {
     let mut services = Service::cluster(1);
     let Source(mut socket, rest) = Source::start(&services[0], "/a.opus", "audio/ogg", &SONG.repeat(12).into()).await;
     let sending = tokio::spawn(async move { (socket.write_all(&rest).await, socket) });
-    let mut admin = AdminClient::connect(format!("http://{}", services[0].clients)).await.expect("it answers");
+    let mut admin = services[0].admin().await;
     let (name, total_bytes) = ("jingle.opus".into(), SONG.len() as u64);
     admin.put_file(PutFileRequest { name, total_bytes, data: SONG.into(), ..Default::default() }).await.unwrap();
     let settings =

@@ -6,7 +6,9 @@ use std::{
 };
 
 use autoradio_launcher::{LoopbackNode, PASS_STORED, Process, free_addr, receive};
+use autoradio_proto::admin::{CreateMountRequest, MountSettings, admin_client::AdminClient};
 use rustix::process::Signal;
+use tonic::transport::Channel;
 
 use crate::support::NODE;
 
@@ -14,7 +16,6 @@ use crate::support::NODE;
 pub(super) struct Service {
     pub(super) http: SocketAddr,
     pub(super) rtmp: SocketAddr,
-    pub(super) clients: SocketAddr,
     pub(super) stored: Option<OwnedFd>,
     /// All notifications that the daemon has sent.
     pub(super) notifications: String,
@@ -34,11 +35,10 @@ impl Service {
     fn new(mut node: LoopbackNode) -> Self {
         let notify = UnixDatagram::bind(node.dir.path().join("notify")).expect("a socket");
         notify.set_nonblocking(true).expect("a socket");
-        let (http, rtmp, clients) = (node.http, free_addr(), node.clients);
+        let (http, rtmp) = (node.http, free_addr());
         node.options.retain(|option| !option.starts_with("--domain"));
         node.options.push(format!("--rtmp-listen={rtmp}"));
-        let mut service =
-            Self { http, rtmp, clients, stored: None, notifications: String::new(), notify, process: None, node };
+        let mut service = Self { http, rtmp, stored: None, notifications: String::new(), notify, process: None, node };
         service.start();
         service
     }
@@ -50,6 +50,16 @@ impl Service {
             command.stdin(stored.try_clone().expect("a duplicate"));
         }
         self.process = Some(Process::spawn(command.env("NOTIFY_SOCKET", self.node.dir.path().join("notify"))));
+    }
+
+    pub(super) async fn admin(&self) -> AdminClient<Channel> {
+        AdminClient::connect(format!("http://{}", self.node.clients)).await.expect("the client port is open")
+    }
+
+    /// Returns the source's password.
+    pub(super) async fn create_mount(&self, name: &str, settings: MountSettings) -> String {
+        let request = CreateMountRequest { name: name.into(), settings: Some(settings), ..Default::default() };
+        self.admin().await.create_mount(request).await.expect("the mount is created").into_inner().password
     }
 
     pub(super) fn signal(&self, signal: Signal) {

@@ -87,13 +87,7 @@ pub(super) async fn play_fallbacks(
             return;
         }
         let (titles, _) = mpsc::channel(1);
-        let control = SourceControl {
-            connected: Instant::now(),
-            priority: FALLBACK_PRIORITY,
-            titles,
-            stop: stop.child_token(),
-            displace: CancellationToken::new(),
-        };
+        let control = SourceControl::new(FALLBACK_PRIORITY, titles, stop.child_token());
         let Some(handle) =
             take_slot(&live, &control, || live.slot().displace(|source| Some(source.epoch) == displaced)).await
         else {

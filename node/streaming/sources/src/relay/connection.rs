@@ -11,7 +11,6 @@ use autoradio_stream::{
 };
 use bytes::BytesMut;
 use tokio::time::{Instant, sleep};
-use tokio_util::sync::CancellationToken;
 
 use super::{
     error::FetchError,
@@ -38,13 +37,7 @@ impl Puller<'_> {
     pub(super) async fn copy_stream(&mut self, (at, fetch): OpenStream) -> NextStep {
         let Fetch { station, mut bytes, titles, title_sender: told, mut failure, copy_task: _copying } = fetch;
         let ctx = self.ctx().clone();
-        let control = SourceControl {
-            connected: tokio::time::Instant::now(),
-            priority: RELAY_PRIORITY,
-            titles: told,
-            stop: self.stop.child_token(),
-            displace: CancellationToken::new(),
-        };
+        let control = SourceControl::new(RELAY_PRIORITY, told, self.stop.child_token());
         let origin = origin_of(&ctx, &station);
         // If a fallback is playing, let it continue until new frames arrive, because a stalled station sends its old
         // audio to each new connection.

@@ -1,6 +1,7 @@
 //! Corrupt and full disks: the other nodes keep working, and the affected node recovers.
 
 use std::{
+    collections::BTreeSet,
     fs::{self, OpenOptions},
     os::unix::fs::FileExt as _,
     path::PathBuf,
@@ -32,15 +33,17 @@ fn corrupt_entry(cluster: &Cluster, n: usize, key: &str) {
     file.write_all_at(&[bytes[at] ^ 0xff], at as u64).expect("a byte is turned");
 }
 
-/// Each member's own HashKV at one revision, as etcdctl shows it.
-fn hashes(cluster: &Cluster) -> Vec<u64> {
+/// Waits until all members have the same HashKV, and checks that node `n` has every acknowledged key.
+fn assert_all_have(cluster: &Cluster, n: usize, written: &BTreeSet<String>) {
     let hash = |n| {
         let (code, out, err) = cluster.etcdctl(n, &["endpoint", "hashkv", "-w", "json"]);
         assert_eq!(code, 0, "{err}");
         let shown: serde_json::Value = serde_json::from_str(&out).expect("JSON");
         shown.pointer("/0/HashKV/hash").and_then(serde_json::Value::as_u64).expect("a hash")
     };
-    (1..=3).map(hash).collect()
+    wait_until("equal data", TIMEOUT, || matches!([1, 2, 3].map(hash), [a, b, c] if a == b && b == c).then_some(()));
+    let (_, out, _) = cluster.etcdctl(n, &["get", "steady/", "--prefix", "--keys-only", "--consistency=s"]);
+    assert!(written.iter().all(|key| out.contains(key.as_str())), "all that was acknowledged is at host{n}");
 }
 
 #[test]
@@ -71,12 +74,7 @@ fn corrupt_log_is_moved_aside_and_the_node_rejoins_with_equal_data() {
     cluster.wait_voters(1, 3);
     assert_ne!(cluster.member(1, "host3")["id"], old);
     let written = writer.finish();
-    wait_until("equal data", TIMEOUT, || {
-        let all = hashes(&cluster);
-        all.iter().all(|hash| *hash == all[0]).then_some(())
-    });
-    let (_, out, _) = cluster.etcdctl(3, &["get", "steady/", "--prefix", "--keys-only", "--consistency=s"]);
-    assert!(written.iter().all(|key| out.contains(key.as_str())), "all that was acknowledged is at host3");
+    assert_all_have(&cluster, 3, &written);
     println!("{} writes are on the machine whose log had rotted", written.len());
 }
 
@@ -116,8 +114,7 @@ fn wait_full(cluster: &Cluster, n: usize, full: bool) {
     let url = format!("http://{}/metrics", Host::Node(n).ip());
     let want = format!("autoradio_store_disk_full {}", u8::from(full));
     wait_until(&format!("{want} at host{n}"), TIMEOUT, || {
-        let output = cluster.testbed.exec(Host::Client, &["curl", "--silent", &url]);
-        String::from_utf8_lossy(&output.stdout).lines().any(|line| line == want).then_some(())
+        cluster.testbed.client_output(&["curl", "--silent", &url]).lines().any(|line| line == want).then_some(())
     });
 }
 
@@ -163,10 +160,5 @@ fn full_disk_stops_no_stream_and_writes_resume_when_space_is_freed() {
     wait_until("all is well", TIMEOUT, || (cluster.radioctl(1, &["status"]).0 == 0).then_some(()));
     assert!(listener.connected(), "the listener at the full node stayed");
     let written = writer.finish();
-    wait_until("equal data", TIMEOUT, || {
-        let all = hashes(&cluster);
-        all.iter().all(|hash| *hash == all[0]).then_some(())
-    });
-    let (_, out, _) = cluster.etcdctl(1, &["get", "steady/", "--prefix", "--keys-only", "--consistency=s"]);
-    assert!(written.iter().all(|key| out.contains(key.as_str())), "all that was acknowledged is at host1");
+    assert_all_have(&cluster, 1, &written);
 }

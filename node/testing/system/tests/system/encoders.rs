@@ -150,9 +150,7 @@ fn titles_and_refusals() {
     let c = cluster.create_mount(1, "/live.mp3");
     let testbed = &cluster.testbed;
     let curl = |line: &[&str]| {
-        let output = testbed
-            .exec(Host::Client, &[&["curl", "-s", "-m", "5", "-o", "/dev/null", "-w", "%{http_code}"], line].concat());
-        String::from_utf8_lossy(&output.stdout).into_owned()
+        testbed.client_output(&[&["curl", "-s", "-m", "5", "-o", "/dev/null", "-w", "%{http_code}"], line].concat())
     };
     let put = ["-X", "PUT", "-H", "Content-Type: audio/mpeg", "--data-binary", "x"];
     let login = format!("{}:{}", c.username, c.password);
@@ -178,7 +176,9 @@ fn titles_and_refusals() {
         });
         let script =
             format!("curl -s -m 4 -H 'Icy-MetaData: 1' http://10.77.0.{n}/live.mp3 | strings | grep -m1 StreamTitle");
-        let heard = testbed.exec(Host::Client, &["bash", "-c", &script]);
-        assert!(String::from_utf8_lossy(&heard.stdout).contains("StreamTitle='Nina Simone - Sinnerman'"), "node {n}");
+        assert!(
+            testbed.client_output(&["bash", "-c", &script]).contains("StreamTitle='Nina Simone - Sinnerman'"),
+            "node {n}"
+        );
     }
 }

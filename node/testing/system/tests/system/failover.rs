@@ -1,9 +1,6 @@
 //! Listeners on other nodes are not affected when the origin is killed.
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_system::{
     Cluster, Encoding, FfmpegLoop, Host, RawSource, Recording, TIMEOUT, decoder_complaints, mpv_complaints, packets,
@@ -16,6 +13,20 @@ const LOST_MS_MAX: i64 = 1_000;
 /// second for polling.
 const CLAIM_GOAL: Duration = Duration::from_millis(2_500);
 
+/// Kills the origin of `/live` once the listeners at the other nodes have `bytes`, and lets them listen on. Returns them,
+/// and the time until host 2 was the origin.
+fn listen_across_a_kill(cluster: &mut Cluster, encoding: Encoding, bytes: u64) -> ([Recording; 2], Duration) {
+    wait_until("on air at host1", TIMEOUT, || (cluster.origin(3, "/live")? == "host1").then_some(()));
+    let mut listeners = [2, 3]
+        .map(|n| Recording::start(&cluster.testbed, &format!("at{n}.{}", encoding.ending()), Host::Node(n), "/live"));
+    Recording::wait_more_of_each(&listeners, bytes, TIMEOUT);
+    cluster.kill(1);
+    let (_, took) = wait_until("another origin", TIMEOUT, || cluster.origin(3, "/live").filter(|node| node == "host2"));
+    Recording::wait_more_of_each(&listeners, 60_000, TIMEOUT);
+    assert!(listeners.iter_mut().all(Recording::connected), "listeners stay connected");
+    (listeners, took)
+}
+
 /// The encoder sends a file of unique packets, so that each received packet can be identified.
 fn packets_by_name(encoding: Encoding) {
     let mut cluster = Cluster::up(3);
@@ -23,17 +34,8 @@ fn packets_by_name(encoding: Encoding) {
     let file = encoding.make_file(&cluster.testbed.folder("audio"), 60);
     let _source =
         RawSource::start(&cluster.testbed, encoding.mime(), &file, &credentials, &[Host::Node(1), Host::Node(2)]);
-    wait_until("on air at host1", TIMEOUT, || (cluster.origin(3, "/live")? == "host1").then_some(()));
-    let mut listeners = [2, 3]
-        .map(|n| Recording::start(&cluster.testbed, &format!("at{n}.{}", encoding.ending()), Host::Node(n), "/live"));
-    Recording::wait_more_of_each(&listeners, 60_000, TIMEOUT);
-
-    cluster.kill(1);
-    let killed = Instant::now();
-    wait_until("the lease changes hands", TIMEOUT, || (cluster.origin(3, "/live")? == "host2").then_some(()));
-    record_time(&format!("{encoding:?}: another origin after the kill"), killed.elapsed(), CLAIM_GOAL);
-    Recording::wait_more_of_each(&listeners, 60_000, TIMEOUT);
-    assert!(listeners.iter_mut().all(Recording::connected), "listeners stay connected");
+    let (listeners, took) = listen_across_a_kill(&mut cluster, encoding, 60_000);
+    record_time(&format!("{encoding:?}: another origin after the kill"), took, CLAIM_GOAL);
 
     let sent = packets(&file);
     let index: BTreeMap<&str, usize> = sent.iter().enumerate().map(|(i, p)| (p.hash.as_str(), i)).collect();
@@ -65,16 +67,8 @@ fn decoders_notice_nothing(encoding: Encoding) {
     let mut cluster = Cluster::up(3);
     let credentials = cluster.create_mount(2, "/live");
     let _encoder = FfmpegLoop::start(&cluster.testbed, encoding, &credentials, &[Host::Node(1), Host::Node(2)]);
-    wait_until("on air at host1", TIMEOUT, || (cluster.origin(3, "/live")? == "host1").then_some(()));
-    let mut listeners = [2, 3]
-        .map(|n| Recording::start(&cluster.testbed, &format!("at{n}.{}", encoding.ending()), Host::Node(n), "/live"));
-    Recording::wait_more_of_each(&listeners, 40_000, TIMEOUT);
-    cluster.kill(1);
-    let killed = Instant::now();
-    wait_until("the lease changes hands", TIMEOUT, || (cluster.origin(3, "/live")? == "host2").then_some(()));
-    println!("{encoding:?}: a new ffmpeg was on air {:?} after the kill", killed.elapsed());
-    Recording::wait_more_of_each(&listeners, 60_000, TIMEOUT);
-    assert!(listeners.iter_mut().all(Recording::connected), "listeners stay connected");
+    let (listeners, took) = listen_across_a_kill(&mut cluster, encoding, 40_000);
+    println!("{encoding:?}: a new ffmpeg was on air {took:?} after the kill");
     for listener in listeners {
         let path = listener.finish(encoding);
         assert_eq!(decoder_complaints(&path), "", "{encoding:?}: ffmpeg at {}", path.display());

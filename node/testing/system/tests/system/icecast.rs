@@ -19,14 +19,10 @@ fn local_icecast_plays_the_mount_and_restarts_after_a_crash() {
     assert!(kill(), "icecast of host3 was running");
     wait_until("status says so", TIMEOUT, || {
         kill();
-        let status = cluster.status(3);
-        let node = status["nodes"].as_array()?.iter().find(|n| n["name"] == "host3")?;
-        (node["icecast"].as_str()? != "running").then_some(())
+        (cluster.member(3, "host3")["icecast"].as_str()? != "running").then_some(())
     });
     wait_until("icecast is back", TIMEOUT, || {
-        let status = cluster.status(3);
-        let node = status["nodes"].as_array()?.iter().find(|n| n["name"] == "host3")?;
-        (node["icecast"].as_str()? == "running").then_some(())
+        (cluster.member(3, "host3")["icecast"].as_str()? == "running").then_some(())
     });
     heard_at_icecast(&cluster, 3);
 }
@@ -81,7 +77,6 @@ fn answers(cluster: &Cluster, url: &str) {
     wait_until(&format!("{url} answers"), TIMEOUT, || {
         // A first listener waits for the stream to be fetched.
         let curl = ["curl", "-s", "-m", "3", "-o", "/dev/null", "-w", "%{http_code}", url];
-        let got = cluster.testbed.exec(Host::Client, &curl);
-        (String::from_utf8_lossy(&got.stdout) == "200").then_some(())
+        (cluster.testbed.client_output(&curl) == "200").then_some(())
     });
 }

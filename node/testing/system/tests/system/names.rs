@@ -12,8 +12,7 @@ fn dig_returns_healthy_nodes_and_no_dead_one() {
     raise_priority();
     let mut cluster = Cluster::up(3);
     let dig = |cluster: &Cluster, line: &[&str]| {
-        let output = cluster.testbed.exec(Host::Client, &[&["dig", "+time=10", "+tries=1"], line].concat());
-        String::from_utf8_lossy(&output.stdout).into_owned()
+        cluster.testbed.client_output(&[&["dig", "+time=10", "+tries=1"], line].concat())
     };
     let addresses = |text: String| {
         let mut all: Vec<_> = text.lines().filter(|l| l.starts_with("10.77.0.")).map(str::to_owned).collect();
@@ -108,8 +107,12 @@ fn unbound_resolves_the_stations_records() {
     let _resolver = cluster.testbed.spawn(Host::Client, "unbound", &command);
     let resolves = |name: &str, kind: &str, wanted: &str| {
         wait_until(wanted, TIMEOUT, || {
-            let output = cluster.testbed.exec(Host::Client, &["dig", "+time=2", "+tries=1", "@127.0.0.1", name, kind]);
-            String::from_utf8_lossy(&output.stdout).replace("\" \"", "").contains(wanted).then_some(())
+            cluster
+                .testbed
+                .client_output(&["dig", "+time=2", "+tries=1", "@127.0.0.1", name, kind])
+                .replace("\" \"", "")
+                .contains(wanted)
+                .then_some(())
         });
     };
     resolves("radio.test", "MX", "10 mail.radio.test.");

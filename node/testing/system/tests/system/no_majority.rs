@@ -1,16 +1,16 @@
 //! Audio does not need a majority (invariant 5): two nodes that die in turn, a node that reboots alone, and partitions.
 
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_system::{
     Cluster, Encoding, HlsListener, Host, NumberedListener, NumberedSource, Recording, TIMEOUT, Tone,
-    decoder_complaints, detect_tones, packets, wait_until,
+    decoder_complaints, detect_tones, wait_until,
 };
 
 use crate::{
     playout::{wait_recovered, wait_run},
     programmes::{mount, wait_playing},
-    sender::{LOG, NOISE, PROGRESS_BYTES, STEP_TIMEOUT, count, listen, origin, send},
+    sender::{LOG, PROGRESS_BYTES, STEP_TIMEOUT, count, hashes, listen, origin, send_noise},
 };
 
 fn wait_origin(cluster: &Cluster, seen_by: usize, mount: &str, origin: usize) {
@@ -37,10 +37,7 @@ fn two_nodes_lose_no_frame_when_each_loses_its_power_in_turn() {
     let deaths: usize =
         std::env::var("AUTORADIO_DEATHS").map_or(2, |n| n.parse().expect("AUTORADIO_DEATHS is a number"));
     let (mut cluster, encoding) = (Cluster::up(2), Encoding::Mp3);
-    let made = cluster.testbed.folder("studio").join("made.mp3");
-    let encoder = format!("{} -ac 2 {}", NOISE.replace("-f lavfi", "-re -f lavfi"), encoding.ffmpeg().join(" "));
-    let _sender =
-        send(&cluster, "/live", LOG, &format!("{encoder} -flush_packets 1 - | tee {} | SEND", made.display()));
+    let (_sender, made) = send_noise(&cluster);
     let plain = cluster.create_mount(1, "/plain");
     let mut dead = origin(&cluster, LOG);
     let mut ffmpeg = Tone::start(&cluster.testbed, encoding, &plain, Host::Node(dead), 400);
@@ -74,7 +71,6 @@ fn two_nodes_lose_no_frame_when_each_loses_its_power_in_turn() {
     for (role, took) in took {
         println!("power cut of {role}: on air at the other node after {took:?} ms");
     }
-    let hashes = |path: &Path| packets(path).into_iter().map(|packet| packet.hash).collect::<Vec<_>>();
     by_hls.wait_for(hashes(&made).iter().nth_back(1).expect("it was made"), STEP_TIMEOUT);
     let recordings: Vec<_> = recordings.iter().map(|path| hashes(path)).chain([by_hls.received()]).collect();
     let (all, lost, doubled) = count(&made, &recordings);

@@ -24,9 +24,7 @@ fn cluster_with_a_group() -> Cluster {
     // Open the parent folder to everyone, so that only the sockets' own permissions restrict access.
     let top = cluster.testbed.folder("run1").parent().expect("it has one above").to_owned();
     fs::set_permissions(top, fs::Permissions::from_mode(0o711)).expect("the testbed's folder is ours");
-    cluster.init();
-    cluster.join(2);
-    cluster.wait_voters(1, 2);
+    cluster.form(2);
     cluster
 }
 
@@ -137,8 +135,7 @@ fn no_secret_is_in_logs_command_lines_or_files_and_the_socket_is_for_the_group()
     let url = format!("http://x:{PASSWORD}@10.77.0.1/live.mp3");
     let wrong = cluster.testbed.exec(Host::Client, &["curl", "--silent", "--max-time", "2", "-T", "/dev/null", &url]);
     assert!(!String::from_utf8_lossy(&wrong.stdout).contains("200 OK"), "{wrong:?}");
-    let out = cluster.radioctl_ok(1, &["-o", "json", "user", "add", "olga", "--role", "owner"]);
-    let olga: serde_json::Value = serde_json::from_str(&out).expect("JSON");
+    let olga = cluster.json(1, &["user", "add", "olga", "--role", "owner"]);
     let olga = olga.pointer("/user/password").and_then(|text| text.as_str()).expect("a password").to_owned();
     let (code, _, message) = cluster.etcdctl(1, &["user", "add", &format!("root:{PASSWORD}")]);
     assert_eq!(code, 0, "{message}");

@@ -1,7 +1,12 @@
 //! Sends through `radioctl send` while origins die. Listeners on other nodes and HLS listeners get every packet exactly
 //! once.
 
-use std::{collections::BTreeMap, path::Path, process::Command, time::Duration};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    process::Command,
+    time::Duration,
+};
 
 use autoradio_media::{Detection, Detector, FrameKind, LogLimits, MountLog, Splicer};
 use autoradio_system::{
@@ -29,6 +34,17 @@ pub(super) fn send(cluster: &Cluster, mount: &str, log: &str, line: &str) -> Job
     let send = format!("{} -o json send {mount} --to host1 --password-file {secret}", radioctl.display());
     let line = line.replace("SEND", &send).replace("PASSWORD", &password);
     cluster.testbed.spawn(Host::Client, log, &["bash", "-c", &line])
+}
+
+/// Sends noise in MP3 to `/live` in real time. Returns the sender, and the file that gets a copy of the encoder's output.
+pub(super) fn send_noise(cluster: &Cluster) -> (Job, PathBuf) {
+    let made = cluster.testbed.folder("studio").join("made.mp3");
+    let encoder = format!("{} -ac 2 {}", NOISE.replace("-f lavfi", "-re -f lavfi"), Encoding::Mp3.ffmpeg().join(" "));
+    (send(cluster, "/live", LOG, &format!("{encoder} -flush_packets 1 - | tee {} | SEND", made.display())), made)
+}
+
+pub(super) fn hashes(path: &Path) -> Vec<String> {
+    packets(path).into_iter().map(|packet| packet.hash).collect()
 }
 
 /// The sender's last status line.
@@ -83,10 +99,7 @@ pub(super) fn count(made: &Path, recordings: &[Vec<String>]) -> (usize, usize, u
 fn no_frame_is_lost_or_doubled_when_origins_die() {
     let deaths = std::env::var("AUTORADIO_DEATHS").map_or(3, |n| n.parse().expect("AUTORADIO_DEATHS is a number"));
     let (mut cluster, encoding) = (Cluster::up(3), Encoding::Mp3);
-    let made = cluster.testbed.folder("studio").join("made.mp3");
-    let encoder = format!("{} -ac 2 {}", NOISE.replace("-f lavfi", "-re -f lavfi"), encoding.ffmpeg().join(" "));
-    let line = format!("{encoder} -flush_packets 1 - | tee {} | SEND", made.display());
-    let _sender = send(&cluster, "/live", LOG, &line);
+    let (_sender, made) = send_noise(&cluster);
     origin(&cluster, LOG);
     let mut listeners: BTreeMap<_, _> =
         (1..=3).map(|n| (n, listen(&cluster, &format!("0at{n}.mp3"), n, "/live"))).collect();
@@ -127,7 +140,6 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
         took.sort_unstable();
         println!("{how} of {whose}: on air at another node after {took:?} ms");
     }
-    let hashes = |path: &Path| packets(path).into_iter().map(|packet| packet.hash).collect::<Vec<_>>();
     // The last packet may be incomplete.
     by_hls.wait_for(hashes(&made).iter().nth_back(1).expect("it was made"), STEP_TIMEOUT);
     let recordings: Vec<_> = recordings.iter().map(|path| hashes(path)).chain([by_hls.received()]).collect();
@@ -145,13 +157,10 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
 #[ignore = "needs root and network namespaces"]
 fn distant_origin_loses_power_and_no_frame_is_lost_or_repeated() {
     let (cluster, encoding) = (Cluster::up(3), Encoding::Mp3);
-    let made = cluster.testbed.folder("studio").join("made.mp3");
-    let encoder = format!("{} -ac 2 {}", NOISE.replace("-f lavfi", "-re -f lavfi"), encoding.ffmpeg().join(" "));
     for host in [Host::Node(1), Host::Node(2), Host::Node(3), Host::Client] {
         cluster.testbed.delay(host, Link { rtt_ms: 150, jitter_ms: 15, loss_percent: 1.0 });
     }
-    let _sender =
-        send(&cluster, "/live", LOG, &format!("{encoder} -flush_packets 1 - | tee {} | SEND", made.display()));
+    let (_sender, made) = send_noise(&cluster);
     origin(&cluster, LOG);
     let mut listeners: BTreeMap<_, _> =
         (1..=3).map(|n| (n, listen(&cluster, &format!("at{n}.mp3"), n, "/live"))).collect();
@@ -173,7 +182,6 @@ fn distant_origin_loses_power_and_no_frame_is_lost_or_repeated() {
     encode_for(4);
     let last = std::fs::read(&made).expect("it is made");
     let last = &last[last.len() - 1_000..];
-    let hashes = |path: &Path| packets(path).into_iter().map(|packet| packet.hash).collect::<Vec<_>>();
     for n in listeners.keys() {
         let path = cluster.testbed.folder("recordings").join(format!("at{n}.mp3"));
         let is_heard = || std::fs::read(&path).ok()?.windows(last.len()).rposition(|part| part == last);
