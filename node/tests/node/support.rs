@@ -83,10 +83,10 @@ impl Hosting for InProcess {
     type Id = usize;
     type Node = Node;
 
-    fn leader_seen_by(cluster: &autoradio_launcher::Cluster<Self>, index: usize) -> Option<usize> {
+    fn settled_leader(cluster: &autoradio_launcher::Cluster<Self>) -> Option<usize> {
         let raft = |index| &cluster.handle(index).context().raft;
-        let leader = raft(index).status().leader?;
-        cluster.running_ids().find(|&index| raft(index).node_id() == leader)
+        let index_of = |id| cluster.running_ids().find(|&index| raft(index).node_id() == id);
+        cluster.named_by_all(|index| index_of(raft(index).status().leader?))
     }
 }
 

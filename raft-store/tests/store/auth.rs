@@ -69,7 +69,7 @@ async fn assert_states_equal(cluster: &Cluster) {
     let leader = cluster.leader().await;
     let index = cluster.node(leader).read_index(TIMEOUT).await.unwrap();
     let mut states = Vec::new();
-    for id in cluster.ids() {
+    for id in cluster.running_ids() {
         cluster.node(id).wait_applied(index, TIMEOUT).await.unwrap();
         states.push(cluster.node(id).read(|machine| (machine.auth_revision(), machine.hash(0), machine.to_snapshot())));
     }
@@ -115,8 +115,7 @@ async fn members_have_one_auth_revision_over_restarts() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_restored_from_snapshot_enforces_the_same_permissions() {
     let mut cluster = Cluster::with(3, SNAPSHOT_EVERY).await;
-    let leader = cluster.leader().await;
-    let away = another(leader);
+    let away = cluster.follower().await;
     cluster.stop(away).await;
     for command in enable_auth_commands() {
         change(&cluster, command).await;

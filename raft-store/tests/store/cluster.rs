@@ -125,10 +125,6 @@ impl Hosting for Stores {
     type Id = NodeId;
     type Node = Consensus;
 
-    fn leader_seen_by(cluster: &autoradio_launcher::Cluster<Self>, id: NodeId) -> Option<NodeId> {
-        cluster.handle(id).status().leader
-    }
-
     /// A leader whose term is the highest among the reachable nodes. The nodes need not agree on it, because tests also
     /// run nodes that are not members or receive no requests.
     fn settled_leader(cluster: &autoradio_launcher::Cluster<Self>) -> Option<NodeId> {
@@ -293,11 +289,6 @@ impl Cluster {
         self.handle(id).clone()
     }
 
-    /// The running nodes that are not isolated.
-    pub(crate) fn ids(&self) -> Vec<NodeId> {
-        self.running_ids().filter(|id| self.is_reachable(*id)).collect()
-    }
-
     /// Puts a key on the current leader, retrying while there is none.
     pub(crate) async fn put(&self, key: &str, value: &str) -> ProposalResult {
         self.put_within(key, value, Duration::from_secs(2)).await
@@ -317,6 +308,13 @@ impl Cluster {
         .await
     }
 
+    /// Puts each number below `count` into the same key, one after the other.
+    pub(crate) async fn put_numbers(&self, key: &str, count: u32) {
+        for number in 0..count {
+            self.put(key, &number.to_string()).await;
+        }
+    }
+
     pub(crate) fn get(&self, id: NodeId, key: &str) -> Option<String> {
         let request = RangeRequest { key: key.to_owned().into(), ..RangeRequest::default() };
         let found = self.node(id).read(|machine| machine.range(&request)).unwrap();
@@ -325,6 +323,12 @@ impl Cluster {
 
     pub(crate) async fn wait_value(&self, id: NodeId, key: &str, value: &str) {
         eventually("the value to be replicated", || async { (self.get(id, key)? == value).then_some(()) }).await;
+    }
+
+    pub(crate) async fn wait_value_on_all(&self, key: &str, value: &str) {
+        for id in self.running_ids() {
+            self.wait_value(id, key, value).await;
+        }
     }
 
     /// Waits until a node's observer has seen a snapshot past the index `beyond`. The observer may be notified after

@@ -92,28 +92,26 @@ async fn corrupt_identity_or_log_is_refused_with_recovery_steps() {
     }
 }
 
+/// Flips a bit in each snapshot of a node, and returns their paths.
+fn corrupt_snapshots(cluster: &Cluster, id: u64) -> Vec<std::path::PathBuf> {
+    let files: Vec<_> = cluster.folder(id).join("snapshots").read_dir().unwrap().map(|it| it.unwrap().path()).collect();
+    for file in &files {
+        let mut bytes = std::fs::read(file).unwrap();
+        let middle = bytes.len() / 2;
+        bytes[middle] ^= 1;
+        std::fs::write(file, bytes).unwrap();
+    }
+    files
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn corrupt_snapshots_prevent_start_after_a_purge() {
     let mut cluster = Cluster::with(1, 20).await;
-    let snapshots = |cluster: &Cluster| {
-        let mut all: Vec<_> =
-            cluster.folder(1).join("snapshots").read_dir().unwrap().map(|e| e.unwrap().path()).collect();
-        all.sort();
-        all
-    };
-    for i in 0..100 {
-        cluster.put("a", &i.to_string()).await;
-    }
+    cluster.put_numbers("a", 100).await;
     cluster.node(1).snapshot_now(TIMEOUT).await.unwrap();
     cluster.stop(1).await;
-    let files = snapshots(&cluster);
+    let files = corrupt_snapshots(&cluster, 1);
     assert!((1..=2).contains(&files.len()), "at most two snapshots are kept: {files:?}");
-    for file in files {
-        let mut bytes = std::fs::read(&file).unwrap();
-        let middle = bytes.len() / 2;
-        bytes[middle] ^= 1;
-        std::fs::write(&file, bytes).unwrap();
-    }
     let error = cluster.start(1).await.expect_err("the log was purged up to the snapshot");
     assert!(matches!(error, StoreError::SnapshotLost { .. }) && error.to_string().contains("checksum"), "{error}");
 }
@@ -123,24 +121,12 @@ async fn corrupt_snapshot_is_fetched_from_another_node() {
     let mut cluster = Cluster::with(3, 20).await;
     let large = "x".repeat(1_500_000);
     cluster.put("large", &large).await;
-    for i in 0..60 {
-        cluster.put("a", &i.to_string()).await;
-    }
-    let leader = cluster.leader().await;
-    let victim = (1..=3).find(|id| *id != leader).unwrap();
+    cluster.put_numbers("a", 60).await;
+    let victim = cluster.follower().await;
     cluster.wait_value(victim, "a", "59").await;
     cluster.node(victim).snapshot_now(TIMEOUT).await.unwrap();
     cluster.stop(victim).await;
-    let mut damaged = 0;
-    for entry in cluster.folder(victim).join("snapshots").read_dir().unwrap() {
-        let path = entry.unwrap().path();
-        let mut bytes = std::fs::read(&path).unwrap();
-        let middle = bytes.len() / 2;
-        bytes[middle] ^= 1;
-        std::fs::write(&path, bytes).unwrap();
-        damaged += 1;
-    }
-    assert!(damaged > 0);
+    assert!(!corrupt_snapshots(&cluster, victim).is_empty());
     // No peer is reachable.
     cluster.isolate(victim);
     let error = cluster.start(victim).await.expect_err("the snapshot is corrupt and no peer is reachable");
@@ -161,18 +147,14 @@ async fn failed_snapshot_write_is_retried_and_not_fatal() {
     let mut cluster = Cluster::with(1, 20).await;
     let (folder, away) = (cluster.folder(1).join("snapshots"), cluster.folder(1).join("away"));
     std::fs::rename(&folder, &away).unwrap();
-    for i in 0..60 {
-        cluster.put("a", &i.to_string()).await;
-    }
+    cluster.put_numbers("a", 60).await;
     let status = cluster.node(1).status();
     assert_eq!((status.fatal, status.snapshot_index), (None, 0));
     std::fs::rename(&away, &folder).unwrap();
     cluster.node(1).snapshot_now(TIMEOUT).await.unwrap();
     // Shutdown must not wait for the retries either.
     std::fs::rename(&folder, &away).unwrap();
-    for i in 0..60 {
-        cluster.put("b", &i.to_string()).await;
-    }
+    cluster.put_numbers("b", 60).await;
     cluster.stop(1).await;
 }
 
@@ -182,9 +164,7 @@ async fn leader_without_snapshot_folder_sends_snapshot_from_memory() {
     let leader = cluster.leader().await;
     let behind = (1..=3).find(|id| *id != leader).unwrap();
     cluster.isolate(behind);
-    for i in 0..60 {
-        cluster.put("a", &i.to_string()).await;
-    }
+    cluster.put_numbers("a", 60).await;
     cluster.node(leader).snapshot_now(TIMEOUT).await.unwrap();
     std::fs::remove_dir_all(cluster.folder(leader).join("snapshots")).unwrap();
     cluster.heal();

@@ -12,9 +12,7 @@ async fn settled(adjust: fn(&mut Options), round_trip: Duration) -> Cluster {
     cluster.adjust = adjust;
     cluster.bootstrap(3).await;
     cluster.put("a", "1").await;
-    for id in 1..=3 {
-        cluster.wait_value(id, "a", "1").await;
-    }
+    cluster.wait_value_on_all("a", "1").await;
     cluster.set_round_trip(round_trip);
     cluster
 }

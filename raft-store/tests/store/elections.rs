@@ -92,9 +92,7 @@ async fn lagging_node_catches_up_from_a_snapshot() {
     for i in 0..5 {
         cluster.put(&format!("large{i}"), &large).await;
     }
-    for i in 0..200 {
-        cluster.put("a", &i.to_string()).await;
-    }
+    cluster.put_numbers("a", 200).await;
     // Purge the missed entries on both nodes, because either may be the leader when the third returns.
     for id in (1..=3).filter(|id| *id != away) {
         cluster.node(id).snapshot_now(TIMEOUT).await.unwrap();
@@ -227,9 +225,7 @@ async fn large_value_on_slow_link_causes_no_election() {
     let large = "x".repeat(1_400_000);
     cluster.node(before).propose(&put("large", &large), TIMEOUT).await.unwrap();
     cluster.put("after", "1").await;
-    for id in 1..=3 {
-        cluster.wait_value(id, "large", &large).await;
-    }
+    cluster.wait_value_on_all("large", &large).await;
     assert_eq!(cluster.node(before).status().term, term);
 }
 

@@ -169,9 +169,7 @@ async fn keep_this_format() {
     } else {
         let mut cluster = Cluster::with(1, 20).await;
         cluster.put("large", &"x".repeat(150_000)).await;
-        for i in 0..30 {
-            cluster.put("a", &i.to_string()).await;
-        }
+        cluster.put_numbers("a", 30).await;
         cluster.stop(1).await;
         cluster.start(1).await.unwrap();
         cluster.leader().await;

@@ -69,19 +69,12 @@ impl Disks {
         .await;
         assert!(status.storage_failed, "{status:?}");
     }
-
-    async fn stop(&mut self) {
-        for id in self.cluster.ids() {
-            self.cluster.stop(id).await;
-        }
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn full_follower_blocks_no_writes_and_catches_up_later() {
     let Some(mut all) = Disks::of(3).await else { return };
-    let leader = all.cluster.leader().await;
-    let full = (1..=3).find(|id| *id != leader).unwrap();
+    let full = all.cluster.follower().await;
     all.cluster.put("a", "0").await;
     all.cluster.wait_value(full, "a", "0").await;
     all.set_free_space(full, 4 * MIB).await;
@@ -95,7 +88,7 @@ async fn full_follower_blocks_no_writes_and_catches_up_later() {
     assert!(all.disks[&full].used_bytes() <= used + 2 * MIB);
     all.set_free_space(full, ROOMY_BYTES).await;
     all.cluster.wait_value(full, "a", "20").await;
-    all.stop().await;
+    all.cluster.stop_all().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -137,10 +130,8 @@ async fn full_leader_transfers_and_full_majority_refuses_changes() {
     })
     .await;
     assert!(done.index > 0);
-    for id in 1..=3 {
-        all.cluster.wait_value(id, "a", "4").await;
-    }
-    all.stop().await;
+    all.cluster.wait_value_on_all("a", "4").await;
+    all.cluster.stop_all().await;
 }
 
 /// When too many disks are full, a new leader could not commit its first entry, so it could not serve reads.
@@ -164,7 +155,7 @@ async fn full_leader_without_successor_keeps_serving_reads() {
     all.set_free_space(follower, ROOMY_BYTES).await;
     eventually("the leadership transfer", || async { (all.cluster.leader().await != leader).then_some(()) }).await;
     all.cluster.put("a", "3").await;
-    all.stop().await;
+    all.cluster.stop_all().await;
 }
 
 /// If a full follower blocked the purge, the leader would keep its log until its own disk filled up too.
@@ -180,9 +171,7 @@ async fn full_follower_does_not_block_log_purge() {
     let full = leader % 3 + 1;
     all.set_free_space(full, RESERVE_BYTES / 2).await;
     let has = all.cluster.node(full).status().last_log_index;
-    for i in 0..200 {
-        all.cluster.put("a", &i.to_string()).await;
-    }
+    all.cluster.put_numbers("a", 200).await;
     eventually("the log is purged", || async {
         all.cluster.put("b", "1").await;
         (all.cluster.node(leader).status().purged_index > has + 50).then_some(())
@@ -190,7 +179,7 @@ async fn full_follower_does_not_block_log_purge() {
     .await;
     all.set_free_space(full, ROOMY_BYTES).await;
     all.cluster.wait_value(full, "a", "199").await;
-    all.stop().await;
+    all.cluster.stop_all().await;
 }
 
 /// If the leader kept sending heartbeats, no change could be made for as long as its disk was stalled.
@@ -213,7 +202,7 @@ async fn a_leader_whose_disk_hangs_is_replaced() {
     all.disks[&hung].set_faults(Faults::default());
     all.cluster.put("a", "3").await;
     all.cluster.wait_value(hung, "a", "3").await;
-    all.stop().await;
+    all.cluster.stop_all().await;
 }
 
 /// After an IO error, the node stops with a clear error. It starts again once the disk works.
@@ -244,7 +233,7 @@ async fn disk_failure_stops_the_node_and_loses_no_acknowledged_write() {
         assert!(found == acknowledged || found == lost, "{found}");
         all.cluster.node(1).propose(&put("a", &format!("{}", round * 2 + 3)), TIMEOUT).await.unwrap();
     }
-    all.stop().await;
+    all.cluster.stop_all().await;
 }
 
 /// The journal is preallocated, so the first write to fail on a full disk is the background checkpoint.

@@ -39,8 +39,7 @@ pub(crate) fn value(number: u64) -> String {
 async fn run_workload(disk: &Disk, dir: &Path, writes: u64) {
     let mut cluster = Cluster::in_folder(dir, SNAPSHOT_EVERY);
     cluster.adjust = |options| options.erase_after = Duration::ZERO;
-    cluster.start(1).await.unwrap();
-    cluster.node(1).bootstrap([(1, "http://host1:2380".to_owned())].into()).await.unwrap();
+    cluster.bootstrap(1).await;
     file_content::init(&cluster, Level::THIRD).await;
     for number in 1..=writes {
         if number % 5 == 0 {

@@ -15,9 +15,7 @@ async fn salvaged_state_seeds_a_new_cluster() {
     for i in 0..60 {
         cluster.put(&format!("k{i}"), &i.to_string()).await;
     }
-    for id in 1..=3 {
-        cluster.wait_value(id, "k59", "59").await;
-    }
+    cluster.wait_value_on_all("k59", "59").await;
     for id in [1, 2] {
         cluster.stop(id).await;
     }

@@ -16,14 +16,8 @@ pub trait Hosting: Sized {
     /// The handle of a running node.
     type Node;
 
-    /// The leader, as the running node `id` sees it.
-    fn leader_seen_by(cluster: &Cluster<Self>, id: Self::Id) -> Option<Self::Id>;
-
-    /// The leader that a test may rely on. By default, it is the running node that all running nodes name.
-    fn settled_leader(cluster: &Cluster<Self>) -> Option<Self::Id> {
-        let mut named = cluster.running_ids().map(|id| Self::leader_seen_by(cluster, id));
-        named.next()?.filter(|leader| cluster.nodes.contains_key(leader) && named.all(|other| other == Some(*leader)))
-    }
+    /// The leader that a test may rely on, if there is one. For daemons, it is [`Cluster::named_by_all`].
+    fn settled_leader(cluster: &Cluster<Self>) -> Option<Self::Id>;
 }
 
 /// A hosting whose nodes are tasks of the test's own runtime.
@@ -75,6 +69,12 @@ impl<H: Hosting> Cluster<H> {
     /// The running nodes, in ascending order.
     pub fn running_ids(&self) -> impl Iterator<Item = H::Id> {
         self.nodes.keys().copied()
+    }
+
+    /// The running node that all running nodes name as their leader.
+    pub fn named_by_all(&self, leader_of: impl Fn(H::Id) -> Option<H::Id>) -> Option<H::Id> {
+        let mut named = self.running_ids().map(leader_of);
+        named.next()?.filter(|leader| self.nodes.contains_key(leader) && named.all(|other| other == Some(*leader)))
     }
 
     /// The leader, by the rule of [`Hosting::settled_leader`].

@@ -31,8 +31,8 @@ impl Hosting for Hosts {
     type Id = usize;
     type Node = Job;
 
-    fn leader_seen_by(cluster: &autoradio_launcher::Cluster<Self>, n: usize) -> Option<usize> {
-        Self::leader(cluster, n)
+    fn settled_leader(cluster: &autoradio_launcher::Cluster<Self>) -> Option<usize> {
+        cluster.named_by_all(|n| Self::leader(cluster, n))
     }
 }
 
