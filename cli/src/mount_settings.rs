@@ -67,7 +67,6 @@ impl<M: Message> FromArgMatches for Options<M> {
     }
 }
 
-/// The options for one setting.
 fn options(setting: &'static Setting) -> Vec<Arg> {
     let default = setting.default.map(|default| format!(" [default: {default}]")).unwrap_or_default();
     let help = format!("{}{default}", setting.help);

@@ -182,7 +182,7 @@ fn environment_overrides_the_environment_files() {
     std::fs::write(&etcds, "ETCD_LISTEN_PEER_URLS=\"nowhere\"\n").unwrap();
     let files = format!("{}:{}", ours.display(), etcds.display());
     let run = |hold: Option<&str>| {
-        let mut program = std::process::Command::new(env!("CARGO_BIN_EXE_autoradio-node"));
+        let mut program = std::process::Command::new(crate::support::NODE);
         program.arg("run").env_clear().env("AUTORADIO_ENVIRONMENT_FILES", &files);
         program.envs(hold.map(|hold| ("AUTORADIO_HOLD", hold)));
         let ended = program.output().unwrap();

@@ -16,7 +16,6 @@ pub(super) fn local_mount(relay: Element<'_>) -> Option<&str> {
     text(relay, "local-mount").or_else(of_mount).or_else(remote)
 }
 
-/// The relay's settings.
 pub(super) fn settings(relay: Element<'_>, on_demand_by_default: bool) -> Result<RelaySettings, String> {
     relay.mark_used(&[]);
     take(relay, "local-mount");

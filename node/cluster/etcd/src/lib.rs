@@ -124,7 +124,6 @@ fn reflection() -> tonic_reflection::server::Builder<'static> {
     tonic_reflection::server::Builder::configure().register_encoded_file_descriptor_set(autoradio_proto::DESCRIPTORS)
 }
 
-/// A response header for `revision`.
 fn header(raft: &RaftHandle, revision: Revision) -> ResponseHeader {
     ResponseHeader { cluster_id: raft.cluster_id(), member_id: raft.node_id(), revision, raft_term: raft.term() }
 }

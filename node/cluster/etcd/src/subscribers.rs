@@ -236,7 +236,6 @@ impl Subscriber {
         self.subscribers.registry().index.add(key, end, (self.subscriber_key, id));
     }
 
-    /// Removes the range with this `id`.
     pub(super) fn remove_range(&mut self, id: i64) {
         if let Some((key, end)) = self.ranges.remove(&id) {
             self.subscribers.registry().index.remove(&key, &end, (self.subscriber_key, id));

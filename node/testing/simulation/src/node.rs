@@ -251,7 +251,6 @@ impl Slot {
         self.disk.iter().for_each(|disk| disk.set_hanging(false));
     }
 
-    /// Delivers a packet to the node.
     pub(crate) fn deliver(&mut self, packet: Packet, net: &Net) {
         let Some(process) = self.process.as_ref() else {
             if let Packet::Request { from, answer, .. } = packet {

@@ -26,7 +26,6 @@ use crate::{
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// The append timeout with `Planted::short_append_timeout`: one heartbeat interval.
 const SHORT_APPEND_TIMEOUT: Duration = Duration::from_millis(200);
-/// The cluster id.
 pub(crate) const CLUSTER: ClusterId = 0xc1;
 
 /// The peer address of a slot.

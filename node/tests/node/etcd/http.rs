@@ -10,7 +10,6 @@ use tokio::{
 
 use crate::support::TIMEOUT;
 
-/// An HTTP response.
 pub(crate) struct HttpResponse {
     pub(crate) code: u16,
     /// The status line and headers, in lower case.

@@ -1,12 +1,10 @@
 //! HTTPS with a certificate from files.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::sync::Arc;
 
 use autoradio_cluster::tls::{TlsFiles, provider};
 use autoradio_machine::Setting;
-use autoradio_node::context::Context;
 use autoradio_placement::health::health;
-use autoradio_proto::admin::MountSettings;
 use bytes::Bytes;
 use hyper::Request;
 use rustls::{
@@ -14,19 +12,13 @@ use rustls::{
     pki_types::CertificateDer,
     version::{TLS12, TLS13},
 };
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
-    time::timeout,
-};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
 use super::{
-    create, listener, round_trip,
     sender::{Studio, frames, read_numbers, wait_for_frames},
-    source, start_live, start_mount,
+    *,
 };
-use crate::support::{Cluster, TIMEOUT, eventually, free_addr};
+use crate::support::free_addr;
 
 /// One node that serves HTTPS.
 struct Station {
@@ -120,16 +112,15 @@ async fn extra_port_serves_both_http_and_https() {
     let (station, extra) = (Station::start().await, free_addr());
     create(station.context(), "/live", MountSettings::default()).await;
     super::ports::set_extra_ports(station.context(), &extra.port().to_string()).await.unwrap();
-    let (request, url) = (b"GET /live.m3u HTTP/1.0\r\n\r\n", format!("://n0.radio.test:{}/live", extra.port()));
+    let (request, url) = ("GET /live.m3u HTTP/1.0\r\n\r\n", format!("://n0.radio.test:{}/live", extra.port()));
     eventually("the playlist keeps the scheme and the port", async || {
         let mut stream = station.connect_to(extra, "http/1.1").await;
-        stream.write_all(request).await.unwrap();
+        stream.write_all(request.as_bytes()).await.unwrap();
         rest(stream).await.contains(&format!("https{url}")).then_some(())
     })
     .await;
-    let mut plain = TcpStream::connect(extra).await.unwrap();
-    plain.write_all(request).await.unwrap();
-    assert!(super::read_to(&mut plain, &url).await.ends_with(&format!("http{url}")));
+    let mut plain = connect(extra, request).await;
+    assert!(read_to(&mut plain, &url).await.ends_with(&format!("http{url}")));
     station.cluster.shutdown().await;
 }
 

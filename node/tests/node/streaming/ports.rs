@@ -1,20 +1,18 @@
 //! Tests the extra ports. Also tests sources and access rules with a real local Icecast.
 
-use std::{fs, net::SocketAddr};
+use std::fs;
 
 use autoradio_icecast::rules::config_marker;
-use autoradio_node::{config::ProgramMode, context::Context};
+use autoradio_node::config::ProgramMode;
 use autoradio_placement::{health::health, rejected_sources};
-use autoradio_proto::admin::{AddBansRequest, BanInfo, MountSettings, SetSettingRequest};
+use autoradio_proto::admin::{AddBansRequest, BanInfo, SetSettingRequest};
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::{TcpListener, TcpSocket, TcpStream},
+    net::{TcpListener, TcpSocket},
     task::JoinSet,
-    time::timeout,
 };
 
-use super::{MountLogin, admin, create, edit, head_of, http_addr, keep_sending, mp3, read_to};
-use crate::support::{Cluster, TIMEOUT, eventually, free_addr};
+use super::*;
+use crate::support::free_addr;
 
 pub(super) async fn set_extra_ports(context: &Context, ports: &str) -> Result<(), tonic::Status> {
     let request = SetSettingRequest { name: "extra-http-ports".into(), value: ports.into() };

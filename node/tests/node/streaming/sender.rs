@@ -2,22 +2,14 @@
 
 use std::sync::Arc;
 
-use autoradio_node::context::Context;
-use autoradio_proto::admin::MountSettings;
 use autoradio_runtime::watched::WatchExt;
 use autoradio_send::{Input, Options, SendError, State, Status, send};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use rustls::pki_types::CertificateDer;
-use tokio::{
-    io::AsyncWriteExt,
-    net::{TcpListener, TcpStream},
-    sync::watch,
-    task::JoinHandle,
-};
+use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 use tokio_util::sync::CancellationToken;
 
-use super::{MountLogin, connect, create, head_of, http_addr, listener, mp3, read_to, wait_for_page};
-use crate::support::{Cluster, eventually};
+use super::*;
 
 /// A sender that accepts encoders on a local port.
 pub(super) struct Studio {

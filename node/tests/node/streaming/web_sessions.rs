@@ -1,12 +1,9 @@
 //! Sessions of the console, and the transport of the HTTP API.
 
-use autoradio_node::context::Context;
 use autoradio_proto::admin::{AddUserRequest, SetSettingRequest, people_client::PeopleClient};
 use serde_json::{Value, json};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::{admin, head_of, read_to, round_trip, send, sender::frames};
-use crate::support::{Cluster, eventually};
+use super::{sender::frames, *};
 
 /// The status, head and JSON body of a response. The body is null if it is not JSON.
 struct Reply {

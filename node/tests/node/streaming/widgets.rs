@@ -145,12 +145,8 @@ impl Server {
 
     /// Connects a listener, and returns its response head without the spaces after colons.
     pub(super) async fn listen(&self, mount: &str) -> (TcpStream, String) {
-        eventually("the mount plays", async || {
-            let mut stream = self.open(&format!("GET {mount}"), "User-Agent: <i>\r\n").await;
-            let head = head_of(&mut stream).await.replace(": ", ":");
-            head.starts_with("HTTP/1.0 200 ").then_some((stream, head))
-        })
-        .await
+        let (stream, head) = wait_for_stream(self.address, mount, "Host: radio.test\r\nUser-Agent: <i>\r\n").await;
+        (stream, head.replace(": ", ":"))
     }
 
     pub(super) async fn set_title(&self) {

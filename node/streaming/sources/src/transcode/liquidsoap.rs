@@ -47,7 +47,6 @@ impl Liquidsoap {
         Some(Self { path, dir: config.data_dir.join(NAME), user: user(&[NAME, OTHER_USER]) })
     }
 
-    /// Starts liquidsoap with a script.
     pub(super) async fn start(&self, script: &str) -> io::Result<LiquidsoapProcess> {
         let (dir, owner) = (self.dir.clone(), self.user.clone());
         tokio::task::spawn_blocking(move || create_private_dir(&dir, owner.as_ref()))

@@ -5,12 +5,11 @@ use std::time::{Duration, SystemTime};
 use autoradio_system::{Cluster, Host, TIMEOUT, Writer, raise_priority, record_time, wait_until};
 use serde_json::Value;
 
-/// Blocks incoming connections to port 2380, like a firewall that only opens the public ports. Outgoing connections
-/// still work.
-fn close(cluster: &Cluster, n: usize) {
+/// Applies `rule` to incoming connections, as a firewall does. Outgoing connections still work.
+fn close(cluster: &Cluster, n: usize, rule: &str) {
     nft(cluster, n, "add table inet shut");
     nft(cluster, n, "add chain inet shut in { type filter hook input priority 0 ; }");
-    nft(cluster, n, "add rule inet shut in tcp dport 2380 drop");
+    nft(cluster, n, &format!("add rule inet shut in {rule}"));
 }
 
 fn open(cluster: &Cluster, n: usize) {
@@ -41,7 +40,7 @@ fn leader_behind_a_closed_port_hands_over_and_all_nodes_report_it() {
     writer.wait_more(50);
 
     let since = SystemTime::now();
-    close(&cluster, shut);
+    close(&cluster, shut, "tcp dport 2380 drop");
     let (next, _) = wait_until("another leads", TIMEOUT, || cluster.leader(others[0]).filter(|leader| *leader != shut));
     writer.wait_more(200);
     let gap = writer.longest_gap(since);
@@ -74,9 +73,7 @@ fn port_closed_to_one_node_is_reported() {
     raise_priority();
     let cluster = Cluster::up(3);
     let logged_bytes = cluster.log(2).len();
-    nft(&cluster, 3, "add table inet shut");
-    nft(&cluster, 3, "add chain inet shut in { type filter hook input priority 0 ; }");
-    nft(&cluster, 3, "add rule inet shut in ip saddr 10.77.0.1 tcp dport 2380 reject with tcp reset");
+    close(&cluster, 3, "ip saddr 10.77.0.1 tcp dport 2380 reject with tcp reset");
     for n in 1..=3 {
         wait_until(&format!("host{n} says it"), TIMEOUT, || {
             let problems = problems(&cluster, n);
