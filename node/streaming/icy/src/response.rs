@@ -146,6 +146,41 @@ pub fn authorization(url: &Url) -> Option<String> {
 /// Returns `None` if the block has no `StreamTitle`.
 #[must_use]
 pub fn parse_title(block: &[u8], charset: Option<&str>) -> Option<Title> {
+    title_fields(block, charset).map(|(text, url)| Title::new(&text, &url))
+}
+
+/// Like [`parse_title`], for a block in the response of a relayed server.
+///
+/// Icecast converts a title to its mount's charset with libxml2, which writes each character that the charset lacks as
+/// a decimal reference, such as `&#324;`. It escapes nothing else, so all other text stays as it is.
+#[must_use]
+pub fn parse_relayed_title(head: &ResponseHead, block: &[u8], charset: Option<&str>) -> Option<Title> {
+    let (text, url) = title_fields(block, charset)?;
+    let is_icecast = head.header("server").is_some_and(|server| server.to_ascii_lowercase().starts_with("icecast"));
+    // Icecast's default charset is Latin-1.
+    let first_missing = if charset.is_some() { '\u{a0}' } else { '\u{100}' };
+    Some(Title::new(&if is_icecast { decode_references(&text, first_missing) } else { text }, &url))
+}
+
+/// Replaces the decimal references to the characters from `first` on.
+fn decode_references(text: &str, first: char) -> String {
+    let mut parts = text.split("&#");
+    let mut decoded = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let reference = part.split_once(';').filter(|(digits, _)| digits.bytes().all(|byte| byte.is_ascii_digit()));
+        match reference.and_then(|(digits, rest)| Some((char::from_u32(digits.parse().ok()?)?, rest))) {
+            Some((letter, rest)) if letter >= first => {
+                decoded.push(letter);
+                decoded.push_str(rest);
+            }
+            _ => decoded.extend(["&#", part]),
+        }
+    }
+    decoded
+}
+
+/// The text and the URL of a metadata block.
+fn title_fields(block: &[u8], charset: Option<&str>) -> Option<(String, String)> {
     let find = |text: &[u8], needle: &[u8]| text.windows(needle.len()).position(|window| window == needle);
     let from = find(block, TITLE_PREFIX)? + TITLE_PREFIX.len();
     let rest = block.get(from..)?;
@@ -155,12 +190,25 @@ pub fn parse_title(block: &[u8], charset: Option<&str>) -> Option<Title> {
     let (title, after) = rest.split_at_checked(end.unwrap_or(rest.len()))?;
     let url = after.strip_prefix(URL_PREFIX).and_then(|url| url.get(..find(url, b"';")?)).unwrap_or_default();
     let fallback = charset.and_then(|name| charset::by_label(name.as_bytes()));
-    Some(Title::new(&to_text(title, fallback), &to_text(url, fallback)))
+    Some((to_text(title, fallback), to_text(url, fallback)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn references_are_decoded_only_where_icecast_writes_them() {
+        let relayed = |server: &str, text: &str, charset| {
+            let head = ResponseHead { status: 200, headers: vec![("server".into(), server.into())] };
+            parse_relayed_title(&head, format!("StreamTitle='{text}';").as_bytes(), charset).unwrap().text().to_owned()
+        };
+        assert_eq!(relayed("Icecast 2.4.4", "Odcie&#324; &#1050;&#324;", None), "Odcień Кń");
+        assert_eq!(relayed("Icecast 2.4.4", "Caf&#233;", Some("cp1251")), "Café");
+        assert_eq!(relayed("autoradio", "Odcie&#324;", None), "Odcie&#324;");
+        let literal = "R&amp;B &#39; &#233; &#x144; &#+324; &#55296; &#99999999999; &#; &#324";
+        assert_eq!(relayed("Icecast 2.4.4", literal, None), literal);
+    }
 
     fn parse_complete(bytes: &[u8]) -> (ResponseHead, &[u8]) {
         match parse_response(bytes) {

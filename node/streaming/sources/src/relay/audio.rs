@@ -1,6 +1,6 @@
 //! Reads a response that holds audio: a live stream or a file.
 
-use autoradio_icy::response::parse_title;
+use autoradio_icy::response::parse_relayed_title;
 use autoradio_media::{
     Container,
     icy::{IcyExtractor, Part},
@@ -96,7 +96,8 @@ impl Audio {
                         }
                     }
                     Part::Block(block) => {
-                        if let Some(title) = parse_title(&block, sink.charset().as_deref()) {
+                        if let Some(title) = parse_relayed_title(&self.response.head, &block, sink.charset().as_deref())
+                        {
                             sink.set_title(title);
                         }
                     }
