@@ -138,6 +138,9 @@ pub(crate) struct ReportArgs {
     /// SoundExchange: count only the listeners in this country, such as US
     #[arg(long, value_name = "CODE")]
     pub country: Option<String>,
+    /// SoundExchange: write the form with aggregate tuning hours and play frequency, in ASCII
+    #[arg(long)]
+    pub tuning_hours: bool,
 }
 
 /// The layout of a report.
@@ -155,14 +158,15 @@ impl ReportArgs {
     /// The first given option that does not apply to the chosen layout.
     pub(crate) fn unused_option(&self) -> Option<&'static str> {
         let options = [("--service", &self.service), ("--category", &self.category), ("--country", &self.country)];
-        let given = options.into_iter().find(|(_, value)| value.is_some());
-        given.filter(|_| self.kind != ReportKind::Soundexchange).map(|(name, _)| name)
+        let given = options.into_iter().find(|(_, value)| value.is_some()).map(|(name, _)| name);
+        given.or(self.tuning_hours.then_some("--tuning-hours")).filter(|_| self.kind != ReportKind::Soundexchange)
     }
 
     /// Builds the request.
     pub(crate) fn request(&self, calendar: &Calendar) -> Result<RoyaltyReportRequest, TimeError> {
         use royalty_report_request::Kind;
         let kind = match self.kind {
+            ReportKind::Soundexchange if self.tuning_hours => Kind::SoundexchangeAth,
             ReportKind::Soundexchange => Kind::Soundexchange,
             ReportKind::Ppl => Kind::Ppl,
             ReportKind::Plays => Kind::Plays,

@@ -115,7 +115,7 @@ pub struct Stats {
     pub coverage: Coverage,
 }
 
-/// The listeners of one play.
+/// The listeners of one play, without robots.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Audience {
     /// The sessions that received any part of the play.
@@ -167,6 +167,8 @@ pub struct SourceRow {
 pub enum ReportKind {
     /// SoundExchange's report of use, with actual total performances.
     SoundExchange,
+    /// SoundExchange's report of use in ASCII, which also has aggregate tuning hours and play frequency.
+    SoundExchangeAth,
     /// Listener hours, tracks per hour and performances for PPL, by mount and country.
     Ppl,
     /// A CSV file of plays with listeners per country.

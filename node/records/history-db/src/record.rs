@@ -14,6 +14,8 @@ pub const MAX_TEXT_BYTES: usize = 1024;
 pub const MAX_BATCH_RECORDS: usize = 5000;
 /// The start of the year 9000. Calendar arithmetic cannot overflow on earlier times.
 pub const MAX_TIME_MS: i64 = 221_845_392_000_000;
+/// The player family of search engines, link previews and monitors. They are no audience, and cause no royalties.
+pub(crate) const ROBOT: &str = "Robot";
 
 /// A listener connection, a play or a source connection, as one node observed it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,7 +77,8 @@ pub struct Connection {
     pub player: String,
     /// The ISO 3166 country code. Empty if unknown.
     pub country: String,
-    /// The way of listening, such as `http` or `hls`.
+    /// The way of listening, such as `http` or `hls`. From feature level 8 on, a suffix as in `hls-90000` means that the
+    /// listener received the audio that was on air this many milliseconds earlier.
     pub transport: String,
 }
 

@@ -1,7 +1,9 @@
 //! Tests of the public interface, on real database files.
 
+mod audiences;
 mod copies;
 mod formats;
+mod interruptions;
 mod model;
 mod plays;
 mod reports;
@@ -159,6 +161,17 @@ fn play(title: &str, start_ms: i64, length_ms: i64) -> Record {
 
 fn show(dj: &str, start_ms: i64, length_ms: i64) -> Record {
     record(start_ms, length_ms, Detail::Source(Source { dj: dj.into(), kind: "dj".into(), agent: "butt".into() }))
+}
+
+fn with_connection(mut record: Record, change: impl FnOnce(&mut Connection)) -> Record {
+    if let Detail::Connection(connection) = &mut record.detail {
+        change(connection);
+    }
+    record
+}
+
+fn robot(record: Record) -> Record {
+    with_connection(record, |connection| connection.player = "Robot".into())
 }
 
 fn open(record: Record) -> Record {

@@ -21,6 +21,8 @@ const LOST_WITH_NODE_MS: u64 = 3_000;
 const PLAYS_LOST_WITH_NODE_MS: u64 = 6_000;
 /// The play log merges two plays of one title that are at most this far apart.
 const MERGED_WITHIN_MS: u64 = 60_000;
+/// The play log drops shorter plays.
+const PLAY_MS_MIN: u64 = 1_000;
 /// How far a play's time may differ from the time at which the encoder recorded its audio.
 const PLAY_TOLERANCE_MS: u64 = 3_000;
 
@@ -176,5 +178,6 @@ fn check_gaps(
         let length_ms = run.len() as u64 * frame_ms;
         (run[0] * frame_ms, format!("play log incomplete: {} lacks {length_ms} ms of {letter}", mount.name))
     };
-    missing.chunk_by(|one, next| **one + 1 == **next).map(describe).collect()
+    let runs = missing.chunk_by(|one, next| **one + 1 == **next);
+    runs.filter(|run| run.len() as u64 * frame_ms >= PLAY_MS_MIN).map(describe).collect()
 }

@@ -13,7 +13,7 @@ use crate::{
         sessions::{LOOKBACK_MS, Merger, Segment, Session, Sink, Span},
         text::spreadsheet_text,
     },
-    tables::scan,
+    tables::scan::{self, Only},
 };
 
 const HEADER: [&str; 11] = [
@@ -96,7 +96,7 @@ pub(crate) fn sessions(db: &Connection, from_ms: i64, until_ms: i64, output: &mu
     let range = Selection { mount: None, from_ms: from_ms - LOOKBACK_MS, until_ms: until_ms + MINUTE_MS };
     let mut lines = Lines { from_ms, until_ms, open: BTreeMap::new(), finished: Vec::new() };
     let (mut names, mut merger) = (Names::default(), Merger::default());
-    scan::connections(db, &range, &mut names, |span, names| {
+    scan::connections(db, (&range, Only::All), &mut names, |span, names| {
         merger.push(span, &mut lines);
         write(&mut lines, names)
     })?;

@@ -1,6 +1,8 @@
 //! Queries that combine the tables with the merge rules. Each expects to run inside one transaction.
 
+mod audiences;
 pub(crate) mod export;
+mod listening;
 pub(crate) mod plays;
 pub(crate) mod reports;
 pub(crate) mod rollup;

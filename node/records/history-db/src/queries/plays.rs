@@ -4,17 +4,16 @@ use std::ops::ControlFlow;
 
 use rusqlite::Connection;
 
-use super::rollup;
+use super::audiences::AudienceReader;
 use crate::{
     error::{Error, Result},
     query::{Coverage, MAX_SOURCE_ROWS, PlayRow, Selection, SourceRow},
     record::{Source, Track, WriterId},
     rules::{
-        audience::Audiences,
+        airings::Airings,
         calendar::DAY_MS,
         credits::Credits,
-        names::Names,
-        sessions::{LOOKBACK_MS, MAX_UNRECORDED_MS},
+        sessions::LOOKBACK_MS,
         timeline::{Entry, MAX_GAP_MS, Timeline},
     },
     tables::{days, records::Kind, scan},
@@ -74,16 +73,13 @@ fn each_play_with_first_part(
 ) -> Result<Coverage> {
     selection.check()?;
     let raw_from_ms = days::raw_from_ms(db)?;
-    let mut from_ms = selection.from_ms;
+    let (mut from_ms, mut reader) = (selection.from_ms, AudienceReader::default());
     while from_ms < selection.until_ms {
         let day = Selection { from_ms, until_ms: (from_ms + DAY_MS).min(selection.until_ms), ..selection.clone() };
         let (plays, until_ms) = read_window(db, &day, listing == Listing::OnAir && from_ms == selection.from_ms)?;
-        let (mut names, mut audiences) = (Names::default(), Audiences::default());
-        if listing != Listing::StartedWithoutAudience {
-            count_audiences(db, &widened(&day), raw_from_ms, &plays, &mut names, &mut audiences)?;
-        }
-        let mut audiences = audiences.finish(&names).peekable();
-        for (index, Entry { mount, start_ms, end_ms, open, subject, first_part }) in plays.into_iter().enumerate() {
+        let counted = if listing == Listing::StartedWithoutAudience { &[] } else { plays.as_slice() };
+        let mut audiences = reader.count(db, &widened(&day), raw_from_ms, counted)?.peekable();
+        for (index, Entry { mount, start_ms, end_ms, open, subject, first_part, .. }) in plays.into_iter().enumerate() {
             let audience = audiences.next_if(|(own, _)| *own == index).map(|(_, audience)| audience);
             visit(PlayRow { mount, start_ms, end_ms, open, track: subject, audience }, first_part)?;
         }
@@ -101,6 +97,7 @@ fn read_window(db: &Connection, range: &Selection, with_earlier: bool) -> Result
     };
     let scanned = Selection { from_ms: from_ms - if with_earlier { MARGIN_MS } else { LOOKBACK_MS }, ..widened(range) };
     let (mut timeline, mut count, mut last_end_ms) = (Timeline::new(), 0, from_ms);
+    let airings = read_airings(db, &scanned)?;
     scan::parts(db, &scanned, |part: Entry<Track>| {
         if part.start_ms >= until_ms.max(last_end_ms + MAX_GAP_MS + 1) {
             return Ok(ControlFlow::Break(()));
@@ -112,7 +109,8 @@ fn read_window(db: &Connection, range: &Selection, with_earlier: bool) -> Result
             }
         }
         if (part.start_ms < until_ms || timeline.can_change_before(&part, until_ms))
-            && let Some(play) = timeline.push(part).filter(|play| play.start_ms < until_ms)
+            && let Some(play) =
+                timeline.push(Entry { airing: airings.of(&part), ..part }).filter(|play| play.start_ms < until_ms)
             && (with_earlier || play.start_ms >= from_ms)
         {
             last_end_ms = last_end_ms.max(play.end_ms);
@@ -122,27 +120,13 @@ fn read_window(db: &Connection, range: &Selection, with_earlier: bool) -> Result
     Ok((timeline.finish().into_iter().filter(|play| is_wanted(play, until_ms)).collect(), until_ms))
 }
 
-/// Counts the listeners that the plays had within `range`. Plays from before `raw_from_ms` get no audience.
-fn count_audiences(
-    db: &Connection,
-    range: &Selection,
-    raw_from_ms: i64,
-    plays: &[Entry<Track>],
-    names: &mut Names,
-    audiences: &mut Audiences,
-) -> Result<()> {
-    let (mut from_ms, mut until_ms) = (i64::MAX, i64::MIN);
-    for (index, play) in plays.iter().enumerate() {
-        let (start_ms, end_ms) = (play.start_ms.max(range.from_ms), play.end_ms.min(range.until_ms));
-        if start_ms >= raw_from_ms {
-            audiences.add_play(index, names.intern(&play.mount), start_ms, end_ms);
-            (from_ms, until_ms) = (from_ms.min(start_ms - LOOKBACK_MS), until_ms.max(end_ms + MAX_UNRECORDED_MS));
-        }
-    }
-    if from_ms < until_ms {
-        rollup::merge(db, &Selection { mount: range.mount.clone(), from_ms, until_ms }, names, audiences)?;
-    }
-    Ok(())
+/// Reads the source sessions that the plays of a range belong to. Of too many, it reads only the first ones.
+fn read_airings(db: &Connection, range: &Selection) -> Result<Airings> {
+    let mut airings = Airings::default();
+    scan::parts(db, range, |part| {
+        Ok(if airings.push(part) < MAX_SOURCE_ROWS { ControlFlow::Continue(()) } else { ControlFlow::Break(()) })
+    })?;
+    Ok(airings)
 }
 
 fn check_sessions(count: usize) -> Result<ControlFlow<()>> {

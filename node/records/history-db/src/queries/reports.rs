@@ -10,6 +10,7 @@ use jiff::tz::TimeZone;
 use rusqlite::Connection;
 
 use super::{
+    listening,
     plays::{self, Listing},
     stats,
 };
@@ -22,7 +23,7 @@ use crate::{
     record::Track,
     rules::{
         calendar::{self, HOUR_MS},
-        text::{soundexchange_text, spreadsheet_text},
+        text::{soundexchange_ascii, soundexchange_text, spreadsheet_text},
         totals::{Dimension, Grouping},
     },
 };
@@ -37,6 +38,8 @@ const SOUNDEXCHANGE_HEADER: [&str; 8] = [
     "MARKETING_LABEL",
     "ACTUAL_TOTAL_PERFORMANCES",
 ];
+/// The further columns of the form with aggregate tuning hours.
+const TUNING_HOURS_HEADER: [&str; 3] = ["AGGREGATE_TUNING_HOURS", "CHANNEL_OR_PROGRAM_NAME", "PLAY_FREQUENCY"];
 const PPL_HEADER: [&str; 6] =
     ["mount", "country", "listener_hours", "percent_of_listener_hours", "average_tracks_per_hour", "performances"];
 const PLAYS_HEADER: [&str; 12] = [
@@ -54,8 +57,12 @@ const PLAYS_HEADER: [&str; 12] = [
     "listener_hours",
 ];
 
-/// Listening time in milliseconds, by country.
-type Countries = BTreeMap<String, u64>;
+/// The figures of one row of a SoundExchange report.
+#[derive(Default)]
+struct Usage {
+    plays: u64,
+    performances: u64,
+}
 
 struct Report<'a> {
     db: &'a Connection,
@@ -73,6 +80,7 @@ pub(crate) fn report(
     let report = Report { db, request, zone };
     let summary = match request.kind {
         ReportKind::SoundExchange => report.soundexchange(output)?,
+        ReportKind::SoundExchangeAth => report.soundexchange_ath(output)?,
         ReportKind::Ppl => report.ppl(output)?,
         ReportKind::Plays => report.plays(output)?,
     };
@@ -85,9 +93,17 @@ fn missing_fields(track: &Track, kind: ReportKind) -> Vec<String> {
     let checks = [
         ("artist", lacks(&track.artist)),
         ("title", lacks(&track.title)),
-        ("ISRC or album and label", unidentified && kind == ReportKind::SoundExchange),
+        (
+            "ISRC or album and label",
+            unidentified && matches!(kind, ReportKind::SoundExchange | ReportKind::SoundExchangeAth),
+        ),
     ];
     checks.into_iter().filter(|(_, missing)| *missing).map(|(field, _)| field.to_owned()).collect()
+}
+
+/// The fields that identify a recording in a SoundExchange report.
+fn recording_fields(track: &Track, field: fn(&str) -> String) -> String {
+    [&track.artist, &track.title, &track.isrc, &track.album, &track.label].map(|text| field(text)).join("|")
 }
 
 fn country_label(code: &str) -> String {
@@ -112,6 +128,11 @@ impl Report<'_> {
                     service = service.to_uppercase(),
                     category = category.to_ascii_uppercase()
                 )
+            }
+            ReportKind::SoundExchangeAth => {
+                let service: String =
+                    soundexchange_ascii(service).chars().filter(char::is_ascii_alphanumeric).take(100).collect();
+                format!("{service}{}-{}.txt", first.strftime("%Y%m%d"), last.strftime("%Y%m%d"))
             }
             ReportKind::Ppl => format!("ppl_{first}_{last}.csv"),
             ReportKind::Plays => format!("plays_{first}_{last}.csv"),
@@ -145,17 +166,6 @@ impl Report<'_> {
         Ok(ReportSummary { coverage, ..summary })
     }
 
-    fn listening_by_mount(&self, selection: &Selection) -> Result<BTreeMap<String, Countries>> {
-        let mut mounts: BTreeMap<String, Countries> = BTreeMap::new();
-        let grouping = Grouping { per_mount: true, dimension: Dimension::Country };
-        stats::each_period(self.db, selection, (&[grouping], false), self.zone, |period| {
-            for group in period.groups {
-                *mounts.entry(group.mount).or_default().entry(group.value).or_default() += group.totals.listened_ms;
-            }
-        })?;
-        Ok(mounts)
-    }
-
     /// The countries that have listeners, in order.
     fn countries(&self, selection: &Selection) -> Result<Vec<String>> {
         let mut countries = BTreeSet::new();
@@ -166,42 +176,72 @@ impl Report<'_> {
         Ok(countries.into_iter().collect())
     }
 
-    fn soundexchange(&self, output: &mut dyn Write) -> Result<ReportSummary> {
-        let ReportRequest { service, category, country, .. } = self.request;
+    /// Whether a SoundExchange report counts the listeners in this country.
+    fn counts(&self, code: &str) -> bool {
+        self.request.country.as_ref().is_none_or(|only| only.eq_ignore_ascii_case(code))
+    }
+
+    /// Sums the plays by the key of their row in a SoundExchange report.
+    fn usage<K: Ord>(&self, key_of: impl Fn(&PlayRow) -> K) -> Result<(BTreeMap<K, Usage>, ReportSummary)> {
+        let ReportRequest { service, category, .. } = self.request;
         if service.trim().is_empty() {
             return Err(Error::Invalid("a SoundExchange report needs the name of the service".to_owned()));
         }
         if !category.is_ascii_alphabetic() {
             return Err(Error::Invalid("the transmission category must be a letter, such as A".to_owned()));
         }
-        let counts = |code: &str| country.as_ref().is_none_or(|only| only.eq_ignore_ascii_case(code));
-        let mut tracks: BTreeMap<String, u64> = BTreeMap::new();
+        let mut rows: BTreeMap<K, Usage> = BTreeMap::new();
         let (mut performances, mut unlocated_performances) = (0_u64, 0_u64);
-        let summary = self.each_play(|PlayRow { track, audience, .. }| {
-            let fields = [&track.artist, &track.title, &track.isrc, &track.album, &track.label];
-            let counted = tracks.entry(fields.map(|text| soundexchange_text(text)).join("|")).or_default();
-            for (code, count) in audience.iter().flat_map(|audience| &audience.countries) {
+        let summary = self.each_play(|play| {
+            let usage = rows.entry(key_of(play)).or_default();
+            usage.plays += 1;
+            for (code, count) in play.audience.iter().flat_map(|audience| &audience.countries) {
                 performances += count;
-                if counts(code) {
-                    *counted += count;
+                if self.counts(code) {
+                    usage.performances += count;
                 } else if code.is_empty() {
                     unlocated_performances += count;
                 }
             }
-            if tracks.len() > MAX_REPORT_TRACKS {
+            if rows.len() > MAX_REPORT_TRACKS {
                 let message = format!("more than {MAX_REPORT_TRACKS} different tracks: report one mount at a time");
                 return Err(Error::Invalid(message));
             }
             Ok(())
         })?;
+        Ok((rows, ReportSummary { performances, unlocated_performances, ..summary }))
+    }
+
+    fn soundexchange(&self, output: &mut dyn Write) -> Result<ReportSummary> {
+        let (rows, summary) = self.usage(|play| recording_fields(&play.track, soundexchange_text))?;
         let mut output = BufWriter::new(output);
         writeln!(output, "{}", SOUNDEXCHANGE_HEADER.map(soundexchange_text).join("|"))?;
-        let (service, category) = (soundexchange_text(service), soundexchange_text(&category.to_string()));
-        for (track, counted) in tracks {
-            writeln!(output, "{service}|{category}|{track}|{counted}")?;
+        let service =
+            [self.request.service.as_str(), &self.request.category.to_string()].map(soundexchange_text).join("|");
+        for (track, usage) in rows {
+            writeln!(output, "{service}|{track}|{}", usage.performances)?;
         }
         output.flush()?;
-        Ok(ReportSummary { performances, unlocated_performances, ..summary })
+        Ok(summary)
+    }
+
+    /// Each mount is a channel. Its tuning hours are repeated in each of its rows.
+    fn soundexchange_ath(&self, output: &mut dyn Write) -> Result<ReportSummary> {
+        let (rows, summary) =
+            self.usage(|play| (play.mount.clone(), recording_fields(&play.track, soundexchange_ascii)))?;
+        let mounts = listening::by_mount(self.db, &self.request.selection, self.zone)?;
+        let mut output = BufWriter::new(output);
+        let header = SOUNDEXCHANGE_HEADER.into_iter().chain(TUNING_HOURS_HEADER).map(soundexchange_ascii);
+        writeln!(output, "{}", header.collect::<Vec<_>>().join("|"))?;
+        let service =
+            [self.request.service.as_str(), &self.request.category.to_string()].map(soundexchange_ascii).join("|");
+        for ((mount, track), Usage { plays, performances }) in rows {
+            let countries = mounts.get(&mount).into_iter().flatten().filter(|(code, _)| self.counts(code));
+            let (tuned, channel) = (hours(countries.map(|(_, time_ms)| time_ms).sum()), soundexchange_ascii(&mount));
+            writeln!(output, "{service}|{track}|{performances}|{tuned:.2}|{channel}|{plays}")?;
+        }
+        output.flush()?;
+        Ok(summary)
     }
 
     fn ppl(&self, output: &mut dyn Write) -> Result<ReportSummary> {
@@ -214,7 +254,7 @@ impl Report<'_> {
             *length_ms += play.end_ms.abs_diff(play.start_ms);
             Ok(())
         })?;
-        let mounts = self.listening_by_mount(selection)?;
+        let mounts = listening::by_mount(self.db, selection, self.zone)?;
         let mut csv = csv::Writer::from_writer(output);
         csv.write_record(PPL_HEADER)?;
         let mut all: BTreeMap<&str, (f64, f64)> = BTreeMap::new();

@@ -13,12 +13,12 @@ use crate::{
     },
     tables::{
         days::{self, MAX_DAY_MS, State},
-        scan,
+        scan::{self, Only},
     },
 };
 
 /// Merges the connections that touch a range, and passes the sessions to `sink`.
-pub(crate) fn merge(db: &Connection, range: &Selection, names: &mut Names, sink: &mut impl Sink) -> Result<()> {
+pub(crate) fn merge(db: &Connection, range: (&Selection, Only), names: &mut Names, sink: &mut impl Sink) -> Result<()> {
     let mut merger = Merger::default();
     scan::connections(db, range, names, |span, _| {
         merger.push(span, sink);
@@ -39,7 +39,7 @@ pub(crate) fn periods(
     let mount = mount.map(str::to_owned);
     let range = Selection { mount, from_ms: from_ms - LOOKBACK_MS, until_ms: until_ms + LOOKAHEAD_MS };
     let (mut names, mut tally) = (Names::default(), Tally::new(bounds, groupings));
-    merge(db, &range, &mut names, &mut tally)?;
+    merge(db, (&range, Only::All), &mut names, &mut tally)?;
     Ok(tally.finish(&names))
 }
 

@@ -1,6 +1,9 @@
-//! Counts the listeners of each play.
+//! Counts the listeners of each play. A listener who rewinds counts for the plays that they received.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use super::{
     names::{Name, Names},
@@ -24,8 +27,13 @@ pub(crate) struct Audiences {
     mounts: BTreeMap<Name, Vec<Slot>>,
     /// The column of each country. A segment reaches several plays, and needs only one lookup for all of them.
     columns: BTreeMap<Name, usize>,
-    /// The latest end of each listener's segments on each mount.
-    listened_until: BTreeMap<(Name, u64), i64>,
+    /// For each mount and listener, the time from the start of the latest live session to the latest end of any.
+    listened_live: BTreeMap<(Name, u64), Range<i64>>,
+    /// The sessions that have had a delayed segment, each with the time in which it was live before. Their segments
+    /// reach the plays in any order.
+    rewinding: BTreeMap<u64, Range<i64>>,
+    /// The plays that those sessions have received since, as play index, listener and session.
+    received: BTreeSet<(usize, u64, u64)>,
 }
 
 impl Audiences {
@@ -53,22 +61,42 @@ impl Audiences {
     }
 }
 
+impl Slot {
+    fn within_ms(&self, range: &Range<i64>) -> u64 {
+        (range.end.min(self.end_ms) - range.start.max(self.start_ms)).max(0) as u64
+    }
+}
+
 impl Sink for Audiences {
     fn segment(&mut self, segment: &Segment) {
-        let span = &segment.span;
+        let (span, on_air_ms) = (&segment.span, segment.on_air_ms());
         let Some(slots) = self.mounts.get_mut(&span.mount) else { return };
-        let until_ms = self.listened_until.entry((span.mount, span.listener)).or_insert(i64::MIN);
+        if span.delay_ms > 0 {
+            let start_ms = segment.session_start_ms;
+            self.rewinding.entry(segment.session).or_insert(start_ms..segment.previous_end_ms.unwrap_or(start_ms));
+        }
+        let before_rewinding = self.rewinding.get(&segment.session);
+        let live = self.listened_live.entry((span.mount, span.listener)).or_insert(0..0);
         let next_column = self.columns.len();
         let column = *self.columns.entry(span.country).or_insert(next_column);
-        let first = slots.partition_point(|slot| slot.reach_ms <= segment.start_ms);
-        for slot in slots[first..].iter_mut().take_while(|slot| slot.start_ms < span.end_ms) {
-            let listened_ms = segment.within_ms(slot.start_ms, slot.end_ms);
+        let first = slots.partition_point(|slot| slot.reach_ms <= on_air_ms.start);
+        for slot in slots[first..].iter_mut().take_while(|slot| slot.start_ms < on_air_ms.end) {
+            let listened_ms = slot.within_ms(&on_air_ms);
             if listened_ms == 0 {
                 continue;
             }
+            let sessions = (slot.index, span.listener, 0)..=(slot.index, span.listener, u64::MAX);
+            let has_rewound_here = self.received.range(sessions).next().is_some();
+            let (is_new_listener, is_new_session) = match before_rewinding {
+                None => (live.end <= slot.start_ms, segment.is_first_after(slot.start_ms)),
+                Some(before) => (
+                    slot.within_ms(live) == 0,
+                    self.received.insert((slot.index, span.listener, segment.session)) && slot.within_ms(before) == 0,
+                ),
+            };
             slot.audience.listened_ms += listened_ms;
-            slot.audience.unique += u64::from(*until_ms <= slot.start_ms);
-            if segment.is_first_after(slot.start_ms) {
+            slot.audience.unique += u64::from(is_new_listener && !has_rewound_here);
+            if is_new_session {
                 slot.audience.listeners += 1;
                 if slot.countries.len() <= column {
                     slot.countries.resize(self.columns.len(), 0);
@@ -76,6 +104,8 @@ impl Sink for Audiences {
                 slot.countries[column] += 1;
             }
         }
-        *until_ms = span.end_ms.max(*until_ms);
+        if before_rewinding.is_none() {
+            *live = segment.session_start_ms..span.end_ms.max(live.end);
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! Merging and counting, without IO.
 
+pub(crate) mod airings;
 pub(crate) mod audience;
 pub(crate) mod calendar;
 pub(crate) mod credits;

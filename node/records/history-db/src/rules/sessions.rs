@@ -3,7 +3,7 @@
 //! The merger reads connections in order of start time, so its result does not depend on the order in which they were
 //! stored. It only holds the sessions that a later connection can still continue.
 
-use std::{cmp::Reverse, collections::BTreeMap, collections::BinaryHeap};
+use std::{cmp::Reverse, collections::BTreeMap, collections::BinaryHeap, ops::Range};
 
 use super::{
     calendar::{HOUR_MS, MINUTE_MS},
@@ -24,6 +24,16 @@ pub(crate) const MAX_UNRECORDED_MS: i64 = 15_000;
 pub(crate) const LOOKBACK_MS: i64 = HOUR_MS;
 /// A scan ends this long after a period, to find the length class of each session that started in it.
 pub(crate) const LOOKAHEAD_MS: i64 = 4 * HOUR_MS + 5 * MINUTE_MS;
+/// The longest delay of a connection's audio. Listeners can rewind by a day, and then fall behind a little.
+pub(crate) const MAX_DELAY_MS: i64 = 25 * HOUR_MS;
+/// An HLS connection stays open for this long after its end, because only a timeout shows that the player has left.
+const UNCONFIRMED_MS: i64 = 15_000;
+
+/// Splits a stored transport into the way of listening and the delay in milliseconds.
+pub(crate) fn split_transport(transport: &str) -> (&str, i64) {
+    let split = transport.split_once('-').and_then(|(way, delay)| Some((way, delay.parse::<u32>().ok()?)));
+    split.map_or((transport, 0), |(way, delay_ms)| (way, i64::from(delay_ms).min(MAX_DELAY_MS)))
+}
 
 /// A connection, with the writer's heartbeat as its end if it is open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,6 +48,8 @@ pub(crate) struct Span {
     pub player: Name,
     pub country: Name,
     pub transport: Name,
+    /// How much earlier the connection's audio was on air. Zero for a live listener.
+    pub delay_ms: i64,
 }
 
 /// The part of a connection that does not overlap the previous connection of its session. After a node's death, it
@@ -46,6 +58,7 @@ pub(crate) struct Span {
 pub(crate) struct Segment {
     pub start_ms: i64,
     pub session: u64,
+    pub session_start_ms: i64,
     /// The end of the session's previous segment.
     pub previous_end_ms: Option<i64>,
     pub span: Span,
@@ -55,6 +68,13 @@ impl Segment {
     /// The listening time within a range.
     pub(crate) fn within_ms(&self, from_ms: i64, until_ms: i64) -> u64 {
         (self.span.end_ms.min(until_ms) - self.start_ms.max(from_ms)).max(0) as u64
+    }
+
+    /// The time in which the segment's audio was on air.
+    pub(crate) fn on_air_ms(&self) -> Range<i64> {
+        let Span { end_ms, is_open, delay_ms, .. } = self.span;
+        let end_ms = if is_open && delay_ms > 0 { (end_ms - UNCONFIRMED_MS).max(self.start_ms + 1) } else { end_ms };
+        self.start_ms - delay_ms..end_ms - delay_ms
     }
 
     /// Whether no earlier segment of the session reaches into the time after `from_ms`.
@@ -108,7 +128,8 @@ impl Merger {
         });
         let previous_end_ms = previous.map(|previous| previous.last.end_ms);
         let start_ms = previous.map_or(span.start_ms, |previous| resumes_at_ms(&previous.last, &span));
-        self.pending.push(Reverse(Segment { start_ms, session: session.id, previous_end_ms, span }));
+        let session_start_ms = session.first.start_ms;
+        self.pending.push(Reverse(Segment { start_ms, session: session.id, session_start_ms, previous_end_ms, span }));
         self.live.insert((span.mount, span.listener, span.end_ms, session.id), session);
     }
 

@@ -13,3 +13,8 @@ pub(crate) fn soundexchange_text(text: &str) -> String {
     let plain = text.replace(|letter: char| letter == '^' || letter == '|' || letter.is_control(), " ");
     format!("^{}^", plain.trim().to_uppercase())
 }
+
+/// Formats such a field in ASCII. Other letters are transliterated first, because that can yield a delimiter.
+pub(crate) fn soundexchange_ascii(text: &str) -> String {
+    soundexchange_text(&deunicode::deunicode_with_tofu(text, "?"))
+}

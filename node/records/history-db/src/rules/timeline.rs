@@ -1,7 +1,9 @@
-//! Merges the parts of a play or a source session that different origins recorded.
+//! Merges the parts of a play or a source session that different origins recorded, and drops the titles that a
+//! stall or a failover showed for a moment.
 
 use std::collections::BTreeMap;
 
+use super::{airings::Airing, calendar::MINUTE_MS};
 use crate::record::{Source, Track, WriterId};
 
 /// The longest gap within a play or a source session. It covers a lost heartbeat and a failover.
@@ -9,11 +11,18 @@ pub(crate) const MAX_GAP_MS: i64 = 60_000;
 /// An overlap of up to this length with the next entry is clock skew, and is cut off. A longer overlap means that a
 /// partitioned cluster had two origins.
 const MAX_SKEW_MS: i64 = 3_000;
-/// The number of a mount's latest entries that an overlapping part is compared with.
-const RECENT: usize = 4;
+/// The number of a mount's latest entries that a part is compared with.
+const RECENT: usize = 8;
+/// A source that returns with an older title has corrected it after this time. Otherwise it plays that song again.
+const MAX_STALE_MS: i64 = 10_000;
+/// How long ago such a title may have ended. Every scan looks back further, so all scans agree.
+const MAX_STALE_AGE_MS: i64 = 30 * MINUTE_MS;
 
 /// The content of a timeline entry.
 pub(crate) trait Subject {
+    /// Shorter entries are dropped once they have ended.
+    const MIN_LENGTH_MS: i64 = 0;
+
     /// Whether two adjacent parts are the same play or session.
     fn is_same(&self, other: &Self) -> bool;
     /// Takes over the details that a later part adds.
@@ -28,6 +37,8 @@ impl Subject for (Source, Option<u64>) {
 }
 
 impl Subject for Track {
+    const MIN_LENGTH_MS: i64 = 1_000;
+
     fn is_same(&self, other: &Self) -> bool {
         let other_recording = !self.isrc.is_empty() && !other.isrc.is_empty() && self.isrc != other.isrc;
         let same_name = !self.text.is_empty() || (self.artist == other.artist && self.title == other.title);
@@ -53,12 +64,70 @@ pub(crate) struct Entry<T> {
     pub subject: T,
     /// The writer and the end of the entry's first part.
     pub first_part: (WriterId, i64),
+    pub airing: Airing,
+}
+
+/// An entry, with the state of its merging.
+struct Merged<T> {
+    entry: Entry<T>,
+    /// Whether the entry was continued after later ones had begun.
+    is_resumed: bool,
+    /// Whether a source session began with this entry, and went back to an older title with it.
+    is_repetition: bool,
+}
+
+impl<T: Subject> Merged<T> {
+    /// Whether the entry is too short to be real.
+    fn is_spurious(&self) -> bool {
+        self.entry.end_ms - self.entry.start_ms < if self.is_repetition { MAX_STALE_MS } else { T::MIN_LENGTH_MS }
+    }
+
+    /// Whether a part after this entry cannot continue one from before it. A fallback only interrupts a source's play,
+    /// and a source only interrupts a fallback's.
+    fn separates(&self, part: &Entry<T>) -> bool {
+        !self.is_spurious() && self.entry.airing.is_fallback == part.airing.is_fallback
+    }
+
+    /// Ends the entry where the next part starts, unless they overlap for too long.
+    fn end_at(&mut self, start_ms: i64) {
+        let entry = &mut self.entry;
+        if entry.start_ms < start_ms && entry.end_ms - start_ms <= MAX_SKEW_MS {
+            (entry.end_ms, entry.open) = (entry.end_ms.min(start_ms), false);
+        }
+    }
 }
 
 pub(crate) struct Timeline<T> {
-    entries: Vec<Entry<T>>,
+    entries: Vec<Merged<T>>,
     /// The indexes of each mount's entries.
     mounts: BTreeMap<String, Vec<usize>>,
+}
+
+/// Whether a part continues the entry at `index`, which is one of the `recent` ones.
+fn continues<T: Subject>(entries: &[Merged<T>], recent: &[usize], index: usize, part: &Entry<T>) -> bool {
+    let entry = &entries[index].entry;
+    let gap_ms = part.start_ms - entry.end_ms;
+    let is_separated = || {
+        let mut others = recent.iter().map(|other| (*other, &entries[*other]));
+        part.airing.replaced_ms.is_some_and(|replaced_ms| replaced_ms >= entry.end_ms - MAX_SKEW_MS)
+            || others.any(|(at, other)| {
+                (at > index || (other.is_resumed && other.entry.end_ms > entry.end_ms)) && other.separates(part)
+            })
+    };
+    entry.subject.is_same(&part.subject) && (gap_ms < 0 || (gap_ms <= MAX_GAP_MS && !is_separated()))
+}
+
+/// Whether a source begins a new session with a title that it had already replaced.
+fn is_repetition<T: Subject>(entries: &[Merged<T>], recent: &[usize], part: &Entry<T>) -> bool {
+    let peers = || recent.iter().map(|index| &entries[*index]).filter(|it| it.separates(part)).map(|it| &it.entry);
+    let has_replaced = |last: &Entry<T>| {
+        last.airing.source == part.airing.source
+            && part.start_ms - last.end_ms <= MAX_GAP_MS
+            && !last.subject.is_same(&part.subject)
+    };
+    part.airing.is_first
+        && peers().max_by_key(|entry| entry.end_ms).is_some_and(has_replaced)
+        && peers().any(|older| older.subject.is_same(&part.subject) && part.start_ms - older.end_ms <= MAX_STALE_AGE_MS)
 }
 
 impl<T: Subject> Timeline<T> {
@@ -72,33 +141,35 @@ impl<T: Subject> Timeline<T> {
             return None;
         }
         let indexes = self.mounts.entry(part.mount.clone()).or_default();
-        for (age, index) in indexes.iter().rev().take(RECENT).enumerate() {
-            let entry = &mut self.entries[*index];
-            let gap_ms = part.start_ms - entry.end_ms;
-            if entry.subject.is_same(&part.subject) && (gap_ms < 0 || (age == 0 && gap_ms <= MAX_GAP_MS)) {
-                entry.subject.absorb(&part.subject);
-                if part.end_ms >= entry.end_ms {
-                    (entry.end_ms, entry.open) = (part.end_ms, part.open);
-                }
-                return self.entries.get(*index);
+        let (recent, last) = (&indexes[indexes.len().saturating_sub(RECENT)..], indexes.last().copied());
+        let continued = recent.iter().copied().rfind(|index| continues(&self.entries, recent, *index, &part));
+        let is_repetition = continued.is_none() && is_repetition(&self.entries, recent, &part);
+        // A part that overlaps its entry repeats what another origin has recorded, and ends no other entry.
+        let follows_others = continued.is_none_or(|index| self.entries[index].entry.end_ms <= part.start_ms);
+        for index in recent.iter().copied().filter(|index| follows_others && Some(*index) != continued) {
+            if Some(index) == last || self.entries[index].is_resumed {
+                self.entries[index].end_at(part.start_ms);
             }
         }
-        if let Some(last) = indexes.last().map(|index| &mut self.entries[*index])
-            && last.start_ms < part.start_ms
-            && last.end_ms - part.start_ms <= MAX_SKEW_MS
-        {
-            (last.end_ms, last.open) = (last.end_ms.min(part.start_ms), false);
+        let Some(index) = continued else {
+            indexes.push(self.entries.len());
+            self.entries.push(Merged { entry: part, is_resumed: false, is_repetition });
+            return self.entries.last().map(|merged| &merged.entry);
+        };
+        let Merged { entry, is_resumed, .. } = &mut self.entries[index];
+        *is_resumed |= follows_others && continued != last;
+        entry.subject.absorb(&part.subject);
+        if part.end_ms >= entry.end_ms {
+            (entry.end_ms, entry.open) = (part.end_ms, part.open);
         }
-        indexes.push(self.entries.len());
-        self.entries.push(part);
-        self.entries.last()
+        Some(entry)
     }
 
     /// Whether the part, or a later one of its mount, can change an entry that started before `time_ms`.
     pub(crate) fn can_change_before(&self, part: &Entry<T>, time_ms: i64) -> bool {
         let recent = self.mounts.get(&part.mount).into_iter().flatten().rev().take(RECENT);
         recent
-            .map(|index| &self.entries[*index])
+            .map(|index| &self.entries[*index].entry)
             .any(|entry| entry.start_ms < time_ms && part.start_ms <= entry.end_ms + MAX_GAP_MS)
     }
 
@@ -108,6 +179,6 @@ impl<T: Subject> Timeline<T> {
 
     /// Returns the merged entries in order of start time.
     pub(crate) fn finish(self) -> Vec<Entry<T>> {
-        self.entries
+        self.entries.into_iter().filter(|it| it.entry.open || !it.is_spurious()).map(|it| it.entry).collect()
     }
 }

@@ -8,10 +8,11 @@ use super::records::{self, CLASS_BOUNDS_MS, Kind};
 use crate::{
     error::{Error, Result},
     query::Selection,
-    record::{MAX_TIME_MS, Source, Track},
+    record::{MAX_TIME_MS, ROBOT, Source, Track},
     rules::{
+        airings::Airing,
         names::Names,
-        sessions::Span,
+        sessions::{Span, split_transport},
         timeline::{Entry, Subject},
     },
 };
@@ -19,14 +20,28 @@ use crate::{
 /// The first column after those that all kinds share.
 const OWN: usize = 6;
 
-/// One statement per kind. SQLite merges the sorted index ranges of the length classes, so it needs no sorting.
-static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| {
+/// Selects the connections of a scan. The numbers are indexes of [`STATEMENTS`].
+#[derive(Clone, Copy)]
+pub(crate) enum Only {
+    All = 0,
+    Robots = 3,
+    /// The connections that received earlier audio.
+    Delayed = 4,
+}
+
+/// One statement per kind, and one per further variant of [`Only`]. SQLite merges the sorted index ranges of the length
+/// classes, so it needs no sorting.
+static STATEMENTS: LazyLock<[String; 5]> = LazyLock::new(|| {
+    let connection = "listener, bytes, bytes_per_second, player, country, transport";
+    let is_robot = format!("AND player = '{ROBOT}'");
     let own = [
-        "listener, bytes, bytes_per_second, player, country, transport",
-        "text, title, artist, album, label, isrc",
-        "dj, source_kind, agent, listener",
+        (connection, ""),
+        ("text, title, artist, album, label, isrc", ""),
+        ("dj, source_kind, agent, listener", ""),
+        (connection, is_robot.as_str()),
+        (connection, "AND instr(transport, '-')"),
     ];
-    own.map(|columns| {
+    own.map(|(columns, condition)| {
         let heartbeat = "max(start_ms, (SELECT heartbeat_ms FROM writers WHERE writers.id = records.writer))";
         let open = (heartbeat, MAX_TIME_MS);
         let classes = [open].into_iter().chain(CLASS_BOUNDS_MS.map(|bound| ("end_ms", bound)));
@@ -37,7 +52,7 @@ static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| {
                     "SELECT start_ms, writer, id, {end}, length_class = 0, mount, {columns}
                      FROM records INDEXED BY records_by_time
                      WHERE kind = ?1 AND length_class = {class} AND start_ms >= ?2 - {longest_ms} AND start_ms < ?3
-                     AND {end} > ?2 AND (?4 IS NULL OR mount = ?4)"
+                     AND {end} > ?2 AND (?4 IS NULL OR mount = ?4) {condition}"
                 )
             })
             .collect();
@@ -47,11 +62,11 @@ static STATEMENTS: LazyLock<[String; 3]> = LazyLock::new(|| {
 
 fn each(
     db: &Connection,
-    kind: Kind,
+    (kind, statement): (Kind, usize),
     range: &Selection,
     mut visit: impl FnMut(&Row<'_>) -> Result<ControlFlow<()>>,
 ) -> Result<()> {
-    let mut select = db.prepare_cached(&STATEMENTS[kind as usize])?;
+    let mut select = db.prepare_cached(&STATEMENTS[statement])?;
     let mut rows = select.query(params![kind as i64, range.from_ms, range.until_ms, range.mount])?;
     while let Some(row) = rows.next()? {
         if visit(row)?.is_break() {
@@ -78,11 +93,11 @@ pub(crate) fn first_ms(db: &Connection, kind: Kind, from_ms: i64) -> Result<Opti
 
 pub(crate) fn connections(
     db: &Connection,
-    range: &Selection,
+    (range, only): (&Selection, Only),
     names: &mut Names,
     mut visit: impl FnMut(Span, &Names) -> Result<()>,
 ) -> Result<()> {
-    each(db, Kind::Connection, range, |row| {
+    each(db, (Kind::Connection, only as usize), range, |row| {
         let unsigned = |column: usize| row.get::<_, i64>(column).map(|number| number as u64);
         let mut name = |column: usize| Ok::<_, Error>(names.intern(row.get_ref(column)?.as_str()?));
         let (start_ms, end_ms) = (time(row, 0)?, time(row, 3)?);
@@ -92,17 +107,20 @@ pub(crate) fn connections(
         } else {
             unsigned(OWN + 1)?
         };
+        let (mount, player, country) = (name(5)?, name(OWN + 3)?, name(OWN + 4)?);
+        let (transport, delay_ms) = split_transport(row.get_ref(OWN + 5)?.as_str()?);
         let span = Span {
             start_ms,
             end_ms,
             is_open,
             writer: unsigned(1)?,
-            mount: name(5)?,
+            mount,
             listener: unsigned(OWN)?,
             bytes,
-            player: name(OWN + 3)?,
-            country: name(OWN + 4)?,
-            transport: name(OWN + 5)?,
+            player,
+            country,
+            transport: names.intern(transport),
+            delay_ms,
         };
         visit(span, names).map(ControlFlow::Continue)
     })
@@ -133,10 +151,11 @@ pub(crate) fn parts<T: Stored>(
     range: &Selection,
     mut visit: impl FnMut(Entry<T>) -> Result<ControlFlow<()>>,
 ) -> Result<()> {
-    each(db, T::KIND, range, |row| {
+    each(db, (T::KIND, T::KIND as usize), range, |row| {
         let (start_ms, end_ms) = (time(row, 0)?, time(row, 3)?);
         let first_part = (row.get::<_, i64>(1)? as u64, end_ms);
-        visit(Entry { start_ms, end_ms, open: row.get(4)?, mount: row.get(5)?, subject: T::read(row)?, first_part })
+        let (open, mount, subject, airing) = (row.get(4)?, row.get(5)?, T::read(row)?, Airing::default());
+        visit(Entry { start_ms, end_ms, open, mount, subject, first_part, airing })
     })
 }
 

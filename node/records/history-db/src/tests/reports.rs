@@ -162,3 +162,40 @@ fn failed_output_fails_the_report() {
         assert!(matches!(result, Err(Error::Io(_))), "{kind:?}");
     }
 }
+
+#[test]
+fn form_with_tuning_hours_is_ascii_and_has_a_channel_for_each_mount() {
+    let mut node = station();
+    let song = record(T0, HOUR, Detail::Play(track(&["Beyoncé", "Don’t｜Кино", "", "", "USSM11603176"])));
+    node.add([on("/b", song), on("/b", listen_in("US", 4, T0, 45 * MINUTE)), robot(listen_in("US", 5, T0, HOUR))], T0);
+    let request = ReportRequest { country: Some("US".into()), ..request(ReportKind::SoundExchangeAth) };
+    let (lines, summary) = report(&node, &request, &UTC);
+    assert_eq!(
+        lines,
+        [
+            "^NAME_OF_SERVICE^|^TRANSMISSION_CATEGORY^|^FEATURED_ARTIST^|^SOUND_RECORDING_TITLE^|^ISRC^|^ALBUM_TITLE^|\
+             ^MARKETING_LABEL^|^ACTUAL_TOTAL_PERFORMANCES^|^AGGREGATE_TUNING_HOURS^|^CHANNEL_OR_PROGRAM_NAME^|\
+             ^PLAY_FREQUENCY^",
+            "^RADIO X^|^A^|^ANN^|^ONE^|^USRC17607839^|^^|^^|2|1.00|^/A^|2",
+            "^RADIO X^|^A^|^BJORK^|^TWO^|^^|^ALBUM^|^LABEL^|1|1.00|^/A^|1",
+            "^RADIO X^|^A^|^^|^JINGLE^|^^|^ALBUM^|^^|1|1.00|^/A^|1",
+            "^RADIO X^|^A^|^BEYONCE^|^DON'T KINO^|^USSM11603176^|^^|^^|1|0.75|^/B^|1",
+        ]
+    );
+    assert_eq!((summary.file_name.as_str(), summary.incomplete_plays), ("RADIOX20261201-20261231.txt", 1));
+}
+
+#[test]
+fn robots_change_no_royalty_figure() {
+    let mut node = station();
+    node.add([robot(listen_in("US", 4, T0, HOUR)), on("/b", robot(listen_in("US", 4, T0, HOUR)))], T0);
+    for _ in ["from connections", "from daily totals"] {
+        for kind in [ReportKind::SoundExchange, ReportKind::SoundExchangeAth, ReportKind::Ppl, ReportKind::Plays] {
+            assert_eq!(report(&node, &request(kind), &UTC), report(&station(), &request(kind), &UTC), "{kind:?}");
+        }
+        node.maintain(&KEEP_ALL, &UTC, T0 + 3 * DAY);
+    }
+    node.maintain(&keep_days(1), &UTC, T0 + 3 * DAY);
+    let (lines, _) = report(&node, &request(ReportKind::Ppl), &UTC);
+    assert_eq!(lines[1], "/a,all,1.2500,100.00,4.00,5");
+}

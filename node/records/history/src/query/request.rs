@@ -99,6 +99,7 @@ fn report(request: RoyaltyReportRequest, now_ms: i64, zone: &TimeZone, domain: &
     let kind = match royalty_report_request::Kind::try_from(request.kind).map_err(|_| unknown("report"))? {
         royalty_report_request::Kind::Plays => ReportKind::Plays,
         royalty_report_request::Kind::Soundexchange => ReportKind::SoundExchange,
+        royalty_report_request::Kind::SoundexchangeAth => ReportKind::SoundExchangeAth,
         royalty_report_request::Kind::Ppl => ReportKind::Ppl,
     };
     let RoyaltyReportRequest { month, service, category, country, .. } = &request;

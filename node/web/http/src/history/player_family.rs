@@ -3,7 +3,15 @@
 /// Lower-case parts of a user agent, and their family. The first match applies, so a program comes before the library
 /// or the browser that its user agent also names.
 const FAMILIES: &[(&[&str], &str)] = &[
-    (&["bot/", "bot;", "bot)", "crawler", "spider"], "Robot"),
+    // Royalty reports leave this family out. The rows are search engines, link previews and monitors.
+    (&["bot/", "bot;", "bot)", "bot-", "crawler", "spider", "slurp", "googleother", "google-inspectiontool"], "Robot"),
+    (&["facebookexternalhit", "facebot", "meta-external", "whatsapp/", "skypeuripreview", "bingpreview"], "Robot"),
+    (&["slackbot", "slack-imgproxy", "mastodon/", "embedly", "iframely"], "Robot"),
+    (
+        &["uptime-kuma", "pingdom", "statuscake", "site24x7", "check_http", "zabbix", "datadog", "newrelicpinger"],
+        "Robot",
+    ),
+    (&["blackbox exporter", "blackbox-exporter", "kube-probe", "elb-healthchecker", "censysinspect", "zgrab"], "Robot"),
     (&["sonos"], "Sonos"),
     (&["alexa", "echo/"], "Alexa"),
     (&["crkey", "chromecast"], "Chromecast"),
@@ -52,6 +60,9 @@ mod tests {
             (&format!("{chrome} CrKey/1.56"), "Chromecast"),
             ("Mozilla/5.0 (iPhone) AppleWebKit/605.1.15 Version/17.0 Mobile/15E148 Safari/604.1", "Safari"),
             ("Mozilla/5.0 (compatible; Googlebot/2.1; +http://www.google.com/bot.html)", "Robot"),
+            ("facebookexternalhit/1.1", "Robot"),
+            ("Slackbot-LinkExpanding 1.0 (+https://api.slack.com/robots)", "Robot"),
+            ("check_http/v2.3.3 (monitoring-plugins 2.3.3)", "Robot"),
             ("AppleCoreMedia/1.0.0.21A329 (iPhone; U; CPU OS 17_0 like Mac OS X; en_us)", "Apple Core Media"),
             ("Linux UPnP/1.0 Sonos/80.1-55240 (ZPS27)", "Sonos"),
             ("VLC/3.0.18 LibVLC/3.0.18", "VLC"),

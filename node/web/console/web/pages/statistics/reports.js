@@ -13,6 +13,7 @@ import { incomplete } from "./filters.js";
 const KINDS = [
   ["plays", "All plays (CSV)", "Every play with its tags and its listeners, for a spreadsheet or any society."],
   ["soundexchange", "SoundExchange", "The report of use for the United States."],
+  ["soundexchange_ath", "SoundExchange with tuning hours", "The report of use in ASCII, with play frequency."],
   ["ppl", "PPL", "The report for the United Kingdom."],
 ];
 const MONTHS_LISTED = 36;
@@ -58,7 +59,7 @@ export async function reportsView({ mounts, query, remember, signal }) {
     field("Country of listeners", input("country", { maxlength: 2, placeholder: "All countries" }), { hint: "A code such as US. It needs a country database." }));
   const showKind = () => {
     setText(about, KINDS[kind.selectedIndex][2]);
-    soundExchange.hidden = kind.value !== "soundexchange";
+    soundExchange.hidden = !kind.value.startsWith("soundexchange");
   };
   kind.addEventListener("change", showKind);
   showKind();

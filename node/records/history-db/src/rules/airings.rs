@@ -1,0 +1,78 @@
+//! Finds the source session in which a part of a play was on air. It tells a stall or a failover from a new play.
+
+use std::collections::BTreeMap;
+
+use super::{
+    names::{Name, Names},
+    timeline::Entry,
+};
+use crate::record::{Source, Track, WriterId};
+
+/// The stored kind of a fallback's source session.
+const FALLBACK: &str = "fallback";
+/// A source that is on air for longer ends the fallback's play, even if it sends no title.
+const MAX_BRIEF_SOURCE_MS: i64 = 5_000;
+/// A source that has reconnected sends its first title within this time.
+const FIRST_TITLE_MS: i64 = 3_000;
+/// The number of a mount's sessions that are searched for a part. Sessions overlap only during a partition.
+const RECENT: usize = 16;
+
+/// The circumstances of a part of a play. The default stands for an unknown source.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Airing {
+    pub source: Option<Name>,
+    pub is_fallback: bool,
+    /// Whether the part is the first of its source session.
+    pub is_first: bool,
+    /// For a fallback, the latest time at which another source took over for long.
+    pub replaced_ms: Option<i64>,
+}
+
+struct Session {
+    start_ms: i64,
+    end_ms: i64,
+    writer: WriterId,
+    airing: Airing,
+}
+
+#[derive(Default)]
+struct Mount {
+    sessions: Vec<Session>,
+    replaced_ms: Option<i64>,
+}
+
+#[derive(Default)]
+pub(crate) struct Airings {
+    mounts: BTreeMap<String, Mount>,
+    sources: Names,
+    count: usize,
+}
+
+impl Airings {
+    /// Adds a part of a source session, and returns the number of parts. Parts must arrive in order of start time.
+    pub(crate) fn push(&mut self, part: Entry<(Source, Option<u64>)>) -> usize {
+        let Entry { mount, start_ms, end_ms, subject: (Source { dj, kind, agent }, _), first_part, .. } = part;
+        let (mount, is_fallback) = (self.mounts.entry(mount).or_default(), kind == FALLBACK);
+        if !is_fallback && end_ms - start_ms > MAX_BRIEF_SOURCE_MS {
+            mount.replaced_ms = Some(start_ms);
+        }
+        let source = Some(self.sources.intern(&format!("{kind}\n{dj}\n{agent}")));
+        let replaced_ms = mount.replaced_ms.filter(|_| is_fallback);
+        let airing = Airing { source, is_fallback, is_first: false, replaced_ms };
+        mount.sessions.push(Session { start_ms, end_ms, writer: first_part.0, airing });
+        self.count += 1;
+        self.count
+    }
+
+    /// Earlier releases date a play and its source separately, so the middle of the part decides.
+    pub(crate) fn of(&self, part: &Entry<Track>) -> Airing {
+        let sessions = self.mounts.get(&part.mount).map_or(&[][..], |mount| mount.sessions.as_slice());
+        let middle_ms = part.start_ms.midpoint(part.end_ms);
+        let earlier = &sessions[..sessions.partition_point(|session| session.start_ms <= middle_ms)];
+        let holds_part = |session: &&Session| session.writer == part.first_part.0 && session.end_ms >= middle_ms;
+        earlier.iter().rev().take(RECENT).find(holds_part).map_or_else(Airing::default, |session| Airing {
+            is_first: part.start_ms - session.start_ms <= FIRST_TITLE_MS,
+            ..session.airing
+        })
+    }
+}

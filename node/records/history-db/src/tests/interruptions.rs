@@ -1,0 +1,61 @@
+//! The play log across stalls and failovers.
+
+use super::*;
+
+/// A source session's kind, and its titles with their lengths in milliseconds. An empty title is no play.
+type Session<'a> = (&'a str, &'a [(&'a str, i64)]);
+
+/// Records consecutive sessions, and returns each play's title with its start and end in seconds.
+fn log(sessions: &[Session<'_>]) -> Vec<String> {
+    let (mut records, mut time_ms) = (Vec::new(), T0);
+    for (kind, titles) in sessions {
+        let source = Detail::Source(Source { kind: (*kind).into(), ..Source::default() });
+        records.push(record(time_ms, titles.iter().map(|(_, length_ms)| length_ms).sum(), source));
+        for (title, length_ms) in *titles {
+            records.extend((!title.is_empty()).then(|| play(title, time_ms, *length_ms)));
+            time_ms += length_ms;
+        }
+    }
+    let describe =
+        |row: PlayRow| format!("{} {}-{}", row.track.title, (row.start_ms - T0) / SECOND, (row.end_ms - T0) / SECOND);
+    Node::with(records).plays(T0, T0 + HOUR).into_iter().map(describe).collect()
+}
+
+#[test]
+fn song_that_returns_after_a_brief_fallback_is_one_play() {
+    let (song, fallback) = (("source", &[("A", 30_000)][..]), ("fallback", &[("F", 10_000)][..]));
+    assert_eq!(log(&[song, fallback, song, fallback, song]), ["A 0-110", "F 30-40", "F 70-80"]);
+    assert_eq!(log(&[song, ("fallback", &[("F", 61_000)]), song]), ["A 0-30", "F 30-91", "A 91-121"]);
+}
+
+#[test]
+fn title_of_a_moment_is_no_play() {
+    let song = ("source", &[("A", 30_000)][..]);
+    assert_eq!(log(&[song, ("fallback", &[("F", 100)]), song]), ["A 0-60"]);
+    assert_eq!(log(&[("source", &[("A", 100), ("B", 30_000), ("C", 100), ("B", 30_000)])]), ["B 0-60"]);
+}
+
+#[test]
+fn older_title_after_a_failover_is_no_play() {
+    let before = ("source", &[("A", 30_000), ("B", 30_000)][..]);
+    assert_eq!(log(&[before, ("source", &[("A", 3_000), ("B", 30_000)])]), ["A 0-30", "B 30-93"]);
+    assert_eq!(log(&[before, ("source", &[("A", 3_000), ("C", 30_000)])]), ["A 0-30", "B 30-60", "C 63-93"]);
+    let (fallback, after) = (("fallback", &[("F", 5_000)][..]), ("source", &[("A", 3_000), ("B", 30_000)][..]));
+    assert_eq!(log(&[before, fallback, after]), ["A 0-30", "B 30-98", "F 60-65"]);
+    let again = ("source", &[("A", 3_000), ("B", 30_000), ("A", 30_000)][..]);
+    assert_eq!(log(&[before, again]), ["A 0-30", "B 30-93", "A 93-123"]);
+}
+
+#[test]
+fn song_that_is_played_again_is_two_plays() {
+    let titles = [("A", 4_000), ("B", 4_000), ("A", 4_000), ("B", 4_000)];
+    assert_eq!(log(&[("source", &titles)]), ["A 0-4", "B 4-8", "A 8-12", "B 12-16"]);
+    assert_eq!(log(&[("source", &titles[..2]), ("source", &[("A", 30_000)])]), ["A 0-4", "B 4-8", "A 8-38"]);
+}
+
+#[test]
+fn fallback_continues_only_across_a_brief_source() {
+    let fallback = ("fallback", &[("F", 10_000)][..]);
+    assert_eq!(log(&[fallback, ("source", &[("", 40_000)]), fallback]), ["F 0-10", "F 50-60"]);
+    assert_eq!(log(&[fallback, ("source", &[("", 2_000)]), fallback]), ["F 0-22"]);
+}
