@@ -3,11 +3,14 @@
 //! Read [`Observer`] first: it collects a node's observations without ever waiting for a disk. [`Batch`] is the form in
 //! which the history store receives them.
 
+mod allowance;
 mod ledger;
 mod observer;
+mod playhead;
 mod records;
 #[cfg(test)]
 mod tests;
 
 pub use observer::{Identify, Observer, PartGuard};
+pub(crate) use playhead::Playhead;
 pub use records::{Batch, Client, Identity, Listening, Part, Play, Source, SourceKind, Subject, Way};

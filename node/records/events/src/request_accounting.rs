@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::Reporter;
 use crate::{
-    history::{Client, PartGuard, Way},
+    history::{Client, PartGuard, Playhead, Way},
     rules::{Details, Event},
 };
 
@@ -41,6 +41,8 @@ pub struct RequestRecord {
     /// Not handed over, because only plain streams are.
     #[serde(skip)]
     way: Way,
+    #[serde(skip)]
+    playhead: Playhead,
     /// The listener's part in the history. The next process begins a part of its own.
     #[serde(skip)]
     part: Option<PartGuard>,
@@ -69,6 +71,7 @@ impl RequestRecord {
             sent_bytes: 0,
             listener: None,
             way: Way::Http,
+            playhead: Playhead::default(),
             part: None,
         }
     }
@@ -77,6 +80,16 @@ impl RequestRecord {
     #[must_use]
     pub fn by(mut self, way: Way) -> Self {
         self.way = way;
+        self
+    }
+
+    /// Makes the client an HLS listener, like [`Self::by`]. `aired_ms` is when their first segment was on air, if the
+    /// mount can be rewound.
+    #[must_use]
+    pub fn by_hls(mut self, aired_ms: Option<u64>) -> Self {
+        let Some((aired_ms, reporter)) = aired_ms.zip(self.reporter.as_ref()) else { return self.by(Way::Hls) };
+        self.playhead = Playhead::at(aired_ms, reporter.history.now_ms());
+        self.way = self.playhead.way();
         self
     }
 
@@ -129,10 +142,19 @@ impl RequestRecord {
     }
 
     /// Records that an HLS listener fetched a segment. If no fetch follows, the history ends the session `grace` later.
-    pub fn record_fetch(&mut self, bytes: u64, grace: Duration) {
+    /// `aired_ms` is when the segment was on air, if the mount can be rewound.
+    pub fn record_fetch(&mut self, bytes: u64, aired_ms: Option<u64>, grace: Duration) {
         let (Some(reporter), Some(part)) = (&self.reporter, &mut self.part) else { return };
-        part.add_bytes(bytes);
-        part.set_end(reporter.history.now_ms().saturating_add(grace.as_millis() as u64));
+        let now_ms = reporter.history.now_ms();
+        if aired_ms.is_some_and(|aired_ms| self.playhead.advance(aired_ms, now_ms)) {
+            part.set_end(now_ms);
+            self.way = self.playhead.way();
+            self.begin_part();
+        }
+        if let Some(part) = &mut self.part {
+            part.add_bytes(bytes);
+            part.set_end(now_ms.saturating_add(grace.as_millis() as u64));
+        }
     }
 
     /// Records that the client has closed its sending side. It has probably left, but only a failed write proves that.

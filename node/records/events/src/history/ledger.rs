@@ -4,11 +4,16 @@ use std::{collections::BTreeMap, mem};
 
 use autoradio_machine::MountName;
 
-use super::{Client, Play, Source, Way};
+use super::{
+    Client, Play, Source, Way,
+    allowance::{Allowances, LONG_MS},
+};
 
 /// The most ended parts that wait for the history store. All listeners of a full node can leave at once, and the store
 /// may be busy for a while.
 pub(super) const ENDED_MAX: usize = 65_536;
+/// Short listener parts may fill only half of the queue, so that a flood from many addresses leaves room for the others.
+const ENDED_SHORT_MAX: usize = ENDED_MAX / 2;
 
 /// A part's details, before its listener is anonymized.
 #[derive(Clone, Debug)]
@@ -33,6 +38,8 @@ pub(super) struct Changes {
     pub(super) run: u64,
     pub(super) entries: Vec<Entry>,
     pub(super) lost: u64,
+    /// The number of short parts that exceeded the allowance of their address.
+    pub(super) omitted: u64,
 }
 
 #[derive(Debug, Default)]
@@ -45,8 +52,12 @@ pub(super) struct Ledger {
     /// Open parts up to this number were reported as open.
     reported_number: u64,
     open: BTreeMap<u64, Entry>,
+    /// The open parts that exceed the allowance of their address. They are reported once they have lasted long enough.
+    waiting: BTreeMap<u64, Entry>,
+    allowances: Allowances,
     ended: Vec<Entry>,
     lost: u64,
+    omitted: u64,
 }
 
 impl Ledger {
@@ -55,7 +66,7 @@ impl Ledger {
     }
 
     pub(super) fn has_listeners(&self) -> bool {
-        self.open.values().chain(&self.ended).any(|entry| matches!(entry.details, Details::Listening { .. }))
+        !self.waiting.is_empty() || self.open.values().chain(&self.ended).any(Entry::is_listening)
     }
 
     /// Begins a run. Its first batch reports every open part again, from `from_ms` on.
@@ -67,18 +78,32 @@ impl Ledger {
         (self.run, self.ended, self.lost) = (None, Vec::new(), 0);
     }
 
-    pub(super) fn open(&mut self, mount: MountName, start_ms: u64, details: Details) -> u64 {
+    pub(super) fn open(&mut self, mount: MountName, start_ms: u64, details: Details, now_ms: u64) -> u64 {
         self.last_number += 1;
         let number = self.last_number;
-        self.open.insert(number, Entry { number, mount, start_ms, end_ms: None, details });
+        let entry = Entry { number, mount, start_ms, end_ms: None, details };
+        let parts = if entry.is_admitted(&mut self.allowances, 0, now_ms) { &mut self.open } else { &mut self.waiting };
+        parts.insert(number, entry);
         number
     }
 
-    pub(super) fn close(&mut self, number: u64, end_ms: u64, sent_bytes: u64) {
-        let Some(mut entry) = self.open.remove(&number).filter(|_| self.is_running()) else { return };
+    pub(super) fn close(&mut self, number: u64, end_ms: u64, sent_bytes: u64, now_ms: u64) {
+        let waiting = self.waiting.remove(&number);
+        let has_waited = waiting.is_some();
+        let Some(mut entry) = waiting.or_else(|| self.open.remove(&number)).filter(|_| self.is_running()) else {
+            return;
+        };
+        let length_ms = end_ms.saturating_sub(entry.start_ms);
+        let is_short = entry.is_listening() && length_ms < LONG_MS;
+        if has_waited && !entry.is_admitted(&mut self.allowances, length_ms, now_ms) {
+            // A long part may be a person's, so results must name its loss.
+            *(if is_short { &mut self.omitted } else { &mut self.lost }) += 1;
+            return;
+        }
         // The end of a reported part is never dropped, because the part would otherwise last as long as its run. The
         // limits on listeners and mounts bound the number of such parts.
-        if number > self.reported_number && self.ended.len() >= ENDED_MAX {
+        let is_reported = !has_waited && number <= self.reported_number;
+        if !is_reported && self.ended.len() >= if is_short { ENDED_SHORT_MAX } else { ENDED_MAX } {
             self.lost += 1;
             return;
         }
@@ -89,18 +114,37 @@ impl Ledger {
         self.ended.push(entry);
     }
 
-    /// Takes the changes since the previous call. The cost does not depend on the number of unchanged parts.
-    pub(super) fn take(&mut self) -> Option<Changes> {
+    /// Takes the changes since the previous call. The cost does not depend on the number of reported open parts.
+    pub(super) fn take(&mut self, now_ms: u64) -> Option<Changes> {
         let run = self.run?;
         let mut entries = mem::take(&mut self.ended);
         entries.extend(self.open.range(self.reported_number + 1..).map(|(_, entry)| entry.clone()));
         self.reported_number = self.last_number;
+        for (number, entry) in mem::take(&mut self.waiting) {
+            let length_ms = now_ms.saturating_sub(entry.start_ms);
+            if length_ms >= LONG_MS && entry.is_admitted(&mut self.allowances, length_ms, now_ms) {
+                entries.push(entry.clone());
+                self.open.insert(number, entry);
+            } else {
+                self.waiting.insert(number, entry);
+            }
+        }
         entries.iter_mut().for_each(|entry| entry.clip(self.run_start_ms));
-        Some(Changes { run, entries, lost: mem::take(&mut self.lost) })
+        Some(Changes { run, entries, lost: mem::take(&mut self.lost), omitted: mem::take(&mut self.omitted) })
     }
 }
 
 impl Entry {
+    fn is_listening(&self) -> bool {
+        matches!(self.details, Details::Listening { .. })
+    }
+
+    /// Whether the part may be recorded, given that it has lasted `length_ms`.
+    fn is_admitted(&self, allowances: &mut Allowances, length_ms: u64, now_ms: u64) -> bool {
+        let Details::Listening { client, .. } = &self.details else { return true };
+        allowances.admit(client.ip, length_ms, now_ms)
+    }
+
     /// Removes the time before `from_ms`, and that time's share of the bytes.
     fn clip(&mut self, from_ms: u64) {
         if self.start_ms >= from_ms {
@@ -111,5 +155,77 @@ impl Entry {
             *bytes = (u128::from(*bytes) * u128::from(kept_ms) / u128::from(whole_ms)) as u64;
         }
         (self.start_ms, self.end_ms) = (from_ms, self.end_ms.map(|end_ms| end_ms.max(from_ms)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+
+    use super::*;
+
+    fn started() -> Ledger {
+        let mut ledger = Ledger::default();
+        ledger.start_run(1, 0);
+        ledger
+    }
+
+    fn listen(ledger: &mut Ledger, address: u32, agent: u32, now_ms: u64) -> u64 {
+        let client = Client { ip: Ipv4Addr::from_bits(address).into(), user_agent: agent.to_string().into() };
+        let details = Details::Listening { client, way: Way::Http, bytes: 0 };
+        ledger.open(MountName::parse("/a").unwrap(), now_ms, details, now_ms)
+    }
+
+    /// The numbers of reported, omitted and lost parts.
+    fn counts(ledger: &mut Ledger, now_ms: u64) -> (usize, u64, u64) {
+        let changes = ledger.take(now_ms).unwrap();
+        (changes.entries.len(), changes.omitted, changes.lost)
+    }
+
+    #[test]
+    fn reconnecting_client_is_limited_but_a_listener_at_its_address_is_recorded() {
+        for agents in [1, 3_000] {
+            let mut ledger = started();
+            for attempt in 0..3_000 {
+                let number = listen(&mut ledger, 1, attempt % agents, 0);
+                ledger.close(number, 100, 0, 100);
+            }
+            let neighbour = listen(&mut ledger, 1, 0, 100);
+            assert_eq!(counts(&mut ledger, 1_000), (300, 2_700, 0));
+            ledger.close(neighbour, 40_000, 0, 40_000);
+            assert_eq!(counts(&mut ledger, 40_000), (1, 0, 0));
+        }
+    }
+
+    #[test]
+    fn office_is_recorded_in_full_from_its_start() {
+        let mut ledger = started();
+        let numbers: Vec<_> = (0..900).map(|desk| listen(&mut ledger, 1, desk % 3, 5)).collect();
+        assert_eq!(counts(&mut ledger, 1_000), (300, 0, 0));
+        let late = ledger.take(31_000).unwrap().entries;
+        assert!(late.len() == 600 && late.iter().all(|entry| (entry.start_ms, entry.end_ms) == (5, None)));
+        assert_eq!(counts(&mut ledger, 32_000), (0, 0, 0));
+        numbers.into_iter().for_each(|number| ledger.close(number, 60_000, 0, 60_000));
+        assert_eq!(counts(&mut ledger, 60_000), (900, 0, 0));
+    }
+
+    #[test]
+    fn long_parts_over_the_allowance_count_as_lost() {
+        let mut ledger = started();
+        let numbers: Vec<_> = (0..6_000).map(|agent| listen(&mut ledger, 1, agent, 0)).collect();
+        numbers.into_iter().for_each(|number| ledger.close(number, LONG_MS, 0, LONG_MS));
+        assert_eq!(counts(&mut ledger, LONG_MS), (5_303, 0, 697));
+    }
+
+    #[test]
+    fn short_parts_from_many_addresses_leave_room_for_long_ones() {
+        let mut ledger = started();
+        let real = listen(&mut ledger, u32::MAX, 0, 0);
+        for attempt in 0..ENDED_MAX as u32 {
+            let number = listen(&mut ledger, attempt % 1_000, 0, LONG_MS);
+            ledger.close(number, LONG_MS, 0, LONG_MS);
+        }
+        ledger.close(real, LONG_MS, 0, LONG_MS);
+        assert!(ledger.take(LONG_MS).unwrap().entries.iter().any(|entry| entry.number == real));
     }
 }

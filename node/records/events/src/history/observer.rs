@@ -11,6 +11,7 @@ use std::{
 };
 
 use autoradio_machine::MountName;
+use autoradio_runtime::connection_limits::LogThrottle;
 use jiff::Timestamp;
 
 use super::{
@@ -45,6 +46,7 @@ struct Shared {
     clock_base: OnceLock<Instant>,
     /// The cluster's time at `clock_base`.
     clock_offset_ms: AtomicI64,
+    omission_log: LogThrottle,
 }
 
 impl fmt::Debug for Observer {
@@ -106,8 +108,16 @@ impl Observer {
         let identify = self.0.identify.get().map(AsRef::as_ref).filter(|identify| identify.is_ready());
         let (changes, alive_ms) = self.with(|ledger| {
             let must_wait = identify.is_none() && ledger.has_listeners();
-            if must_wait { None } else { Some((ledger.take()?, self.now_ms())) }
+            let now_ms = self.now_ms();
+            if must_wait { None } else { Some((ledger.take(now_ms)?, now_ms)) }
         })?;
+        if changes.omitted > 0 && self.0.omission_log.is_due() {
+            tracing::info!(
+                connections = changes.omitted,
+                "the history omits short connections from an address that connects too often; \
+                 if the address is a reverse proxy, add it to --trusted-proxies"
+            );
+        }
         let parts = changes.entries.into_iter().filter_map(|entry| anonymize(entry, identify)).collect();
         Some(Batch { run: changes.run, alive_ms, parts, lost: changes.lost })
     }
@@ -128,7 +138,7 @@ impl Observer {
     }
 
     fn open(&self, mount: &MountName, start_ms: u64, details: Details) -> PartGuard {
-        let number = self.with(|ledger| ledger.open(mount.clone(), start_ms, details));
+        let number = self.with(|ledger| ledger.open(mount.clone(), start_ms, details, self.now_ms()));
         PartGuard { observer: self.clone(), number, bytes: 0, end_ms: None, probable_end_ms: None }
     }
 }
@@ -182,6 +192,6 @@ impl Drop for PartGuard {
         let confirmed_ms =
             self.probable_end_ms.filter(|end_ms| now_ms.saturating_sub(*end_ms) <= PROBABLE_END_TIMEOUT_MS);
         let end_ms = self.end_ms.or(confirmed_ms).map_or(now_ms, |end_ms| end_ms.min(now_ms));
-        self.observer.with(|ledger| ledger.close(self.number, end_ms, self.bytes));
+        self.observer.with(|ledger| ledger.close(self.number, end_ms, self.bytes, now_ms));
     }
 }

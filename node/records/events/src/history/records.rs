@@ -1,6 +1,6 @@
 //! The records that a node produces for the history. All times are milliseconds since 1970.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{borrow::Cow, net::IpAddr, sync::Arc};
 
 use autoradio_machine::MountName;
 
@@ -17,7 +17,7 @@ pub struct Batch {
     pub alive_ms: u64,
     /// The parts that began, changed or ended. A part replaces an earlier one with the same run and number.
     pub parts: Vec<Part>,
-    /// The number of parts that were dropped because the queue was full.
+    /// The number of parts that were dropped because the queue was full, or their address had too many long parts.
     pub lost: u64,
 }
 
@@ -90,6 +90,11 @@ pub enum Way {
     Http,
     /// HLS.
     Hls,
+    /// HLS of a mount that can be rewound, from feature level 8 on.
+    DelayedHls {
+        /// How much earlier the audio was on air.
+        delay_ms: u32,
+    },
     /// The web player's stream.
     WebPlayer,
     /// The local Icecast.
@@ -97,14 +102,15 @@ pub enum Way {
 }
 
 impl Way {
-    /// The name that is stored and shown.
+    /// The text that is stored. Queries show it without the delay.
     #[must_use]
-    pub fn as_str(self) -> &'static str {
+    pub fn as_str(self) -> Cow<'static, str> {
         match self {
-            Self::Http => "http",
-            Self::Hls => "hls",
-            Self::WebPlayer => "player",
-            Self::Icecast => "icecast",
+            Self::Http => "http".into(),
+            Self::Hls => "hls".into(),
+            Self::DelayedHls { delay_ms } => format!("hls-{delay_ms}").into(),
+            Self::WebPlayer => "player".into(),
+            Self::Icecast => "icecast".into(),
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_cluster::peer::Lane;
-use autoradio_events::{RequestRecord, history::Way};
+use autoradio_events::RequestRecord;
 use autoradio_machine::{MountName, NodeId};
 use autoradio_proto::peer::{Fetch, Fetches, ListenersReply, ListenersRequest, listeners_request::Action};
 use autoradio_runtime::aligned;
@@ -79,12 +79,14 @@ pub(crate) async fn run(ctx: &Context) {
 pub(crate) fn count(ctx: &Context, mount: &MountName, fetches: Vec<Fetch>) {
     let catalog = ctx.raft.catalog();
     for fetch in fetches.into_iter().filter(|_| catalog.mounts.contains_key(mount)) {
+        let aired_ms = fetch.aired_ms;
         ctx.hls.count(mount, fetch, |ip, user_agent| {
             // Apply the per-address listener limit to HLS too, because HLS requests are even cheaper for a client than
             // open streams.
             let permit = ctx.listener_slots.acquire(ip).ok()?;
-            let visit =
-                RequestRecord::begin_session(&ctx.reporter, ip, user_agent).by(Way::Hls).start_listening(mount, false);
+            let visit = RequestRecord::begin_session(&ctx.reporter, ip, user_agent)
+                .by_hls(aired_ms)
+                .start_listening(mount, false);
             Some((visit, Box::new((permit, ctx.logs.listen(mount, &catalog), ListenerGaugeGuard::new(&ctx.metrics)))))
         });
     }

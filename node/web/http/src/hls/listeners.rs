@@ -159,13 +159,15 @@ impl HlsListeners {
         fetch: Fetch,
         guards: impl FnOnce(IpAddr, &str) -> Option<(RequestRecord, Box<dyn Send>)>,
     ) {
-        let (Fetch { household: group, segment, ip, user_agent, bytes }, now) = (fetch, Instant::now());
+        let (Fetch { household: group, segment, ip, user_agent, bytes, aired_ms }, now) = (fetch, Instant::now());
         let Ok(ip) = ip.parse() else { return };
-        let Some(key) = self.lock().record_fetch((mount.clone(), client_group_of(group)), (segment, bytes), now) else {
+        let Some(key) =
+            self.lock().record_fetch((mount.clone(), client_group_of(group)), (segment, bytes, aired_ms), now)
+        else {
             return;
         };
         let Some((mut visit, _guards)) = guards(ip, &user_agent) else { return };
-        visit.record_fetch(bytes, LISTENING_AFTER_FETCH);
+        visit.record_fetch(bytes, aired_ms, LISTENING_AFTER_FETCH);
         let counted = CountedListener { _guards, visit, ip, user_agent, since: now, last_fetch: now };
         let _former = self.lock().counted.insert(key, counted);
     }
@@ -211,7 +213,12 @@ impl HlsListeners {
 impl Tables {
     /// Records a client group's fetch. Returns the listener's key if the fetch reveals a new listener that should be
     /// counted.
-    fn record_fetch(&mut self, group: Key, (segment, bytes): (u64, u64), now: Instant) -> Option<Key> {
+    fn record_fetch(
+        &mut self,
+        group: Key,
+        (segment, bytes, aired_ms): (u64, u64, Option<u64>),
+        now: Instant,
+    ) -> Option<Key> {
         let is_full = self.counted.len().max(self.fetch_counts.len()) >= ENTRIES_MAX;
         if self.kicked.contains_key(&group) || (is_full && !self.fetch_counts.contains_key(&group)) {
             return None;
@@ -219,7 +226,7 @@ impl Tables {
         let key = (group.0.clone(), group.1 + self.fetch_counts.entry(group.clone()).or_default().record(segment));
         let known = self.counted.get_mut(&key).map(|counted| {
             counted.last_fetch = now;
-            counted.visit.record_fetch(bytes, LISTENING_AFTER_FETCH);
+            counted.visit.record_fetch(bytes, aired_ms, LISTENING_AFTER_FETCH);
         });
         (known.is_none() && !is_full).then_some(key)
     }

@@ -55,7 +55,7 @@ pub(crate) async fn serve(
         }
         Ok::<_, Rejection>((file, pass.grant().is_some()))
     };
-    let (File { content_type, mut body, memory_file, period_ms }, is_protected) = match found.await {
+    let (File { content_type, mut body, memory_file, period_ms, aired_ms }, is_protected) = match found.await {
         Ok(found) => found,
         Err(rejection) => return rejection.send(request).await,
     };
@@ -89,7 +89,7 @@ pub(crate) async fn serve(
     if let (Resource::Segment(segment), 1..) = (resource, body.len()) {
         ctx.reporter.count_sent(body.len() as u64);
         let (ip, bytes) = (ip.to_canonical().to_string(), body.len() as u64);
-        ctx.hls.queue_fetch(&mount, Fetch { household: client_group, segment, ip, user_agent, bytes });
+        ctx.hls.queue_fetch(&mount, Fetch { household: client_group, segment, ip, user_agent, bytes, aired_ms });
     }
     Ok(())
 }

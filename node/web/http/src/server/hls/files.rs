@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_access::Applicant;
 use autoradio_icy::{paths::Resource, response_heads::RefusalReason};
-use autoradio_machine::MountName;
+use autoradio_machine::{Level, Machine, MountName};
 use autoradio_media::{
     FLICKS_PER_S, Format,
     hls::{
@@ -24,7 +24,7 @@ use crate::{
     context::Context,
     hls::{
         is_counted,
-        rewind::{Past, RewindPlaylist},
+        rewind::{Past, RewindPlaylist, rewind_s},
         rules::{has_just_lost_a_node, variant_uri, with_query_in_uris},
         segment_source,
     },
@@ -50,11 +50,13 @@ pub(super) struct File {
     pub(super) memory_file: Option<MemoryFile>,
     /// How often a player fetches such a file. Never zero.
     pub(super) period_ms: u64,
+    /// When a segment was on air, if the history has to note that.
+    pub(super) aired_ms: Option<u64>,
 }
 
 impl File {
     fn new(content_type: &'static str, body: Bytes) -> Self {
-        Self { content_type, body, memory_file: None, period_ms: SEGMENT_S * 1_000 }
+        Self { content_type, body, memory_file: None, period_ms: SEGMENT_S * 1_000, aired_ms: None }
     }
 }
 
@@ -127,7 +129,10 @@ impl FileRequest<'_> {
         // Video segments end at key frames, so they may be longer than usual.
         let period_ms = (segment.duration_flicks / (FLICKS_PER_S / 1_000)).max(SEGMENT_S * 1_000);
         let (content_type, memory_file) = (segment.content_type(), window.file_of(&segment));
-        Ok(File { content_type, body: segment.data, memory_file, period_ms })
+        // Earlier releases would export a stored delay as an unknown way of listening.
+        let notes_delay = rewind_s(self.applicant.settings).is_some() && ctx.raft.read(Machine::level) >= Level::EIGHTH;
+        let aired_ms = segment.mark.wall_clock_ms.filter(|_| notes_delay);
+        Ok(File { content_type, body: segment.data, memory_file, period_ms, aired_ms })
     }
 
     async fn init(&self, name: u32, until: Instant) -> Result<File, RefusalReason> {
