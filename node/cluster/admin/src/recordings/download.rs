@@ -50,6 +50,12 @@ impl DownloadPermit {
         self.check_recordings(&self.recordings)
     }
 
+    /// The origins of the download's audio. Callers with equal origins get the same audio of a time range.
+    #[must_use]
+    pub fn recordings(&self) -> &[Recording] {
+        &self.recordings
+    }
+
     fn check_recordings(&self, recordings: &[Recording]) -> Result<(), Status> {
         self.raft.read(|machine| {
             let who;

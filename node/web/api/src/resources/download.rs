@@ -1,30 +1,22 @@
-//! Serves a file that was built for one request, with support for ranges.
+//! Serves a file that was built on request, with support for ranges.
 
-use std::{
-    io::{self, SeekFrom},
-    ops::Range,
-    time::Duration,
-};
+use std::{fs::File, io, ops::Range, os::unix::fs::FileExt, sync::Arc, time::Duration};
 
 use axum::{
     body::Body,
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use futures_util::StreamExt;
-use tokio::{
-    fs::File,
-    io::{AsyncReadExt, AsyncSeekExt},
-    sync::{Semaphore, SemaphorePermit},
-};
-use tokio_util::io::ReaderStream;
+use futures_util::{Stream, StreamExt, stream};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use utoipa::ToSchema;
 
 use crate::web::Problem;
 
 /// Maximum size of one download: nine hours at 128 kbit/s.
 const FILE_MIB_MAX: u64 = 512;
-/// Limits the total size of the downloads in progress, in MiB, because the temporary folder may be in memory.
+/// Limits the total size of the downloads in progress and of the kept files, in MiB, because the temporary folder may
+/// be in memory.
 static SPACE_MIB: Semaphore = Semaphore::const_new(1_024);
 /// Timeout for building a file. The HTTP server closes a connection without an explanation after 60 s without progress.
 const BUILD_TIMEOUT: Duration = Duration::from_secs(55);
@@ -81,10 +73,12 @@ pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send 
         .map_err(|error| Problem::internal(format!("cannot build the file: {error}")))
 }
 
-/// A complete file without a path. It disappears when the response ends.
+/// A complete file without a path. It disappears with its last clone and its last response.
+#[derive(Clone)]
 pub(super) struct TemporaryFile {
-    pub(super) file: File,
-    pub(super) space: Reservation,
+    pub(super) file: Arc<File>,
+    /// Covers the file's size.
+    pub(super) space: Arc<Reservation>,
     /// The name under which a browser saves the file.
     pub(super) name: String,
     pub(super) content_type: &'static str,
@@ -109,6 +103,15 @@ fn disposition(name: &str, is_attachment: bool) -> String {
     format!("{}; filename=\"{name}\"", if is_attachment { "attachment" } else { "inline" })
 }
 
+/// Reads a part of a file without its cursor, because several responses may share the file.
+fn read_range(file: Arc<File>, range: Range<u64>) -> impl Stream<Item = io::Result<Vec<u8>>> {
+    let end = range.end;
+    stream::iter(range.step_by(READ_BYTES)).then(move |offset| {
+        let (file, mut chunk) = (file.clone(), vec![0; (end - offset).min(READ_BYTES as u64) as usize]);
+        async move { tokio::task::spawn_blocking(move || file.read_exact_at(&mut chunk, offset).map(|()| chunk)).await? }
+    })
+}
+
 impl TemporaryFile {
     /// Responds with the file, or with the part that the request's `Range` header selects. Without `request`,
     /// ranges are not offered. The response breaks off when `is_permitted` returns false.
@@ -117,9 +120,9 @@ impl TemporaryFile {
         request: Option<&HeaderMap>,
         is_permitted: impl Fn() -> bool + Send + 'static,
     ) -> Result<Response, Problem> {
-        let Self { mut file, mut space, name, content_type, is_attachment } = self;
-        let bytes = file.metadata().await.map_err(temporary_file_problem)?.len();
-        space.grow_to(bytes)?;
+        let Self { file, space, name, content_type, is_attachment } = self;
+        let measured = file.clone();
+        let bytes = blocking(move || measured.metadata()).await?.map_err(temporary_file_problem)?.len();
         // A recording changes only by gaining or losing audio, so its size identifies its version.
         let etag = format!("\"{bytes}\"");
         let is_same_file = request.and_then(|it| it.get(header::IF_RANGE)).is_none_or(|value| *value == etag);
@@ -133,8 +136,7 @@ impl TemporaryFile {
         let part =
             range.as_ref().map(|it| [(header::CONTENT_RANGE, format!("bytes {}-{}/{bytes}", it.start, it.end - 1))]);
         let Range { start, end } = range.unwrap_or(0..bytes);
-        file.seek(SeekFrom::Start(start)).await.map_err(temporary_file_problem)?;
-        let chunks = ReaderStream::with_capacity(file.take(end - start), READ_BYTES).map(move |chunk| {
+        let chunks = read_range(file, start..end).map(move |chunk| {
             let _held_until_the_end = &space;
             if is_permitted() { chunk } else { Err(io::ErrorKind::PermissionDenied.into()) }
         });
@@ -149,11 +151,11 @@ impl TemporaryFile {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
     /// Keeps the tests that use `SPACE_MIB` apart.
-    static SPACE: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+    pub(crate) static SPACE: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
     #[test]
     fn ranges_are_clamped_to_the_file() {
@@ -178,7 +180,7 @@ mod tests {
         let _space = SPACE.lock().await;
         let mut file = tempfile::tempfile().unwrap();
         io::Write::write_all(&mut file, &vec![0; 3 * READ_BYTES]).unwrap();
-        let (space, name) = (Reservation::default(), "a.mp3".into());
+        let (space, name) = (Arc::default(), "a.mp3".into());
         let file = TemporaryFile { file: file.into(), space, name, content_type: "audio/mpeg", is_attachment: true };
         let checks = std::cell::Cell::new(0);
         let response = file.respond(None, move || checks.replace(checks.get() + 1) == 0).await.unwrap();

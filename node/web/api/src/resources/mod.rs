@@ -3,6 +3,7 @@
 mod accounts;
 mod api_tokens;
 mod bans;
+mod built_files;
 mod change;
 mod cluster;
 mod djs;
@@ -22,6 +23,7 @@ mod reports;
 mod settings;
 mod sources;
 
+pub(crate) use built_files::BuiltFiles;
 pub(crate) use recordings::{AudioQuery, audio_file};
 use utoipa_axum::router::OpenApiRouter;
 

@@ -3,6 +3,7 @@
 use std::io::BufWriter;
 
 use autoradio_admin::RecordingDownload;
+use autoradio_machine::MountName;
 use autoradio_proto::admin::{
     GetRecordingReply, GetRecordingRequest, ListRecordingsReply, ListRecordingsRequest, ReassignRecordingsRequest,
     get_recording_reply::Item, recordings_server::Recordings,
@@ -21,6 +22,7 @@ use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
+    built_files::{Extent, Selection},
     change::Writer,
     download::{Binary, Reservation, TemporaryFile, blocking, in_time, temporary_file_problem},
     params::MountPath,
@@ -141,11 +143,27 @@ pub(crate) async fn audio_file(
         return Err(Problem::invalid(format!("until_ms must be after from_ms, by at most {hours} hours")));
     }
     let built = in_time(async {
+        // The extent is read first, so that a file never holds less audio than the extent under which it is kept.
+        let extent = stored_extent(api, mount, query).await;
+        // Every request starts a download, because that checks the permission and selects the caller's recordings.
         let RecordingDownload { replies, permit } = download.await?;
-        Ok((Box::pin(build(api, replies, mount, query)).await?, permit))
+        let (range_ms, recordings) = (query.from_ms..query.until_ms, permit.recordings().to_vec());
+        let selection = Selection { mount: mount.to_owned(), range_ms, recordings };
+        if let Some(file) = api.built_files.get(&selection, &extent) {
+            return Ok((TemporaryFile { is_attachment: query.download, ..file }, permit));
+        }
+        let file = Box::pin(build(api, replies, mount, query)).await?;
+        api.built_files.keep((selection, extent), file.clone(), &api.context.tasks, &api.context.stop);
+        Ok((file, permit))
     });
     let (file, permit) = built.await?;
     file.respond(Some(headers), move || is_logged_in() && permit.check().is_ok()).await
+}
+
+async fn stored_extent(api: &Api, mount: &str, query: &AudioQuery) -> Extent {
+    // The download rejects an invalid name.
+    let Ok(mount) = MountName::parse(mount) else { return Extent::default() };
+    api.context.recordings.list(&mount, (query.from_ms, query.until_ms), &|_| true).await.into()
 }
 
 async fn build(
@@ -162,7 +180,7 @@ async fn build(
             Some(Item::Start(start)) => download.start(&start.content_type),
             Some(Item::Frames(batch)) => {
                 bytes += batch.frames.iter().map(|frame| frame.data.len() as u64).sum::<u64>();
-                space.grow_to(bytes)?;
+                api.built_files.reserve(&mut space, bytes)?;
                 let pushed = blocking(move || download.push(batch).map(|()| download));
                 download = pushed.await?.map_err(download_problem)?;
             }
@@ -170,11 +188,12 @@ async fn build(
             Some(Item::Gap(_) | Item::Warning(_)) | None => {}
         }
     }
-    let (mount, settings) = (mount.to_owned(), api.context.raft.settings());
+    let (mount, settings, kept) = (mount.to_owned(), api.context.raft.settings(), api.built_files.clone());
     // The reservation moves into the task, which goes on even if the client disconnects.
     let finish = move || {
         let file = tempfile::tempfile().map_err(temporary_file_problem)?;
         let written = download.finish(&mut BufWriter::new(&file)).map_err(download_problem)?;
+        kept.reserve(&mut space, file.metadata().map_err(temporary_file_problem)?.len())?;
         Ok::<_, Problem>((
             file,
             file_name(&mount, from_ms, &settings.timezone, written.extension),
@@ -183,7 +202,7 @@ async fn build(
         ))
     };
     let (file, name, content_type, space) = blocking(finish).await??;
-    Ok(TemporaryFile { file: file.into(), space, name, content_type, is_attachment })
+    Ok(TemporaryFile { file: file.into(), space: space.into(), name, content_type, is_attachment })
 }
 
 fn download_problem(error: DownloadError) -> Problem {

@@ -25,6 +25,7 @@ pub(super) fn routes() -> OpenApiRouter<Api> {
 enum ReportKind {
     Plays,
     Soundexchange,
+    SoundexchangeAth,
     Ppl,
 }
 
@@ -74,6 +75,7 @@ async fn run(
     let kind = match kind {
         ReportKind::Plays => Kind::Plays,
         ReportKind::Soundexchange => Kind::Soundexchange,
+        ReportKind::SoundexchangeAth => Kind::SoundexchangeAth,
         ReportKind::Ppl => Kind::Ppl,
     };
     let [mount, service, category, country] =
@@ -84,7 +86,7 @@ async fn run(
     while let Some(reply) = replies.try_next().await? {
         summary.bytes += reply.data.len();
         if let Some((file, space)) = &mut output {
-            space.grow_to(summary.bytes as u64)?;
+            api.built_files.reserve(space, summary.bytes as u64)?;
             file.write_all(&reply.data).await.map_err(temporary_file_problem)?;
         }
         summary.incomplete.extend(reply.incomplete);
@@ -115,7 +117,7 @@ async fn download_report(
     file.flush().await.map_err(temporary_file_problem)?;
     let content_type = if name.ends_with(".csv") { "text/csv; charset=utf-8" } else { "text/plain; charset=utf-8" };
     // A report of the current month changes between requests, so parts of it would not fit together.
-    TemporaryFile { file, space, name, content_type, is_attachment: true }
+    TemporaryFile { file: file.into_std().await.into(), space: space.into(), name, content_type, is_attachment: true }
         .respond(None, move || login.is_current())
         .await
 }

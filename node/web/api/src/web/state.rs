@@ -7,6 +7,7 @@ use autoradio_placement::health::without_majority;
 use axum::{extract::FromRef, http::StatusCode};
 
 use super::Problem;
+use crate::resources::BuiltFiles;
 
 /// How long a change waits for a leader. An election after a node's death takes about a second.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
@@ -24,13 +25,19 @@ pub(crate) struct Services {
     pub(crate) node: NodeHandle,
     /// Implements the services `Admin`, `Ops`, `History` and `Recordings`.
     pub(crate) admin: AdminService,
+    pub(crate) built_files: BuiltFiles,
 }
 
 impl Api {
     pub(crate) fn new(context: Context) -> Self {
         let running = context.clone();
         let node = NodeHandle::new(move || Ok(running.clone()));
-        Self(Arc::new(Services { context, admin: AdminService::new(node.clone()), node }))
+        Self(Arc::new(Services {
+            context,
+            admin: AdminService::new(node.clone()),
+            node,
+            built_files: BuiltFiles::default(),
+        }))
     }
 
     pub(crate) fn now_ms(&self) -> u64 {
