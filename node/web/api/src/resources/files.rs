@@ -12,10 +12,10 @@ use tokio::io::AsyncReadExt;
 use tokio_util::io::StreamReader;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{change::Writer, download::Binary, params::NamePath};
+use super::{change::Writer, params::NamePath};
 use crate::{
     auth::Login,
-    web::{Api, Json, Page, Paging, Path, Problem, Query},
+    web::{Api, Json, Page, Paging, Path, Problem, Query, download::Binary},
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {

@@ -3,11 +3,9 @@
 mod accounts;
 mod api_tokens;
 mod bans;
-mod built_files;
 mod change;
 mod cluster;
 mod djs;
-mod download;
 mod events;
 mod files;
 mod history;
@@ -23,7 +21,6 @@ mod reports;
 mod settings;
 mod sources;
 
-pub(crate) use built_files::BuiltFiles;
 pub(crate) use recordings::{AudioQuery, audio_file};
 use utoipa_axum::router::OpenApiRouter;
 

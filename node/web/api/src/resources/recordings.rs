@@ -21,15 +21,14 @@ use tonic::Status;
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{
-    built_files::{Extent, Selection},
-    change::Writer,
-    download::{Binary, Reservation, TemporaryFile, blocking, in_time, temporary_file_problem},
-    params::MountPath,
-};
+use super::{change::Writer, params::MountPath};
 use crate::{
     auth::Login,
-    web::{Api, Json, Path, Problem, Query},
+    web::{
+        Api, Json, Path, Problem, Query,
+        built_files::{Extent, Selection},
+        download::{Binary, Reservation, TemporaryFile, blocking, in_time, temporary_file_problem},
+    },
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {

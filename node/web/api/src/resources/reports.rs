@@ -10,10 +10,12 @@ use tokio::{fs::File, io::AsyncWriteExt};
 use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::download::{Binary, Reservation, TemporaryFile, blocking, in_time, temporary_file_problem};
 use crate::{
     auth::Login,
-    web::{Api, Json, Path, Problem, Query},
+    web::{
+        Api, Json, Path, Problem, Query,
+        download::{Binary, Reservation, TemporaryFile, blocking, in_time, temporary_file_problem},
+    },
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {

@@ -1,6 +1,8 @@
-//! The parts that all routes share: state, errors, extractors, paging and compression.
+//! The parts that all routes share: state, errors, extractors, paging, compression and downloads.
 
+pub(crate) mod built_files;
 mod compression;
+pub(crate) mod download;
 pub(crate) mod durations;
 mod extract;
 mod paging;

@@ -7,7 +7,7 @@ use autoradio_placement::health::without_majority;
 use axum::{extract::FromRef, http::StatusCode};
 
 use super::Problem;
-use crate::resources::BuiltFiles;
+use crate::web::built_files::BuiltFiles;
 
 /// How long a change waits for a leader. An election after a node's death takes about a second.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);

@@ -24,7 +24,7 @@ const FILES_MAX: usize = 16;
 
 /// The stored audio of a time range. It changes while the range is being recorded, and when audio expires or returns.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Extent {
+pub(crate) struct Extent {
     from_ms: Option<u64>,
     until_ms: Option<u64>,
     gaps: Vec<RecordingGap>,
@@ -41,10 +41,10 @@ impl From<ListRecordingsReply> for Extent {
 
 /// Identifies the audio that a caller may get of a time range.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Selection {
-    pub(super) mount: String,
-    pub(super) range_ms: Range<u64>,
-    pub(super) recordings: Vec<Recording>,
+pub(crate) struct Selection {
+    pub(crate) mount: String,
+    pub(crate) range_ms: Range<u64>,
+    pub(crate) recordings: Vec<Recording>,
 }
 
 struct Entry {
@@ -66,7 +66,7 @@ impl BuiltFiles {
     }
 
     /// Returns the file of a selection, unless the stored audio has changed since it was built.
-    pub(super) fn get(&self, selection: &Selection, extent: &Extent) -> Option<TemporaryFile> {
+    pub(crate) fn get(&self, selection: &Selection, extent: &Extent) -> Option<TemporaryFile> {
         self.with(|entries| {
             let entry = entries.remove(entries.iter().position(|entry| entry.selection == *selection)?);
             let file = (entry.extent == *extent).then(|| entry.file.clone())?;
@@ -76,7 +76,7 @@ impl BuiltFiles {
     }
 
     /// Keeps a file for [`LIFETIME`], or until `stop` is cancelled.
-    pub(super) fn keep(
+    pub(crate) fn keep(
         &self,
         (selection, extent): (Selection, Extent),
         file: TemporaryFile,
@@ -96,7 +96,7 @@ impl BuiltFiles {
     }
 
     /// Grows a reservation, and drops kept files if they take the space that it needs.
-    pub(super) fn reserve(&self, space: &mut Reservation, bytes: u64) -> Result<(), Problem> {
+    pub(crate) fn reserve(&self, space: &mut Reservation, bytes: u64) -> Result<(), Problem> {
         loop {
             match space.grow_to(bytes) {
                 Err(problem) if problem.status() == StatusCode::TOO_MANY_REQUESTS && self.drop_oldest() => {}
@@ -115,7 +115,7 @@ mod tests {
     use autoradio_machine::UniqueId;
 
     use super::*;
-    use crate::resources::download::tests::SPACE;
+    use crate::web::download::tests::SPACE;
 
     fn until(until_ms: u64) -> Selection {
         Selection { range_ms: 0..until_ms, ..Selection::default() }

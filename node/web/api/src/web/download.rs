@@ -26,14 +26,14 @@ const RETRY_AFTER_S: u64 = 30;
 /// The content of a file.
 #[derive(ToSchema)]
 #[schema(value_type = String, format = Binary)]
-pub(super) struct Binary(#[expect(dead_code, reason = "the type only describes a schema")] Vec<u8>);
+pub(crate) struct Binary(#[expect(dead_code, reason = "the type only describes a schema")] Vec<u8>);
 
 /// A download's share of the temporary space. Dropping it frees the share.
 #[derive(Default)]
-pub(super) struct Reservation(Option<SemaphorePermit<'static>>);
+pub(crate) struct Reservation(Option<SemaphorePermit<'static>>);
 
 impl Reservation {
-    pub(super) fn grow_to(&mut self, bytes: u64) -> Result<(), Problem> {
+    pub(crate) fn grow_to(&mut self, bytes: u64) -> Result<(), Problem> {
         let mib = bytes.div_ceil(1 << 20);
         if mib > FILE_MIB_MAX {
             return Err(Problem::invalid(format!(
@@ -53,12 +53,12 @@ impl Reservation {
     }
 }
 
-pub(super) fn temporary_file_problem(error: io::Error) -> Problem {
+pub(crate) fn temporary_file_problem(error: io::Error) -> Problem {
     Problem::internal(format!("cannot use a temporary file: {error}; free space in the node's TMPDIR"))
 }
 
 /// Fails unless `build` completes within [`BUILD_TIMEOUT`].
-pub(super) async fn in_time<T>(build: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> {
+pub(crate) async fn in_time<T>(build: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> {
     tokio::time::timeout(BUILD_TIMEOUT, build).await.map_err(|_| {
         let seconds = BUILD_TIMEOUT.as_secs();
         let detail = format!("the file was not ready within {seconds} s; download a smaller part, or use radioctl");
@@ -67,7 +67,7 @@ pub(super) async fn in_time<T>(build: impl Future<Output = Result<T, Problem>>) 
 }
 
 /// Runs file operations outside the runtime's threads.
-pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Problem> {
+pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, Problem> {
     tokio::task::spawn_blocking(work)
         .await
         .map_err(|error| Problem::internal(format!("cannot build the file: {error}")))
@@ -75,14 +75,14 @@ pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send 
 
 /// A complete file without a path. It disappears with its last clone and its last response.
 #[derive(Clone)]
-pub(super) struct TemporaryFile {
-    pub(super) file: Arc<File>,
+pub(crate) struct TemporaryFile {
+    pub(crate) file: Arc<File>,
     /// Covers the file's size.
-    pub(super) space: Arc<Reservation>,
+    pub(crate) space: Arc<Reservation>,
     /// The name under which a browser saves the file.
-    pub(super) name: String,
-    pub(super) content_type: &'static str,
-    pub(super) is_attachment: bool,
+    pub(crate) name: String,
+    pub(crate) content_type: &'static str,
+    pub(crate) is_attachment: bool,
 }
 
 /// Parses a `Range` header. An empty range cannot be satisfied. `None` means that the header is ignored, which
@@ -115,7 +115,7 @@ fn read_range(file: Arc<File>, range: Range<u64>) -> impl Stream<Item = io::Resu
 impl TemporaryFile {
     /// Responds with the file, or with the part that the request's `Range` header selects. Without `request`,
     /// ranges are not offered. The response breaks off when `is_permitted` returns false.
-    pub(super) async fn respond(
+    pub(crate) async fn respond(
         self,
         request: Option<&HeaderMap>,
         is_permitted: impl Fn() -> bool + Send + 'static,
@@ -151,7 +151,7 @@ impl TemporaryFile {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use super::*;
 
     /// Keeps the tests that use `SPACE_MIB` apart.
