@@ -9,47 +9,60 @@ use autoradio_text::{redact::HIDDEN, sanitize};
 /// Maximum length of a store's own error text. A proxy may respond with a whole web page.
 const REASON_CHARS_MAX: usize = 200;
 
-/// Why a call to the archive failed.
+/// Why a call to a store failed. It is displayed as a failure of the archive.
 #[derive(Debug, thiserror::Error)]
+#[error("{}", self.explain("archive"))]
 pub enum ArchiveError {
-    /// The cluster setting `archive-credentials` is empty.
-    #[error(
-        "the archive has no credentials; put KEY_ID:SECRET into a file and run: \
-         radioctl cluster set archive-credentials - < FILE"
-    )]
+    /// No key is set.
     NoCredentials,
     /// The machine has no usable CA certificates.
-    #[error(transparent)]
     Certificates(TlsError),
     /// The key cannot name an object.
-    #[error("{0:?} is not a valid name for an object in the archive")]
     InvalidKey(String),
     /// The object does not exist.
-    #[error("the archive has no such object")]
     NotFound,
     /// The bucket does not exist.
-    #[error("the archive's bucket does not exist; create it, or correct the cluster setting archive")]
     NoBucket,
     /// The store rejected the credentials.
-    #[error("the archive denied access ({0}); check archive-credentials, archive-region and the key's permissions")]
     Denied(String),
     /// The store is unreachable, or returned another error.
-    #[error("the request to the archive failed ({0}); check the store, archive-endpoint and archive-region")]
     Failed(String),
     /// The call did not finish in time.
-    #[error("the archive did not respond within {0:?}; check the store and the network")]
     TimedOut(Duration),
-    /// The store accepted an upload, but does not hold all of it.
-    #[error("the archive holds {stored} bytes of an upload of {sent} bytes; check the store")]
-    Incomplete {
-        /// The size of the upload.
-        sent: u64,
-        /// The size that the store reports.
-        stored: u64,
-    },
+    /// The store accepted an upload, but holds other data.
+    Altered,
 }
 
 impl ArchiveError {
+    /// The message for the store that the cluster setting `name` describes: `archive` or `backup`.
+    #[must_use]
+    pub fn explain(&self, name: &str) -> String {
+        match self {
+            Self::NoCredentials => format!(
+                "the {name} has no credentials; put KEY_ID:SECRET into a file and run: \
+                 radioctl cluster set {name}-credentials - < FILE"
+            ),
+            Self::Certificates(error) => error.to_string(),
+            Self::InvalidKey(key) => format!("{key:?} is not a valid name for an object in the {name}"),
+            Self::NotFound => format!("the {name} has no such object"),
+            Self::NoBucket => {
+                format!("the {name}'s bucket does not exist; create it, or correct the cluster setting {name}")
+            }
+            Self::Denied(reason) => format!(
+                "the {name} denied access ({reason}); check {name}-credentials, {name}-region and the key's permissions"
+            ),
+            Self::Failed(reason) => {
+                format!(
+                    "the request to the {name} failed ({reason}); check the store, {name}-endpoint and {name}-region"
+                )
+            }
+            Self::TimedOut(limit) => {
+                format!("the {name} did not respond within {limit:?}; check the store and the network")
+            }
+            Self::Altered => format!("the {name} returns other data than was uploaded; check the store"),
+        }
+    }
+
     pub(crate) fn from_store(error: &object_store::Error, key: Option<&KeyPair>) -> Self {
         let causes = iter::successors(Some(error as &dyn Error), |cause| (*cause).source());
         let cause = causes.last().map(ToString::to_string).unwrap_or_default();

@@ -1,13 +1,15 @@
-//! The client for the archive: an S3-compatible store for finished recordings and daily session exports.
+//! The client for an S3-compatible store: the archive of finished recordings and daily session exports, or a backup.
 //!
 //! [`Archives`] turns the cluster settings into an [`Archive`], which reads and writes objects. A call fails after a
 //! few seconds of retries. The caller keeps its data and tries again later.
 
+mod addressing;
 mod archive;
 mod cache;
 mod error;
 #[cfg(feature = "garage")]
 pub mod garage;
+mod signed;
 #[cfg(test)]
 mod tests;
 mod transport;

@@ -17,6 +17,7 @@ async fn objects_are_stored_listed_and_deleted_across_an_outage() {
     garage.restart();
 
     assert_eq!(archive.get(key).await.unwrap(), data);
+    assert!(archive.has_valid_checksum(key).await.unwrap());
     assert_eq!(archive.get_range(key, 5..9).await.unwrap(), data[5..9]);
     assert_eq!(archive.list("rec").await.unwrap(), Listing { objects: vec![], folders: vec!["%2Fü+a&b".into()] });
     assert_eq!(archive.list("rec/%2Fü+a&b").await.unwrap().objects, [Object { name: "1.bin".into(), bytes: 100_000 }]);
@@ -49,4 +50,16 @@ async fn wrong_settings_are_explained_without_the_credentials() {
         assert!(shown.contains(advice), "{shown}");
         assert!([&key.id, &key.secret, "wrongsecret", "GKwrongid"].iter().all(|it| !shown.contains(it)), "{shown}");
     }
+}
+
+#[tokio::test]
+async fn endpoint_that_contains_the_bucket_reaches_the_same_objects() {
+    let Some(garage) = Garage::start(Ipv4Addr::LOCALHOST.into()) else { return };
+    let settings = garage.settings();
+    let with_bucket = ArchiveSettings { endpoint: format!("{}/radio", settings.endpoint), ..settings.clone() };
+    let archive = Archives::default().get(&with_bucket).await.unwrap();
+    archive.put("a/b", Bytes::from("c")).await.unwrap();
+    assert_eq!(Archives::default().get(&settings).await.unwrap().get("a/b").await.unwrap(), "c");
+    archive.delete("a/b").await.unwrap();
+    assert!(archive.list("a").await.unwrap().objects.is_empty() && !archive.keeps_versions());
 }
