@@ -18,6 +18,7 @@ pub mod hardware;
 pub mod inherited;
 pub mod input;
 pub mod memory_file;
+pub mod object_folder;
 pub mod open_files;
 pub mod pace;
 pub mod port_owner;
