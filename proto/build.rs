@@ -32,7 +32,9 @@ const DERIVE_SERDE: &str =
     "#[derive(serde::Serialize, serde::Deserialize, utoipa::ToSchema)] #[serde(default, deny_unknown_fields)]";
 
 /// The messages that the HTTP API sends as JSON.
-const RESPONSES: [&str; 22] = [
+const RESPONSES: [&str; 24] = [
+    "DataInfo",
+    "BackupInfo",
     "ApiTokenInfo",
     "NodeInfo",
     "MountInfo",

@@ -12,6 +12,7 @@ use crate::{
     dns::DnsCommand,
     duration, exit,
     files::FileCommand,
+    full_backup::BucketOptions,
     links::LinkSecretCommand,
     listeners::ListenerCommand,
     members_and_backups::{NodeCommand, RaftCommand},
@@ -50,6 +51,11 @@ Settings:
   archive-region    region of the archive's bucket
   archive-credentials
                     KEY_ID:SECRET for the archive (a secret)
+  backup            s3://BUCKET/PREFIX, or a folder on a node, for a full backup every night
+  backup-endpoint   URL of the backup's server, unless it is the archive's
+  backup-region     region of the backup's bucket, unless it is the archive's
+  backup-credentials
+                    KEY_ID:SECRET for the backup (a secret), unless it is the archive's
   station-name      name of the station on the public page and in the console
   main-mount        mount that the public page lists first, and that the player plays by default
   insecure-logins   whether console logins and API tokens are accepted over plain HTTP
@@ -270,12 +276,36 @@ pub(crate) enum Command {
     /// List and remove cluster members
     #[command(subcommand)]
     Node(NodeCommand),
-    /// Write a backup of the cluster's state to standard output
-    Backup,
-    /// Create a new cluster from a backup; run this on a node that is not in a cluster
+    /// Write a backup of the configuration to standard output, or a full backup with --to
+    Backup {
+        /// Save the configuration, files, history and recordings in this folder or at s3://BUCKET/PREFIX. Only what is new is copied
+        #[arg(long, value_name = "PLACE")]
+        to: Option<PathBuf>,
+        /// Also read everything that the backup already has, and replace what is damaged
+        #[arg(long, requires = "to")]
+        verify: bool,
+        #[command(flatten)]
+        bucket: BucketOptions,
+    },
+    /// Create a new cluster from a backup, or add what a running cluster lacks from a full backup
     Restore {
-        /// The backup file, or - for standard input
-        file: PathBuf,
+        /// A backup of the configuration, or - for standard input; run this on a node that is not in a cluster
+        #[arg(required_unless_present = "from")]
+        file: Option<PathBuf>,
+        /// The folder or s3://BUCKET/PREFIX of a full backup
+        #[arg(long, value_name = "PLACE", conflicts_with = "file")]
+        from: Option<PathBuf>,
+        /// In a running cluster, restore only the history and the recordings, and no mounts, files or settings
+        #[arg(long, requires = "from", conflicts_with = "file")]
+        data_only: bool,
+        #[command(flatten)]
+        bucket: BucketOptions,
+    },
+    /// Delete expired recordings and history now, instead of 24 hours after a shorter retention time or a jump of the clock
+    DeleteExpired {
+        /// Delete the data; without this option, the command only lists it
+        #[arg(long)]
+        confirm: bool,
     },
     /// Recover a cluster that has permanently lost its majority
     #[command(subcommand)]

@@ -31,12 +31,14 @@ struct Settings {
 #[derive(Debug, Serialize)]
 struct OneSetting {
     setting: Setting,
+    /// The data that the new value will delete, and when.
+    warning: Option<String>,
 }
 
 impl From<SettingInfo> for Setting {
     fn from(info: SettingInfo) -> Self {
         let non_empty = |text: String| Some(text).filter(|text| !text.is_empty());
-        let SettingInfo { name, value, default, is_default } = info;
+        let SettingInfo { name, value, default, is_default, .. } = info;
         Self { name, value: non_empty(value), default: non_empty(default), is_default }
     }
 }
@@ -70,7 +72,12 @@ impl Session {
         let request = SetSettingRequest { name: name.into(), value: stored.unwrap_or(typed) };
         let call = async |mut admin: Admin| admin.set_setting(request).await;
         let info = self.call(&format!("cluster set {name}"), Effect::Changes, call).await?;
-        let message = || format!("{} is now {} on all nodes.\n", sanitize::line(&info.name), render::setting(&info));
-        Ok(self.format_outcome(message, || OneSetting { setting: info.clone().into() }))
+        let warning = Some(info.warning.clone()).filter(|warning| !warning.is_empty());
+        let message = || {
+            let warning = warning.iter().map(|text| format!("! {}.\n", self.style.wrap(&sanitize::line(text), 2)));
+            let done = format!("{} is now {} on all nodes.\n", sanitize::line(&info.name), render::setting(&info));
+            done + &warning.collect::<String>()
+        };
+        Ok(self.format_outcome(message, || OneSetting { setting: info.clone().into(), warning: warning.clone() }))
     }
 }

@@ -85,8 +85,11 @@ impl Session {
             Command::Undrain { node } => self.set_drained(node, false).await,
             Command::Node(command) => self.node(command).await,
             Command::Send(_) => Err(CliError::Usage("send uses a node's HTTP port, not the admin API".into())),
-            Command::Backup => self.backup().await,
-            Command::Restore { file } => self.restore(file).await,
+            Command::Backup { to, verify, bucket } => self.backup_to(to.as_deref(), *verify, bucket).await,
+            Command::Restore { file, from, data_only, bucket } => {
+                self.restore_from((file.as_deref(), from.as_deref()), *data_only, bucket).await
+            }
+            Command::DeleteExpired { confirm } => self.delete_expired(*confirm).await,
             Command::Raft(command) => self.raft(command).await,
             Command::Cert(command) => self.cert(command).await,
             Command::Token { command } => self.token(command).await,

@@ -68,12 +68,12 @@ fn question(command: &Command) -> Option<Question> {
             let text = format!("Reset the password of {name}? Encoders cannot reconnect with the old password.");
             (format!("reset-password {name}"), text, yes)
         }
-        Command::Node(NodeCommand::Remove { node, yes }) => {
+        Command::Node(NodeCommand::Remove { node, yes, .. }) => {
             let node = sanitize::line(node);
             let text = format!("Remove {node} from the cluster? The node can only rejoin with a new id.");
             (format!("node remove {node}"), text, yes)
         }
-        Command::Node(NodeCommand::Leave { yes }) => {
+        Command::Node(NodeCommand::Leave { yes, .. }) => {
             let text = "Remove this node from its cluster? Its listeners will be disconnected. The node can only rejoin with a new id.";
             ("node leave".into(), text.into(), yes)
         }
@@ -118,8 +118,8 @@ fn question(command: &Command) -> Option<Question> {
             let text = "Switch the connections between nodes to TLS? This cannot be undone.";
             ("cluster secure".into(), text.into(), yes)
         }
-        // These commands need no prompt: `raft recover` does nothing without the cluster id, `restore` does nothing on
-        // a cluster member, and a revoked token or a lifted ban is easy to replace.
+        // These commands need no prompt: `raft recover` and `delete-expired` do nothing without `--confirm`, `restore`
+        // only adds to a cluster, and a revoked token or a lifted ban is easy to replace.
         Command::Raft(_)
         | Command::Restore { .. }
         | Command::Token { .. }
@@ -152,7 +152,8 @@ fn question(command: &Command) -> Option<Question> {
         | Command::EditTranscodingMount { .. }
         | Command::Drain { .. }
         | Command::Undrain { .. }
-        | Command::Backup
+        | Command::Backup { .. }
+        | Command::DeleteExpired { .. }
         | Command::History(_)
         | Command::Recording(_)
         | Command::Send(_)

@@ -20,6 +20,7 @@ mod duration;
 mod error;
 mod exit;
 mod files;
+mod full_backup;
 mod generate;
 mod help;
 mod history;

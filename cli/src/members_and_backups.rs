@@ -9,7 +9,8 @@ use std::{
 use autoradio_proto::{
     admin::StatusRequest,
     keep::{
-        BackupRequest, LeaveRequest, Piece, RecoverRequest, RemoveNodeRequest, RestoreReply, keep_client::KeepClient,
+        BackupRequest, DeleteExpiredRequest, LeaveRequest, Piece, RecoverRequest, RemoveNodeReply, RemoveNodeRequest,
+        RestoreReply, keep_client::KeepClient, leave_output,
     },
 };
 use clap::Subcommand;
@@ -20,7 +21,7 @@ use tokio::{
     time::{Instant, sleep, timeout, timeout_at},
 };
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Response, Status, transport::Channel};
+use tonic::{Code, Response, Status, Streaming, transport::Channel};
 
 use crate::{
     command::{Outcome, Session, rpc_error},
@@ -36,7 +37,10 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// Timeout of `restore` and `raft recover`, which have to create and start a cluster.
 const CLUSTER_START_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Timeout for transferring one chunk of a backup.
+/// The time that `node remove` may take beyond the usual timeout, to look for data that has no other copy.
+const DATA_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Timeout for transferring one chunk of a backup, or for the next progress report.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Subcommands of `node`.
@@ -50,12 +54,18 @@ pub(crate) enum NodeCommand {
     Remove {
         /// The node's name or id
         node: String,
+        /// Give up the recordings and history that have no other copy
+        #[arg(long)]
+        discard_data: bool,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
     },
-    /// Remove this node from its cluster, after transferring its leadership and its sources to other nodes
+    /// Remove this node from its cluster, after handing over its recordings, its history and its leadership
     Leave {
+        /// Leave at once, and give up the recordings and history that have no other copy
+        #[arg(long)]
+        discard_data: bool,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
@@ -70,28 +80,59 @@ pub(crate) enum RaftCommand {
         /// Id of the cluster to abandon; without this option, the command only shows what it would do
         #[arg(long, value_name = "CLUSTER-ID")]
         confirm: Option<String>,
+        /// Give up the recordings and history that this node lacks
+        #[arg(long, requires = "confirm")]
+        discard_data: bool,
     },
 }
 
-type Keep = KeepClient<Channel>;
+pub(crate) type Keep = KeepClient<Channel>;
 
 impl Session {
     /// Runs a `node` subcommand. The caller has already confirmed `remove` and `leave`.
     pub(crate) async fn node(&self, command: &NodeCommand) -> Result<Outcome, CliError> {
         match command {
             NodeCommand::List => self.list_nodes().await,
-            NodeCommand::Remove { node, .. } => {
-                let request = RemoveNodeRequest { node: node.clone() };
+            NodeCommand::Remove { node, discard_data, .. } => {
+                let request = RemoveNodeRequest { node: node.clone(), discard_data: *discard_data };
                 let call = async |mut keep: Keep| keep.remove_node(request).await;
-                let reply = self.call_keep(&format!("node remove {node}"), self.timeout, call).await?;
+                let reply =
+                    self.call_keep(&format!("node remove {node}"), self.timeout + DATA_CHECK_TIMEOUT, call).await?;
                 Ok(self.format_outcome(|| render::removed(&reply), || json::NodeRemoval::from(reply.clone())))
             }
-            NodeCommand::Leave { .. } => {
-                let call = async |mut keep: Keep| keep.leave(LeaveRequest {}).await;
-                let reply = self.call_keep("node leave", self.timeout, call).await?;
+            NodeCommand::Leave { discard_data, .. } => {
+                let reply = self.leave(LeaveRequest { discard_data: *discard_data }).await?;
                 Ok(self.format_outcome(|| render::left(&reply), || json::NodeRemoval::from(reply.clone())))
             }
         }
+    }
+
+    async fn leave(&self, request: LeaveRequest) -> Result<RemoveNodeReply, CliError> {
+        const WHAT: &str = "node leave";
+        let bar = progress::spinner(WHAT);
+        let call = async |mut keep: Keep| keep.leave_with_progress(request).await;
+        let mut messages = match self.call_keep(WHAT, self.timeout, call).await {
+            // A daemon of an earlier release hands nothing over.
+            Err(CliError::Rejected { status, .. }) if status.code() == Code::Unimplemented => {
+                return self.call_keep(WHAT, self.timeout, async |mut keep: Keep| keep.leave(request).await).await;
+            }
+            messages => messages?,
+        };
+        loop {
+            match next_message(&mut messages, WHAT).await?.message {
+                Some(leave_output::Message::Reply(reply)) => return Ok(reply),
+                Some(leave_output::Message::Progress(step)) => progress::step(&bar, step),
+                None => {}
+            }
+        }
+    }
+
+    pub(crate) async fn delete_expired(&self, confirm: bool) -> Result<Outcome, CliError> {
+        let _progress = progress::spinner("counting the expired data");
+        let call = async |mut keep: Keep| keep.delete_expired(DeleteExpiredRequest { confirm }).await;
+        let expired = self.call_keep("delete-expired", CLUSTER_START_TIMEOUT, call).await?.expired;
+        let to_json = || serde_json::json!({ "confirmed": confirm, "expired": expired });
+        Ok(self.format_outcome(|| render::expired(&expired, confirm), to_json))
     }
 
     async fn list_nodes(&self) -> Result<Outcome, CliError> {
@@ -102,9 +143,9 @@ impl Session {
     }
 
     pub(crate) async fn raft(&self, command: &RaftCommand) -> Result<Outcome, CliError> {
-        let RaftCommand::Recover { confirm } = command;
+        let RaftCommand::Recover { confirm, discard_data } = command;
         let _progress = progress::spinner("raft recover");
-        let request = RecoverRequest { confirm: confirm.clone().unwrap_or_default() };
+        let request = RecoverRequest { confirm: confirm.clone().unwrap_or_default(), discard_data: *discard_data };
         let call = async |mut keep: Keep| keep.recover(request).await;
         let reply = self.call_keep("raft recover", CLUSTER_START_TIMEOUT, call).await?;
         let look = OutputStyle { colour: false, ..self.style };
@@ -167,7 +208,12 @@ impl Session {
     }
 
     /// Connects to the admin socket and makes one RPC. `limit` covers both steps.
-    async fn call_keep<T, F>(&self, what: &str, limit: Duration, call: impl FnOnce(Keep) -> F) -> Result<T, CliError>
+    pub(crate) async fn call_keep<T, F>(
+        &self,
+        what: &str,
+        limit: Duration,
+        call: impl FnOnce(Keep) -> F,
+    ) -> Result<T, CliError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
@@ -179,6 +225,15 @@ impl Session {
             Err(_) => Err(timed_out(what, Effect::Changes, limit)),
         }
     }
+}
+
+/// The next message of an operation that ends with a result.
+pub(crate) async fn next_message<T>(messages: &mut Streaming<T>, what: &str) -> Result<T, CliError> {
+    let next = timeout(CHUNK_TIMEOUT, messages.message())
+        .await
+        .map_err(|_| timed_out(what, Effect::Changes, CHUNK_TIMEOUT))?;
+    let message = next.map_err(|status| rpc_error(what.into(), Effect::Changes, status))?;
+    message.ok_or_else(|| CliError::Incomplete { what: what.into(), lacks: "the result" })
 }
 
 /// Uploads a file, starting with the chunk already read, until the file ends or the daemon stops reading.

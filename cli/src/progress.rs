@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use autoradio_proto::keep::Progress;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 
 /// Redraw interval, which keeps the elapsed time running while there is no progress.
 const TICK: Duration = Duration::from_millis(200);
+const SPINNER: &str = "{spinner} {msg}, {elapsed}";
 
 /// Creates a spinner for a step of unknown length.
 pub(crate) fn spinner(what: &'static str) -> ProgressBar {
@@ -17,7 +19,7 @@ pub(crate) fn spinner(what: &'static str) -> ProgressBar {
 
 /// Turns `bar` into a spinner for a step of unknown length.
 pub(crate) fn set_spinner(bar: &ProgressBar, what: &'static str) {
-    bar.set_style(style("{spinner} {msg}, {elapsed}"));
+    bar.set_style(style(SPINNER));
     bar.set_message(what);
 }
 
@@ -29,6 +31,20 @@ pub(crate) fn bytes(bar: &ProgressBar, done: u64, total: u64) {
 /// Shows progress as a number of items.
 pub(crate) fn count(bar: &ProgressBar, done: u64, total: u64) {
     measure(bar, "{msg} {wide_bar} {pos} of {len}", done, total);
+}
+
+/// Shows the current step of an operation that the daemon runs.
+pub(crate) fn step(bar: &ProgressBar, Progress { step, done, total, is_bytes }: Progress) {
+    let step = crate::sanitize::line(&step);
+    if !step.is_empty() && bar.message() != step {
+        bar.reset_eta();
+        bar.set_message(step);
+    }
+    match (total, is_bytes) {
+        (0, _) => bar.set_style(style(SPINNER)),
+        (_, true) => bytes(bar, done, total),
+        (_, false) => count(bar, done, total),
+    }
 }
 
 fn measure(bar: &ProgressBar, template: &str, done: u64, total: u64) {

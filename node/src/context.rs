@@ -6,6 +6,7 @@ use autoradio_admin::{NoNode, NodeHandle};
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
 use autoradio_etcd::WatchHub;
 use autoradio_events::Reporter;
+use autoradio_files::data::{Data, DeletionGuard};
 use autoradio_history::History;
 use autoradio_placement::bandwidth::Limit;
 use autoradio_public::Public;
@@ -45,6 +46,8 @@ pub struct Context {
     pub history: History,
     /// The recordings of mounts.
     pub recordings: Recordings,
+    /// All kinds of data outside Raft.
+    pub data: Data,
     /// The public page and the now-playing API.
     pub public: Public,
     /// Counters and gauges.
@@ -84,15 +87,19 @@ impl Context {
             supervisor: supervisor.clone(),
         };
         let sources = sources_context(&config, &stream, &metrics);
-        let recordings = Recordings::new(recording_context(&stream, &metrics));
+        let files = files_context(&stream, &metrics);
+        let recordings = Recordings::new(files.clone(), stream.logs.clone(), metrics.recording.clone());
         let public = Public::new(public_context(&stream));
         let http = http_context(&config, stream, &sources, &https, &recordings, &metrics);
-        let history = History::new(history_context(&config, &http, &metrics));
+        let history = History::new(history_context(&config, &http, &files, &metrics));
+        // The history is handed over last, because it changes for as long as the node has listeners.
+        let data = Data::new(files, vec![recordings.dataset(), history.dataset()]);
         let etcd = autoradio_etcd::Context {
             config: Arc::new(config.etcd()),
             raft: raft.clone(),
             view: view.clone(),
             watch_hub,
+            release_data: release_data(data.clone()),
             life: metrics.life.clone(),
             leaders_seen_total: metrics.leaders_seen_total.clone(),
             stop: stop.clone(),
@@ -109,6 +116,7 @@ impl Context {
             https,
             history,
             recordings,
+            data,
             public,
             metrics,
             stop,
@@ -129,6 +137,7 @@ impl Context {
             https: self.https.clone(),
             history: self.history.clone(),
             recordings: self.recordings.clone(),
+            data: self.data.clone(),
             inspector: Arc::new(self.clone()),
             life: self.metrics.life.clone(),
             stop: self.stop.clone(),
@@ -166,17 +175,25 @@ fn sources_context(
     }
 }
 
-fn recording_context(stream: &autoradio_stream::Context, metrics: &Metrics) -> autoradio_recording::Context {
-    autoradio_recording::Context {
+fn files_context(stream: &autoradio_stream::Context, metrics: &Metrics) -> autoradio_files::Context {
+    autoradio_files::Context {
         data_dir: stream.data_dir.clone(),
         raft: stream.raft.clone(),
         view: stream.view.clone(),
         peers: stream.peers.clone(),
-        logs: stream.logs.clone(),
         problems: metrics.stream.problems.clone(),
-        metrics: metrics.recording.clone(),
+        notices: metrics.stream.config_mistakes.clone(),
+        guard: DeletionGuard::new(stream.raft.clone()),
         supervisor: stream.supervisor.clone(),
     }
+}
+
+/// The etcd API has no flag with which to give data up.
+fn release_data(data: Data) -> autoradio_etcd::ReleaseData {
+    Arc::new(move |node| {
+        let data = data.clone();
+        Box::pin(async move { Ok(data.release(node, false).await.map(drop)?) })
+    })
 }
 
 fn public_context(stream: &autoradio_stream::Context) -> autoradio_public::Context {
@@ -191,7 +208,12 @@ fn public_context(stream: &autoradio_stream::Context) -> autoradio_public::Conte
     }
 }
 
-fn history_context(config: &Config, http: &autoradio_http::Context, metrics: &Metrics) -> autoradio_history::Context {
+fn history_context(
+    config: &Config,
+    http: &autoradio_http::Context,
+    files: &autoradio_files::Context,
+    metrics: &Metrics,
+) -> autoradio_history::Context {
     autoradio_history::Context {
         name: config.name.clone(),
         data_dir: config.data_dir.clone(),
@@ -200,6 +222,8 @@ fn history_context(config: &Config, http: &autoradio_http::Context, metrics: &Me
         peers: http.peers.clone(),
         observer: http.reporter.history.clone(),
         problems: metrics.stream.problems.clone(),
+        notices: files.notices.clone(),
+        guard: files.guard.clone(),
         metrics: metrics.history.clone(),
         supervisor: http.supervisor.clone(),
     }

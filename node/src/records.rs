@@ -2,6 +2,7 @@
 
 use autoradio_cluster::server::{HistoryReplies, RecordsService};
 use autoradio_proto::peer::{HistoryRequest, RecordingReply, RecordingRequest, SongsReply, SongsRequest};
+use autoradio_recording::Recordings;
 use tonic::Status;
 
 use crate::context::Context;
@@ -13,7 +14,10 @@ impl RecordsService for Context {
     }
 
     async fn recording(&self, request: RecordingRequest) -> Result<RecordingReply, Status> {
-        self.recordings.serve_peer(request).await
+        match request.kind.as_str() {
+            "" | Recordings::NAME => self.recordings.serve_peer(request).await,
+            _ => Err(Status::unimplemented("this node does not know that kind of files; upgrade it")),
+        }
     }
 
     fn songs(&self, request: SongsRequest) -> Result<SongsReply, Status> {

@@ -21,11 +21,18 @@ pub(crate) struct NodeRemoval {
     removed_name: String,
     /// The number of voters that remain.
     voters_left: u32,
+    /// The data that had no other copy, and was given up.
+    discarded: Vec<String>,
 }
 
 impl From<wire::RemoveNodeReply> for NodeRemoval {
     fn from(reply: wire::RemoveNodeReply) -> Self {
-        Self { removed_id: reply.id, removed_name: reply.name, voters_left: reply.voters_left }
+        Self {
+            removed_id: reply.id,
+            removed_name: reply.name,
+            voters_left: reply.voters_left,
+            discarded: reply.discarded,
+        }
     }
 }
 
@@ -46,6 +53,41 @@ impl From<wire::RestoreReply> for RestoreResult {
     fn from(reply: wire::RestoreReply) -> Self {
         let wire::RestoreReply { cluster_id, node_id, revision, mounts } = reply;
         Self { cluster_id, node_id, revision, mounts }
+    }
+}
+
+/// JSON output of `backup --to` and `restore --from`.
+#[derive(Debug, Serialize)]
+pub(crate) struct Transfer {
+    place: String,
+    /// When the backup began, in milliseconds since 1970.
+    time_ms: u64,
+    /// Whether nothing is known to be missing.
+    complete: bool,
+    /// What this run copied.
+    copied: Vec<Copied>,
+    /// One sentence for each part that is missing.
+    problems: Vec<String>,
+    notes: Vec<String>,
+    /// The cluster that a restore created.
+    new_cluster: Option<RestoreResult>,
+}
+
+#[derive(Debug, Serialize)]
+struct Copied {
+    /// `configuration`, `recordings` or `history`.
+    name: String,
+    objects: u64,
+    bytes: u64,
+}
+
+impl Transfer {
+    pub(crate) fn new(place: &str, result: wire::TransferResult) -> Self {
+        let wire::TransferResult { time_ms, data, problems, notes, new_cluster } = result;
+        let copied =
+            data.into_iter().map(|it| Copied { name: it.name, objects: it.objects, bytes: it.bytes }).collect();
+        let (place, complete, new_cluster) = (place.to_owned(), problems.is_empty(), new_cluster.map(Into::into));
+        Self { place, time_ms, complete, copied, problems, notes, new_cluster }
     }
 }
 
@@ -70,6 +112,8 @@ pub(crate) struct Recovery {
     new_node_id: Option<String>,
     /// The directory to which the previous data was moved.
     kept_in: Option<String>,
+    /// The data of which this node has no copy.
+    missing_data: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -93,6 +137,7 @@ impl From<wire::RecoverReply> for Recovery {
             new_cluster_id: non_empty(reply.new_cluster_id),
             new_node_id: non_empty(reply.new_node_id),
             kept_in: non_empty(reply.kept_in),
+            missing_data: reply.missing_data,
         }
     }
 }

@@ -6,7 +6,7 @@
 mod convert;
 mod members_and_backups;
 
-pub(crate) use members_and_backups::{NodeRemoval, Nodes, Recovery, RestoreResult};
+pub(crate) use members_and_backups::{NodeRemoval, Nodes, Recovery, RestoreResult, Transfer};
 
 use autoradio_proto::admin as wire;
 use serde::Serialize;
@@ -22,8 +22,14 @@ pub(crate) struct Status {
     pub(crate) quorum: bool,
     /// Number of voters.
     pub(crate) voters: u32,
-    /// How many more voters can fail without losing the majority.
+    /// How many more nodes can fail without losing the majority or any data.
     pub(crate) can_lose: u32,
+    /// How many more voters can fail without losing the majority.
+    pub(crate) voters_spare: u32,
+    /// The copies of the history and of the recordings.
+    pub(crate) data: Vec<autoradio_proto::admin::DataInfo>,
+    /// The last complete backup.
+    pub(crate) last_backup: Option<autoradio_proto::admin::BackupInfo>,
     /// Each problem with its fix, most severe first.
     pub(crate) problems: Vec<String>,
     /// A sentence on what still works without a majority.

@@ -43,7 +43,7 @@ impl Session {
         let reply = self.apply_mounts("apply", Ops::new(connection), request).await?;
         let exit = if reply.failure.is_empty() { Exit::Ok } else { Exit::Failed };
         let (to_text, to_json) =
-            (|| render::applied(&reply, dry_run, self.style), || reply_to_json(&reply, &[], dry_run));
+            (|| render::applied(&reply, dry_run, self.style), || reply_to_json(&reply, &reply.warnings, dry_run));
         Ok(Outcome { exit, ..self.format_outcome(to_text, to_json) })
     }
 

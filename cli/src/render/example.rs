@@ -90,6 +90,7 @@ pub(crate) fn healthy() -> StatusReply {
         problems: Vec::new(),
         rejected_sources: Vec::new(),
         without_majority: "Streams, sources and fallbacks keep working; configuration changes need a majority.".into(),
+        ..StatusReply::default()
     }
 }
 

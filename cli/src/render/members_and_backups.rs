@@ -4,9 +4,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_proto::{
     admin::{NodeInfo, StatusReply},
-    keep::{RecoverReply, RemoveNodeReply, RestoreReply, Voter},
+    keep::{RecoverReply, RemoveNodeReply, RestoreReply, TransferResult, TransferStart, Voter},
 };
-use autoradio_text::shell;
+use autoradio_text::{shell, size};
 
 use super::{
     OutputStyle,
@@ -64,21 +64,27 @@ fn transcoders(nodes: &[NodeInfo]) -> Vec<String> {
 /// The result of `node remove`.
 pub(crate) fn removed(reply: &RemoveNodeReply) -> String {
     let name = label(reply);
-    format!(
-        "Removed {name}; {}.\nIf the node starts again, it will serve nothing. To add it back, run on that node: \
+    discarded(reply)
+        + &format!(
+            "Removed {name}; {}.\nIf the node starts again, it will serve nothing. To add it back, run on that node: \
         autoradio-node join HOST\n",
-        remaining_tolerance(reply.voters_left)
-    )
+            remaining_tolerance(reply.voters_left)
+        )
 }
 
 /// The result of `node leave`.
 pub(crate) fn left(reply: &RemoveNodeReply) -> String {
-    format!(
-        "{} is leaving the cluster; {}.\nThe node stops once the other nodes have removed it. To rejoin with a new id: \
+    discarded(reply)
+        + &format!(
+            "{} is leaving the cluster; {}.\nThe node stops once the other nodes have removed it. To rejoin with a new id: \
         autoradio-node join HOST\n",
-        label(reply),
-        remaining_tolerance(reply.voters_left)
-    )
+            label(reply),
+            remaining_tolerance(reply.voters_left)
+        )
+}
+
+fn discarded(reply: &RemoveNodeReply) -> String {
+    reply.discarded.iter().map(|what| format!("Gave up {}.\n", sanitize::line(what))).collect()
 }
 
 fn label(reply: &RemoveNodeReply) -> String {
@@ -102,6 +108,41 @@ pub(crate) fn restored(reply: &RestoreReply) -> String {
         Next, on each other host, move the old data directory away and run: autoradio-node join HOST\n",
         reply.cluster_id, reply.revision
     )
+}
+
+/// The result of `backup --to` or `restore --from`.
+pub(crate) fn transferred(start: &TransferStart, result: &TransferResult, style: OutputStyle) -> String {
+    let place = sanitize::line(&start.place);
+    let time = i64::try_from(result.time_ms / 1_000)
+        .ok()
+        .and_then(|s| jiff::Timestamp::from_second(s).ok())
+        .unwrap_or_default();
+    let mut out = match (start.is_restore, result.problems.is_empty()) {
+        (false, true) => format!("The backup in {place} is complete.\n"),
+        (false, false) => format!("The backup in {place} is incomplete.\n"),
+        (true, true) => format!("Restored the backup of {time} from {place}.\n"),
+        (true, false) => format!("Restored only a part of the backup of {time} from {place}.\n"),
+    };
+    let row = |data: &autoradio_proto::keep::TransferredData| vec![data.name.clone(), size::show(data.bytes)];
+    let columns = [("DATA", Column::Text), (if start.is_restore { "RESTORED" } else { "ADDED" }, Column::Number)];
+    out += &table(style, &columns, result.data.iter().map(row).collect());
+    for (sign, sentences) in [('!', &result.problems), ('-', &result.notes)] {
+        out.extend(sentences.iter().map(|text| format!("{sign} {}\n", style.wrap(&sanitize::line(text), 2))));
+    }
+    out + &result.new_cluster.as_ref().map(restored).unwrap_or_default()
+}
+
+/// The result of `delete-expired`.
+pub(crate) fn expired(expired: &[String], is_confirmed: bool) -> String {
+    let list: String = expired.iter().map(|what| format!("- {}\n", sanitize::line(what))).collect();
+    match (is_confirmed, list.is_empty()) {
+        (false, true) => "No data has expired.\n".into(),
+        (true, true) => "No data has expired. The retention settings apply from now on.\n".into(),
+        (false, false) => {
+            format!("Expired, unless already deleted:\n{list}To delete it now: radioctl delete-expired --confirm\n")
+        }
+        (true, false) => format!("The reachable nodes are deleting:\n{list}"),
+    }
 }
 
 /// What a recovery would do, or has done.
@@ -142,10 +183,12 @@ pub(crate) fn recovery(reply: &RecoverReply, style: OutputStyle) -> String {
         To add such a node to the new cluster, stop the node, move its data directory away, and run autoradio-node join there."
             .into(),
     ];
-    for warning in warnings {
+    let missing = reply.missing_data.iter().map(|what| format!("{name} has no copy of {}.", sanitize::line(what)));
+    for warning in warnings.into_iter().chain(missing) {
         out += &format!("\n! {}\n", style.wrap(&warning, 2));
     }
-    out + &format!("\nTo proceed: radioctl raft recover --confirm {}\n", reply.cluster_id)
+    let discard = if reply.missing_data.is_empty() { "" } else { " --discard-data" };
+    out + &format!("\nTo proceed: radioctl raft recover --confirm {}{discard}\n", reply.cluster_id)
 }
 
 fn voter(voter: &Voter) -> Vec<String> {
@@ -186,7 +229,12 @@ mod tests {
 
     #[test]
     fn removal_and_restore_show_next_steps() {
-        let reply = |name: &str, voters_left| RemoveNodeReply { id: "ab12".into(), name: name.into(), voters_left };
+        let reply = |name: &str, voters_left| RemoveNodeReply {
+            id: "ab12".into(),
+            name: name.into(),
+            voters_left,
+            discarded: Vec::new(),
+        };
         let said = [
             removed(&reply("host3", 4)),
             removed(&reply("", 2)),

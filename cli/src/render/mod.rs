@@ -37,7 +37,7 @@ pub(crate) use files::files;
 pub(crate) use history::{incomplete_result, plays, report_summary, stats};
 pub(crate) use import::{ImportReport, imported};
 pub(crate) use listening::{added_bans, bans, deleted_bans, imported_listeners, listeners, new_listener, signed_link};
-pub(crate) use members_and_backups::{left, nodes, recovery, removed, restored};
+pub(crate) use members_and_backups::{expired, left, nodes, recovery, removed, restored, transferred};
 pub(crate) use mount::{created, list, reset, show};
 pub(crate) use ops::{applied, event, findings, hooks};
 pub(crate) use playing::{impaired_mounts, playing_sentence};
@@ -77,7 +77,7 @@ impl OutputStyle {
     }
 
     /// Wraps text between words, indenting continuation lines by `indent` spaces.
-    fn wrap(self, text: &str, indent: usize) -> String {
+    pub(crate) fn wrap(self, text: &str, indent: usize) -> String {
         let Some(width) = self.width.map(usize::from) else { return text.to_owned() };
         let (mut out, mut column) = (String::new(), indent);
         for (n, word) in text.split(' ').enumerate() {

@@ -34,7 +34,7 @@ pub(crate) fn findings(findings: &[FindingInfo], style: OutputStyle) -> String {
 
 /// Lists the changes that were applied, or that a dry run would apply.
 pub(crate) fn applied(reply: &ApplyMountsReply, dry_run: bool, style: OutputStyle) -> String {
-    mount_changes(reply, style) + &notes_and_totals(reply, &[], dry_run, style)
+    mount_changes(reply, style) + &notes_and_totals(reply, &reply.warnings, dry_run, style)
 }
 
 fn line(style: OutputStyle, colour: Colour, text: &str) -> String {

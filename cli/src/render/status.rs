@@ -2,7 +2,8 @@
 
 use std::{cmp::Reverse, time::Duration};
 
-use autoradio_proto::admin::{MountInfo, NodeInfo, StatusReply};
+use autoradio_proto::admin::{DataInfo, MountInfo, NodeInfo, StatusReply};
+use autoradio_text::size;
 
 use super::{
     Colour, OutputStyle, mount, playing,
@@ -30,6 +31,7 @@ pub(crate) fn status(reply: &StatusReply, style: OutputStyle, rows: Option<usize
     let is_reported = !reply.quorum && !reply.problems.is_empty();
     let fault_tolerance =
         if is_reported { String::new() } else { format!("{}\n", style.wrap(&fault_tolerance(reply), 0)) };
+    let fault_tolerance = fault_tolerance + &stored_data(reply, style);
     let (warnings, mut nodes, mut mounts) = (warnings(reply, style), nodes_by_urgency(reply), mounts_by_urgency(reply));
     let heights = [warnings.iter().map(|it| it.lines().count()).collect(), vec![1; nodes.len()], vec![1; mounts.len()]];
     // Reserve one more row for the shell's prompt.
@@ -157,6 +159,10 @@ pub(super) fn fault_tolerance(reply: &StatusReply) -> String {
     if !reply.quorum {
         return format!("No majority. {without_majority}");
     }
+    let voters_spare = reply.voters_spare.unwrap_or(reply.can_lose);
+    if reply.can_lose == 0 && voters_spare > 0 {
+        return "The cluster may lose data if a node fails, because some data has no second copy yet.".into();
+    }
     match (reply.voters, reply.can_lose) {
         (0 | 1, _) => {
             "The cluster cannot survive the loss of its only voter. Add two more nodes to tolerate one failure.".into()
@@ -170,6 +176,31 @@ pub(super) fn fault_tolerance(reply: &StatusReply) -> String {
         (voters, 1) => format!("The cluster can survive the loss of any 1 of its {voters} voters."),
         (voters, more) => format!("The cluster can survive the loss of any {more} of its {voters} voters."),
     }
+}
+
+/// One line on the copies of the data outside Raft and on the last backup. Earlier releases report neither.
+fn stored_data(reply: &StatusReply, style: OutputStyle) -> String {
+    if reply.data.is_empty() {
+        return String::new();
+    }
+    let time = |seconds| duration::show(Duration::from_secs(seconds));
+    let describe = |data: &DataInfo| {
+        let (name, wanted) = (sanitize::line(&data.name), data.wanted_copies);
+        let amount =
+            if data.lacking_bytes > 0 { format!(" for {}", size::show(data.lacking_bytes)) } else { String::new() };
+        let repair = data.repair_s.map(|seconds| format!(" (repaired in about {})", time(seconds))).unwrap_or_default();
+        match data.copies {
+            None => format!("{name} being counted"),
+            Some(copies) if copies >= wanted => format!("{name} {copies}"),
+            Some(copies) => format!("{name} {copies} of {wanted}{amount}{repair}"),
+        }
+    };
+    let backup = reply.last_backup.as_ref().map_or_else(
+        || "none".into(),
+        |backup| format!("{} ago, to {}", time(backup.age_s), sanitize::line(&backup.place)),
+    );
+    let copies: Vec<_> = reply.data.iter().map(describe).collect();
+    style.wrap(&format!("Copies: {}. Last backup: {backup}.", copies.join(", ")), 0) + "\n"
 }
 
 fn node_table(nodes: &[&NodeInfo], style: OutputStyle) -> String {

@@ -9,7 +9,7 @@ use std::{
 
 use autoradio_admin::{self as admin, NewCluster, NoNode};
 use autoradio_etcd::server::{self, Limits, Listener, request_filter};
-use autoradio_machine::{Machine, Settings, hex_id};
+use autoradio_machine::{Command, Machine, Settings, hex_id};
 use autoradio_placement::settings::differences;
 use autoradio_proto::admin::{SetupReply, setup_server::SetupServer};
 use autoradio_runtime::supervisor::Supervisor;
@@ -257,12 +257,12 @@ impl Daemon {
     ///
     /// # Errors
     /// [`SetupError`]. If the recovery fails, the node is restarted with its old data.
-    pub(super) async fn recover(&self) -> Result<(NewCluster, PathBuf), SetupError> {
+    pub(super) async fn recover(&self, gaps: Vec<Command>) -> Result<(NewCluster, PathBuf), SetupError> {
         let mut slot = self.inner.node.lock().await;
         let node = slot.take().ok_or(StartError::NotInitialised)?;
         self.publish(Err(NoNode::Starting));
         node.stop().await;
-        let recovered = recover::recover(&self.config()).await;
+        let recovered = recover::recover(&self.config(), gaps).await;
         drop(slot);
         match recovered {
             Ok(made) => {

@@ -12,7 +12,7 @@ use rcgen::KeyPair;
 use tokio::{task::JoinSet, time::Instant};
 
 use super::{
-    Bootstrap, FirstMember, Start, StartError,
+    Bootstrap, FirstMember, Start, StartError, data_owner,
     join_request::{JoinRetry, applicant, request_join},
 };
 use crate::config::{ClusterState, Config};
@@ -82,9 +82,13 @@ pub(crate) fn on_disk_for(config: &Config, start: &Start) -> Result<Option<NodeI
 
 /// Loads the node's identity, or creates one.
 pub(super) async fn find(config: &Config, start: &Start) -> Result<NodeIdentity, StartError> {
-    let found = on_disk_for(config, start)?;
+    let (found, io) =
+        (on_disk_for(config, start)?, |source| StartError::DataDir { dir: config.data_dir.clone(), source });
     let bootstrap = match (start, found) {
-        (Start::Existing, Some(found)) => return Ok(found),
+        (Start::Existing, Some(found)) => {
+            data_owner::claim(&config.data_dir, &found.identity, found.bootstrap.is_some()).map_err(io)?;
+            return Ok(found);
+        }
         (_, Some(found)) => return Err(StartError::AlreadyMember { cluster_id: found.identity.cluster_id }),
         (start, None) => {
             // Keys left by an earlier node in this directory do not belong to the new node.
@@ -92,7 +96,8 @@ pub(super) async fn find(config: &Config, start: &Start) -> Result<NodeIdentity,
             make(config, start).await?
         }
     };
-    bootstrap.store(&config.data_dir).map_err(|source| StartError::DataDir { dir: config.data_dir.clone(), source })?;
+    bootstrap.store(&config.data_dir).map_err(io)?;
+    data_owner::claim(&config.data_dir, &bootstrap.identity, true).map_err(io)?;
     Ok(NodeIdentity { identity: bootstrap.identity.clone(), bootstrap: Some(bootstrap) })
 }
 

@@ -6,6 +6,7 @@ mod cluster_tls;
 mod copied_folder_mark;
 mod core_tasks;
 mod data_dir_lock;
+mod data_owner;
 mod error;
 mod fd_store;
 mod first_release;

@@ -13,10 +13,10 @@ use std::{
 
 use autoradio_admin::NewCluster;
 use autoradio_cluster::trust::Keyring;
-use autoradio_machine::{Machine, Member, hex_id};
-use autoradio_store::Consensus;
+use autoradio_machine::{Command, Machine, Member, hex_id};
+use autoradio_store::{Consensus, Identity};
 
-use super::{Bootstrap, StartError, identity, removed};
+use super::{Bootstrap, StartError, data_owner, identity, removed};
 use crate::config::Config;
 
 /// The staging directory in which recovery builds the new node's data.
@@ -53,6 +53,14 @@ fn stage(config: &Config, state: Machine) -> Result<NewCluster, StartError> {
     let member =
         Member { id: first.id, name: first.name, peer_urls: vec![first.peer_url.clone()], ..Member::default() };
     let state = state.into_new_cluster(identity.cluster_id, &member);
+    // The history and the recordings stay if they belong to the cluster that this one continues.
+    let (owner, has_store) =
+        (data_owner::read(&config.data_dir, true).map_err(&io)?, identity::raft_dir(config).exists());
+    match owner.filter(|(_, node)| !has_store && !state.was_removed(*node)) {
+        Some((cluster_id, node_id)) => data_owner::write(&making, &Identity { cluster_id, node_id }),
+        None => data_owner::write(&making, &identity),
+    }
+    .map_err(&io)?;
     Consensus::seed(&identity::raft_dir(&beside), &identity, &first.peer_url, &state)?;
     fs::rename(&making, config.data_dir.join(COMMITTED_DIR)).and_then(|()| sync(&config.data_dir)).map_err(&io)?;
     tracing::warn!(
@@ -82,6 +90,9 @@ pub(super) fn put_in_place(config: &Config) -> Result<Option<PathBuf>, StartErro
         Bootstrap::forget(&config.data_dir).map_err(&io)?;
         // Replace the previous cluster's certificates, which are useless in the new cluster.
         Keyring::replace(&config.data_dir, &made)?;
+        if made.join(data_owner::FILE).exists() {
+            fs::rename(made.join(data_owner::FILE), config.data_dir.join(data_owner::FILE)).map_err(&io)?;
+        }
         // This rename comes last, so a renamed directory proves that the other steps are done.
         fs::rename(&new, &own).and_then(|()| sync(&config.data_dir)).map_err(&io)?;
     }
@@ -99,9 +110,14 @@ pub(super) async fn finish(config: &Config) -> Result<(), StartError> {
     Ok(())
 }
 
-/// Creates a new cluster from this node's data and keeps the old directory. The node must be stopped.
-pub(super) async fn recover(config: &Config) -> Result<(NewCluster, PathBuf), StartError> {
-    let saved = Consensus::salvage(&identity::raft_dir(config)).await?;
+/// Creates a new cluster from this node's data with `gaps` applied, and keeps the old directory. The node must be stopped.
+pub(super) async fn recover(config: &Config, gaps: Vec<Command>) -> Result<(NewCluster, PathBuf), StartError> {
+    let mut saved = Consensus::salvage(&identity::raft_dir(config)).await?;
+    for gap in gaps {
+        if let Err(refusal) = saved.machine.apply(0, &gap).result {
+            tracing::warn!(%refusal, "cannot note which data the recovered cluster lacks");
+        }
+    }
     let config = config.clone();
     let made = tokio::task::spawn_blocking(move || {
         let (made, kept) = make(&config, saved.machine)?;

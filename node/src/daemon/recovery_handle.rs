@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use autoradio_admin::{NewCluster, Recovery};
-use autoradio_machine::Machine;
+use autoradio_machine::{Command, Machine};
 use tonic::Status;
 
 use super::{Daemon, SetupError, StartError};
@@ -22,8 +22,8 @@ impl Recovery for RecoveryHandle {
         restored.await.map_err(|error| status(&error))
     }
 
-    async fn recover(&self) -> Result<(NewCluster, PathBuf), Status> {
-        self.0.run_detached(|daemon| async move { daemon.recover().await }).await.map_err(|error| status(&error))
+    async fn recover(&self, gaps: Vec<Command>) -> Result<(NewCluster, PathBuf), Status> {
+        self.0.run_detached(|daemon| async move { daemon.recover(gaps).await }).await.map_err(|error| status(&error))
     }
 }
 

@@ -41,7 +41,7 @@ pub(super) fn put_aside(config: &Config, why: &str) -> std::io::Result<PathBuf> 
 }
 
 /// An unused name such as `raft.removed-1790000000`. The number is incremented if the name is taken.
-fn free_name(dir: &Path, why: &str) -> PathBuf {
+pub(super) fn free_name(dir: &Path, why: &str) -> PathBuf {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let name = |number: u64| dir.with_extension(format!("{why}-{number}"));
     (now..).map(name).find(|path| !path.exists()).unwrap_or_else(|| name(0))

@@ -62,6 +62,13 @@ pub(super) async fn start(
     autoradio_directory::start(autoradio_directory::Context { raft, view, problems }, &context.supervisor);
     autoradio_stream::start(http.claims.context());
     autoradio_sources::start(&context.sources, &http.claims);
+    context.data.start();
+    context.supervisor.supervise("nightly backup", context.clone(), |context, stop| {
+        let backups = autoradio_admin::run_nightly_backups(context.admin(), context.metrics.stream.problems.clone());
+        Box::pin(async move {
+            stop.run_until_cancelled(backups).await;
+        })
+    });
     context.history.start();
     context.recordings.start();
     context.public.start();

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use autoradio_cluster::trust;
 use autoradio_machine::{Level, Machine, MountName};
 use autoradio_placement::{Load, MountLoad};
+use autoradio_recording::Recordings;
 
 use crate::context::Context;
 
@@ -37,6 +38,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         icecast: metrics.icecast.icecast.get().to_string(),
         https,
         history: Some(ctx.history.load()),
+        files: ctx.recordings.copies().map(|copies| (Recordings::NAME.to_owned(), copies)).into_iter().collect(),
         dns: metrics.dns.state.get().into_owned(),
         ready: metrics.life.ready()
             && !ctx.stop.is_cancelled()

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use autoradio_cluster::raft::RaftHandle;
+use autoradio_files::data::LastBackup;
 use autoradio_http::pages::PageCache;
 use autoradio_machine::MountName;
 use autoradio_placement::{
@@ -39,6 +40,12 @@ pub(crate) fn register(registry: &mut Registry, view: &ClusterView, raft: Option
     };
     if let Some(raft) = raft {
         store(&mut gauge, raft);
+        let backup_ms = LastBackup::read(raft, false).map_or(0, |backup| backup.time_ms);
+        gauge(
+            "backup_time_seconds",
+            "Start of the last complete backup as Unix time; 0 if there is none",
+            backup_ms / 1_000,
+        );
     }
     let own = view.loads.get(&view.me).map(|report| report.load.clone()).unwrap_or_default();
     gauge("icecast_up", "Whether the local Icecast runs", u64::from(own.icecast == "running"));
@@ -238,6 +245,27 @@ fn cluster_health(registry: &mut Registry, view: &ClusterView) {
         "voters_spare",
         "Voters that may fail before the majority is lost",
         gauge(health.fault_tolerance.can_lose),
+    );
+    registry.register(
+        "nodes_spare",
+        "Nodes that may fail before the majority or any data is lost",
+        gauge(health.can_lose()),
+    );
+    let (copies, lacking, repair) = (ByName::default(), ByName::default(), ByName::default());
+    for data in &health.data {
+        let label = vec![("data", data.name.clone())];
+        if let Some(count) = data.copies {
+            copies.get_or_create(&label).set(number(count as u64));
+        }
+        lacking.get_or_create(&label).set(number(data.lacking_bytes));
+        repair.get_or_create(&label).set(number(data.repair_s.unwrap_or(0)));
+    }
+    registry.register("data_copies", "Fewest copies that any part of the history or the recordings has", copies);
+    registry.register("data_lacking_bytes", "Size of the data that has too few copies", lacking);
+    registry.register(
+        "data_repair_seconds",
+        "Estimated time until the data has enough copies; 0 if none is copied",
+        repair,
     );
 }
 

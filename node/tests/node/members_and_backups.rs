@@ -89,6 +89,10 @@ impl Daemons {
     }
 }
 
+fn removal(node: &str) -> RemoveNodeRequest {
+    RemoveNodeRequest { node: node.into(), discard_data: false }
+}
+
 fn count_entries(data_dir: &Path, what: &str) -> usize {
     let entries = std::fs::read_dir(data_dir).expect("the folder is there");
     entries.flatten().filter(|entry| entry.file_name().to_string_lossy().starts_with(what)).count()
@@ -98,11 +102,11 @@ fn count_entries(data_dir: &Path, what: &str) -> usize {
 async fn removed_node_stops_and_can_rejoin() {
     let all = Daemons::start(2).await;
     let old = all.context(1).raft.node_id();
-    let own = all.keep(0).remove_node(RemoveNodeRequest { node: "n0".into() }).await.unwrap_err();
+    let own = all.keep(0).remove_node(removal("n0")).await.unwrap_err();
     assert!(own.message().contains("radioctl node leave"), "{own}");
-    let unknown = all.keep(0).remove_node(RemoveNodeRequest { node: "n7".into() }).await.unwrap_err();
+    let unknown = all.keep(0).remove_node(removal("n7")).await.unwrap_err();
     assert_eq!(unknown.code(), Code::NotFound);
-    let removed = all.keep(0).remove_node(RemoveNodeRequest { node: "n1".into() }).await.unwrap().into_inner();
+    let removed = all.keep(0).remove_node(removal("n1")).await.unwrap().into_inner();
     assert_eq!((removed.name.as_str(), removed.voters_left), ("n1", 1));
     all.stops(1).await;
     put(&all.context(0), "after", "1").await;
@@ -129,12 +133,12 @@ async fn node_removed_while_down_stops_when_it_returns() {
         view.loads.values().any(|heard| heard.age_ms > 3_000).then_some(())
     })
     .await;
-    let refused = all.keep(0).remove_node(RemoveNodeRequest { node: "n1".into() }).await.unwrap_err();
+    let refused = all.keep(0).remove_node(removal("n1")).await.unwrap_err();
     assert!(
         refused.message().contains("1 of the 2 remaining voters would be reachable, and 2 are needed"),
         "{refused}"
     );
-    all.keep(0).remove_node(RemoveNodeRequest { node: "n2".into() }).await.unwrap();
+    all.keep(0).remove_node(removal("n2")).await.unwrap();
     all.restart(2).await;
     all.stops(2).await;
     all.shutdown().await;
@@ -149,7 +153,7 @@ async fn cluster_continues_after_the_leader_leaves() {
         (0..3).find(leads).filter(|index| all.context(*index).raft.status().voters.len() == 3)
     })
     .await;
-    let left = all.keep(leader).leave(LeaveRequest {}).await.unwrap().into_inner();
+    let left = all.keep(leader).leave(LeaveRequest::default()).await.unwrap().into_inner();
     assert_eq!(left.voters_left, 2);
     all.stops(leader).await;
     let other = (leader + 1) % 3;
@@ -248,9 +252,10 @@ async fn last_node_recovers_into_a_new_cluster_with_its_data() {
     })
     .await;
     assert!(!preview.done && preview.voters.len() == 3, "{preview:?}");
-    let wrong = all.keep(2).recover(RecoverRequest { confirm: "beef".into() }).await.unwrap_err();
+    let wrong = all.keep(2).recover(RecoverRequest { confirm: "beef".into(), discard_data: false }).await.unwrap_err();
     assert_eq!(wrong.code(), Code::InvalidArgument);
-    let confirm = RecoverRequest { confirm: preview.cluster_id.clone() };
+    let confirm =
+        RecoverRequest { confirm: preview.cluster_id.clone(), discard_data: !preview.missing_data.is_empty() };
     let done = all.keep(2).recover(confirm).await.unwrap().into_inner();
     assert!(done.done && done.new_cluster_id != preview.cluster_id, "{done:?}");
     let context = all.context(2);

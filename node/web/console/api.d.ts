@@ -4,10 +4,12 @@ declare namespace Api {
   type ApiTokenInfo = { created_by: string; created_ms: number; expires_ms: number; id: string; name: string; prefix: string; role: string };
   type ApiTokenWithSecret = { info: ApiTokenInfo; token: string };
   type AuditEntry = { action: string; at_ms: number; from: string; new: string; old: string; seq: number; target: string; who: string };
+  type BackupInfo = { age_s: number; node: string; place: string; time_ms: number };
   type BanInfo = { added_ms: number; network: string; reason: string; until_ms: number | null; user_agent: string };
   type ClientAuth = { enabled: boolean };
   type ClusterSetting = SettingInfo & { etag: string; help: string; kind: string; limits: string; secret: boolean };
-  type ClusterStatus = { answered_by: string; can_lose: number; cluster_id: string; domain: string; health: string; listeners: number; mounts: number; mounts_impaired: number; mounts_playing: number; nodes: Array<NodeInfo>; now_ms: number; problems: Array<string>; quorum: boolean; rejected_sources: Array<string>; voters: number; without_majority: string };
+  type ClusterStatus = { answered_by: string; can_lose: number; cluster_id: string; data: Array<DataInfo>; domain: string; health: string; last_backup: BackupInfo | null; listeners: number; mounts: number; mounts_impaired: number; mounts_playing: number; nodes: Array<NodeInfo>; now_ms: number; problems: Array<string>; quorum: boolean; rejected_sources: Array<string>; voters: number; voters_spare: number; without_majority: string };
+  type DataInfo = { copies: number | null; lacking_bytes: number; name: string; repair_s: number | null; wanted_copies: number };
   type Dj = DjInfo & { etag: string; mount: string };
   type DjInfo = { from_ms: number | null; name: string; on_air: boolean; priority: number; slots: Array<string>; until_ms: number | null };
   type DjPeriod = { from_ms: number; until_ms: number | null };
@@ -54,7 +56,7 @@ declare namespace Api {
   type Session = { csrf_token: string | null; expires_ms: number | null; kind: string; mount: string | null; name: string; nodes: Array<string>; prefixes: Array<string>; role: string; station_name: string; ticket: string | null; timezone: string };
   type SessionLengthCount = { from_s: number; sessions: number };
   type SettingField = { choices: Array<string>; default: string | null; field: string; help: string; kind: string; limits: string | null; max: number | null; min: number | null; name: string; placeholder: string | null; required: boolean };
-  type SettingInfo = { default: string; is_default: boolean; name: string; value: string };
+  type SettingInfo = { default: string; is_default: boolean; name: string; value: string; warning: string };
   type SignedLink = { expires_ms: number; hls_url: string; player_url: string; playlist_url: string; query: string; stream_url: string };
   type Source = { address: string; bitrate_bits_per_s: number; codec: string; content_type: string; dj: string; kind: string; mount: string; node: string; since_ms: number | null; user_agent: string; waiting: boolean };
   type StatsReply = { coverage: HistoryCoverage | null; rows: Array<StatsRow>; total: StatsRow | null };

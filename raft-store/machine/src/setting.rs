@@ -80,6 +80,14 @@ pub enum Setting {
     InsecureLogins,
     /// Whether `/metrics` and `/status.json` need no login.
     PublicMetrics,
+    /// The S3 bucket and prefix, or the folder, of the nightly backup.
+    Backup,
+    /// The URL of the backup's server.
+    BackupEndpoint,
+    /// The region of the backup's bucket.
+    BackupRegion,
+    /// The access key id and secret key for the backup.
+    BackupCredentials,
 }
 
 /// Why the name or the value of a cluster setting was rejected.
@@ -102,7 +110,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// Every setting, in display order.
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 32] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -131,6 +139,10 @@ impl Setting {
         Self::MainMount,
         Self::InsecureLogins,
         Self::PublicMetrics,
+        Self::Backup,
+        Self::BackupEndpoint,
+        Self::BackupRegion,
+        Self::BackupCredentials,
     ];
 
     /// The lowest feature level at which the setting may be stored.
@@ -148,6 +160,7 @@ impl Setting {
             | Self::ArchiveRegion
             | Self::ArchiveCredentials => Level::SIXTH,
             Self::StationName | Self::MainMount | Self::InsecureLogins | Self::PublicMetrics => Level::SEVENTH,
+            Self::Backup | Self::BackupEndpoint | Self::BackupRegion | Self::BackupCredentials => Level::EIGHTH,
             _ => Level::FIRST,
         }
     }
@@ -155,7 +168,7 @@ impl Setting {
     /// Whether the value is a secret, which no output, log or audit entry may show.
     #[must_use]
     pub const fn is_secret(self) -> bool {
-        matches!(self, Self::AcmeEab | Self::ArchiveCredentials)
+        matches!(self, Self::AcmeEab | Self::ArchiveCredentials | Self::BackupCredentials)
     }
 
     /// The setting's name, as used in its key, in radioctl and in the daemon's option.
@@ -190,6 +203,10 @@ impl Setting {
             Self::MainMount => "main-mount",
             Self::InsecureLogins => "insecure-logins",
             Self::PublicMetrics => "public-metrics",
+            Self::Backup => "backup",
+            Self::BackupEndpoint => "backup-endpoint",
+            Self::BackupRegion => "backup-region",
+            Self::BackupCredentials => "backup-credentials",
         }
     }
 
@@ -225,6 +242,10 @@ impl Setting {
             Self::MainMount => "Mount that the public page lists first, and that the player plays by default",
             Self::InsecureLogins => "Accept console logins and API tokens over plain HTTP from any address",
             Self::PublicMetrics => "Serve /metrics and /status.json without a login or an API token",
+            Self::Backup => "S3 bucket and prefix, or folder on a node, that receives a full backup every night",
+            Self::BackupEndpoint => "URL of the backup's server. Without it, the archive's server is used",
+            Self::BackupRegion => "Region of the backup's bucket. Without it, the archive's region is used",
+            Self::BackupCredentials => "Access key id and secret key for the backup. Without it, the archive's is used",
         }
     }
 
@@ -256,11 +277,14 @@ impl Setting {
                 (DURATION, format!("1d to {}, whole days; or {FOREVER}", format_time(RETENTION_MS_MAX)))
             }
             Self::Archive => ("s3 URL", format!("{ARCHIVE_BYTES_MAX} bytes")),
-            Self::ArchiveEndpoint => ("http or https URL", format!("{WORD_BYTES_MAX} bytes")),
-            Self::ArchiveRegion => ("name", format!("{NAME_BYTES_MAX} bytes")),
+            Self::Backup => ("s3 URL or absolute path", format!("{ARCHIVE_BYTES_MAX} bytes")),
+            Self::ArchiveEndpoint | Self::BackupEndpoint => ("http or https URL", format!("{WORD_BYTES_MAX} bytes")),
+            Self::ArchiveRegion | Self::BackupRegion => ("name", format!("{NAME_BYTES_MAX} bytes")),
             Self::StationName => ("text", format!("{STATION_NAME_BYTES_MAX} bytes")),
             Self::MainMount => ("mount", String::new()),
-            Self::ArchiveCredentials => ("secret KEY_ID:SECRET", format!("{KEY_PAIR_BYTES_MAX} bytes")),
+            Self::ArchiveCredentials | Self::BackupCredentials => {
+                ("secret KEY_ID:SECRET", format!("{KEY_PAIR_BYTES_MAX} bytes"))
+            }
         }
     }
 
@@ -328,11 +352,12 @@ impl Setting {
             Self::AcmeEab => parse::account_binding(text),
             Self::Timezone => parse::time_zone(text),
             Self::Archive => parse::archive(text),
-            Self::ArchiveEndpoint => parse::archive_endpoint(text),
-            Self::ArchiveRegion => parse::region(text),
+            Self::Backup => parse::backup(text),
+            Self::ArchiveEndpoint | Self::BackupEndpoint => parse::archive_endpoint(text),
+            Self::ArchiveRegion | Self::BackupRegion => parse::region(text),
             Self::StationName => parse::station_name(text),
             Self::MainMount => Ok(MountName::parse(text)?.to_string()),
-            Self::ArchiveCredentials => parse::key_pair(text),
+            Self::ArchiveCredentials | Self::BackupCredentials => parse::key_pair(text),
             Self::HistoryRetention | Self::HistoryTotalsRetention => parse::retention(text),
         }
     }

@@ -41,6 +41,7 @@ fn info(setting: Setting, stored: &Settings, options: &Settings) -> SettingInfo 
         value: shown(setting, in_force(setting, configured)),
         default: default_of(setting).into(),
         is_default: configured.is_none_or(String::is_empty),
+        warning: String::new(),
     }
 }
 
@@ -117,10 +118,12 @@ pub(super) async fn set(
         ports.try_for_each(|port| check_http_port(&view, port)).map_err(Status::invalid_argument)?;
     }
     let put = PutRequest { key: setting.key(), value: value.clone().into(), ..PutRequest::default() };
+    let before = context.raft.settings();
     if expected.is_any() {
         context.raft.propose_as(caller, Command::Put(put)).await.map_err(|error| from_raft(&error))?;
     } else {
         put_if_unchanged(&context.raft, caller, setting, put, expected).await?;
     }
-    Ok(info(setting, &Settings::from([(setting, value)]), &Settings::new()))
+    let warning = Box::pin(crate::expiry::after_setting(context, setting, &before)).await.unwrap_or_default();
+    Ok(SettingInfo { warning, ..info(setting, &Settings::from([(setting, value)]), &Settings::new()) })
 }

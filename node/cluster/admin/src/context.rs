@@ -28,6 +28,8 @@ pub struct Context {
     pub history: autoradio_history::History,
     /// The recordings of mounts.
     pub recordings: autoradio_recording::Recordings,
+    /// All kinds of data outside Raft.
+    pub data: autoradio_files::data::Data,
     /// Provides this node's diagnostics and events.
     pub inspector: Arc<dyn Inspector>,
     /// The node's start time and readiness.

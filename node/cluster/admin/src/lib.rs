@@ -4,6 +4,7 @@
 //! Read [`services`] and [`panels`] first. Each call gets its [`Context`] from a [`NodeHandle`]. The HTTP API calls
 //! [`AdminService`] in process.
 
+mod backup;
 mod certificates;
 mod cluster_settings;
 mod connected_listeners;
@@ -12,6 +13,7 @@ mod djs;
 mod dns;
 mod error;
 mod etag;
+mod expiry;
 mod files;
 mod history;
 mod listening;
@@ -21,6 +23,7 @@ mod mounts;
 mod ops;
 mod overview;
 mod panel;
+mod progress;
 mod recordings;
 mod redacted_urls;
 mod replies;
@@ -30,6 +33,7 @@ mod settings;
 mod trust;
 mod users;
 
+pub use backup::run_nightly_backups;
 pub use connected_listeners::ConnectedListener;
 pub use context::{Context, NoNode, NodeHandle};
 pub use djs::{DjSession, DjState};

@@ -1,22 +1,29 @@
 //! The Keep service: member removal, backup, restore and recovery. It is served only on the admin socket, which only
 //! its owner and group can open.
 
-use std::{path::PathBuf, time::Duration};
+use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 use autoradio_cluster::caller::Requester;
 use autoradio_etcd::backup::{self, Upload};
+use autoradio_files::data::{Gap, Progress};
 use autoradio_machine::{Command, Machine, Member, MemberUpdate, NodeId, Response as Answer, hex_id};
 use autoradio_placement::{ClusterView, eligibility, label::node_label, membership};
 use autoradio_proto::keep::{
-    BackupRequest, LeaveRequest, Piece, RecoverReply, RecoverRequest, RemoveNodeReply, RemoveNodeRequest, RestoreReply,
-    Voter,
+    BackupRequest, DeleteExpiredReply, DeleteExpiredRequest, LeaveOutput, LeaveRequest, Piece, RecoverReply,
+    RecoverRequest, RemoveNodeReply, RemoveNodeRequest, RestoreReply, TransferInput, TransferOutput, Voter,
     keep_server::{Keep, KeepServer},
+    leave_output,
 };
 use autoradio_store::Identity;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::{Context, NodeHandle, error::from_raft};
+use crate::{
+    Context, NoNode, NodeHandle,
+    error::from_raft,
+    expiry,
+    progress::{self, Messages},
+};
 
 /// How long a leaving node waits for the leadership transfer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -44,34 +51,80 @@ pub trait Recovery: Send + Sync + 'static {
     /// Creates and starts a cluster from a backup.
     async fn restore(&self, state: Machine) -> Result<NewCluster, Status>;
 
-    /// Creates and starts a cluster from this node's data. Also returns where the old data is kept.
-    async fn recover(&self) -> Result<(NewCluster, PathBuf), Status>;
+    /// Creates and starts a cluster from this node's data, with `gaps` applied. Also returns where the old data is kept.
+    async fn recover(&self, gaps: Vec<Command>) -> Result<(NewCluster, PathBuf), Status>;
 }
 
 /// Creates the Keep service.
 #[must_use]
 pub fn keep_service(node: NodeHandle, daemon: Box<dyn Recovery>) -> KeepServer<impl Keep> {
-    KeepServer::new(KeepService { node, daemon })
+    KeepServer::new(KeepService { node, daemon: daemon.into() })
 }
 
 struct KeepService {
     node: NodeHandle,
-    daemon: Box<dyn Recovery>,
+    daemon: Arc<dyn Recovery>,
 }
 
-impl KeepService {
-    /// Removes a member if that is safe. The reply has the number of remaining voters.
-    async fn remove(&self, context: &Context, asker: &Requester, id: NodeId) -> Result<RemoveNodeReply, Status> {
-        let view = context.view.with_current_voters(&context.raft);
-        membership::check_removal(&view, id).map_err(|refused| Status::failed_precondition(refused.to_string()))?;
-        let remove = Command::MemberRemove { id };
-        let done = context.raft.propose_as(asker, remove).await.map_err(|error| from_raft(&error))?;
-        let Answer::Member(Member { id, name, .. }) = done.response else {
-            return Err(Status::internal("unexpected response to the member removal"));
-        };
-        let left = view.voters.iter().filter(|voter| **voter != id).count();
-        Ok(RemoveNodeReply { id: hex_id(id), name, voters_left: u32::try_from(left).unwrap_or(u32::MAX) })
+fn check_removal(context: &Context, id: NodeId) -> Result<ClusterView, Status> {
+    let view = context.view.with_current_voters(&context.raft);
+    membership::check_removal(&view, id).map_err(|refused| Status::failed_precondition(refused.to_string()))?;
+    Ok(view)
+}
+
+/// Removes a member whose data is taken care of, if the majority survives that.
+async fn remove(
+    context: &Context,
+    asker: &Requester,
+    id: NodeId,
+    discarded: Vec<String>,
+) -> Result<RemoveNodeReply, Status> {
+    let view = check_removal(context, id)?;
+    let done = context.raft.propose_as(asker, Command::MemberRemove { id }).await.map_err(|error| from_raft(&error))?;
+    let Answer::Member(Member { id, name, .. }) = done.response else {
+        return Err(Status::internal("unexpected response to the member removal"));
+    };
+    let left = view.voters.iter().filter(|voter| **voter != id).count();
+    Ok(RemoveNodeReply { id: hex_id(id), name, voters_left: u32::try_from(left).unwrap_or(u32::MAX), discarded })
+}
+
+/// Stores the gaps that a node leaves. Without a majority, that fails as the removal would.
+async fn release(context: &Context, id: NodeId, discard: bool) -> Result<Vec<String>, Status> {
+    context.raft.barrier().await.map_err(|error| from_raft(&error))?;
+    Ok(Box::pin(context.data.release(id, discard)).await?)
+}
+
+/// Drains this node, hands over its data and its leadership, and removes it. The node stops once the other members have
+/// applied the removal. Its sources are then disconnected, and their encoders reconnect to another node.
+async fn leave(
+    context: &Context,
+    asker: &Requester,
+    discard: bool,
+    progress: &Progress,
+) -> Result<RemoveNodeReply, Status> {
+    let (raft, id) = (&context.raft, context.raft.node_id());
+    check_removal(context, id)?;
+    let drained = MemberUpdate { id, drained: Some(true), ..MemberUpdate::default() };
+    raft.propose_as(asker, Command::MemberUpdate(drained)).await.map_err(|error| from_raft(&error))?;
+    let discarded = if discard {
+        release(context, id, true).await?
+    } else {
+        let handed_over = context.stop.run_until_cancelled(Box::pin(context.data.hand_over(progress))).await;
+        handed_over.ok_or(NoNode::Stopping)?.map_err(|error| {
+            Status::failed_precondition(format!(
+                "{error}. This node stays drained. Check radioctl status, and run the command again to continue. To give \
+                 the data up, add --discard-data. To stay in the cluster, run radioctl undrain"
+            ))
+        })?;
+        Vec::new()
+    };
+    progress.begin("leaving the cluster".into());
+    if raft.is_leader()
+        && let Err(error) = raft.transfer_leadership(None, TRANSFER_TIMEOUT).await
+    {
+        tracing::warn!(%error, "cannot transfer leadership before leaving");
     }
+    remove(context, asker, id, discarded).await
 }
 
 fn find(view: &ClusterView, node: &str) -> Result<NodeId, Status> {
@@ -83,32 +136,60 @@ fn find(view: &ClusterView, node: &str) -> Result<NodeId, Status> {
 #[tonic::async_trait]
 impl Keep for KeepService {
     type BackupStream = ReceiverStream<Result<Piece, Status>>;
+    type LeaveWithProgressStream = Messages<LeaveOutput>;
+    type TransferStream = Messages<TransferOutput>;
 
     async fn remove_node(&self, request: Request<RemoveNodeRequest>) -> Result<Response<RemoveNodeReply>, Status> {
         let (asker, context) = (Requester::of(&request), self.node.context()?);
-        let id = find(&context.view.now(), &request.into_inner().node)?;
+        let id = find(&context.view.now(), &request.get_ref().node)?;
         if id == context.raft.node_id() {
             let reason = "a node cannot remove itself with this command; use: radioctl node leave";
             return Err(Status::failed_precondition(reason));
         }
-        Ok(Response::new(self.remove(&context, &asker, id).await?))
+        check_removal(&context, id)?;
+        let discarded = release(&context, id, request.get_ref().discard_data).await?;
+        Ok(Response::new(remove(&context, &asker, id, discarded).await?))
     }
 
-    /// Drains this node, transfers leadership, then removes the node. The node stops once the other members have
-    /// applied the removal. Its sources are then disconnected, and their encoders reconnect to another node.
     async fn leave(&self, request: Request<LeaveRequest>) -> Result<Response<RemoveNodeReply>, Status> {
-        let (asker, context) = (Requester::of(&request), self.node.context()?);
-        let (raft, id) = (&context.raft, context.raft.node_id());
-        let refused = |refused: membership::UnsafeRemoval| Status::failed_precondition(refused.to_string());
-        membership::check_removal(&context.view.with_current_voters(raft), id).map_err(refused)?;
-        let drained = MemberUpdate { id, drained: Some(true), ..MemberUpdate::default() };
-        raft.propose_as(&asker, Command::MemberUpdate(drained)).await.map_err(|error| from_raft(&error))?;
-        if raft.is_leader()
-            && let Err(error) = raft.transfer_leadership(None, TRANSFER_TIMEOUT).await
-        {
-            tracing::warn!(%error, "cannot transfer leadership before leaving");
+        let (asker, context, discard) = (Requester::of(&request), self.node.context()?, request.get_ref().discard_data);
+        leave(&context, &asker, discard, &Progress::default()).await.map(Response::new)
+    }
+
+    async fn leave_with_progress(
+        &self,
+        request: Request<LeaveRequest>,
+    ) -> Result<Response<Messages<LeaveOutput>>, Status> {
+        let (asker, context, discard) = (Requester::of(&request), self.node.context()?, request.get_ref().discard_data);
+        let to_message = |progress| LeaveOutput { message: Some(leave_output::Message::Progress(progress)) };
+        Ok(Response::new(progress::report(to_message, |progress, _| {
+            Box::pin(async move {
+                let reply = leave(&context, &asker, discard, &progress).await?;
+                Ok(LeaveOutput { message: Some(leave_output::Message::Reply(reply)) })
+            })
+        })))
+    }
+
+    async fn transfer(
+        &self,
+        request: Request<Streaming<TransferInput>>,
+    ) -> Result<Response<Messages<TransferOutput>>, Status> {
+        let (node, daemon, asker) = (self.node.clone(), self.daemon.clone(), Requester::of(&request));
+        Ok(Response::new(crate::backup::transfer(node, daemon, asker, request.into_inner())))
+    }
+
+    async fn delete_expired(
+        &self,
+        request: Request<DeleteExpiredRequest>,
+    ) -> Result<Response<DeleteExpiredReply>, Status> {
+        let context = self.node.context()?;
+        context.raft.barrier().await.map_err(|error| from_raft(&error))?;
+        let expired = Box::pin(expiry::expired(&context)).await;
+        if request.get_ref().confirm {
+            context.data.delete_expired().await?;
+            tracing::warn!(?expired, "an administrator has confirmed the deletion of expired data");
         }
-        Ok(Response::new(self.remove(&context, &asker, id).await?))
+        Ok(Response::new(DeleteExpiredReply { expired }))
     }
 
     async fn backup(&self, _request: Request<BackupRequest>) -> Result<Response<Self::BackupStream>, Status> {
@@ -121,21 +202,12 @@ impl Keep for KeepService {
         // Reject before receiving the backup, so that a running node spends no memory on data that it will not use.
         self.daemon.check_no_node()?;
         let file = upload.finish().await?;
-        let read = tokio::task::spawn_blocking(move || backup::read(&file));
-        let state = read.await.map_err(|error| Status::internal(error.to_string()))?;
-        let state = state.map_err(|error| Status::invalid_argument(error.to_string()))?;
-        let made = self.daemon.restore(state).await?;
-        Ok(Response::new(RestoreReply {
-            cluster_id: hex_id(made.identity.cluster_id),
-            node_id: hex_id(made.identity.node_id),
-            revision: made.revision,
-            mounts: u32::try_from(made.mounts).unwrap_or(u32::MAX),
-        }))
+        Ok(Response::new(crate::backup::create_cluster(&*self.daemon, crate::backup::parse_store(file).await?).await?))
     }
 
     async fn recover(&self, request: Request<RecoverRequest>) -> Result<Response<RecoverReply>, Status> {
         let context = self.node.context()?;
-        let confirm = request.into_inner().confirm;
+        let RecoverRequest { confirm, discard_data } = request.into_inner();
         let own = hex_id(context.raft.cluster_id());
         if !confirm.is_empty() && confirm != own {
             return Err(Status::invalid_argument(format!("wrong cluster id {confirm}: this cluster's id is {own}")));
@@ -145,12 +217,24 @@ impl Keep for KeepService {
                           radioctl node remove NAME";
             return Err(Status::failed_precondition(reason));
         }
-        let mut reply = recovery_preview(&context);
+        let mut others: BTreeSet<_> = context.raft.catalog().members.keys().copied().collect();
+        others.remove(&context.raft.node_id());
+        let losses = Box::pin(context.data.losses(&others)).await;
+        let missing_data = losses.iter().filter_map(|loss| loss.what.clone()).collect();
+        let mut reply = RecoverReply { missing_data, ..recovery_preview(&context) };
         if confirm.is_empty() {
             return Ok(Response::new(reply));
         }
+        if !reply.missing_data.is_empty() && !discard_data {
+            return Err(Status::failed_precondition(format!(
+                "this node has no copy of {}. Recover on a node that has more, or add --discard-data",
+                reply.missing_data.join(", or of ")
+            )));
+        }
+        let gap = |(number, gap): (usize, Gap)| gap.command(&format!("{own}-{number}"));
+        let gaps = losses.into_iter().map(|loss| loss.gap).enumerate().map(gap).collect();
         drop(context);
-        let (made, kept) = self.daemon.recover().await?;
+        let (made, kept) = self.daemon.recover(gaps).await?;
         reply.done = true;
         reply.new_cluster_id = hex_id(made.identity.cluster_id);
         reply.new_node_id = hex_id(made.identity.node_id);

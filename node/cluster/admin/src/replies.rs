@@ -7,6 +7,7 @@ use autoradio_machine::{Member, Mount, MountName, hex_id};
 use autoradio_placement::{
     ClusterView,
     balance::{NodeRating, explain},
+    data_copies::DataCopies,
     eligibility::is_alive,
     health::{health, without_majority},
     label::{compare_names, node_label, sorted_labels},
@@ -36,13 +37,30 @@ pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
         mounts: mounts(view),
         health: health.status.to_string(),
         quorum: view.quorum,
-        can_lose: u32::try_from(health.fault_tolerance.can_lose).unwrap_or(u32::MAX),
-        voters: u32::try_from(view.voters.len()).unwrap_or(u32::MAX),
+        can_lose: count(health.can_lose()),
+        voters_spare: Some(count(health.fault_tolerance.can_lose)),
+        data: health.data.iter().map(data).collect(),
+        last_backup: None,
+        voters: count(view.voters.len()),
         answered_by: node_label(view, view.me),
         revision: view.catalog.revision,
         problems: health.messages(),
         without_majority: without_majority(view),
         rejected_sources: rejected_sources::sentences(view),
+    }
+}
+
+fn count(number: usize) -> u32 {
+    u32::try_from(number).unwrap_or(u32::MAX)
+}
+
+fn data(kind: &DataCopies) -> wire::DataInfo {
+    wire::DataInfo {
+        name: kind.name.clone(),
+        copies: kind.copies.map(count),
+        wanted_copies: count(kind.wanted),
+        lacking_bytes: kind.lacking_bytes,
+        repair_s: kind.repair_s,
     }
 }
 

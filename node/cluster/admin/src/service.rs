@@ -1,11 +1,12 @@
 //! The calls of the Admin service.
 
 use autoradio_cluster::{caller::Requester, password};
+use autoradio_files::data::LastBackup;
 use autoradio_http::hls::rules as hls;
 use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, hex_id};
 use autoradio_placement::{ClusterView, alias, fallback, log_holders::LogHolders, transcode};
 use autoradio_proto::admin::{
-    AddBansReply, AddBansRequest, AddListenersReply, AddListenersRequest, CreateDjRequest, CreateLinkReply,
+    AddBansReply, AddBansRequest, AddListenersReply, AddListenersRequest, BackupInfo, CreateDjRequest, CreateLinkReply,
     CreateLinkRequest, CreateMountReply, CreateMountRequest, DeleteBansReply, DeleteBansRequest, DeleteDjReply,
     DeleteDjRequest, DeleteFileReply, DeleteFileRequest, DeleteListenerReply, DeleteListenerRequest, DeleteMountReply,
     DeleteMountRequest, DjReply, EditDjRequest, EditMountRequest, ExplainRouteReply, ExplainRouteRequest,
@@ -100,7 +101,11 @@ impl Admin for AdminService {
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusReply>, Status> {
         let context = self.for_viewer(&Requester::of(&request)).await?;
         let view = view_now(&context);
-        Ok(Response::new(replies::status(&view, context.raft.cluster_id())))
+        let now_ms = context.peers.keyring().time().now_ms();
+        let last_backup = LastBackup::read(&context.raft, false).map(|LastBackup { time_ms, place, node }| {
+            BackupInfo { time_ms, age_s: now_ms.saturating_sub(time_ms) / 1_000, place, node }
+        });
+        Ok(Response::new(StatusReply { last_backup, ..replies::status(&view, context.raft.cluster_id()) }))
     }
 
     async fn list_mounts(&self, request: Request<ListMountsRequest>) -> Result<Response<ListMountsReply>, Status> {
@@ -171,11 +176,14 @@ impl Admin for AdminService {
             }
             Ok(())
         };
+        let before = context.raft.catalog();
         let mount = mounts::try_change(&context.raft, &asker, &name, |mount| {
             expected.check(&mounts::etag(mount))?;
             edit(mount).map_err(Status::invalid_argument)
         });
-        Ok(Response::new(info(&context, &name, &mount.await?)))
+        let mut info = info(&context, &name, &mount.await?);
+        info.warnings.extend(Box::pin(crate::expiry::after_mounts(&context, vec![name], &before)).await);
+        Ok(Response::new(info))
     }
 
     async fn delete_mount(&self, request: Request<DeleteMountRequest>) -> Result<Response<DeleteMountReply>, Status> {

@@ -85,6 +85,7 @@ impl Cluster for ClusterService {
             }
             Err(UnsafeRemoval::LastVoter { .. }) | Ok(()) => {}
         }
+        (self.context.release_data)(id).await?;
         self.propose(&requester, Command::MemberRemove { id }).await?;
         Ok(Response::new(MemberRemoveResponse { header: self.header(), members: self.members() }))
     }

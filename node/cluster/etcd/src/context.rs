@@ -3,9 +3,12 @@
 use std::{path::PathBuf, sync::Arc};
 
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
+use autoradio_machine::NodeId;
 use autoradio_runtime::uptime::Lifecycle;
+use futures_util::future::BoxFuture;
 use prometheus_client::metrics::counter::Counter;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
+use tonic::Status;
 
 use crate::WatchHub;
 
@@ -22,6 +25,9 @@ pub struct Config {
     pub nightly_snapshots: u32,
 }
 
+/// Prepares the removal of a node. It fails if some of the node's data has no other copy.
+pub type ReleaseData = Arc<dyn Fn(NodeId) -> BoxFuture<'static, Result<(), Status>> + Send + Sync>;
+
 /// The state shared by the etcd services. Cheap to clone.
 #[derive(Clone)]
 pub struct Context {
@@ -37,6 +43,8 @@ pub struct Context {
     pub life: Lifecycle,
     /// The number of leader changes that this node has seen.
     pub leaders_seen_total: Counter,
+    /// Checks that the removal of a node loses no data outside Raft.
+    pub release_data: ReleaseData,
     /// Cancelled when the node stops.
     pub stop: CancellationToken,
     /// Owns the services' tasks.

@@ -53,7 +53,7 @@ mod watched_keys;
 mod watcher;
 
 pub use call_metrics::{CallMetrics, count};
-pub use context::{Config, Context};
+pub use context::{Config, Context, ReleaseData};
 pub use health_page::health_page;
 pub use limits::{CLUSTER_VERSION, SERVER_VERSION};
 pub use watch_hub::WatchHub;

@@ -126,7 +126,12 @@ pub fn diagnose(
     let health = health(view);
     let mut findings: Vec<_> = health.problems.iter().map(|text| Finding::problem("cluster", text, "")).collect();
     findings.extend(health.mount_warnings.iter().map(|warning| Finding::note("mounts", &warning.text, "")));
-    findings.push(match health.fault_tolerance.can_lose {
+    findings.push(match health.can_lose() {
+        0 if health.fault_tolerance.can_lose > 0 => Finding::note(
+            "cluster",
+            "The cluster may lose data if a node fails, because some data has no second copy yet.",
+            "radioctl status shows the copies, and how long the repair will take.",
+        ),
         0 => Finding::note(
             "cluster",
             "The cluster loses its majority if a voter fails.",

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use crate::{
     ClusterView, clocks,
+    data_copies::{DataCopies, data_copies, nodes_to_spare},
     eligibility::{IneligibleReason, eligibility, is_alive},
     host::node_host,
     isolation,
@@ -62,9 +63,17 @@ pub struct Health {
     pub mount_warnings: Vec<MountWarning>,
     /// How many voter failures the cluster can survive.
     pub fault_tolerance: FaultTolerance,
+    /// The copies of the data outside Raft.
+    pub data: Vec<DataCopies>,
 }
 
 impl Health {
+    /// How many nodes can fail without the loss of the majority or of any data.
+    #[must_use]
+    pub fn can_lose(&self) -> usize {
+        self.fault_tolerance.can_lose.min(nodes_to_spare(&self.data))
+    }
+
     /// Everything that a status lists: the cluster's problems, then the warnings of mounts.
     #[must_use]
     pub fn messages(&self) -> Vec<String> {
@@ -131,7 +140,7 @@ pub fn public_health(view: &ClusterView) -> Health {
     };
     // Redact URLs, because problems quote errors of other programs and servers, which may contain secrets.
     let problems = problems.iter().map(|problem| redact::urls_in(problem)).collect();
-    Health { status, problems, mount_warnings: mount_warnings::all(view), fault_tolerance }
+    Health { status, problems, mount_warnings: mount_warnings::all(view), fault_tolerance, data: data_copies(view) }
 }
 
 /// A sentence that describes what still works and what does not while the cluster has no majority (invariant 5).

@@ -33,4 +33,7 @@ pub struct HistoryLoad {
     /// Whether the node has records of its own that no replica has fetched in time.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_copy: bool,
+    /// The estimated time until a replica that is filling is complete.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fill_s: Option<u64>,
 }

@@ -11,6 +11,7 @@ pub mod bandwidth;
 pub mod claims;
 pub mod clocks;
 pub mod cluster_log;
+pub mod data_copies;
 pub mod deadline;
 pub mod doctor;
 pub mod eligibility;

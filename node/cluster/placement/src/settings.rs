@@ -52,6 +52,9 @@ pub struct ClusterSettings {
     pub history_totals_retention: Option<Duration>,
     /// The store for finished recordings and session exports, if one is set.
     pub archive: Option<ArchiveSettings>,
+    /// The place of the nightly backup, and the store for any backup. `url` is empty if there is no nightly backup, and
+    /// may be the path of a folder.
+    pub backup: ArchiveSettings,
     /// The station's name; empty if none is set.
     pub station_name: String,
     /// The mount that the player plays by default. It may have been deleted or hidden since.
@@ -85,7 +88,9 @@ pub struct KeyPair {
 }
 
 impl KeyPair {
-    fn parse(text: &str) -> Option<Self> {
+    /// Splits `KEY_ID:SECRET`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
         text.split_once(':').map(|(id, secret)| Self { id: id.into(), secret: secret.into() })
     }
 }
@@ -107,6 +112,7 @@ impl ClusterSettings {
     #[must_use]
     pub fn of(stored: &Settings, options: &Settings) -> Self {
         let text = |setting| in_force(setting, stored.get(&setting).or_else(|| options.get(&setting)));
+        let either = |first, second| if text(first).is_empty() { text(second) } else { text(first) };
         let time = |setting| Duration::from_millis(time_ms(text(setting)).unwrap_or_default());
         let seconds = |setting| u32::try_from(time(setting).as_secs()).unwrap_or(u32::MAX);
         Self {
@@ -137,6 +143,12 @@ impl ClusterSettings {
                 region: text(Setting::ArchiveRegion).to_owned(),
                 credentials: KeyPair::parse(text(Setting::ArchiveCredentials)),
             }),
+            backup: ArchiveSettings {
+                url: text(Setting::Backup).to_owned(),
+                endpoint: either(Setting::BackupEndpoint, Setting::ArchiveEndpoint).to_owned(),
+                region: either(Setting::BackupRegion, Setting::ArchiveRegion).to_owned(),
+                credentials: KeyPair::parse(either(Setting::BackupCredentials, Setting::ArchiveCredentials)),
+            },
             station_name: text(Setting::StationName).to_owned(),
             main_mount: MountName::parse(text(Setting::MainMount)).ok(),
             insecure_logins: text(Setting::InsecureLogins) == "true",
@@ -165,6 +177,10 @@ pub const fn default_of(setting: Setting) -> &'static str {
         | Setting::Archive
         | Setting::ArchiveEndpoint
         | Setting::ArchiveCredentials
+        | Setting::Backup
+        | Setting::BackupEndpoint
+        | Setting::BackupRegion
+        | Setting::BackupCredentials
         | Setting::StationName
         | Setting::MainMount => "",
         Setting::ArchiveRegion => "us-east-1",

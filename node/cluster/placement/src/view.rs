@@ -137,6 +137,9 @@ pub struct Load {
     /// The state of the node's listener history. Earlier releases have no history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub history: Option<HistoryLoad>,
+    /// For each kind of file that the node knows of, such as `recordings`, the copies of its own files.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub files: BTreeMap<String, crate::data_copies::FileCopies>,
     /// Whether the node is ready for listeners: its HTTP ports are bound, it has caught up, and it is not stopping.
     pub ready: bool,
     /// Whether the node refuses changes because its disk is full.

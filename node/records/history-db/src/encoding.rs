@@ -29,9 +29,21 @@ pub(crate) fn decode_received<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
     decode(bytes, |reason| Error::Invalid(format!("history data from another node is unreadable: {reason}")))
 }
 
+/// Whether an encoded batch or day has the right checksum.
+#[must_use]
+pub fn is_intact(bytes: &[u8]) -> bool {
+    checked(bytes).is_some()
+}
+
+fn checked(bytes: &[u8]) -> Option<&[u8]> {
+    bytes
+        .split_last_chunk()
+        .filter(|(body, crc)| crc32c::crc32c(body) == u32::from_le_bytes(**crc))
+        .map(|(body, _)| body)
+}
+
 fn decode<T: DeserializeOwned>(bytes: &[u8], error: fn(&str) -> Error) -> Result<T> {
-    let checked = bytes.split_last_chunk().filter(|(body, crc)| crc32c::crc32c(body) == u32::from_le_bytes(**crc));
-    match checked.and_then(|(body, _)| body.split_first()) {
+    match checked(bytes).and_then(<[u8]>::split_first) {
         Some((&VERSION, value)) => postcard::from_bytes(value).map_err(|cause| error(&cause.to_string())),
         Some((&version, _)) => Err(Error::TooNew(version.into())),
         None => Err(error("wrong checksum")),

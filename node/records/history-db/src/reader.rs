@@ -91,6 +91,11 @@ impl Reader {
         days::sealed(&self.db)
     }
 
+    /// The time before which even the daily totals are deleted.
+    pub fn totals_expired_ms(&self) -> Result<i64> {
+        Ok(days::expiry(&self.db)?.totals_ms)
+    }
+
     /// Returns those of another node's sealed days that are more complete than this node's data.
     pub fn missing_days(&self, offered: &[SealedDay]) -> Result<Vec<SealedDay>> {
         self.snapshot(|db| {

@@ -16,6 +16,7 @@ use crate::{
     record::{
         Batch, Detail, MAX_BATCH_RECORDS, MAX_TIME_MS, Record, Retention, SealedDay, Upkeep, WriterId, WriterState,
     },
+    restore,
     rules::totals::Group,
     tables::{
         days::{self, Day, State},
@@ -83,13 +84,59 @@ impl Store {
         Ok(transaction.commit()?)
     }
 
+    /// Stores a batch from a backup, which has the writer's records up to `heartbeat_ms`. Unlike [`Self::apply`], it also
+    /// stores records that had expired. Returns the number of records that the database lacked. Call
+    /// [`Self::reopen_day`] afterwards, and do no maintenance in between.
+    pub fn restore(&mut self, batch: &Batch, heartbeat_ms: i64) -> Result<u64> {
+        check_batch(batch)?;
+        let (transaction, heartbeat_ms) = (self.db.transaction()?, heartbeat_ms.clamp(0, MAX_TIME_MS));
+        check_space(&transaction, self.max_bytes)?;
+        let old = writers::get(&transaction, batch.writer)?.unwrap_or_default();
+        let mut lacking = Vec::new();
+        for (seq, record) in &batch.records {
+            if records::seq(&transaction, batch.writer, record.id)?.is_none_or(|stored| stored < *seq) {
+                // An open record that had expired must not last until the writer's latest heartbeat.
+                let end_ms = record.end_ms.or((*seq <= old.seq).then_some(heartbeat_ms));
+                lacking.push((*seq, Record { end_ms, ..record.clone() }));
+            }
+        }
+        let reached_ms = if batch.through > old.seq { batch.heartbeat_ms } else { None };
+        let new = WriterState {
+            writer: batch.writer,
+            node: batch.node.clone(),
+            seq: old.seq.max(batch.through),
+            heartbeat_ms: reached_ms.map_or(old.heartbeat_ms, |ms| ms.clamp(0, MAX_TIME_MS)),
+        };
+        advance(&transaction, &old, &new, lacking.iter().map(|(seq, record)| (*seq, record)))?;
+        transaction.commit()?;
+        Ok(lacking.len() as u64)
+    }
+
+    /// Like [`Self::import_day`], also for a day whose totals had expired.
+    pub fn restore_day(&mut self, bytes: &[u8]) -> Result<bool> {
+        self.store_day(bytes, rollup::has_more)
+    }
+
+    /// Lets queries use the restored sessions of the next expired day from `from_ms` on. Returns the time from which to
+    /// continue, or `None` at the end.
+    pub fn reopen_day(&mut self, zone: &TimeZone, from_ms: i64) -> Result<Option<i64>> {
+        let transaction = self.db.transaction()?;
+        let next_ms = restore::reopen_day(&transaction, zone, from_ms.clamp(0, MAX_TIME_MS))?;
+        transaction.commit()?;
+        Ok(next_ms)
+    }
+
     /// Stores the output of [`Reader::export_day`](crate::Reader::export_day), unless this node's own data for that
     /// day is at least as complete. Returns whether the day was stored.
     pub fn import_day(&mut self, bytes: &[u8]) -> Result<bool> {
+        self.store_day(bytes, rollup::is_missing)
+    }
+
+    fn store_day(&mut self, bytes: &[u8], is_wanted: fn(&Connection, &SealedDay) -> Result<bool>) -> Result<bool> {
         let (day, groups): (Day, Vec<Group>) = encoding::decode_received(bytes)?;
         let offered = SealedDay { start_ms: day.start_ms, end_ms: day.end_ms, listened_ms: Group::overall_ms(&groups) };
         let transaction = self.db.transaction()?;
-        if !rollup::is_missing(&transaction, &offered)? {
+        if !is_wanted(&transaction, &offered)? {
             return Ok(false);
         }
         check_space(&transaction, self.max_bytes)?;

@@ -22,7 +22,7 @@ const DELETE_RECORDS: u32 = 5000;
 const VACUUM_PAGES: u32 = 1000;
 /// Plays and source sessions hold nothing about listeners, and recordings refer to them. They are kept at least this
 /// long, even if raw sessions expire sooner.
-const MIN_PLAY_RETENTION_MS: i64 = 400 * DAY_MS;
+pub const MIN_PLAY_RETENTION_MS: i64 = 400 * DAY_MS;
 
 pub(crate) fn step(db: &mut Connection, retention: &Retention, zone: &TimeZone, now_ms: i64) -> Result<Upkeep> {
     let transaction = db.transaction()?;

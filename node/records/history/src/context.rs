@@ -4,7 +4,12 @@ use std::{path::PathBuf, sync::Arc};
 
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
 use autoradio_events::history::Observer;
+use autoradio_files::{
+    data::DeletionGuard,
+    rules::deletion::{Hold, Rule},
+};
 use autoradio_history_db::Error;
+use autoradio_machine::Setting;
 use autoradio_runtime::supervisor::Supervisor;
 use autoradio_stream::problems::Problems;
 use jiff::tz::TimeZone;
@@ -28,6 +33,10 @@ pub struct Context {
     pub observer: Observer,
     /// The problems that `radioctl status` shows.
     pub problems: Problems,
+    /// The messages that `radioctl status` shows without degrading the cluster.
+    pub notices: Problems,
+    /// Decides when records may be deleted.
+    pub guard: DeletionGuard,
     /// The metrics of this crate.
     pub metrics: Arc<Metrics>,
     /// Restarts tasks that must run for as long as the node does.
@@ -41,6 +50,26 @@ impl Context {
 
     pub(crate) fn database_file(&self) -> PathBuf {
         self.folder().join("history.db")
+    }
+
+    /// The settings for the retention of sessions and of daily totals.
+    pub(crate) fn rules(&self) -> [(Setting, Rule); 2] {
+        let settings = self.raft.settings();
+        [
+            (Setting::HistoryRetention, settings.history_retention),
+            (Setting::HistoryTotalsRetention, settings.history_totals_retention),
+        ]
+        .map(|(setting, time)| (setting, Rule { keep_s: time.map_or(u64::MAX, |time| time.as_secs()), scope: 0 }))
+    }
+
+    /// How long sessions and daily totals must be kept at present. `None` keeps them all.
+    pub(crate) fn retention_ms(&self) -> [Option<u64>; 2] {
+        self.rules().map(|(setting, rule)| {
+            let hold = self.guard.hold(setting.name(), &rule);
+            // A node without a majority may not know the current retention, and a deletion cannot be undone.
+            let is_known = self.raft.has_majority() && !matches!(hold, Some(Hold { is_new: true, .. }));
+            rule.keep_s.max(hold.map_or(0, |hold| hold.previous_s)).checked_mul(1_000).filter(|_| is_known)
+        })
     }
 
     /// The time on the clock that dates all records.

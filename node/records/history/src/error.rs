@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use autoradio_cluster::peer::PeerError;
+use autoradio_files::DataError;
 use autoradio_history_db as db;
 use tonic::Status;
 
@@ -43,6 +44,12 @@ impl From<std::io::Error> for HistoryError {
 impl From<prost::DecodeError> for HistoryError {
     fn from(error: prost::DecodeError) -> Self {
         Self::Malformed(error.to_string())
+    }
+}
+
+impl From<HistoryError> for DataError {
+    fn from(error: HistoryError) -> Self {
+        Self::Blocked(error.to_string())
     }
 }
 

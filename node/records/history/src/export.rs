@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use autoradio_archive::{Archive, ArchiveError, Archives};
+use autoradio_files::Notice;
 use autoradio_history_db::{self as db, By, MAX_STATS_ROWS, Reader, Selection, StatsRow};
 use autoradio_placement::{history::HistoryRole, settings::ArchiveSettings};
 use autoradio_runtime::aligned;
@@ -15,7 +16,6 @@ use tokio::time::Instant;
 
 use crate::{
     error::HistoryError,
-    notice::Notice,
     rules::{
         exports::{Day, Export, File, INDEX_KEY, Index, IndexError},
         replicas,

@@ -1,5 +1,8 @@
 //! The interface of this crate.
 
+use std::sync::Arc;
+
+use autoradio_files::data::Dataset;
 use autoradio_machine::MountName;
 use autoradio_placement::history::HistoryLoad;
 use autoradio_proto::{
@@ -24,7 +27,7 @@ use crate::{
     Context,
     copy::{self, Fetcher, serve},
     error::HistoryError,
-    export, query,
+    export, gaps, query,
     storage::{self, Database},
 };
 
@@ -61,7 +64,8 @@ impl History {
         });
         self.supervise("history replicator", |fetcher| copy::replicate(fetcher).boxed());
         self.supervise("history maintenance", |fetcher| storage::maintain(&fetcher.database).boxed());
-        self.supervise("history restore", |fetcher| copy::import_backups(&fetcher.database).boxed());
+        self.supervise("history restore", |fetcher| copy::import_backups(fetcher).boxed());
+        self.supervise("history gaps", |fetcher| gaps::store(&fetcher.database).boxed());
         self.supervise("history export", |fetcher| export::export(&fetcher.database).boxed());
     }
 
@@ -71,6 +75,12 @@ impl History {
                 stop.run_until_cancelled(task(fetcher)).await;
             })
         });
+    }
+
+    /// The interface for hand-overs and backups.
+    #[must_use]
+    pub fn dataset(&self) -> Arc<dyn Dataset> {
+        Arc::new(self.fetcher.clone())
     }
 
     /// The history's fields of this node's load report.
@@ -132,10 +142,7 @@ impl History {
             let database = &fetcher.database;
             let response = match request.call {
                 Some(Call::Query(request)) => return Ok(query::execute(fetcher.clone(), request)),
-                Some(Call::Inventory(request)) => serve::inventory(database, request).await,
-                Some(Call::Records(request)) => serve::records(database, request).await,
-                Some(Call::SealedDays(_)) => serve::sealed_days(database).await,
-                Some(Call::DayTotals(start_ms)) => serve::day_totals(database, start_ms).await,
+                Some(call) => serve::respond(database, call).await,
                 None => return Err(Status::unimplemented("this node does not know the history call; upgrade it")),
             };
             let response = Bytes::from(response?);

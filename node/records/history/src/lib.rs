@@ -6,17 +6,19 @@
 //! The modules, lowest layer first:
 //! - `rules`: which nodes are replicas, which records are missing, and which days need an export.
 //! - `storage`: the threads that use SQLite.
-//! - `copy`: fetching records from other nodes and from a backup, and serving them.
+//! - `copy`: fetching records from other nodes and serving them; backups and restores.
 //! - `query`: running a query on the best copy.
 //! - `export`: the daily export to the archive.
+//! - `dataset` and `gaps`: the hand-over, and the losses that results must name.
 
 mod context;
 mod copy;
+mod dataset;
 mod error;
 mod export;
+mod gaps;
 mod handle;
 mod metrics;
-mod notice;
 mod query;
 mod rules;
 mod storage;

@@ -1,33 +1,16 @@
 //! The errors of this crate.
 
-use std::io;
-
+use autoradio_files::{DataError, FormatError};
 use autoradio_machine::MountName;
 use jiff::Timestamp;
 use tonic::{Code, Status};
 
-use crate::format::FormatError;
-
-/// Why a recording cannot be read or written.
+/// Why a recording cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordingError {
-    /// This node's disk failed.
-    #[error("{0}")]
-    Disk(#[from] io::Error),
-    /// A file cannot be decoded.
+    /// A disk, another node or the archive failed.
     #[error(transparent)]
-    Format(#[from] FormatError),
-    /// A call to another node failed.
-    #[error("node {node} failed: {reason}")]
-    Peer {
-        /// The node's name.
-        node: String,
-        /// The error that the call returned.
-        reason: String,
-    },
-    /// A request to the archive failed.
-    #[error("{0}")]
-    Archive(String),
+    Storage(#[from] DataError),
     /// The requested time has no recording.
     #[error("no recording of {mount} was found for that time{note}; see: radioctl recording list {mount}")]
     NotFound {
@@ -51,12 +34,24 @@ pub enum RecordingError {
     Busy(usize),
 }
 
+impl From<FormatError> for RecordingError {
+    fn from(error: FormatError) -> Self {
+        Self::Storage(error.into())
+    }
+}
+
+impl From<std::io::Error> for RecordingError {
+    fn from(error: std::io::Error) -> Self {
+        Self::Storage(error.into())
+    }
+}
+
 impl From<RecordingError> for Status {
     fn from(error: RecordingError) -> Self {
         let code = match &error {
             RecordingError::NotFound { .. } => Code::NotFound,
             RecordingError::Busy(_) => Code::ResourceExhausted,
-            RecordingError::Format(_) => Code::DataLoss,
+            RecordingError::Storage(DataError::Format(_)) => Code::DataLoss,
             _ => Code::Unavailable,
         };
         Self::new(code, error.to_string())

@@ -2,55 +2,22 @@
 
 use std::{fmt, ops::RangeInclusive};
 
-use autoradio_machine::{MountName, Recording, UniqueId};
+use autoradio_files::layout::{Day, day_of};
+use autoradio_machine::{Recording, UniqueId};
 use autoradio_media::Position;
-use jiff::{Timestamp, civil::Date, tz::TimeZone};
 use serde::{Deserialize, Serialize};
 
-const DAY_MS: u64 = 86_400_000;
+/// A file ends at this size, because whole files are read into memory.
+pub(crate) const FILE_BYTES: u64 = 32 << 20;
 /// How far a search for files extends beyond the requested time.
 pub(crate) const MARGIN_MS: u64 = 3_600_000;
 const EXTENSION: &str = ".rec";
 /// Marks a file that is still being written. Such a name occurs in listings, but never on disk.
 const OPEN_EXTENSION: &str = ".open";
 
-/// A number of days since 1970, in UTC.
-pub(crate) type Day = u32;
-
-pub(crate) fn day_of(time_ms: u64) -> Day {
-    Day::try_from(time_ms / DAY_MS).unwrap_or(Day::MAX)
-}
-
-pub(crate) fn day_start_ms(day: Day) -> u64 {
-    u64::from(day) * DAY_MS
-}
-
-pub(crate) fn timestamp(time_ms: u64) -> Timestamp {
-    i64::try_from(time_ms / 1_000).ok().and_then(|s| Timestamp::from_second(s).ok()).unwrap_or(Timestamp::MAX)
-}
-
 /// The days on which the files start that can overlap a time range. A file is much shorter than the margin.
 pub(crate) fn days_around(from_ms: u64, until_ms: u64) -> RangeInclusive<Day> {
     day_of(from_ms.saturating_sub(MARGIN_MS))..=day_of(until_ms.saturating_add(MARGIN_MS))
-}
-
-/// A mount's name cannot contain `%`, so this folder name is unique and no longer than the mount's name.
-pub(crate) fn mount_folder(mount: &MountName) -> String {
-    mount.as_str().trim_start_matches('/').replace('/', "%")
-}
-
-pub(crate) fn parse_mount_folder(name: &str) -> Option<MountName> {
-    MountName::parse(&format!("/{}", name.replace('%', "/"))).ok()
-}
-
-/// The name of a day's folder, such as `2026-12-27`.
-pub(crate) fn day_folder(day: Day) -> String {
-    timestamp(day_start_ms(day)).to_zoned_datetime(TimeZone::UTC).date().to_string()
-}
-
-pub(crate) fn parse_day_folder(name: &str) -> Option<Day> {
-    let start = name.parse::<Date>().ok()?.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp();
-    Some(day_of(u64::try_from(start.as_millisecond()).ok()?)).filter(|day| day_folder(*day) == name)
 }
 
 /// What a reader must know about an epoch's source to choose between the sides of a partition. The fields are those of
@@ -99,10 +66,6 @@ pub(crate) struct FileInfo {
 }
 
 impl FileInfo {
-    pub(crate) fn day(&self) -> Day {
-        day_of(self.start_ms)
-    }
-
     pub(crate) fn recording(&self) -> Recording {
         Recording { mount_id: self.mount_id, start_ms: self.start_ms, is_fallback: self.is_fallback }
     }
@@ -111,17 +74,8 @@ impl FileInfo {
         Position { epoch: self.epoch, seq: self.last_seq }
     }
 
-    /// Whether both describe the same file, which may have grown or been finished in between.
-    pub(crate) fn is_same_file(&self, other: &Self) -> bool {
-        (self.epoch, self.first_seq, self.start_ms) == (other.epoch, other.first_seq, other.start_ms)
-    }
-
-    pub(crate) fn shares_frames_with(&self, other: &Self) -> bool {
-        self.epoch == other.epoch && self.first_seq <= other.last_seq && other.first_seq <= self.last_seq
-    }
-
     /// Returns `None` for any name that [`fmt::Display`] does not produce.
-    pub(crate) fn parse(name: &str) -> Option<Self> {
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
         let is_open = name.ends_with(OPEN_EXTENSION);
         let stem = name.strip_suffix(if is_open { OPEN_EXTENSION } else { EXTENSION })?;
         let (stem, mount_id) = stem.split_once('-').unwrap_or((stem, "0"));
@@ -169,6 +123,11 @@ impl fmt::Display for FileInfo {
 
 #[cfg(test)]
 mod tests {
+    use autoradio_files::{
+        File,
+        layout::{day_folder, parse_day_folder},
+    };
+
     use super::*;
 
     #[test]

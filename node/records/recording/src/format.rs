@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use autoradio_files::FormatError;
 use autoradio_media::{Frame, FrameKind, Position};
 use bytes::{Buf, BufMut, Bytes};
 use crc32c::crc32c;
@@ -21,20 +22,6 @@ pub(crate) const PREAMBLE_BYTES: usize = 16;
 /// Starts each record, so that a reader can find the next record after a damaged one.
 const MARKER: &[u8; 4] = b"\xa7REC";
 pub(crate) const HEAD_BYTES: usize = 49;
-
-/// Why a recording file cannot be encoded or decoded.
-#[derive(Debug, thiserror::Error)]
-pub enum FormatError {
-    /// A checksum is wrong, or a part of the file is missing.
-    #[error("the file is damaged")]
-    Damaged,
-    /// A later release wrote the file.
-    #[error("the file has format version {0}, but this release reads only version {VERSION}; upgrade this node")]
-    Version(u32),
-    /// A record cannot be serialized.
-    #[error("cannot encode a record: {0}")]
-    Encode(String),
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {

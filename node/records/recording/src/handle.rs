@@ -1,13 +1,19 @@
 //! The public handle of this crate.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
+use autoradio_files::{Context, File, Files, Kind, Locked, data::Dataset};
 use autoradio_machine::MountName;
 use autoradio_media::MountLog;
+use autoradio_placement::data_copies::FileCopies;
 use autoradio_proto::{
     admin::ListRecordingsReply,
-    peer::{RecordingReply, RecordingRequest},
+    peer::{RecordingReply, RecordingRequest, recording_request::What},
 };
+use autoradio_stream::logs::MountLogs;
 use futures_util::future::BoxFuture;
 use tokio::sync::Semaphore;
 use tonic::Status;
@@ -15,10 +21,12 @@ use tonic::Status;
 use crate::{
     block::RecordedMark,
     error::RecordingError,
-    peer_service,
+    file_name::FileInfo,
+    kind::Recorded,
+    metrics::Metrics,
     read::{self, Download, Filter, RewindCache},
     record,
-    shared::{Context, Shared},
+    shared::Shared,
     upkeep,
 };
 
@@ -36,23 +44,56 @@ pub struct Recordings {
 }
 
 impl Recordings {
+    /// The name of recordings among the kinds of data.
+    pub const NAME: &'static str = Recorded::NAME;
+
     /// Creates the handle. It does no IO.
     #[must_use]
-    pub fn new(ctx: Context) -> Self {
-        let downloads = Arc::new(Semaphore::new(DOWNLOADS_MAX));
-        Self { shared: Arc::new(Shared::new(ctx)), rewind: Arc::default(), downloads }
+    pub fn new(ctx: Context, logs: MountLogs, metrics: Arc<Metrics>) -> Self {
+        let files = Arc::new(Files::new(ctx, metrics.files.clone()));
+        let shared = Arc::new(Shared { files, logs, metrics, misdated: Locked::default(), started: Instant::now() });
+        Self { shared, rewind: Arc::default(), downloads: Arc::new(Semaphore::new(DOWNLOADS_MAX)) }
+    }
+
+    /// The interface for hand-overs and backups.
+    #[must_use]
+    pub fn dataset(&self) -> Arc<dyn Dataset> {
+        self.shared.files.clone()
+    }
+
+    /// The recordings' part of the load report.
+    #[must_use]
+    pub fn copies(&self) -> Option<FileCopies> {
+        self.shared.copies()
+    }
+
+    /// The mounts that are recorded, or have recordings on a node.
+    #[must_use]
+    pub fn mounts(&self) -> Vec<MountName> {
+        self.shared.groups().into_iter().collect()
+    }
+
+    /// The size of a mount's recordings that have expired at `time_ms` if its current setting applies by then.
+    pub fn expiring_bytes<'a>(&'a self, mount: &'a MountName, time_ms: u64) -> BoxFuture<'a, u64> {
+        Box::pin(read::expiring_bytes(&self.shared, mount, time_ms))
     }
 
     /// Starts the background tasks. Call this after the mount logs of a handover have been restored.
     pub fn start(&self) {
         let supervisor = &self.shared.ctx.supervisor;
         supervisor.supervise("recorder", self.shared.clone(), |shared, stop| Box::pin(record::run(shared, stop)));
+        self.shared.files.start();
         upkeep::start(&self.shared);
     }
 
     /// Handles another node's request.
     pub fn serve_peer(&self, request: RecordingRequest) -> BoxFuture<'_, Result<RecordingReply, Status>> {
-        Box::pin(peer_service::serve(&self.shared, request))
+        Box::pin(async move {
+            let Some(What::Marks(name)) = &request.what else { return self.shared.serve(request).await };
+            let mount = MountName::parse(&request.mount).map_err(Status::invalid_argument)?;
+            let file = FileInfo::parse(name).ok_or_else(|| Status::invalid_argument("invalid file name"))?;
+            Ok(RecordingReply { data: read::local_marks(&self.shared, mount, file).await?, ..Default::default() })
+        })
     }
 
     /// Lists the spans and gaps of a mount's recording. The caller adds the shows.

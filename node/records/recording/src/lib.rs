@@ -1,19 +1,17 @@
-//! Records the frames of mounts on two nodes, repairs and expires the copies, and moves them to the archive.
+//! Records the frames of mounts on two nodes, reads them back, and expires them. `autoradio-files` looks after the copies.
 //!
 //! The daemon, the admin service and HLS rewind all use the handle [`Recordings`]. To understand the crate, read
 //! `docs/architecture/recording.md`, and then the pure decisions in `rules`.
 
-mod archive;
 mod block;
+mod builder;
 mod disk;
 mod error;
 mod file_name;
 mod format;
 mod handle;
-mod locked;
+mod kind;
 mod metrics;
-mod notice;
-mod peer_service;
 mod read;
 mod record;
 mod rules;
@@ -24,8 +22,6 @@ mod upkeep;
 
 pub use block::RecordedMark;
 pub use error::RecordingError;
-pub use format::FormatError;
 pub use handle::Recordings;
 pub use metrics::Metrics;
 pub use read::{Download, Filter};
-pub use shared::Context;

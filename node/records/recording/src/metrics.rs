@@ -9,15 +9,10 @@ use prometheus_client::{
 #[derive(Debug, Default)]
 pub struct Metrics {
     pub(crate) mounts: Gauge,
-    pub(crate) stored_bytes: Gauge,
-    pub(crate) room_bytes: Gauge,
     pub(crate) written_bytes: Counter,
-    pub(crate) copied_bytes: Counter,
-    pub(crate) archived_bytes: Counter,
     pub(crate) expired_files: Counter,
-    pub(crate) damaged_files: Counter,
     pub(crate) write_errors: Counter,
-    pub(crate) archive_errors: Counter,
+    pub(crate) files: autoradio_files::Metrics,
 }
 
 impl Metrics {
@@ -25,19 +20,19 @@ impl Metrics {
     pub fn register(&self, registry: &mut Registry) {
         for (name, help, gauge) in [
             ("recording_mounts", "Mounts that this node is recording", &self.mounts),
-            ("recording_stored_bytes", "Size of the finished recording files on this node", &self.stored_bytes),
-            ("recording_room_bytes", "Disk space that recordings may still use on this node", &self.room_bytes),
+            ("recording_stored_bytes", "Size of the finished recording files on this node", &self.files.stored_bytes),
+            ("recording_room_bytes", "Disk space that recordings may still use on this node", &self.files.room_bytes),
         ] {
             registry.register(name, help, gauge.clone());
         }
         for (name, help, counter) in [
             ("recording_written_bytes", "Bytes recorded from live mounts", &self.written_bytes),
-            ("recording_copied_bytes", "Bytes of recordings copied from other nodes", &self.copied_bytes),
-            ("recording_archived_bytes", "Bytes of recordings uploaded to the archive", &self.archived_bytes),
+            ("recording_copied_bytes", "Bytes of recordings copied from other nodes", &self.files.copied_bytes),
+            ("recording_archived_bytes", "Bytes of recordings uploaded to the archive", &self.files.archived_bytes),
             ("recording_expired_files", "Recording files deleted after their retention time", &self.expired_files),
-            ("recording_damaged_files", "Damaged recording files that were set aside", &self.damaged_files),
+            ("recording_damaged_files", "Damaged recording files that were set aside", &self.files.damaged_files),
             ("recording_write_errors", "Failed writes of live recordings", &self.write_errors),
-            ("recording_archive_errors", "Failed archive requests for recordings", &self.archive_errors),
+            ("recording_archive_errors", "Failed archive requests for recordings", &self.files.archive_errors),
         ] {
             registry.register(name, help, counter.clone());
         }

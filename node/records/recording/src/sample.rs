@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use autoradio_files::layout::Day;
 use autoradio_machine::{MountName, UniqueId};
 use autoradio_media::{EpochStart, Frame, FrameKind, Position};
 use prometheus_client::metrics::counter::Counter;
@@ -10,7 +11,7 @@ use tempfile::TempDir;
 use crate::{
     block::{Block, Contents, Description},
     disk::Store,
-    file_name::{Day, FileInfo},
+    file_name::FileInfo,
     format::Records,
 };
 
@@ -51,7 +52,7 @@ pub(crate) fn contents(last_seq: u64) -> Contents {
 
 pub(crate) fn store() -> (TempDir, Arc<Store>) {
     let folder = tempfile::tempdir().unwrap();
-    let store = Arc::new(Store::new(folder.path(), Counter::default()));
+    let store = Arc::new(Store::new(folder.path().join("recordings"), Counter::default()));
     (folder, store)
 }
 

@@ -45,7 +45,7 @@ pub struct ClusterStatus {
     pub voters: usize,
     /// The number of voters that form a majority.
     pub quorum: usize,
-    /// How many more voters can fail before the majority is lost.
+    /// How many more nodes can fail before the majority or any data is lost.
     pub can_lose: usize,
     /// Describes what keeps working, and what does not, if the majority is lost.
     pub without_majority: String,
@@ -147,7 +147,7 @@ pub fn status(view: &ClusterView) -> Status {
         has_quorum: view.quorum,
         voters: view.voters.len(),
         quorum: health.fault_tolerance.quorum,
-        can_lose: health.fault_tolerance.can_lose,
+        can_lose: health.can_lose(),
         without_majority: without_majority(view),
         listeners: alive_nodes().map(|n| u64::from(n.listeners)).sum(),
         sent_bits_per_s: alive_nodes().fold(0, |sum, n| sum.saturating_add(n.sent_bits_per_s)),

@@ -193,6 +193,15 @@ pub(super) fn archive(text: &str) -> Result<String, String> {
     })
 }
 
+pub(super) fn backup(text: &str) -> Result<String, String> {
+    let parsed = if text.starts_with('/') { absolute_path(text) } else { archive(text) };
+    parsed.ok().filter(|place| place.len() <= ARCHIVE_BYTES_MAX).ok_or_else(|| {
+        format!(
+            "give s3://BUCKET/PREFIX without credentials, or an absolute path, in at most {ARCHIVE_BYTES_MAX} bytes"
+        )
+    })
+}
+
 pub(super) fn archive_endpoint(text: &str) -> Result<String, String> {
     let is_valid = relay::is_http_url(text) && is_word(text) && !text.contains(['@', '?', '#']);
     let invalid = || "give an http or https URL without credentials or a query, such as https://s3.example.org".into();

@@ -69,7 +69,8 @@ pub(super) async fn run(
             Err(status) => return Ok(ApplyMountsReply { failure: status.message().into(), ..reply }),
         }
     }
-    Ok(reply)
+    let names = steps.iter().map(|step| step.name.clone()).collect();
+    Ok(ApplyMountsReply { warnings: Box::pin(crate::expiry::after_mounts(context, names, &catalog)).await, ..reply })
 }
 
 /// Splits the steps into groups that fit one transaction each.

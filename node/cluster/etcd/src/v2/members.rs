@@ -126,6 +126,7 @@ async fn remove(context: &Context, text: &str, credentials: RequestCredentials) 
     if let Err(refused @ autoradio_placement::membership::UnsafeRemoval::Quorum { .. }) = checked {
         return Err(Error::new(StatusCode::INTERNAL_SERVER_ERROR, refused.to_string()));
     }
+    (context.release_data)(id).await.map_err(|status| Error::new(StatusCode::CONFLICT, status.message()))?;
     change(context, &requester, id, text, Command::MemberRemove { id }).await
 }
 

@@ -74,6 +74,15 @@ impl Ledger {
         (self.run, self.run_start_ms, self.reported_number) = (Some(run), from_ms, 0);
     }
 
+    /// Moves all parts to another clock.
+    pub(super) fn shift(&mut self, by_ms: i64) {
+        for entry in self.open.values_mut().chain(self.waiting.values_mut()).chain(&mut self.ended) {
+            entry.start_ms = entry.start_ms.saturating_add_signed(by_ms);
+            entry.end_ms = entry.end_ms.map(|end_ms| end_ms.saturating_add_signed(by_ms));
+        }
+        self.allowances = Allowances::default();
+    }
+
     pub(super) fn stop_run(&mut self) {
         (self.run, self.ended, self.lost) = (None, Vec::new(), 0);
     }

@@ -19,6 +19,8 @@ use super::{
     ledger::{Details, Entry, Ledger},
 };
 
+/// A larger correction of the clock is a jump.
+const CLOCK_JUMP_MS: u64 = 60_000;
 /// How soon after its probable end a part must end. Two writes to a closed connection, a chunk apart, take less time.
 const PROBABLE_END_TIMEOUT_MS: u64 = 5_000;
 
@@ -46,6 +48,8 @@ struct Shared {
     clock_base: OnceLock<Instant>,
     /// The cluster's time at `clock_base`.
     clock_offset_ms: AtomicI64,
+    /// A jump of the cluster's time that the clock has not followed yet, or 0.
+    clock_jump_ms: AtomicI64,
     omission_log: LogThrottle,
 }
 
@@ -74,11 +78,34 @@ impl Observer {
         now_ms.try_into().unwrap_or(0)
     }
 
-    /// Sets the clock to the cluster's time, so that the parts of different nodes line up.
+    /// Sets the clock to the cluster's time, so that the parts of different nodes line up. During a run, a jump waits for
+    /// [`Self::follow_jump`], because it would change the length of every open part.
     pub fn set_clock(&self, now_ms: u64) {
-        let base = self.0.clock_base.get().copied().unwrap_or_else(Instant::now);
-        self.0.clock_offset_ms.store(now_ms.cast_signed().saturating_sub(elapsed_ms(base)), Ordering::Relaxed);
-        self.0.clock_base.get_or_init(|| base);
+        self.with(|ledger| {
+            let own_ms = self.now_ms();
+            let is_jump = own_ms.abs_diff(now_ms) > CLOCK_JUMP_MS && ledger.is_running();
+            let jump_ms = if is_jump { now_ms.cast_signed().saturating_sub(own_ms.cast_signed()) } else { 0 };
+            self.0.clock_jump_ms.store(jump_ms, Ordering::Relaxed);
+            let base = self.0.clock_base.get().copied().unwrap_or_else(Instant::now);
+            let offset_ms = now_ms.cast_signed().saturating_sub(jump_ms).saturating_sub(elapsed_ms(base));
+            self.0.clock_offset_ms.store(offset_ms, Ordering::Relaxed);
+            self.0.clock_base.get_or_init(|| base);
+        });
+    }
+
+    /// How far the cluster's time has jumped away from this clock.
+    #[must_use]
+    pub fn pending_jump_ms(&self) -> Option<i64> {
+        Some(self.0.clock_jump_ms.load(Ordering::Relaxed)).filter(|ms| *ms != 0)
+    }
+
+    /// Moves the clock, and all parts that have not been drained as ended. Start a new run afterwards.
+    pub fn follow_jump(&self, by_ms: i64) {
+        self.with(|ledger| {
+            self.0.clock_jump_ms.store(0, Ordering::Relaxed);
+            self.0.clock_offset_ms.fetch_add(by_ms, Ordering::Relaxed);
+            ledger.shift(by_ms);
+        });
     }
 
     /// Installs the source of identities. Only the first call has an effect.
@@ -138,7 +165,12 @@ impl Observer {
     }
 
     fn open(&self, mount: &MountName, start_ms: u64, details: Details) -> PartGuard {
-        let number = self.with(|ledger| ledger.open(mount.clone(), start_ms, details, self.now_ms()));
+        let number = self.with(|ledger| {
+            // The caller may have read `start_ms` before the clock jumped back.
+            let now_ms = self.now_ms();
+            let start_ms = if start_ms > now_ms + CLOCK_JUMP_MS { now_ms } else { start_ms };
+            ledger.open(mount.clone(), start_ms, details, now_ms)
+        });
         PartGuard { observer: self.clone(), number, bytes: 0, end_ms: None, probable_end_ms: None }
     }
 }

@@ -55,6 +55,8 @@ fn part_is_reported_only_when_it_opens_and_when_it_ends() {
 fn probable_end_applies_only_if_the_part_ends_soon() {
     for (dropped_ms, expected_s) in [(12_000, 10), (60_000, 60)] {
         let observer = started();
+        observer.set_clock(1_000);
+        observer.follow_jump(observer.pending_jump_ms().unwrap());
         let mut part = listen(&observer, 1_000);
         for now_ms in [10_000, dropped_ms] {
             observer.set_clock(now_ms + 100);
@@ -112,4 +114,20 @@ fn listeners_stay_queued_until_they_can_be_anonymized() {
     assert_eq!(observer.drain(), None);
     observer.identify_with(Anonymous);
     assert_eq!(drained(&observer), [(1_000, None, 0)]);
+}
+
+#[test]
+fn jump_of_the_clock_keeps_the_length_of_open_parts() {
+    const YEAR_MS: u64 = 365 * 86_400_000;
+    let observer = started();
+    let (start_ms, now_ms) = (observer.now_ms() - 5_000, observer.now_ms());
+    let part = listen(&observer, start_ms);
+    observer.set_clock(now_ms + YEAR_MS);
+    assert!(observer.now_ms() < now_ms + YEAR_MS / 2, "the clock waits for the history store");
+    let jump_ms = observer.pending_jump_ms().unwrap();
+    observer.follow_jump(jump_ms);
+    drop(part);
+    let [(from_ms, Some(until_ms), _)] = drained(&observer)[..] else { panic!("one part has ended") };
+    assert_eq!((from_ms, observer.pending_jump_ms()), (start_ms.saturating_add_signed(jump_ms), None));
+    assert!((4_000..YEAR_MS / 2).contains(&(until_ms - from_ms)));
 }

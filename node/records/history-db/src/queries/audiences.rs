@@ -15,7 +15,10 @@ use crate::{
         sessions::{LOOKBACK_MS, MAX_DELAY_MS, MAX_UNRECORDED_MS, Merger, Span},
         timeline::Entry,
     },
-    tables::scan::{self, Only},
+    tables::{
+        days::Unrecorded,
+        scan::{self, Only},
+    },
 };
 
 /// The scan of all connections ends this long after the last play. That finds the HLS players that follow the live stream.
@@ -32,19 +35,19 @@ pub(super) struct AudienceReader {
 }
 
 impl AudienceReader {
-    /// Returns the audiences that the plays had within `range`, with the indexes of their plays. Plays from before
-    /// `raw_from_ms` have none.
+    /// Returns the audiences that the plays had within `range`, with the indexes of their plays. Plays that start at
+    /// an `unrecorded` time have none.
     pub(super) fn count<'a>(
         &'a mut self,
         db: &Connection,
         range: &Selection,
-        raw_from_ms: i64,
+        unrecorded: &Unrecorded,
         plays: &[Entry<Track>],
     ) -> Result<impl Iterator<Item = (usize, Audience)> + use<'a>> {
         let (mut audiences, mut from_ms, mut last_end_ms) = (Audiences::default(), i64::MAX, i64::MIN);
         for (index, play) in plays.iter().enumerate() {
             let (start_ms, end_ms) = (play.start_ms.max(range.from_ms), play.end_ms.min(range.until_ms));
-            if start_ms >= raw_from_ms {
+            if unrecorded.end_within(start_ms, start_ms + 1).is_none() {
                 audiences.add_play(index, self.names.intern(&play.mount), start_ms, end_ms);
                 (from_ms, last_end_ms) = (from_ms.min(start_ms - LOOKBACK_MS), last_end_ms.max(end_ms));
             }

@@ -72,20 +72,20 @@ fn each_play_with_first_part(
     mut visit: impl FnMut(PlayRow, (WriterId, i64)) -> Result<()>,
 ) -> Result<Coverage> {
     selection.check()?;
-    let raw_from_ms = days::raw_from_ms(db)?;
+    let unrecorded = days::Unrecorded::read(db)?;
     let (mut from_ms, mut reader) = (selection.from_ms, AudienceReader::default());
     while from_ms < selection.until_ms {
         let day = Selection { from_ms, until_ms: (from_ms + DAY_MS).min(selection.until_ms), ..selection.clone() };
         let (plays, until_ms) = read_window(db, &day, listing == Listing::OnAir && from_ms == selection.from_ms)?;
         let counted = if listing == Listing::StartedWithoutAudience { &[] } else { plays.as_slice() };
-        let mut audiences = reader.count(db, &widened(&day), raw_from_ms, counted)?.peekable();
+        let mut audiences = reader.count(db, &widened(&day), &unrecorded, counted)?.peekable();
         for (index, Entry { mount, start_ms, end_ms, open, subject, first_part, .. }) in plays.into_iter().enumerate() {
             let audience = audiences.next_if(|(own, _)| *own == index).map(|(_, audience)| audience);
             visit(PlayRow { mount, start_ms, end_ms, open, track: subject, audience }, first_part)?;
         }
         from_ms = scan::first_ms(db, Kind::Play, until_ms - 1)?.map_or(i64::MAX, |next_ms| next_ms.max(until_ms));
     }
-    Ok(Coverage { expired_before_ms: (selection.from_ms < raw_from_ms).then_some(raw_from_ms) })
+    Ok(Coverage { expired_before_ms: unrecorded.end_within(selection.from_ms, selection.until_ms) })
 }
 
 /// Returns the first plays that start in the range, and the time before which all have been returned. `with_earlier`

@@ -48,11 +48,16 @@ pub(crate) fn period(db: &Connection, from_ms: i64, until_ms: i64, groupings: &[
     Ok(periods(db, &[from_ms, until_ms], groupings, None)?.pop().unwrap_or_default())
 }
 
-/// Whether another node's sealed day holds more listening time than this node has for that time.
+/// Like [`has_more`], unless this node's totals for that time have expired.
 pub(crate) fn is_missing(db: &Connection, offered: &SealedDay) -> Result<bool> {
+    Ok(offered.end_ms > days::expiry(db)?.totals_ms && has_more(db, offered)?)
+}
+
+/// Whether another node's sealed day holds more listening time than this node has for that time.
+pub(crate) fn has_more(db: &Connection, offered: &SealedDay) -> Result<bool> {
     let SealedDay { start_ms, end_ms, listened_ms } = *offered;
     let valid = (0..MAX_TIME_MS).contains(&start_ms) && (start_ms + 1..=start_ms + MAX_DAY_MS).contains(&end_ms);
-    if !valid || listened_ms == 0 || end_ms <= days::expiry(db)?.totals_ms {
+    if !valid || listened_ms == 0 {
         return Ok(false);
     }
     let mut stored = days::stored(db, start_ms, end_ms)?;

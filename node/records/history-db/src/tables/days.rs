@@ -69,6 +69,24 @@ pub(crate) fn raw_from_ms(db: &Connection) -> Result<i64> {
     Ok(expiry(db)?.sessions_ms.max(sealed.unwrap_or(0)))
 }
 
+/// The times that have no raw connections. After a restore, days that have them can precede sealed days.
+pub(crate) struct Unrecorded {
+    before_ms: i64,
+    sealed: Vec<SealedDay>,
+}
+
+impl Unrecorded {
+    pub(crate) fn read(db: &Connection) -> Result<Self> {
+        Ok(Self { before_ms: expiry(db)?.sessions_ms, sealed: sealed(db)? })
+    }
+
+    /// The end of the last such time that overlaps a range.
+    pub(crate) fn end_within(&self, from_ms: i64, until_ms: i64) -> Option<i64> {
+        let day = self.sealed[..self.sealed.partition_point(|day| day.start_ms < until_ms)].last();
+        Some(day.map_or(0, |day| day.end_ms).max(self.before_ms)).filter(|end_ms| *end_ms > from_ms)
+    }
+}
+
 fn from_row(row: &Row<'_>) -> rusqlite::Result<Day> {
     let state = if row.get(3)? { State::Sealed } else { State::Cached };
     Ok(Day { start_ms: row.get(0)?, end_ms: row.get(1)?, date: row.get(2)?, state })

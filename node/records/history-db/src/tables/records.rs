@@ -1,6 +1,6 @@
 //! The `records` table: reading and writing single records.
 
-use rusqlite::{Connection, Row, ToSql, types::Null};
+use rusqlite::{Connection, OptionalExtension, Row, ToSql, types::Null};
 
 use crate::{
     encoding,
@@ -98,6 +98,12 @@ pub(crate) fn get(db: &Connection, writer: WriterId, id: u64) -> Result<Option<R
     let mut select = db.prepare_cached("SELECT * FROM records WHERE writer = ? AND id = ?")?;
     let mut rows = select.query([writer as i64, id as i64])?;
     rows.next()?.map(|row| Ok(from_row(row)?.1)).transpose()
+}
+
+/// The sequence number of a record's stored version.
+pub(crate) fn seq(db: &Connection, writer: WriterId, id: u64) -> Result<Option<u64>> {
+    let mut select = db.prepare_cached("SELECT seq FROM records WHERE writer = ? AND id = ?")?;
+    Ok(select.query_row([writer as i64, id as i64], |row| row.get(0)).optional()?.map(i64::cast_unsigned))
 }
 
 /// Passes a writer's records after a sequence number to `accept` until it returns false. Returns whether it accepted all.

@@ -109,3 +109,42 @@ fn mount_is_known_by_its_sources_or_its_totals() {
     node.maintain(&keep_days(1), &UTC, T0 + 5 * DAY);
     assert_eq!(["/a", "/b", "/c"].map(|mount| node.reader.has_mount(mount).unwrap()), [true, true, false]);
 }
+
+fn restore(node: &mut Node, backup: &Node) -> u64 {
+    let writer = backup.reader.writers().unwrap().remove(0);
+    let batch = backup.reader.batch(writer.writer, 0, 1_000).unwrap().unwrap();
+    let (added, mut from_ms) = (node.store.restore(&batch, writer.heartbeat_ms).unwrap(), Some(0));
+    while let Some(ms) = from_ms {
+        from_ms = node.store.reopen_day(&UTC, ms).unwrap();
+    }
+    added
+}
+
+#[test]
+fn restored_days_count_again_even_before_days_that_stay_sealed() {
+    let (mut node, backup) = (days_of_listening(5, 3), days_of_listening(2, 3));
+    let totals = node.stats(T0, T0 + 5 * DAY, By::Day);
+    node.maintain(&keep_days(1), &UTC, T0 + 5 * DAY + HOUR);
+    assert_eq!([restore(&mut node, &backup), restore(&mut node, &backup)], [6, 0]);
+    node.maintain(&KEEP_ALL, &UTC, T0 + 5 * DAY + HOUR);
+    let audiences = |node: &Node| -> Vec<_> {
+        node.plays(T0, T0 + 5 * DAY).iter().map(|play| play.audience.as_ref().map(|it| it.listeners)).collect()
+    };
+    assert_eq!(audiences(&node), [Some(3), Some(3), None, None, Some(3)]);
+    assert_eq!(node.stats(T0, T0 + 5 * DAY, By::Day), totals);
+    node.maintain(&keep_days(1), &UTC, T0 + 5 * DAY + HOUR);
+    assert_eq!(
+        (audiences(&node), node.stats(T0, T0 + 5 * DAY, By::Day)),
+        (vec![None, None, None, None, Some(3)], totals)
+    );
+}
+
+#[test]
+fn restored_open_session_ends_with_the_backup() {
+    let (mut node, mut backup) = (Node::new(1), Node::new(1));
+    let [records, _] = [&mut node, &mut backup].map(|it| it.add([open(listen(1, T0, 0))], T0 + HOUR));
+    node.store.write(&[Record { end_ms: Some(T0 + 2 * HOUR), ..records[0].clone() }], T0 + 9 * DAY).unwrap();
+    node.maintain(&keep_days(1), &UTC, T0 + 9 * DAY);
+    restore(&mut node, &backup);
+    assert_eq!(listened_ms(&node.stats(T0, T0 + 9 * DAY, By::Day).total), 2 * HOUR);
+}

@@ -14,9 +14,10 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use super::rpc;
+use super::{rpc, serve};
 use crate::{
     error::HistoryError,
+    rules::replicas::{self, Peer},
     storage::{Database, Progress},
 };
 
@@ -50,8 +51,27 @@ impl Fetcher {
         Self { database, turn: Arc::new(Semaphore::new(1)) }
     }
 
-    async fn call(&self, node: NodeId, call: Call) -> Result<Vec<u8>, HistoryError> {
+    /// Makes a call to any node, which may be this one.
+    pub(crate) async fn call(&self, node: NodeId, call: Call) -> Result<Vec<u8>, HistoryError> {
+        if node == self.database.context.raft.node_id() {
+            return serve::respond(&self.database, call).await;
+        }
         rpc::call(&self.database.context.peers, node, call).await
+    }
+
+    /// All writers that a node has, possibly after it has stored its newest observations.
+    pub(crate) async fn inventory(&self, node: NodeId, flush: bool) -> Result<Vec<HistoryWriter>, HistoryError> {
+        let response = self.call(node, Call::Inventory(HistoryInventoryRequest { since: None, flush })).await?;
+        Ok(HistoryInventory::decode(&response[..])?.writers)
+    }
+
+    /// All members with their roles. This node comes first.
+    pub(crate) fn nodes(&self) -> Vec<Peer> {
+        let context = &self.database.context;
+        let own = self.database.state(|state| state.load(0));
+        let (id, role, version) = (context.raft.node_id(), Some(own.role), own.version);
+        let own = Peer { id, role, version, needs_copy: false, unreachable_ms: None };
+        [own].into_iter().chain(replicas::peers(&context.view.now(), context.raft.now_ms())).collect()
     }
 
     /// Fetches in rounds until this node has everything in `scope` that `node` had at the start of a round.
@@ -89,6 +109,12 @@ impl Fetcher {
             return Ok(true);
         }
         older.retain(|offered| database.state(|state| state.inventory.lacks(offered)));
+        if !older.is_empty() {
+            database.update(|state| {
+                let lacking = older.iter().map(|it| it.seq.saturating_sub(state.inventory.position(it.writer).0)).sum();
+                state.fill.1 = state.fill.0.update(lacking, uptime_ms);
+            });
+        }
         let compared_ms = before.and_then(|before| before.days_compared_ms);
         let compared_ms = compared_ms.filter(|ms| !offer.is_full && uptime_ms.saturating_sub(*ms) < COMPARE_DAYS_MS);
         if !older.is_empty() || compared_ms.is_none() {

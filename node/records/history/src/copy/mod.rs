@@ -1,8 +1,10 @@
-//! Copies records between nodes, and from a backup.
+//! Copies records between nodes, and to and from a backup.
 
+pub(crate) mod backup;
 mod fetch;
 mod import;
 mod replicator;
+mod restore;
 mod rpc;
 pub(crate) mod serve;
 

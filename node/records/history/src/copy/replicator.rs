@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use autoradio_files::Notice;
 use autoradio_machine::NodeId;
 use autoradio_placement::{history::HistoryRole, label::node_label};
 use autoradio_runtime::aligned;
@@ -14,7 +15,6 @@ use tokio::time::{Instant, sleep};
 use super::{Fetcher, Scope};
 use crate::{
     error::HistoryError,
-    notice::Notice,
     rules::replicas::{self, Peer},
     storage::Database,
 };
@@ -122,6 +122,10 @@ pub(crate) fn update_role(database: &Database) {
             let is_filled = replicas::is_filled(&peers, state.is_marked_complete, has_fetched);
             if is_filled { HistoryRole::Complete } else { HistoryRole::Filling }
         };
+        if duty == HistoryRole::Complete && std::mem::take(&mut state.is_refilling) {
+            let is_replica = |peer: &Peer| matches!(peer.role, Some(HistoryRole::Complete | HistoryRole::Filling));
+            state.has_lost_database = !peers.iter().any(is_replica);
+        }
         if duty != std::mem::replace(&mut state.duty, duty) {
             log_role(duty);
         }

@@ -3,12 +3,24 @@
 use autoradio_history_db::MAX_BATCH_RECORDS;
 use autoradio_proto::peer::{
     HistoryInventory, HistoryInventoryRequest, HistoryRecordsRequest, HistorySealedDay, HistorySealedDays,
+    history_request::Call,
 };
 use prost::Message;
 
 use crate::{error::HistoryError, storage::Database};
 
-pub(crate) async fn inventory(database: &Database, request: HistoryInventoryRequest) -> Result<Vec<u8>, HistoryError> {
+pub(crate) async fn respond(database: &Database, call: Call) -> Result<Vec<u8>, HistoryError> {
+    match call {
+        Call::Inventory(request) => inventory(database, request).await,
+        Call::Records(request) => records(database, request).await,
+        Call::SealedDays(_) => sealed_days(database).await,
+        Call::DayTotals(start_ms) => day_totals(database, start_ms).await,
+        Call::Restore(request) => database.write(|writer| Ok(writer.restore(request)?.encode_to_vec())).await,
+        Call::Query(_) => Err(HistoryError::Malformed("a query has more than one response".into())),
+    }
+}
+
+async fn inventory(database: &Database, request: HistoryInventoryRequest) -> Result<Vec<u8>, HistoryError> {
     if request.flush {
         database.flush().await?;
     }
@@ -24,7 +36,7 @@ pub(crate) async fn inventory(database: &Database, request: HistoryInventoryRequ
     Ok(inventory.ok_or(HistoryError::NotOpen)?.encode_to_vec())
 }
 
-pub(crate) async fn records(database: &Database, request: HistoryRecordsRequest) -> Result<Vec<u8>, HistoryError> {
+async fn records(database: &Database, request: HistoryRecordsRequest) -> Result<Vec<u8>, HistoryError> {
     let own = database.clone();
     let read = database.write(move |writer| {
         let Some(batch) = writer.reader()?.batch(request.writer, request.after_seq, MAX_BATCH_RECORDS)? else {
@@ -41,13 +53,13 @@ pub(crate) async fn records(database: &Database, request: HistoryRecordsRequest)
     read.await
 }
 
-pub(crate) async fn sealed_days(database: &Database) -> Result<Vec<u8>, HistoryError> {
+async fn sealed_days(database: &Database) -> Result<Vec<u8>, HistoryError> {
     let days = database.write(|writer| Ok(writer.reader()?.sealed_days()?)).await?.into_iter();
     let days =
         days.map(|day| HistorySealedDay { start_ms: day.start_ms, end_ms: day.end_ms, listened_ms: day.listened_ms });
     Ok(HistorySealedDays { days: days.collect() }.encode_to_vec())
 }
 
-pub(crate) async fn day_totals(database: &Database, start_ms: i64) -> Result<Vec<u8>, HistoryError> {
+async fn day_totals(database: &Database, start_ms: i64) -> Result<Vec<u8>, HistoryError> {
     database.write(move |writer| Ok(writer.reader()?.export_day(start_ms)?.unwrap_or_default())).await
 }

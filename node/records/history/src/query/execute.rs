@@ -15,6 +15,7 @@ use crate::{
     Context,
     copy::{Fetcher, Scope, update_role},
     error::HistoryError,
+    gaps,
     rules::{
         coverage::{self, Absence, CopyState, MissingNode},
         replicas::{self, Peer},
@@ -42,10 +43,11 @@ pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
         let work = move |reader: &Reader| {
             let (zone, settings) = (context.time_zone()?, context.raft.settings());
             let query = Query::parse(&query, now_ms, &zone, settings.domain().unwrap_or("autoradio"))?;
-            let warnings = coverage::of_copy(&copy, query.selection().until_ms, &zone);
+            let mut warnings = coverage::of_copy(&copy, query.selection().until_ms, &zone);
             if warnings.is_empty() {
                 check_mount(&context, reader, &query)?;
             }
+            warnings.extend(gaps::warnings(&context, reader, query.selection())?);
             let found = HistoryCoverage { node: copy.node, warnings, timezone: settings.timezone.clone() };
             results::run(reader, &query, found, &zone, &sink)
         };
@@ -109,7 +111,7 @@ async fn refresh(fetcher: &Fetcher) -> (CopyState, u64) {
             node: context.name.clone(),
             role: state.duty,
             is_recording: view.settings.history,
-            has_lost_database: state.has_damaged_file && peers.iter().all(|peer| peer.role.is_none()),
+            has_lost_database: state.has_lost_database,
             missing: missing.collect(),
         };
         (copy, state.inventory.generation())

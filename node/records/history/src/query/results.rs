@@ -49,7 +49,9 @@ pub(super) fn run(
         // The first message carries the warnings, so this one cannot wait for the end of the query.
         let expired = reader.sealed_days()?.into_iter();
         let expired = expired.filter(|day| day.end_ms > selection.from_ms && day.start_ms < selection.until_ms);
-        found.warnings.extend(expired.map(|day| day.end_ms).max().map(|end_ms| coverage::expired(end_ms, zone)));
+        let deleted_ms = Some(reader.totals_expired_ms()?).filter(|ms| *ms > selection.from_ms);
+        let end_ms = expired.map(|day| day.end_ms).chain(deleted_ms).max();
+        found.warnings.extend(end_ms.map(|end_ms| coverage::expired(end_ms, zone)));
     }
     match query {
         Query::Stats(selection, by) => stats(reader, selection, *by, found, zone, sink),

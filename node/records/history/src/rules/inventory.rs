@@ -69,7 +69,10 @@ impl Inventory {
         if state.seq <= seq && state.heartbeat_ms <= heartbeat_ms {
             return;
         }
-        (state.seq, state.heartbeat_ms) = (state.seq.max(seq), state.heartbeat_ms.max(heartbeat_ms));
+        // A later heartbeat has an earlier time if the clock was set back.
+        if state.seq <= seq || state.heartbeat_ms == 0 {
+            (state.seq, state.heartbeat_ms) = (state.seq.max(seq), state.heartbeat_ms.max(heartbeat_ms));
+        }
         self.version += 1;
         if state.heartbeat_ms - heartbeat_ms > LATE_MS {
             self.late_version = self.version;

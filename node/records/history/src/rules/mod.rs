@@ -4,3 +4,4 @@ pub(crate) mod coverage;
 pub(crate) mod exports;
 pub(crate) mod inventory;
 pub(crate) mod replicas;
+pub(crate) mod saved;

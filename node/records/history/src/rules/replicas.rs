@@ -4,10 +4,10 @@
 //! while. The result is then an extra copy, which is harmless.
 
 use autoradio_machine::NodeId;
-use autoradio_placement::{ClusterView, eligibility::is_alive, history::HistoryRole};
+use autoradio_placement::{
+    ClusterView, data_copies::HISTORY_COPIES as REPLICAS, eligibility::is_alive, history::HistoryRole,
+};
 
-/// The number of replicas. With three, two complete copies remain after a node's death.
-pub(crate) const REPLICAS: usize = 3;
 /// An unreachable replica is replaced after this time. It exceeds a reboot, because a new copy can be gigabytes.
 const REPLACE_AFTER_MS: u64 = 10 * 60_000;
 /// The number of nodes that fetch a node's new records when no replica does.

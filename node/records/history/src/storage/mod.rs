@@ -3,6 +3,7 @@
 
 mod database;
 mod folder;
+mod maintenance;
 mod records;
 mod state;
 mod tasks;

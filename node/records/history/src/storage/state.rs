@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use autoradio_files::rules::estimate::Estimate;
 use autoradio_history_db::WriterId;
 use autoradio_machine::NodeId;
 use autoradio_placement::history::{HistoryLoad, HistoryRole};
@@ -34,7 +35,14 @@ pub(crate) struct State {
     pub(crate) is_low_on_space: bool,
     /// Whether the folder is marked as holding a complete copy.
     pub(crate) is_marked_complete: bool,
-    pub(crate) has_damaged_file: bool,
+    /// Whether this replica's database was damaged or deleted, and is not complete again yet.
+    pub(crate) is_refilling: bool,
+    /// Whether no other node could refill that database, until the gap is stored.
+    pub(crate) has_lost_database: bool,
+    /// While records cannot be stored, the time up to which they were.
+    pub(crate) unstored_from_ms: Option<i64>,
+    /// Follows the number of records that a new replica lacks, and the resulting time.
+    pub(crate) fill: (Estimate, Option<u64>),
     /// This node's uptime when it stored the oldest of its records that no other node has fetched.
     pub(crate) uncopied_since_ms: Option<u64>,
     pub(crate) fetched: BTreeMap<NodeId, Progress>,
@@ -59,6 +67,7 @@ impl State {
 
     pub(crate) fn load(&self, uptime_ms: u64) -> HistoryLoad {
         let needs_copy = self.uncopied_since_ms.is_some_and(|since| uptime_ms.saturating_sub(since) >= COPY_WAIT_MS);
-        HistoryLoad { role: self.role(), version: self.inventory.version(), needs_copy }
+        let fill_s = self.fill.1.filter(|_| self.role() == HistoryRole::Filling);
+        HistoryLoad { role: self.role(), version: self.inventory.version(), needs_copy, fill_s }
     }
 }

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use autoradio_files::Notice;
 use autoradio_history_db::{self as db, Reader};
 use autoradio_runtime::aligned;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{Database, Writer};
-use crate::{error::HistoryError, notice::Notice};
+use crate::error::HistoryError;
 
 /// How often observations are stored. A node's death loses this much, plus up to two seconds for the copy.
 const RECORD_INTERVAL: Duration = Duration::from_secs(5);

@@ -4,30 +4,29 @@ use std::{
     collections::BTreeSet,
     hash::{BuildHasher, RandomState},
     sync::Arc,
-    time::Duration,
 };
 
-use autoradio_history_db::{self as db, Batch, Reader, Record, Retention, Store, WriterId};
+use autoradio_files::{Notice, rules::deletion::JUMP_MS};
+use autoradio_history_db::{self as db, Batch, MAX_BATCH_RECORDS, Reader, Record, Store, WriterId};
 use autoradio_placement::history::HistoryRole;
+use autoradio_proto::peer::{HistoryRestore, HistoryRestored, history_restore::Step};
 use autoradio_runtime::watched::WatchExt;
 use tokio::sync::watch;
 
 use super::{
     folder::{self, Space},
+    maintenance::Maintenance,
     records,
     state::State,
 };
 use crate::{
     Context,
     error::HistoryError,
-    notice::Notice,
     rules::inventory::{Inventory, Position},
 };
 
 /// The time between heartbeats while nothing is open. Such heartbeats only date a later absence of the node.
 const IDLE_HEARTBEAT_MS: i64 = 60_000;
-/// The retention that stands for "forever": a thousand years.
-const FOREVER_MS: u64 = 1_000 * 365 * 86_400_000;
 
 /// A number that no other process draws. `RandomState` gets its keys from the kernel, whereas `fastrand` is seeded with the
 /// machine's uptime. Two nodes with one writer id would overwrite each other's records.
@@ -47,6 +46,26 @@ struct Open {
     pending: Option<(Vec<Record>, i64)>,
 }
 
+impl Open {
+    /// Stores all of the writer's records again, moved by `by_ms`.
+    fn correct_times(mut self, by_ms: i64, heartbeat_ms: i64) -> db::Result<()> {
+        let own = self.reader.writers()?.into_iter().find(|known| known.writer == self.writer);
+        let (last_seq, mut seq) = (own.map_or(0, |own| own.seq), 0);
+        while seq < last_seq
+            && let Some(batch) = self.reader.batch(self.writer, seq, MAX_BATCH_RECORDS)?
+        {
+            let moved = batch.records.into_iter().filter(|(seq, _)| *seq <= last_seq).map(|(_, record)| Record {
+                start_ms: record.start_ms + by_ms,
+                end_ms: record.end_ms.map(|ms| ms + by_ms),
+                ..record
+            });
+            self.store.write(&moved.collect::<Vec<_>>(), heartbeat_ms)?;
+            seq = batch.through;
+        }
+        Ok(())
+    }
+}
+
 pub(crate) struct Writer {
     context: Context,
     state: Arc<watch::Sender<State>>,
@@ -63,7 +82,7 @@ pub(crate) struct Writer {
     failure: Notice,
     damage: Notice,
     low_space: Notice,
-    size_limit: Notice,
+    maintenance: Maintenance,
 }
 
 impl Writer {
@@ -80,7 +99,7 @@ impl Writer {
             failure: Notice::default(),
             damage: Notice::default(),
             low_space: Notice::default(),
-            size_limit: Notice::default(),
+            maintenance: Maintenance::default(),
         }
     }
 
@@ -113,7 +132,9 @@ impl Writer {
         if result.is_err() {
             self.context.metrics.write_failures_total.inc();
         }
-        self.state.send_modify(|state| state.is_failing = result.is_err());
+        let unstored_from_ms = (result.is_err() && self.is_observing).then_some(self.covered_ms);
+        self.state
+            .send_modify(|state| (state.is_failing, state.unstored_from_ms) = (result.is_err(), unstored_from_ms));
         let message = result.err().map(|error| format!("cannot store the listener history: {error}"));
         self.failure.set(&self.context.problems, message);
     }
@@ -136,13 +157,17 @@ impl Writer {
         self.check_space()?;
         self.update_mark()?;
         if self.is_observing {
+            let jump_ms = self.context.observer.pending_jump_ms();
             self.write_pending()?;
-            self.drain(force || !is_on)?;
+            self.drain(force || !is_on || jump_ms.is_some())?;
             self.write_pending()?;
+            jump_ms.map(|by_ms| self.follow_jump(by_ms)).transpose()?;
         }
         if !is_on {
+            // The history may have been off since before this process started.
+            let last_ms = self.state.with_value(|state| state.inventory.known_until_ms(&self.context.name));
             self.covered_ms = self.context.now_ms();
-            self.off_since_ms.get_or_insert(self.covered_ms);
+            self.off_since_ms.get_or_insert(last_ms.unwrap_or(self.covered_ms).min(self.covered_ms));
             if self.is_observing {
                 // Open records last until their writer's last heartbeat, so the writer must end here.
                 self.context.observer.stop();
@@ -153,10 +178,27 @@ impl Writer {
         Ok(())
     }
 
+    /// Ends the writer at a jump of the clock, so that no record spans the jump. If the clock was wrong before, the
+    /// writer's records get the right times first.
+    fn follow_jump(&mut self, by_ms: i64) -> Result<(), HistoryError> {
+        // The guard sees no jump if the node adopts the cluster's time just after its start.
+        let seen = self.context.guard.time().jump;
+        let is_correction = seen.is_none_or(|jump| jump.is_correction && jump.by_ms.abs_diff(by_ms) <= JUMP_MS);
+        self.covered_ms = self.covered_ms.saturating_add(by_ms).max(0);
+        self.context.observer.follow_jump(by_ms);
+        self.context.observer.start(self.covered_ms.unsigned_abs());
+        if let Some(open) = self.open.take().filter(|_| is_correction) {
+            open.correct_times(by_ms, self.covered_ms)?;
+        }
+        self.open_database()
+    }
+
     fn open_database(&mut self) -> Result<(), HistoryError> {
         let (folder, file, writer) = (self.context.folder(), self.context.database_file(), random());
         folder::create(&folder)?;
         if !file.try_exists()? {
+            let was_complete = folder::is_marked_complete(&folder)?;
+            self.state.send_modify(|state| state.is_refilling |= was_complete);
             folder::mark_complete(&folder, false)?;
         } else if file.metadata()?.len() == 0 && folder::is_marked_complete(&folder)? {
             // SQLite would take an empty file for a new database.
@@ -219,7 +261,6 @@ impl Writer {
 
     fn report_damaged_files(&mut self) -> Result<(), HistoryError> {
         let newest = folder::damaged_files(&self.context.folder())?.pop();
-        self.state.send_modify(|state| state.has_damaged_file = newest.is_some());
         let outcome = match self.state.with_value(|state| state.duty) {
             _ if self.context.view.now().catalog.members.len() == 1 => "no other node has a copy, so restore a backup",
             HistoryRole::Starting | HistoryRole::Filling => "it is being refilled from the other nodes",
@@ -303,11 +344,16 @@ impl Writer {
     pub(crate) fn apply(&mut self, batch: Batch) -> Result<(), HistoryError> {
         self.check_space()?;
         self.opened()?.store.apply(&batch)?;
-        self.context.metrics.copied_total.inc_by(batch.records.len() as u64);
+        let count = batch.records.len() as u64;
+        self.note_copied(batch, count);
+        Ok(())
+    }
+
+    fn note_copied(&self, batch: Batch, records: u64) {
+        self.context.metrics.copied_total.inc_by(records);
         let Batch { writer, node, through: seq, heartbeat_ms, .. } = batch;
         let reached = Position { writer, node, seq, heartbeat_ms: heartbeat_ms.unwrap_or(0) };
         self.state.send_modify(|state| state.inventory.advance(reached));
-        Ok(())
     }
 
     /// Stores the totals of a day whose raw sessions have expired.
@@ -317,6 +363,48 @@ impl Writer {
             self.state.send_modify(|state| state.inventory.add_sealed_day());
         }
         Ok(())
+    }
+
+    /// Does one step of a restore.
+    pub(crate) fn restore(&mut self, request: HistoryRestore) -> Result<HistoryRestored, HistoryError> {
+        self.check_space()?;
+        self.maintenance.pause();
+        let (added, next_ms) =
+            match request.step.ok_or_else(|| HistoryError::Malformed("a restore has no step".into()))? {
+                Step::Batch(data) => {
+                    let batch = Batch::decode(&data)?;
+                    let added = self.opened()?.store.restore(&batch, request.heartbeat_ms)?;
+                    self.note_copied(batch, added);
+                    (added, None)
+                }
+                Step::Day(totals) => {
+                    let is_added = self.opened()?.store.restore_day(&totals)?;
+                    self.state.send_if_modified(|state| is_added.then(|| state.inventory.add_sealed_day()).is_some());
+                    (is_added.into(), None)
+                }
+                Step::ReopenFromMs(from_ms) => {
+                    let zone = self.context.time_zone()?;
+                    let next_ms = self.opened()?.store.reopen_day(&zone, from_ms)?;
+                    if next_ms.is_none() {
+                        self.maintenance.resume();
+                    }
+                    (0, next_ms)
+                }
+            };
+        Ok(HistoryRestored { added, next_ms })
+    }
+
+    /// Does one step of computing totals or deleting expired records. Returns whether another step is needed.
+    pub(super) fn maintain(&mut self) -> Result<bool, HistoryError> {
+        if self.open.is_none() || self.context.raft.space().full {
+            return Ok(false);
+        }
+        let max_bytes = self.space()?.database_max_bytes();
+        // A replica keeps the sessions that the archive still lacks.
+        let (duty, exported_ms) = self.state.with_value(|state| (state.duty, state.exported_until_ms));
+        let is_exporting = self.context.raft.settings().archive.is_some() && duty != HistoryRole::Standby;
+        let Open { store, reader, .. } = self.open.as_mut().ok_or(HistoryError::NotOpen)?;
+        self.maintenance.step(&self.context, (store, reader), max_bytes, is_exporting.then_some(exported_ms))
     }
 
     /// Makes the folder's mark match the node's duty. A replica that is catching up keeps its mark.
@@ -329,39 +417,5 @@ impl Writer {
         folder::mark_complete(&self.context.folder(), is_complete)?;
         self.state.send_modify(|state| state.is_marked_complete = is_complete);
         Ok(())
-    }
-
-    /// Does one step of computing totals or deleting expired records. Returns whether another step is needed.
-    pub(super) fn maintain(&mut self) -> Result<bool, HistoryError> {
-        if self.open.is_none() || self.context.raft.space().full {
-            return Ok(false);
-        }
-        let settings = self.context.raft.settings();
-        // A node without a majority may not know the current retention, and a deletion cannot be undone.
-        let may_expire = self.context.raft.has_majority();
-        let in_ms =
-            |time: Option<Duration>| time.filter(|_| may_expire).and_then(|time| time.as_millis().try_into().ok());
-        let (zone, now_ms) = (self.context.time_zone()?, self.context.now_ms());
-        // A replica keeps the sessions that the archive still lacks.
-        let (duty, exported_ms) = self.state.with_value(|state| (state.duty, state.exported_until_ms));
-        let is_exporting = settings.archive.is_some() && duty != HistoryRole::Standby;
-        let unexported_ms = if is_exporting { now_ms.abs_diff(exported_ms) } else { 0 };
-        let retention = Retention {
-            sessions_ms: in_ms(settings.history_retention).unwrap_or(FOREVER_MS).max(unexported_ms),
-            totals_ms: in_ms(settings.history_totals_retention),
-            max_bytes: self.space()?.database_max_bytes(),
-        };
-        let open = self.opened()?;
-        let step = open.store.maintain(&retention, &zone, now_ms)?;
-        let bytes = open.reader.size_bytes()?;
-        self.context.metrics.database_bytes.set(bytes.cast_signed());
-        if step.pruned_for_size || step.full {
-            let message = "the listener history takes a quarter of the disk, so its oldest sessions are deleted early; \
-                use a larger disk, or lower the cluster setting history-retention";
-            self.size_limit.set(&self.context.problems, Some(message.into()));
-        } else if bytes < retention.max_bytes / 4 * 3 {
-            self.size_limit.set(&self.context.problems, None);
-        }
-        Ok(step.more)
     }
 }

@@ -75,7 +75,7 @@ fn fixture_of_every_version_opens_whole() {
         let fixture = Path::new("fixtures").join(&name);
         if std::env::var_os("AUTORADIO_WRITE_FIXTURES").is_some() && !fixture.exists() {
             let (folder, store) = store();
-            store.put(&expected).unwrap();
+            super::put(&store, expected.clone(), 0).unwrap();
             copy_tree(&folder.path().join("recordings/mounts"), &fixture);
         }
         let (folder, store) = store();

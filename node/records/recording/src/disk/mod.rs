@@ -1,15 +1,16 @@
-//! The recording files on this node. All functions here block, so call them through `Shared::on_disk`.
+//! Writes and reads the recording files on this node. All functions here block.
 
 #[cfg(test)]
 mod fixture_tests;
-mod index;
+mod recover;
 mod select;
-mod store;
 #[cfg(test)]
 mod tests;
 mod writer;
 
-pub(crate) use index::{Index, Summary};
-pub(crate) use select::Selection;
-pub(crate) use store::Store;
+pub(crate) use recover::{put, recover};
+pub(crate) use select::{Selection, select};
 pub(crate) use writer::OpenFile;
+
+/// The folder `recordings` in the data folder.
+pub(crate) type Store = autoradio_files::disk::Folder<crate::file_name::FileInfo>;

@@ -2,12 +2,10 @@
 
 use std::{fs::File, os::unix::fs::FileExt};
 
+use autoradio_files::{DataError, FormatError};
 use bytes::Bytes;
 
-use crate::{
-    error::RecordingError,
-    format::{FormatError, HEAD_BYTES, Head, Kind, PREAMBLE_BYTES, Records},
-};
+use crate::format::{HEAD_BYTES, Head, Kind, PREAMBLE_BYTES, Records};
 
 /// A read ends with the block that exceeds this size. Raft snapshots share the connection between two nodes, and wait
 /// for at most one read.
@@ -26,7 +24,7 @@ pub(crate) enum Selection {
 }
 
 /// Returns a valid file that holds the selected records from the first `length` bytes of `file`.
-pub(super) fn select(file: &File, length: u64, selection: Selection) -> Result<Bytes, RecordingError> {
+pub(crate) fn select(file: &File, length: u64, selection: Selection) -> Result<Bytes, DataError> {
     let mut out = Vec::new();
     let copy = |out: &mut Vec<u8>, at: u64, bytes: usize| {
         let start = out.len();

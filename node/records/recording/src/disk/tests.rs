@@ -2,7 +2,9 @@
 
 use std::{fs, os::unix::fs::PermissionsExt, path::PathBuf};
 
-use super::{Index, OpenFile, Selection, Store};
+use autoradio_files::{File, Part, disk::Index};
+
+use super::{OpenFile, Store, put, recover};
 use crate::{
     format::Records,
     sample::{START_US, contents, files, mount, ranges, store},
@@ -16,16 +18,17 @@ fn only_path(store: &Store) -> PathBuf {
 #[test]
 fn other_users_cannot_read_recordings() {
     let (folder, store) = store();
-    store.put(&contents(1)).unwrap();
+    put(&store, contents(1), 0).unwrap();
     assert_eq!(fs::metadata(folder.path().join("recordings")).unwrap().permissions().mode() & 0o777, 0o700);
 }
 
 #[test]
 fn read_returns_only_the_selected_blocks() {
     let ((_folder, store), written) = (store(), contents(9));
-    store.put(&written).unwrap();
-    let read = |first_seq, last_seq, from_ms| {
-        let data = store.read(&mount(), &files(&store)[0], Selection::Blocks { first_seq, last_seq, from_ms });
+    put(&store, written.clone(), 0).unwrap();
+    let read = |first, last, from_ms| {
+        let data =
+            store.read(&mount(), &files(&store)[0], |file, handle| file.read(handle, Part { first, last, from_ms }));
         Records::intact(&data.unwrap()).unwrap().contents().unwrap().blocks
     };
     assert_eq!(read(3, 5, 0), written.blocks[3..=5]);
@@ -37,13 +40,13 @@ fn file_that_a_crash_left_open_keeps_its_complete_blocks() {
     let ((folder, store), written) = (store(), contents(4));
     let mut file = OpenFile::create(&store, written.description, &written.blocks[0]).unwrap();
     written.blocks[1..].iter().for_each(|block| file.append(block).unwrap());
-    store.recover().unwrap();
+    recover(&store).unwrap();
     assert!(files(&store)[0].is_open, "a file in use is not recovered");
     let bytes = file.info.bytes;
     drop(file);
     let path = fs::read_dir(folder.path().join("recordings/open")).unwrap().next().unwrap().unwrap().path();
     fs::File::options().write(true).open(path).unwrap().set_len(bytes - 3).unwrap();
-    store.recover().unwrap();
+    recover(&store).unwrap();
     assert_eq!((ranges(&store), store.sweep_damaged().unwrap()), (vec![(0, 3)], 0));
 }
 
@@ -62,13 +65,13 @@ fn damaged_file_is_set_aside_and_its_intact_blocks_are_kept() {
     ];
     for (damage, kept) in cases {
         let (_folder, store) = store();
-        store.put(&contents(9)).unwrap();
+        put(&store, contents(9), 0).unwrap();
         let path = only_path(&store);
         let mut data = fs::read(&path).unwrap();
         damage(&mut data);
         fs::write(&path, data).unwrap();
-        let everything = Selection::Blocks { first_seq: 0, last_seq: 9, from_ms: 0 };
-        assert!(store.read(&mount(), &files(&store)[0], everything).is_err());
+        let everything = Part { first: 0, last: 9, from_ms: 0 };
+        assert!(store.read(&mount(), &files(&store)[0], |file, handle| file.read(handle, everything)).is_err());
         assert_eq!((&ranges(&store)[..], store.sweep_damaged().unwrap()), (kept, 1));
     }
 }
@@ -76,7 +79,7 @@ fn damaged_file_is_set_aside_and_its_intact_blocks_are_kept() {
 #[test]
 fn index_notices_files_that_an_operator_deletes_and_restores() {
     let ((folder, store), mut index) = (store(), Index::default());
-    store.put(&contents(9)).unwrap();
+    put(&store, contents(9), 0).unwrap();
     let (path, backup, before) = (only_path(&store), folder.path().join("backup"), index.refresh(&store).unwrap());
     assert_eq!(before.keys().collect::<Vec<_>>(), [&mount()]);
     fs::rename(&path, &backup).unwrap();

@@ -2,15 +2,16 @@
 
 use std::{fs::File, io::Write, path::PathBuf, sync::Arc};
 
-use super::store::Store;
+use autoradio_files::DataError;
+
+use super::Store;
 use crate::{
     block::{Block, Description},
-    error::RecordingError,
     file_name::FileInfo,
     format::Encoder,
 };
 
-/// A file that is being written. If it is dropped unfinished, [`Store::recover`] finishes it.
+/// A file that is being written. If it is dropped unfinished, [`super::recover()`] finishes it.
 #[derive(Debug)]
 pub(crate) struct OpenFile {
     store: Arc<Store>,
@@ -23,7 +24,7 @@ pub(crate) struct OpenFile {
 
 impl OpenFile {
     /// Creates a file with its first block.
-    pub(crate) fn create(store: &Arc<Store>, description: Description, block: &Block) -> Result<Self, RecordingError> {
+    pub(crate) fn create(store: &Arc<Store>, description: Description, block: &Block) -> Result<Self, DataError> {
         let mut data = Vec::new();
         let encoder = Encoder::begin(&description, &mut data)?;
         let (handle, path) = store.create_open()?;
@@ -34,11 +35,11 @@ impl OpenFile {
     }
 
     /// Appends the block that follows the file's last frame.
-    pub(crate) fn append(&mut self, block: &Block) -> Result<(), RecordingError> {
+    pub(crate) fn append(&mut self, block: &Block) -> Result<(), DataError> {
         self.write(block, Vec::new())
     }
 
-    fn write(&mut self, block: &Block, mut data: Vec<u8>) -> Result<(), RecordingError> {
+    fn write(&mut self, block: &Block, mut data: Vec<u8>) -> Result<(), DataError> {
         self.encoder.push(block, &mut data)?;
         self.handle.write_all(&data)?;
         self.info.bytes += data.len() as u64;
@@ -47,7 +48,7 @@ impl OpenFile {
         Ok(())
     }
 
-    pub(crate) fn finish(self) -> Result<(), RecordingError> {
+    pub(crate) fn finish(self) -> Result<(), DataError> {
         let info = FileInfo { is_open: false, ..self.info };
         Ok(self.store.publish(&self.handle, &self.path, &self.description.mount, &info)?)
     }

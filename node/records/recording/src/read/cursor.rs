@@ -2,17 +2,11 @@
 
 use std::collections::VecDeque;
 
+use autoradio_files::{DataError, FormatError, layout::timestamp, rules::copies::Holder};
 use autoradio_machine::MountName;
 
 use super::locate::{all_holders, fetch, locate};
-use crate::{
-    block::Contents,
-    disk::Selection,
-    error::RecordingError,
-    file_name::timestamp,
-    rules::copies::{Holder, StoredFile},
-    shared::Shared,
-};
+use crate::{block::Contents, disk::Selection, error::RecordingError, kind::StoredFile, shared::Shared};
 
 #[derive(Debug)]
 pub(crate) struct Cursor {
@@ -39,7 +33,7 @@ impl Cursor {
 
     /// The next blocks, or `None` at the end.
     pub(crate) async fn next(&mut self, shared: &Shared) -> Result<Option<Contents>, RecordingError> {
-        let (mut failure, mut has_searched) = (None::<(StoredFile, RecordingError)>, false);
+        let (mut failure, mut has_searched) = (None::<(StoredFile, DataError)>, false);
         while self.next_seq <= self.last_seq {
             let Some(stored) = self.best_copy(shared) else {
                 let near = failure.as_ref().map(|(stored, _)| stored).or(self.files.front()).map(|stored| stored.file);
@@ -84,7 +78,7 @@ impl Cursor {
         started.filter(|stored| stored.file.last_seq >= seq).min_by_key(|it| (it.holder != local, it.holder)).copied()
     }
 
-    async fn read(&mut self, shared: &Shared, stored: StoredFile) -> Result<Contents, RecordingError> {
+    async fn read(&mut self, shared: &Shared, stored: StoredFile) -> Result<Contents, DataError> {
         let (first_seq, last_seq, from_ms) = (self.next_seq, self.last_seq.min(stored.file.last_seq), self.from_ms);
         let selection = Selection::Blocks { first_seq, last_seq, from_ms };
         let mut contents = fetch(shared, &self.mount, stored, selection).await?.contents()?;
@@ -93,7 +87,7 @@ impl Cursor {
         match contents.blocks.last() {
             Some(last) => (self.next_seq, self.from_ms) = (last.last_seq() + 1, 0),
             None if from_ms > 0 => self.next_seq = last_seq + 1,
-            None => return Err(crate::format::FormatError::Damaged.into()),
+            None => return Err(FormatError::Damaged.into()),
         }
         Ok(contents)
     }

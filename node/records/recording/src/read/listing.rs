@@ -1,17 +1,17 @@
 //! Builds the response of `radioctl recording list`.
 
+use autoradio_files::{Kind, Policy, layout::timestamp, node_name, rules::copies::Holder};
 use autoradio_machine::{MountName, Recording};
 use autoradio_proto::admin::{ListRecordingsReply, RecordingGap, RecordingSpan};
 
 use super::locate::{Filter, all_holders, locate};
 use crate::{
-    file_name::timestamp,
+    kind::{Recorded, StoredFile},
     rules::{
-        copies::Holder,
         retention::Settings,
         spans::{Span, summarize},
     },
-    shared::{Shared, node_name},
+    shared::Shared,
 };
 
 /// Maximum number of spans in a response. Only a source that keeps disconnecting causes so many.
@@ -57,4 +57,15 @@ pub(crate) async fn list(
         warnings: found.warnings,
         keep_s: Settings::lookup(&catalog, mount).record_s,
     }
+}
+
+pub(crate) async fn expiring_bytes(shared: &Shared, mount: &MountName, time_ms: u64) -> u64 {
+    let mut runs = locate(shared, &all_holders(shared), mount, (0, time_ms), &|_| true).await.runs;
+    let mut policy = Recorded::policy(shared, mount);
+    runs.last().into_iter().flat_map(|run| run.files.last()).for_each(|newest| policy.note(&newest.file));
+    let expires = |StoredFile { file, .. }: &StoredFile| {
+        policy.of(file.mount_id).confirmed().expiry_ms(file.end_ms, file.keep_s) <= time_ms
+    };
+    runs.iter_mut().for_each(|run| run.files.retain(expires));
+    summarize(&runs, 0, u64::MAX, |_| None).0.iter().map(|span| span.bytes).fold(0, u64::saturating_add)
 }

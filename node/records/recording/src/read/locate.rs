@@ -1,69 +1,33 @@
 //! Finds the files of a mount, and fetches parts of them.
 
-use std::ops::RangeInclusive;
-
-use autoradio_machine::{MountName, NodeId, Recording};
+use autoradio_files::{DataError, Part, data::Gap, node_name, rules::copies::Holder};
+use autoradio_machine::{MountName, Recording};
 use autoradio_placement::eligibility::is_alive;
-use autoradio_proto::peer::{RecordingDays, RecordingRead, recording_request::What};
+use autoradio_proto::peer::recording_request::What;
+use bytes::Bytes;
 use futures_util::future::join_all;
 
 use crate::{
-    archive::ArchivedRecordings,
-    disk::Selection,
-    error::RecordingError,
-    file_name::{Day, FileInfo, MARGIN_MS, days_around},
+    Recordings,
+    disk::{Selection, select},
+    file_name::{FileInfo, MARGIN_MS, days_around},
     format::Records,
+    kind::StoredFile,
     rules::{
-        copies::{Holder, StoredFile},
+        retention::Settings,
         timeline::{Run, runs},
     },
-    shared::{Shared, node_name},
+    shared::Shared,
 };
 
 /// Selects the recordings that a reader may get.
 pub type Filter<'a> = &'a (dyn Fn(Recording) -> bool + Sync);
 
-/// The files of one holder that start on some days.
-pub(crate) async fn files_on(
-    shared: &Shared,
-    holder: Holder,
-    mount: &MountName,
-    days: RangeInclusive<Day>,
-) -> Result<Vec<StoredFile>, RecordingError> {
-    let files = match holder {
-        Holder::Archive => match ArchivedRecordings::open(shared).await? {
-            Some(archive) => archive.files(mount, days).await?,
-            None => Vec::new(),
-        },
-        Holder::Node(node) if node == shared.me() => {
-            let mount = mount.clone();
-            shared.on_disk(move |store| store.list(&mount, days, usize::MAX)).await?.0
-        }
-        Holder::Node(node) => files_on_peer(shared, node, mount, days).await?,
-    };
-    Ok(files.into_iter().map(|file| StoredFile { holder, file }).collect())
-}
-
-async fn files_on_peer(
-    shared: &Shared,
-    node: NodeId,
-    mount: &MountName,
-    days: RangeInclusive<Day>,
-) -> Result<Vec<FileInfo>, RecordingError> {
-    let (mut files, mut next_day) = (Vec::new(), Some(*days.start()));
-    while let Some(first) = next_day {
-        let reply = shared.call(node, mount.as_str(), What::Files(RecordingDays { first, last: *days.end() })).await?;
-        files.extend(reply.files.iter().filter_map(|name| FileInfo::parse(name)));
-        next_day = reply.next_day.filter(|next| *next > first);
-    }
-    Ok(files)
-}
-
 /// The result of a search of the cluster.
 pub(super) struct Located {
     /// The runs that overlap the requested time.
     pub runs: Vec<Run>,
-    /// Describes each place that could not be searched.
+    /// Describes each place that could not be searched, and each known loss.
     pub warnings: Vec<String>,
 }
 
@@ -83,7 +47,7 @@ pub(super) async fn locate(
     let search = |holder: Holder| async move {
         let found = match holder {
             Holder::Node(node) if node != view.me && !is_alive(view, node) => Err("it is unreachable".to_owned()),
-            _ => files_on(shared, holder, mount, days_around(from_ms, until_ms)).await.map_err(|it| it.to_string()),
+            _ => shared.list(holder, mount, days_around(from_ms, until_ms)).await.map_err(|it| it.to_string()),
         };
         found.map_err(|reason| match holder {
             Holder::Node(node) => format!("the copies on node {} are not included: {reason}", node_name(view, node)),
@@ -103,33 +67,47 @@ pub(super) async fn locate(
     files.retain(|stored| near.contains(&stored.file.start_ms) && filter(stored.file.recording()));
     let mut runs = runs(files);
     runs.retain(|run| run.start_ms < until_ms && run.end_ms > from_ms);
+    let keep_ms = Some(Settings::lookup(&view.catalog, mount).keep_s() * 1_000).filter(|ms| *ms > 0);
+    let unexpired_ms = from_ms.max(keep_ms.map_or(0, |keep_ms| shared.now_ms().saturating_sub(keep_ms)));
+    let concerns = |gap: &Gap| match gap.groups.as_slice() {
+        [] => keep_ms.is_some() || !runs.is_empty(),
+        mounts => mounts.iter().any(|name| name == mount.as_str()),
+    };
+    let gaps = Gap::all(&shared.ctx.raft, Recordings::NAME).into_iter().map(|(_, gap)| gap);
+    let gaps = gaps.filter(|gap| concerns(gap) && gap.overlaps(unexpired_ms, until_ms));
+    warnings.extend(gaps.map(|gap| gap.warning(Recordings::NAME)));
     Located { runs, warnings }
+}
+
+/// The segment marks of a file on this node.
+pub(crate) async fn local_marks(shared: &Shared, mount: MountName, file: FileInfo) -> Result<Bytes, DataError> {
+    shared
+        .on_disk(move |store| store.read(&mount, &file, |file, handle| select(handle, file.bytes, Selection::Marks)))
+        .await
 }
 
 /// Fetches and checks the selected records of a file. The archive always returns the whole file.
 pub(super) async fn fetch(
     shared: &Shared,
     mount: &MountName,
-    StoredFile { holder, file }: StoredFile,
+    stored: StoredFile,
     selection: Selection,
-) -> Result<Records, RecordingError> {
+) -> Result<Records, DataError> {
+    let StoredFile { holder, file } = stored;
     let data = match (holder, selection) {
-        (Holder::Archive, _) => {
-            let archive = ArchivedRecordings::open(shared).await?;
-            let archive = archive.ok_or_else(|| RecordingError::Archive("the archive setting was cleared".into()))?;
-            let data = archive.get(mount, &file).await?;
-            return shared.on_disk(move |_| Records::verified(&data, &file)).await;
-        }
-        (Holder::Node(node), _) if node == shared.me() => {
-            let mount = mount.clone();
-            shared.on_disk(move |store| store.read(&mount, &file, selection)).await?
+        (Holder::Node(node), Selection::Marks) if node == shared.me() => {
+            local_marks(shared, mount.clone(), file).await?
         }
         (Holder::Node(node), Selection::Marks) => {
             shared.call(node, mount.as_str(), What::Marks(file.to_string())).await?.data
         }
-        (Holder::Node(node), Selection::Blocks { first_seq, last_seq, from_ms }) => {
-            let read = RecordingRead { file: file.to_string(), first_seq, last_seq, from_ms };
-            shared.call(node, mount.as_str(), What::Read(read)).await?.data
+        (Holder::Node(_), Selection::Blocks { first_seq, last_seq, from_ms }) => {
+            shared.read(mount, stored, Part { first: first_seq, last: last_seq, from_ms }).await?
+        }
+        (Holder::Archive, _) => {
+            let data =
+                shared.read(mount, stored, Part { first: file.first_seq, last: file.last_seq, from_ms: 0 }).await?;
+            return shared.on_disk(move |_| Records::intact(&data)).await;
         }
     };
     Ok(Records::intact(&data)?)

@@ -6,9 +6,8 @@ mod listing;
 mod locate;
 mod rewind;
 
-pub(crate) use cursor::Cursor;
 pub use download::Download;
-pub(crate) use listing::list;
+pub(crate) use listing::{expiring_bytes, list};
 pub use locate::Filter;
-pub(crate) use locate::files_on;
+pub(crate) use locate::local_marks;
 pub(crate) use rewind::RewindCache;

@@ -7,6 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use autoradio_files::{File, FormatError, Locked, layout::timestamp, rules::copies::is_covered};
 use autoradio_machine::{Audio, AudioCaller, MountName};
 use autoradio_media::{LogLimits, MountLog};
 
@@ -18,13 +19,8 @@ use crate::{
     block::{Contents, RecordedMark},
     disk::Selection,
     error::RecordingError,
-    file_name::{FileInfo, timestamp},
-    format::FormatError,
-    locked::Locked,
-    rules::{
-        copies::{Holder, missing},
-        timeline::Run,
-    },
+    file_name::FileInfo,
+    rules::timeline::Run,
     shared::Shared,
 };
 
@@ -55,23 +51,13 @@ struct MountCache {
 #[derive(Debug, Default)]
 pub(crate) struct RewindCache(Locked<BTreeMap<MountName, (Instant, Arc<MountCache>)>>);
 
-/// This node, and the members that have files of the mount or have not been surveyed yet.
-fn likely_holders(shared: &Shared, mount: &MountName) -> Vec<Holder> {
-    let (peers, catalog) = (shared.peers(), shared.ctx.raft.catalog());
-    let members = catalog.members.keys().copied();
-    members
-        .filter(|node| peers.get(node).is_none_or(|peer| peer.mounts.contains_key(mount)))
-        .map(Holder::Node)
-        .collect()
-}
-
 /// Finds the recordings that the mount's listeners may get. The caller has checked the listener against the rules.
 async fn locate_for_listeners(shared: &Shared, mount: &MountName, range_ms: (u64, u64)) -> Arc<Vec<Run>> {
     let catalog = shared.ctx.raft.catalog();
     let is_permitted = |recording| {
         catalog.permit_audio(AudioCaller::Listener(&|_| true), Audio::Recorded(mount, &[recording])).is_ok()
     };
-    Arc::new(locate(shared, &likely_holders(shared, mount), mount, range_ms, &is_permitted).await.runs)
+    Arc::new(locate(shared, &shared.likely_holders(mount), mount, range_ms, &is_permitted).await.runs)
 }
 
 impl RewindCache {
@@ -190,7 +176,7 @@ impl Marks {
             all.extend(marks.into_values());
         }
         if let Some(error) = failure.filter(|_| all.is_empty()) {
-            return Err(error);
+            return Err(error.into());
         }
         self.by_file.retain(|file, _| used.contains(file));
         cached_runs.with(|cached| *cached = runs);
@@ -205,7 +191,7 @@ impl Marks {
 /// of the same frames is then needed, or the playlist would show a gap.
 fn is_needed(file: &FileInfo, used: &[FileInfo], marks: &BTreeMap<u64, RecordedMark>) -> bool {
     let mut since_start = marks.values().rev().take_while(|known| known.mark.frame.seq >= file.first_seq);
-    !missing(file, used).is_empty()
+    !is_covered(file.extent(), used)
         || since_start.any(|known| known.previous.is_none() && known.mark.frame.seq <= file.last_seq)
 }
 

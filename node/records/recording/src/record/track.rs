@@ -5,24 +5,22 @@ use std::{
     time::{Duration, Instant},
 };
 
+use autoradio_files::DataError;
 use autoradio_machine::{MountName, UniqueId};
-use autoradio_media::{EpochSource, EpochStart};
+use autoradio_media::{EpochSource, EpochStart, Position};
 use autoradio_stream::logs::LiveMount;
 
 use super::capture::{Bookmark, Captured, capture};
 use crate::{
     block::{Block, Description},
     disk::{OpenFile, Store},
-    error::RecordingError,
-    file_name::{FileInfo, RecordedSource, days_around},
+    file_name::{FILE_BYTES, FileInfo, RecordedSource, days_around},
     rules::{
         clock::{Timing, correct_drift, file_period, timing},
         retention::Settings,
     },
 };
 
-/// A file also ends at this size, because a file from the archive is read into memory.
-const FILE_BYTES: u64 = 32 << 20;
 /// A file is finished after the mount has had no audio for this long.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long late frames wait before a gap is recorded. After a failover, the delayed audio arrives within this time.
@@ -59,7 +57,7 @@ impl Track {
 
     /// Writes the mount's new frames, and returns the number of bytes written. After an error, the next call writes the
     /// same frames to a new file.
-    pub(super) fn write(&mut self, live: &LiveMount, tick: Tick) -> Result<u64, RecordingError> {
+    pub(super) fn write(&mut self, live: &LiveMount, tick: Tick) -> Result<u64, DataError> {
         if live.copying().request_history() && self.defer(HISTORY_TIMEOUT, tick) {
             return Ok(0);
         }
@@ -98,7 +96,12 @@ impl Track {
         Ok(written)
     }
 
-    pub(super) fn finish(&mut self) -> Result<(), RecordingError> {
+    /// No frame before this one is written any more.
+    pub(super) fn next_position(&self) -> Position {
+        self.bookmark.as_ref().map_or_else(Position::default, |it| Position { seq: it.position.seq + 1, ..it.position })
+    }
+
+    pub(super) fn finish(&mut self) -> Result<(), DataError> {
         self.file.take().map_or(Ok(()), OpenFile::finish)
     }
 
@@ -107,7 +110,7 @@ impl Track {
     }
 
     /// Continues after the newest frame on disk, so that a restart does not record the mount log twice.
-    fn resume(&mut self, live: &LiveMount, tick: Tick) -> Result<(), RecordingError> {
+    fn resume(&mut self, live: &LiveMount, tick: Tick) -> Result<(), DataError> {
         let (Some(newest), now_ms) = (live.newest(), tick.now_us / 1_000) else { return Ok(()) };
         let (files, _) = self.store.list(&self.mount, days_around(now_ms, now_ms), usize::MAX)?;
         if let Some(last) = files.into_iter().filter(|file| file.last() <= newest).max_by_key(FileInfo::last) {
@@ -128,7 +131,7 @@ impl Track {
         mut block: Block,
         estimated_start_us: u64,
         is_untimed: bool,
-    ) -> Result<u64, RecordingError> {
+    ) -> Result<u64, DataError> {
         let end_us = self.end_us.filter(|_| self.timing(&block, estimated_start_us) == Timing::Continuous);
         let period = |time_ms| file_period(&description.mount, description.keep_s, time_ms);
         let fits = |file: &OpenFile| {
@@ -181,12 +184,7 @@ mod tests {
     }
 
     /// Appends frames to the log, and records them `at_s` seconds after the start.
-    fn write(
-        track: &mut Track,
-        live: &LiveMount,
-        frames: RangeInclusive<u64>,
-        at_s: u64,
-    ) -> Result<u64, RecordingError> {
+    fn write(track: &mut Track, live: &LiveMount, frames: RangeInclusive<u64>, at_s: u64) -> Result<u64, DataError> {
         live.append(frames.map(frame).collect(), None).unwrap();
         let settings = Settings { record_s: 60, rewind_s: 0 };
         track.write(
@@ -209,7 +207,7 @@ mod tests {
             write(&mut track, &live, seq..=seq, seq + 1).unwrap();
         }
         track = Track::new(store.clone(), mount());
-        store.recover().unwrap();
+        crate::disk::recover(&store).unwrap();
         write(&mut track, &live, 25..=29, 30).unwrap();
         track.finish().unwrap();
         assert_complete(&store, 29);

@@ -2,7 +2,6 @@
 
 mod branches;
 pub(crate) mod clock;
-pub(crate) mod copies;
 mod lineage;
 pub(crate) mod retention;
 pub(crate) mod space;

@@ -1,19 +1,10 @@
-//! Decides when a recording expires. A typing error or a wrong clock must not delete recordings at once.
+//! Decides when a recording expires.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
+use autoradio_files::rules::deletion::Rule;
 use autoradio_machine::{Catalog, Identity, Mount, MountName, UniqueId};
-
-use crate::file_name::FileInfo;
-
-/// A shorter `record` setting applies to existing recordings only after it has been in force for this long.
-pub(crate) const SHORTENING_DELAY: Duration = Duration::from_secs(24 * 3_600);
-/// Deletion pauses for this long after the clock has jumped.
-const CLOCK_TRUST_DELAY: Duration = Duration::from_secs(3_600);
-/// A change of the clock by more than this is a jump.
-const CLOCK_JUMP_MS: u64 = 60_000;
-/// A file that expired longer ago than this suggests that the node started with a wrong clock.
-const OVERDUE_MS: u64 = 3_600_000;
+use autoradio_placement::seeded_hash::hash;
 
 /// A mount's recording settings in seconds. 0 means that a setting is absent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -54,14 +45,24 @@ impl Settings {
     pub(crate) fn keep_s(self) -> u64 {
         self.record_s.max(self.rewind_s)
     }
+
+    /// Reassigned recordings change the identity, so they get the same delay as a shortened setting.
+    pub(crate) fn rule(self, identity: &Identity) -> Rule {
+        match self.keep_s() {
+            0 => Rule::default(),
+            keep_s => Rule { keep_s, scope: hash(&format!("{} {identity:?}", self.record_s)) },
+        }
+    }
 }
 
 /// The retention rule for a mount's existing recordings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Retention {
     pub settings: Settings,
-    /// Whether the settings have been unchanged for [`SHORTENING_DELAY`].
+    /// Whether the settings have been unchanged for 24 hours.
     pub is_confirmed: bool,
+    /// The longest retention time that was set in those 24 hours.
+    pub previous_s: u64,
     /// The retention time of the mount's newest file. It applies until `record` is confirmed, and after `record` is
     /// cleared or the mount is deleted.
     pub last_keep_s: u64,
@@ -75,13 +76,18 @@ impl Retention {
             (_, false) => keep_s.max(self.last_keep_s).max(self.settings.keep_s()),
             (_, true) => self.settings.keep_s(),
         };
-        end_ms.saturating_add(keep_s.saturating_mul(1_000))
+        end_ms.saturating_add(keep_s.max(self.previous_s).saturating_mul(1_000))
+    }
+
+    /// The rule once the settings have lasted for 24 hours.
+    pub(crate) fn confirmed(&self) -> Self {
+        Self { is_confirmed: true, previous_s: 0, ..*self }
     }
 
     /// Whether confirming the settings at `time_ms` deletes a file that would otherwise be kept. Each pair holds a
     /// file's end and retention time.
     pub(crate) fn deletes_any_early(&self, files: impl IntoIterator<Item = (u64, u64)>, time_ms: u64) -> bool {
-        let confirmed = Self { is_confirmed: true, ..*self };
+        let confirmed = self.confirmed();
         files.into_iter().any(|(end_ms, keep_s)| {
             confirmed.expiry_ms(end_ms, keep_s) <= time_ms && self.expiry_ms(end_ms, keep_s) > time_ms
         })
@@ -105,7 +111,7 @@ pub(crate) struct Retentions {
 
 impl Retentions {
     pub(crate) fn new(own: Retention, identity: Identity) -> Self {
-        Self { own, earlier: Retention::default(), identity }
+        Self { own, earlier: Retention { previous_s: own.previous_s, ..Retention::default() }, identity }
     }
 
     /// Notes the retention time of the newest file with an id.
@@ -117,43 +123,19 @@ impl Retentions {
     pub(crate) fn of(&self, id: UniqueId) -> Retention {
         if self.identity.owns(id) { self.own } else { self.earlier }
     }
-
-    pub(crate) fn expiry_ms(&self, file: &FileInfo) -> u64 {
-        self.of(file.mount_id).expiry_ms(file.end_ms, file.keep_s)
-    }
-}
-
-/// Compares the wall clock with the monotonic clock.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct ClockGuard {
-    /// The wall-clock time at an uptime of zero, according to the last reading.
-    base_ms: Option<u64>,
-    uptime: Duration,
-    jumped_at: Option<Duration>,
-}
-
-impl ClockGuard {
-    pub(crate) fn observe(&mut self, now_ms: u64, uptime: Duration) {
-        let base_ms = now_ms.saturating_sub(u64::try_from(uptime.as_millis()).unwrap_or(u64::MAX));
-        if self.base_ms.replace(base_ms).is_some_and(|before| before.abs_diff(base_ms) > CLOCK_JUMP_MS) {
-            self.jumped_at = Some(uptime);
-        }
-        self.uptime = uptime;
-    }
-
-    /// Whether a mount's expired files may be deleted, given how long ago the oldest one expired.
-    pub(crate) fn allows_deletion(&self, overdue_ms: u64) -> bool {
-        let is_trusted = self.uptime >= self.jumped_at.unwrap_or_default() + CLOCK_TRUST_DELAY;
-        is_trusted || (self.jumped_at.is_none() && overdue_ms < OVERDUE_MS)
-    }
 }
 
 #[cfg(test)]
 mod tests {
+    use autoradio_files::Policy;
+
     use super::*;
+    use crate::file_name::FileInfo;
 
     fn kept_s(record_s: u64, rewind_s: u64, is_confirmed: bool, last_keep_s: u64) -> u64 {
-        Retention { settings: Settings { record_s, rewind_s }, is_confirmed, last_keep_s }.expiry_ms(0, 100) / 1_000
+        Retention { settings: Settings { record_s, rewind_s }, is_confirmed, previous_s: 0, last_keep_s }
+            .expiry_ms(0, 100)
+            / 1_000
     }
 
     #[test]
@@ -185,7 +167,8 @@ mod tests {
 
     #[test]
     fn new_mount_does_not_shorten_the_retention_of_an_earlier_one() {
-        let own = Retention { settings: Settings { record_s: 10, rewind_s: 0 }, is_confirmed: true, last_keep_s: 0 };
+        let own =
+            Retention { settings: Settings { record_s: 10, rewind_s: 0 }, is_confirmed: true, ..Retention::default() };
         let (current, earlier) = (UniqueId::NONE, UniqueId(7));
         let mut retentions = Retentions::new(own, Identity::default());
         retentions.note_newest(earlier, 500);
@@ -195,15 +178,9 @@ mod tests {
     }
 
     #[test]
-    fn deletion_waits_for_an_hour_after_a_clock_jump_or_a_suspicious_start() {
-        const NOW_MS: u64 = 1_800_000_000_000;
-        const DAY_MS: u64 = 86_400_000;
-        let mut guard = ClockGuard::default();
-        guard.observe(NOW_MS, Duration::ZERO);
-        assert!(guard.allows_deletion(5_000) && !guard.allows_deletion(DAY_MS));
-        guard.observe(NOW_MS + 80 * DAY_MS, Duration::from_secs(5));
-        assert!(!guard.allows_deletion(0));
-        guard.observe(NOW_MS + 80 * DAY_MS + 3_600_000, Duration::from_secs(3_605));
-        assert!(guard.allows_deletion(DAY_MS));
+    fn setting_that_was_raised_and_then_mistyped_keeps_older_files() {
+        let settings = Settings { record_s: 60, rewind_s: 0 };
+        let retention = Retention { settings, is_confirmed: false, previous_s: 9_000, last_keep_s: 60 };
+        assert_eq!([retention, retention.confirmed()].map(|it| it.expiry_ms(0, 60)), [9_000_000, 60_000]);
     }
 }

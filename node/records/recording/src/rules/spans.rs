@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use autoradio_files::rules::copies::Holder;
 use autoradio_machine::{Recording, UniqueId};
 
-use super::{clock::GAP_MS, copies::Holder, timeline::Run};
+use super::{clock::GAP_MS, timeline::Run};
 
 /// A time without gaps for which the same places hold a copy.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,10 +8,9 @@ use autoradio_media::Position;
 use super::{
     branches::{drop_overlaps, drop_resent},
     clock::GAP_MS,
-    copies::StoredFile,
     lineage::Lineage,
 };
-use crate::file_name::RecordedSource;
+use crate::{file_name::RecordedSource, kind::StoredFile};
 
 /// The most audio that `radioctl send` resends to a new origin: the length of its backlog.
 const SENDER_RESENT_MS_MAX: u64 = 30_000;
@@ -143,8 +142,10 @@ pub(crate) fn runs(mut files: Vec<StoredFile>) -> Vec<Run> {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    use autoradio_files::rules::copies::Holder;
+
     use super::*;
-    use crate::{file_name::FileInfo, rules::copies::Holder};
+    use crate::file_name::FileInfo;
 
     /// A file with one frame per second.
     pub(crate) fn file(node: u64, epoch: u64, (first_seq, last_seq): (u64, u64), start_s: u64) -> StoredFile {

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use autoradio_files::Kind;
 use autoradio_machine::{MountName, UniqueId};
 use autoradio_stream::problems::Scope;
 use autoradio_text::duration;
 
 use crate::{
-    rules::retention::{Retentions, SHORTENING_DELAY},
+    kind::{Recorded, hold},
+    rules::retention::Retentions,
     shared::Shared,
 };
 
@@ -20,10 +22,9 @@ pub(super) struct PendingSetting {
 
 impl PendingSetting {
     pub(super) fn of(shared: &Shared, mount: &MountName) -> Option<Self> {
-        let since = shared.settings_since.with(|known| known.get(mount).map(|(_, _, since)| *since))?;
-        let delay = SHORTENING_DELAY.checked_sub(since.elapsed())?;
+        let delay = Some(Duration::from_millis(hold(shared, mount)?.remaining_ms)).filter(|delay| !delay.is_zero())?;
         let applies_ms = shared.now_ms().saturating_add(delay.as_secs() * 1_000);
-        Some(Self { retention: shared.retention(mount), delay, applies_ms })
+        Some(Self { retention: Recorded::policy(shared, mount), delay, applies_ms })
     }
 
     /// Whether the setting will delete one of the files early. Each item holds a file's mount id, end and retention time.

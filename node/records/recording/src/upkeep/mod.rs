@@ -1,13 +1,8 @@
-//! The background tasks that look after finished recordings.
+//! The background tasks that delete expired recordings and announce future losses.
 
 mod archive_expiry;
-mod archiver;
 mod forecast;
 mod housekeeping;
-mod repair;
-mod rounds;
-mod scrub;
-mod survey;
 
 use std::sync::Arc;
 
@@ -18,11 +13,8 @@ use crate::shared::Shared;
 type Task = fn(&Arc<Shared>) -> BoxFuture<'_, ()>;
 
 pub(crate) fn start(shared: &Arc<Shared>) {
-    let tasks: [(&'static str, Task); 5] = [
-        ("recording survey", |shared| Box::pin(survey::run(shared))),
+    let tasks: [(&'static str, Task); 2] = [
         ("recording housekeeping", |shared| Box::pin(housekeeping::run(shared))),
-        ("recording repair", |shared| Box::pin(repair::run(shared))),
-        ("recording archiver", |shared| Box::pin(archiver::run(shared))),
         ("recording archive expiry", |shared| Box::pin(archive_expiry::run(shared))),
     ];
     for (name, task) in tasks {

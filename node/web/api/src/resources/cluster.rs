@@ -2,7 +2,7 @@
 
 use autoradio_admin::ETag;
 use autoradio_machine::hex_id;
-use autoradio_proto::admin::{NodeInfo, SetDrainedRequest, StatusRequest, admin_server::Admin};
+use autoradio_proto::admin::{BackupInfo, DataInfo, NodeInfo, SetDrainedRequest, StatusRequest, admin_server::Admin};
 use axum::extract::State;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -33,8 +33,14 @@ pub(super) struct ClusterStatus {
     health: String,
     /// Whether there is a majority, which changes need.
     quorum: bool,
-    /// How many more voters can fail without losing the majority.
+    /// How many more nodes can fail without losing the majority or any data.
     can_lose: u32,
+    /// How many more voters can fail without losing the majority.
+    voters_spare: u32,
+    /// The copies of the history and of the recordings.
+    data: Vec<DataInfo>,
+    /// The last complete backup.
+    last_backup: Option<BackupInfo>,
     voters: u32,
     /// The name of the responding node.
     answered_by: String,
@@ -67,6 +73,9 @@ pub(super) async fn status(api: &Api, login: &Login) -> Result<ClusterStatus, Pr
         health: reply.health,
         quorum: reply.quorum,
         can_lose: reply.can_lose,
+        voters_spare: reply.voters_spare.unwrap_or(reply.can_lose),
+        data: reply.data,
+        last_backup: reply.last_backup,
         voters: reply.voters,
         answered_by: reply.answered_by,
         problems: reply.problems,

@@ -101,8 +101,9 @@ async fn set_setting(
     Json(change): Json<SettingChange>,
 ) -> Result<Tagged<ClusterSetting>, Problem> {
     Setting::from_name(&setting.name).map_err(|error| Problem::not_found(error.to_string()))?;
-    api.admin
-        .set_setting(editor.request(SetSettingRequest { name: setting.name.clone(), value: change.value }))
-        .await?;
-    find(&api, &editor.login, &setting.name).await
+    let request = editor.request(SetSettingRequest { name: setting.name.clone(), value: change.value });
+    let warning = api.admin.set_setting(request).await?.into_inner().warning;
+    let (headers, Json(mut changed)) = find(&api, &editor.login, &setting.name).await?;
+    changed.info.warning = warning;
+    Ok((headers, Json(changed)))
 }

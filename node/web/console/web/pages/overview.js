@@ -2,7 +2,7 @@
 
 import { api, errorText } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
-import { formatBitrate, formatDuration, formatNumber, plural } from "../lib/format.js";
+import { formatBitrate, formatBytes, formatDuration, formatNumber, plural } from "../lib/format.js";
 import { mountHref } from "../lib/page.js";
 import { awaitStatus, clusterStatus, onStatus, statusFailure } from "../lib/status.js";
 import { table } from "../lib/table.js";
@@ -24,9 +24,10 @@ const isUnreachable = node => node.state === "silent";
  * @param {Api.ClusterStatus} status
  * @returns {{tone: string, value: string, hint: string}}
  */
-function faultTolerance({ quorum, can_lose, voters }) {
+function faultTolerance({ quorum, can_lose, voters, voters_spare }) {
   if (!quorum) return { tone: "bad", value: "No majority", hint: "Changes must wait" };
   if (can_lose > 0) return { tone: "ok", value: `Can lose ${plural(can_lose, "node")}`, hint: `${voters} voting nodes` };
+  if (voters_spare > 0) return { tone: "warn", value: "No spare node", hint: "Some data has no second copy yet" };
   const hint = ["Join two more nodes to survive a failure", "Streams would continue, but changes need a third node"][voters - 1];
   return { tone: "warn", value: "No spare node", hint: hint ?? "Bring back the missing nodes" };
 }
@@ -54,6 +55,27 @@ function nodeLoad(node) {
   return [
     h("div", { class: "small nowrap" }, formatBitrate(bitsPerS), h("span", { class: "muted" }, ` · ${formatNumber(100 * share)} %`)),
     meter(share, `Capacity in use on ${node.name}`),
+  ];
+}
+
+/** @param {Api.DataInfo} data */
+function copiesText({ copies, wanted_copies, lacking_bytes, repair_s }) {
+  if (copies === null) return "Counting the copies";
+  if (copies >= wanted_copies) return copies === 1 ? "1 copy" : `${copies} copies`;
+  const amount = lacking_bytes ? ` for ${formatBytes(lacking_bytes)}` : "";
+  return `${copies} of ${wanted_copies} copies${amount}${repair_s === null ? "" : `, repaired in about ${formatDuration(1000 * repair_s)}`}`;
+}
+
+/**
+ * The copies of the history and the recordings, and the last backup.
+ * @param {Api.ClusterStatus} status
+ */
+function storedData({ data, last_backup }) {
+  /** @param {string} label @param {string} text */
+  const line = (label, text) => h("p", { class: "small" }, h("strong", {}, `${label}: `), text);
+  return [
+    ...data.map(kind => line(kind.name.charAt(0).toUpperCase() + kind.name.slice(1), copiesText(kind))),
+    line("Last backup", last_backup ? `${formatDuration(1000 * last_backup.age_s)} ago, to ${last_backup.place}` : "None"),
   ];
 }
 
@@ -108,7 +130,7 @@ function problemCard() {
 /** @param {import("../lib/page.js").Page} page */
 export default async function render(page) {
   const { signal } = page;
-  const [stats, health] = [h("div", { class: "stats" }), h("span")];
+  const [stats, health, stored] = [h("div", { class: "stats" }), h("span"), h("div")];
   const [mounts, nodes, problems, chart] = [mountTable(10), nodeTable(), problemCard(), listenerChart(page)];
   /** @type {[Api.MountRow[], unknown]} */
   let [rows] = await Promise.all([api.all("mounts", { signal }), awaitStatus(signal)]);
@@ -121,6 +143,7 @@ export default async function render(page) {
     patch(stats, figures(status));
     patch(health, status.health === "healthy" ? badge("Healthy", "ok") : status.quorum ? badge("Degraded", "warn") : badge("No majority", "bad"));
     nodes.update(status.nodes.toSorted((a, b) => Number(isUnreachable(b)) - Number(isUnreachable(a))));
+    patch(stored, storedData(status));
     problems.update(problemNotices(status, rows));
     // Screen readers hear only changes of health, not the figures. The banner reports a lost majority.
     if (status.health !== previousHealth && status.quorum) announce(`The cluster is ${status.health}.`);
@@ -139,5 +162,5 @@ export default async function render(page) {
     stats,
     problems.element,
     card("Mounts", mounts.element),
-    h("div", { class: "columns level" }, chart, card({ title: "Nodes", actions: health }, nodes.element)));
+    h("div", { class: "columns level" }, chart, card({ title: "Nodes", actions: health }, nodes.element, stored)));
 }

@@ -19,8 +19,8 @@ const WARNINGS = new Map([
   ["insecure-logins", "While this is on, anyone who can watch the network can steal passwords and sessions. Turning it off locks out everyone who uses plain HTTP from another machine."],
   ["domain", "Stream addresses with the old domain will stop working."],
   ["hsts", "Browsers will refuse plain HTTP for this long, even if you turn HSTS off again."],
-  ["history-retention", "A shorter time deletes the older sessions for good."],
-  ["history-totals-retention", "A shorter time deletes the older totals for good."],
+  ["history-retention", "A shorter time deletes the older sessions after 24 hours. Until then, you can raise it again."],
+  ["history-totals-retention", "A shorter time deletes the older totals after 24 hours. Until then, you can raise it again."],
 ]);
 
 /**
@@ -73,14 +73,15 @@ async function edit(name, label, refresh) {
   const path = apiPath("settings", name);
   /** @type {Api.ClusterSetting} */
   let setting = await api.get(path);
+  let warning = "";
   /** @param {Record<string, string>} values */
-  const onSubmit = ({ value }) => api.put(path, { value }, { etag: setting.etag }).catch(async error => {
+  const onSubmit = ({ value }) => api.put(path, { value }, { etag: setting.etag }).then(saved => { ({ warning } = saved); }, async error => {
     if (!(error instanceof ApiError) || error.status !== PRECONDITION_FAILED) throw error;
     setting = await api.get(path);
     throw new Error(`Someone else has just changed this setting to “${describe(setting, setting.value)}”. Save again to replace their value.`);
   });
   const fields = [h("p", { class: "muted" }, `${setting.help}.`), await valueField(setting, label), warningFor(name)];
-  if (await formDialog({ title: `Change ${name}`, submit: "Save", onSubmit }, fields)) toast(`Saved ${name}.`);
+  if (await formDialog({ title: `Change ${name}`, submit: "Save", onSubmit }, fields)) toast(warning ? `Saved ${name}: ${warning}.` : `Saved ${name}.`);
   await refresh();
 }
 

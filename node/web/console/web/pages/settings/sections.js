@@ -39,6 +39,10 @@ export const SECTIONS = [
         title: "Archive",
         labels: { archive: "Bucket", "archive-endpoint": "Server", "archive-region": "Region", "archive-credentials": "Credentials" },
       },
+      {
+        title: "Nightly backup",
+        labels: { backup: "Backup place", "backup-endpoint": "Backup server", "backup-region": "Backup region", "backup-credentials": "Backup key" },
+      },
     ],
   },
   {

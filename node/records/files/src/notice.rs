@@ -4,15 +4,16 @@ use autoradio_stream::problems::{Problem, Problems, Scope};
 
 /// Shows at most one problem. Only the first text of a problem is logged, because later texts just update its figures.
 #[derive(Debug, Default)]
-pub(crate) struct Notice(Option<(String, Problem)>);
+pub struct Notice(Option<(String, Problem)>);
 
 impl Notice {
     /// Shows or clears a problem of this node.
-    pub(crate) fn set(&mut self, problems: &Problems, text: Option<String>) {
+    pub fn set(&mut self, problems: &Problems, text: Option<String>) {
         self.set_scoped(problems, text.map(|text| (Scope::Node, text)));
     }
 
-    pub(crate) fn set_scoped(&mut self, problems: &Problems, problem: Option<(Scope, String)>) {
+    /// Shows or clears a problem of any scope.
+    pub fn set_scoped(&mut self, problems: &Problems, problem: Option<(Scope, String)>) {
         if self.0.as_ref().map(|(shown, _)| shown) == problem.as_ref().map(|(_, text)| text) {
             return;
         }

@@ -5,14 +5,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_machine::MountName;
-
-use super::rounds::ROUND;
+use super::ROUND;
 use crate::{
-    disk::{Store, Summary},
-    error::RecordingError,
-    file_name::{Day, FileInfo},
-    format::FormatError,
+    DataError, File, FormatError,
+    disk::{Folder, Summary},
+    layout::{Day, Group},
 };
 
 /// The read rate is chosen so that each file is checked once in this time.
@@ -23,37 +20,48 @@ const CYCLE_MIN: Duration = Duration::from_secs(30);
 /// Bounds the number of files per round, however small they are.
 const FILE_COST_BYTES_MIN: u64 = 16 << 10;
 
-#[derive(Debug, Default)]
-pub(super) struct Scrubber {
+#[derive(Debug)]
+pub(super) struct Scrubber<F> {
     began: Option<Instant>,
-    days: Vec<(MountName, Day)>,
-    files: Vec<(MountName, FileInfo)>,
+    days: Vec<(Group, Day)>,
+    files: Vec<(Group, F)>,
     /// The bytes that were read ahead of the schedule.
     debt_bytes: u64,
 }
 
-impl Scrubber {
+impl<F> Default for Scrubber<F> {
+    fn default() -> Self {
+        Self { began: None, days: Vec::new(), files: Vec::new(), debt_bytes: 0 }
+    }
+}
+
+impl<F: File> Scrubber<F> {
     /// Checks one round's share of the files. Blocks.
-    pub(super) fn step(&mut self, store: &Store, summary: &Summary, stored_bytes: u64) -> Result<(), RecordingError> {
+    pub(super) fn step(
+        &mut self,
+        folder: &Folder<F>,
+        summary: &Summary<F>,
+        stored_bytes: u64,
+    ) -> Result<(), DataError> {
         let mut budget_bytes = (stored_bytes / CYCLE.as_secs()).max(BYTES_PER_S_MIN) * ROUND.as_secs();
         if self.days.is_empty() && self.files.is_empty() && self.began.is_none_or(|it| it.elapsed() >= CYCLE_MIN) {
             self.began = Some(Instant::now());
-            self.days = summary.iter().flat_map(|(mount, days)| days.keys().map(|day| (mount.clone(), *day))).collect();
+            self.days = summary.iter().flat_map(|(group, days)| days.keys().map(|day| (group.clone(), *day))).collect();
             // A node that restarts often would otherwise always check the same files.
             fastrand::shuffle(&mut self.days);
         }
         while self.debt_bytes < budget_bytes {
             budget_bytes -= std::mem::take(&mut self.debt_bytes);
-            let Some((mount, file)) = self.files.pop() else {
-                let Some((mount, day)) = self.days.pop() else { return Ok(()) };
-                self.files = store.finished(&mount, day)?.into_iter().map(|file| (mount.clone(), file)).collect();
+            let Some((group, file)) = self.files.pop() else {
+                let Some((group, day)) = self.days.pop() else { return Ok(()) };
+                self.files = folder.finished(&group, day)?.into_iter().map(|file| (group.clone(), file)).collect();
                 continue;
             };
-            self.debt_bytes = file.bytes.max(FILE_COST_BYTES_MIN);
-            match store.verify(&mount, &file) {
-                // The store has set a damaged file aside, and a missing file was deleted since it was listed.
-                Ok(_) | Err(RecordingError::Format(FormatError::Damaged)) => {}
-                Err(RecordingError::Disk(error)) if error.kind() == ErrorKind::NotFound => {}
+            self.debt_bytes = file.bytes().max(FILE_COST_BYTES_MIN);
+            match folder.verify(&group, &file) {
+                // The folder has set a damaged file aside, and a missing file was deleted since it was listed.
+                Ok(_) | Err(DataError::Format(FormatError::Damaged)) => {}
+                Err(DataError::Disk(error)) if error.kind() == ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
             }
         }

@@ -1,0 +1,75 @@
+//! The description of one run of a backup. It names the chunks of the replicated store's snapshot.
+
+use std::collections::BTreeMap;
+
+use autoradio_files::{DataError, ObjectStore};
+use autoradio_machine::{Machine, hex_id};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+const FOLDER: &str = "runs";
+pub(super) const CHUNKS: &str = "configuration";
+const VERSION: u32 = 1;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Manifest {
+    version: u32,
+    /// When the run began, in milliseconds since 1970.
+    pub time_ms: u64,
+    /// The ids of the cluster's members.
+    members: Vec<String>,
+    /// The SHA-256 of each chunk of the snapshot, in order.
+    pub chunks: Vec<String>,
+    /// For each kind of data that the run saved completely, the number of its objects in the backup.
+    pub complete: BTreeMap<String, u64>,
+}
+
+pub(super) fn digest(data: &[u8]) -> String {
+    Sha256::digest(data).iter().map(|byte| format!("{byte:02x}")).collect()
+}
+
+pub(super) fn chunk_key(digest: &str) -> String {
+    format!("{CHUNKS}/{digest}")
+}
+
+/// Runs are numbered, because a clock can be wrong.
+pub(super) fn key(number: u64) -> String {
+    format!("{FOLDER}/{number:08}.json")
+}
+
+/// The numbers of a backup's runs, oldest first.
+pub(super) async fn numbers(store: &dyn ObjectStore) -> Result<Vec<u64>, DataError> {
+    let names = store.list(FOLDER).await?;
+    let number = |name: &str| name.strip_suffix(".json")?.parse::<u32>().ok().map(u64::from);
+    let mut numbers: Vec<_> = names.iter().filter_map(|(name, _)| number(name)).collect();
+    numbers.sort_unstable();
+    Ok(numbers)
+}
+
+impl Manifest {
+    pub(super) fn new(machine: &Machine, time_ms: u64) -> Self {
+        let members = machine.catalog().members.keys().copied().map(hex_id).collect();
+        Self { version: VERSION, time_ms, members, ..Self::default() }
+    }
+
+    /// Returns `None` if the manifest is damaged.
+    pub(super) async fn read(store: &dyn ObjectStore, number: u64) -> Result<Option<Self>, DataError> {
+        match serde_json::from_slice::<Self>(&store.get(&key(number)).await?).ok() {
+            Some(Self { version, .. }) if version > VERSION => Err(DataError::Store(format!(
+                "the backup has format version {version}, which this release cannot read; upgrade this node"
+            ))),
+            manifest => Ok(manifest.filter(|manifest| manifest.version == VERSION)),
+        }
+    }
+
+    pub(super) async fn write(&self, store: &dyn ObjectStore, number: u64) -> Result<(), DataError> {
+        store.put(&key(number), serde_json::to_vec_pretty(self).expect("plain data always serializes").into()).await
+    }
+
+    /// Whether a cluster made this run, or was restored or recovered from the cluster that did.
+    pub(super) fn belongs_to(&self, machine: &Machine) -> bool {
+        let known = machine.catalog().members.keys().copied().chain(machine.removed()).map(hex_id).collect::<Vec<_>>();
+        self.members.iter().any(|member| known.contains(member))
+    }
+}

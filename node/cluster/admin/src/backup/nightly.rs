@@ -1,0 +1,86 @@
+//! Writes the backup that the cluster setting `backup` asks for. The reachable member with the lowest id does so, which
+//! keeps a folder's backup on one machine.
+
+use std::time::Duration;
+
+use autoradio_files::{
+    DataError, LocalFolder, Notice, ObjectStore,
+    data::{LastBackup, Progress},
+};
+use autoradio_placement::{eligibility::is_alive, settings::ArchiveSettings};
+use autoradio_runtime::{aligned, backoff::Backoff, object_folder::ObjectFolder};
+use autoradio_stream::problems::Problems;
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+
+use super::{S3, open_bucket, write};
+use crate::Context;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// The first and the longest pause after a failure.
+const RETRY_DELAY: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(3_600));
+/// A backup is due at 02:00 UTC, as the nodes' own snapshots are.
+const DUE_MS: u64 = 2 * 3_600_000;
+const DAY_MS: u64 = 86_400_000;
+
+/// A backup from another night is old, also if a wrong clock has dated it in the future.
+fn is_due(last: Option<&LastBackup>, place: &str, now_ms: u64) -> bool {
+    let night = |time_ms: u64| time_ms.saturating_sub(DUE_MS) / DAY_MS;
+    last.is_none_or(|last| last.place != place || night(last.time_ms) != night(now_ms))
+}
+
+/// Runs until it is dropped.
+pub fn run_nightly_backups(context: Context, problems: Problems) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let (mut failure, mut backoff) = (Notice::default(), Backoff::new(RETRY_DELAY.0, RETRY_DELAY.1));
+        let mut failed = None::<(ArchiveSettings, Instant)>;
+        loop {
+            aligned::sleep(POLL_INTERVAL).await;
+            let (view, settings) = (context.view.now(), context.raft.settings().backup.clone());
+            let is_first = || view.catalog.members.keys().all(|node| *node >= view.me || !is_alive(&view, *node));
+            let (last, now_ms) = (|| LastBackup::read(&context.raft, true), context.peers.keyring().time().now_ms());
+            if settings.url.is_empty() || !is_first() || !is_due(last().as_ref(), &settings.url, now_ms) {
+                failure.set(&problems, None);
+                backoff.reset();
+                failed = None;
+                continue;
+            }
+            let is_waiting =
+                failed.as_ref().is_some_and(|(tried, until)| *tried == settings && Instant::now() < *until);
+            if is_waiting || !view.quorum || !context.life.ready() {
+                continue;
+            }
+            let error = back_up(&context, &settings).await.err();
+            failure
+                .set(&problems, error.map(|error| format!("the nightly backup to {} failed: {error}", settings.url)));
+            // A backup that could not be noted waits too.
+            failed = Some((settings, Instant::now() + backoff.next_delay()));
+        }
+    })
+}
+
+async fn back_up(context: &Context, settings: &ArchiveSettings) -> Result<(), DataError> {
+    let store: Box<dyn ObjectStore> = if settings.url.starts_with(S3) {
+        Box::new(open_bucket(settings).await?)
+    } else {
+        Box::new(LocalFolder(ObjectFolder(settings.url.clone().into())))
+    };
+    let options = write::Options { verify: false, is_nightly: true };
+    let result = write::run(context, &*store, &settings.url, options, &Progress::default()).await?;
+    let bytes: u64 = result.data.iter().map(|data| data.bytes).sum();
+    tracing::info!(place = settings.url, bytes, notes = ?result.notes, "wrote the nightly backup");
+    result.problems.into_iter().next().map_or(Ok(()), |problem| Err(DataError::Blocked(problem)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backup_is_due_once_a_night_and_at_once_for_a_new_place() {
+        let last = LastBackup { time_ms: 10 * DAY_MS + DUE_MS, place: "/a".into(), node: "n".into() };
+        let due = |place, now_ms| is_due(Some(&last), place, now_ms);
+        assert!(!due("/a", 11 * DAY_MS + DUE_MS - 1) && due("/a", 11 * DAY_MS + DUE_MS));
+        assert!(due("/b", last.time_ms) && due("/a", 5 * DAY_MS) && is_due(None, "/a", 0));
+    }
+}

@@ -1,0 +1,107 @@
+//! The one place that every removal of a node passes through (invariants 12 and 14).
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use autoradio_machine::{NodeId, hex_id};
+use autoradio_runtime::aligned;
+
+use super::{Dataset, Gap, Loss, Progress, keys};
+use crate::{Context, DataError, rules::deletion::Rules};
+
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(3);
+
+/// All kinds of data outside Raft. Cheap to clone.
+#[derive(Clone)]
+pub struct Data {
+    ctx: Context,
+    datasets: Arc<[Arc<dyn Dataset>]>,
+}
+
+impl Data {
+    /// Does no IO. Data is handed over in the order of `datasets`.
+    #[must_use]
+    pub fn new(ctx: Context, datasets: Vec<Arc<dyn Dataset>>) -> Self {
+        Self { ctx, datasets: datasets.into() }
+    }
+
+    /// Starts the background tasks.
+    pub fn start(&self) {
+        self.ctx.supervisor.supervise("deletion guard", self.clone(), |data, stop| {
+            Box::pin(async move {
+                stop.run_until_cancelled(data.ctx.guard.run(&data.ctx, || data.rules())).await;
+            })
+        });
+        self.ctx.supervisor.supervise("hand-over cleanup", self.ctx.raft.clone(), |raft, stop| {
+            Box::pin(async move {
+                while stop.run_until_cancelled(aligned::sleep(CLEANUP_INTERVAL)).await.is_some() {
+                    if raft.is_leader()
+                        && let Some(Err(error)) = stop.run_until_cancelled(keys::forget_ended_leaves(raft)).await
+                    {
+                        tracing::debug!(%error, "cannot delete the key of an ended hand-over; retrying");
+                    }
+                }
+            })
+        });
+    }
+
+    /// The kinds of data.
+    #[must_use]
+    pub fn datasets(&self) -> &[Arc<dyn Dataset>] {
+        &self.datasets
+    }
+
+    fn rules(&self) -> Rules {
+        self.datasets.iter().flat_map(|dataset| dataset.rules()).collect()
+    }
+
+    /// Makes the reachable nodes delete expired data without the usual wait.
+    pub async fn delete_expired(&self) -> Result<(), DataError> {
+        self.ctx.guard.confirm(&self.rules()).await
+    }
+
+    /// Waits until the other nodes have all data of this node, which must be drained. The other nodes go on copying if
+    /// the caller stops waiting.
+    pub async fn hand_over(&self, progress: &Progress) -> Result<(), DataError> {
+        keys::begin_leaving(&self.ctx.raft).await?;
+        for dataset in self.datasets.iter() {
+            dataset.hand_over(progress).await?;
+        }
+        Ok(())
+    }
+
+    /// What the reachable nodes lack if the nodes in `gone` are given up.
+    pub async fn losses(&self, gone: &BTreeSet<NodeId>) -> Vec<Loss> {
+        let mut losses = Vec::new();
+        for dataset in self.datasets.iter() {
+            losses.extend(dataset.losses(gone).await);
+        }
+        losses
+    }
+
+    /// Prepares the removal of a node that has not handed over its data, and stores the gaps that it will leave. Returns
+    /// the data that has no other copy.
+    ///
+    /// # Errors
+    /// Some data has no other copy, and `discard` is not set.
+    pub async fn release(&self, node: NodeId, discard: bool) -> Result<Vec<String>, DataError> {
+        // The removal itself rejects these nodes.
+        if !self.ctx.raft.with_catalog(|catalog| catalog.members.len() > 1 && catalog.members.contains_key(&node)) {
+            return Ok(Vec::new());
+        }
+        let losses = self.losses(&[node].into()).await;
+        let lost: Vec<_> = losses.iter().filter_map(|loss| loss.what.clone()).collect();
+        if !lost.is_empty() && !discard {
+            let name = crate::node_name(&self.ctx.view.now(), node);
+            return Err(DataError::Blocked(format!(
+                "no reachable node has another copy of {}. To keep that data, run radioctl node leave on {name}. To \
+                 give it up, use radioctl node remove --discard-data",
+                lost.join(", or of ")
+            )));
+        }
+        for (number, loss) in losses.into_iter().enumerate() {
+            let id = format!("{}-{number}", hex_id(node));
+            Gap { without: Some(node), ..loss.gap }.store(&self.ctx.raft, &id).await?;
+        }
+        Ok(lost)
+    }
+}

@@ -1,0 +1,116 @@
+//! What files do when a node leaves, and in a backup or a restore.
+
+mod backup;
+mod hand_over;
+mod restore;
+
+use std::collections::BTreeSet;
+
+use autoradio_machine::NodeId;
+use autoradio_placement::eligibility::is_alive;
+use autoradio_text::size;
+
+use crate::{
+    DataError, File, Files, Kind, ObjectStore, Policy,
+    data::{Dataset, Gap, Loss, Progress, Transferred},
+    layout::{Group, around, timestamp},
+    node_name,
+    rules::{
+        copies::{Holder, Stored},
+        deletion::Rules,
+        holdings::{Holdings, stranded},
+    },
+};
+
+/// The most groups that a message names.
+const NAMED_GROUPS_MAX: usize = 5;
+/// No file stays open for longer.
+const OPEN_FILE_MS: u64 = 600_000;
+
+impl<K: Kind> Files<K> {
+    /// Works out where else the data of some local files of one day is. Files that are about to expire are left out.
+    pub(crate) async fn holdings(
+        &self,
+        group: &Group,
+        policy: &K::Policy,
+        own: &[K::File],
+        others: &[Stored<K::File>],
+    ) -> Holdings {
+        let current_ms = self.ctx.guard.time().current_ms();
+        let own: Vec<_> = own.iter().filter(|file| policy.expiry_ms(file) > current_ms).copied().collect();
+        let holdings = Holdings::of(group, &own, others);
+        let archivable = own.iter().find(|file| !file.is_open() && !file.is_temporary());
+        let is_short = holdings.lacking_bytes(1, |_| true) > 0 && !self.health.with(|it| it.has_archive_failure);
+        let Some(day) = archivable.map(File::day).filter(|_| is_short) else { return holdings };
+        // If the archive fails, its copies do not count. The archiver reports the failure.
+        let archived = self.list(Holder::Archive, group, around(day)).await.unwrap_or_default();
+        Holdings::of(group, &own, &[others, &archived].concat())
+    }
+}
+
+#[async_trait::async_trait]
+impl<K: Kind> Dataset for Files<K> {
+    fn name(&self) -> &'static str {
+        K::NAME
+    }
+
+    fn rules(&self) -> Rules {
+        K::rules(self)
+    }
+
+    async fn hand_over(&self, progress: &Progress) -> Result<(), DataError> {
+        hand_over::run(self, progress).await
+    }
+
+    async fn losses(&self, gone: &BTreeSet<NodeId>) -> Vec<Loss> {
+        self.survey().await;
+        let (view, peers, own) = (self.ctx.view.now(), self.peers(), self.count.with(|count| count.clone()));
+        let remains = |node| view.catalog.members.contains_key(&node) && !gone.contains(&node) && is_alive(&view, node);
+        let known = gone.iter().filter_map(|node| match peers.get(node) {
+            None if *node == view.me => Some((*node, &*own.holdings)),
+            peer => Some((*node, &*peer?.holdings)),
+        });
+        let (lost, mut losses) = (stranded(known, remains), Vec::new());
+        let names = |nodes: &[NodeId]| nodes.iter().map(|node| node_name(&view, *node)).collect::<Vec<_>>().join(", ");
+        if lost.bytes > 0 {
+            let (from_ms, until_ms) = lost.time_ms;
+            let named: Vec<_> = lost.groups.iter().take(NAMED_GROUPS_MAX).map(Group::as_str).collect();
+            let more = if lost.groups.len() > named.len() { " and others" } else { "" };
+            let (amount, from, until) = (size::show(lost.bytes), timestamp(from_ms), timestamp(until_ms));
+            let what = format!("{amount} of {} of {}{more} between {from} and {until}", K::NAME, named.join(", "));
+            let reason = format!("their only copy was on {}", names(&Vec::from_iter(gone.iter().copied())));
+            let groups = lost.groups.iter().map(ToString::to_string).collect();
+            // An open file has grown since it was counted.
+            let until_ms = until_ms.saturating_add(OPEN_FILE_MS).min(self.now_ms()).max(until_ms);
+            let gap = Gap { groups, lost_ms: self.now_ms(), ..Gap::new(K::NAME, from_ms, until_ms, reason) };
+            losses.push(Loss { what: Some(what), gap });
+        }
+        let has_started = |node: &NodeId| view.catalog.members.get(node).is_some_and(|it| !it.client_urls.is_empty());
+        let is_unknown = |node: &NodeId| match peers.get(node).filter(|peer| peer.has_responded) {
+            Some(peer) => !peer.is_counted && !peer.groups.is_empty(),
+            None if *node == view.me => !own.is_complete && !self.summary().is_empty(),
+            None => has_started(node) && self.is_in_use(),
+        };
+        let unknown: Vec<_> = gone.iter().copied().filter(is_unknown).collect();
+        if !unknown.is_empty() {
+            let names = names(&unknown);
+            let what = format!("any {} that only {names} has (this node has no count of their copies)", K::NAME);
+            let reason = format!("{names} was given up before its copies were counted");
+            losses.push(Loss { what: Some(what), gap: Gap::new(K::NAME, 0, self.now_ms(), reason) });
+        }
+        losses
+    }
+
+    async fn back_up(&self, to: &dyn ObjectStore, verify: bool, progress: &Progress) -> Result<Transferred, DataError> {
+        let mut result = backup::run(self, to, verify, progress).await?;
+        let view = self.ctx.view.now();
+        let absent = view.catalog.members.keys().copied().filter(|node| !is_alive(&view, *node)).collect();
+        let missing = self.losses(&absent).await.into_iter().filter_map(|loss| loss.what);
+        result.problems.extend(missing.map(|what| format!("a node is unreachable, so the backup may lack {what}")));
+        Ok(result)
+    }
+
+    async fn restore(&self, from: &dyn ObjectStore, progress: &Progress) -> Result<Transferred, DataError> {
+        restore::run(self, from, progress).await
+    }
+}
