@@ -32,7 +32,7 @@ pub use decode::{Packet, decoder_complaints, mpv_complaints, packets};
 pub use encoder::{Encoding, FfmpegLoop, RawSource};
 pub use hls_listener::HlsListener;
 pub use listener::Recording;
-pub use numbered_mp3::{NumberedListener, NumberedSource, ReconnectingSource, Run, Symptom};
+pub use numbered_mp3::{NumberedListener, NumberedSource, ReconnectingSource, Run, Symptom, frame_numbers};
 pub use own_ca::OwnCa;
 pub use own_etc::own_etc;
 pub use process::{CpuTime, open_files, raise_priority, resident_kib};

@@ -55,6 +55,16 @@ fn frame(tag: u8, number: u32) -> Vec<u8> {
     frame
 }
 
+fn number_of(frame: &[u8]) -> u32 {
+    u32::from_be_bytes([1, 2, 3, 4].map(|at| frame[TAG_AT + at]))
+}
+
+/// The numbers of the frames in a recording.
+#[must_use]
+pub fn frame_numbers(stream: &[u8]) -> Vec<u32> {
+    stream.chunks_exact(FRAME_BYTES).map(number_of).collect()
+}
+
 /// A live source. The calling thread must be in a host's network namespace. Dropping it closes the connection.
 #[derive(Debug)]
 pub struct NumberedSource {
@@ -284,7 +294,7 @@ impl NumberedListener {
 
 impl Received {
     fn add(&mut self, frame: &[u8; FRAME_BYTES], buffer_s: f64) {
-        let (tag, number) = (frame[TAG_AT], u32::from_be_bytes([1, 2, 3, 4].map(|at| frame[TAG_AT + at])));
+        let (tag, number) = (frame[TAG_AT], number_of(frame));
         self.play(tag, number);
         match self.runs.last_mut().filter(|run| run.tag == tag && (tag == 0 || run.last + 1 == number)) {
             Some(run) => (run.last, run.length) = (number, run.length + FRAME),

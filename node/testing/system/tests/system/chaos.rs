@@ -33,7 +33,7 @@ pub(super) fn number_from(variable: &str) -> Option<u64> {
 }
 
 /// Chooses the run's seed, and prints it.
-fn seed() -> u64 {
+pub(super) fn seed() -> u64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis() as u64;
     let seed = number_from("AUTORADIO_CHAOS_SEED").unwrap_or(now).max(1);
     println!("AUTORADIO_CHAOS_SEED={seed} makes the same faults, though not at the same instants");

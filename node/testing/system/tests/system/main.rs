@@ -24,6 +24,7 @@ mod ports;
 mod programmes;
 mod readme;
 mod recording;
+mod records;
 mod redirects;
 mod releases;
 mod secrets;
