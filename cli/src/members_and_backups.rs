@@ -114,6 +114,13 @@ impl Session {
         let mut messages = match self.call_keep(WHAT, self.timeout, call).await {
             // A daemon of an earlier release hands nothing over.
             Err(CliError::Rejected { status, .. }) if status.code() == Code::Unimplemented => {
+                if !request.discard_data {
+                    let status = Status::failed_precondition(
+                        "this node's daemon is of an earlier release, which cannot hand over its history and recordings; \
+                         upgrade and restart it, or add --discard-data",
+                    );
+                    return Err(rpc_error(WHAT.into(), Effect::Changes, status));
+                }
                 return self.call_keep(WHAT, self.timeout, async |mut keep: Keep| keep.leave(request).await).await;
             }
             messages => messages?,

@@ -47,12 +47,14 @@ pub(crate) struct RestoreResult {
     revision: i64,
     /// The number of restored mounts.
     mounts: u32,
+    /// Settings that need the administrator's attention.
+    notes: Vec<String>,
 }
 
 impl From<wire::RestoreReply> for RestoreResult {
     fn from(reply: wire::RestoreReply) -> Self {
-        let wire::RestoreReply { cluster_id, node_id, revision, mounts } = reply;
-        Self { cluster_id, node_id, revision, mounts }
+        let wire::RestoreReply { cluster_id, node_id, revision, mounts, notes } = reply;
+        Self { cluster_id, node_id, revision, mounts, notes }
     }
 }
 

@@ -103,8 +103,9 @@ fn remaining_tolerance(voters: u32) -> String {
 /// The result of `restore`.
 pub(crate) fn restored(reply: &RestoreReply) -> String {
     let mounts = plural(usize::try_from(reply.mounts).unwrap_or(usize::MAX), "mount");
+    let notes: String = reply.notes.iter().map(|note| format!("! {}\n", sanitize::line(note))).collect();
     format!(
-        "Created cluster {} from the backup: {mounts}, revision {}. This node is its only member.\n\
+        "Created cluster {} from the backup: {mounts}, revision {}. This node is its only member.\n{notes}\
         Next, on each other host, move the old data directory away and run: autoradio-node join HOST\n",
         reply.cluster_id, reply.revision
     )
@@ -240,6 +241,7 @@ mod tests {
             removed(&reply("", 2)),
             left(&reply("host2", 1)),
             restored(&RestoreReply {
+                notes: Vec::new(),
                 cluster_id: "c2".into(),
                 node_id: "1".into(),
                 revision: 1_000_000_412,

@@ -19,7 +19,7 @@ use super::{
 };
 
 /// A setting's value without secrets.
-fn shown(setting: Setting, value: &str) -> String {
+pub(crate) fn shown(setting: Setting, value: &str) -> String {
     if setting.is_secret() && !value.is_empty() { redact::HIDDEN.into() } else { redact::urls_in(value) }
 }
 

@@ -184,10 +184,21 @@ impl<K: Kind> Files<K> {
             || !K::written_groups(self).is_empty()
     }
 
+    /// Whether a member may have files whose copies this node knows nothing about.
+    pub(crate) fn is_uncounted(&self, node: NodeId) -> bool {
+        let view = self.ctx.view.now();
+        match self.peers().get(&node).filter(|peer| peer.has_responded) {
+            Some(peer) => !peer.is_counted && !peer.groups.is_empty(),
+            None if node == view.me => !self.count.with(|count| count.is_complete) && !self.summary().is_empty(),
+            None => view.catalog.members.get(&node).is_some_and(|it| !it.client_urls.is_empty()) && self.is_in_use(),
+        }
+    }
+
     /// This kind's part of the load report. `None` if this node knows of no files.
     pub fn copies(&self) -> Option<FileCopies> {
         let (view, count, peers) = (self.ctx.view.now(), self.count.with(|count| count.clone()), self.peers());
-        if self.summary().is_empty() && peers.values().all(|peer| peer.groups.is_empty()) {
+        let is_counted = !view.catalog.members.keys().any(|node| self.is_uncounted(*node));
+        if is_counted && self.summary().is_empty() && peers.values().all(|peer| peer.groups.is_empty()) {
             return None;
         }
         let is_reachable = |node| view.catalog.members.contains_key(&node) && is_alive(&view, node);
@@ -195,7 +206,7 @@ impl<K: Kind> Files<K> {
         let absent =
             peers.iter().filter(|(node, _)| !is_reachable(**node)).map(|(node, peer)| (*node, &*peer.holdings));
         Some(FileCopies {
-            is_counted: count.is_complete,
+            is_counted,
             sole_bytes,
             unreachable_bytes: stranded(absent, is_reachable).bytes,
             repair_s: self.estimate.with(|estimate| estimate.update(sole_bytes, self.ctx.raft.now_ms())),

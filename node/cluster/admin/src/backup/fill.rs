@@ -11,10 +11,18 @@ use autoradio_proto::admin::PutFileRequest;
 use bytes::Bytes;
 use tonic::Status;
 
-use crate::{Context, error::from_raft, files, mounts};
+use crate::{Context, cluster_settings::shown, error::from_raft, files, mounts};
 
 /// The key by which the history recognizes returning listeners.
 const HISTORY_SECRET_KEY: &str = "autoradio/jobs/history/secret";
+/// These settings delete data, write to another cluster's places, or weaken logins, so they need a decision.
+const MANUAL_SETTINGS: [Setting; 5] = [
+    Setting::HistoryRetention,
+    Setting::HistoryTotalsRetention,
+    Setting::Archive,
+    Setting::Backup,
+    Setting::InsecureLogins,
+];
 
 pub(super) async fn run(context: &Context, asker: &Requester, saved: Machine) -> Result<Transferred, Status> {
     let (raft, mut result) = (&context.raft, Transferred::default());
@@ -27,15 +35,20 @@ pub(super) async fn run(context: &Context, asker: &Requester, saved: Machine) ->
         Ok(None) => {}
         Err(status) => result.problem(format!("cannot restore {what}: {}", status.message())),
     };
-    let settings = Setting::ALL.map(|setting| (format!("the setting {setting}"), setting.key()));
+    let stored = |setting: &Setting| catalog.settings.get(setting).filter(|value| !value.is_empty());
+    let describe = |setting: &Setting| Some(format!("the setting {setting} {}", shown(*setting, stored(setting)?)));
+    let (manual, automatic): (Vec<_>, Vec<_>) = Setting::ALL
+        .into_iter()
+        .filter(|setting| !running.settings.contains_key(setting))
+        .partition(|setting| MANUAL_SETTINGS.contains(setting) || raft.configured_settings().contains_key(setting));
+    let settings = automatic.iter().filter_map(|setting| Some((describe(setting)?, setting.key())));
     let records = catalog
         .dns_records
         .keys()
         .map(|name| (format!("the DNS name {name}"), format!("{}{name}", dns::PREFIX).into()));
     let others =
         [("the webhooks", HOOKS_KEY), ("the link secret", LINK_KEY), ("the history's key", HISTORY_SECRET_KEY)];
-    let keys: Vec<_> =
-        settings.into_iter().chain(records).chain(others.map(|(what, key)| (what.into(), key.into()))).collect();
+    let keys: Vec<_> = settings.chain(records).chain(others.map(|(what, key)| (what.into(), key.into()))).collect();
     for (what, key) in keys {
         note(what, copy_key(raft, asker, &saved, key).await);
     }
@@ -57,6 +70,9 @@ pub(super) async fn run(context: &Context, asker: &Requester, saved: Machine) ->
     let lacking: Vec<_> = catalog.mounts.keys().filter(|name| !running.mounts.contains_key(*name)).collect();
     for name in lacking {
         note(format!("the mount {name}"), copy_mount(raft, asker, &saved, name).await);
+    }
+    for what in manual.iter().filter_map(describe) {
+        result.note(format!("left out {what}; apply it with radioctl cluster set if you want it"));
     }
     Ok(result)
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_files::{DataError, ObjectStore};
+use autoradio_files::{DataError, ObjectStore, data::Gap};
 use autoradio_machine::{Machine, hex_id};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -17,6 +17,10 @@ pub(super) struct Manifest {
     version: u32,
     /// When the run began, in milliseconds since 1970.
     pub time_ms: u64,
+    /// If a node was unreachable, when it was last seen. The run may lack that node's later data.
+    pub unreachable_ms: Option<u64>,
+    /// The data that the cluster was known to lack, by id.
+    pub gaps: BTreeMap<String, Gap>,
     /// The ids of the cluster's members.
     members: Vec<String>,
     /// The SHA-256 of each chunk of the snapshot, in order.
@@ -39,12 +43,21 @@ pub(super) fn key(number: u64) -> String {
 }
 
 /// The numbers of a backup's runs, oldest first.
-pub(super) async fn numbers(store: &dyn ObjectStore) -> Result<Vec<u64>, DataError> {
+async fn numbers(store: &dyn ObjectStore) -> Result<Vec<u64>, DataError> {
     let names = store.list(FOLDER).await?;
     let number = |name: &str| name.strip_suffix(".json")?.parse::<u32>().ok().map(u64::from);
     let mut numbers: Vec<_> = names.iter().filter_map(|(name, _)| number(name)).collect();
     numbers.sort_unstable();
     Ok(numbers)
+}
+
+/// The number of each run with its manifest, oldest first. A damaged manifest is `None`.
+pub(super) async fn runs(store: &dyn ObjectStore) -> Result<Vec<(u64, Option<Manifest>)>, DataError> {
+    let mut runs = Vec::new();
+    for number in numbers(store).await? {
+        runs.push((number, Manifest::read(store, number).await?));
+    }
+    Ok(runs)
 }
 
 impl Manifest {
@@ -54,7 +67,7 @@ impl Manifest {
     }
 
     /// Returns `None` if the manifest is damaged.
-    pub(super) async fn read(store: &dyn ObjectStore, number: u64) -> Result<Option<Self>, DataError> {
+    async fn read(store: &dyn ObjectStore, number: u64) -> Result<Option<Self>, DataError> {
         match serde_json::from_slice::<Self>(&store.get(&key(number)).await?).ok() {
             Some(Self { version, .. }) if version > VERSION => Err(DataError::Store(format!(
                 "the backup has format version {version}, which this release cannot read; upgrade this node"
@@ -65,6 +78,11 @@ impl Manifest {
 
     pub(super) async fn write(&self, store: &dyn ObjectStore, number: u64) -> Result<(), DataError> {
         store.put(&key(number), serde_json::to_vec_pretty(self).expect("plain data always serializes").into()).await
+    }
+
+    /// The time up to which the run has all data of the kinds that it saved completely.
+    pub(super) fn saved_ms(&self) -> u64 {
+        self.unreachable_ms.unwrap_or(self.time_ms)
     }
 
     /// Whether a cluster made this run, or was restored or recovered from the cluster that did.

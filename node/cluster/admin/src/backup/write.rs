@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use autoradio_etcd::backup::{Backup, Position};
 use autoradio_files::{
     DataError, ObjectStore,
-    data::{LastBackup, Progress, Transferred},
+    data::{Gap, LastBackup, Progress, Transferred},
 };
 use autoradio_machine::Machine;
+use autoradio_placement::eligibility::is_alive;
 use autoradio_proto::keep::TransferResult;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
@@ -39,12 +40,9 @@ pub(super) fn run<'a>(
 ) -> BoxFuture<'a, Result<TransferResult, DataError>> {
     Box::pin(async move {
         progress.begin("saving the configuration".into());
-        let mut runs = Vec::new();
-        for number in manifest::numbers(store).await? {
-            runs.push((number, Manifest::read(store, number).await?));
-        }
-        let last = runs.iter().rev().find_map(|(_, manifest)| manifest.as_ref());
-        if last.is_some_and(|last| !context.raft.read(|machine| last.belongs_to(machine))) {
+        let runs = manifest::runs(store).await?;
+        let manifests: Vec<_> = runs.iter().filter_map(|(_, manifest)| manifest.as_ref()).collect();
+        if !manifests.is_empty() && !manifests.iter().any(|it| context.raft.read(|machine| it.belongs_to(machine))) {
             return Err(DataError::Blocked(format!(
                 "{place} holds the backup of another cluster; choose an empty place"
             )));
@@ -55,9 +53,10 @@ pub(super) fn run<'a>(
             result.problems.push("the configuration may be out of date, because this node has no majority".into());
         }
         let mut manifest = context.raft.read(|machine| Manifest::new(machine, time_ms));
+        note_missing_data(context, &mut manifest, &mut result);
         add(&mut result, CONFIGURATION, save_store(context, store, &mut manifest, verify, progress).await?);
         manifest.write(store, number).await?;
-        drop_old_runs(store, runs, &manifest).await?;
+        drop_old_runs(store, runs, &manifest, context.data.datasets().len()).await?;
         for dataset in context.data.datasets() {
             let saved = dataset.back_up(store, verify, progress).await?;
             manifest.complete.extend(saved.problems.is_empty().then(|| (dataset.name().to_owned(), saved.stored)));
@@ -72,6 +71,19 @@ pub(super) fn run<'a>(
         }
         Ok(result)
     })
+}
+
+/// Notes the cluster's gaps, and the members that may be making records which this run cannot get.
+fn note_missing_data(context: &Context, manifest: &mut Manifest, result: &mut TransferResult) {
+    let view = context.view.now();
+    manifest.gaps = context.data.datasets().iter().flat_map(|it| Gap::all(&context.raft, it.name())).collect();
+    for member in view.catalog.members.values().filter(|it| !it.client_urls.is_empty() && !is_alive(&view, it.id)) {
+        let seen_ms = view.loads.get(&member.id).map_or(0, |report| manifest.time_ms.saturating_sub(report.age_ms));
+        manifest.unreachable_ms = Some(manifest.saved_ms().min(seen_ms));
+        result
+            .problems
+            .push(format!("the newest records of {} are not included, because it is unreachable", member.name));
+    }
 }
 
 async fn save_store(
@@ -117,13 +129,17 @@ fn next_chunk(snapshot: &mut Backup) -> std::io::Result<(String, Bytes)> {
     Ok((manifest::digest(&data), data.into()))
 }
 
-/// Deletes the oldest runs, and the chunks that only they need.
+/// Deletes the incomplete runs, the oldest complete ones, and the chunks that only they need.
 async fn drop_old_runs(
     store: &dyn ObjectStore,
-    mut runs: Vec<(u64, Option<Manifest>)>,
+    runs: Vec<(u64, Option<Manifest>)>,
     newest: &Manifest,
+    datasets: usize,
 ) -> Result<(), DataError> {
-    let kept = runs.split_off(runs.len().saturating_sub(RUNS_KEPT - 1));
+    let is_complete = |it: &Manifest| it.complete.len() >= datasets && it.unreachable_ms.is_none();
+    let (mut kept, mut runs): (Vec<_>, Vec<_>) =
+        runs.into_iter().partition(|(_, manifest)| manifest.as_ref().is_some_and(is_complete));
+    runs.extend(kept.drain(..kept.len().saturating_sub(RUNS_KEPT - 1)));
     let kept = kept.iter().filter_map(|(_, manifest)| manifest.as_ref()).chain([newest]);
     let needed: BTreeSet<_> = kept.flat_map(|manifest| &manifest.chunks).collect();
     for (number, manifest) in runs {

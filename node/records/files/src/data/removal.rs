@@ -6,7 +6,7 @@ use autoradio_machine::{NodeId, hex_id};
 use autoradio_runtime::aligned;
 
 use super::{Dataset, Gap, Loss, Progress, keys};
-use crate::{Context, DataError, rules::deletion::Rules};
+use crate::{Context, DataError, layout::timestamp, rules::deletion::Rules};
 
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(3);
 
@@ -79,7 +79,7 @@ impl Data {
     }
 
     /// Prepares the removal of a node that has not handed over its data, and stores the gaps that it will leave. Returns
-    /// the data that has no other copy.
+    /// the data that has no other copy, or may have none.
     ///
     /// # Errors
     /// Some data has no other copy, and `discard` is not set.
@@ -89,7 +89,7 @@ impl Data {
             return Ok(Vec::new());
         }
         let losses = self.losses(&[node].into()).await;
-        let lost: Vec<_> = losses.iter().filter_map(|loss| loss.what.clone()).collect();
+        let mut lost: Vec<_> = losses.iter().filter_map(|loss| loss.what.clone()).collect();
         if !lost.is_empty() && !discard {
             let name = crate::node_name(&self.ctx.view.now(), node);
             return Err(DataError::Blocked(format!(
@@ -97,6 +97,10 @@ impl Data {
                  give it up, use radioctl node remove --discard-data",
                 lost.join(", or of ")
             )));
+        }
+        if let Some(gap) = losses.iter().filter(|it| it.what.is_none()).map(|it| &it.gap).min_by_key(|it| it.from_ms) {
+            let since = if gap.from_ms > 0 { format!(" after {}", timestamp(gap.from_ms)) } else { String::new() };
+            lost.push(format!("any records that only {} made{since}", gap.node));
         }
         for (number, loss) in losses.into_iter().enumerate() {
             let id = format!("{}-{number}", hex_id(node));

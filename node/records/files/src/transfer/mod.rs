@@ -85,18 +85,21 @@ impl<K: Kind> Dataset for Files<K> {
             let gap = Gap { groups, lost_ms: self.now_ms(), ..Gap::new(K::NAME, from_ms, until_ms, reason) };
             losses.push(Loss { what: Some(what), gap });
         }
-        let has_started = |node: &NodeId| view.catalog.members.get(node).is_some_and(|it| !it.client_urls.is_empty());
-        let is_unknown = |node: &NodeId| match peers.get(node).filter(|peer| peer.has_responded) {
-            Some(peer) => !peer.is_counted && !peer.groups.is_empty(),
-            None if *node == view.me => !own.is_complete && !self.summary().is_empty(),
-            None => has_started(node) && self.is_in_use(),
-        };
-        let unknown: Vec<_> = gone.iter().copied().filter(is_unknown).collect();
+        let unknown: Vec<_> = gone.iter().copied().filter(|node| self.is_uncounted(*node)).collect();
         if !unknown.is_empty() {
             let names = names(&unknown);
             let what = format!("any {} that only {names} has (this node has no count of their copies)", K::NAME);
             let reason = format!("{names} was given up before its copies were counted");
             losses.push(Loss { what: Some(what), gap: Gap::new(K::NAME, 0, self.now_ms(), reason) });
+        }
+        // A node that is cut off keeps recording what it plays.
+        let groups: Vec<_> = K::written_groups(self).iter().map(ToString::to_string).collect();
+        for node in gone.iter().filter(|node| !groups.is_empty() && !is_alive(&view, **node)) {
+            let Some(report) = view.loads.get(node) else { continue };
+            let (name, now_ms) = (node_name(&view, *node), self.now_ms());
+            let reason = format!("{name} was unreachable then, and was given up");
+            let gap = Gap::new(K::NAME, now_ms.saturating_sub(report.age_ms), now_ms, reason);
+            losses.push(Loss { what: None, gap: Gap { groups: groups.clone(), node: name, ..gap } });
         }
         losses
     }

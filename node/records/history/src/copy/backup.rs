@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use autoradio_files::{
     DataError, ObjectStore,
-    data::{Progress, Transferred},
+    data::{Gap, Progress, Transferred},
     node_name,
 };
 use autoradio_history_db::{self as db, Batch, MIN_PLAY_RETENTION_MS, WriterId};
@@ -78,9 +78,24 @@ pub(crate) async fn write(
     if !has_all {
         backup.result.problem("the history may be incomplete, because no complete copy is reachable".into());
     }
+    let is_whole = has_all && backup.result.problems.is_empty() && Gap::all(&context.raft, HISTORY).is_empty();
+    let unexpired_ms = sessions_ms.map_or(0, |ms| trusted_ms.saturating_sub(ms)).cast_signed();
     for (object, _) in backup.objects.iter().filter(|(_, is_intact)| !**is_intact) {
-        store.delete(&object.to_string()).await?;
-        backup.result.note(format!("{object} was damaged, and is replaced by what the cluster still has"));
+        let is_replaced = match *object {
+            Saved::Batch { writer, through, heartbeat_ms, .. } => {
+                heartbeat_ms >= unexpired_ms && backup.positions.get(&writer) >= Some(&through)
+            }
+            Saved::Day { start_ms, .. } => {
+                let better = *object..=Saved::Day { start_ms, listened_ms: u64::MAX };
+                backup.objects.range(better).any(|(_, is_intact)| *is_intact)
+            }
+        };
+        if is_whole && is_replaced {
+            store.delete(&object.to_string()).await?;
+            backup.result.note(format!("{object} was damaged, and is replaced"));
+        } else {
+            backup.result.problem(format!("{object} in the backup is damaged, and the cluster may lack its records"));
+        }
     }
     Ok(Transferred { stored: backup.objects.values().filter(|is_intact| **is_intact).count() as u64, ..backup.result })
 }
@@ -183,8 +198,7 @@ pub(crate) async fn restore(
     progress: &Progress,
 ) -> Result<Transferred, DataError> {
     let (objects, mut restore) = (list(store).await?, Restore::begin(fetcher).await);
-    let (mut result, mut saved_ms) =
-        (Transferred { stored: objects.len() as u64, ..Transferred::default() }, Vec::new());
+    let mut result = Transferred { stored: objects.len() as u64, ..Transferred::default() };
     for (done, object) in (0..).zip(&objects) {
         progress.items("restoring the history".into(), done, result.stored);
         let data = store.get(&object.to_string()).await?;
@@ -194,10 +208,7 @@ pub(crate) async fn restore(
         }
         let bytes = data.len() as u64;
         let has_added = match *object {
-            Saved::Batch { heartbeat_ms, .. } => {
-                saved_ms.push(heartbeat_ms.unsigned_abs());
-                restore.send(Step::Batch(data), heartbeat_ms).await?
-            }
+            Saved::Batch { heartbeat_ms, .. } => restore.send(Step::Batch(data), heartbeat_ms).await?,
             Saved::Day { .. } => restore.send(Step::Day(data), 0).await?,
         };
         if has_added {
@@ -210,7 +221,8 @@ pub(crate) async fn restore(
     if let Some(object) = objects.iter().find(follows_hole) {
         result.problem(format!("the backup lacks the history records before {object}"));
     }
-    restore.finish(if result.problems.is_empty() { &saved_ms } else { &[] }).await?;
+    // Only the backup's manifest knows up to which time it is complete.
+    restore.finish(&[]).await?;
     restore.notes.into_iter().for_each(|note| result.note(note));
     Ok(result)
 }

@@ -62,7 +62,7 @@ impl<'a> Restore<'a> {
         Ok(has_added)
     }
 
-    /// Makes the restored sessions count. `saved_ms` has each writer's last heartbeat, or nothing for a damaged backup.
+    /// Makes the restored sessions count. `saved_ms` lists times up to which the backup is known to be complete.
     pub(super) async fn finish(&mut self, saved_ms: &[u64]) -> Result<(), HistoryError> {
         for node in self.targets.clone() {
             let mut next_ms = Some(0);

@@ -20,6 +20,9 @@ use crate::{
     shared::Shared,
 };
 
+/// Runs that are this close together count as continuous. Recorded times are no more accurate.
+const JOINT_MS_MAX: u64 = 3_000;
+
 /// Selects the recordings that a reader may get.
 pub type Filter<'a> = &'a (dyn Fn(Recording) -> bool + Sync);
 
@@ -74,7 +77,13 @@ pub(super) async fn locate(
         mounts => mounts.iter().any(|name| name == mount.as_str()),
     };
     let gaps = Gap::all(&shared.ctx.raft, Recordings::NAME).into_iter().map(|(_, gap)| gap);
-    let gaps = gaps.filter(|gap| concerns(gap) && gap.overlaps(unexpired_ms, until_ms));
+    // What one node may have recorded while it was unreachable matters only if the others have no audio for that time.
+    let is_covered = |gap: &Gap| {
+        let (start_ms, end_ms) = (gap.from_ms.max(unexpired_ms), gap.until_ms.min(until_ms));
+        let reach = |ms: u64, run: &Run| if run.start_ms <= ms + JOINT_MS_MAX { ms.max(run.end_ms) } else { ms };
+        !gap.node.is_empty() && runs.iter().fold(start_ms, reach) + JOINT_MS_MAX >= end_ms
+    };
+    let gaps = gaps.filter(|gap| concerns(gap) && gap.overlaps(unexpired_ms, until_ms) && !is_covered(gap));
     warnings.extend(gaps.map(|gap| gap.warning(Recordings::NAME)));
     Located { runs, warnings }
 }
