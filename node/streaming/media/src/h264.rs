@@ -65,6 +65,34 @@ pub(crate) fn split_length_prefixed(mut data: &[u8], length_bytes: usize) -> Opt
     data.is_empty().then_some(units)
 }
 
+/// The kind of a picture's first slice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Slice {
+    /// The picture and all after it depend on no earlier picture.
+    Idr,
+    Other,
+}
+
+impl Slice {
+    /// `None` if the NAL units hold no picture, but only parameter sets or messages.
+    pub(crate) fn of<'a>(units: impl IntoIterator<Item = &'a [u8]>) -> Option<Self> {
+        units.into_iter().find_map(|unit| match unit.first()? & 0x1f {
+            5 => Some(Self::Idr),
+            1..=4 => Some(Self::Other),
+            _ => None,
+        })
+    }
+
+    /// Reads only as far as the first slice.
+    pub(crate) fn of_annex_b(data: &[u8]) -> Option<Self> {
+        Self::of(memmem::find_iter(data, &START_CODE[1..]).filter_map(|at| data.get(at + 3..)))
+    }
+
+    pub(crate) fn of_length_prefixed(data: &[u8], length_bytes: usize) -> Option<Self> {
+        Self::of(split_length_prefixed(data, length_bytes)?)
+    }
+}
+
 /// Whether a decoder can start at this picture.
 pub(crate) fn is_key_frame(units: &[&[u8]]) -> bool {
     let has_sps = units.iter().any(|unit| unit_type(unit) == Some(UnitType::SeqParameterSet));
@@ -141,6 +169,13 @@ pub struct AvcConfig {
     pub(crate) sets: ParameterSets,
 }
 
+impl Default for AvcConfig {
+    /// For an encoder that sends its parameter sets only with its key frames.
+    fn default() -> Self {
+        Self { length_bytes: 4, sets: ParameterSets::default() }
+    }
+}
+
 impl AvcConfig {
     /// Returns `None` if the record is malformed.
     #[must_use]
@@ -159,10 +194,18 @@ impl AvcConfig {
         Some(Self { length_bytes: usize::from(length & 3) + 1, sets })
     }
 
+    /// Adopts the parameter sets in length-prefixed data, and returns whether that is all the data holds.
+    pub(crate) fn takes_whole(&mut self, data: &[u8]) -> bool {
+        let units = split_length_prefixed(data, self.length_bytes);
+        units.is_some_and(|units| {
+            self.sets.update(&units);
+            Slice::of(units).is_none()
+        })
+    }
+
     /// Returns a length-prefixed key frame with its parameter sets, or `None` if the picture is malformed.
-    pub(crate) fn complete_key_frame(&mut self, picture: &[u8]) -> Option<Vec<u8>> {
+    pub(crate) fn complete_key_frame(&self, picture: &[u8]) -> Option<Vec<u8>> {
         let units = split_length_prefixed(picture, self.length_bytes)?;
-        self.sets.update(&units);
         Some(length_prefixed(&self.sets.complete(units), self.length_bytes))
     }
 }

@@ -7,7 +7,6 @@
 
 mod checksum;
 mod fade;
-mod he_aac;
 mod ogg_shift;
 mod reservoir;
 mod retimer;
@@ -26,6 +25,7 @@ use crate::{
     adts::Adts,
     demux::Demuxer,
     flac::FrameHeader,
+    he_aac,
     mp3::MpegAudio,
     ogg::{Stream, packet_heads, pages},
     ogg_splice::OggSplice,

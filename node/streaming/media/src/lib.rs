@@ -13,8 +13,10 @@
 
 mod aac_config;
 mod adts;
+mod align;
 mod backlog;
 mod bits;
+mod blank;
 pub mod buffer_size;
 mod codec;
 mod dead_air;
@@ -30,6 +32,7 @@ mod format_change;
 mod format_tracker;
 mod frame;
 mod h264;
+mod he_aac;
 pub mod hls;
 pub mod icy;
 mod intro;
@@ -61,6 +64,7 @@ mod video_encoding;
 #[cfg(test)]
 mod video_testing;
 mod webm;
+mod webm_align;
 mod webm_splice;
 
 pub use backlog::Backlog;

@@ -7,6 +7,7 @@ use boxes::{Description, Run, VERSION_1, be32, boxed, full_box, movie};
 
 use crate::{
     AudioCodec, Track,
+    aac_config::AacConfig,
     track::{Packet, rescale},
 };
 
@@ -74,9 +75,11 @@ pub(crate) fn description(track: &Track) -> Option<Description> {
             (b"fLaC", full_box(b"dfLa", 0, &[&[0x80, 0, 0, 34], config]))
         }
     };
+    let aac = AacConfig::parse(config).filter(|_| track.codec == AudioCodec::Aac);
+    let (rate_hz, channels) = aac.and_then(AacConfig::extended_format).unwrap_or((track.rate_hz, track.channels));
     // This field has only 16 bits, so higher rates are halved until they fit. The codec's own box has the real rate.
-    let rate = (0..u32::BITS).find_map(|halved| u16::try_from(track.rate_hz >> halved).ok())?;
-    let format = [0, track.channels, 0, bits, 0, 0, 0, 0];
+    let rate = (0..u32::BITS).find_map(|halved| u16::try_from(rate_hz >> halved).ok())?;
+    let format = [0, channels, 0, bits, 0, 0, 0, 0];
     let sample_entry =
         boxed(name, &[&[0, 0, 0, 0, 0, 0, 0, 1], &[0; 8], &format, &rate.to_be_bytes(), &[0; 2], &specific]);
     Some(Description { ticks_per_s: track.rate_hz, picture: None, sample_entry })

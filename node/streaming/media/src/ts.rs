@@ -7,7 +7,6 @@
 mod cutter;
 pub(crate) mod frame;
 mod header;
-mod interleave;
 mod muxer;
 mod packet;
 mod parser;
@@ -16,6 +15,7 @@ mod pes;
 mod programme;
 mod reader;
 mod remux;
+mod sound;
 
 pub(crate) use header::Header;
 pub use muxer::TsMuxer;

@@ -6,6 +6,8 @@
 mod demux;
 #[cfg(test)]
 mod handover_tests;
+#[cfg(test)]
+mod irregular_tests;
 pub(crate) mod layout;
 mod monitor;
 pub mod mp4;

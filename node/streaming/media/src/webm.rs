@@ -8,7 +8,7 @@
 use bytes::{Buf, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-use crate::{Cut, FrameKind};
+use crate::{Cut, FrameKind, webm_align::BlockAligner};
 
 pub(crate) mod cluster;
 mod cutter;
@@ -53,6 +53,9 @@ pub(crate) struct WebmParser {
     header: Option<Header>,
     /// Set once a complete header has been received.
     cutter: Option<Cutter>,
+    /// Set if the stream has video.
+    #[serde(default)]
+    aligner: Option<BlockAligner>,
     /// The time code of the source's cluster.
     cluster_time: Option<i64>,
     skipped: u64,
@@ -70,8 +73,14 @@ impl WebmParser {
         self.skip(self.held.len());
         let mut cuts = Vec::new();
         self.emit_header(&mut cuts);
-        cuts.extend(self.cutter.as_mut().and_then(|cutter| cutter.flush(None)));
+        self.flush(&mut cuts);
         cuts
+    }
+
+    fn flush(&mut self, cuts: &mut Vec<Cut>) {
+        let Some(cutter) = &mut self.cutter else { return };
+        cuts.extend(self.aligner.iter_mut().flat_map(|it| it.take(true)).filter_map(|block| cutter.push(block)));
+        cuts.extend(cutter.flush(None));
     }
 
     pub(crate) fn describe(&self) -> String {
@@ -161,8 +170,8 @@ impl WebmParser {
     /// Starts a new stream, possibly in the middle of a connection.
     fn begin_header(&mut self, whole: &[u8], cuts: &mut Vec<Cut>) -> bool {
         let Some(header) = Header::new(whole) else { return false };
-        cuts.extend(self.cutter.take().and_then(|mut cutter| cutter.flush(None)));
-        self.header = Some(header);
+        self.flush(cuts);
+        (self.cutter, self.header) = (None, Some(header));
         self.cluster_time = None;
         true
     }
@@ -170,7 +179,7 @@ impl WebmParser {
     /// Emits the pending header. This waits for the first cluster, because Info may follow Tracks.
     fn emit_header(&mut self, cuts: &mut Vec<Cut>) {
         let Some((data, setup)) = self.header.take().and_then(|header| header.finish()) else { return };
-        self.cutter = Some(Cutter::new(setup));
+        (self.aligner, self.cutter) = (BlockAligner::new(&setup), Some(Cutter::new(setup)));
         cuts.push(Cut { kind: FrameKind::Header, duration_us: 0, data: data.into() });
     }
 
@@ -181,7 +190,13 @@ impl WebmParser {
         if !cutter.setup().has_track(block.track) {
             return false;
         }
-        cuts.extend(cutter.push(block));
+        match (cutter.with_parameter_sets(block), &mut self.aligner) {
+            (Some(block), Some(aligner)) => {
+                aligner.push(cutter.setup(), block);
+                cuts.extend(aligner.take(false).into_iter().filter_map(|block| cutter.push(block)));
+            }
+            (block, _) => cuts.extend(block.and_then(|block| cutter.push(block))),
+        }
         true
     }
 

@@ -34,6 +34,7 @@ fn sample() -> Contents {
         discontinuity: 1,
         title: Title::new("Björk - One", "https://example.org/one"),
         wall_clock_ms: Some(time_ms),
+        video: bytes::Bytes::new(),
     };
     let previous = Entry {
         number: 11,

@@ -227,6 +227,7 @@ mod tests {
                 discontinuity: 0,
                 title: Default::default(),
                 wall_clock_ms: None,
+                video: bytes::Bytes::new(),
             };
             let previous = is_described.then_some(playlist::Entry {
                 number: number - 1,

@@ -1,6 +1,7 @@
 //! Marks the start of an HLS segment in a mount log.
 
 use autoradio_text::Title;
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::Position;
@@ -26,4 +27,7 @@ pub struct SegmentMark {
     /// by an earlier version.
     #[serde(default)]
     pub wall_clock_ms: Option<u64>,
+    /// The video decoder's parameters, if the segment does not start with a key frame that has them. Otherwise empty.
+    #[serde(default, skip_serializing_if = "Bytes::is_empty")]
+    pub video: Bytes,
 }

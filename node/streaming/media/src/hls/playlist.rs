@@ -5,14 +5,11 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{SEGMENT_S, Segment, extension};
+use super::{SEGMENT_S, Segment, VIDEO_TARGET_S, extension};
 use crate::{AudioCodec, Track, track::rescale};
 
 /// The MIME type of HLS playlists.
 pub const CONTENT_TYPE: &str = "application/vnd.apple.mpegurl";
-/// The target duration of video. It must not change while a stream plays, and a segment can be one key frame interval
-/// longer than usual. This covers the recommended interval of 2 s, and OBS's default of one key frame every 8.3 s.
-const VIDEO_TARGET_S: u64 = SEGMENT_S + 2;
 
 /// The facts that a media playlist states about a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,7 +91,8 @@ pub fn render(folder: &str, entries: &[Entry]) -> String {
 /// Renders a multivariant playlist from each variant's playlist URI and segments. Players start with the first variant.
 #[must_use]
 pub fn multivariant(variants: &[(String, Vec<Segment>)]) -> String {
-    let mut out = "#EXTM3U\n#EXT-X-INDEPENDENT-SEGMENTS\n".to_owned();
+    let is_independent = variants.iter().flat_map(|(_, segments)| segments).all(|it| it.mark.video.is_empty());
+    let mut out = ["#EXTM3U\n", if is_independent { "#EXT-X-INDEPENDENT-SEGMENTS\n" } else { "" }].concat();
     for (uri, segments) in variants {
         let rate = |bytes: usize, flicks: u64| bytes as u64 * 8_000 / rescale(flicks, 1_000).max(1_000);
         let Some(peak) = segments.iter().map(|it| rate(it.data.len(), it.duration_flicks)).max() else { continue };

@@ -8,7 +8,9 @@ use crc::{CRC_32_ISCSI, Crc, Table};
 
 use super::{SegmentMark, id3};
 use crate::{
-    AudioCodec, MountLog, Position, Track, mp4,
+    AudioCodec, MountLog, Position, Track,
+    aac_config::Extension,
+    he_aac, mp4,
     video::{self, Tracks, VideoCodec},
 };
 
@@ -92,7 +94,7 @@ impl Segment {
     #[must_use]
     pub fn of(log: &MountLog, number: u64) -> Option<Self> {
         let (mark, next) = (log.mark(number)?, log.mark(number.checked_add(1)?)?);
-        let demuxer = video::Demuxer::at(log, mark.frame);
+        let demuxer = video::Demuxer::at_segment(log, mark.frame, &mark.video);
         let Content { tracks, duration_flicks, data, init } =
             if demuxer.has_video() { video_content(log, demuxer, mark, next) } else { audio_content(log, mark, next) }?;
         let (checksum, data) = (CRC.checksum(&data), data.into_boxed_slice().into());
@@ -118,10 +120,14 @@ struct Content {
 }
 
 fn audio_content(log: &MountLog, mark: &SegmentMark, next: &SegmentMark) -> Option<Content> {
-    let (track, packets) = log.packets_between(mark, Some(next))?;
+    let (mut track, packets) = log.packets_between(mark, Some(next))?;
     let (data, init) = if track.codec.packed_type().is_some() {
         let mut data = id3::tag(Some(mark.start_flicks), &mark.title);
+        let tag_bytes = data.len();
         packets.iter().for_each(|packet| data.extend_from_slice(&packet.data));
+        if track.codec == AudioCodec::Aac && he_aac::is_he_aac(&data[tag_bytes..]) {
+            track = track.with_extension(Some(Extension::Sbr)).into();
+        }
         (data, None)
     } else {
         let init = mp4::init(&track)?;
@@ -143,9 +149,14 @@ fn video_content(
     let tracks = demuxer.tracks()?.clone();
     let init = Some(video::mp4::init(&tracks)?);
     samples.extend(middle.iter().flat_map(|(container, frame)| demuxer.push(*container, frame)));
-    let end_flicks = demuxer.key_frame_time(last.0, &last.1).unwrap_or(demuxer.end_flicks());
-    let duration_flicks = u64::try_from(end_flicks.saturating_sub(samples.first()?.time_flicks)).unwrap_or(0);
-    let fragment = video::mp4::fragment(&tracks, mark.number, mark.start_flicks, duration_flicks, &samples)?;
+    let key_flicks = demuxer.key_frame_time(last.0, &last.1);
+    let end_flicks =
+        key_flicks.unwrap_or(if next.video.is_empty() { demuxer.end_flicks() } else { demuxer.start_flicks() });
+    let start_flicks = if mark.video.is_empty() { samples.first()?.time_flicks } else { 0 };
+    let duration_flicks = u64::try_from(end_flicks.saturating_sub(start_flicks)).unwrap_or(0);
+    let origin = (!mark.video.is_empty() || !next.video.is_empty()).then_some(start_flicks);
+    let times = (mark.start_flicks, duration_flicks);
+    let fragment = video::mp4::fragment_between(&tracks, mark.number, times, origin, &samples)?;
     let data = with_title(mark, video::mp4::VIDEO_TICKS_PER_S, fragment);
     Some(Content { tracks: SegmentTracks::Video(tracks), duration_flicks, data, init })
 }

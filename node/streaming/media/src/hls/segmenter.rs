@@ -1,8 +1,9 @@
 //! Marks where HLS segments begin. Only a mount's origin node sets these marks.
 
 use autoradio_text::Title;
+use bytes::Bytes;
 
-use super::{SEGMENT_S, SegmentMark, SegmentTracks, clock::SegmentClock};
+use super::{SEGMENT_S, SegmentMark, SegmentTracks, VIDEO_TARGET_S, clock::SegmentClock};
 use crate::{
     Container, Frame, FrameKind, MountLog,
     demux::Demuxer,
@@ -11,19 +12,30 @@ use crate::{
 };
 
 const SEGMENT_FLICKS: u64 = SEGMENT_S * FLICKS_PER_S;
+/// The longest video segment. It still rounds to the target duration.
+const VIDEO_FLICKS_MAX: u64 = VIDEO_TARGET_S * FLICKS_PER_S + FLICKS_PER_S * 45 / 100;
+/// The shortest video segment that ends early, because the next key frame may come too late.
+const VIDEO_FLICKS_MIN: u64 = 2 * FLICKS_PER_S;
 
 /// Marks the segments of one epoch, continuing the timeline of earlier epochs.
 ///
 /// The timeline is divided into six-second intervals, and segment N holds the packets that start in interval N. Mounts
 /// with matching timelines therefore have matching segment boundaries. A video segment starts at the first key frame of
-/// an interval. If an interval has no key frame, the segment numbers fall behind the timeline.
+/// an interval, or at an earlier one if waiting could exceed the target duration. As a last resort, it starts between
+/// two key frames. The numbers of video segments therefore differ from those of the intervals.
 #[derive(Debug)]
 pub struct Segmenter {
     container: Container,
     demuxer: Demuxer,
     video: video::Demuxer,
-    /// The time of the previous key frame, as `video` counts it.
+    /// The time of the previous key frame or mark, as `video` counts it.
     key_frame_flicks: i64,
+    /// How long after the start of its frame the previous key frame was shown.
+    delay_flicks: i64,
+    /// The time since the previous key frame, and the longest such time. The latter fades within a few minutes.
+    interval_flicks: (u64, u64),
+    /// The time since the open video segment began, and whether it began between key frames.
+    open_video: (u64, bool),
     /// The second of the timeline at which this segmenter was created.
     start_s: u64,
     /// The same second as Unix time. It is set by the first frames.
@@ -47,6 +59,9 @@ impl Segmenter {
             demuxer: log.newest().map(|newest| Demuxer::at(log, newest)).unwrap_or_default(),
             video: log.newest().map(|newest| video::Demuxer::at(log, newest)).unwrap_or_default(),
             key_frame_flicks: 0,
+            delay_flicks: 0,
+            interval_flicks: (0, 0),
+            open_video: (0, false),
             start_s,
             start_unix_s: None,
             time_flicks: (start_s / SEGMENT_S).saturating_mul(SEGMENT_FLICKS),
@@ -79,12 +94,16 @@ impl Segmenter {
 
     /// Reads the open video segment. Returns the time from its start to its last key frame, and its tracks.
     fn resume_video(&mut self, log: &MountLog, mark: &SegmentMark) -> Option<(u64, SegmentTracks)> {
-        let (mut video, frames) = (video::Demuxer::at(log, mark.frame), log.frames_between(mark, None)?);
-        let keys: Vec<_> =
-            frames.iter().filter_map(|(container, frame)| video.key_frame_time(*container, frame)).collect();
+        let (mut video, mut keys) = (video::Demuxer::at_segment(log, mark.frame, &mark.video), Vec::new());
+        keys.extend((!mark.video.is_empty()).then_some((0, 0)));
+        for (container, frame) in log.frames_between(mark, None)? {
+            keys.extend(video.key_frame_time(container, &frame).map(|time| (time, time - video.start_flicks())));
+        }
         let tracks = SegmentTracks::Video(video.tracks()?.clone());
-        (self.video, self.key_frame_flicks) = (video, *keys.last()?);
-        Some((u64::try_from(self.key_frame_flicks.saturating_sub(*keys.first()?)).ok()?, tracks))
+        (self.video, (self.key_frame_flicks, self.delay_flicks)) = (video, *keys.last()?);
+        let played_flicks = u64::try_from(self.key_frame_flicks.saturating_sub(keys.first()?.0)).ok()?;
+        self.open_video = (played_flicks, !mark.video.is_empty());
+        Some((played_flicks, tracks))
     }
 
     /// Processes the next frames and returns the marks of the segments that start in them. `now_ms` is the Unix time
@@ -129,9 +148,16 @@ impl Segmenter {
     /// Returns a mark if a video segment starts at this frame. The time stamps run on across a change of tracks,
     /// because ffmpeg and mpv ignore discontinuities.
     fn push_video(&mut self, frame: &Frame, arrival_ms: u64) -> Option<SegmentMark> {
-        let key_frame_flicks = self.video.key_frame_time(self.container, frame)?;
-        let tracks = SegmentTracks::Video(self.video.tracks()?.clone());
-        let step = key_frame_flicks.saturating_sub(std::mem::replace(&mut self.key_frame_flicks, key_frame_flicks));
+        let key = self.video.key_frame_time(self.container, frame);
+        self.delay_flicks = key.map_or(self.delay_flicks, |time| time.saturating_sub(self.video.start_flicks()));
+        let since_key = |time: i64| u64::try_from(time.saturating_sub(self.key_frame_flicks)).unwrap_or(0);
+        let until_end = since_key(self.video.end_flicks().saturating_add(self.delay_flicks));
+        let is_full = self.open.is_some() && self.open_video.0.saturating_add(until_end) > VIDEO_FLICKS_MAX;
+        let start = Some(self.video.start_flicks()).filter(|start| is_full && since_key(*start) > 0);
+        let time = key.or(start.filter(|_| frame.kind == FrameKind::Continue))?;
+        let (video, step) = (self.video.tracks()?.clone(), since_key(time));
+        let tracks = SegmentTracks::Video(video.clone());
+        self.key_frame_flicks = time;
         let Some((number, open)) = &self.open else {
             // Start at the exact wall-clock time, so that variants from one encoder get the same time stamps.
             let start_ms = (self.start_s * 1_000 + arrival_ms).saturating_sub(self.start_unix_s? * 1_000);
@@ -141,16 +167,25 @@ impl Segmenter {
             return Some(self.start_segment(number, tracks, frame, arrival_ms));
         };
         let (next, has_changed, interval) = (number + 1, *open != tracks, self.time_flicks / SEGMENT_FLICKS);
-        let step = u64::try_from(step).unwrap_or(0);
         self.time_flicks = self.time_flicks.saturating_add(step);
         self.clock.advance(step);
         self.discontinuity = self.discontinuity.saturating_add(has_changed.into());
-        (has_changed || self.time_flicks / SEGMENT_FLICKS > interval)
-            .then(|| self.start_segment(next, tracks, frame, arrival_ms))
+        let (since, longest) = (self.interval_flicks.0.saturating_add(step), self.interval_flicks.1);
+        self.interval_flicks = (if key.is_some() { 0 } else { since }, since.max(longest.saturating_sub(step / 32)));
+        let (length, lacks_key) = (self.open_video.0.saturating_add(step), self.open_video.1);
+        self.open_video.0 = length;
+        let may_overrun =
+            length >= VIDEO_FLICKS_MIN && length.saturating_add(self.interval_flicks.1) > VIDEO_FLICKS_MAX;
+        if !(is_full || has_changed || lacks_key || may_overrun || self.time_flicks / SEGMENT_FLICKS > interval) {
+            return None;
+        }
+        let mark = self.start_segment(next, tracks, frame, arrival_ms);
+        self.open_video.1 = key.is_none();
+        Some(if key.is_some() { mark } else { SegmentMark { video: video.video.encode(), ..mark } })
     }
 
     fn start_segment(&mut self, number: u64, tracks: SegmentTracks, frame: &Frame, arrival_ms: u64) -> SegmentMark {
-        self.open = Some((number, tracks));
+        (self.open, self.open_video) = (Some((number, tracks)), (0, false));
         SegmentMark {
             number,
             frame: frame.position,
@@ -159,6 +194,7 @@ impl Segmenter {
             discontinuity: self.discontinuity,
             title: self.title.clone(),
             wall_clock_ms: Some(self.clock.start_segment(arrival_ms)),
+            video: Bytes::new(),
         }
     }
 }

@@ -5,13 +5,13 @@ use serde::{Deserialize, Serialize};
 use super::{
     frame,
     header::{AudioFormat, Header},
-    interleave::{BACK_TICKS_MAX, STEP_TICKS_MAX},
     packet::{Counters, TICKS_PER_S, duration_us, elapsed},
     pes::Unit,
     programme::Programme,
 };
 use crate::{
     Cut, FrameKind,
+    aac_config::Extension,
     h264::{self, ParameterSets},
 };
 
@@ -21,6 +21,8 @@ const FRAME_TICKS: i64 = TICKS_PER_S * 75 / 1_000;
 const AUDIO_WAIT_TICKS: i64 = TICKS_PER_S;
 /// A frame also ends at the first unit after this size, which is 75 ms at 55 Mbit/s.
 const FRAME_BYTES: usize = 512 * 1024;
+/// A longer step in time is not counted as play time. It remains only if the aligner could not fill it.
+const STEP_TICKS_MAX: i64 = 10 * TICKS_PER_S;
 /// The tables are repeated after this many frames, for players that join at any byte, as they do at Icecast.
 const TABLES_EVERY: u8 = 4;
 
@@ -38,6 +40,8 @@ pub(super) struct Cutter {
     pub(super) programme: Programme,
     /// The audio format for the next header.
     pub(super) audio: Option<AudioFormat>,
+    #[serde(default)]
+    pub(super) extension: Option<Extension>,
     pub(super) header: Header,
     /// The frames that are complete.
     pub(super) cuts: Vec<Cut>,
@@ -55,14 +59,20 @@ impl Cutter {
         Self { programme, ..Self::default() }
     }
 
-    pub(super) fn push_picture(&mut self, Unit { dts, pts, data, .. }: Unit) {
-        let units = h264::split_annex_b(&data);
+    /// Changes the streams other than the video. The header follows at the next key frame.
+    pub(super) fn set_programme(&mut self, programme: Programme) {
+        self.open.iter_mut().for_each(|open| programme.put_tables(&mut open.data));
+        (self.programme, self.audio, self.extension) = (programme, None, None);
+    }
+
+    pub(super) fn push_picture(&mut self, dts: i64, pts: i64, data: &[u8]) {
+        let units = h264::split_annex_b(data);
         self.sets.update(&units);
         let is_key = h264::is_key_frame(&units) && self.sets.is_complete();
         let picture =
             Unit::picture(dts, pts, is_key, h264::annex_b(&if is_key { self.sets.complete(units) } else { units }));
         let step = self.last_picture.map_or(0, |(last, _)| elapsed(last, dts));
-        let offset = self.offset(dts).filter(|_| step >= -BACK_TICKS_MAX);
+        let offset = self.offset(dts);
         let is_jump = self.open.is_some() && offset.is_none();
         if is_key || is_jump || self.is_full(offset) {
             let start = self.close(offset).unwrap_or(dts);
@@ -72,12 +82,14 @@ impl Cutter {
         self.put(&picture);
     }
 
-    /// Adds a packet of the main audio stream, unless its time is far from the picture's.
+    /// Adds a packet of the main audio stream.
     pub(super) fn push_audio(&mut self, unit: &Unit) {
-        if let Some(offset) = self.offset(unit.dts) {
-            self.push_at(offset, unit);
-            self.open.iter_mut().for_each(|open| open.awaits_audio = false);
+        if self.open.is_some() && self.offset(unit.dts).is_none() {
+            self.close(None);
+            self.begin(unit.dts, false);
         }
+        self.push_at(self.offset(unit.dts).unwrap_or(0), unit);
+        self.open.iter_mut().for_each(|open| open.awaits_audio = false);
     }
 
     /// Adds a unit of any other stream. Its time does not affect the frames.
@@ -118,7 +130,7 @@ impl Cutter {
 
     /// Ends the open frame after `ticks` and returns its end. Without `ticks`, it lasts as long as its pictures.
     fn close(&mut self, ticks: Option<i64>) -> Option<i64> {
-        let estimate = self.last_picture.and_then(|(dts, step)| self.offset(dts + step));
+        let estimate = self.last_picture.and_then(|(dts, step)| self.offset(dts + step)).filter(|it| *it > 0);
         let OpenFrame { start, kind, mut data, .. } = self.open.take()?;
         // A duration of 0 would mean "unknown".
         let duration = ticks.or(estimate).unwrap_or(0).max(1);
@@ -130,7 +142,8 @@ impl Cutter {
     fn begin(&mut self, start: i64, is_key: bool) {
         if is_key {
             let kinds = self.programme.streams.iter().map(|stream| stream.kind).collect();
-            let header = Header { size: self.sets.size().unwrap_or_default(), audio: self.audio, kinds };
+            let size = self.sets.size().unwrap_or_default();
+            let header = Header { size, audio: self.audio, kinds, extension: self.extension };
             self.cuts.extend((header != self.header).then(|| header.cut()));
             self.header = header;
         }

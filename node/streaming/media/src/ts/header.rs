@@ -11,7 +11,9 @@ use super::{
     packet::{self, HEAD_BYTES, NULL_PID, PAYLOAD_BYTES},
     programme::{AAC, AUDIO, is_video_name, type_name},
 };
-use crate::{AudioCodec, Change, Container, Cut, FrameKind, Track, demux::Demuxer, sync::channels_name};
+use crate::{
+    AudioCodec, Change, Container, Cut, FrameKind, Track, aac_config::Extension, demux::Demuxer, sync::channels_name,
+};
 
 const SIGNATURE: &[u8] = b"autoradio";
 
@@ -41,6 +43,9 @@ pub(crate) struct Header {
     pub(super) audio: Option<AudioFormat>,
     /// The type of each stream.
     pub(super) kinds: Vec<u8>,
+    /// Set if the audio is HE-AAC.
+    #[serde(default)]
+    pub(super) extension: Option<Extension>,
 }
 
 impl Header {
@@ -53,6 +58,7 @@ impl Header {
         payload.put_u16(audio.config);
         payload.put_u8(self.kinds.len() as u8);
         payload.put_slice(&self.kinds);
+        payload.extend(self.extension.map(|extension| extension as u8));
         payload.resize(PAYLOAD_BYTES, 0xff);
         packet::put(&mut data, NULL_PID, &[], &payload);
         Cut { kind: FrameKind::Header, duration_us: 0, data: data.into() }
@@ -63,7 +69,8 @@ impl Header {
         let size = (rest.get_u16(), rest.get_u16());
         let audio = AudioFormat { rate_hz: rest.get_u32(), channels: rest.get_u8(), config: rest.get_u16() };
         let count = usize::from(rest.get_u8());
-        Some(Self { size, audio: (audio.rate_hz > 0).then_some(audio), kinds: rest.get(..count)?.to_vec() })
+        let extension = rest.get(count).and_then(|object_type| Extension::of((*object_type).into()));
+        Some(Self { size, audio: (audio.rate_hz > 0).then_some(audio), kinds: rest.get(..count)?.to_vec(), extension })
     }
 
     pub(crate) fn has_video(&self) -> bool {
@@ -89,7 +96,7 @@ impl Header {
             true => (AudioCodec::Aac, config.to_be_bytes().to_vec().into()),
             false => (AudioCodec::Mp3, Bytes::new()),
         };
-        Some(Track { codec, rate_hz, channels, config })
+        Some(Track { codec, rate_hz, channels, config }.with_extension(self.extension))
     }
 
     /// Returns a description such as `mpegts h264 1280x720 + aac 48000 Hz stereo`.
@@ -110,7 +117,7 @@ impl Header {
 
     /// The parts of the format in which a change affects players.
     pub(crate) fn setup(self) -> Bytes {
-        Self { size: (0, 0), ..self }.cut().data
+        Self { size: (0, 0), extension: None, ..self }.cut().data
     }
 
     /// The change that a player must handle. Players of MPEG-TS follow a new picture size by themselves.

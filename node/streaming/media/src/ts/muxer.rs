@@ -8,10 +8,12 @@ use super::{
     packet::{Counters, TICKS_PER_S},
     pes::Unit,
     programme::{AAC, H264, MPEG_AUDIO, Programme, Stream},
+    sound::{PROFILE_TAGS, PROFILES},
 };
 use crate::{
     AudioCodec,
-    h264::{self, AvcConfig},
+    aac_config::AacConfig,
+    h264::{self, AvcConfig, ParameterSets},
 };
 
 /// Writes an MPEG-TS programme with H.264 and at most one audio stream.
@@ -20,28 +22,44 @@ pub struct TsMuxer {
     programme: Programme,
     counters: Counters,
     has_started: bool,
+    /// The parameter sets of the last configuration, and those that are in effect.
+    #[serde(default)]
+    sets: (ParameterSets, ParameterSets),
 }
 
 impl TsMuxer {
     /// `audio` is AAC, MP3, or `None` for video without sound.
     #[must_use]
     pub fn new(audio: Option<AudioCodec>) -> Self {
-        let audio = audio.map(|codec| if codec == AudioCodec::Aac { AAC } else { MPEG_AUDIO });
-        let streams = [H264].into_iter().chain(audio).map(|kind| Stream { kind, ..Stream::default() }).collect();
-        Self {
-            programme: Programme { streams, has_siblings: false },
-            counters: Counters::default(),
-            has_started: false,
+        let programme = Programme { streams: vec![Stream { kind: H264, ..Stream::default() }], has_siblings: false };
+        let mut muxer = Self { programme, counters: Counters::default(), has_started: false, sets: Default::default() };
+        audio.into_iter().for_each(|codec| muxer.set_audio(codec, None));
+        muxer
+    }
+
+    /// Adds the audio stream or changes it. `aac` shows whether it is HE-AAC.
+    pub fn set_audio(&mut self, codec: AudioCodec, aac: Option<AacConfig>) {
+        let profile = PROFILES.iter().find(|(extension, _)| aac.is_some_and(|it| it.extension == Some(*extension)));
+        let descriptors = profile.map(|(_, profile)| vec![PROFILE_TAGS[0], 1, *profile]).unwrap_or_default();
+        let stream = Stream { kind: if codec == AudioCodec::Aac { AAC } else { MPEG_AUDIO }, pid: 0, descriptors };
+        if self.programme.streams.last() != Some(&stream) {
+            self.programme.streams.splice(1.., [stream]);
+            self.has_started = false;
         }
     }
 
-    /// Writes a picture of length-prefixed NAL units. Returns `None` if a length is wrong.
+    /// Writes a picture whose NAL units have lengths or start codes. Returns `None` if they have neither.
     pub fn picture(&mut self, config: &AvcConfig, dts_ms: i64, pts_ms: i64, picture: &[u8]) -> Option<Vec<u8>> {
-        let units = h264::split_length_prefixed(picture, config.length_bytes)?;
-        let is_key = h264::is_key_frame(&units);
-        let data = h264::annex_b(&if is_key { config.sets.complete(units) } else { units });
-        let mut out = Vec::new();
+        let has_start_code = picture.starts_with(&[0, 0, 1]) || picture.starts_with(&[0, 0, 0, 1]);
+        let units = h264::split_length_prefixed(picture, config.length_bytes)
+            .or_else(|| has_start_code.then(|| h264::split_annex_b(picture)))?;
+        if self.sets.0 != config.sets {
+            self.sets = (config.sets.clone(), config.sets.clone());
+        }
+        self.sets.1.update(&units);
+        let (is_key, mut out) = (h264::is_key_frame(&units), Vec::new());
         frame::put_start(&mut out, ticks(dts_ms));
+        let data = h264::annex_b(&if is_key { self.sets.1.complete(units) } else { units });
         Some(self.write(out, &Unit::picture(ticks(dts_ms), ticks(pts_ms), is_key, data)))
     }
 

@@ -94,8 +94,13 @@ impl TsParser {
         let count = cuts.len();
         let programme = self.tables.push(packet, Checksums::Verify).map(Programme::with_main_streams_first);
         if let Some(programme) = programme.filter(|new| Some(new) != self.programme.as_ref()) {
-            self.programme = Some(programme);
-            self.choose_mode(cuts);
+            let keeps_video = programme.can_be_remuxed()
+                && self.programme.as_ref().is_some_and(|old| old.video_pid() == programme.video_pid());
+            self.programme = Some(programme.clone());
+            match &mut self.mode {
+                Some(Mode::Remux(remuxer)) if keeps_video => remuxer.set_programme(programme),
+                _ => self.choose_mode(cuts),
+            }
         } else if self.undecided.len() >= UNDECIDED_BYTES_MAX {
             self.choose_mode(cuts);
         }

@@ -115,6 +115,15 @@ impl Assembler {
         }
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.data.is_empty()
+    }
+
+    /// Whether an incomplete PES packet has a time stamp.
+    pub(super) fn is_timed(&self) -> bool {
+        self.data.get(FLAGS_AT).is_some_and(|flags| flags >> 7 == 1)
+    }
+
     fn stated_len(&self) -> Option<usize> {
         match PesHeader::from_bytes(&self.data)?.pes_packet_length() {
             PesLength::Bounded(len) => Some(FIXED_BYTES + usize::from(len.get())),

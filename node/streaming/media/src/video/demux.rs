@@ -32,6 +32,13 @@ impl Demuxer {
         container.and_then(|it| Some(Self::after_header(it, &log.header_for(position)?.data))).unwrap_or_default()
     }
 
+    /// Creates a demuxer for a segment, which may start between two key frames. `video` comes from its mark.
+    pub(crate) fn at_segment(log: &MountLog, position: Position, video: &[u8]) -> Self {
+        let demuxer = Self::at(log, position);
+        let tracks = demuxer.layout.as_ref().and_then(|layout| layout.tracks_of_encoded(video));
+        Self { tracks: tracks.map(Arc::new), ..demuxer }
+    }
+
     /// Creates a demuxer for the frames that follow this header.
     #[must_use]
     pub fn after_header(container: Container, header: &[u8]) -> Self {
@@ -48,6 +55,11 @@ impl Demuxer {
     #[must_use]
     pub fn tracks(&self) -> Option<&Arc<Tracks>> {
         self.tracks.as_ref()
+    }
+
+    /// The time at which the most recent frame starts.
+    pub(crate) fn start_flicks(&self) -> i64 {
+        self.start_flicks
     }
 
     /// The time at which the most recent frame ends. A picture can be shown a little later than that.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::track::{NAL_LENGTH_BYTES, Sample, Tracks, VideoCodec, VideoTrack};
 use crate::{
     Container, FLICKS_PER_S, Track,
-    aac_config::AacConfig,
+    aac_config::{AacConfig, Extension},
     adts::BLOCK_SAMPLES,
     demux::{self, Stream},
     h264::{self, AvcConfig},
@@ -30,10 +30,10 @@ pub(crate) const fn flicks_of_us(us: u32) -> i64 {
 pub(crate) struct Layout {
     pub(super) framing: Framing,
     /// `None` if the video codec or the audio codec is not supported.
-    codec: Option<VideoCodec>,
+    pub(crate) codec: Option<VideoCodec>,
     size: (u16, u16),
     private: Vec<u8>,
-    pub(super) audio: Option<Arc<Track>>,
+    pub(crate) audio: Option<Arc<Track>>,
 }
 
 #[derive(Debug)]
@@ -68,7 +68,7 @@ impl Layout {
         }
     }
 
-    fn of_matroska(setup: &Setup) -> Option<Self> {
+    pub(crate) fn of_matroska(setup: &Setup) -> Option<Self> {
         let (video_number, codec_id, [private, _]) = setup.video().filter(|_| TICK_NS.contains(&setup.scale_ns))?;
         let codec = match codec_id {
             "V_MPEG4/ISO/AVC" => Some(VideoCodec::H264),
@@ -79,7 +79,10 @@ impl Layout {
         };
         let audio_stream = setup.audio().and_then(Stream::of_matroska);
         let audio = match setup.audio() {
-            Some((_, "A_AAC", [config, _])) => AacConfig::parse(config).map(|config| Arc::new(config.track())),
+            Some((_, "A_AAC", [config, _])) => AacConfig::parse(config).map(|config| {
+                let extension = config.extension.or(setup.is_upsampled().then_some(Extension::Sbr));
+                Arc::new(config.with_extension(extension).track())
+            }),
             _ => audio_stream.as_ref().map(|stream| stream.track.clone()),
         };
         let audio_number = setup.audio().map(|(number, ..)| number);
@@ -100,6 +103,11 @@ impl Layout {
     pub(super) fn tracks(&self, key: &[u8]) -> Option<Tracks> {
         let video = VideoTrack::of_key_frame(self.codec?, self.size, &self.private, key)?;
         Some(Tracks { video, audio: self.audio.clone() })
+    }
+
+    /// The same from [`VideoTrack::encode`].
+    pub(super) fn tracks_of_encoded(&self, encoded: &[u8]) -> Option<Tracks> {
+        Some(Tracks { video: VideoTrack::decode(self.codec?, encoded)?, audio: self.audio.clone() })
     }
 
     /// The time at which a frame starts, in the container's ticks. `None` if the data is not such a frame.
@@ -138,7 +146,7 @@ impl Layout {
     }
 
     /// Returns a frame's samples. `start_flicks` is the time to give to the frame's start.
-    pub(super) fn samples(&self, frame: &Bytes, start_flicks: i64) -> Vec<Sample> {
+    pub(crate) fn samples(&self, frame: &Bytes, start_flicks: i64) -> Vec<Sample> {
         let mut samples = match &self.framing {
             Framing::Ts => self.ts_samples(frame),
             Framing::Matroska(matroska) => self.matroska_samples(matroska, frame),
@@ -150,16 +158,18 @@ impl Layout {
 
     fn ts_samples(&self, frame: &[u8]) -> Vec<Sample> {
         let Some(start) = ts::frame::start(frame) else { return Vec::new() };
-        let mut audio = demux::Demuxer::default();
+        // The headers of the packets describe only the core codec.
+        let (mut audio, core) =
+            (demux::Demuxer::default(), self.audio.as_ref().map(|track| track.with_extension(None)));
         let samples = ts::frame::units(frame).into_iter().filter_map(|unit| {
             let time_flicks = self.flicks(ts::elapsed(start, unit.pts));
             if unit.stream == ts::VIDEO {
                 let data = h264::length_prefixed(&h264::split_annex_b(&unit.data), NAL_LENGTH_BYTES).into();
                 return Some(Sample { is_video: true, is_key: unit.is_key, time_flicks, duration_flicks: 0, data });
             }
-            let expected = self.audio.as_ref().filter(|_| unit.stream == ts::AUDIO)?;
+            let expected = core.as_ref().filter(|_| unit.stream == ts::AUDIO)?;
             let (track, packets) = audio.audio(Container::of_mime(expected.codec.packed_type()?), &unit.data)?;
-            let packet = packets.first().filter(|_| track == *expected)?;
+            let packet = packets.first().filter(|_| *track == *expected)?;
             self.audio_sample(time_flicks, packet.samples, packet.data.slice_ref(mp4::sample(&track, packet)))
         });
         samples.collect()

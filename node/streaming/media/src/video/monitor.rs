@@ -1,17 +1,26 @@
 //! Finds the settings of a video encoder that its operator should change.
 
-use crate::{Cut, FrameKind};
+use super::{
+    VideoCodec,
+    layout::{Layout, flicks_of_us},
+    track::NAL_LENGTH_BYTES,
+};
+use crate::{Container, Cut, FrameKind, blank, h264::Slice};
 
 /// The highest supported bit rate, in bits per second. Buffers are sized for it. It is enough for 1080p at 60 pictures
 /// per second in high quality.
 pub const BITRATE_MAX: u64 = 20_000_000;
-/// The longest supported time between key frames. HLS segments are at least this long, and a mount log must hold three
-/// of them and the open one. x264's default of 250 pictures is within the limit from 24 pictures per second on.
+/// The longest supported time between key frames. A new viewer starts at one, so it adds to the delay or to the wait
+/// for a picture. x264's default of 250 pictures is within the limit from 24 pictures per second on.
 pub const KEY_FRAME_INTERVAL_MAX_S: u64 = 10;
+/// The same with a margin for uneven frame rates.
+const LATE_KEY_FRAME_US: u64 = KEY_FRAME_INTERVAL_MAX_S * 1_000_000 + 500_000;
 /// The bit rate is averaged over this much of the stream, so that key frames do not distort it.
 const BITRATE_WINDOW_US: u64 = 10_000_000;
 /// A long key frame interval is reported for this long, because scene cuts make some intervals short.
 const KEY_FRAME_WARNING_US: u64 = 60_000_000;
+/// Pictures that are this close together are a repetition.
+const REPEATED_FLICKS_MAX: i64 = flicks_of_us(1_000);
 /// The supported video and audio codecs of each container, as stream descriptions name them.
 const SUPPORTED: [(&str, &[&str]); 2] =
     [("mpegts", &["h264", "aac"]), ("webm", &["mpeg4/iso/avc", "vp8", "vp9", "av1", "aac", "opus", "vorbis"])];
@@ -26,16 +35,34 @@ pub fn resolution(description: &str) -> Option<(u16, u16)> {
 /// A problem with an encoder's settings. The text completes the sentence "a source of MOUNT …".
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Warning {
-    /// The stream uses the named codec.
+    /// The picture has the named codec.
     #[error(
-        "sends {0}, which HLS and the web player cannot play; set the encoder's video codec to H.264 and its audio codec to AAC (ffmpeg: -c:v libx264 -c:a aac)"
+        "sends video in {0}, which HLS and the web player cannot play; set the encoder's video codec to H.264 (ffmpeg: -c:v libx264)"
     )]
-    Codec(String),
+    VideoCodec(String),
+    /// The sound has the named codec.
+    #[error(
+        "sends sound in {0}, which HLS and the web player cannot play with video; set the encoder's audio codec to AAC (ffmpeg: -c:a aac)"
+    )]
+    AudioCodec(String),
     /// Key frames are more than [`KEY_FRAME_INTERVAL_MAX_S`] apart.
     #[error(
-        "sends key frames more than {KEY_FRAME_INTERVAL_MAX_S} s apart or no picture at all, which stalls HLS; check the video input, and set the encoder's keyframe interval to 2 s (OBS: Settings > Output > Keyframe Interval; ffmpeg: -g with twice the frame rate)"
+        "sends key frames more than {KEY_FRAME_INTERVAL_MAX_S} s apart, so new viewers wait for the picture; set the encoder's keyframe interval to 2 s (OBS: Settings > Output > Keyframe Interval; ffmpeg: -g with twice the frame rate)"
     )]
     KeyFrameInterval,
+    /// The key frames of H.264 are no IDR pictures.
+    #[error(
+        "sends video with intra refresh or open GOPs, which browsers may be unable to join; turn both off in the video encoder (x264: intra-refresh=0 open-gop=0)"
+    )]
+    NoIdrPictures,
+    /// The video track has not started.
+    #[error("sends sound but no picture, so viewers see a black screen; check the encoder's video input")]
+    NoPicture,
+    /// Several pictures were repeated to bridge a pause.
+    #[error(
+        "stops sending video while the picture stands still, which can make it flicker; set the video encoder to a constant frame rate (ffmpeg: -r 25)"
+    )]
+    StillPicture,
     /// The bit rate is above [`BITRATE_MAX`].
     #[error(
         "sends more than the limit of {} Mbit/s, so viewers may stall; lower the encoder's video bit rate (OBS: Settings > Output > Video Bitrate; ffmpeg: -b:v and -maxrate)",
@@ -48,7 +75,13 @@ pub enum Warning {
 #[derive(Debug, Default)]
 pub struct Monitor {
     is_video: bool,
-    unsupported: Option<String>,
+    unsupported: Vec<Warning>,
+    layout: Option<Layout>,
+    /// The time since the last IDR picture, and whether another key frame has followed it.
+    since_idr_us: (u64, bool),
+    is_blank: bool,
+    /// For how much more of the stream a still picture is reported.
+    still_warning_us: u64,
     since_key_us: u64,
     /// For how much more of the stream the key frame interval is reported.
     key_warning_us: u64,
@@ -65,9 +98,33 @@ impl Monitor {
         let is_video = |track: &&str| resolution(track).is_some() || crate::ts::is_video_name(track);
         let is_audio = |track: &&str| track.contains(" Hz") || (container == "mpegts" && !is_video(track));
         let (video, audio) = (tracks.split(" + ").find(is_video), tracks.split(" + ").find(is_audio));
-        let mut codecs = video.into_iter().chain(audio).filter_map(|track| track.split(' ').next());
+        let unsupported = |track: Option<&str>| {
+            track?.split(' ').next().filter(|codec| supported.is_some_and(|it| !it.contains(codec))).map(str::to_owned)
+        };
         self.is_video = supported.is_some() && video.is_some();
-        self.unsupported = codecs.find(|codec| supported.is_some_and(|it| !it.contains(codec))).map(str::to_owned);
+        let warnings = [unsupported(video).map(Warning::VideoCodec), unsupported(audio).map(Warning::AudioCodec)];
+        self.unsupported = warnings.into_iter().flatten().collect();
+    }
+
+    /// Sets the stream's header frame, which is needed to examine key frames.
+    pub fn set_header(&mut self, header: &[u8]) {
+        self.layout = [Container::Ts, Container::WebM].into_iter().find_map(|container| Layout::of(container, header));
+    }
+
+    fn examine_key_frame(&mut self, cut: &Cut) {
+        let Some((layout, codec)) = self.layout.as_ref().and_then(|layout| Some((layout, layout.codec?))) else {
+            return;
+        };
+        let pictures: Vec<_> = layout.samples(&cut.data, 0).into_iter().filter(|sample| sample.is_video).collect();
+        let Some(key) = pictures.first() else { return };
+        self.is_blank = key.data.ends_with(blank::key_frame(codec));
+        let slice = Slice::of_length_prefixed(&key.data, NAL_LENGTH_BYTES).filter(|_| codec == VideoCodec::H264);
+        self.since_idr_us = if slice == Some(Slice::Other) { (self.since_idr_us.0, true) } else { (0, false) };
+        let mut times: Vec<_> = pictures.iter().map(|picture| picture.time_flicks).collect();
+        times.sort_unstable();
+        if times.windows(2).any(|two| two[1] - two[0] <= REPEATED_FLICKS_MAX) {
+            self.still_warning_us = KEY_FRAME_WARNING_US;
+        }
     }
 
     /// Whether the stream is video in MPEG-TS, Matroska or WebM.
@@ -80,8 +137,12 @@ impl Monitor {
     pub fn push(&mut self, cut: &Cut) {
         let us = u64::from(cut.duration_us);
         self.since_key_us = if cut.kind == FrameKind::Join { us } else { self.since_key_us.saturating_add(us) };
-        // HLS rounds durations to whole seconds.
-        let is_late = self.since_key_us >= KEY_FRAME_INTERVAL_MAX_S * 1_000_000 + 500_000;
+        if cut.kind == FrameKind::Join {
+            self.examine_key_frame(cut);
+        }
+        self.since_idr_us.0 = self.since_idr_us.0.saturating_add(us);
+        self.still_warning_us = self.still_warning_us.saturating_sub(us);
+        let is_late = self.since_key_us >= LATE_KEY_FRAME_US;
         self.key_warning_us = if is_late { KEY_FRAME_WARNING_US } else { self.key_warning_us.saturating_sub(us) };
         (self.window_us, self.window_bytes) = (self.window_us + us, self.window_bytes + cut.data.len() as u64);
         if self.window_us >= BITRATE_WINDOW_US {
@@ -96,9 +157,15 @@ impl Monitor {
         if !self.is_video {
             return Vec::new();
         }
-        let interval = (self.key_warning_us > 0).then_some(Warning::KeyFrameInterval);
-        let bitrate = (self.bits_per_s > BITRATE_MAX).then_some(Warning::Bitrate);
-        [self.unsupported.clone().map(Warning::Codec), interval, bitrate].into_iter().flatten().collect()
+        let measured = [
+            (self.key_warning_us > 0, Warning::KeyFrameInterval),
+            (self.since_idr_us.1 && self.since_idr_us.0 >= LATE_KEY_FRAME_US, Warning::NoIdrPictures),
+            (self.is_blank, Warning::NoPicture),
+            (self.still_warning_us > 0, Warning::StillPicture),
+            (self.bits_per_s > BITRATE_MAX, Warning::Bitrate),
+        ];
+        let measured = measured.into_iter().filter_map(|(applies, warning)| applies.then_some(warning));
+        self.unsupported.iter().cloned().chain(measured).collect()
     }
 }
 
@@ -137,7 +204,9 @@ mod tests {
             ("mpegts h264 640x360", None),
             ("ogg theora 16x16 + vorbis 48000 Hz stereo", None),
         ] {
-            assert_eq!(warnings(description, 2, 1), Vec::from_iter(codec.map(|it| Warning::Codec(it.into()))));
+            let named =
+                |it: &str| (if it.ends_with("hevc") { Warning::VideoCodec } else { Warning::AudioCodec })(it.into());
+            assert_eq!(warnings(description, 2, 1), Vec::from_iter(codec.map(named)));
         }
     }
 }

@@ -44,23 +44,53 @@ pub fn fragment(
     duration_flicks: u64,
     samples: &[Sample],
 ) -> Option<Vec<u8>> {
-    let first = samples.first()?.time_flicks;
+    fragment_between(tracks, number, (start_flicks, duration_flicks), None, samples)
+}
+
+/// Like [`fragment`]. If the fragment starts or ends between key frames, `origin` is its start in the samples' time.
+pub(crate) fn fragment_between(
+    tracks: &Tracks,
+    number: u64,
+    (start_flicks, duration_flicks): (u64, u64),
+    origin: Option<i64>,
+    samples: &[Sample],
+) -> Option<Vec<u8>> {
+    let first = origin.or(samples.first().map(|sample| sample.time_flicks))?;
     // Round to the nearest tick, so that a duration of whole audio samples stays whole.
     let ticks = |flicks: i64, per_s: u32| {
         rescale(start_flicks.saturating_add_signed(flicks.saturating_sub(first)), per_s.saturating_mul(2)).div_ceil(2)
     };
     let (pictures, packets): (Vec<_>, Vec<_>) = samples.iter().partition(|sample| sample.is_video);
     let end = first.saturating_add_unsigned(duration_flicks);
-    let mut runs = vec![video_run(&pictures, end, |flicks| ticks(flicks, VIDEO_TICKS_PER_S))?];
+    let mut runs = vec![video_run(&pictures, origin, end, |flicks| ticks(flicks, VIDEO_TICKS_PER_S))?];
     runs.extend(tracks.audio.as_ref().and_then(|audio| audio_run(&packets, |flicks| ticks(flicks, audio.rate_hz))));
     Some(boxes::fragment(number, &runs))
 }
 
 /// Matroska has no decoding times, so they are derived: the nth picture is decoded shortly before the nth is shown.
-fn video_run<'a>(pictures: &[&'a Sample], end: i64, ticks: impl Fn(i64) -> u64) -> Option<Run<'a>> {
-    let shown = pictures.iter().map(|picture| picture.time_flicks).chain([end]);
-    let mut decoded: Vec<_> = shown.map(|time| ticks(time.saturating_sub(DECODE_AHEAD_FLICKS))).collect();
+fn video_run<'a>(
+    pictures: &[&'a Sample],
+    origin: Option<i64>,
+    end: i64,
+    ticks: impl Fn(i64) -> u64,
+) -> Option<Run<'a>> {
+    let decoding = |time: i64| ticks(time.saturating_sub(DECODE_AHEAD_FLICKS));
+    let mut decoded: Vec<_> = pictures
+        .iter()
+        .map(|picture| picture.time_flicks)
+        .chain(origin.is_none().then_some(end))
+        .map(decoding)
+        .collect();
     decoded.sort_unstable();
+    if let Some(origin) = origin {
+        // Reordered pictures cross such a fragment's ends. Their decoding times must still run on without a gap.
+        let (first, last) = (decoding(origin), decoding(end));
+        for (index, time) in (0..).zip(&mut decoded) {
+            let latest = if index == 0 { first } else { last.saturating_sub(pictures.len() as u64 - index) };
+            *time = (*time).min(latest).max(first + index);
+        }
+        decoded.push(decoded.last().map_or(first, |time| last.max(time + 1)));
+    }
     let mut rows = Vec::with_capacity(4 * pictures.len());
     for (picture, times) in pictures.iter().zip(decoded.windows(2)) {
         let duration = u32::try_from(times[1] - times[0]).ok()?;

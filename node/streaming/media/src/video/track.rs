@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 
 use crate::{
     AudioCodec, Track,
@@ -76,6 +76,16 @@ impl VideoTrack {
             (VideoCodec::Av1, _) => DEFAULT_AV1_CONFIG.to_vec(),
         };
         Some(Self { codec, width: size.0, height: size.1, config })
+    }
+
+    /// The size and the configuration, for a segment mark between two key frames.
+    pub(crate) fn encode(&self) -> Bytes {
+        [&self.width.to_be_bytes()[..], &self.height.to_be_bytes(), &self.config].concat().into()
+    }
+
+    pub(super) fn decode(codec: VideoCodec, mut encoded: &[u8]) -> Option<Self> {
+        let (width, height) = (encoded.try_get_u16().ok()?, encoded.try_get_u16().ok()?);
+        Some(Self { codec, width, height, config: encoded.to_vec() })
     }
 
     /// The MP4 sample entry. `None` for VP8, which players do not accept in MP4.

@@ -50,9 +50,24 @@ impl Block {
 
     /// Returns this key frame with other content. `None` if the block is laced, or if `rewrite` fails.
     pub(crate) fn rewritten(&self, rewrite: impl FnOnce(&[u8]) -> Option<Vec<u8>>) -> Option<Self> {
-        let (_, packets) = read_block(&self.data)?;
-        let [picture] = packets[..] else { return None };
-        Some(Self { time: self.time, ..Self::simple(self.track, &rewrite(picture)?)? })
+        Some(Self { time: self.time, ..Self::simple(self.track, &rewrite(self.packet()?)?)? })
+    }
+
+    /// The block's content. `None` if it is laced.
+    pub(crate) fn packet(&self) -> Option<&[u8]> {
+        let [packet] = read_block(&self.data)?.1[..] else { return None };
+        Some(packet)
+    }
+
+    /// The whole element. Its own time code has no meaning.
+    pub(crate) fn into_bytes(self) -> Bytes {
+        self.data.into()
+    }
+
+    /// Parses the result of [`Self::into_bytes`].
+    pub(crate) fn of(whole: &[u8], time: i64) -> Option<Self> {
+        let ebml::Head::Element(element) = ebml::head(whole) else { return None };
+        Some(Self { time, ..Self::parse(whole, element, 0)? })
     }
 
     /// Returns a copy of the block with its time set to `time`.

@@ -58,6 +58,16 @@ impl Cutter {
         &self.setup
     }
 
+    /// Gives an H.264 key frame its parameter sets. Returns `None` for a block that holds such sets, but no picture.
+    pub(crate) fn with_parameter_sets(&mut self, block: Block) -> Option<Block> {
+        let is_video = Some(block.track) == self.setup.video_track();
+        let Some(avc) = self.avc.as_mut().filter(|_| is_video) else { return Some(block) };
+        if block.packet().is_some_and(|packet| avc.takes_whole(packet)) {
+            return None;
+        }
+        Some(block.key.then(|| block.rewritten(|picture| avc.complete_key_frame(picture))).flatten().unwrap_or(block))
+    }
+
     /// Adds a block of a known track. If the block starts a new cluster, returns the completed previous cluster.
     pub(crate) fn push(&mut self, block: Block) -> Option<Cut> {
         let video = self.setup.video_track();
@@ -66,8 +76,6 @@ impl Cutter {
         if self.awaits_key_frame {
             return None;
         }
-        let avc = self.avc.as_mut().filter(|_| is_key_frame);
-        let block = avc.and_then(|avc| block.rewritten(|picture| avc.complete_key_frame(picture))).unwrap_or(block);
         let lag_max = self.setup.ticks(if video.is_some() { VIDEO_LAG_US_MAX } else { CUT_US_MAX });
         let full = self.cluster.as_ref().is_some_and(|cluster| {
             // With very coarse ticks the limit is 0, and every block starts a new cluster.

@@ -112,6 +112,12 @@ impl Setup {
         self.first(TYPE_AUDIO)?.entry()
     }
 
+    /// Whether the first audio track is decoded at a higher sample rate than it is coded at, as HE-AAC is.
+    pub(crate) fn is_upsampled(&self) -> bool {
+        let audio = self.first(TYPE_AUDIO).and_then(|track| track.audio.as_ref());
+        audio.is_some_and(|audio| audio.output_rate_hz > Some(audio.rate_hz))
+    }
+
     /// The width and height of the first video track, in pixels.
     pub(crate) fn picture_size(&self) -> Option<(u16, u16)> {
         let video = self.first(TYPE_VIDEO)?.video.as_ref()?;

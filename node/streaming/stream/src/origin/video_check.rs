@@ -2,7 +2,7 @@
 
 use autoradio_machine::MountName;
 use autoradio_media::{
-    Cut,
+    Cut, FrameKind,
     video::{Monitor, Warning},
 };
 
@@ -22,9 +22,16 @@ impl VideoCheck {
         self.monitor.is_video()
     }
 
-    /// Checks the next frame of a stream with the description `codec`.
-    pub(super) fn push(&mut self, problems: &Problems, mount: &MountName, codec: &str, cut: &Cut) {
-        if self.codec != codec {
+    /// Checks the next frame of a stream with the description `codec` and its current header.
+    pub(super) fn push(
+        &mut self,
+        problems: &Problems,
+        mount: &MountName,
+        (codec, header): (&str, Option<&Cut>),
+        cut: &Cut,
+    ) {
+        if self.codec != codec || cut.kind == FrameKind::Header {
+            self.monitor.set_header(header.map_or(&[], |header| &header.data));
             codec.clone_into(&mut self.codec);
             self.monitor.set_format(codec);
         }

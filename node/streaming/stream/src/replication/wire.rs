@@ -120,7 +120,7 @@ pub(super) fn title_to_wire(title: &Title) -> Bytes {
 }
 
 pub(super) fn mark_to_wire(mark: SegmentMark) -> peer::SegmentMark {
-    let SegmentMark { number, frame, packet, start_flicks, discontinuity, title, wall_clock_ms } = mark;
+    let SegmentMark { number, frame, packet, start_flicks, discontinuity, title, wall_clock_ms, video } = mark;
     let title = title_to_wire(&title);
     peer::SegmentMark {
         number,
@@ -130,11 +130,12 @@ pub(super) fn mark_to_wire(mark: SegmentMark) -> peer::SegmentMark {
         discontinuity,
         title,
         wall_clock_ms,
+        video,
     }
 }
 
 pub(super) fn mark_from_wire(mark: peer::SegmentMark) -> Option<SegmentMark> {
-    let peer::SegmentMark { number, frame, packet, start_flicks, discontinuity, title, wall_clock_ms } = mark;
+    let peer::SegmentMark { number, frame, packet, start_flicks, discontinuity, title, wall_clock_ms, video } = mark;
     let title = Title::decode(&title);
     Some(SegmentMark {
         number,
@@ -144,6 +145,7 @@ pub(super) fn mark_from_wire(mark: peer::SegmentMark) -> Option<SegmentMark> {
         discontinuity,
         title,
         wall_clock_ms,
+        video,
     })
 }
 

@@ -138,7 +138,8 @@ impl Output {
                 self.regulator.set_timed(is_timed(&self.stream.codec));
                 self.writer.iter().for_each(|writer| writer.handle().set_codec(self.stream.codec.clone()));
             }
-            self.video_check.push(&ctx.metrics.problems, self.live.name(), &self.stream.codec, cut);
+            let format = (self.stream.codec.as_str(), self.stream.header.as_ref());
+            self.video_check.push(&ctx.metrics.problems, self.live.name(), format, cut);
         }
         self.regulator.push(self.live.playout().now(), item, self.last_buffer);
     }

@@ -1,14 +1,16 @@
 //! Recognizes HE-AAC in ADTS. Its headers describe only the AAC-LC core, at half the sample rate. The data for spectral
 //! band replication (SBR) is in a fill element near the end of each frame (ISO 14496-3 §4.4.2.7).
 
-use super::frame_header;
-use crate::Container;
+use crate::{
+    adts::Adts,
+    sync::{Codec, HeaderMatch},
+};
 
 /// How many frames are examined. One frame is not enough, because about one AAC-LC frame in fifty looks like HE-AAC by
 /// chance.
-pub(super) const FRAMES: usize = 16;
+pub(crate) const FRAMES: usize = 16;
 /// The highest sample rate of the core AAC layer in an HE-AAC stream whose output rate is at most 48 kHz.
-const CORE_RATE_HZ_MAX: u32 = 24_000;
+pub(crate) const CORE_RATE_HZ_MAX: u32 = 24_000;
 /// `FILL` is the id of an AAC fill element. A length of `ESCAPE` means that a second length field follows.
 const FILL: usize = 6;
 const ESCAPE: usize = 15;
@@ -21,10 +23,11 @@ const PADDING: [usize; 2] = [0, 1];
 const ELEMENTS_MAX: usize = 3;
 
 /// Whether most of the first frames carry SBR data.
-pub(super) fn is_he_aac(mut frames: &[u8]) -> bool {
+pub(crate) fn is_he_aac(mut frames: &[u8]) -> bool {
     let (mut count, mut with_sbr) = (0, 0);
     while count < FRAMES
-        && let Some(header) = frame_header(Container::Adts, frames).filter(|it| it.rate_hz <= CORE_RATE_HZ_MAX)
+        && let HeaderMatch::Header(header) = Adts::header(frames)
+        && header.rate_hz <= CORE_RATE_HZ_MAX
         && let Some((frame, rest)) = frames.split_at_checked(header.len)
     {
         with_sbr += usize::from(end_element(frame).is_some_and(|end| has_sbr_before(frame, end, ELEMENTS_MAX)));
