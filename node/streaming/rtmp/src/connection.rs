@@ -63,9 +63,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             while self.session.content_type().is_none() && !self.session.has_ended() {
                 poll_fn(|cx| self.poll_receive(cx)).await?;
             }
-            self.session.content_type().ok_or(RtmpError::Closed)
+            self.session.next_format().or(self.session.content_type()).ok_or(RtmpError::Closed)
         })
         .await
+    }
+
+    /// Reading also ends where a stream of audio alone gets a picture or another codec. This returns the MIME type with
+    /// which reading then continues.
+    pub fn next_format(&mut self) -> Option<&'static str> {
+        self.session.next_format()
     }
 
     /// The socket, for setting its options.
@@ -116,6 +122,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 Poll::Pending => break,
             }
         }
+        // TLS may have buffered a response. Reading reports any error.
+        let _flushed = Pin::new(&mut self.stream).poll_flush(cx);
         let mut space = [MaybeUninit::uninit(); READ_BYTES];
         let mut read = ReadBuf::uninit(&mut space);
         ready!(Pin::new(&mut self.stream).poll_read(cx, &mut read))?;
@@ -128,7 +136,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Connection<S> {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        while self.session.media().is_empty() {
+        while self.session.media().is_empty() && !self.session.is_changing_format() {
             if let Some(failure) = &self.failure {
                 return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, failure.to_string())));
             }

@@ -19,8 +19,8 @@ pub enum RtmpError {
         /// The timeout.
         seconds: u64,
     },
-    /// The first byte is not that of unencrypted RTMP.
-    #[error("the client does not speak plain RTMP; use a server URL that starts with rtmp://")]
+    /// The first byte is not that of RTMP.
+    #[error("the client does not speak RTMP; use a server URL that starts with rtmp://")]
     NotRtmp,
     /// The input violates the protocol or exceeds a limit.
     #[error("invalid RTMP stream: {0}; restart or update the encoder")]
@@ -40,9 +40,6 @@ pub enum RtmpError {
     /// The audio has the named codec, which is neither AAC nor MP3.
     #[error("{0} is not supported over RTMP; set the audio encoder to stereo AAC (ffmpeg: -c:a aac -ac 2) or MP3")]
     AudioCodec(&'static str),
-    /// A track appeared, or changed its codec, after the stream had started.
-    #[error("the encoder added or changed its {0} track mid-stream; start the audio and the video together")]
-    TracksChanged(&'static str),
     /// A response could not be encoded.
     #[error("cannot encode an RTMP response: {0}")]
     Response(#[from] rml_rtmp::chunk_io::ChunkSerializationError),

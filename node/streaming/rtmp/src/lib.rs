@@ -17,7 +17,7 @@ mod tests;
 
 pub use connection::{Connection, STEP_TIMEOUT};
 pub use error::RtmpError;
-pub use key::{StreamKey, server_url};
+pub use key::{StreamKey, secure_server_url, server_url};
 pub use session::Session;
 
 /// The first byte that an RTMP client sends. No HTTP request starts with it.

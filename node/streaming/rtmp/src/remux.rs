@@ -15,6 +15,8 @@ use crate::{
 /// How much of one track is held back while the other track may still start. An encoder starts both within a second
 /// or two.
 const PROBE_MS: i64 = 3_000;
+/// The same if the metadata names only that track. Some encoders leave out a track that starts a moment later.
+const ANNOUNCED_PROBE_MS: i64 = 1_000;
 /// These limits end the wait if the time stamps do not advance. Both exceed `PROBE_MS` of any supported stream.
 pub(crate) const PROBE_FRAMES_MAX: usize = 1_024;
 const PROBE_BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -40,7 +42,10 @@ pub(crate) struct Remuxer {
     format: Option<Format>,
     /// The time of the last frame.
     time_ms: Option<i64>,
-    pub(crate) output: BytesMut,
+    output: BytesMut,
+    /// The rest of the previous format's output, from a change of format until the reader follows it.
+    #[serde(default)]
+    previous_output: Option<BytesMut>,
 }
 
 impl Remuxer {
@@ -56,8 +61,21 @@ impl Remuxer {
         })
     }
 
+    pub(crate) fn output(&mut self) -> &mut BytesMut {
+        self.previous_output.as_mut().unwrap_or(&mut self.output)
+    }
+
+    pub(crate) fn is_changing_format(&self) -> bool {
+        self.previous_output.is_some()
+    }
+
+    /// Ends the output of the previous format. Returns whether there was one.
+    pub(crate) fn follow_change(&mut self) -> bool {
+        self.previous_output.take().is_some()
+    }
+
     pub(crate) fn push(&mut self, stamp_ms: u32, tag: Tag) -> Result<(), RtmpError> {
-        self.note_track(tag.kind)?;
+        self.note_track(tag.kind);
         if matches!(tag.kind, Kind::AvcConfig | Kind::AacConfig) {
             // A configuration's time stamp is often 0, so it must not move the clock.
             return self.write(0, &tag);
@@ -74,32 +92,36 @@ impl Remuxer {
     /// Chooses the format for the tracks seen so far, and converts the frames that were held back.
     pub(crate) fn start(&mut self) -> Result<(), RtmpError> {
         if !self.held.is_empty() {
-            let has_video = self.avc_config.is_some();
-            self.format = Some(if has_video { Format::Ts(TsMuxer::new(self.audio)) } else { Format::Audio });
+            self.format = Some(if self.has_video() { Format::Ts(TsMuxer::new(self.audio)) } else { Format::Audio });
         }
         std::mem::take(&mut self.held).iter().try_for_each(|(time_ms, tag)| self.write(*time_ms, tag))
     }
 
-    fn note_track(&mut self, kind: Kind) -> Result<(), RtmpError> {
-        let codec = match (kind, &self.format) {
-            (Kind::AvcConfig | Kind::Picture { .. }, Some(Format::Audio)) => {
-                return Err(RtmpError::TracksChanged("video"));
-            }
-            (Kind::AvcConfig | Kind::Picture { .. }, _) => return Ok(()),
-            (Kind::AacConfig | Kind::Aac, _) => AudioCodec::Aac,
-            (Kind::Mp3, _) => AudioCodec::Mp3,
+    fn has_video(&self) -> bool {
+        self.avc_config.is_some() || self.held.iter().any(|(_, tag)| matches!(tag.kind, Kind::Picture { .. }))
+    }
+
+    /// MPEG-TS can add or change its audio track. Audio alone needs another format if its codec changes or video starts.
+    fn note_track(&mut self, kind: Kind) {
+        let codec = match kind {
+            Kind::AvcConfig | Kind::Picture { .. } => None,
+            Kind::AacConfig | Kind::Aac => Some(AudioCodec::Aac),
+            Kind::Mp3 => Some(AudioCodec::Mp3),
         };
-        if self.format.is_none() {
-            self.audio.get_or_insert(codec);
+        if matches!(self.format, Some(Format::Audio)) && codec != self.audio {
+            let rest = self.output.split();
+            self.previous_output.get_or_insert(rest);
+            self.format = Some(if codec.is_none() { Format::Ts(TsMuxer::new(self.audio)) } else { Format::Audio });
         }
-        if self.audio == Some(codec) { Ok(()) } else { Err(RtmpError::TracksChanged("audio")) }
+        self.audio = codec.or(self.audio);
     }
 
     fn are_tracks_known(&self, time_ms: i64) -> bool {
         let (expects_video, expects_audio) = self.announced.unwrap_or((true, true));
-        let is_complete = (self.avc_config.is_some() || !expects_video) && (self.audio.is_some() || !expects_audio);
-        is_complete
-            || self.held.first().is_some_and(|(first_ms, _)| time_ms - first_ms >= PROBE_MS)
+        let is_as_announced = (self.has_video() || !expects_video) && (self.audio.is_some() || !expects_audio);
+        let probe_ms = if is_as_announced { ANNOUNCED_PROBE_MS } else { PROBE_MS };
+        (self.has_video() && self.audio.is_some())
+            || self.held.first().is_some_and(|(first_ms, _)| time_ms - first_ms >= probe_ms)
             || self.held.len() >= PROBE_FRAMES_MAX
             || self.held.iter().map(|(_, tag)| tag.data.len()).sum::<usize>() >= PROBE_BYTES_MAX
     }
@@ -109,9 +131,9 @@ impl Remuxer {
             Kind::AvcConfig => self.avc_config = Some(data.clone()),
             Kind::AacConfig => self.aac_config = Some(data.clone()),
             Kind::Picture { delay_ms } => {
-                let config = self.avc_config.as_deref().and_then(AvcConfig::parse);
+                let config = self.avc_config.as_deref().map_or_else(|| Some(AvcConfig::default()), AvcConfig::parse);
                 let (Some(config), Some(Format::Ts(muxer))) = (config, &mut self.format) else {
-                    return Err(RtmpError::Malformed("the H.264 parameter sets are missing or unreadable"));
+                    return Err(RtmpError::Malformed("the H.264 parameter sets are unreadable"));
                 };
                 let packets = muxer.picture(&config, time_ms, time_ms + i64::from(delay_ms), data);
                 self.output.extend_from_slice(&packets.ok_or(RtmpError::Malformed("an H.264 picture is unreadable"))?);
@@ -120,16 +142,23 @@ impl Remuxer {
                 let config =
                     self.aac_config.as_ref().ok_or(RtmpError::Malformed("the AAC configuration is missing"))?;
                 let config = AacConfig::parse(config).ok_or(RtmpError::AudioCodec("this AAC profile or layout"))?;
-                self.write_audio(time_ms, &config.adts(data).ok_or(RtmpError::Malformed("an AAC frame is too large"))?);
+                self.write_audio(
+                    time_ms,
+                    Some(config),
+                    &config.adts(data).ok_or(RtmpError::Malformed("an AAC frame is too large"))?,
+                );
             }
-            Kind::Mp3 => self.write_audio(time_ms, data),
+            Kind::Mp3 => self.write_audio(time_ms, None, data),
         }
         Ok(())
     }
 
-    fn write_audio(&mut self, time_ms: i64, frame: &[u8]) {
+    fn write_audio(&mut self, time_ms: i64, aac: Option<AacConfig>, frame: &[u8]) {
         match &mut self.format {
-            Some(Format::Ts(muxer)) => self.output.extend_from_slice(&muxer.audio(time_ms, frame)),
+            Some(Format::Ts(muxer)) => {
+                muxer.set_audio(if aac.is_some() { AudioCodec::Aac } else { AudioCodec::Mp3 }, aac);
+                self.output.extend_from_slice(&muxer.audio(time_ms, frame));
+            }
             _ => self.output.extend_from_slice(frame),
         }
     }

@@ -19,7 +19,7 @@ const CHUNK_BYTES: u32 = 4096;
 /// The longest reason for a rejection that is sure to fit into one chunk.
 const REASON_CHARS_MAX: usize = 900;
 /// How much an encoder may send without an acknowledgement: two seconds at the highest bit rate.
-const WINDOW_BYTES: u32 = 5_000_000;
+pub(crate) const WINDOW_BYTES: u32 = 5_000_000;
 /// The maximum size of the unsent responses. A whole session needs about 4 KiB.
 const UNSENT_BYTES_MAX: usize = 64 * 1024;
 const CONTROL_STREAM: u32 = 0;
@@ -50,6 +50,12 @@ impl Responses {
     /// Confirms a command that has no effect here.
     pub(crate) fn confirmed(&mut self, transaction_id: f64) -> Result<(), RtmpError> {
         self.control(command("_result", transaction_id, Amf0Value::Null, Amf0Value::Undefined))
+    }
+
+    /// The response to `FCPublish`, for which some encoders wait. The stream key is checked later.
+    pub(crate) fn may_publish(&mut self) -> Result<(), RtmpError> {
+        let status = status("status", "NetStream.Publish.Start", "Ready to publish.");
+        self.control(command("onFCPublish", 0.0, Amf0Value::Null, status))
     }
 
     pub(crate) fn accepted(&mut self) -> Result<(), RtmpError> {

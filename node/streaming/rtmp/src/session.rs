@@ -8,7 +8,13 @@ use rml_rtmp::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{RtmpError, StreamKey, amf, chunks::ChunkReader, flv::Tag, remux::Remuxer, responses::Responses};
+use crate::{
+    RtmpError, StreamKey, amf,
+    chunks::ChunkReader,
+    flv::Tag,
+    remux::Remuxer,
+    responses::{Responses, WINDOW_BYTES},
+};
 
 /// The maximum size of an accepted encoder's incomplete messages. A key frame at the highest bit rate is smaller.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -81,7 +87,9 @@ impl Session {
                 return Ok(Some(key));
             }
         }
-        if self.window_bytes.is_some_and(|window| self.received_bytes.wrapping_sub(self.acknowledged_bytes) >= window) {
+        // Some encoders announce no window, and still stop at the end of the server's.
+        let window_bytes = self.window_bytes.unwrap_or(u32::MAX).min(WINDOW_BYTES / 2);
+        if self.received_bytes.wrapping_sub(self.acknowledged_bytes) >= window_bytes {
             self.acknowledged_bytes = self.received_bytes;
             self.responses.control(RtmpMessage::Acknowledgement { sequence_number: self.received_bytes })?;
         }
@@ -125,7 +133,18 @@ impl Session {
 
     /// The stream as MPEG-TS, ADTS or MP3. The caller removes what it has read.
     pub fn media(&mut self) -> &mut BytesMut {
-        &mut self.remuxer.output
+        self.remuxer.output()
+    }
+
+    /// Whether the stream continues in another format once [`Session::media`] is empty.
+    #[must_use]
+    pub fn is_changing_format(&self) -> bool {
+        self.remuxer.is_changing_format()
+    }
+
+    /// Continues [`Session::media`] after a change of format. Returns the new MIME type, if there was a change.
+    pub fn next_format(&mut self) -> Option<&'static str> {
+        self.content_type().filter(|_| self.remuxer.follow_change())
     }
 
     /// The MIME type of [`Session::media`], once the tracks are known.
@@ -211,11 +230,17 @@ impl Session {
                 self.set_encoder(properties.get("flashVer"));
                 self.responses.connected(*id)?;
             }
-            ("releaseStream" | "FCPublish", Stage::Connected { .. }, _) if *id != 0.0 => {
-                self.responses.confirmed(*id)?
+            ("releaseStream" | "FCPublish", Stage::Connected { .. }, _) => {
+                if *id != 0.0 {
+                    self.responses.confirmed(*id)?;
+                }
+                if name == "FCPublish" {
+                    self.responses.may_publish()?;
+                }
             }
             ("createStream", Stage::Connected { .. }, _) => self.responses.stream_created(*id)?,
-            ("publish", Stage::Connected { application }, [_, Utf8String(name), ..]) => {
+            ("publish", Stage::Connected { application }, [_, rest @ ..]) => {
+                let name = if let [Utf8String(name), ..] = rest { name } else { "" };
                 let key = StreamKey::parse(application, name).ok_or(RtmpError::InvalidKey)?;
                 self.stage = Stage::Requested;
                 return Ok(Some(key));

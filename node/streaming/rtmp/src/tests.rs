@@ -25,6 +25,13 @@ fn key_is_read_as_each_encoder_splits_and_rewrites_it() {
         ("live/", " /tv.ts?pass=a ", "/tv.ts", None, "a"),
         ("live/show", "late/tv.ts?pass=a&user=b", "/show/late/tv.ts", Some("b"), "a"),
         ("live", "live?user=b c&pass=%41&+/?", "/live", Some("b c"), "%41&+/?"),
+        ("live", "tv?user=b&pass=a&videoKeyframeFrequency=3&totalDatarate=2756", "/tv", Some("b"), "a"),
+        ("live", "tv?pass=a&user=b&rate=1", "/tv", Some("b"), "a"),
+        ("live", "tv?rate=1&user=b&x=y&pass=a?backup=1", "/tv", Some("b"), "a"),
+        ("live", "tv?pass=a&b=c", "/tv", None, "a&b=c"),
+        ("live/tv?user=b&pass=a", "", "/tv", Some("b"), "a"),
+        ("live/tv?pass=a/", "stream", "/tv", None, "a"),
+        ("live", "rtmp://host:1935/live/tv?pass=a", "/tv", None, "a"),
         ("live", "mp3:radio?pass=a", "/radio.mp3", None, "a"),
         ("live", "mp3:radio.mp3?pass=a", "/radio.mp3", None, "a"),
     ] {
@@ -43,8 +50,9 @@ fn tracks_select_the_format() {
     let (video, aac) = ([avc_config(), picture(0)].concat(), [aac_config(), aac(0)].concat());
     let mp3 = |time_ms| message(AUDIO, time_ms, b"\x2fmp3");
     for (input, expected) in [
-        (vec![metadata(&["audiocodecid"]), aac.clone()], Some("audio/aac")),
-        (vec![metadata(&["videocodecid"]), video.clone()], Some("video/mp2t")),
+        (vec![metadata(&["audiocodecid"]), aac.clone(), self::aac(1_000)], Some("audio/aac")),
+        (vec![metadata(&["audiocodecid"]), aac.clone(), video.clone()], Some("video/mp2t")),
+        (vec![metadata(&["videocodecid"]), video.clone(), picture(1_000)], Some("video/mp2t")),
         (vec![metadata(&["videocodecid", "audiocodecid"]), video.clone()], None),
         (vec![mp3(0), mp3(2_999)], None),
         (vec![mp3(0), mp3(3_000)], Some("audio/mpeg")),
@@ -61,16 +69,13 @@ fn tracks_select_the_format() {
 #[test]
 fn bad_input_gets_its_own_error() {
     let unfinished = |id, length| chunks(id, VIDEO, 0, &vec![0; length], true).swap_remove(0);
-    let audio_only = [metadata(&["audiocodecid"]), aac_config(), aac(0)].concat();
     for (input, expected) in [
         (message(VIDEO, 0, b"\x90hvc1"), "HEVC is not supported over RTMP; set the video encoder to H.264"),
         (message(VIDEO, 0, b"\x90av01"), "AV1 is not"),
         (message(VIDEO, 0, b"\x12a"), "FLV1"),
         (message(AUDIO, 0, b"\xb2a"), "Speex is not supported over RTMP; set the audio encoder"),
         (message(AUDIO, 0, b"\x90Opus"), "Opus is not"),
-        ([audio_only.clone(), avc_config()].concat(), "its video track"),
-        ([audio_only, message(AUDIO, 0, b"\x2fmp3")].concat(), "its audio track"),
-        ([picture(0), picture(3_000)].concat(), "parameter sets are missing"),
+        ([message(VIDEO, 0, b"\x17\0\0\0\0\x07"), picture(0), picture(3_000)].concat(), "sets are unreadable"),
         ([show(0), message(VIDEO, 0, b"\x17\x01\0\0\0\xff\xff\xff\xff\x65")].concat(), "picture is unreadable"),
         (message(1, 0, &[0; 4]), "chunk size is 0"),
         (message(1, 0, &[0]), "control message"),
@@ -91,6 +96,29 @@ fn bad_input_gets_its_own_error() {
     assert!(error_of(b"GET / HTTP/1.0").contains("rtmp://"));
     assert!(error_of(&[handshake(), unfinished(9, amf::BYTES_MAX + 1)].concat()).contains("16 KiB"));
     assert!(error_of(&[handshake(), picture(0)].concat()).contains("before the stream key"));
+}
+
+#[tokio::test]
+async fn late_picture_continues_the_connection_in_another_format() {
+    let (mut encoder, socket) = tokio::io::duplex(64 * 1024);
+    encoder.write_all(&[aac_config(), aac(0), aac(3_000), show(3_020)].concat()).await.unwrap();
+    drop(encoder);
+    let (mut connection, mut audio, mut video) = (Connection::new(socket, publishing()), Vec::new(), Vec::new());
+    connection.read_to_end(&mut audio).await.unwrap();
+    assert_eq!((audio.len(), connection.next_format()), (2 * 47, Some("video/mp2t")));
+    connection.read_to_end(&mut video).await.unwrap();
+    assert_eq!((video, connection.next_format()), (expected_show(3_020), None));
+}
+
+#[test]
+fn fc_publish_is_answered_and_bytes_are_acknowledged_without_a_window() {
+    let (mut session, connect) = (Session::default(), command("connect", &[amf::object([("app", text("live"))])]));
+    feed(&mut session, &[handshake(), connect, command("FCPublish", &[Null, text(KEY)])].concat()).unwrap();
+    assert!(session.responses().windows(11).any(|name| name == b"onFCPublish"));
+    let mut session = publishing();
+    session.responses().clear();
+    feed(&mut session, &message(DATA, 0, &vec![0; 3_000_000])).unwrap();
+    assert!(!session.responses().is_empty());
 }
 
 #[test]

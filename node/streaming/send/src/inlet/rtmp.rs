@@ -46,10 +46,14 @@ impl Inlet<'_> {
             return Err(Rejection::WrongPassword);
         }
         let _slot = self.take_slot().await.ok_or(Rejection::InUse)?;
-        let station = StreamInfo { content_type: connection.accept().await?.into(), ..StreamInfo::default() };
-        let pumped = self.pump_rtmp(connection, Feed::new(station, self.events.clone())).await;
-        emit(self.events, Event::End).await;
-        Ok(pumped?)
+        let mut format = Some(connection.accept().await?);
+        while let Some(content_type) = format {
+            let station = StreamInfo { content_type: content_type.into(), ..StreamInfo::default() };
+            let pumped = self.pump_rtmp(connection, Feed::new(station, self.events.clone())).await;
+            emit(self.events, Event::End).await;
+            format = pumped.map(|()| connection.next_format())?;
+        }
+        Ok(())
     }
 
     async fn pump_rtmp(&self, connection: &mut Connection<TcpStream>, mut feed: Feed) -> Result<(), SendError> {
