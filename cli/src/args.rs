@@ -37,6 +37,7 @@ Settings:
   autopilot         whether to replace dead voters and keep the number of voters odd
   sources-need-majority
                     whether a node without a majority rejects new sources
+  rtmp-port         port on which every node accepts RTMP and RTMPS encoders, usually 1935
   extra-http-ports  further ports on which every node serves HTTP, such as 8000,8080
   directory         URL of the YP directory that lists the --public mounts
   country-database  path, on each node, of the mmdb file that country rules and statistics use

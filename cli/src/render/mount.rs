@@ -157,8 +157,7 @@ fn obs(mount: &MountInfo, password: &str) -> String {
     rows.extend(mount.rtmp_urls.iter().map(|url| ("server", url.clone())));
     rows.push(("stream key", StreamKey::format(&mount.name, &mount.username, password)));
     let note = if mount.rtmp_urls.is_empty() {
-        "RTMP is off. Set rtmp-listen = \"0.0.0.0:1935\" in /etc/autoradio/autoradio.toml on each node,\n  \
-         and restart the node. The server is then rtmp://HOST/live."
+        "RTMP is off. To turn it on: radioctl cluster set rtmp-port 1935\n  The server is then rtmp://HOST/live."
     } else {
         "Use an H.264 video encoder, and preferably a keyframe interval of 2 s."
     };
@@ -306,8 +305,8 @@ mod tests {
         let on = MountInfo { rtmp_urls: vec!["rtmp://radio.example.org/live".into()], ..off.clone() };
         let expected = "server      rtmp://radio.example.org/live\n  stream key  show/tv.ts?user=source&pass=a%26b\n";
         assert!(created(&on, "a&b").contains(expected) && reset(&on, "a&b").contains(expected));
-        assert!(show(&on).contains("&pass=PASSWORD") && !show(&on).contains("rtmp-listen"));
-        assert!(created(&off, "pw").contains("rtmp-listen") && created(&off, "pw").contains("&pass=pw"));
+        assert!(show(&on).contains("&pass=PASSWORD") && !show(&on).contains("rtmp-port"));
+        assert!(created(&off, "pw").contains("rtmp-port") && created(&off, "pw").contains("&pass=pw"));
         assert!(!show(&MountInfo { name: "/live.mp3".into(), ..on }).contains("OBS"));
     }
 

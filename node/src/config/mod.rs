@@ -153,6 +153,7 @@ impl Config {
             name: self.name.clone(),
             http_listen: self.http_listen.clone(),
             https_listen: self.https.listen.clone(),
+            rtmp_listen: self.rtmp_listen.clone(),
             icecast_listen: self.icecast_listen,
             icecast_proxy: self.icecast_proxy,
             max_clients: self.max_clients,

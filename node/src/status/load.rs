@@ -55,7 +55,12 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         config_mistakes: metrics.stream.config_mistakes.of_node(),
         icecast_takes_sources: true,
         extra_ports: ctx.http.extra_ports.ports(),
-        rtmp_port: ctx.config.rtmp_port(),
+        rtmp_port: ctx
+            .raft
+            .settings()
+            .rtmp_port
+            .filter(|port| ctx.http.extra_ports.ports().contains(port))
+            .or(ctx.config.rtmp_port()),
         counts_hls: true,
         refused: ctx.http.logs.shows().refusals(),
         rejected_sources: metrics.stream.rejections.recent(),

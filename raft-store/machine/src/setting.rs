@@ -88,6 +88,8 @@ pub enum Setting {
     BackupRegion,
     /// The access key id and secret key for the backup.
     BackupCredentials,
+    /// The port on which every node accepts RTMP and RTMPS sources.
+    RtmpPort,
 }
 
 /// Why the name or the value of a cluster setting was rejected.
@@ -110,7 +112,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// Every setting, in display order.
-    pub const ALL: [Self; 32] = [
+    pub const ALL: [Self; 33] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -143,6 +145,7 @@ impl Setting {
         Self::BackupEndpoint,
         Self::BackupRegion,
         Self::BackupCredentials,
+        Self::RtmpPort,
     ];
 
     /// The lowest feature level at which the setting may be stored.
@@ -160,7 +163,9 @@ impl Setting {
             | Self::ArchiveRegion
             | Self::ArchiveCredentials => Level::SIXTH,
             Self::StationName | Self::MainMount | Self::InsecureLogins | Self::PublicMetrics => Level::SEVENTH,
-            Self::Backup | Self::BackupEndpoint | Self::BackupRegion | Self::BackupCredentials => Level::EIGHTH,
+            Self::Backup | Self::BackupEndpoint | Self::BackupRegion | Self::BackupCredentials | Self::RtmpPort => {
+                Level::EIGHTH
+            }
             _ => Level::FIRST,
         }
     }
@@ -206,6 +211,7 @@ impl Setting {
             Self::Backup => "backup",
             Self::BackupEndpoint => "backup-endpoint",
             Self::BackupRegion => "backup-region",
+            Self::RtmpPort => "rtmp-port",
             Self::BackupCredentials => "backup-credentials",
         }
     }
@@ -244,6 +250,7 @@ impl Setting {
             Self::PublicMetrics => "Serve /metrics and /status.json without a login or an API token",
             Self::Backup => "S3 bucket and prefix, or folder on a node, that receives a full backup every night",
             Self::BackupEndpoint => "URL of the backup's server. Without it, the archive's server is used",
+            Self::RtmpPort => "Port on which every node accepts RTMP and RTMPS encoders such as OBS, usually 1935",
             Self::BackupRegion => "Region of the backup's bucket. Without it, the archive's region is used",
             Self::BackupCredentials => "Access key id and secret key for the backup. Without it, the archive's is used",
         }
@@ -268,6 +275,7 @@ impl Setting {
             Self::AcmeEmail => ("email address", format!("{WORD_BYTES_MAX} bytes")),
             Self::AcmeDirectory => ("https URL", format!("{WORD_BYTES_MAX} bytes")),
             Self::Hsts => (DURATION, format!("0s to {}", format_time(HSTS_MS_MAX))),
+            Self::RtmpPort => ("port", "1 to 65535".into()),
             Self::ExtraHttpPorts => ("list of ports", format!("{EXTRA_PORTS_MAX} items")),
             Self::Directory => ("http or https URL", format!("{} bytes", relay::URL_BYTES_MAX)),
             Self::CountryDatabase => ("absolute path", format!("{PATH_BYTES_MAX} bytes")),
@@ -347,6 +355,7 @@ impl Setting {
             Self::AcmeDirectory => parse::directory(text),
             Self::Hsts => parse::time(text, HSTS_MS_MAX),
             Self::ExtraHttpPorts => parse::ports(text),
+            Self::RtmpPort => parse::rtmp_port(text),
             Self::Directory => parse::yp_directory(text),
             Self::CountryDatabase => parse::absolute_path(text),
             Self::AcmeEab => parse::account_binding(text),

@@ -3,7 +3,7 @@
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Command, Machine, Op, PutRequest, RangeRequest, Revision, Setting, Settings, TxnRequest};
 use autoradio_placement::{
-    extra_ports::check_http_port,
+    extra_ports::{check_http_port, check_rtmp_port},
     settings::{default_of, in_force},
 };
 use autoradio_proto::admin::{ListSettingsReply, SettingInfo};
@@ -116,6 +116,9 @@ pub(super) async fn set(
         let view = view_now(context);
         let mut ports = value.split(',').filter_map(|port| port.parse().ok());
         ports.try_for_each(|port| check_http_port(&view, port)).map_err(Status::invalid_argument)?;
+    }
+    if let Some(port) = value.parse().ok().filter(|_| setting == Setting::RtmpPort) {
+        check_rtmp_port(&view_now(context), port).map_err(Status::invalid_argument)?;
     }
     let put = PutRequest { key: setting.key(), value: value.clone().into(), ..PutRequest::default() };
     let before = context.raft.settings();

@@ -19,7 +19,7 @@ use autoradio_placement::{
     rejected_sources,
 };
 use autoradio_proto::admin::{self as wire, ExplainRouteReply, MountInfo, NodeInfo, RouteInfo, StatusReply};
-use autoradio_rtmp::server_url;
+use autoradio_rtmp::{secure_server_url, server_url};
 
 use super::settings;
 
@@ -224,13 +224,19 @@ pub(super) fn urls(view: &ClusterView, name: &MountName) -> Vec<String> {
     }
 }
 
-/// The server URLs for RTMP encoders. The domain works only if all reachable nodes accept RTMP on the same port.
+/// The server URLs for RTMP encoders. The domain works only if all reachable nodes accept RTMP on the same port. An
+/// RTMPS URL follows it if they also have a certificate.
 fn rtmp_urls(view: &ClusterView) -> Vec<String> {
     let port = |member: &Member| view.loads.get(&member.id)?.load.rtmp_port;
     let mut ports = http_members(view).filter(|member| is_alive(view, member.id)).map(|member| port(member));
     let common_port = ports.next().flatten().filter(|first| ports.all(|other| other == Some(*first)));
     match view.settings.domain().zip(common_port) {
-        Some((domain, port)) => vec![server_url(domain, port)],
+        Some((domain, port)) => {
+            let has_certificate =
+                |member: &Member| view.loads.get(&member.id).is_some_and(|it| !it.load.https.url.is_empty());
+            let is_secure = http_members(view).all(|member| !is_alive(view, member.id) || has_certificate(member));
+            [server_url(domain, port)].into_iter().chain(is_secure.then(|| secure_server_url(domain, port))).collect()
+        }
         None => http_members(view).filter_map(|member| port(member).map(|it| server_url(&host(member), it))).collect(),
     }
 }

@@ -1,5 +1,5 @@
-//! The ports that nodes open only while the configuration requires them: the ports in the setting `extra-http-ports`,
-//! and the ports of SHOUTcast sources.
+//! The ports that nodes open only while the configuration requires them: those in the settings `extra-http-ports`
+//! and `rtmp-port`, and the ports of SHOUTcast sources.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -26,6 +26,8 @@ pub enum Protocol {
     Http,
     /// SHOUTcast v1 sources.
     Shoutcast,
+    /// RTMP sources, with or without TLS.
+    Rtmp,
 }
 
 /// A cache of the extra ports that the configuration requires. The cache exists because the cluster view changes
@@ -54,19 +56,21 @@ fn wanted(view: &ClusterView) -> BTreeMap<u16, Protocol> {
     // Add the source ports last, so that they replace HTTP ports with the same number. The SHOUTcast handler serves
     // HTTP requests too.
     let sources = source_ports(&view.catalog).into_iter().map(|port| (port, Protocol::Shoutcast));
-    http.map(|port| (port, Protocol::Http)).chain(sources).collect()
+    let rtmp = view.settings.rtmp_port.map(|port| (port, Protocol::Rtmp));
+    http.map(|port| (port, Protocol::Http)).chain(rtmp).chain(sources).collect()
 }
 
 /// Checks that no node needs `port` for another service. The local Icecast's port counts as free, because the node
 /// stops Icecast when it needs that port.
 pub fn check_free(view: &ClusterView, port: u16) -> Result<(), InvalidValue> {
     let has_port = |url: &String| Url::parse(url).is_ok_and(|url| url.port_or_known_default() == Some(port));
+    let has_rtmp = |member: &Member| view.loads.get(&member.id).is_some_and(|it| it.load.rtmp_port == Some(port));
     let conflict = |member: &Arc<Member>| {
         let https_url = view.loads.get(&member.id).map(|report| &report.load.https.url);
         let services = [
             (member.public.http_port == port, "HTTP"),
             (port == HTTPS_PORT || https_url.is_some_and(has_port), "HTTPS"),
-            (view.loads.get(&member.id).is_some_and(|report| report.load.rtmp_port == Some(port)), "RTMP"),
+            (has_rtmp(member) || view.settings.rtmp_port == Some(port), "RTMP"),
             (port == DNS_PORT, "DNS"),
             (member.peer_urls.iter().any(has_port), "traffic between nodes"),
             (member.client_urls.iter().any(has_port), "radioctl and the etcd API"),
@@ -84,6 +88,19 @@ pub fn check_free(view: &ClusterView, port: u16) -> Result<(), InvalidValue> {
 pub fn check_http_port(view: &ClusterView, port: u16) -> Result<(), InvalidValue> {
     match view.catalog.mounts.iter().find(|(_, mount)| mount.shoutcast_source_port() == Some(port)) {
         Some((name, _)) => Err(invalid!("{name} accepts SHOUTcast sources on port {port}; choose another port")),
+        None => check_free(view, port),
+    }
+}
+
+/// Checks a port for the setting `rtmp-port`.
+///
+/// # Errors
+/// A node or a mount needs the port for something else.
+pub fn check_rtmp_port(view: &ClusterView, port: u16) -> Result<(), InvalidValue> {
+    match wanted(view).get(&port) {
+        Some(Protocol::Rtmp) => Ok(()),
+        Some(_) => Err(invalid!("port {port} is used by extra-http-ports or a SHOUTcast source; choose another port")),
+        None if view.loads.values().any(|report| report.load.rtmp_port == Some(port)) => Ok(()),
         None => check_free(view, port),
     }
 }

@@ -36,6 +36,8 @@ pub struct ClusterSettings {
     pub sources_need_majority: bool,
     /// Further ports on which every node serves HTTP, in ascending order.
     pub extra_http_ports: Vec<u16>,
+    /// The port on which every node accepts RTMP sources.
+    pub rtmp_port: Option<u16>,
     /// The URL of the YP directory; empty if no mount is announced.
     pub directory: String,
     /// The path of the IP-to-country database (an mmdb file) for country rules; empty if no database is set.
@@ -129,6 +131,7 @@ impl ClusterSettings {
             acme_directory: text(Setting::AcmeDirectory).to_owned(),
             hsts_s: seconds(Setting::Hsts),
             sources_need_majority: text(Setting::SourcesNeedMajority) == "true",
+            rtmp_port: text(Setting::RtmpPort).parse().ok(),
             extra_http_ports: text(Setting::ExtraHttpPorts).split(',').filter_map(|port| port.parse().ok()).collect(),
             directory: text(Setting::Directory).to_owned(),
             country_database: text(Setting::CountryDatabase).to_owned(),
@@ -171,6 +174,7 @@ pub const fn default_of(setting: Setting) -> &'static str {
         | Setting::Nameservers
         | Setting::AcmeEmail
         | Setting::ExtraHttpPorts
+        | Setting::RtmpPort
         | Setting::Directory
         | Setting::CountryDatabase
         | Setting::AcmeEab

@@ -311,3 +311,29 @@ async fn tls13_session_resumes_at_another_node() {
     other.shutdown().await;
     station.cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_setting_opens_a_port_for_rtmp_and_rtmps() {
+    let (station, port) = (Station::start().await, free_addr().port());
+    let context = station.context();
+    let set = async |value: String| {
+        let request = autoradio_proto::admin::SetSettingRequest { name: "rtmp-port".into(), value };
+        admin(context).await.set_setting(request).await
+    };
+    assert!(set(http_addr(context).port().to_string()).await.unwrap_err().message().contains("for HTTP"));
+    set(port.to_string()).await.unwrap();
+    eventually("the port is open", async || TcpStream::connect(("127.0.0.1", port)).await.ok()).await;
+    for scheme in ["rtmp", "rtmps"] {
+        let mount = format!("/{scheme}.ts");
+        let password = create(context, &mount, MountSettings::default()).await.password();
+        let line = format!(
+            "-nostdin -v error -re -f lavfi -i testsrc=s=64x48 -c:v libx264 -preset ultrafast -pix_fmt yuv420p -g 10 \
+             -f flv {scheme}://127.0.0.1:{port}/live{mount}?pass={password}&rate=1"
+        );
+        let _encoder = tokio::process::Command::new("ffmpeg").args(line.split(' ')).kill_on_drop(true).spawn().unwrap();
+        assert!(wait_for_stream(http_addr(context), &mount, "").await.1.contains("video/mp2t"));
+    }
+    set(String::new()).await.unwrap();
+    eventually("the port is closed", async || TcpStream::connect(("127.0.0.1", port)).await.err()).await;
+    station.cluster.shutdown().await;
+}

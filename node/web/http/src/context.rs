@@ -23,6 +23,8 @@ pub struct Config {
     pub http_listen: Vec<SocketAddr>,
     /// The addresses of the HTTPS server.
     pub https_listen: Vec<SocketAddr>,
+    /// The addresses of `--rtmp-listen`.
+    pub rtmp_listen: Vec<SocketAddr>,
     /// The local Icecast's address.
     pub icecast_listen: SocketAddr,
     /// Whether the node serves `/PATH` itself. Otherwise it redirects to an Icecast.

@@ -107,6 +107,12 @@ pub(super) fn ports(text: &str) -> Result<String, String> {
     }
 }
 
+pub(super) fn rtmp_port(text: &str) -> Result<String, String> {
+    let port =
+        text.parse::<NonZeroU16>().map_err(|_| "give a port such as 1935; unset the setting to turn RTMP off")?;
+    Ok(port.to_string())
+}
+
 pub(super) fn nameservers(text: &str) -> Result<String, String> {
     let names: Option<Vec<String>> = text.split(',').map(dns_name).collect();
     match names {

@@ -7,6 +7,7 @@ use autoradio_machine::{MountName, SenderTurn};
 use tokio_util::sync::CancellationToken;
 
 /// A source's proof that it may send to a mount. It has no `Debug` implementation, so that no password is logged.
+#[derive(Clone)]
 pub enum Credentials {
     /// The client sent no credentials.
     Missing,

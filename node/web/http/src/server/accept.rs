@@ -88,7 +88,6 @@ pub(crate) async fn accept(state: ServerState, limiter: ConnectionLimiter, liste
                 }
             }
             Service::Rtmp => {
-                let stream = Transport::Plain(Socket::new(stream));
                 let served = Box::pin(rtmp_source::serve(state.clone(), stream, from, permit.clone()));
                 continue_in_task(&state, from, permit, Box::pin(ready(Ok(ConnectionOutcome::TakenOver(served)))));
                 continue;

@@ -95,8 +95,12 @@ impl Reconciler {
                 }
             }
             for (&port, &protocol) in ports {
-                // The HTTP server's own port already serves everything that an extra HTTP port would.
-                let is_new = |interface: &&Interface| protocol != Protocol::Http || interface.address.port() != port;
+                // The node's options may open the same port for the same protocol.
+                let is_new = |interface: &&Interface| match protocol {
+                    Protocol::Http => interface.address.port() != port,
+                    Protocol::Rtmp => !self.state.context().config.rtmp_listen.iter().any(|it| it.port() == port),
+                    Protocol::Shoutcast => true,
+                };
                 for interface in self.interfaces.iter().filter(is_new).map(|interface| interface.with_port(port)) {
                     running.entry((interface.address, protocol)).or_insert_with(|| {
                         let saved = self.saved.sockets.remove(&interface.address).map(TcpListener::from);
@@ -129,6 +133,7 @@ async fn serve(
     let service = match protocol {
         Protocol::Http => Service::HttpOrHttps { port: address.port(), tls: ctx.certificate.server_config() },
         Protocol::Shoutcast => Service::Shoutcast(address.port()),
+        Protocol::Rtmp => Service::Rtmp,
     };
     accept(state.clone(), limiter, &listener, service).await;
 }
@@ -144,6 +149,7 @@ async fn bind_with_retries(ctx: &Context, interface: Interface, protocol: Protoc
         if problem.is_none() && began.elapsed() >= REPORT_DELAY {
             let purpose = match protocol {
                 Protocol::Shoutcast => "SHOUTcast sources",
+                Protocol::Rtmp => "rtmp-port",
                 Protocol::Http if ctx.view.now().settings.extra_http_ports.contains(&address.port()) => {
                     "extra-http-ports"
                 }

@@ -4,9 +4,8 @@ use std::{net::SocketAddr, sync::Arc};
 
 use autoradio_events::RequestRecord;
 use autoradio_icy::{
-    forwarded::is_trusted,
+    forwarded::Client,
     head::{RequestHead, Version},
-    proxy_protocol::{Preamble, preamble},
 };
 use autoradio_machine::MountName;
 use autoradio_rtmp::{Connection, RtmpError, STEP_TIMEOUT, Session, StreamKey};
@@ -17,13 +16,12 @@ use autoradio_stream::{
     origin::{Body, EndReason, SavedPump},
 };
 use autoradio_text::sanitize;
-use bytes::{Buf, BytesMut};
+use bytes::BytesMut;
 use serde::{Deserialize, Serialize};
-use tokio::io::AsyncReadExt;
 
 use super::{
-    ConnectionError, auth, carry_over, short_responses::with_timeout, socket_buffers, source, state::ServerState,
-    transport::Transport,
+    ConnectionError, auth, carry_over, short_responses::with_timeout, socket::Socket, socket_buffers, source,
+    state::ServerState, tls, tls_detection, transport::Transport,
 };
 use crate::{context::Context, handover::Role};
 
@@ -40,31 +38,28 @@ enum Rejection {
     Login(#[from] IngestError),
 }
 
-/// Serves a connection to the RTMP port until it ends.
+/// Serves a connection to the RTMP port until it ends. Its first byte shows whether it uses TLS.
 pub(crate) async fn serve(
     state: ServerState,
-    mut stream: Transport,
+    stream: std::net::TcpStream,
     from: SocketAddr,
     permit: Arc<ConnectionPermit>,
 ) -> Result<(), ConnectionError> {
     let ctx = state.context();
+    let (stream, from) = with_timeout(STEP_TIMEOUT, "starting the connection", open(ctx, stream, from)).await??;
     source::prepare_socket(&stream)?;
-    let (from, read) =
-        with_timeout(STEP_TIMEOUT, "receiving the PROXY header", client(ctx, &mut stream, from)).await??;
     let (mut connection, mut target) = (Connection::new(stream, Session::default()), UNKNOWN_TARGET.to_owned());
     let handshake = async {
-        let key = connection.stream_key(&read).await?;
+        let key = connection.stream_key(&[]).await?;
         let mount = MountName::parse(&key.mount).map_err(|_| RtmpError::InvalidKey)?;
         target = mount.to_string();
         let _in_flight = permit.begin_request().ok_or(IngestError::Evicted)?;
         let credentials = log_in(ctx, &mount, &key, from).await?;
         // Claim the mount only when the codecs are known, so that an unsupported stream interrupts nothing.
-        let content_type = Some(connection.accept().await?.to_owned());
-        let user_agent = format!("{} over RTMP", sanitize::line(connection.encoder()));
-        Ok(PublishRequest { content_type, user_agent, ..PublishRequest::new(mount, from, credentials) })
+        Ok((mount, credentials, connection.accept().await?))
     };
-    let request = match handshake.await {
-        Ok(request) => request,
+    let (mount, credentials, mut content_type) = match handshake.await {
+        Ok(admitted) => admitted,
         Err(Rejection::Protocol(RtmpError::Closed)) => return Ok(()),
         Err(Rejection::Protocol(RtmpError::Io(error))) => return Err(error.into()),
         Err(rejection) => {
@@ -74,36 +69,47 @@ pub(crate) async fn serve(
         }
     };
     let _tuning = socket_buffers::follow_source(connection.stream())?;
-    let (mount, head) = (request.mount.clone(), access_log_head(&request));
-    match ctx.ingest.publish(request, &permit).await {
-        Ok(publisher) => {
-            let mut visit = RequestRecord::begin(&ctx.reporter, from.ip(), &head);
-            visit.record_response(200, 0);
-            ctx.metrics.sources_total.inc();
-            run(ctx, (mount, from), connection, publisher.start().await).await
-        }
-        Err(error) => {
-            ctx.metrics.sources_refused_total.inc();
-            Ok(connection.close(Some(&error.to_string())).await?)
+    loop {
+        let request = PublishRequest {
+            content_type: Some(content_type.to_owned()),
+            user_agent: format!("{} over RTMP", sanitize::line(connection.encoder())),
+            ..PublishRequest::new(mount.clone(), from, credentials.clone())
+        };
+        let head = access_log_head(&request);
+        let publisher = match ctx.ingest.publish(request, &permit).await {
+            Ok(publisher) => publisher,
+            Err(error) => {
+                ctx.metrics.sources_refused_total.inc();
+                return Ok(connection.close(Some(&error.to_string())).await?);
+            }
+        };
+        let mut visit = RequestRecord::begin(&ctx.reporter, from.ip(), &head);
+        visit.record_response(200, 0);
+        ctx.metrics.sources_total.inc();
+        match run(ctx, (mount.clone(), from), connection, publisher.start().await).await? {
+            Some(next) => (connection, content_type) = next,
+            None => return Ok(()),
         }
     }
 }
 
-/// Reads a trusted proxy's optional PROXY header. Returns the encoder's address, and the bytes after the header.
-async fn client(ctx: &Context, stream: &mut Transport, from: SocketAddr) -> std::io::Result<(SocketAddr, BytesMut)> {
-    let mut read = BytesMut::new();
-    while is_trusted(&ctx.config.trusted_proxies, from.ip()) && stream.read_buf(&mut read).await? > 0 {
-        match preamble(&read) {
-            Preamble::Incomplete => {}
-            // The RTMP handshake rejects a malformed header.
-            Preamble::None | Preamble::Bad => break,
-            Preamble::Header(length, client) => {
-                read.advance(length);
-                return Ok((client.map_or(from, |client| client.address), read));
-            }
-        }
+/// Reads a trusted proxy's optional PROXY header, and any TLS handshake. Returns the encoder's address.
+async fn open(
+    ctx: &Context,
+    stream: std::net::TcpStream,
+    from: SocketAddr,
+) -> std::io::Result<(Transport, SocketAddr)> {
+    let mut client = Client::at(from);
+    let (stream, is_tls) = tls_detection::detect(ctx, stream, &mut client).await?;
+    let from = client.address;
+    if !is_tls {
+        return Ok((Transport::Plain(Socket::new(stream)), from));
     }
-    Ok((from, read))
+    let secured = tls::handshake(ctx, ctx.certificate.server_config(), stream, client).await.inspect_err(|error| {
+        let reason = format!("the TLS handshake failed: {error}; check radioctl cert show, or use rtmp://");
+        auth::report_reason(ctx, UNKNOWN_TARGET, from.ip(), &reason);
+    });
+    Ok((Transport::Tls(secured?.0), from))
 }
 
 /// Checks that the key's account may send to the mount now, and returns its credentials.
@@ -144,16 +150,20 @@ pub(crate) async fn resume(
 ) -> Result<(), ConnectionError> {
     let (ctx, mount) = (state.context(), live.name().clone());
     let publication = ctx.ingest.resume(live, saved.from, saved.pump).await;
-    run(ctx, (mount, saved.from), Connection::new(stream, saved.rtmp), publication).await
+    // The password is not handed over, so this source cannot claim the mount again.
+    match run(ctx, (mount, saved.from), Connection::new(stream, saved.rtmp), publication).await? {
+        Some((connection, _)) => Ok(connection.close(Some("the stream's tracks have changed; connect again")).await?),
+        None => Ok(()),
+    }
 }
 
-/// Plays the source until it ends or is handed over.
+/// Plays the source until it ends or is handed over. Returns the connection if its stream continues in another format.
 async fn run(
     ctx: &Context,
     (mount, from): (MountName, SocketAddr),
     mut connection: Connection<Transport>,
     publication: Publication,
-) -> Result<(), ConnectionError> {
+) -> Result<Option<(Connection<Transport>, &'static str)>, ConnectionError> {
     let counted = ctx.handover.stream();
     // An unframed body holds no bytes between reads, so a handover need not save it.
     let mut body = Body::framed(false, None, BytesMut::new());
@@ -173,15 +183,20 @@ async fn run(
             let (stream, rtmp) = connection.into_parts();
             let Ok(socket) = stream.into_plain() else {
                 stopped.finish();
-                return Ok(());
+                return Ok(None);
             };
             let saved = SavedSource { from, rtmp, pump: stopped.into_saved() };
-            return Ok(carry_over::park(ctx, (Role::Source, mount), socket, &saved, None)?);
+            carry_over::park(ctx, (Role::Source, mount), socket, &saved, None)?;
+            return Ok(None);
         }
     };
     stopped.finish();
     drop(counted);
-    Ok(connection.close(rejection.as_deref()).await?)
+    if let Some(content_type) = connection.next_format().filter(|_| rejection.is_none()) {
+        return Ok(Some((connection, content_type)));
+    }
+    connection.close(rejection.as_deref()).await?;
+    Ok(None)
 }
 
 /// Describes the source as a request for the access log, without its stream key.

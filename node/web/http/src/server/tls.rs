@@ -48,7 +48,7 @@ pub(crate) async fn serve(
     }
 }
 
-async fn handshake(
+pub(super) async fn handshake(
     ctx: &Context,
     config: Arc<ServerConfig>,
     stream: std::net::TcpStream,

@@ -44,7 +44,7 @@ pub(crate) async fn serve(
 
 /// Returns the connection, and whether the client begins with a TLS handshake. Consumes no bytes except a PROXY header,
 /// if there is one.
-async fn detect(
+pub(super) async fn detect(
     ctx: &Context,
     stream: std::net::TcpStream,
     client: &mut Client,

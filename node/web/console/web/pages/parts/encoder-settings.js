@@ -22,13 +22,17 @@ function programSettings(instructions, values) {
 /** @param {Login} login */
 function obsSettings({ mount, user, password }) {
   const [server] = mount.rtmp_urls ?? [];
+  const secure = mount.rtmp_urls?.find(url => url.startsWith("rtmps:"));
   if (!server) {
-    return notice("warn", "OBS sends by RTMP, which is turned off. An administrator must set ", h("code", {}, 'rtmp-listen = "0.0.0.0:1935"'),
-      " in /etc/autoradio/autoradio.toml on each node, and restart the node.");
+    return notice("warn", "OBS sends by RTMP, which is turned off. An owner can set the RTMP port to 1935 under Settings, Cluster.");
   }
   return programSettings(
     "Open Settings, then Stream, and choose the service Custom. Under Output, keep H.264 and AAC. A keyframe interval of 2 s shortens the delay.",
-    { "Server": server, "Stream Key": `${urlPath(mount.name).slice(1)}?user=${encodeURIComponent(user)}&pass=${encodeURIComponent(password)}` });
+    {
+      "Server": server,
+      ...secure && { "Encrypted URL": secure },
+      "Stream Key": `${urlPath(mount.name).slice(1)}?user=${encodeURIComponent(user)}&pass=${encodeURIComponent(password)}`,
+    });
 }
 
 /** @type {Record<string, (login: Login) => import("../../lib/dom.js").Child>} */

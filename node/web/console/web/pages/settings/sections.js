@@ -49,6 +49,7 @@ export const SECTIONS = [
     path: "cluster", label: "Cluster",
     groups: [
       { title: "Listeners", labels: { hold: "Hold time", "lb-policy": "Load balancing", "extra-http-ports": "Extra HTTP ports" } },
+      { title: "Video encoders", labels: { "rtmp-port": "RTMP port" } },
       { title: "Failover", labels: { autopilot: "Autopilot", "sources-need-majority": "Sources need a majority" } },
     ],
   },
