@@ -63,12 +63,18 @@ pub(super) fn drop_overlaps(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
     let mut by_time: Vec<_> = runs.iter().enumerate().collect();
     by_time.sort_by_key(|(_, run)| run.start_ms);
     let mut covered = vec![Vec::new(); runs.len()];
+    // A source also covers its own pauses. After other audio, its video could continue only at the next key frame.
+    let end_ms = |index: usize| {
+        let (run, next) = (&runs[index], runs.get(index + 1));
+        next.filter(|next| next.epoch == run.epoch && next.follows(run)).map_or(0, |next| next.start_ms).max(run.end_ms)
+    };
     for (at, &(index, run)) in by_time.iter().enumerate() {
-        for &(next_index, next) in by_time[at + 1..].iter().take_while(|(_, next)| next.start_ms < run.end_ms + GAP_MS)
+        for &(next_index, next) in
+            by_time[at + 1..].iter().take_while(|(_, next)| next.start_ms < end_ms(index) + GAP_MS)
         {
             match is_preferred(run, next, lineage) {
-                Some(true) => covered[next_index].push((run.start_ms, run.end_ms)),
-                Some(false) => covered[index].push((next.start_ms, next.end_ms)),
+                Some(true) => covered[next_index].push((run.start_ms, end_ms(index))),
+                Some(false) => covered[index].push((next.start_ms, end_ms(next_index))),
                 None => {}
             }
         }

@@ -246,6 +246,13 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn other_side_of_a_partition_does_not_fill_a_pause_of_the_show() {
+        let [before, after] =
+            [((0, 109), 0), ((110, 199), 114)].map(|(seqs, start_s)| ranked(file(1, 5, seqs, start_s), 10));
+        assert_eq!(seconds(&[before, after, branch(7, (5, 99), 100, 60, 0)]), [(5, 0, 110), (5, 114, 204)]);
+    }
+
+    #[test]
     fn show_stays_whole_after_a_partition_of_any_length() {
         for other_priority in [i32::MIN, 0, 10] {
             for length_s in [1, 2, 3, 7, 11, 600] {
