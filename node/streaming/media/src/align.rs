@@ -20,6 +20,8 @@ const WAIT_MS: i64 = 1_500;
 /// The limits of the queues: more than the wait at the highest bit rate. They matter if time stamps do not advance.
 const QUEUED_BYTES_MAX: usize = 8 * 1024 * 1024;
 const QUEUED_ITEMS_MAX: usize = 2_048;
+/// A late track has caught up once the other one has advanced this far, or it will not catch up.
+const CATCH_UP_MS: i64 = 300;
 /// How far an item of a further track may be from the main tracks.
 const OTHER_SKEW_MS: i64 = 500;
 const VIDEO: usize = 0;
@@ -92,15 +94,26 @@ pub(crate) struct Aligner {
     /// Whether the container lists an audio track.
     pub(crate) expects_sound: bool,
     last_track: usize,
+    /// The items of a track that has returned late, with that track, and the other track's time at the first one.
+    late: Option<(usize, i64, Vec<Item>)>,
 }
 
 impl Aligner {
-    /// A picture's time may be `reorder_ms` before an earlier picture's. `blank` is a key frame that stands in for a
+    /// With `is_reordered`, pictures have no decoding times. `blank` is a key frame that stands in for a
     /// video track that does not start.
-    pub(crate) fn new(ticks_per_s: i64, reorder_ms: i64, blank: Option<Bytes>) -> Self {
+    pub(crate) fn new(ticks_per_s: i64, is_reordered: bool, blank: Option<Bytes>) -> Self {
         let rate = Rate(ticks_per_s);
-        let (clocks, filler) = (Clocks::new(rate, reorder_ms), Filler::new(rate, blank));
-        Self { rate, clocks, filler, queues: Default::default(), bytes: 0, expects_sound: false, last_track: VIDEO }
+        let (clocks, filler) = (Clocks::new(rate, is_reordered), Filler::new(rate, blank));
+        Self {
+            rate,
+            clocks,
+            filler,
+            queues: Default::default(),
+            bytes: 0,
+            expects_sound: false,
+            last_track: VIDEO,
+            late: None,
+        }
     }
 
     /// For a stream that is already running, and so needs no key frame.
@@ -129,31 +142,61 @@ impl Aligner {
             item.delay = (stated - item.time).clamp(-skew, skew);
             return self.queues[self.last_track].push_back(Queued { item, follows_jump: false });
         }
-        self.last_track = if matches!(item.role, Role::Sound(_)) { AUDIO } else { VIDEO };
-        let placed = self.clocks.place(self.last_track, &item, self.filler.silence_end());
-        for queued in self.queues[1 - self.last_track].iter_mut().rev().take_while(|_| placed.other_by != 0) {
+        let track = if matches!(item.role, Role::Sound(_)) { AUDIO } else { VIDEO };
+        // A track that was held up catches up in a burst. Until then, it looks like one whose clock stood still.
+        if self.late.is_none() && self.clocks.is_late(track, &item) {
+            self.late = self.clocks.newest(1 - track).map(|now| (track, now, Vec::new()));
+        }
+        match &mut self.late {
+            Some((late, _, items)) if *late == track => items.push(item),
+            _ => self.place(track, item),
+        }
+        let Some((track, since, items)) = &self.late else { return };
+        let own = items.last().map(|item| item.time + self.clocks.offset(*track));
+        if own.max(self.clocks.newest(1 - track)) >= Some(since + self.rate.ticks(CATCH_UP_MS))
+            || items.len() > QUEUED_ITEMS_MAX
+            || self.bytes > QUEUED_BYTES_MAX
+        {
+            self.place_late();
+        }
+    }
+
+    fn place_late(&mut self) {
+        let Some((track, _, items)) = self.late.take() else { return };
+        items.last().into_iter().for_each(|newest| self.clocks.catch_up(track, newest));
+        items.into_iter().for_each(|item| self.place(track, item));
+    }
+
+    fn place(&mut self, track: usize, item: Item) {
+        self.last_track = track;
+        let placed = self.clocks.place(track, &item, self.filler.silence_end());
+        if let Some((previous, time)) = self.queues[track].back_mut().zip(placed.correction) {
+            previous.item.time = time;
+        }
+        for queued in self.queues[1 - track].iter_mut().rev().take_while(|_| placed.other_by != 0) {
             queued.item.time += placed.other_by;
             if queued.follows_jump {
                 break;
             }
         }
         let item = Item { time: placed.time, ..item };
-        self.queues[self.last_track].push_back(Queued { item, follows_jump: placed.is_jump });
+        self.queues[track].push_back(Queued { item, follows_jump: placed.is_jump });
     }
 
     /// Whether a track has waited too long for the other.
     pub(crate) fn is_overdue(&self) -> bool {
         [VIDEO, AUDIO].into_iter().any(|track| {
-            let (queue, wait) = (&self.queues[track], self.rate.ticks(WAIT_MS));
-            // A track that has not started gets twice the time.
-            let wait = wait + self.clocks.lag(1 - track).unwrap_or(wait);
-            let ends = queue.front().zip(self.clocks.newest(track));
+            let (queue, wait) = (&self.queues[track], self.clocks.wait(1 - track));
+            let ends = queue.front().zip(self.clocks.confirmed(track));
             ends.is_some_and(|(first, newest)| newest - first.item.time >= wait) || queue.len() > QUEUED_ITEMS_MAX
         }) || self.bytes > QUEUED_BYTES_MAX
     }
 
     /// Returns the items that no later input can precede, or all of them at the stream's end.
     pub(crate) fn take(&mut self, is_end: bool) -> Vec<Item> {
+        if is_end {
+            self.place_late();
+        }
         let mut out = Vec::new();
         while let Some(Queued { item, follows_jump }) =
             self.next_track(is_end).and_then(|it| self.queues[it].pop_front())

@@ -26,4 +26,4 @@ pub use segmenter::Segmenter;
 pub const SEGMENT_S: u64 = 6;
 /// The target duration of video, which no segment exceeds after rounding. It covers a segment that waits for a key frame
 /// at the recommended interval of 2 s, and OBS's default of one key frame every 8.3 s.
-const VIDEO_TARGET_S: u64 = SEGMENT_S + 2;
+pub const VIDEO_TARGET_S: u64 = SEGMENT_S + 2;

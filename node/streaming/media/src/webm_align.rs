@@ -16,9 +16,6 @@ use crate::{
     },
 };
 
-/// Blocks have only presentation times, so reordered pictures go back in time.
-const REORDER_MS: i64 = 1_000;
-
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct BlockAligner {
     aligner: Aligner,
@@ -42,7 +39,7 @@ impl BlockAligner {
             }
             codec => block(video, blank::key_frame(codec)),
         });
-        let mut aligner = Aligner::new(setup.ticks(1_000_000), REORDER_MS, blank);
+        let mut aligner = Aligner::new(setup.ticks(1_000_000), true, blank);
         aligner.expects_sound = setup.audio().is_some();
         aligner.set_silence(setup.audio().zip(layout.audio.as_ref()).and_then(|((number, ..), track)| {
             let (packet, flicks) = silence::packet_like(track, &[])?;

@@ -92,9 +92,15 @@ impl Remuxer {
     /// Chooses the format for the tracks seen so far, and converts the frames that were held back.
     pub(crate) fn start(&mut self) -> Result<(), RtmpError> {
         if !self.held.is_empty() {
-            self.format = Some(if self.has_video() { Format::Ts(TsMuxer::new(self.audio)) } else { Format::Audio });
+            self.format = Some(if self.has_video() { self.transport_stream() } else { Format::Audio });
         }
         std::mem::take(&mut self.held).iter().try_for_each(|(time_ms, tag)| self.write(*time_ms, tag))
+    }
+
+    fn transport_stream(&self) -> Format {
+        let (mut muxer, aac) = (TsMuxer::new(None), self.aac_config.as_deref().and_then(AacConfig::parse));
+        self.audio.into_iter().for_each(|codec| muxer.set_audio(codec, aac.filter(|_| codec == AudioCodec::Aac)));
+        Format::Ts(muxer)
     }
 
     fn has_video(&self) -> bool {
@@ -111,7 +117,7 @@ impl Remuxer {
         if matches!(self.format, Some(Format::Audio)) && codec != self.audio {
             let rest = self.output.split();
             self.previous_output.get_or_insert(rest);
-            self.format = Some(if codec.is_none() { Format::Ts(TsMuxer::new(self.audio)) } else { Format::Audio });
+            self.format = Some(if codec.is_none() { self.transport_stream() } else { Format::Audio });
         }
         self.audio = codec.or(self.audio);
     }

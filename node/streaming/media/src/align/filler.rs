@@ -11,12 +11,13 @@ use super::{Item, Rate, Role};
 
 /// A shorter gap in the sound is jitter in the time stamps.
 const HOLE_MS_MIN: i64 = 40;
+const SURPLUS_MS_MAX: i64 = 1_000;
 /// A picture is repeated after this time, plus some time for each picture that the repetition needs, up to a limit. The
 /// repetitions then have about the stream's own bit rate.
 const STILL_MS: i64 = 2_000;
 const STILL_MS_PER_PICTURE: i64 = 20;
 const STILL_MS_MAX: i64 = 6_000;
-/// No picture is repeated if the source's next one is this near.
+/// No picture is repeated if the source's next one has arrived, unless that is a key frame and at least this far away.
 const ROOM_MS_MIN: i64 = 1_000;
 /// Sound that starts at least this long before the first picture is kept. Less is the encoder's priming.
 const LEAD_MS_MIN: i64 = 100;
@@ -130,10 +131,12 @@ impl Filler {
     fn write_sound(&mut self, mut item: Item, is_silent: bool, out: &mut Vec<Item>) {
         let Role::Sound(ticks) = item.role else { return };
         let before = self.sound_time.zip(self.sound_ticks);
-        item.time = before.map_or(item.time, |(time, _)| item.time.max(time + 1));
-        // No packet may be dropped, so the time stamps are trusted if the source has too many of them.
-        let limit = self.rate.ticks(HOLE_MS_MIN) as f64;
-        let late = before.map_or(0.0, |(time, ticks)| (ticks - (item.time - time) as f64).clamp(-limit, limit));
+        // Some encoders give all packets of a batch the same time stamp.
+        item.time =
+            before.filter(|(time, _)| item.time <= *time).map_or(item.time, |(time, _)| time + (ticks as i64).max(1));
+        // No packet may be dropped, so a surplus is remembered, and fills the next hole.
+        let limits = (-self.rate.ticks(HOLE_MS_MIN) as f64, self.rate.ticks(SURPLUS_MS_MAX) as f64);
+        let late = before.map_or(0.0, |(time, ticks)| (ticks - (item.time - time) as f64).clamp(limits.0, limits.1));
         (self.sound_time, self.sound_ticks, self.is_silent) = (Some(item.time), Some(late + ticks), is_silent);
         out.push(item);
     }
@@ -175,7 +178,7 @@ impl Filler {
         let still_ms = (STILL_MS + STILL_MS_PER_PICTURE * self.group.len() as i64).min(STILL_MS_MAX);
         let next = next.filter(|picture| picture.is_key() || !self.awaits_key);
         if time - last >= self.rate.ticks(still_ms)
-            && next.is_none_or(|next| next.time - time >= self.rate.ticks(ROOM_MS_MIN))
+            && next.is_none_or(|next| next.is_key() && next.time - time >= self.rate.ticks(ROOM_MS_MIN))
             && !self.group.is_empty()
             && self.spend(self.group_bytes)
         {

@@ -73,7 +73,7 @@ pub(super) struct Remuxer {
 }
 
 fn new_aligner() -> Aligner {
-    Aligner::new(TICKS_PER_S, 0, Some(h264::annex_b(&blank::H264_UNITS).into()))
+    Aligner::new(TICKS_PER_S, false, Some(h264::annex_b(&blank::H264_UNITS).into()))
 }
 
 fn resumed_aligner() -> Aligner {

@@ -65,6 +65,8 @@ struct Encoder {
     /// When the clock jumps, and how far for the sound and for the picture.
     jump: (i64, [i64; 2]),
     sends_sets_alone: bool,
+    /// Changes the time stamp of a packet or picture, given its regular one.
+    restamp: Option<fn(bool, i64) -> i64>,
 }
 
 fn encoders() -> impl Strategy<Value = Encoder> {
@@ -78,7 +80,13 @@ fn encoders() -> impl Strategy<Value = Encoder> {
     // Without any track, nothing shows how much time has passed.
     let has_a_track = |[sound, picture]: &[Range<i64>; 2]| sound.start.max(picture.start) >= sound.end.min(picture.end);
     traits.prop_filter("one track is always present", move |it| has_a_track(&it.0)).prop_map(
-        |(absences, own_clock_ms, jump, sends_sets_alone)| Encoder { absences, own_clock_ms, jump, sends_sets_alone },
+        |(absences, own_clock_ms, jump, sends_sets_alone)| Encoder {
+            absences,
+            own_clock_ms,
+            jump,
+            sends_sets_alone,
+            restamp: None,
+        },
     )
 }
 
@@ -95,6 +103,7 @@ impl Encoder {
         for (ms, sample) in self.sent(clip) {
             let jump_ms = if *ms >= self.jump.0 { self.jump.1[usize::from(sample.is_video)] } else { 0 };
             let offset_ms = 1_000_000 + jump_ms + if sample.is_video { 0 } else { self.own_clock_ms };
+            let offset_ms = offset_ms + self.restamp.map_or(0, |restamp| restamp(sample.is_video, *ms) - ms);
             let units = h264::split_length_prefixed(&sample.data, 4).filter(|_| sample.is_video && sample.is_key);
             let sets = units.filter(|_| self.sends_sets_alone).map(|units| h264::length_prefixed(&units[..2], 4));
             for data in sets.iter().map(Vec::as_slice).chain([&sample.data[..]]) {
@@ -193,6 +202,47 @@ fn irregular_transport_stream_keeps_all_sound_and_pictures_in_sync() {
 fn irregular_matroska_keeps_all_sound_and_pictures_in_sync() {
     check_encoders(MATROSKA, "-c:v libx264 -preset ultrafast -c:a aac -aac_coder fast -f matroska", 24);
     check_encoders(MATROSKA, "-c:v libvpx-vp9 -deadline realtime -cpu-used 8 -c:a libopus -f webm", 24);
+}
+
+#[test]
+fn small_faults_in_the_time_stamps_leave_no_lasting_error() {
+    if !require_program("ffmpeg") {
+        return;
+    }
+    let clip = Clip::new(TS, "-c:v libx264 -preset ultrafast -c:a aac -aac_coder fast -f mpegts");
+    let restamps: [fn(bool, i64) -> i64; 6] = [
+        |is_video, ms| ms + if is_video && ms == 10_120 { 1_000 } else { 0 },
+        |is_video, ms| ms - if is_video && ms == 10_120 { 1_000 } else { 0 },
+        |is_video, ms| ms + if !is_video && (500..521).contains(&(ms % 1_000)) { 100 } else { 0 },
+        |is_video, ms| if is_video { ms } else { ms - ms % 107 * i64::from(ms > 0) },
+        |is_video, ms| ms + if !is_video && ms > 10_000 { 3_000 } else { 0 },
+        |is_video, ms| ms - if is_video && ms > 10_000 { 300 } else { 0 },
+    ];
+    for restamp in restamps {
+        Encoder { restamp: Some(restamp), ..Encoder::default() }.check(&clip);
+    }
+    // The microphone's clock stops while it pauses.
+    let restamp = |is_video: bool, ms| ms - if !is_video && ms > 10_000 { 2_500 } else { 0 };
+    Encoder { absences: [10_000..12_500, 0..0], restamp: Some(restamp), ..Encoder::default() }.check(&clip);
+}
+
+#[test]
+fn held_up_pictures_and_slow_reordered_ones_add_no_silence() {
+    if !require_program("ffmpeg") {
+        return;
+    }
+    let packets = |samples: &[Sample]| samples.iter().filter(|it| !it.is_video).count();
+    let mut held = Clip::new(TS, "-c:v libx264 -preset ultrafast -c:a aac -aac_coder fast -f mpegts");
+    held.samples.sort_by_key(|(ms, it)| if it.is_video && (10_000..15_000).contains(ms) { 15_000 } else { *ms });
+    let sent = packets(&Vec::from_iter(held.samples.iter().map(|(_, sample)| sample.clone())));
+    assert_eq!(packets(&samples_of(TS, &cuts(TS, &Encoder::default().stream(&held)))), sent);
+
+    let inputs = "-f lavfi -i testsrc2=s=64x48:r=1:d=24 -f lavfi -i sine=r=48000:d=24";
+    let slow = run(&format!("ffmpeg -v error {inputs} -c:v libx264 -g 8 -b_strategy 0 -c:a aac -f matroska -"), &[]);
+    let slow = cuts(MATROSKA, &slow);
+    let count = packets(&samples_of(MATROSKA, &slow));
+    assert!(count.abs_diff(24 * 48_000 / 1_024) < 5, "{count}");
+    assert!(slow.iter().map(|cut| cut.duration_us).sum::<u32>().abs_diff(24_000_000) < 1_100_000);
 }
 
 fn warnings(cuts: &[Cut]) -> Vec<Warning> {

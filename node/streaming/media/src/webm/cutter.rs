@@ -16,7 +16,9 @@ const CUT_BYTES_MAX: usize = 1024 * 1024;
 /// The largest gap between time codes that counts as a block's duration. A larger gap is a jump in the source's clock.
 const STEP_US_MAX: u64 = 10_000_000;
 /// In video, a block may be this much older than its cluster, because pictures are reordered and tracks lag.
-const VIDEO_LAG_US_MAX: u64 = 1_000_000;
+const VIDEO_LAG_US_MAX: u64 = 10_000_000;
+/// A join point lasts up to this long until it has an audio packet.
+const AUDIO_WAIT_US: u64 = 1_000_000;
 
 /// Groups blocks into clusters, each of which becomes one frame.
 #[derive(Debug, Serialize, Deserialize)]
@@ -79,7 +81,7 @@ impl Cutter {
         let lag_max = self.setup.ticks(if video.is_some() { VIDEO_LAG_US_MAX } else { CUT_US_MAX });
         let full = self.cluster.as_ref().is_some_and(|cluster| {
             // With very coarse ticks the limit is 0, and every block starts a new cluster.
-            let limit = self.setup.ticks(if self.awaits_audio { VIDEO_LAG_US_MAX } else { CUT_US_MAX });
+            let limit = self.setup.ticks(if self.awaits_audio { AUDIO_WAIT_US } else { CUT_US_MAX });
             let relative = block.time - cluster.time;
             !cluster.can_hold(&block)
                 || relative >= limit

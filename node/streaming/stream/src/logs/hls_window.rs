@@ -10,7 +10,7 @@ use autoradio_icy::paths::hls_folder_uri as folder_uri;
 use autoradio_machine::MountName;
 use autoradio_media::{
     FLICKS_PER_S, MountLog, Position,
-    hls::{SEGMENT_S, Segment, playlist},
+    hls::{SEGMENT_S, Segment, VIDEO_TARGET_S, playlist},
 };
 use autoradio_placement::{ClusterView, deadline::CHECK_INTERVAL, followers::is_replicated};
 use autoradio_runtime::memory_file::MemoryFile;
@@ -25,9 +25,9 @@ mod memory;
 /// The number of segments in a playlist, as Apple's authoring rules require. The log must be long enough for a node to
 /// build all of them on the first request.
 const LISTED: usize = 6;
-/// The shortest playlist: three target durations (RFC 8216 §6.2.2). Format changes shorten segments, so a playlist may
-/// need more than [`LISTED`] of them.
-const LISTED_FLICKS_MIN: u64 = 3 * SEGMENT_S * FLICKS_PER_S;
+/// The shortest playlist, in target durations (RFC 8216 §6.2.2). Format changes and irregular key frames shorten
+/// segments, so a playlist may need more than [`LISTED`] of them.
+const LISTED_TARGETS_MIN: u64 = 3;
 /// Players start this many segments before the end of a playlist.
 const START_FROM_END: usize = 3;
 /// The number of cached segments. A segment stays cached for one more playlist length after it leaves the playlist (RFC
@@ -224,7 +224,8 @@ impl SegmentCache {
 }
 
 fn is_long_enough(segments: &[Segment]) -> bool {
-    segments.iter().map(|segment| segment.duration_flicks).sum::<u64>() >= LISTED_FLICKS_MIN
+    let target_s = if segments.iter().any(|it| it.tracks.video().is_some()) { VIDEO_TARGET_S } else { SEGMENT_S };
+    segments.iter().map(|segment| segment.duration_flicks).sum::<u64>() >= LISTED_TARGETS_MIN * target_s * FLICKS_PER_S
 }
 
 /// No tag ends the effect of `EXT-X-MAP`, so one playlist cannot list packed audio after fragmented MP4.

@@ -98,7 +98,9 @@ impl Reconciler {
                 // The node's options may open the same port for the same protocol.
                 let is_new = |interface: &&Interface| match protocol {
                     Protocol::Http => interface.address.port() != port,
-                    Protocol::Rtmp => !self.state.context().config.rtmp_listen.iter().any(|it| it.port() == port),
+                    Protocol::Rtmp => !self.state.context().config.rtmp_listen.iter().any(|own| {
+                        own.port() == port && (own.ip().is_unspecified() || own.ip() == interface.address.ip())
+                    }),
                     Protocol::Shoutcast => true,
                 };
                 for interface in self.interfaces.iter().filter(is_new).map(|interface| interface.with_port(port)) {
