@@ -124,7 +124,7 @@ part_reboot() {
 part_operate() {
     follow docs/operating/monitoring.md Status
     follow docs/operating/configuration.md 'Cluster settings'
-    follow docs/operating/backup.md 'Back up'
+    back_up
     follow docs/operating/tuning.md 'Detected defaults'
     follow docs/operating/tuning.md 'Open files'
     follow docs/operating/tuning.md 'Kernel settings'
@@ -145,6 +145,24 @@ part_operate() {
     run 1 'ls /usr/share/doc/autoradio-server/docs/monitoring' json
     do_what_is_mentioned
     [[ -z $full ]] || make_programmes
+}
+
+back_up() {
+    local page=docs/operating/backup.md n command nightly
+    follow $page 'Back up everything'
+    follow $page 'Restore everything'
+    follow $page 'When data is deleted'
+    follow $page 'Back up the configuration'
+    # All but the last command are for every node.
+    mapfile -d '' nightly < <(commands $page 'Every night')
+    for n in 2 3; do
+        for command in "${nightly[@]::${#nightly[@]}-1}"; do run "$n" "${command#* }"; done
+        all_healthy
+    done
+    follow $page 'Every night'
+    await 1 'radioctl status' /mnt/backup/nightly
+    run 1 'radioctl cluster unset backup'
+    all_healthy
 }
 
 # What the documents name in their sentences.
