@@ -26,10 +26,16 @@ impl Recording {
     /// Listens at a URL.
     #[must_use]
     pub fn at(testbed: &Testbed, name: &str, url: &str) -> Self {
+        Self::with_options(testbed, name, url, &[])
+    }
+
+    /// Listens at a URL, with further options for curl.
+    #[must_use]
+    pub fn with_options(testbed: &Testbed, name: &str, url: &str, options: &[&str]) -> Self {
         let path = testbed.folder("recordings").join(name);
         let file = path.display().to_string();
         let line = ["curl", "--silent", "--show-error", "--fail", "--no-buffer", "--output", &file, url];
-        Self { job: testbed.spawn(Host::Client, &format!("listener-{name}.log"), &line), path }
+        Self { job: testbed.spawn(Host::Client, &format!("listener-{name}.log"), &[&line[..], options].concat()), path }
     }
 
     /// The number of bytes received.

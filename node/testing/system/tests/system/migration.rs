@@ -106,8 +106,12 @@ impl Station<'_> {
     /// Waits until a new listener of the URL hears these tones in this order, and no others. The intro is optional
     /// unless it is listed, because a node skips it for listeners who reconnect or fail over.
     fn hear(&self, stage: &str, url: &str, expected: &[u32]) {
+        let mut attempt = 0;
         wait_until(&format!("{stage}: {url} plays {expected:?}"), TIMEOUT, || {
-            let mut recording = Recording::at(self.testbed, "short.mp3", url);
+            // With the same `User-Agent`, each attempt after the first would count as a reconnect and get no intro.
+            attempt += 1;
+            let agent = format!("player-{stage}-{attempt}");
+            let mut recording = Recording::with_options(self.testbed, "short.mp3", url, &["--user-agent", &agent]);
             // This is three seconds of audio, which is longer than the intro.
             wait_until("audio or a rejection", TIMEOUT, || {
                 (recording.len() > 48_000 || !recording.connected()).then_some(())
