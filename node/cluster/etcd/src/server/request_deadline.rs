@@ -13,10 +13,10 @@ use tower::BoxError;
 
 use super::request_limits::RequestPermit;
 
-/// Path suffixes of client-streaming requests: watches, keep-alives and reflection (gRPC and JSON), and a restore on
-/// the admin socket.
-const OPEN_ENDED: [&str; 6] =
-    ["/Watch", "/LeaseKeepAlive", "/ServerReflectionInfo", "/watch", "/keepalive", "/Restore"];
+/// Path suffixes of client-streaming requests: watches, keep-alives and reflection (gRPC and JSON), and a restore or
+/// a full backup on the admin socket.
+const OPEN_ENDED: [&str; 7] =
+    ["/Watch", "/LeaseKeepAlive", "/ServerReflectionInfo", "/watch", "/keepalive", "/Restore", "/Transfer"];
 
 /// Path suffixes of the other requests with unbounded responses: election observers and event subscribers.
 const STREAMING_RESPONSES: [&str; 3] = ["/Observe", "/observe", "/Events"];
@@ -91,6 +91,7 @@ mod tests {
             assert!(is_ours || !method.is_client_streaming() || is_open_ended(&path), "{path}");
         }
         assert!(is_open_ended("/v3/watch") && is_open_ended("/v3beta/lease/keepalive"));
+        assert!(is_open_ended("/autoradio.keep.v1.Keep/Transfer"), "a full backup lasts longer than a request");
         assert!(!is_open_ended("/v3/kv/put") && !is_open_ended("/etcdserverpb.KV/Put"));
     }
 }
