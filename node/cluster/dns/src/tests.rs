@@ -321,6 +321,9 @@ async fn port_in_use_error_names_the_process() {
 
 fn dig(server: SocketAddr, question: &[&str]) -> String {
     let mut dig = Command::new("dig");
+    // dig sets SO_REUSEPORT, as the server does. On the server's address it can get the server's port, and then
+    // receives its own query.
+    dig.args(["-b", "127.0.0.2"]);
     dig.args([&format!("@{}", server.ip()), "-p", &server.port().to_string(), "+norecurse", "+time=20", "+tries=1"]);
     let output = dig.args(question).output().expect("dig is installed");
     String::from_utf8_lossy(&output.stdout).into_owned()
