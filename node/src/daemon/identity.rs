@@ -12,7 +12,7 @@ use rcgen::KeyPair;
 use tokio::{task::JoinSet, time::Instant};
 
 use super::{
-    Bootstrap, FirstMember, Start, StartError, data_owner,
+    Bootstrap, FirstMember, Start, StartError,
     join_request::{JoinRetry, applicant, request_join},
 };
 use crate::config::{ClusterState, Config};
@@ -85,10 +85,7 @@ pub(super) async fn find(config: &Config, start: &Start) -> Result<NodeIdentity,
     let (found, io) =
         (on_disk_for(config, start)?, |source| StartError::DataDir { dir: config.data_dir.clone(), source });
     let bootstrap = match (start, found) {
-        (Start::Existing, Some(found)) => {
-            data_owner::claim(&config.data_dir, &found.identity, found.bootstrap.is_some()).map_err(io)?;
-            return Ok(found);
-        }
+        (Start::Existing, Some(found)) => return Ok(found),
         (_, Some(found)) => return Err(StartError::AlreadyMember { cluster_id: found.identity.cluster_id }),
         (start, None) => {
             // Keys left by an earlier node in this directory do not belong to the new node.
@@ -97,7 +94,6 @@ pub(super) async fn find(config: &Config, start: &Start) -> Result<NodeIdentity,
         }
     };
     bootstrap.store(&config.data_dir).map_err(io)?;
-    data_owner::claim(&config.data_dir, &bootstrap.identity, true).map_err(io)?;
     Ok(NodeIdentity { identity: bootstrap.identity.clone(), bootstrap: Some(bootstrap) })
 }
 

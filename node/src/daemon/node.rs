@@ -26,8 +26,8 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
-    Bootstrap, StartError, client_port, core_tasks::CoreTasks, fd_store, first_release, identity, ports, ready,
-    recover, startup, wrong_cluster,
+    Bootstrap, StartError, client_port, core_tasks::CoreTasks, data_owner, fd_store, first_release, identity, ports,
+    ready, recover, startup, wrong_cluster,
 };
 use crate::{config::Config, context::Context};
 
@@ -117,6 +117,9 @@ impl Node {
         if saved.revision == 0 {
             first_release::check_peers(&config, &found.identity).await?;
         }
+        // After the probe, because a refused upgrade must leave the data folder unchanged.
+        data_owner::claim(&config.data_dir, &found.identity, found.bootstrap.is_some())
+            .map_err(|source| StartError::DataDir { dir: config.data_dir.clone(), source })?;
         config.detected.notes.iter().for_each(|note| tracing::info!("{note}"));
         let core = Core::start(config, found, peer_listeners).await?;
         let node = core.node;
