@@ -82,16 +82,67 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    fn all_client_streaming_methods_are_listed() {
+    /// Finite response streams. They hold memory or a permit until they end, so a client that stops reading must be
+    /// disconnected. They may last for any time while the client keeps up.
+    const MUST_BE_READ: [&str; 7] = [
+        "/etcdserverpb.Maintenance/Snapshot",
+        "/autoradio.admin.v1.History/Stats",
+        "/autoradio.admin.v1.History/Plays",
+        "/autoradio.admin.v1.History/Report",
+        "/autoradio.admin.v1.Recordings/Get",
+        "/autoradio.keep.v1.Keep/LeaveWithProgress",
+        "/autoradio.keep.v1.Keep/Backup",
+    ];
+
+    struct Rpc {
+        path: String,
+        streams_requests: bool,
+        streams_responses: bool,
+    }
+
+    fn client_port_rpcs() -> Vec<Rpc> {
         let pool = DescriptorPool::decode(autoradio_proto::DESCRIPTORS).expect("the build made the descriptors");
-        for method in pool.services().flat_map(|service| service.methods().collect::<Vec<_>>()) {
-            let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
-            let is_ours = path.starts_with("/autoradio.peer");
-            assert!(is_ours || !method.is_client_streaming() || is_open_ended(&path), "{path}");
+        let methods = pool.services().flat_map(|service| service.methods().collect::<Vec<_>>());
+        let rpcs = methods.map(|method| Rpc {
+            path: format!("/{}/{}", method.parent_service().full_name(), method.name()),
+            streams_requests: method.is_client_streaming(),
+            streams_responses: method.is_server_streaming(),
+        });
+        rpcs.collect()
+    }
+
+    /// The descriptors omit the service that only the admin socket has, so this function reads its source.
+    fn admin_socket_rpcs() -> Vec<Rpc> {
+        let source = include_str!("../../../../../proto/proto/recovery.proto");
+        let rpcs = source.lines().filter_map(|line| line.trim().strip_prefix("rpc ")).map(|rpc| {
+            let [name, request, response] = rpc.split('(').collect::<Vec<_>>().try_into().expect("one RPC per line");
+            Rpc {
+                path: format!("/autoradio.keep.v1.Keep/{name}"),
+                streams_requests: request.starts_with("stream "),
+                streams_responses: response.starts_with("stream "),
+            }
+        });
+        rpcs.collect()
+    }
+
+    #[test]
+    fn only_streaming_rpcs_are_exempt_from_timeouts() {
+        let rpcs: Vec<_> = client_port_rpcs().into_iter().chain(admin_socket_rpcs()).collect();
+        for Rpc { path, streams_requests, streams_responses } in &rpcs {
+            // The health check's Watch takes one request, but has the same suffix as etcd's.
+            let is_exempt = *streams_requests || path == "/grpc.health.v1.Health/Watch";
+            assert_eq!(is_open_ended(path), is_exempt, "{path}: check OPEN_ENDED");
+            let is_exempt = is_exempt || (*streams_responses && !MUST_BE_READ.contains(&path.as_str()));
+            assert_eq!(has_streaming_response(path), is_exempt, "{path}: check STREAMING_RESPONSES and MUST_BE_READ");
         }
+        for path in MUST_BE_READ {
+            assert!(rpcs.iter().any(|rpc| rpc.path == path && rpc.streams_responses), "{path} is not a stream");
+        }
+    }
+
+    #[test]
+    fn json_streams_are_open_ended() {
         assert!(is_open_ended("/v3/watch") && is_open_ended("/v3beta/lease/keepalive"));
-        assert!(is_open_ended("/autoradio.keep.v1.Keep/Transfer"), "a full backup lasts longer than a request");
-        assert!(!is_open_ended("/v3/kv/put") && !is_open_ended("/etcdserverpb.KV/Put"));
+        assert!(!is_open_ended("/v3/kv/put"));
     }
 }
