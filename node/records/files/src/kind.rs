@@ -1,4 +1,4 @@
-//! What the component must know about a kind of files.
+//! The traits that describe a kind of files to this crate.
 
 use std::{
     collections::BTreeSet,
@@ -51,7 +51,7 @@ pub struct Part {
 pub trait File: Copy + Ord + Display + Debug + Send + Sync + 'static {
     /// Builds new files from the output of [`File::read`].
     type Assembly: Assembly<Self>;
-    /// What the kind keeps in memory about the files of one group and day.
+    /// The notes that the kind keeps in memory about the files of one group and day.
     type Notes: Clone + Debug + Default + PartialEq + Send + Sync;
 
     /// Returns `None` for a name that is not the text of a file.

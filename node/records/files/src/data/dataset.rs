@@ -72,12 +72,12 @@ impl Transferred {
     }
 }
 
-/// What the cluster lacks without some of its nodes.
+/// The data that the cluster lacks without some of its nodes.
 #[derive(Clone, Debug)]
 pub struct Loss {
     /// Names the data that has no other copy. `None` if no such data is known, so that no consent is needed.
     pub what: Option<String>,
-    /// What results must name from then on.
+    /// The gap that results must report after the loss.
     pub gap: Gap,
 }
 
@@ -90,7 +90,7 @@ pub trait Dataset: Send + Sync {
     fn rules(&self) -> Rules;
     /// Waits until the nodes that stay have all of this node's data.
     async fn hand_over(&self, progress: &Progress) -> Result<(), DataError>;
-    /// What the reachable nodes lack if the nodes in `gone` are given up.
+    /// The data that the reachable nodes lack if the nodes in `gone` are given up.
     async fn losses(&self, gone: &BTreeSet<NodeId>) -> Vec<Loss>;
     /// Adds to a backup what it lacks. With `verify`, also reads what it has, and replaces what is damaged.
     async fn back_up(&self, to: &dyn ObjectStore, verify: bool, progress: &Progress) -> Result<Transferred, DataError>;

@@ -1,4 +1,4 @@
-//! What the replicated store holds about the data outside it. The keys are among the jobs, which no release validates.
+//! The replicated store's keys about the data outside it. They are among the jobs, which no release validates.
 
 use std::collections::BTreeSet;
 

@@ -69,7 +69,7 @@ impl Data {
         Ok(())
     }
 
-    /// What the reachable nodes lack if the nodes in `gone` are given up.
+    /// The data that the reachable nodes lack if the nodes in `gone` are given up.
     pub async fn losses(&self, gone: &BTreeSet<NodeId>) -> Vec<Loss> {
         let mut losses = Vec::new();
         for dataset in self.datasets.iter() {

@@ -24,7 +24,7 @@ pub struct DaySummary<Notes> {
     pub digest: u64,
     /// The size of the finished files.
     pub bytes: u64,
-    /// What the kind has noted about the files.
+    /// The kind's notes about the files.
     pub notes: Notes,
 }
 

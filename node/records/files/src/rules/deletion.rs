@@ -64,7 +64,7 @@ pub struct Limits {
     pub earliest_ms: u64,
 }
 
-/// What a node remembers across restarts. It is stored as JSON.
+/// The deletion state that a node keeps across restarts. It is stored as JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Ledger {
     version: u32,

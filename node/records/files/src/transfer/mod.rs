@@ -1,4 +1,4 @@
-//! What files do when a node leaves, and in a backup or a restore.
+//! The handover of files when a node leaves, and their backup and restore.
 
 mod backup;
 mod hand_over;
