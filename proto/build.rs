@@ -4,7 +4,7 @@
 const INTERNAL: [&str; 2] = ["proto/peer.proto", "proto/recovery.proto"];
 
 /// Services on the client port (2379), which also offers them through reflection and as JSON.
-const CLIENTS: [&str; 18] = [
+const CLIENTS: [&str; 19] = [
     "proto/admin.proto",
     "proto/ops.proto",
     "proto/records_dns.proto",
@@ -12,6 +12,7 @@ const CLIENTS: [&str; 18] = [
     "proto/history.proto",
     "proto/recordings.proto",
     "proto/logins.proto",
+    "proto/library.proto",
     "proto/etcd/mvccpb.proto",
     "proto/etcd/authpb.proto",
     "proto/etcd/kv.proto",
@@ -25,14 +26,14 @@ const CLIENTS: [&str; 18] = [
     "proto/grpc/health.proto",
 ];
 
-/// The messages that derive serde's traits, because mount settings are converted to and from JSON. Their nested
+/// The messages that derive serde's traits, because settings are converted to and from JSON. Their nested
 /// messages derive the traits too.
-const SETTINGS: [&str; 3] = ["MountSettings", "RelaySettings", "TranscodeSettings"];
+const SETTINGS: [&str; 5] = ["MountSettings", "RelaySettings", "TranscodeSettings", "PlaylistSettings", "TrackEdit"];
 const DERIVE_SERDE: &str =
     "#[derive(serde::Serialize, serde::Deserialize, utoipa::ToSchema)] #[serde(default, deny_unknown_fields)]";
 
 /// The messages that the HTTP API sends as JSON.
-const RESPONSES: [&str; 24] = [
+const RESPONSES: [&str; 30] = [
     "DataInfo",
     "BackupInfo",
     "ApiTokenInfo",
@@ -57,6 +58,12 @@ const RESPONSES: [&str; 24] = [
     "RecordingSpan",
     "RecordingGap",
     "RecordedShow",
+    "TrackInfo",
+    "UploadTrackReply",
+    "PlaylistInfo",
+    "PutPlaylistReply",
+    "QueueReply",
+    "QueueEntry",
 ];
 const DERIVE_RESPONSE: &str = "#[derive(serde::Serialize, utoipa::ToSchema)]";
 

@@ -8,7 +8,9 @@ use autoradio_etcd::WatchHub;
 use autoradio_events::Reporter;
 use autoradio_files::data::{Data, DeletionGuard};
 use autoradio_history::History;
+use autoradio_library::Library;
 use autoradio_placement::bandwidth::Limit;
+use autoradio_playout::Playout;
 use autoradio_public::Public;
 use autoradio_recording::Recordings;
 use autoradio_runtime::watched::WatchExt;
@@ -86,14 +88,14 @@ impl Context {
             tasks: tasks.clone(),
             supervisor: supervisor.clone(),
         };
-        let sources = sources_context(&config, &stream, &metrics);
         let files = files_context(&stream, &metrics);
+        let sources = sources_context(&config, &stream, playout(&stream, &files, &metrics), &metrics);
         let recordings = Recordings::new(files.clone(), stream.logs.clone(), metrics.recording.clone());
-        let public = Public::new(public_context(&stream));
+        let public = Public::new(public_context(&stream, &sources.playout));
         let http = http_context(&config, stream, &sources, &https, &recordings, &metrics);
         let history = History::new(history_context(&config, &http, &files, &metrics));
         // The history is handed over last, because it changes for as long as the node has listeners.
-        let data = Data::new(files, vec![recordings.dataset(), history.dataset()]);
+        let data = Data::new(files, vec![recordings.dataset(), sources.playout.library().dataset(), history.dataset()]);
         let etcd = autoradio_etcd::Context {
             config: Arc::new(config.etcd()),
             raft: raft.clone(),
@@ -137,6 +139,7 @@ impl Context {
             https: self.https.clone(),
             history: self.history.clone(),
             recordings: self.recordings.clone(),
+            playout: self.sources.playout.clone(),
             data: self.data.clone(),
             inspector: Arc::new(self.clone()),
             life: self.metrics.life.clone(),
@@ -154,9 +157,24 @@ pub(crate) fn admin_handle(state: watch::Receiver<NodeState>) -> NodeHandle {
     NodeHandle::new(move || state.value().map(|context| context.admin()))
 }
 
+fn playout(stream: &autoradio_stream::Context, files: &autoradio_files::Context, metrics: &Metrics) -> Playout {
+    Playout::new(autoradio_playout::Context {
+        data_dir: stream.data_dir.clone(),
+        raft: stream.raft.clone(),
+        view: stream.view.clone(),
+        peers: stream.peers.clone(),
+        logs: stream.logs.clone(),
+        library: Library::new(files.clone(), metrics.playout.tracks.clone()),
+        problems: metrics.stream.problems.clone(),
+        metrics: metrics.playout.clone(),
+        supervisor: stream.supervisor.clone(),
+    })
+}
+
 fn sources_context(
     config: &Config,
     stream: &autoradio_stream::Context,
+    playout: Playout,
     metrics: &Metrics,
 ) -> autoradio_sources::Context {
     autoradio_sources::Context {
@@ -165,6 +183,8 @@ fn sources_context(
         view: stream.view.clone(),
         peers: stream.peers.clone(),
         logs: stream.logs.clone(),
+        playout,
+        file_positions: autoradio_sources::FilePositions::default(),
         transcoders: autoradio_sources::Transcoders::default(),
         intros: autoradio_sources::Intros::default(),
         rendition_formats: autoradio_sources::RenditionFormats::default(),
@@ -196,13 +216,14 @@ fn release_data(data: Data) -> autoradio_etcd::ReleaseData {
     })
 }
 
-fn public_context(stream: &autoradio_stream::Context) -> autoradio_public::Context {
+fn public_context(stream: &autoradio_stream::Context, playout: &Playout) -> autoradio_public::Context {
     autoradio_public::Context {
         data_dir: stream.data_dir.clone(),
         raft: stream.raft.clone(),
         view: stream.view.clone(),
         peers: stream.peers.clone(),
         logs: stream.logs.clone(),
+        playout: playout.clone(),
         stop: stream.stop.clone(),
         supervisor: stream.supervisor.clone(),
     }

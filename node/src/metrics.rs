@@ -34,6 +34,8 @@ pub struct Metrics {
     pub history: Arc<autoradio_history::Metrics>,
     /// The metrics of the recordings.
     pub recording: Arc<autoradio_recording::Metrics>,
+    /// The metrics of playout and the library.
+    pub playout: Arc<autoradio_playout::Metrics>,
     /// The metrics of the DNS server.
     pub dns: autoradio_dns::Metrics,
     /// Leader changes that this node has seen.
@@ -60,6 +62,7 @@ impl Default for Metrics {
             icecast: Arc::default(),
             history: Arc::default(),
             recording: Arc::default(),
+            playout: Arc::default(),
             dns: autoradio_dns::Metrics::default(),
             leaders_seen_total: Counter::default(),
             broken_tasks_total: Counter::default(),
@@ -85,6 +88,7 @@ impl Metrics {
         self.icecast.register(&mut registry);
         self.history.register(&mut registry);
         self.recording.register(&mut registry);
+        self.playout.register(&mut registry);
         self.dns.register(&mut registry);
         registry.register("raft_leaders_seen", "Leader changes seen by this node", self.leaders_seen_total.clone());
         let help = "Tasks restarted after a panic or an early exit; each is a bug";

@@ -1,7 +1,10 @@
-//! Passes other nodes' RPCs about history, recordings and recent songs to those subsystems.
+//! Passes other nodes' RPCs about history, files, recent songs and programmes to those subsystems.
 
 use autoradio_cluster::server::{HistoryReplies, RecordsService};
-use autoradio_proto::peer::{HistoryRequest, RecordingReply, RecordingRequest, SongsReply, SongsRequest};
+use autoradio_library::Library;
+use autoradio_proto::peer::{
+    HistoryRequest, ProgrammeReply, ProgrammeRequest, RecordingReply, RecordingRequest, SongsReply, SongsRequest,
+};
 use autoradio_recording::Recordings;
 use tonic::Status;
 
@@ -16,8 +19,13 @@ impl RecordsService for Context {
     async fn recording(&self, request: RecordingRequest) -> Result<RecordingReply, Status> {
         match request.kind.as_str() {
             "" | Recordings::NAME => self.recordings.serve_peer(request).await,
+            Library::NAME => self.sources.playout.library().serve_peer(request).await,
             _ => Err(Status::unimplemented("this node does not know that kind of files; upgrade it")),
         }
+    }
+
+    async fn programme(&self, request: ProgrammeRequest) -> Result<ProgrammeReply, Status> {
+        self.sources.playout.serve_peer(request).await
     }
 
     fn songs(&self, request: SongsRequest) -> Result<SongsReply, Status> {

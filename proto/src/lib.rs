@@ -25,6 +25,12 @@ pub mod admin {
     /// radioctl's message limit of 64 MiB.
     pub const APPLY_BYTES_MAX: usize = 16 << 20;
 
+    /// Maximum size of the data in an [`UploadTrackRequest`].
+    pub const TRACK_CHUNK_BYTES: usize = 1 << 20;
+
+    /// Maximum number of tracks in a [`ListTracksReply`] or a [`DeleteTracksRequest`].
+    pub const TRACKS_PER_CALL_MAX: usize = 1_000;
+
     /// Maximum number of user-chosen passwords in an [`AddListenersRequest`]. Hashing one takes tens of milliseconds.
     pub const LISTENER_PASSWORDS_MAX: usize = 100;
 }

@@ -14,8 +14,15 @@ use super::removed::free_name;
 /// Holds the ids of the cluster and of the node, in hexadecimal.
 pub(super) const FILE: &str = "data-owner";
 /// Everything in the data folder that belongs to a cluster, apart from the Raft store and the keys.
-const DATA: [&str; 5] =
-    ["history", "recordings", "recent-songs.json", autoradio_etcd::backup::FOLDER, autoradio_files::data::LEDGER_FILE];
+const DATA: [&str; 7] = [
+    "history",
+    "recordings",
+    autoradio_library::Library::NAME,
+    autoradio_playout::FOLDER,
+    "recent-songs.json",
+    autoradio_etcd::backup::FOLDER,
+    autoradio_files::data::LEDGER_FILE,
+];
 
 fn parse(text: &str) -> Option<(ClusterId, NodeId)> {
     let (cluster, node) = text.trim().split_once(' ')?;

@@ -71,6 +71,8 @@ pub(super) async fn start(
     });
     context.history.start();
     context.recordings.start();
+    context.sources.playout.library().start();
+    context.sources.playout.start();
     context.public.start();
     Ok(())
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use autoradio_cluster::trust;
+use autoradio_library::Library;
 use autoradio_machine::{Level, Machine, MountName};
 use autoradio_placement::{Load, MountLoad};
 use autoradio_recording::Recordings;
@@ -24,6 +25,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
     let metrics = &ctx.metrics;
     let mut https = ctx.https.load(ctx.http.https_ports.open());
     https.problems.extend(ctx.http.https_ports.problem());
+    let files = [(Recordings::NAME, ctx.recordings.copies()), (Library::NAME, ctx.sources.playout.library().copies())];
     Load {
         sequence: metrics.next_report(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -38,7 +40,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         icecast: metrics.icecast.icecast.get().to_string(),
         https,
         history: Some(ctx.history.load()),
-        files: ctx.recordings.copies().map(|copies| (Recordings::NAME.to_owned(), copies)).into_iter().collect(),
+        files: files.into_iter().filter_map(|(kind, copies)| Some((kind.to_owned(), copies?))).collect(),
         dns: metrics.dns.state.get().into_owned(),
         ready: metrics.life.ready()
             && !ctx.stop.is_cancelled()

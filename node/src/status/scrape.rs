@@ -175,7 +175,8 @@ fn mounts(registry: &mut Registry, view: &ClusterView, names: &[&MountName]) {
         listeners.add(name, ConstGauge::new(log.map_or(0, |log| i64::from(log.listeners))));
         live.add(name, ConstGauge::new(i64::from(log.is_some_and(|log| log.live))));
         bitrate.add(name, ConstGauge::new(number(log.filter(|log| log.live).map_or(0, |log| log.bitrate_bits_per_s))));
-        let has_source = view.catalog.origins.get(name).is_some_and(|claim| !claim.origin.is_fallback());
+        let has_source =
+            view.catalog.origins.get(name).is_some_and(|it| !it.origin.is_fallback() || it.origin.is_playout());
         source.add(name, ConstGauge::new(i64::from(has_source)));
         epoch.add(name, ConstGauge::new(number(log.map_or(0, |log| log.epoch))));
     }
@@ -201,7 +202,7 @@ fn playing(registry: &mut Registry, view: &ClusterView, names: &[&MountName]) {
         times.add(name, ConstGauge::new(number(since_ms.unwrap_or(0) / 1_000)));
     }
     let failing = active.values().filter(|playing| playing.has_failing_relay()).count();
-    let help = "What a mount plays: 0 nothing, 1 source, 2 DJ, 3 relay, 4 fallback, 5 transcoder";
+    let help = "What a mount plays: 0 nothing, 1 source, 2 DJ, 3 relay, 4 fallback, 5 transcoder, 6 playout";
     registry.register("mount_playing", help, kinds);
     registry.register(
         "mount_playing_since_seconds",

@@ -93,6 +93,7 @@ pub(crate) fn is_internal(command: &Command) -> bool {
         | Command::MemberLevel { .. }
         | Command::Raise { .. }
         | Command::List(_)
+        | Command::Library(_)
         | Command::Login(_)
         | Command::Reassign(_) => true,
         Command::As(attributed) => is_internal(&attributed.command),

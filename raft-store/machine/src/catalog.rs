@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::{
     ACME_CHALLENGE_KEY, Accounts, Ban, Bans, Event, EventKind, HOOKS_KEY, Hook, KeyValue, LinkKey, ListenerAccount,
     Member, Mount, MountIdentity, MountName, NodeId, Origin, Revision, Settings, Transcoding, dns, identity,
+    library::{Library, LibraryKey},
     listening::ListeningKey,
     login::{self, Logins},
     mvcc::{Mvcc, Pair},
@@ -49,6 +50,8 @@ pub struct Catalog {
     pub dns_records: dns::Records,
     /// The console sessions, login links and API tokens.
     pub logins: Logins,
+    /// The tracks and playlists.
+    pub library: Library,
 }
 
 /// A node's claim to be a mount's origin.
@@ -75,6 +78,10 @@ impl Catalog {
             // Internal keys were validated when they were written, so an invalid key can be skipped.
             let Ok(kind) = schema::kind(&event.kv.key) else { continue };
             let put = (event.kind == EventKind::Put).then_some(&event.kv);
+            if let Some(key) = LibraryKey::of(&event.kv.key) {
+                self.library.apply(key, put.map(|kv| &kv.value[..]));
+                continue;
+            }
             match kind {
                 KeyKind::Mount(name) => {
                     let (mounts, created) = (&mut self.mounts, &mut self.created);

@@ -81,6 +81,8 @@ pub enum Command {
     Login(crate::login::LoginCommand),
     /// Give the data of an earlier mount or DJ to a current one.
     Reassign(crate::Reassignment),
+    /// Change tracks, playlists or queues.
+    Library(crate::library::LibraryWrite),
 }
 
 impl Command {

@@ -16,9 +16,12 @@ pub enum Fallback {
     File(FileName),
     /// Silence in the mount's own codec.
     Silence,
+    /// The mount's playlists. It is never in the stored list: see [`crate::Mount::stand_ins`].
+    Playout,
 }
 
 const SILENCE: &str = "silence";
+pub(crate) const PLAYOUT: &str = "playout";
 const FILE: &str = "file:";
 
 impl FromStr for Fallback {
@@ -44,6 +47,7 @@ impl fmt::Display for Fallback {
             Self::Mount(mount) => mount.fmt(f),
             Self::File(name) => write!(f, "{FILE}{name}"),
             Self::Silence => f.write_str(SILENCE),
+            Self::Playout => f.write_str(PLAYOUT),
         }
     }
 }

@@ -45,7 +45,8 @@ impl Level {
     /// restricted `/metrics` public.
     pub const SEVENTH: Self = Self(7);
     /// Protects uploaded files from ranges over all keys, and gives mounts and DJs identities. Earlier versions would
-    /// delete the files, and could not read recordings or history records that carry an identity.
+    /// delete the files, and could not read recordings or history records that carry an identity. Also adds the
+    /// music library and playout.
     ///
     /// No release has this level yet, so all changes up to the next release share it.
     pub const EIGHTH: Self = Self(8);
@@ -106,7 +107,7 @@ impl Command {
             | Self::Raise { .. } => Level::FIRST,
             Self::List(_) => Level::FIFTH,
             Self::Login(_) => Level::SEVENTH,
-            Self::Reassign(_) => Level::EIGHTH,
+            Self::Reassign(_) | Self::Library(_) => Level::EIGHTH,
             Self::As(asked) => asked.command.level().max(match asked.caller.who {
                 CallerIdentity::Nobody | CallerIdentity::User { .. } | CallerIdentity::Trusted { .. } => Level::FIRST,
                 CallerIdentity::Login { .. } => Level::SEVENTH,

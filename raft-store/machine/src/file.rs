@@ -70,6 +70,10 @@ pub struct Rendition {
     pub file: StoredFile,
     /// The MIME type of the transcoded file.
     pub content_type: String,
+    /// The title from the original's tags. It is empty if the file has no tags, and `None` if an earlier release made
+    /// the rendition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub title: Option<autoradio_text::Title>,
 }
 
 impl FromStr for FileName {
@@ -371,7 +375,7 @@ mod tests {
             apply(&mut machine, put_file_chunk(content, 2, "cd".into()));
         }
         let mount = Mount { fallback: vec![Fallback::File(name.clone())], ..Mount::default() };
-        let rendition = Rendition { of: file, file: made, content_type: "audio/mpeg".into() };
+        let rendition = Rendition { of: file, file: made, content_type: "audio/mpeg".into(), title: None };
         for command in [name.put(file), put(live.key(), mount.to_json()), name.put_rendition(&live, &rendition)] {
             apply(&mut machine, command);
         }

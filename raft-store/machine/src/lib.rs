@@ -28,6 +28,7 @@ mod ids;
 mod job;
 mod kv;
 mod lb_policy;
+pub mod library;
 mod listening;
 pub mod login;
 mod machine;

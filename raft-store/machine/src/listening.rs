@@ -12,6 +12,7 @@ mod rules;
 pub use account::{ACCOUNTS_MAX, Accounts, ListenerAccount, MD5_PREFIX};
 pub use ban::{BANS_MAX, Ban, BanTarget, Bans, USER_AGENT_BANS_MAX};
 pub use command::ListWrite;
+pub(crate) use command::check_room;
 pub use link_key::{LINK_KEY, LinkKey};
 
 use autoradio_text::InvalidValue;

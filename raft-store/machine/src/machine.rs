@@ -136,6 +136,7 @@ impl Machine {
             Command::MemberLevel { id, level } => self.record_level(*id, *level),
             Command::Raise { to } => self.raise(*to),
             Command::List(write) => self.write_list(write),
+            Command::Library(write) => self.write_library(write),
             Command::Login(command) => self.execute_login(command),
             Command::Reassign(request) => self.reassign(request),
             Command::Auth(change) => {

@@ -6,7 +6,10 @@ use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Dj, Fallback, FileName, Level, MountName, Relay, Takeover, Transcode, format_time, relay, values};
+use crate::{
+    Dj, Fallback, FileName, Level, MountName, Relay, Takeover, Transcode, format_time, library::WeightedPlaylist,
+    relay, values,
+};
 
 /// Maximum length of a mount's title, description, genre and URL, which are sent in HTTP headers.
 const TEXT_BYTES_MAX: usize = 1_024;
@@ -43,6 +46,8 @@ const SIXTH_LEVEL_FIELDS: [&str; 2] = ["record_s", "rewind_s"];
 
 /// The fields that need [`Level::SEVENTH`].
 const SEVENTH_LEVEL_FIELDS: [&str; 2] = ["cover", "convert_sources"];
+/// The fields that need [`Level::EIGHTH`].
+const EIGHTH_LEVEL_FIELDS: [&str; 3] = ["playlist", "playout_bitrate_kbit_per_s", "public_queue"];
 
 /// A mount's stored configuration. Passwords are stored only as hashes (PHC strings).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -171,6 +176,15 @@ pub struct Mount {
     /// Whether a source in another format is converted to the mount's format.
     #[serde(default, skip_serializing_if = "is_default")]
     pub convert_sources: bool,
+    /// The playlists that play while the mount has no other source.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub playlist: Vec<WeightedPlaylist>,
+    /// The bit rate at which the playlists are encoded. `None` selects the default.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub playout_bitrate_kbit_per_s: Option<u32>,
+    /// Whether the now-playing API shows the next song.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub public_queue: bool,
     /// The DJs who may send in addition to `username`, by name.
     #[serde(default)]
     pub djs: BTreeMap<String, Dj>,
@@ -201,6 +215,10 @@ impl Mount {
     pub const REWIND_S: RangeInclusive<u32> = 60..=86_400;
     /// The maximum length of `fallback`.
     pub const FALLBACKS_MAX: usize = 8;
+    /// The maximum length of `playlist`.
+    pub const PLAYLISTS_MAX: usize = 16;
+    /// The valid values of `playout_bitrate_kbit_per_s`.
+    pub const PLAYOUT_KBIT_PER_S: RangeInclusive<u32> = 32..=320;
     /// The maximum length of `variants`.
     pub const VARIANTS_MAX: usize = 8;
     /// The valid values of `shoutcast_port`. The minimum is 2, because encoders send titles to this port minus one.
@@ -212,6 +230,17 @@ impl Mount {
     #[must_use]
     pub fn to_json(&self) -> Bytes {
         serde_json::to_vec(self).expect("a mount always serializes").into()
+    }
+
+    /// What plays while the mount has no source, in order of preference: its playlists, and then its fallbacks.
+    pub fn stand_ins(&self) -> impl Iterator<Item = &Fallback> {
+        (!self.playlist.is_empty()).then_some(&Fallback::Playout).into_iter().chain(&self.fallback)
+    }
+
+    /// Whether the mount has playlists or fallbacks.
+    #[must_use]
+    pub fn has_stand_in(&self) -> bool {
+        self.stand_ins().next().is_some()
     }
 
     /// The files among the mount's fallbacks, in order.
@@ -242,7 +271,9 @@ impl Mount {
     pub fn level(&self) -> Level {
         let fields = values::object(self);
         let has_slots = self.djs.values().any(|dj| !dj.slots.is_empty());
-        if has_slots || SEVENTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
+        if EIGHTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
+            Level::EIGHTH
+        } else if has_slots || SEVENTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
             Level::SEVENTH
         } else if SIXTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
             Level::SIXTH
@@ -281,6 +312,7 @@ impl Mount {
                 .into_iter()
                 .chain(SIXTH_LEVEL_FIELDS)
                 .chain(SEVENTH_LEVEL_FIELDS)
+                .chain(EIGHTH_LEVEL_FIELDS)
                 .map(|field| (field.to_owned(), serde_json::Value::Null)),
         );
         let is_kept = |name, value| stored.as_ref().is_some_and(|stored| stored.get(name) == Some(value));
@@ -322,6 +354,7 @@ impl Mount {
             return Err("shoutcast_port must be 2 to 65535".into());
         }
         self.check_listener_rules()?;
+        self.check_playout()?;
         check_text("title", self.title.as_deref())?;
         check_text("description", self.description.as_deref())?;
         check_text("genre", self.genre.as_deref())?;

@@ -92,7 +92,13 @@ impl Origin {
         self.priority == RELAY_PRIORITY
     }
 
-    /// Whether a fallback is playing instead of a source.
+    /// Whether the mount's playlists are playing. Playout claims a mount as a fallback does.
+    #[must_use]
+    pub fn is_playout(&self) -> bool {
+        self.is_fallback() && self.user_agent == crate::fallback::PLAYOUT
+    }
+
+    /// Whether a fallback or playout is playing instead of a source.
     #[must_use]
     pub fn is_fallback(&self) -> bool {
         self.priority == FALLBACK_PRIORITY

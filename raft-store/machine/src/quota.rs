@@ -69,6 +69,7 @@ pub(crate) fn cost(command: &Command) -> u64 {
         Command::Txn(txn) => txn_cost(txn),
         Command::LeaseGrant { .. } | Command::NodeLease { .. } => LEASE_BYTES,
         Command::List(write) => write.cost(),
+        Command::Library(write) => write.cost(),
         Command::Login(command) => command.cost(),
         Command::As(attributed) => cost(&attributed.command),
         _ => 0,

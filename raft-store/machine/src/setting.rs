@@ -90,6 +90,8 @@ pub enum Setting {
     BackupCredentials,
     /// The port on which every node accepts RTMP and RTMPS sources.
     RtmpPort,
+    /// The size of each node's cache of tracks. Setting it moves the tracks to the archive.
+    LibraryCache,
 }
 
 /// Why the name or the value of a cluster setting was rejected.
@@ -112,7 +114,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// Every setting, in display order.
-    pub const ALL: [Self; 33] = [
+    pub const ALL: [Self; 34] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -146,6 +148,7 @@ impl Setting {
         Self::BackupRegion,
         Self::BackupCredentials,
         Self::RtmpPort,
+        Self::LibraryCache,
     ];
 
     /// The lowest feature level at which the setting may be stored.
@@ -163,9 +166,12 @@ impl Setting {
             | Self::ArchiveRegion
             | Self::ArchiveCredentials => Level::SIXTH,
             Self::StationName | Self::MainMount | Self::InsecureLogins | Self::PublicMetrics => Level::SEVENTH,
-            Self::Backup | Self::BackupEndpoint | Self::BackupRegion | Self::BackupCredentials | Self::RtmpPort => {
-                Level::EIGHTH
-            }
+            Self::Backup
+            | Self::BackupEndpoint
+            | Self::BackupRegion
+            | Self::BackupCredentials
+            | Self::RtmpPort
+            | Self::LibraryCache => Level::EIGHTH,
             _ => Level::FIRST,
         }
     }
@@ -212,6 +218,7 @@ impl Setting {
             Self::BackupEndpoint => "backup-endpoint",
             Self::BackupRegion => "backup-region",
             Self::RtmpPort => "rtmp-port",
+            Self::LibraryCache => "library-cache",
             Self::BackupCredentials => "backup-credentials",
         }
     }
@@ -251,6 +258,7 @@ impl Setting {
             Self::Backup => "S3 bucket and prefix, or folder on a node, that receives a full backup every night",
             Self::BackupEndpoint => "URL of the backup's server. Without it, the archive's server is used",
             Self::RtmpPort => "Port on which every node accepts RTMP and RTMPS encoders such as OBS, usually 1935",
+            Self::LibraryCache => "Keep the tracks only in the archive, and cache this much of them on each node",
             Self::BackupRegion => "Region of the backup's bucket. Without it, the archive's region is used",
             Self::BackupCredentials => "Access key id and secret key for the backup. Without it, the archive's is used",
         }
@@ -275,6 +283,7 @@ impl Setting {
             Self::AcmeEmail => ("email address", format!("{WORD_BYTES_MAX} bytes")),
             Self::AcmeDirectory => ("https URL", format!("{WORD_BYTES_MAX} bytes")),
             Self::Hsts => (DURATION, format!("0s to {}", format_time(HSTS_MS_MAX))),
+            Self::LibraryCache => ("size", "at least 100 MB".into()),
             Self::RtmpPort => ("port", "1 to 65535".into()),
             Self::ExtraHttpPorts => ("list of ports", format!("{EXTRA_PORTS_MAX} items")),
             Self::Directory => ("http or https URL", format!("{} bytes", relay::URL_BYTES_MAX)),
@@ -355,6 +364,7 @@ impl Setting {
             Self::AcmeDirectory => parse::directory(text),
             Self::Hsts => parse::time(text, HSTS_MS_MAX),
             Self::ExtraHttpPorts => parse::ports(text),
+            Self::LibraryCache => parse::cache_size(text),
             Self::RtmpPort => parse::rtmp_port(text),
             Self::Directory => parse::yp_directory(text),
             Self::CountryDatabase => parse::absolute_path(text),

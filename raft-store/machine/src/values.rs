@@ -11,6 +11,7 @@ use serde_json::Value;
 use crate::{
     Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountIdentity, MountName, Op, PutRequest, Refusal, Setting,
     TxnRequest, dns, identity,
+    library::LibraryKey,
     listening::ListeningKey,
     schema::{self, KeyKind},
 };
@@ -43,8 +44,10 @@ impl Machine {
     /// # Errors
     /// [`Refusal::Invalid`]; [`Refusal::LevelTooLow`] for a value that some member could not read.
     pub fn check_values(&self, command: &Command) -> Result<(), Refusal> {
-        if let Command::List(write) = command.inner() {
-            return self.check_list_write(write);
+        match command.inner() {
+            Command::List(write) => return self.check_list_write(write),
+            Command::Library(write) => return self.check_library_write(write),
+            _ => {}
         }
         self.check_dns_records(command)?;
         self.check_new_names(command)?;
@@ -63,6 +66,9 @@ impl Machine {
                 &put.key,
                 "the cluster writes this key itself; see radioctl recording reassign",
             ));
+        }
+        if LibraryKey::of(&put.key).is_some() {
+            return Err(schema::invalid(&put.key, "use radioctl library, playlist or queue to write this key"));
         }
         let needed = match ListeningKey::of(&put.key) {
             // Reject a plain put, because only `Command::List` enforces the limits and checks that an account's mount
@@ -96,6 +102,9 @@ impl Machine {
 pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
     if let Some(name) = dns::name_in(key) {
         return dns::from_json(name, value).map(drop).map_err(|error| schema::invalid(key, error.to_string()));
+    }
+    if let Some(kind) = LibraryKey::of(key) {
+        return kind.check(value).map_err(|reason| schema::invalid(key, reason));
     }
     match schema::kind(key)? {
         KeyKind::Mount(_) => {

@@ -28,6 +28,8 @@ pub struct Context {
     pub history: autoradio_history::History,
     /// The recordings of mounts.
     pub recordings: autoradio_recording::Recordings,
+    /// The mounts' programmes, and the library.
+    pub playout: autoradio_playout::Playout,
     /// All kinds of data outside Raft.
     pub data: autoradio_files::data::Data,
     /// Provides this node's diagnostics and events.

@@ -16,6 +16,7 @@ mod etag;
 mod expiry;
 mod files;
 mod history;
+mod library;
 mod listening;
 pub mod logins;
 mod members_and_backups;
@@ -38,6 +39,7 @@ pub use connected_listeners::ConnectedListener;
 pub use context::{Context, NoNode, NodeHandle};
 pub use djs::{DjSession, DjState};
 pub use etag::{ETag, IfMatch};
+pub use library::{ReadTrack, TrackPart};
 pub use listening::upkeep::maintain_listener_access;
 pub use members_and_backups::{NewCluster, Recovery, keep_service};
 pub use ops::authorize_apply;
@@ -64,5 +66,6 @@ pub fn services(node: &NodeHandle) -> Routes {
         .add_service(certificates::certificates_service(node.clone()))
         .add_service(dns::dns_service(node.clone()))
         .add_service(history::history(node.clone()))
+        .add_service(library::service(node.clone()))
         .add_service(recordings::recordings(node.clone()))
 }

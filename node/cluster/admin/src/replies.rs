@@ -14,7 +14,7 @@ use autoradio_placement::{
     link::{self, peer_status},
     log_holders::{LogHolders, NodeLog},
     mount_warnings,
-    playing::{Playing, playing},
+    playing::{Playing, fallback_name, playing},
     reach::{BlockedPort, find_blocked},
     rejected_sources,
 };
@@ -135,6 +135,7 @@ fn mount_with(
 ) -> MountInfo {
     let claim = view.catalog.origins.get(name);
     let (fallback, source) = match claim.map(|claim| &claim.origin) {
+        Some(origin) if origin.is_playout() => (None, None),
         Some(origin) if origin.is_fallback() => (Some(origin), None),
         source => (None, source),
     };
@@ -157,7 +158,7 @@ fn mount_with(
         source: source.map(|origin| origin.source.clone()).unwrap_or_default(),
         user_agent: source.map(|origin| origin.user_agent.clone()).unwrap_or_default(),
         dj: source.map(|origin| origin.dj.clone()).unwrap_or_default(),
-        fallback: fallback.map(|origin| origin.user_agent.clone()).unwrap_or_default(),
+        fallback: fallback.map(|origin| fallback_name(logs, name, origin).to_owned()).unwrap_or_default(),
         settings: Some(settings::to_wire(mount)),
         followers: sorted_labels(view, holders().filter(is_copy).map(|(id, _)| *id)),
         source_url: urls.first().cloned().unwrap_or_default(),

@@ -131,6 +131,7 @@ impl Admin for AdminService {
         settings::apply(&mut mount, request.settings.unwrap_or_default()).map_err(Status::invalid_argument)?;
         files::check(&context.raft, &mount).map_err(Status::invalid_argument)?;
         fallback::check(&view_now(&context), &name, &mount).map_err(Status::invalid_argument)?;
+        autoradio_playout::check_mount(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         relay::check_relay(&view_now(&context).catalog, &mount)
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         transcode::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
@@ -170,6 +171,9 @@ impl Admin for AdminService {
             }
             if !settings.fallback.is_empty() || settings.intro.is_some() || settings.cover.is_some() {
                 files::check(&context.raft, mount)?;
+            }
+            if !settings.playlist.is_empty() || settings.transcode.is_some() {
+                autoradio_playout::check_mount(&context.raft.catalog(), &name, mount)?;
             }
             if !settings.fallback.is_empty() {
                 fallback::check(&view_now(&context), &name, mount)?;

@@ -194,6 +194,16 @@ pub fn listen_url(member: &Member, domain: &str, mount: &MountName) -> Option<St
     url_at(member, domain, member.public.http_port, mount)
 }
 
+/// The cluster's base URL. It uses the first member's HTTP port, so that every node announces the same URL.
+#[must_use]
+pub fn cluster_url(view: &ClusterView) -> Option<String> {
+    let domain = view.settings.domain()?;
+    Some(match view.catalog.members.values().map(|member| member.public.http_port).find(|port| *port != 0) {
+        None | Some(80) => format!("http://{domain}"),
+        Some(port) => format!("http://{domain}:{port}"),
+    })
+}
+
 /// The scheme, host and port of a node's [`listen_url`], without the path.
 #[must_use]
 pub fn base_url(member: &Member, domain: &str) -> Option<String> {

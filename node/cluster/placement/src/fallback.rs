@@ -48,16 +48,20 @@ pub fn hold_of(mount: &Mount, mounts: &SharedMap<MountName, Arc<Mount>>, setting
     let chain =
         || successors(Some(mount), |mount| Some(&**mounts.get(&mount.transcode.as_ref()?.source)?)).take(CHAIN_MAX);
     let hold = own(mount).unwrap_or_else(|| chain().filter_map(own).fold(settings.hold, Ord::max));
-    chain().filter(|mount| !mount.fallback.is_empty()).map(|mount| delay(mount) + START_TIME).fold(hold, Ord::max)
+    chain().filter(|mount| mount.has_stand_in()).map(|mount| delay(mount) + START_TIME).fold(hold, Ord::max)
 }
 
 /// This node's position in the order of nodes that transcode the mount's files: 0 goes first, and each later node waits
 /// longer. `None` if this node is not a member.
 #[must_use]
 pub fn turn(view: &ClusterView, mount: &MountName) -> Option<u32> {
-    let seed = hash(mount.as_str());
-    let rank = |node: NodeId| (eligibility(view, node).is_err(), Reverse(mix(seed ^ mix(node))), node);
-    task_assignment::turn(view, |node| is_alive(view, node), rank)
+    task_assignment::turn(view, |node| is_alive(view, node), |node| rank(view, mount, node))
+}
+
+/// Orders the nodes that prepare a mount's files and playlists, lowest first. It is the order of the mount's followers.
+#[must_use]
+pub fn rank(view: &ClusterView, mount: &MountName, node: NodeId) -> impl Ord + use<> {
+    (eligibility(view, node).is_err(), Reverse(mix(hash(mount.as_str()) ^ mix(node))), node)
 }
 
 /// Whether any reachable node receives frames of this epoch or a newer one. Even if this node cannot reach the node

@@ -73,12 +73,12 @@ fn replacement_time(view: &ClusterView, name: &MountName, dry_after: Duration, d
     let own = |delay: Duration| delay.max(dry_after) + START_TIME;
     let of_fallback = |fallback: &Fallback| match fallback {
         Fallback::Mount(other) => Some(own(delay(mount)).max(of_input(other)?)),
-        Fallback::File(_) | Fallback::Silence => Some(own(delay(mount))),
+        Fallback::File(_) | Fallback::Silence | Fallback::Playout => Some(own(delay(mount))),
     };
     let is_fetched = has_waiting_source(view, name) || mount.relay.is_some();
     let transcoded =
         mount.transcode.as_ref().and_then(|transcode| Some(own(Duration::ZERO).max(of_input(&transcode.source)?)));
-    mount.fallback.iter().filter_map(of_fallback).chain(transcoded).chain(is_fetched.then(|| own(Duration::ZERO))).max()
+    mount.stand_ins().filter_map(of_fallback).chain(transcoded).chain(is_fetched.then(|| own(Duration::ZERO))).max()
 }
 
 /// Whether a load balancer should stop using this node, because the node is isolated and has no audio for a mount. In a

@@ -55,6 +55,8 @@ struct MountChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     title: Option<Title>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    file: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     has_waiting_source: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     is_leftover: Option<bool>,
@@ -84,6 +86,7 @@ impl MountChange {
             codec: if_changed(&before.codec, &after.codec),
             content_type: if_changed(&before.content_type, &after.content_type),
             title: if_changed(&before.title, &after.title),
+            file: if_changed(&before.file, &after.file),
             has_waiting_source: if_changed(&before.has_waiting_source, &after.has_waiting_source),
             is_leftover: if_changed(&before.is_leftover, &after.is_leftover),
             song: if_changed(&before.song, &after.song),
@@ -100,6 +103,7 @@ impl MountChange {
         set_if_some(&mut to.codec, self.codec);
         set_if_some(&mut to.content_type, self.content_type);
         set_if_some(&mut to.title, self.title);
+        set_if_some(&mut to.file, self.file);
         set_if_some(&mut to.has_waiting_source, self.has_waiting_source);
         set_if_some(&mut to.is_leftover, self.is_leftover);
         set_if_some(&mut to.song, self.song);
@@ -191,6 +195,7 @@ mod tests {
                 listeners,
                 listener_peak: listeners * 2,
                 bitrate_bits_per_s,
+                file: codec.clone(),
                 codec,
                 content_type,
                 title,

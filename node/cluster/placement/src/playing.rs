@@ -29,6 +29,8 @@ pub enum Kind {
     Fallback = 4,
     /// Another mount, transcoded.
     Transcoder = 5,
+    /// The mount's playlists.
+    Playout = 6,
 }
 
 impl fmt::Display for Kind {
@@ -40,6 +42,7 @@ impl fmt::Display for Kind {
             Self::Relay => "relay",
             Self::Fallback => "fallback",
             Self::Transcoder => "transcoder",
+            Self::Playout => "playout",
         })
     }
 }
@@ -76,7 +79,11 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
     let origin = view.catalog.origins.get(name).map(|claim| &*claim.origin);
     let (kind, label) = programme(view, logs, name);
     let lacks_programme = matches!(kind, Kind::Nothing | Kind::Fallback);
-    let relay_failure = mount.relay.as_ref().filter(|_| lacks_programme).and_then(|_| relay_failure(view, name));
+    let relay_failure = mount
+        .relay
+        .as_ref()
+        .filter(|_| lacks_programme || kind == Kind::Playout)
+        .and_then(|_| relay_failure(view, name));
     let rejection = || view.refused(name).filter(|_| lacks_programme);
     let reason = match (kind, origin) {
         _ if relay_failure.is_some() => RELAY_FAILED.into(),
@@ -85,8 +92,9 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
         (Kind::Nothing, Some(origin)) => why_no_frames(view, origin, kind_of(mount, origin).0),
         (Kind::Fallback, Some(origin)) if !origin.reason.is_empty() => origin.reason.clone(),
         // Earlier versions give no reason.
-        (Kind::Fallback, Some(origin)) if origin.source == DEAD_AIR => "the source is silent".into(),
+        (Kind::Fallback | Kind::Playout, Some(origin)) if origin.source == DEAD_AIR => "the source is silent".into(),
         (Kind::Fallback, _) => "no source is sending".into(),
+        (Kind::Playout, _) => "the playlists are playing".into(),
         (Kind::Source, _) => "the source is connected".into(),
         (Kind::Dj, _) => "a DJ is connected".into(),
         (Kind::Relay, _) => "the relay is connected".into(),
@@ -107,7 +115,10 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
     let waiting = logs.of_mount(name).iter().filter(|(_, log)| log.has_waiting_source);
     Playing {
         kind,
-        name: matches!(kind, Kind::Fallback | Kind::Transcoder).then(|| label.to_owned()),
+        name: match (kind, origin) {
+            (Kind::Fallback, Some(origin)) => Some(fallback_name(logs, name, origin).to_owned()),
+            _ => (kind == Kind::Transcoder).then(|| label.to_owned()),
+        },
         dj: (kind == Kind::Dj).then(|| label.to_owned()),
         since_ms,
         for_s: since_ms.zip(own).map(|(since_ms, own)| {
@@ -118,6 +129,15 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
         impaired: relay_failure.is_some() || (lacks_programme && (origin.is_some() || is_always_relayed)),
         waiting_sources: sorted_labels(view, waiting.map(|(id, _)| *id)),
     }
+}
+
+/// The fallback that is playing. Of several files, the claim names only the one that played first.
+#[must_use]
+pub fn fallback_name<'a>(logs: &LogHolders<'a>, name: &MountName, origin: &'a Origin) -> &'a str {
+    logs.on(name, origin.node)
+        .map(|log| log.file.as_str())
+        .filter(|file| !file.is_empty())
+        .unwrap_or(&origin.user_agent)
 }
 
 /// Returns what each active mount plays, sorted by name. A mount is active if it is claimed or its relay has failed.
@@ -155,7 +175,9 @@ fn programme<'a>(view: &'a ClusterView, logs: &LogHolders<'_>, name: &MountName)
 
 /// The kind of source that holds a claim, and the name of its DJ, fallback or transcoder input.
 fn kind_of<'a>(mount: &Mount, origin: &'a Origin) -> (Kind, &'a str) {
-    if origin.is_fallback() {
+    if origin.is_playout() {
+        (Kind::Playout, "")
+    } else if origin.is_fallback() {
         (Kind::Fallback, &origin.user_agent)
     } else if origin.is_relay() {
         (Kind::Relay, "")
@@ -193,7 +215,11 @@ fn why_unclaimed(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, mo
         (None, Some(_)) => "no transcoder is running",
         (None, None) => "no source is connected",
     };
-    if mount.fallback.is_empty() { why.into() } else { format!("{why}, and no fallback has started") }
+    match (mount.playlist.is_empty(), mount.fallback.is_empty()) {
+        (true, true) => why.into(),
+        (true, false) => format!("{why}, and no fallback has started"),
+        (false, _) => format!("{why}, and the playlists are not ready"),
+    }
 }
 
 /// For each mount, when it last switched what it is playing, in milliseconds since 1970.

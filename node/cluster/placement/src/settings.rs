@@ -4,7 +4,7 @@
 use std::{fmt, time::Duration};
 
 use autoradio_machine::{DEFAULT_LB_POLICY, FOREVER, LbPolicy, Level, MountName, Setting, Settings, time_ms};
-use autoradio_text::{redact, shell};
+use autoradio_text::{redact, shell, size};
 
 /// The settings in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +38,8 @@ pub struct ClusterSettings {
     pub extra_http_ports: Vec<u16>,
     /// The port on which every node accepts RTMP sources.
     pub rtmp_port: Option<u16>,
+    /// The size of each node's cache of tracks. If it is set, tracks that are in the archive leave the nodes.
+    pub library_cache_bytes: Option<u64>,
     /// The URL of the YP directory; empty if no mount is announced.
     pub directory: String,
     /// The path of the IP-to-country database (an mmdb file) for country rules; empty if no database is set.
@@ -132,6 +134,7 @@ impl ClusterSettings {
             hsts_s: seconds(Setting::Hsts),
             sources_need_majority: text(Setting::SourcesNeedMajority) == "true",
             rtmp_port: text(Setting::RtmpPort).parse().ok(),
+            library_cache_bytes: size::parse_count(text(Setting::LibraryCache), 1).ok(),
             extra_http_ports: text(Setting::ExtraHttpPorts).split(',').filter_map(|port| port.parse().ok()).collect(),
             directory: text(Setting::Directory).to_owned(),
             country_database: text(Setting::CountryDatabase).to_owned(),
@@ -175,6 +178,7 @@ pub const fn default_of(setting: Setting) -> &'static str {
         | Setting::AcmeEmail
         | Setting::ExtraHttpPorts
         | Setting::RtmpPort
+        | Setting::LibraryCache
         | Setting::Directory
         | Setting::CountryDatabase
         | Setting::AcmeEab

@@ -234,6 +234,9 @@ pub struct MountLoad {
     pub content_type: String,
     /// The current title, without its URL.
     pub title: Title,
+    /// The fallback file that this node is playing, as `file:NAME`; otherwise empty.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub file: String,
     /// Whether a source is connected to this node and waits for the mount.
     pub has_waiting_source: bool,
     /// Whether the node no longer needs the log, and is about to stop copying it. Other nodes do not choose such a node

@@ -56,6 +56,15 @@ mount_settings! {
     .default("chained, but continuous for browsers"),
     sid: Setting::new("sid", Number(1..=u32::MAX), "Stream id in SHOUTcast URLs. The mount with id 1 also plays at the path \"/;\"")
         .limits("unique in the cluster"),
+    playlist: Setting::new(
+        "playlist",
+        List("NAME[:WEIGHT]", Mount::PLAYLISTS_MAX),
+        "Playlists to play while the mount has no other source. A playlist with the weight 3 plays three times as \
+         many songs as one without a weight. Needs ffmpeg",
+    ),
+    playout_bitrate_kbit_per_s: Setting::new("playout-bitrate", Number(Mount::PLAYOUT_KBIT_PER_S), "Bit rate of the playlists in kbit/s")
+        .default("128"),
+    public_queue: Setting::new("public-queue", Switch, "Show the next song of the playlists in the now-playing API"),
     fallback: Setting::new(
         "fallback",
         List("MOUNT|file:NAME|silence", Mount::FALLBACKS_MAX),

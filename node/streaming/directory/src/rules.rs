@@ -15,6 +15,7 @@ use autoradio_icy::{
 use autoradio_machine::MountName;
 use autoradio_placement::{
     ClusterView,
+    balance::cluster_url,
     log_holders::LogHolders,
     stream_info::{self, or_placeholder},
     visibility::is_public,
@@ -67,20 +68,13 @@ pub(crate) struct Broadcast {
 
 /// The public mounts that are on air. Empty unless the cluster has a directory and a domain.
 fn broadcasts(view: &ClusterView, sessions: &Sessions) -> BTreeMap<MountName, Broadcast> {
-    let Some(base_url) = base_url(view).filter(|_| !view.settings.directory.is_empty()) else { return BTreeMap::new() };
+    let Some(base_url) = cluster_url(view).filter(|_| !view.settings.directory.is_empty()) else {
+        return BTreeMap::new();
+    };
     let names: Vec<_> = view.catalog.origins.keys().filter(|name| is_public(&view.catalog, name)).cloned().collect();
     let logs = LogHolders::of_mounts(view, &names);
     let on_air = |name: &MountName| Some((name.clone(), broadcast(view, &logs, &base_url, name, sessions.get(name))?));
     names.iter().filter_map(on_air).collect()
-}
-
-/// The cluster's base URL. It uses the first member's HTTP port, so that every node announces the same URL.
-fn base_url(view: &ClusterView) -> Option<String> {
-    let domain = view.settings.domain()?;
-    Some(match view.catalog.members.values().map(|member| member.public.http_port).find(|port| *port != 0) {
-        None | Some(80) => format!("http://{domain}"),
-        Some(port) => format!("http://{domain}:{port}"),
-    })
 }
 
 /// Describes the mount's stream for its directory entry. Returns `None` if the mount's origin is unreachable, or has

@@ -75,7 +75,7 @@ impl LogTap {
     fn is_held(&self, silent: Duration) -> bool {
         let catalog = &self.view.now().catalog;
         let has_source = catalog.origins.contains_key(&self.name);
-        let will_resume = has_source || catalog.mounts.get(&self.name).is_some_and(|mount| !mount.fallback.is_empty());
+        let will_resume = has_source || catalog.mounts.get(&self.name).is_some_and(|mount| mount.has_stand_in());
         self.hold().is_some_and(|hold| silent < hold || (has_source && silent < SOURCE_PAUSE_MAX))
             && !self.logs.isolation().is_starved(&self.name)
             && (silent < NO_LISTENER_HOLD || will_resume || self.logs.indirect_listeners(&self.name) > 0)

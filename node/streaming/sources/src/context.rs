@@ -7,7 +7,7 @@ use autoradio_runtime::{child::ProgramMode, supervisor::Supervisor};
 use autoradio_stream::{logs::MountLogs, problems::Problems};
 use tokio_util::task::TaskTracker;
 
-use crate::{Intros, Metrics, RenditionFormats, Transcoders};
+use crate::{FilePositions, Intros, Metrics, RenditionFormats, Transcoders};
 
 /// The settings of relays, fallbacks and transcoders.
 #[derive(Clone, Debug)]
@@ -35,6 +35,10 @@ pub struct Context {
     pub peers: Peers,
     /// This node's mount logs.
     pub logs: MountLogs,
+    /// The programmes of the mounts that have playlists.
+    pub playout: autoradio_playout::Playout,
+    /// Where each mount's fallback files have stopped.
+    pub file_positions: FilePositions,
     /// The transcoders that this node runs.
     pub transcoders: Transcoders,
     /// The formats of the files that fallbacks play.

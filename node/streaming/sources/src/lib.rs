@@ -10,7 +10,7 @@ pub mod relay;
 mod transcode;
 
 pub use context::{Config, Context};
-pub use fallback::{FallbackFiller, Intros, LoadedIntro, RenditionFormats};
+pub use fallback::{FallbackFiller, FilePositions, Intros, LoadedIntro, RenditionFormats};
 pub use metrics::Metrics;
 pub use transcode::transcoders::{TranscoderOutput, Transcoders};
 

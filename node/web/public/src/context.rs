@@ -20,6 +20,8 @@ pub struct Context {
     pub peers: Peers,
     /// This node's mount logs, which hold the titles with their URLs and tags.
     pub logs: MountLogs,
+    /// Knows the next songs, and the covers of tracks.
+    pub playout: autoradio_playout::Playout,
     /// Cancelled when the node stops.
     pub stop: CancellationToken,
     /// Runs the background tasks.

@@ -9,6 +9,7 @@ use crate::{
     alarm::is_internal_key,
     auth::Auth,
     dns, identity,
+    library::LibraryWrite,
     listening::ListeningKey,
     schema::{self, KeyKind},
 };
@@ -49,6 +50,9 @@ impl Audit {
     pub(crate) fn record_command(&mut self, attributed: &AttributedCommand, before: PendingAudit, events: &[Event]) {
         if matches!(attributed.command, Command::List(_)) && events.len() > LIST_CHANGES_MAX {
             return self.record(&attributed.caller, std::iter::once(list_summary(before.level, events)), 1);
+        }
+        if matches!(attributed.command, Command::Library(_)) {
+            return self.record(&attributed.caller, LibraryWrite::describe(events).into_iter(), 1);
         }
         // Describe the changes lazily, because a command may change 100,000 keys.
         let is_audited = |event: &Event| {

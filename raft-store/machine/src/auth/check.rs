@@ -196,6 +196,7 @@ impl Machine {
                 Some(mount) => self.check_range(who, &mount.key(), b"", true),
                 None => self.check_root(who),
             },
+            Command::Library(write) => self.permit_library(who, write.mount()),
             // All other commands, including future ones, require root.
             _ => self.check_root(who),
         }

@@ -136,6 +136,6 @@ impl Machine {
     }
 }
 
-fn check_room(what: &str, present: usize, new: usize, max: usize) -> Result<(), Refusal> {
+pub(crate) fn check_room(what: &str, present: usize, new: usize, max: usize) -> Result<(), Refusal> {
     if new > 0 && present + new > max { Err(Refusal::Full { what: what.into(), max: max as u64 }) } else { Ok(()) }
 }

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeSet, num::NonZeroU16, time::Duration};
 
-use autoradio_text::duration;
+use autoradio_text::{duration, size};
 
 use crate::relay;
 
@@ -111,6 +111,13 @@ pub(super) fn rtmp_port(text: &str) -> Result<String, String> {
     let port =
         text.parse::<NonZeroU16>().map_err(|_| "give a port such as 1935; unset the setting to turn RTMP off")?;
     Ok(port.to_string())
+}
+
+pub(super) fn cache_size(text: &str) -> Result<String, String> {
+    match size::parse_count::<u64>(text, 1).map_err(|error| error.to_string())? {
+        ..100_000_000 => Err("give at least 100 MB, such as 2 GB".into()),
+        _ => Ok(text.to_owned()),
+    }
 }
 
 pub(super) fn nameservers(text: &str) -> Result<String, String> {

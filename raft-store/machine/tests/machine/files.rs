@@ -127,7 +127,7 @@ fn leftovers_of_a_file_are_its_chunks_and_renditions_but_no_other_upload() {
     for StoredFile { content, .. } in [file, made, uploading] {
         run.ok(put_file_chunk(content, 0, "ab".into()));
     }
-    let rendition = Rendition { of: file, file: made, content_type: "audio/mpeg".into() };
+    let rendition = Rendition { of: file, file: made, content_type: "audio/mpeg".into(), title: None };
     run.ok(name.put_rendition(&MountName::parse("/live").unwrap(), &rendition));
     run.ok(name.put(file));
     run.ok(twin.put(file));

@@ -11,6 +11,7 @@ mod faults;
 mod files;
 mod first_release;
 mod identities;
+mod library;
 mod listening;
 mod logins;
 mod model;

@@ -37,6 +37,7 @@ fn kind(command: &Command) -> &'static str {
         Command::List(_) => "List",
         Command::Login(_) => "Login",
         Command::Reassign(_) => "Reassign",
+        Command::Library(_) => "Library",
     }
 }
 

@@ -11,7 +11,7 @@ use autoradio_proto::admin::PutFileRequest;
 use bytes::Bytes;
 use tonic::Status;
 
-use crate::{Context, cluster_settings::shown, error::from_raft, files, mounts};
+use crate::{Context, cluster_settings::shown, error::from_raft, files, library, mounts};
 
 /// The key by which the history recognizes returning listeners.
 const HISTORY_SECRET_KEY: &str = "autoradio/jobs/history/secret";
@@ -66,6 +66,11 @@ pub(super) async fn run(context: &Context, asker: &Requester, saved: Machine) ->
             };
             note(format!("the file {name}"), upload.await);
         }
+    }
+    match library::restore(raft, asker, &catalog.library).await {
+        Ok((0, 0)) => {}
+        Ok((tracks, playlists)) => note(format!("{tracks} tracks and {playlists} playlists"), Ok(Some(0))),
+        Err(status) => note("the library".into(), Err(status)),
     }
     let lacking: Vec<_> = catalog.mounts.keys().filter(|name| !running.mounts.contains_key(*name)).collect();
     for name in lacking {

@@ -170,6 +170,7 @@ fn shared_sids(catalog: &Catalog) -> BTreeSet<u32> {
 fn check(view: &ClusterView, shared_sids: &BTreeSet<u32>, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
     hls::check(&view.catalog, name, mount)?;
     fallback::check(view, name, mount)?;
+    autoradio_playout::check_mount(&view.catalog, name, mount)?;
     if mount.sid.is_some_and(|sid| shared_sids.contains(&sid)) {
         alias::check_sid(&view.catalog, name, mount)?;
     }

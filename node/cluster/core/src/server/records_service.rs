@@ -1,6 +1,9 @@
-//! The peer RPCs for data that nodes keep outside the store: history, recordings and recent songs.
+//! The peer RPCs for data that nodes keep outside the store: history, files, recent songs and programmes.
 
-use autoradio_proto::peer::{HistoryReply, HistoryRequest, RecordingReply, RecordingRequest, SongsReply, SongsRequest};
+use autoradio_proto::peer::{
+    HistoryReply, HistoryRequest, ProgrammeReply, ProgrammeRequest, RecordingReply, RecordingRequest, SongsReply,
+    SongsRequest,
+};
 use futures_util::stream::BoxStream;
 use tonic::Status;
 
@@ -14,6 +17,8 @@ pub trait RecordsService: Send + Sync + 'static {
     fn history(&self, request: HistoryRequest) -> HistoryReplies;
     /// Lists or reads this node's recordings.
     async fn recording(&self, request: RecordingRequest) -> Result<RecordingReply, Status>;
+    /// Returns this node's programme for a mount, or a part of a segment.
+    async fn programme(&self, request: ProgrammeRequest) -> Result<ProgrammeReply, Status>;
     /// Returns the lists of recent songs that differ from the caller's.
     fn songs(&self, request: SongsRequest) -> Result<SongsReply, Status>;
 }

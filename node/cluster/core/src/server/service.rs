@@ -6,9 +6,10 @@ use autoradio_machine::{Command, NodeId};
 use autoradio_proto::peer::{
     AnnouncementsRequest, Call, CertifyReply, CertifyRequest, CertifyServerRequest, ExamineReply, ExamineRequest,
     HandOverReply, HandOverRequest, HeadReply, HeadRequest, HistoryRequest, KeepAliveReply, KeepAliveRequest,
-    LeaseLeftReply, LeaseLeftRequest, ListenersReply, ListenersRequest, LoadReport, ProposeReply, ProposeRequest,
-    RaftReply, RaftRequest, ReadIndexReply, ReadIndexRequest, RecordingReply, RecordingRequest, SealingKeyReply,
-    SealingKeyRequest, SetTitleReply, SetTitleRequest, SongsReply, SongsRequest, SubscribeRequest, peer_server::Peer,
+    LeaseLeftReply, LeaseLeftRequest, ListenersReply, ListenersRequest, LoadReport, ProgrammeReply, ProgrammeRequest,
+    ProposeReply, ProposeRequest, RaftReply, RaftRequest, ReadIndexReply, ReadIndexRequest, RecordingReply,
+    RecordingRequest, SealingKeyReply, SealingKeyRequest, SetTitleReply, SetTitleRequest, SongsReply, SongsRequest,
+    SubscribeRequest, peer_server::Peer,
 };
 use autoradio_store::{ConsensusError, ProposalResult, RpcKind};
 use tokio_util::sync::CancellationToken;
@@ -214,6 +215,11 @@ impl Peer for PeerService {
     async fn recording(&self, request: Request<RecordingRequest>) -> Result<Response<RecordingReply>, Status> {
         self.admit(&request)?;
         self.records.recording(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn programme(&self, request: Request<ProgrammeRequest>) -> Result<Response<ProgrammeReply>, Status> {
+        self.admit(&request)?;
+        self.records.programme(request.into_inner()).await.map(Response::new)
     }
 
     async fn songs(&self, request: Request<SongsRequest>) -> Result<Response<SongsReply>, Status> {

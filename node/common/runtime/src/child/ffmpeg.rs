@@ -54,18 +54,34 @@ impl Ffmpeg {
     /// # Errors
     /// ffmpeg is not installed or cannot be started.
     pub async fn start(options: &str) -> Result<(Self, ChildStdin, ChildStdout), FfmpegError> {
+        let (mut ffmpeg, output) = Self::spawn(options, Stdio::piped()).await?;
+        let input = ffmpeg.child.stdin.take().ok_or(FfmpegError::NoPipes)?;
+        Ok((ffmpeg, input, output))
+    }
+
+    /// Starts ffmpeg on a file in which it can seek, and returns it with its standard output. `options` follow the
+    /// input. ffmpeg opens the file again through its descriptor, so the file's mode must let everybody read it. Its
+    /// folder need not.
+    ///
+    /// # Errors
+    /// ffmpeg is not installed or cannot be started.
+    pub async fn start_on(file: std::fs::File, options: &str) -> Result<(Self, ChildStdout), FfmpegError> {
+        Self::spawn(&format!("-nostdin -protocol_whitelist file -i file:/proc/self/fd/0 {options}"), file.into()).await
+    }
+
+    async fn spawn(options: &str, input: Stdio) -> Result<(Self, ChildStdout), FfmpegError> {
         let options = format!("{BASE_OPTIONS} {options}");
         let found = spawn_blocking(move || {
             let options: Vec<_> = options.split_whitespace().collect();
             Some(command(&find(&ProgramMode::Auto, &[NAME])?, &options, Path::new("/"), user(&["nobody"]).as_ref()))
         });
         let mut command = found.await.ok().flatten().ok_or(FfmpegError::NotInstalled)?;
-        command.stdin(Stdio::piped());
+        command.stdin(input);
         let (mut child, parent_guard) = spawn_with_parent_thread(command).await.map_err(FfmpegError::Start)?;
         let (last_line, mut reader) = (LastLine::default(), JoinSet::new());
         child.stderr.take().map(|pipe| reader.spawn(log_output(NAME, pipe, last_line.clone())));
-        let (input, output) = child.stdin.take().zip(child.stdout.take()).ok_or(FfmpegError::NoPipes)?;
-        Ok((Self { child, last_line, reader, _parent_guard: parent_guard }, input, output))
+        let output = child.stdout.take().ok_or(FfmpegError::NoPipes)?;
+        Ok((Self { child, last_line, reader, _parent_guard: parent_guard }, output))
     }
 
     /// Lowers ffmpeg's scheduling priority. It would otherwise inherit the node's priority.
@@ -80,10 +96,18 @@ impl Ffmpeg {
     ///
     /// # Errors
     /// ffmpeg failed, or did not exit in time.
-    pub async fn wait_for_exit(mut self) -> Result<(), FfmpegError> {
+    pub async fn wait_for_exit(self) -> Result<(), FfmpegError> {
+        self.finish().await.map(drop)
+    }
+
+    /// Like [`Self::wait_for_exit`], and returns the last error from which ffmpeg recovered, or an empty text.
+    ///
+    /// # Errors
+    /// ffmpeg failed, or did not exit in time.
+    pub async fn finish(mut self) -> Result<String, FfmpegError> {
         let ended = timeout(EXIT_TIMEOUT, async { tokio::join!(self.child.wait(), self.reader.join_next()).0 }).await;
         match ended.map_err(|_| FfmpegError::ExitTimeout)? {
-            Ok(status) if status.success() => Ok(()),
+            Ok(status) if status.success() => Ok(self.last_line.get()),
             ended => Err(FfmpegError::Failed(describe_exit(ended), self.last_line.get())),
         }
     }

@@ -158,6 +158,8 @@ pub enum SourceKind {
     Fallback,
     /// A transcoder.
     Transcoder,
+    /// The mount's playlists.
+    Playout,
 }
 
 impl SourceKind {
@@ -170,6 +172,7 @@ impl SourceKind {
             Self::Relay => "relay",
             Self::Fallback => "fallback",
             Self::Transcoder => "transcoder",
+            Self::Playout => "playout",
         }
     }
 }

@@ -8,8 +8,8 @@ use super::{
 };
 use crate::record::{Source, Track, WriterId};
 
-/// The stored kind of a fallback's source session.
-const FALLBACK: &str = "fallback";
+/// The stored kinds of the source sessions that stand in for a source.
+const FALLBACKS: [&str; 2] = ["fallback", "playout"];
 /// A source that is on air for longer ends the fallback's play, even if it sends no title.
 const MAX_BRIEF_SOURCE_MS: i64 = 5_000;
 /// A source that has reconnected sends its first title within this time.
@@ -52,7 +52,7 @@ impl Airings {
     /// Adds a part of a source session, and returns the number of parts. Parts must arrive in order of start time.
     pub(crate) fn push(&mut self, part: Entry<(Source, Option<u64>)>) -> usize {
         let Entry { mount, start_ms, end_ms, subject: (Source { dj, kind, agent }, _), first_part, .. } = part;
-        let (mount, is_fallback) = (self.mounts.entry(mount).or_default(), kind == FALLBACK);
+        let (mount, is_fallback) = (self.mounts.entry(mount).or_default(), FALLBACKS.contains(&kind.as_str()));
         if !is_fallback && end_ms - start_ms > MAX_BRIEF_SOURCE_MS {
             mount.replaced_ms = Some(start_ms);
         }

@@ -209,6 +209,7 @@ pub const ROUTES: &[RouteEntry] = {
         public(Subtree("/api/nowplaying_static/{file}"), Web, "The same for one mount, at AzuraCast's static URL."),
         public(Exact("/api/live/nowplaying/sse"), Web, "Now-playing updates as server-sent events."),
         public(Subtree("/api/cover/{mount}"), Web, "The cover image of a public mount."),
+        public(Subtree("/api/covers/{file}"), Web, "The cover of a track in the library."),
         public(Subtree("/static/public/{file}"), Web, "The scripts, styles and images of the public page."),
         public(Subtree("/static/console/{file}"), Web, "The scripts, styles and images of the web console."),
         public(Exact("/admin"), Console, "Redirects to `/admin/`."),

@@ -41,6 +41,8 @@ pub enum EpochKind {
     Fallback,
     /// Silence that a node has inserted into its own copy of the log, before a merge epoch.
     Silence,
+    /// The mount's playlists.
+    Playout,
     /// The epoch was written or passed on by an earlier release, or has a kind of a later release.
     #[default]
     #[serde(other)]
@@ -102,7 +104,7 @@ impl EpochSource {
     /// Whether the audio only stands in for a source.
     #[must_use]
     pub fn is_fallback(&self) -> bool {
-        matches!(self.kind, EpochKind::Fallback | EpochKind::Silence)
+        matches!(self.kind, EpochKind::Fallback | EpochKind::Silence | EpochKind::Playout)
     }
 
     fn is_unknown(&self) -> bool {

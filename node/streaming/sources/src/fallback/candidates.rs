@@ -18,6 +18,7 @@ pub(super) struct Candidates {
     claims: SharedMap<MountName, Claim>,
     by_claims: BTreeSet<MountName>,
     with_files: BTreeSet<MountName>,
+    with_playlists: BTreeSet<MountName>,
     /// The mounts in `with_files` for which a transcoded file exists.
     with_rendition: BTreeSet<MountName>,
     /// The mounts that were in use at the last poll.
@@ -42,10 +43,15 @@ impl Candidates {
                 self.with_files.remove(change.name);
                 self.with_rendition.remove(change.name);
             }
-            if change.new.is_some_and(|mount| !mount.fallback.is_empty()) {
+            if change.new.is_some_and(|mount| mount.has_stand_in()) {
                 self.with_fallback.insert(change.name.clone());
             } else {
                 self.with_fallback.remove(change.name);
+            }
+            if change.new.is_some_and(|mount| !mount.playlist.is_empty()) {
+                self.with_playlists.insert(change.name.clone());
+            } else {
+                self.with_playlists.remove(change.name);
             }
             due.insert(change.name.clone());
         }
@@ -58,7 +64,7 @@ impl Candidates {
         }
         let mut in_use = self.by_claims.clone();
         in_use.extend(logs.filter(has_fallback).cloned());
-        in_use.extend(self.with_rendition.iter().cloned());
+        in_use.extend(self.with_rendition.iter().chain(&self.with_playlists).cloned());
         due.extend(in_use.iter().cloned());
         self.in_use = in_use;
         due

@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{Fallback, Mount};
+use autoradio_machine::{Fallback, FileName, Mount};
 use autoradio_media::{
     Cut, Format, Silence,
     playout::{TOLERANCE_US, duration},
 };
 use autoradio_placement::fallback::has_audio_for;
+use autoradio_playout::{Item, Player};
 use autoradio_runtime::aligned;
 use autoradio_stream::{logs::LiveMount, origin::SenderProgress};
+use autoradio_text::Title;
 use tokio::time::{sleep, timeout};
 
 use super::{mount_reader::MountReader, playlist::Playlist};
@@ -23,7 +25,9 @@ const STEP_MIN: Duration = Duration::from_millis(10);
 /// An item read from a fallback.
 pub(super) enum FeedItem {
     Cut(Cut),
-    Title(String),
+    Title(Title),
+    /// The file that plays from now on.
+    File(FileName),
     /// The position of the next frame within the fallback, so that another node can resume there.
     Progress(SenderProgress),
 }
@@ -33,7 +37,7 @@ impl FeedItem {
     pub(super) fn length(&self) -> Duration {
         match self {
             Self::Cut(cut) => Duration::from_micros(cut.duration_us.into()),
-            Self::Title(_) | Self::Progress(_) => Duration::ZERO,
+            Self::Title(_) | Self::File(_) | Self::Progress(_) => Duration::ZERO,
         }
     }
 }
@@ -43,6 +47,7 @@ pub(super) enum Feed {
     Mount(MountReader),
     Files(Box<Playlist>),
     Silence(Silence),
+    Playout(Box<Player>),
 }
 
 /// A fallback that has audio.
@@ -61,7 +66,7 @@ impl Choice {
     /// another mount's log to be replicated to this node.
     pub(super) async fn best(ctx: &Context, live: &LiveMount, mount: &Mount, copy_timeout: Duration) -> Option<Self> {
         let mut incompatible = None;
-        for fallback in &mount.fallback {
+        for fallback in mount.stand_ins() {
             if *fallback == Fallback::Silence && incompatible.is_some() {
                 break;
             }
@@ -90,6 +95,10 @@ impl Choice {
                 let (content_type, files) = Playlist::open(ctx, live.name(), at, name)?;
                 (content_type, files.format().clone(), Feed::Files(Box::new(files)))
             }
+            Fallback::Playout => {
+                let player = ctx.playout.player(live.name())?;
+                (player.content_type().to_owned(), player.format().clone(), Feed::Playout(Box::new(player)))
+            }
             Fallback::Silence => live.with_log(|log| {
                 let content_type = log.epoch_start(log.newest()?.epoch)?.content_type.clone();
                 Some((content_type, Format::of(log)?, Feed::Silence(Silence::after(log)?)))
@@ -108,8 +117,8 @@ impl Feed {
         let progress = live.with_log(|log| log.newest_progress());
         match self {
             Self::Mount(reader) => return reader.seek(progress, deficit),
-            Self::Files(files) => files.seek(progress).await,
-            Self::Silence(_) => {}
+            Self::Files(files) => files.seek(live).await,
+            Self::Silence(_) | Self::Playout(_) => {}
         }
         Duration::ZERO
     }
@@ -120,6 +129,13 @@ impl Feed {
         match self {
             Self::Mount(reader) => reader.take(wanted),
             Self::Files(files) => files.next(wanted),
+            Self::Playout(player) => {
+                let convert = |item| match item {
+                    Item::Title(title) => vec![FeedItem::Title(title)],
+                    Item::Frame(cut, progress) => vec![FeedItem::Progress(progress), FeedItem::Cut(cut)],
+                };
+                Some(player.take(wanted)?.into_iter().flat_map(convert).collect())
+            }
             Self::Silence(silence) => Some(silence.next(wanted).into_iter().map(FeedItem::Cut).collect()),
         }
     }

@@ -26,7 +26,7 @@ impl GapFiller for FallbackFiller {
     async fn fill(&self, live: &LiveMount, gap: Duration) -> Vec<Cut> {
         let ctx = &self.0;
         let Some(mount) = ctx.raft.catalog().mounts.get(live.name()).cloned() else { return Vec::new() };
-        if mount.fallback.is_empty() && !has_waiting_source(&ctx.view.now(), live.name()) {
+        if !mount.has_stand_in() && !has_waiting_source(&ctx.view.now(), live.name()) {
             return Vec::new();
         }
         let silence = silence(live, gap);

@@ -1,10 +1,11 @@
-//! Plays another mount, files or silence while a mount has no source.
+//! Plays playlists, another mount, files or silence while a mount has no source.
 //!
 //! Fallback frames are written to the mount's log like a source's. Every node therefore serves the same audio, and
 //! listeners stay connected. Intros are transcoded like fallback files, so they are prepared here too.
 
 mod candidates;
 mod feed;
+mod file_positions;
 mod gaps;
 mod intros;
 mod mount_reader;
@@ -20,6 +21,7 @@ mod renditions;
 mod silence_check;
 mod vacancy;
 
+pub use self::file_positions::FilePositions;
 pub use self::gaps::FallbackFiller;
 pub use self::intros::{Intros, LoadedIntro};
 pub use self::rendition_formats::RenditionFormats;

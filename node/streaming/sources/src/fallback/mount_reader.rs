@@ -122,7 +122,7 @@ impl MountReader {
         })?;
         let cut =
             |frame: Frame| FeedItem::Cut(Cut { kind: frame.kind, duration_us: frame.duration_us, data: frame.data });
-        let title = self.title.take().map(|title| FeedItem::Title(title.encoded().to_owned()));
+        let title = self.title.take().map(FeedItem::Title);
         let mut items: Vec<_> = title.into_iter().chain(self.header.take().map(cut)).collect();
         let mut length = Duration::ZERO;
         for frame in frames {
@@ -135,7 +135,7 @@ impl MountReader {
                 after: seq + 1,
             }));
             items.push(match frame.kind {
-                FrameKind::Title => FeedItem::Title(String::from_utf8_lossy(&frame.data).into_owned()),
+                FrameKind::Title => FeedItem::Title(Title::decode(&frame.data)),
                 _ => cut(frame),
             });
             if length >= wanted {

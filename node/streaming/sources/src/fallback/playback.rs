@@ -14,7 +14,6 @@ use autoradio_stream::{
     logs::{LiveMount, SourceControl, SourceHandle},
     origin::{ClaimError, ClaimStatus, Claims, Urgency, Writer, claim, release, take_slot},
 };
-use autoradio_text::Title;
 use tokio::{
     sync::mpsc,
     time::{Instant, interval, sleep},
@@ -124,7 +123,14 @@ async fn play(
 ) -> EndReason {
     let begun = async {
         let held = claim(claims, live, &origin, Urgency::BuffersLow).await?;
-        tracing::info!(mount = %live.name(), epoch = held.epoch, reason = origin.reason, "no source: the fallback {} is heard", playing.fallback);
+        match origin.is_playout() {
+            true => {
+                tracing::info!(mount = %live.name(), epoch = held.epoch, reason = origin.reason, "playing the playlists")
+            }
+            false => {
+                tracing::info!(mount = %live.name(), epoch = held.epoch, reason = origin.reason, "no source: the fallback {} is heard", playing.fallback)
+            }
+        }
         let mut writer = Writer::start(claims, live, handle, origin.clone(), held).await;
         begin(ctx, live, &mut writer, &mut choice).await;
         Ok::<_, ClaimError>(writer)
@@ -153,6 +159,9 @@ async fn play(
             _ = polls.tick() => if playing.is_over(ctx, live) { break EndReason::Fallback(writer.epoch()) },
             items = choice.feed.next(live) => {
                 let Some(items) = items else { break EndReason::Fallback(writer.epoch()) };
+                if let Feed::Playout(player) = &choice.feed {
+                    player.set_epoch(writer.epoch());
+                }
                 write(&mut writer, items);
                 if !is_timed {
                     live.playout().set_lead_us(0);
@@ -195,6 +204,9 @@ async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mu
     }
     writer.begin(&choice.content_type, false);
     writer.handle().set_codec(choice.format.describe());
+    if let Feed::Playout(player) = &mut choice.feed {
+        player.go_on_air(live.with_log(|log| log.newest_progress()));
+    }
     let missing = choice.feed.seek(live, live.playout().deficit().unwrap_or_default()).await;
     if missing > duration(TOLERANCE_US) && matches!(choice.feed, Feed::Mount(_)) {
         let cuts = if writer.continues_stream() { silence(live, missing) } else { Vec::new() };
@@ -212,7 +224,8 @@ fn write(writer: &mut Writer, items: Vec<FeedItem>) {
     for item in items {
         match item {
             FeedItem::Cut(cut) => writer.push([cut]),
-            FeedItem::Title(title) => writer.title(&Title::decode(title.as_bytes())),
+            FeedItem::Title(title) => writer.title(&title),
+            FeedItem::File(name) => writer.handle().set_file(name.to_reference()),
             FeedItem::Progress(count) => writer.set_progress(count),
         }
     }
@@ -225,8 +238,9 @@ fn available(ctx: &Context, live: &LiveMount, mount: &Mount) -> Vec<Fallback> {
         Fallback::Mount(other) => has_audio_for(&view, &catalog, other, live.name()),
         Fallback::File(name) => ready(ctx, live.name(), name, None).is_some(),
         Fallback::Silence => true,
+        Fallback::Playout => ctx.playout.has_audio(live.name()),
     };
-    mount.fallback.iter().filter(has_audio).cloned().collect()
+    mount.stand_ins().filter(has_audio).cloned().collect()
 }
 
 /// Whether the fallback is a mount of which this node has no current copy.

@@ -3,8 +3,9 @@
 use std::{collections::VecDeque, io, time::Duration};
 
 use autoradio_machine::{ContentId, FileName, MountName, Rendition, Value};
-use autoradio_media::{Cut, Format, FrameKind, Parser, Progress};
-use autoradio_stream::origin::SenderProgress;
+use autoradio_media::{Cut, Format, FrameKind, Parser};
+use autoradio_stream::{logs::LiveMount, origin::SenderProgress};
+use autoradio_text::Title;
 use bytes::Bytes;
 use tokio::task::spawn_blocking;
 
@@ -52,6 +53,8 @@ impl FileReader {
 /// One file that is being played.
 struct Track {
     content: ContentId,
+    /// The name and the title, until they have been announced.
+    label: Option<(FileName, Title)>,
     parser: Parser,
     left: FileReader,
     /// Frames that are parsed, but not played yet.
@@ -63,9 +66,18 @@ struct Track {
 }
 
 impl Track {
-    fn new((rendition, pieces): (Rendition, Vec<Value>)) -> Self {
+    fn new(name: &FileName, (rendition, pieces): (Rendition, Vec<Value>)) -> Self {
+        let title = rendition.title.filter(|title| !title.is_empty()).unwrap_or_else(|| name.title().into());
         let (parser, left) = (Parser::new(&rendition.content_type), FileReader::new(pieces));
-        Self { content: rendition.file.content, parser, left, parsed: VecDeque::new(), count: 0, header: None }
+        Self {
+            content: rendition.file.content,
+            label: Some((name.clone(), title)),
+            parser,
+            left,
+            parsed: VecDeque::new(),
+            count: 0,
+            header: None,
+        }
     }
 
     /// The next frame, without taking it; `None` at the end.
@@ -105,7 +117,6 @@ pub(super) struct Playlist {
     /// The index of the current file among the mount's files.
     at: usize,
     track: Track,
-    title: Option<String>,
 }
 
 impl Playlist {
@@ -113,22 +124,22 @@ impl Playlist {
     pub(super) fn open(ctx: &Context, mount: &MountName, at: usize, name: &FileName) -> Option<(String, Self)> {
         let (rendition, pieces) = ready(ctx, mount, name, None)?;
         let (format, content_type) = (ctx.rendition_formats.of(&rendition, &pieces)?, rendition.content_type.clone());
-        let (track, title) = (Track::new((rendition, pieces)), Some(name.title().to_owned()));
-        Some((content_type, Self { ctx: ctx.clone(), mount: mount.clone(), format, at, track, title }))
+        let track = Track::new(name, (rendition, pieces));
+        Some((content_type, Self { ctx: ctx.clone(), mount: mount.clone(), format, at, track }))
     }
 
     pub(super) fn format(&self) -> &Format {
         &self.format
     }
 
-    /// Resumes at `progress`, if it refers to one of this mount's files.
-    pub(super) async fn seek(&mut self, progress: Option<Progress>) {
-        let Some(progress) = progress else { return };
-        let Some((at, title, track)) = self.upcoming().find(|(.., track)| track.content == progress.sender) else {
+    /// Resumes where the mount's files have stopped, if that file is still among them.
+    pub(super) async fn seek(&mut self, live: &LiveMount) {
+        let Some(progress) = live.with_log(|log| self.ctx.file_positions.observe(&self.mount, log)) else { return };
+        let Some((at, track)) = self.upcoming().find(|(.., track)| track.content == progress.sender) else {
             return;
         };
         match spawn_blocking(move || track.skip(progress.next)).await.unwrap_or_else(|error| Err(error.into())) {
-            Ok(track) => (self.at, self.title, self.track) = (at, Some(title), track),
+            Ok(track) => (self.at, self.track) = (at, track),
             Err(error) => {
                 tracing::warn!(mount = %self.mount, %error, "cannot resume the fallback's file; starting it again")
             }
@@ -140,11 +151,10 @@ impl Playlist {
     pub(super) fn next(&mut self, least: Duration) -> Option<Vec<FeedItem>> {
         // A read error needs no handling here, because the store logs it and stops the node.
         if self.track.peek().ok()?.is_none() {
-            let (at, title, track) = self.upcoming().next()?;
-            (self.at, self.title, self.track) = (at, Some(title), track);
+            (self.at, self.track) = self.upcoming().next()?;
         }
-        let first =
-            self.title.take().map(FeedItem::Title).into_iter().chain(self.track.header.take().map(FeedItem::Cut));
+        let label = self.track.label.take().map(|(name, title)| [FeedItem::File(name), FeedItem::Title(title)]);
+        let first = label.into_iter().flatten().chain(self.track.header.take().map(FeedItem::Cut));
         let (mut items, mut length) = (Vec::from_iter(first), Duration::ZERO);
         while length < least
             && let Some(cut) = self.track.next().ok()?
@@ -159,13 +169,13 @@ impl Playlist {
         Some(items)
     }
 
-    /// The files that are transcoded to this format, starting after the current one, each with its index and title.
-    fn upcoming(&self) -> impl Iterator<Item = (usize, String, Track)> + use<> {
+    /// The files that are transcoded to this format, starting after the current one, each with its index.
+    fn upcoming(&self) -> impl Iterator<Item = (usize, Track)> + use<> {
         let settings = self.ctx.raft.catalog().mounts.get(&self.mount).cloned();
         let files: Vec<_> = settings.iter().flat_map(|mount| mount.files().cloned().enumerate()).collect();
         let (ctx, mount, format, count) = (self.ctx.clone(), self.mount.clone(), self.format.clone(), files.len());
         let open = move |(at, name): (usize, FileName)| {
-            Some((at, name.title().to_owned(), Track::new(ready(&ctx, &mount, &name, Some(&format))?)))
+            Some((at, Track::new(&name, ready(&ctx, &mount, &name, Some(&format))?)))
         };
         files.into_iter().cycle().skip(self.at + 1).take(count).filter_map(open)
     }
@@ -179,8 +189,11 @@ mod tests {
     fn skipped_track_continues_with_the_next_frame() {
         let frame = |number: u8| [&[0xff, 0xfb, 0x90, 0x44][..], &[number; 413]].concat();
         let file = autoradio_machine::StoredFile { content: 1, bytes: 0 };
-        let rendition = Rendition { of: file, file, content_type: "audio/mpeg".into() };
-        let track = Track::new((rendition, vec![Value::Resident((1..=100).flat_map(frame).collect())]));
+        let rendition = Rendition { of: file, file, content_type: "audio/mpeg".into(), title: None };
+        let track = Track::new(
+            &"a.mp3".parse().unwrap(),
+            (rendition, vec![Value::Resident((1..=100).flat_map(frame).collect())]),
+        );
         let mut track = track.skip(60).unwrap();
         let rest: Vec<u8> = std::iter::from_fn(|| track.next().unwrap()).map(|cut| cut.data[4]).collect();
         assert_eq!(rest, Vec::from_iter(61..=100));

@@ -90,12 +90,16 @@ impl Reconciler {
         }
         self.running.retain(|_, stand_in| !stand_in.task.is_finished());
         for name in self.candidates.poll(catalog, logs.iter().map(|live| live.name())) {
-            let mount = catalog.mounts.get(&name).filter(|mount| !mount.fallback.is_empty());
+            let mount = catalog.mounts.get(&name).filter(|mount| mount.has_stand_in());
             let Some(mount) = mount else {
                 self.mounts.remove(&name);
                 self.running.remove(&name);
+                ctx.file_positions.forget(&name);
                 continue;
             };
+            if let Some(live) = self.candidates.has_rendition(&name).then(|| ctx.logs.get(&name)).flatten() {
+                live.with_log(|log| ctx.file_positions.observe(&name, log));
+            }
             let state = self.mounts.entry(name.clone()).or_default();
             if let Some(Claim { origin, .. }) = catalog.origins.get(&name).filter(|claim| claim.origin.is_fallback()) {
                 state.outage = Outage { since_ms: origin.since_ms, reason: origin.reason.clone() };
@@ -130,10 +134,11 @@ impl Reconciler {
     }
 }
 
-/// Whether one of the mount's fallback mounts, or its `silence` fallback, may have audio. Silence can be generated only
+/// Whether the mount's playlists, one of its fallback mounts, or its `silence` fallback, may have audio. Silence can be generated only
 /// if the mount's log shows which format to use.
 fn has_stream_to_play(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName, mount: &Mount) -> bool {
-    mount.fallback.iter().any(|fallback| match fallback {
+    mount.stand_ins().any(|fallback| match fallback {
+        Fallback::Playout => ctx.playout.has_audio(name),
         Fallback::Mount(other) => fallback::has_audio_for(view, catalog, other, name),
         Fallback::Silence => ctx.logs.get(name).is_some_and(|live| live.newest().is_some()),
         Fallback::File(_) => false,

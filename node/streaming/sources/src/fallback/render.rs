@@ -2,25 +2,28 @@
 
 use std::{io, time::Duration};
 
+use autoradio_cluster::raft::RaftError;
+use autoradio_library::tags;
 use autoradio_machine::{
     FILE_BYTES_MAX, FILE_CHUNK_BYTES, FileName, MountName, Rendition, StoredFile, Value, put_file_chunk,
 };
 use autoradio_media::{Encoding, Format, VideoTarget};
 use autoradio_runtime::child::Ffmpeg;
 use autoradio_stream::convert::choose_encoding;
+use autoradio_text::Title;
 use tokio::{
     fs::File,
     io::{AsyncReadExt, AsyncSeekExt, AsyncWrite, AsyncWriteExt},
     time::timeout,
 };
 
-use super::{packet_list, render_slots::RenderSlots, renditions::is_stored};
+use super::{packet_list, render_slots::RenderSlots, renditions::stored};
 use crate::Context;
 
 /// The timeout for one ffmpeg run. An hour of audio takes a minute or two.
 const RUN_TIMEOUT: Duration = Duration::from_secs(900);
 /// `cache:` lets ffmpeg seek in its input, because an MP4 file can have its index at the end.
-const INPUT: &str = "-read_ahead_limit -1 -i cache:pipe:0 -map_metadata -1 -map_chapters -1";
+const READ_INPUT: &str = "-read_ahead_limit -1 -i cache:pipe:0";
 /// The longest file for a video mount. A longer one would not fit into [`FILE_BYTES_MAX`] even at the lowest bit rate.
 const VIDEO_LENGTH_MAX: Duration = Duration::from_secs(30 * 60);
 
@@ -123,19 +126,45 @@ pub(super) async fn render(
         original.ok_or("parts of the file were deleted from the store; upload it again with radioctl put-file")?;
     let (encoding, format) = choose(wanted, &original).await?;
     let is_match = is_compatible(wanted.format.as_ref(), Some(&format));
-    if !is_stored(ctx, &RenditionRequest { format: Some(format), ..wanted.clone() }) {
-        encode_and_store(ctx, wanted, &original, &wanted.used_as.encoding(encoding), slots).await?;
+    let mut rendition = match stored(ctx, &RenditionRequest { format: Some(format), ..wanted.clone() }) {
+        Some(rendition) => rendition,
+        None => encode_and_store(ctx, wanted, &original, &wanted.used_as.encoding(encoding), slots).await?,
+    };
+    if rendition.title.is_none() {
+        rendition.title = Some(read_title(&original, &wanted.name).await);
+        let register = match wanted.used_as {
+            FileUse::Fallback => wanted.name.put_rendition(&wanted.mount, &rendition),
+            FileUse::Intro => wanted.name.put_intro_rendition(&wanted.mount, &rendition),
+        };
+        ctx.raft.propose(register).await.map_err(store_failed)?;
     }
     Ok(if is_match { RenderOutcome::InWantedFormat } else { RenderOutcome::InOtherFormat })
 }
 
+/// The title from the file's tags. It is empty if they have none, or cannot be read.
+async fn read_title(original: &[Value], name: &FileName) -> Title {
+    let (mut output, untagged) = (Vec::new(), tags::parse(&[], &name.to_string()));
+    if let Err(reason) = run(original, &format!("{READ_INPUT} {}", tags::OPTIONS), &mut output).await {
+        tracing::debug!(file = %name, reason, "cannot read the tags");
+    }
+    Some(tags::parse(&output, &name.to_string()))
+        .filter(|tags| *tags != untagged)
+        .map(|tags| tags.to_title(""))
+        .unwrap_or_default()
+}
+
+fn store_failed(error: RaftError) -> String {
+    format!("cannot store the transcoded file: {error}")
+}
+
+/// Stores the content. The caller registers it.
 async fn encode_and_store(
     ctx: &Context,
     wanted: &RenditionRequest,
     original: &[Value],
     encoding: &Encoding,
     slots: &RenderSlots,
-) -> Result<(), String> {
+) -> Result<Rendition, String> {
     // The output is spooled to disk until it is known to be complete and within the quota.
     let dir = ctx.config.data_dir.clone();
     let spool = tokio::task::spawn_blocking(move || tempfile::tempfile_in(dir)).await;
@@ -144,25 +173,16 @@ async fn encode_and_store(
     let mut reservation = slots.reserve(bytes);
     ctx.raft.read(|machine| machine.check_room_for_files(slots.reserved_bytes())).map_err(|error| error.to_string())?;
     let content = getrandom::u64().map_err(|error| error.to_string())?;
-    let store = async |command| {
-        ctx.raft.propose(command).await.map_err(|error| format!("cannot store the transcoded file: {error}"))
-    };
     spool.rewind().await.map_err(spool_failed)?;
     for offset in (0..bytes).step_by(FILE_CHUNK_BYTES) {
         let mut chunk = vec![0; FILE_CHUNK_BYTES.min(bytes - offset)];
         spool.read_exact(&mut chunk).await.map_err(spool_failed)?;
-        store(put_file_chunk(content, offset, chunk.into())).await?;
+        ctx.raft.propose(put_file_chunk(content, offset, chunk.into())).await.map_err(store_failed)?;
         reservation.shrink(FILE_CHUNK_BYTES);
     }
     let file = StoredFile { content, bytes };
-    let rendition = Rendition { of: wanted.file, file, content_type: encoding.content_type.into() };
-    let register = match wanted.used_as {
-        FileUse::Fallback => wanted.name.put_rendition(&wanted.mount, &rendition),
-        FileUse::Intro => wanted.name.put_intro_rendition(&wanted.mount, &rendition),
-    };
-    store(register).await?;
     tracing::info!(mount = %wanted.mount, file = %wanted.name, bytes, encoding.options, "transcoded the {} file", wanted.used_as.name());
-    Ok(())
+    Ok(Rendition { of: wanted.file, file, content_type: encoding.content_type.into(), title: None })
 }
 
 /// Returns the first encoding that is compatible with the mount's stream, and its format. If no encoding is compatible,
@@ -213,9 +233,14 @@ fn spool_failed(error: io::Error) -> String {
     format!("cannot buffer the transcoded file in the data directory: {error}")
 }
 
-/// Runs ffmpeg on a file, writes the output to `result`, and returns the output's length.
+/// Like [`run`], with options that follow the input. The output has no tags.
 async fn encode(original: &[Value], options: &str, result: &mut (impl AsyncWrite + Unpin)) -> Result<usize, String> {
-    let options = format!("{INPUT} {options} pipe:1");
+    run(original, &format!("{READ_INPUT} -map_metadata -1 -map_chapters -1 {options}"), result).await
+}
+
+/// Runs ffmpeg on a file, writes the output to `result`, and returns the output's length.
+async fn run(original: &[Value], options: &str, result: &mut (impl AsyncWrite + Unpin)) -> Result<usize, String> {
+    let options = format!("{options} pipe:1");
     let (ffmpeg, mut input, output) = Ffmpeg::start(&options).await.map_err(|error| error.to_string())?;
     ffmpeg.lower_priority();
     let write = async move {

@@ -138,13 +138,18 @@ fn wanted(ctx: &Context, mount: &MountName, name: &FileName, used_as: FileUse) -
     (used_as == FileUse::Fallback || wanted.video_target().is_none()).then_some(wanted)
 }
 
-/// Whether the store has a rendition of this version of the file, in this format.
+/// Whether the rendition is complete. One that an earlier release made lacks only its title.
 pub(super) fn is_stored(ctx: &Context, wanted: &RenditionRequest) -> bool {
+    stored(ctx, wanted).is_some_and(|rendition| rendition.title.is_some() || wanted.used_as == FileUse::Intro)
+}
+
+/// The stored rendition of this version of the file, in this format.
+pub(super) fn stored(ctx: &Context, wanted: &RenditionRequest) -> Option<Rendition> {
     let rendition = ctx.raft.read(|machine| match wanted.used_as {
         FileUse::Fallback => machine.rendition(&wanted.name, &wanted.mount),
         FileUse::Intro => machine.intro_rendition(&wanted.name, &wanted.mount),
     });
-    rendition.is_some_and(|it| it.of == wanted.file && with_chunks(ctx, it, wanted.format.as_ref()).is_some())
+    with_chunks(ctx, rendition.filter(|it| it.of == wanted.file)?, wanted.format.as_ref()).map(|(it, _)| it)
 }
 
 /// Returns the transcoded copy (rendition) of a fallback file and its chunks, if a player that decodes `format` can

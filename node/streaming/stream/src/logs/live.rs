@@ -461,6 +461,7 @@ impl LiveMount {
             codec: self.slot.codec(),
             content_type,
             title: title.map(|title| title.without_url()).unwrap_or_default(),
+            file: self.slot.file(),
             has_waiting_source: self.slot.has_waiting_source(),
             is_leftover: self.copying.is_leftover(),
             // `Public::add_songs` fills in the song later.

@@ -7,6 +7,7 @@ use crate::logs::encoder_id;
 
 pub(super) fn epoch_source(origin: &Origin) -> EpochSource {
     let (kind, agent) = match origin.priority {
+        _ if origin.is_playout() => (EpochKind::Playout, &origin.user_agent),
         _ if origin.is_fallback() => (EpochKind::Fallback, &origin.user_agent),
         _ if origin.is_relay() => (EpochKind::Relay, &origin.user_agent),
         TRANSCODER_PRIORITY => (EpochKind::Transcoder, &origin.source),

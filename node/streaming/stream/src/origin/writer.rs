@@ -63,8 +63,9 @@ pub struct Writer {
 }
 
 /// A fallback's title starts no new Ogg chain. VLC pauses at each new chain, which would make the switch audible.
+/// Playout needs the chains, because its titles are the programme's.
 fn title_frame(splicer: &mut Splicer, origin: &Origin, title: &Title) -> Frame {
-    if origin.is_fallback() { splicer.title_without_chain(title) } else { splicer.title(title) }
+    if origin.is_fallback() && !origin.is_playout() { splicer.title_without_chain(title) } else { splicer.title(title) }
 }
 
 impl Writer {

@@ -64,7 +64,7 @@ async fn request_merge(ctx: &Context, live: &LiveMount) -> Result<(), Status> {
 pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_lead_us: i64) -> Option<()> {
     let (view, name) = (ctx.view.now(), live.name());
     let mount =
-        view.catalog.mounts.get(name).filter(|mount| !mount.fallback.is_empty() || has_waiting_source(&view, name))?;
+        view.catalog.mounts.get(name).filter(|mount| mount.has_stand_in() || has_waiting_source(&view, name))?;
     let may_fill = ctx.logs.has_listeners(name) && !live.is_stale() && !live.slot().is_origin();
     let buffer = live.player_buffer(Some(mount));
     let gap =

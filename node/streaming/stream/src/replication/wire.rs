@@ -8,13 +8,14 @@ use autoradio_text::Title;
 use bytes::Bytes;
 
 /// Each kind's index is its number on the wire.
-const EPOCH_KINDS: [EpochKind; 6] = [
+const EPOCH_KINDS: [EpochKind; 7] = [
     EpochKind::Unknown,
     EpochKind::Source,
     EpochKind::Relay,
     EpochKind::Transcoder,
     EpochKind::Fallback,
     EpochKind::Silence,
+    EpochKind::Playout,
 ];
 
 /// A batch that describes the epoch, and has no frames yet.

@@ -226,6 +226,7 @@ fn source_of(catalog: &Catalog, mount: &MountName, source: &EpochSource) -> Opti
         EpochKind::Source => SourceKind::Dj,
         EpochKind::Relay => SourceKind::Relay,
         EpochKind::Transcoder => SourceKind::Transcoder,
+        EpochKind::Playout => SourceKind::Playout,
         EpochKind::Fallback => SourceKind::Fallback,
         EpochKind::Silence | EpochKind::Unknown => return None,
     };

@@ -1,4 +1,4 @@
-//! Serves `/api/cover/{mount}`.
+//! Serves `/api/cover/{mount}` and `/api/covers/{file}`.
 
 use std::{io, sync::Arc};
 
@@ -13,7 +13,7 @@ use bytes::Bytes;
 use tokio::task::spawn_blocking;
 
 use super::{Site, error, redirect};
-use crate::rules::cover::{Cover, DEFAULT_PATH};
+use crate::rules::cover::{Cover, DEFAULT_PATH, track_of};
 
 /// A replaced cover appears within a minute.
 const CACHE_CONTROL: &str = "public, max-age=60";
@@ -44,6 +44,22 @@ pub(super) async fn serve(State(site): State<Arc<Site>>, Path(mount): Path<Strin
         return (StatusCode::NOT_MODIFIED, caching).into_response();
     }
     (caching, [(header::CONTENT_TYPE, content_type)], content).into_response()
+}
+
+/// A track's id is a hash of its content, so its cover never changes, and nobody can guess its URL.
+pub(super) async fn serve_track(State(site): State<Arc<Site>>, Path(file): Path<String>) -> Response {
+    let read = async { site.context.playout.library().cover(track_of(&file)?).await.transpose() };
+    match read.await {
+        Some(Ok(cover)) => {
+            ([(header::CONTENT_TYPE, "image/jpeg"), (header::CACHE_CONTROL, "public, max-age=604800")], cover)
+                .into_response()
+        }
+        Some(Err(reason)) => {
+            tracing::debug!(file, %reason, "cannot read a cover");
+            error(StatusCode::SERVICE_UNAVAILABLE, "The cover cannot be read on this node. Try again later.")
+        }
+        None => error(StatusCode::NOT_FOUND, "There is no such cover."),
+    }
 }
 
 async fn content(site: &Site, file: StoredFile) -> io::Result<Bytes> {

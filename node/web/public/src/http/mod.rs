@@ -32,6 +32,7 @@ pub(crate) fn router(site: Arc<Site>) -> Router {
         .route("/api/nowplaying_static/{file}", get(now_playing::static_file))
         .route("/api/live/nowplaying/sse", get(events::subscribe))
         .route("/api/cover/{*mount}", get(covers::serve))
+        .route("/api/covers/{file}", get(covers::serve_track))
         .route("/static/public/{file}", get(page::asset))
         .route_layer(map_response(allow_any_origin))
         .with_state(site)

@@ -8,6 +8,7 @@ use std::{
 
 use autoradio_http::pages::PageCache;
 use autoradio_placement::ClusterView;
+use autoradio_placement::song::Song;
 use bytes::Bytes;
 
 use crate::{
@@ -100,6 +101,7 @@ pub(crate) struct Snapshot {
     pub(crate) view: Arc<ClusterView>,
     pub(crate) stations: Arc<Stations>,
     songs: Songs,
+    playout: autoradio_playout::Playout,
     json_by_id: Mutex<BTreeMap<u32, Arc<StationJson>>>,
     /// The public page, by base URL and query.
     pub(super) pages: BodyCache<(String, Query)>,
@@ -107,7 +109,9 @@ pub(crate) struct Snapshot {
 
 impl Snapshot {
     pub(super) fn broadcast<'a>(&self, station: &'a Station) -> Broadcast<'a> {
-        Broadcast::of(&self.view, station, &self.songs.list(&self.view.catalog, &station.source))
+        let mut broadcast = Broadcast::of(&self.view, station, &self.songs.list(&self.view.catalog, &station.source));
+        broadcast.next = self.playout.next_song(&station.source).map(|title| Song { title, ..Song::default() });
+        broadcast
     }
 
     fn rendering(&self) -> Rendering<'_> {
@@ -177,6 +181,7 @@ impl Site {
                 view,
                 stations,
                 songs: self.songs.clone(),
+                playout: self.context.playout.clone(),
                 json_by_id: Mutex::default(),
                 pages: BodyCache::default(),
             };

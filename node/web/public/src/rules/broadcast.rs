@@ -117,6 +117,8 @@ pub(crate) struct Broadcast<'a> {
     pub(crate) live: Option<LiveShow>,
     /// `None` while the station is off air. The title is empty if the source sends none.
     pub(crate) current: Option<Song>,
+    /// The next song of a public queue.
+    pub(crate) next: Option<Song>,
     /// The earlier songs, newest first.
     pub(crate) history: Vec<Play>,
 }
@@ -149,6 +151,7 @@ impl<'a> Broadcast<'a> {
             website: detail(&view.catalog, &station.source, "url").and_then(|url| web_url(&url)).map(String::from),
             live: dj.map(|origin| LiveShow { streamer: streamer(origin), since_ms: origin.since_ms }),
             current,
+            next: None,
             history,
         }
     }

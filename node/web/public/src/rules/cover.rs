@@ -1,7 +1,7 @@
 //! Chooses the picture for a song or a mount.
 
 use autoradio_icy::target::percent_encode;
-use autoradio_machine::{Catalog, FileName, MountName};
+use autoradio_machine::{Catalog, FileName, MountName, library::TrackId};
 use autoradio_text::Title;
 use url::Url;
 
@@ -17,6 +17,8 @@ pub(crate) enum Cover {
     Remote(String),
     /// An uploaded file, and the listed mount whose setting names it.
     File(MountName, FileName),
+    /// The path of a track's cover.
+    Track(String),
     Default,
 }
 
@@ -32,6 +34,9 @@ impl Cover {
 
     /// The picture that the source sent with a title. `StreamUrl` is often a web page, so its ending decides.
     pub(crate) fn of_title(title: &Title) -> Option<Self> {
+        if title.url().strip_prefix("/api/covers/").and_then(track_of).is_some() {
+            return Some(Self::Track(title.url().into()));
+        }
         let is_image = |part: &str| {
             part.rsplit_once('.')
                 .is_some_and(|(_, ending)| IMAGE_EXTENSIONS.iter().any(|it| it.eq_ignore_ascii_case(ending)))
@@ -47,9 +52,15 @@ impl Cover {
             Self::File(mount, _) => {
                 format!("{base}/api/cover/{}", percent_encode(mount.as_str().trim_start_matches('/'), b"-._~"))
             }
+            Self::Track(path) => format!("{base}{path}"),
             Self::Default => format!("{base}{DEFAULT_PATH}"),
         }
     }
+}
+
+/// The track whose cover has this file name.
+pub(crate) fn track_of(file: &str) -> Option<TrackId> {
+    file.strip_suffix(".jpg")?.parse().ok()
 }
 
 /// Parses a URL that may be published: http or https, and without a login.

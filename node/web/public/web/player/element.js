@@ -123,7 +123,7 @@ class Player extends HTMLElement {
     if (!this.getAttribute("mount")) return;
     this.#media = hasVideo ? this.video : this.audio;
     const playing = this.#playing = new AbortController();
-    const onTitle = (title, cover, atS) => title === null ? this.#coming = null : (this.#coming ??= []).push({ title, cover, atS });
+    const onTitle = (title, cover, atS) => title === null ? this.#coming = null : (this.#coming ??= []).push({ title, cover: cover?.startsWith("/api/covers/") ? SERVER + cover : cover, atS });
     const query = (this.getAttribute("query") ?? "").replace(/^\?/, "");
     this.#now.isDenied = this.#now.isUnsupported = false;
     keepPlaying(this.#media, SERVER + this.#path(), query, isNew, onTitle, playing.signal).catch(error => {

@@ -112,7 +112,7 @@ impl Playout {
         new: Option<ListenerClock>,
         buffer: Option<Duration>,
     ) {
-        let delay = settings.filter(|mount| !mount.fallback.is_empty()).map(fallback::delay);
+        let delay = settings.filter(|mount| mount.has_stand_in()).map(fallback::delay);
         self.with_state(|state| {
             (state.has_fallback, state.has_timely_fallback) = (delay.is_some(), delay.is_some() && delay < buffer);
             state.listeners = state.listeners.map(|(listeners, _)| listeners).or(new).zip(buffer);

@@ -91,6 +91,7 @@ pub struct SourceSlot {
     source: Mutex<Option<Source>>,
     changed: watch::Sender<()>,
     codec: Mutex<String>,
+    file: Mutex<String>,
     /// The latest title of each waiting source, by DJ. Bounded by the mount's number of DJs.
     pending_titles: Mutex<BTreeMap<String, Title>>,
     waiting_sources: AtomicU32,
@@ -138,6 +139,11 @@ impl SourceSlot {
     /// The format of the last local source, such as `mp3 44100 Hz stereo`. Empty if there was no local source.
     pub fn codec(&self) -> String {
         self.codec.lock().expect(UNPOISONED).clone()
+    }
+
+    /// The fallback file that is playing; otherwise empty.
+    pub(crate) fn file(&self) -> String {
+        self.file.lock().expect(UNPOISONED).clone()
     }
 
     pub(crate) fn note_epoch(&self, epoch: u64) {
@@ -247,10 +253,16 @@ impl SourceHandle {
     pub fn set_codec(&self, codec: String) {
         *self.live.slot.codec.lock().expect(UNPOISONED) = codec;
     }
+
+    /// Records the fallback file that is playing, for the status.
+    pub fn set_file(&self, file: String) {
+        *self.live.slot.file.lock().expect(UNPOISONED) = file;
+    }
 }
 
 impl Drop for SourceHandle {
     fn drop(&mut self) {
+        self.set_file(String::new());
         let _former = self.live.slot.source.lock().expect(UNPOISONED).take();
         self.live.slot.changed.send_replace(());
     }

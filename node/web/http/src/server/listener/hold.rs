@@ -39,7 +39,7 @@ fn has_source(ctx: &Context, mount: &MountName) -> bool {
 pub(crate) async fn is_on_air(ctx: &Context, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
     let has_audio = || {
         (has_source(ctx, mount) && !is_stalled(ctx, mount, settings))
-            || !settings.fallback.is_empty()
+            || settings.has_stand_in()
             // A relay counts as on air, because it starts on demand or is about to start.
             || settings.relay.is_some()
             || ctx.logs.get(mount).and_then(|live| live.idle_for()).is_some_and(|silent| silent < hold)
@@ -100,7 +100,7 @@ pub(crate) fn is_current(ctx: &Context, live: &LiveMount, waited: Duration) -> b
 
 /// Whether the mount's source has left and its fallback has not started yet. New listeners then wait for the fallback.
 pub(crate) fn awaits_fallback(ctx: &Context, settings: &Mount, live: &LiveMount) -> bool {
-    !settings.fallback.is_empty()
+    settings.has_stand_in()
         && !ctx.logs.isolation().is_starved(live.name())
         && live.is_stale()
         && live.idle_for() < Some(hold_of(ctx, live.name()))

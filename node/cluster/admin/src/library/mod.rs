@@ -1,0 +1,201 @@
+//! The calls of the Library service.
+
+mod playlists;
+mod queue;
+mod references;
+mod restore;
+mod tracks;
+
+use autoradio_cluster::{caller::Requester, raft::RaftHandle};
+use autoradio_library::LibraryError;
+use autoradio_machine::{
+    Catalog, Command, MountName, Response as Applied,
+    library::{self, LibraryWrite},
+};
+use autoradio_proto::admin::{
+    DeletePlaylistReply, DeletePlaylistRequest, DeleteTracksReply, DeleteTracksRequest, EditQueueRequest,
+    EditTrackRequest, GetQueueRequest, ListPlaylistsReply, ListPlaylistsRequest, ListTracksReply, ListTracksRequest,
+    PutPlaylistReply, PutPlaylistRequest, QueueReply, TrackInfo, UploadTrackReply, UploadTrackRequest,
+    library_server::{Library, LibraryServer},
+};
+use tokio::task::spawn_blocking;
+use tonic::{Request, Response, Status};
+
+pub(crate) use self::restore::restore;
+pub use self::tracks::{ReadTrack, TrackPart};
+use crate::{
+    context::{Context, NodeHandle},
+    error::{from_raft, from_refusal},
+    mounts::{self, ATTEMPTS_MAX},
+    service::{AdminService, parse},
+};
+
+/// The Library service. Calls fail while the daemon has no running node.
+pub(crate) fn service(node: NodeHandle) -> LibraryServer<AdminService> {
+    LibraryServer::new(AdminService::new(node))
+}
+
+/// Parses the mount that something belongs to. The empty text stands for all mounts.
+fn parse_owner(mount: &str) -> Result<Option<MountName>, Status> {
+    (!mount.is_empty()).then(|| parse(mount)).transpose()
+}
+
+fn owner_text(mount: Option<&MountName>) -> String {
+    mount.map(ToString::to_string).unwrap_or_default()
+}
+
+fn from_library(error: &LibraryError) -> Status {
+    match error {
+        LibraryError::Invalid(_) => Status::invalid_argument(error.to_string()),
+        LibraryError::NoRoom => Status::resource_exhausted(error.to_string()),
+        LibraryError::Busy | LibraryError::Missing(_) => Status::unavailable(error.to_string()),
+        LibraryError::Ffmpeg(_) | LibraryError::Data(_) => Status::failed_precondition(error.to_string()),
+        LibraryError::Raft(error) => from_raft(error),
+    }
+}
+
+/// Rejects a caller who may not change the music of a mount, or the shared music.
+async fn permit(raft: &RaftHandle, asker: &Requester, owner: Option<&MountName>) -> Result<(), Status> {
+    let permitted = raft.read_as(asker, |machine, who| machine.permit_library(who, owner)).await;
+    permitted.map_err(|refusal| match from_refusal(&refusal) {
+        denied if owner.is_none() && denied.code() == tonic::Code::PermissionDenied => Status::permission_denied(
+            "only an owner or an operator of all mounts may change shared music; name your mount with --mount",
+        ),
+        other => other,
+    })
+}
+
+/// The part of the library that a caller may see: what is shared, and what belongs to the mounts that they may change.
+struct Visible {
+    catalog: Catalog,
+    /// The mounts whose music is hidden.
+    hidden: Vec<MountName>,
+}
+
+impl Visible {
+    async fn of(raft: &RaftHandle, asker: &Requester, catalog: Catalog) -> Result<Self, Status> {
+        let mut hidden = Vec::new();
+        if permit(raft, asker, None).await.is_err() {
+            let library::Library { tracks, playlists, .. } = &catalog.library;
+            let owners = tracks.values().map(|it| &it.mount).chain(playlists.values().map(|it| &it.mount));
+            let owners: std::collections::BTreeSet<_> = owners.flatten().collect();
+            let denied = raft.read_as(asker, |machine, who| {
+                let denied = owners.iter().filter(|owner| machine.permit_library(who, Some(owner)).is_err());
+                Ok(denied.map(|owner| (*owner).clone()).collect())
+            });
+            hidden = denied.await.map_err(|refusal| from_refusal(&refusal))?;
+        }
+        Ok(Self { catalog, hidden })
+    }
+
+    fn shows(&self, owner: Option<&MountName>) -> bool {
+        owner.is_none_or(|owner| self.hidden.binary_search(owner).is_err())
+    }
+
+    /// Runs a search on another thread, because it visits every track.
+    async fn search<T: Send + 'static>(
+        self,
+        work: impl FnOnce(&Self) -> Result<T, Status> + Send + 'static,
+    ) -> Result<T, Status> {
+        spawn_blocking(move || work(&self)).await.map_err(|error| Status::internal(error.to_string()))?
+    }
+}
+
+/// Derives a write from the current library, and proposes it. It starts again if another write came between.
+async fn change<T: Send + 'static>(
+    context: &Context,
+    asker: &Requester,
+    build: impl Fn(&Visible) -> Result<(LibraryWrite, T), Status> + Clone + Send + 'static,
+) -> Result<T, Status> {
+    let raft = &context.raft;
+    for _ in 0..ATTEMPTS_MAX {
+        let (write, result) =
+            Visible::of(raft, asker, mounts::current(raft).await?).await?.search(build.clone()).await?;
+        permit(raft, asker, write.mount()).await?;
+        let proposed = raft.propose_as(asker, Command::Library(write)).await.map_err(|error| from_raft(&error))?;
+        if matches!(proposed.response, Applied::Txn { succeeded: true, .. }) {
+            return Ok(result);
+        }
+    }
+    Err(Status::aborted("another client changed the library at the same time; try again"))
+}
+
+impl AdminService {
+    /// Splits a request, and rejects a caller who may not view the cluster.
+    async fn library_call<T>(&self, request: Request<T>) -> Result<(Context, Requester, T), Status> {
+        let asker = Requester::of(&request);
+        Ok((self.for_viewer(&asker).await?, asker, request.into_inner()))
+    }
+
+    /// Reads a part of a track's file, as it was uploaded.
+    ///
+    /// # Errors
+    /// The caller operates no mount that may play the track, or the audio cannot be read.
+    pub async fn read_track(&self, request: Request<ReadTrack>) -> Result<TrackPart, Status> {
+        let (context, asker, request) = self.library_call(request).await?;
+        Box::pin(tracks::read(&context, &asker, request)).await
+    }
+}
+
+#[tonic::async_trait]
+impl Library for AdminService {
+    async fn upload_track(&self, request: Request<UploadTrackRequest>) -> Result<Response<UploadTrackReply>, Status> {
+        let (context, asker, request) = self.library_call(request).await?;
+        tracks::upload(&context, &asker, request).await.map(Response::new)
+    }
+
+    async fn list_tracks(&self, request: Request<ListTracksRequest>) -> Result<Response<ListTracksReply>, Status> {
+        let (Context { raft, .. }, asker, request) = self.library_call(request).await?;
+        let visible = Visible::of(&raft, &asker, mounts::latest(&raft).await).await?;
+        visible.search(move |visible| tracks::list(visible, &request)).await.map(Response::new)
+    }
+
+    async fn edit_track(&self, request: Request<EditTrackRequest>) -> Result<Response<TrackInfo>, Status> {
+        let (context, asker, request) = self.library_call(request).await?;
+        change(&context, &asker, move |visible| tracks::edit(visible, &request)).await.map(Response::new)
+    }
+
+    async fn delete_tracks(
+        &self,
+        request: Request<DeleteTracksRequest>,
+    ) -> Result<Response<DeleteTracksReply>, Status> {
+        let (context, asker, request) = self.library_call(request).await?;
+        let now_ms = context.peers.keyring().time().now_ms();
+        change(&context, &asker, move |visible| tracks::delete(visible, &request.tracks, now_ms))
+            .await
+            .map(Response::new)
+    }
+
+    async fn put_playlist(&self, request: Request<PutPlaylistRequest>) -> Result<Response<PutPlaylistReply>, Status> {
+        let (context, asker, request) = self.library_call(request).await?;
+        let seed = getrandom::u32().map_err(|error| Status::internal(error.to_string()))?;
+        change(&context, &asker, move |visible| playlists::put(visible, &request, seed)).await.map(Response::new)
+    }
+
+    async fn list_playlists(
+        &self,
+        request: Request<ListPlaylistsRequest>,
+    ) -> Result<Response<ListPlaylistsReply>, Status> {
+        let (Context { raft, .. }, asker, _) = self.library_call(request).await?;
+        let visible = Visible::of(&raft, &asker, mounts::latest(&raft).await).await?;
+        visible.search(|visible| Ok(playlists::list(visible))).await.map(Response::new)
+    }
+
+    async fn delete_playlist(
+        &self,
+        request: Request<DeletePlaylistRequest>,
+    ) -> Result<Response<DeletePlaylistReply>, Status> {
+        let (context, asker, request) = self.library_call(request).await?;
+        change(&context, &asker, move |visible| playlists::delete(visible, &request.name)).await.map(Response::new)
+    }
+
+    async fn get_queue(&self, request: Request<GetQueueRequest>) -> Result<Response<QueueReply>, Status> {
+        let (context, _, request) = self.library_call(request).await?;
+        Ok(Response::new(queue::get(&context, &parse(&request.mount)?).await?.reply))
+    }
+
+    async fn edit_queue(&self, request: Request<EditQueueRequest>) -> Result<Response<QueueReply>, Status> {
+        let (context, asker, request) = self.library_call(request).await?;
+        queue::edit(&context, &asker, request).await.map(Response::new)
+    }
+}

@@ -1,0 +1,152 @@
+//! Creates, changes, lists and deletes playlists. This module does no IO.
+
+use autoradio_machine::library::{JingleRule, LibraryWrite, Playlist, PlaylistName, Track};
+use autoradio_proto::admin::{
+    DeletePlaylistReply, ListPlaylistsReply, PlaylistContent, PlaylistInfo, PlaylistSettings, PutPlaylistReply,
+    PutPlaylistRequest,
+};
+use autoradio_text::shell;
+use tonic::Status;
+
+use super::{Visible, owner_text, parse_owner, references::References, tracks::length_ms};
+
+/// The most unknown tracks that a reply names.
+const WARNINGS_MAX: usize = 100;
+
+pub(super) fn find<'a>(visible: &'a Visible, name: &str) -> Result<(PlaylistName, &'a Playlist), Status> {
+    let name = name.parse().map_err(Status::invalid_argument)?;
+    match visible.catalog.library.playlists.get(&name).filter(|playlist| visible.shows(playlist.mount.as_ref())) {
+        Some(playlist) => Ok((name, playlist)),
+        None => Err(Status::not_found(format!("no playlist {name}; list playlists with: radioctl playlist list"))),
+    }
+}
+
+fn info(visible: &Visible, name: &PlaylistName, playlist: &Playlist) -> PlaylistInfo {
+    // The order does not matter here, and a shuffled playlist is not sorted.
+    let members = visible.catalog.library.members(&Playlist { shuffle: true, ..playlist.clone() });
+    let users = visible.catalog.mounts.iter().filter(|(_, mount)| mount.playlist.iter().any(|it| it.name == *name));
+    let (jingle_every_songs, jingle_at_minute) = match playlist.jingle {
+        Some(JingleRule::EverySongs(songs)) => (Some(songs), None),
+        Some(JingleRule::AtMinute(minute)) => (None, Some(minute)),
+        None => (None, None),
+    };
+    PlaylistInfo {
+        name: name.to_string(),
+        mount: owner_text(playlist.mount.as_ref()),
+        tracks: playlist.tracks.iter().map(ToString::to_string).collect(),
+        folders: playlist.folders.clone(),
+        settings: Some(PlaylistSettings {
+            shuffle: Some(playlist.shuffle),
+            seed: Some(playlist.seed),
+            crossfade_ms: Some(playlist.crossfade_ms()),
+            normalize: Some(playlist.normalize),
+            repeat_track_ms: Some(playlist.repeat_track_ms),
+            repeat_artist_ms: Some(playlist.repeat_artist_ms),
+            jingle_every_songs,
+            jingle_at_minute,
+        }),
+        track_count: u32::try_from(members.len()).unwrap_or(u32::MAX),
+        length_ms: members.iter().map(|(_, track)| length_ms(track)).sum(),
+        mounts: users.map(|(mount, _)| mount.to_string()).collect(),
+    }
+}
+
+pub(super) fn list(visible: &Visible) -> ListPlaylistsReply {
+    let shown = visible.catalog.library.playlists.iter().filter(|(_, it)| visible.shows(it.mount.as_ref()));
+    ListPlaylistsReply { playlists: shown.map(|(name, playlist)| info(visible, name, playlist)).collect() }
+}
+
+fn apply(playlist: &mut Playlist, settings: &PlaylistSettings) -> Result<(), Status> {
+    playlist.shuffle = settings.shuffle.unwrap_or(playlist.shuffle);
+    playlist.seed = settings.seed.unwrap_or(playlist.seed);
+    playlist.crossfade_ms = settings.crossfade_ms.or(playlist.crossfade_ms);
+    playlist.normalize = settings.normalize.unwrap_or(playlist.normalize);
+    playlist.repeat_track_ms = settings.repeat_track_ms.unwrap_or(playlist.repeat_track_ms);
+    playlist.repeat_artist_ms = settings.repeat_artist_ms.unwrap_or(playlist.repeat_artist_ms);
+    playlist.jingle = match (settings.jingle_every_songs, settings.jingle_at_minute) {
+        (None, None) => playlist.jingle,
+        (Some(0), None) => None,
+        (Some(songs), None) => Some(JingleRule::EverySongs(songs)),
+        (None | Some(0), Some(minute)) => Some(JingleRule::AtMinute(minute)),
+        (Some(_), Some(_)) => {
+            return Err(Status::invalid_argument(
+                "jingles play after some songs or at a minute; use two playlists for both",
+            ));
+        }
+    };
+    Ok(())
+}
+
+/// Returns the warnings.
+fn fill(visible: &Visible, playlist: &mut Playlist, content: &PlaylistContent) -> Result<Vec<String>, Status> {
+    if content.tracks.len() > Playlist::TRACKS_MAX {
+        let max = Playlist::TRACKS_MAX;
+        return Err(Status::invalid_argument(format!(
+            "a playlist can list at most {max} tracks; give it folders instead"
+        )));
+    }
+    let (library, owner, mut warnings) = (&visible.catalog.library, playlist.mount.clone(), Vec::new());
+    let references = References::new(library, |track: &Track| track.is_usable_by(owner.as_ref()));
+    playlist.tracks.clear();
+    for reference in &content.tracks {
+        match references.find(reference) {
+            Ok((id, _)) => playlist.tracks.push(id),
+            Err(status) if content.skip_unknown => warnings.push(format!("left out: {}", status.message())),
+            Err(status) => return Err(status),
+        }
+    }
+    playlist.folders = content.folders.iter().map(|folder| folder.trim_matches('/').to_owned()).collect();
+    if playlist.tracks.is_empty() && playlist.folders.is_empty() {
+        return Err(Status::invalid_argument(
+            "the playlist would have no tracks; add them first with radioctl library add",
+        ));
+    }
+    if warnings.len() > WARNINGS_MAX {
+        let more = warnings.split_off(WARNINGS_MAX).len();
+        warnings.push(format!("{more} more tracks were left out"));
+    }
+    playlist.check().map_err(Status::invalid_argument)?;
+    for folder in &playlist.folders {
+        if !library.tracks.values().any(|track| track.is_usable_by(owner.as_ref()) && track.path_in(folder).is_some()) {
+            let place = if folder.is_empty() { "the library".into() } else { format!("the folder {folder}") };
+            warnings.push(format!("{place} has no tracks for this playlist yet; see radioctl library list"));
+        }
+    }
+    Ok(warnings)
+}
+
+pub(super) fn put(
+    visible: &Visible,
+    request: &PutPlaylistRequest,
+    seed: u32,
+) -> Result<(LibraryWrite, PutPlaylistReply), Status> {
+    let name: PlaylistName = request.name.parse().map_err(Status::invalid_argument)?;
+    let everything = PlaylistContent { folders: vec![String::new()], ..PlaylistContent::default() };
+    let (mut playlist, content) = if !request.create {
+        (find(visible, &request.name)?.1.clone(), request.content.as_ref())
+    } else if visible.catalog.library.playlists.contains_key(&name) {
+        return Err(Status::already_exists(format!("the playlist {name} exists; choose another name, or edit it")));
+    } else {
+        let playlist = Playlist { mount: parse_owner(&request.mount)?, seed, ..Playlist::default() };
+        (playlist, request.content.as_ref().or(Some(&everything)))
+    };
+    apply(&mut playlist, &request.settings.unwrap_or_default())?;
+    let warnings = content.map(|content| fill(visible, &mut playlist, content)).transpose()?.unwrap_or_default();
+    playlist.check().map_err(Status::invalid_argument)?;
+    let write = LibraryWrite::new(playlist.mount.clone(), visible.catalog.revision).playlist(&name, Some(&playlist));
+    Ok((write, PutPlaylistReply { playlist: Some(info(visible, &name, &playlist)), warnings }))
+}
+
+pub(super) fn delete(visible: &Visible, name: &str) -> Result<(LibraryWrite, DeletePlaylistReply), Status> {
+    let (name, playlist) = find(visible, name)?;
+    if let Some(mount) = info(visible, &name, playlist).mounts.first() {
+        let fix = format!("radioctl edit-mount {} --clear playlist", shell::quote(mount));
+        return Err(Status::failed_precondition(format!(
+            "{mount} plays {name}; give it other playlists, or run: {fix}"
+        )));
+    }
+    Ok((
+        LibraryWrite::new(playlist.mount.clone(), visible.catalog.revision).playlist(&name, None),
+        DeletePlaylistReply {},
+    ))
+}

@@ -1,0 +1,140 @@
+//! This node's plain files: uploads in progress, and copies of tracks and covers. All can be deleted at any time.
+
+use std::{
+    collections::BTreeSet,
+    fs::{self, File, Permissions},
+    io::{self, ErrorKind},
+    os::unix::fs::{DirBuilderExt, PermissionsExt},
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime},
+};
+
+use autoradio_machine::library::{AudioId, TrackId};
+use tempfile::NamedTempFile;
+
+/// The size of the cache if the setting `library-cache` is not set. It covers the queues of a few mounts.
+pub(crate) const DEFAULT_BYTES: u64 = 256 << 20;
+/// A file that was used this recently stays even in a full cache, because a long track is opened every few minutes.
+const IN_USE: Duration = Duration::from_secs(15 * 60);
+/// An upload that has not grown for this long is deleted.
+const UPLOAD_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
+
+/// All methods block.
+#[derive(Clone)]
+pub(crate) struct Cache {
+    copies: PathBuf,
+    uploads: PathBuf,
+}
+
+/// Treats a missing file as no result.
+pub(crate) fn found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// ffmpeg runs as another user, and opens the files through their descriptors. Only the folders keep others out.
+fn share_with_ffmpeg(file: &File) -> io::Result<()> {
+    file.set_permissions(Permissions::from_mode(0o644))
+}
+
+fn create_folder(path: &Path) -> io::Result<()> {
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(path)
+}
+
+/// The files in a folder with their sizes, the least recently changed first.
+fn by_age(folder: &Path) -> io::Result<Vec<(Duration, u64, PathBuf)>> {
+    let mut files = Vec::new();
+    for entry in found(fs::read_dir(folder))?.into_iter().flatten() {
+        let entry = entry?;
+        if let Some(metadata) = found(entry.metadata())? {
+            files.push((metadata.modified()?.elapsed().unwrap_or_default(), metadata.len(), entry.path()));
+        }
+    }
+    files.sort_unstable_by(|a, b| b.cmp(a));
+    Ok(files)
+}
+
+impl Cache {
+    pub(crate) fn new(root: &Path) -> Self {
+        Self { copies: root.join("cache"), uploads: root.join("uploads") }
+    }
+
+    /// Opens a copy, and marks it as used.
+    pub(crate) fn open(&self, name: &str) -> io::Result<Option<File>> {
+        let Some(file) = found(File::open(self.copies.join(name)))? else { return Ok(None) };
+        file.set_modified(SystemTime::now())?;
+        Ok(Some(file))
+    }
+
+    /// Creates a file that is deleted unless it is passed to [`Self::keep`].
+    pub(crate) fn create(&self) -> io::Result<NamedTempFile> {
+        create_folder(&self.copies)?;
+        let file = NamedTempFile::new_in(&self.copies)?;
+        share_with_ffmpeg(file.as_file()).map(|()| file)
+    }
+
+    pub(crate) fn keep(&self, file: NamedTempFile, name: &str) -> io::Result<File> {
+        file.as_file().sync_data()?;
+        Ok(file.persist(self.copies.join(name))?)
+    }
+
+    /// The tracks that have a copy.
+    pub(crate) fn tracks(&self) -> io::Result<BTreeSet<TrackId>> {
+        let track = |path: PathBuf| Some(path.file_name()?.to_str()?.parse::<AudioId>().ok()?.track);
+        Ok(by_age(&self.copies)?.into_iter().filter_map(|(.., path)| track(path)).collect())
+    }
+
+    /// Opens an upload, and creates it if necessary.
+    pub(crate) fn upload(&self, name: &str) -> io::Result<File> {
+        create_folder(&self.uploads)?;
+        let file = File::options().read(true).write(true).create(true).truncate(false).open(self.uploads.join(name))?;
+        share_with_ffmpeg(&file).map(|()| file)
+    }
+
+    pub(crate) fn delete_upload(&self, name: &str) -> io::Result<()> {
+        found(fs::remove_file(self.uploads.join(name))).map(drop)
+    }
+
+    /// Deletes abandoned uploads, and the least recently used copies beyond `limit_bytes`.
+    pub(crate) fn trim(&self, limit_bytes: u64) -> io::Result<()> {
+        for (.., path) in by_age(&self.uploads)?.into_iter().take_while(|(age, ..)| *age > UPLOAD_TIMEOUT) {
+            found(fs::remove_file(path))?;
+        }
+        let copies = by_age(&self.copies)?;
+        let mut total_bytes: u64 = copies.iter().map(|(_, bytes, _)| bytes).sum();
+        for (age, bytes, path) in copies {
+            if total_bytes <= limit_bytes || age < IN_USE {
+                break;
+            }
+            found(fs::remove_file(path))?;
+            total_bytes -= bytes;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use super::*;
+
+    #[test]
+    fn least_recently_used_copies_go_first_and_those_in_use_stay() {
+        let root = tempfile::tempdir().unwrap();
+        let (cache, name) = (Cache::new(root.path()), |id| AudioId { track: TrackId(id), added_ms: 1 }.to_string());
+        for id in 1..=4 {
+            let mut file = cache.create().unwrap();
+            file.write_all(&[0; 10]).unwrap();
+            let used = SystemTime::now() - Duration::from_secs(3_600 * (5 - id));
+            cache.keep(file, &name(id)).unwrap().set_modified(used).unwrap();
+        }
+        assert!(cache.open(&name(1)).unwrap().is_some());
+        cache.trim(25).unwrap();
+        assert_eq!(cache.tracks().unwrap(), [1, 4].map(TrackId).into());
+        cache.trim(0).unwrap();
+        assert_eq!(cache.tracks().unwrap(), [TrackId(1)].into());
+    }
+}

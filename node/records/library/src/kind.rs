@@ -1,0 +1,59 @@
+//! Describes tracks to the component that stores them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use autoradio_files::{Files, Kind, Policy, layout::Group, rules::deletion::Rules};
+use autoradio_machine::library::AudioId;
+
+use crate::file::{TrackFile, group_of, group_starts, ids_of};
+
+/// The audio of a deleted track stays for this long, so that a mistake can be undone from a backup's index.
+pub const UNDO_MS: u64 = 24 * 3_600_000;
+
+pub(crate) struct Tracks;
+
+/// The retention of one group.
+#[derive(Clone, Debug, Hash)]
+pub(crate) struct Retention {
+    discarded: BTreeMap<AudioId, u64>,
+    is_archive_enough: bool,
+}
+
+impl Kind for Tracks {
+    const NAME: &'static str = "tracks";
+    type File = TrackFile;
+    type Policy = Retention;
+
+    fn written_groups(files: &Files<Self>) -> BTreeSet<Group> {
+        let tracks = files.ctx.raft.with_catalog(|catalog| catalog.library.tracks.clone());
+        group_starts().filter_map(|first| tracks.range(first..).next().map(|(id, _)| group_of(*id))).collect()
+    }
+
+    fn rules(_: &Files<Self>) -> Rules {
+        Rules::default()
+    }
+
+    fn policy(files: &Files<Self>, group: &Group) -> Retention {
+        let all = files.ctx.raft.with_catalog(|catalog| catalog.library.discarded.clone());
+        let range = ids_of(group)
+            .map(|(first, last)| AudioId { track: first, added_ms: 0 }..=AudioId { track: last, added_ms: u64::MAX });
+        let discarded = range.into_iter().flat_map(|range| all.range(range)).map(|(audio, ms)| (*audio, *ms)).collect();
+        Retention { discarded, is_archive_enough: files.ctx.raft.settings().library_cache_bytes.is_some() }
+    }
+}
+
+impl Policy<TrackFile> for Retention {
+    fn note(&mut self, _: &TrackFile) {}
+
+    fn expiry_ms(&self, file: &TrackFile) -> u64 {
+        self.discarded.get(&file.audio).copied().unwrap_or(u64::MAX)
+    }
+
+    fn local_ms(&self) -> u64 {
+        0
+    }
+
+    fn stays_local(&self, _: &TrackFile, _: u64) -> bool {
+        !self.is_archive_enough
+    }
+}

@@ -1,0 +1,94 @@
+//! The music library: receives files, measures them, stores them outside Raft, and supplies them to playout.
+//!
+//! Read [`Library`] first. The index of tracks is in the replicated store: see [`autoradio_machine::library`].
+//! `docs/architecture/playout.md` explains the design.
+
+mod analysis;
+mod audio;
+mod cache;
+mod error;
+mod expiry;
+mod file;
+mod kind;
+mod meter;
+pub mod tags;
+mod upload;
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use autoradio_files::{Context, Files, Kind, Locked, Metrics, data::Dataset};
+use autoradio_machine::library::{Track, TrackId};
+use autoradio_placement::data_copies::FileCopies;
+use autoradio_proto::peer::{RecordingReply, RecordingRequest};
+use futures_util::future::BoxFuture;
+use tokio::sync::Semaphore;
+use tonic::Status;
+
+use self::{cache::Cache, kind::Tracks};
+pub use self::{
+    error::LibraryError,
+    kind::UNDO_MS,
+    upload::{Upload, UploadState},
+};
+
+/// Each measurement takes a core, and the streams need the rest.
+const MEASUREMENTS_MAX: usize = 2;
+
+/// The audio of all tracks, as seen from one node. Cheap to clone.
+#[derive(Clone)]
+pub struct Library(Arc<Shared>);
+
+struct Shared {
+    files: Arc<Files<Tracks>>,
+    cache: Cache,
+    /// The complete uploads that are being added, or whose result nobody has collected yet.
+    jobs: Locked<BTreeMap<String, upload::Job>>,
+    measurements: Semaphore,
+}
+
+/// The path at which every node serves a track's cover; empty if the track has none.
+#[must_use]
+pub fn cover_path(id: TrackId, track: &Track) -> String {
+    if track.has_cover { format!("/api/covers/{id}.jpg") } else { String::new() }
+}
+
+impl Library {
+    /// The name of tracks among the kinds of data, and of their folder.
+    pub const NAME: &'static str = Tracks::NAME;
+
+    /// Creates the handle. It does no IO.
+    #[must_use]
+    pub fn new(ctx: Context, metrics: Metrics) -> Self {
+        let cache = Cache::new(&ctx.data_dir.join(Self::NAME));
+        let (files, measurements) = (Arc::new(Files::new(ctx, metrics)), Semaphore::new(MEASUREMENTS_MAX));
+        Self(Arc::new(Shared { files, cache, jobs: Locked::default(), measurements }))
+    }
+
+    /// Starts the background tasks.
+    pub fn start(&self) {
+        self.0.files.start();
+        self.0.files.ctx.supervisor.supervise("library upkeep", self.clone(), |library, stop| {
+            Box::pin(async move {
+                stop.run_until_cancelled(expiry::run(&library.0)).await;
+                library.0.jobs.with(BTreeMap::clear);
+            })
+        });
+    }
+
+    /// The interface for hand-overs and backups.
+    #[must_use]
+    pub fn dataset(&self) -> Arc<dyn Dataset> {
+        self.0.files.clone()
+    }
+
+    /// The tracks' part of the load report.
+    #[must_use]
+    pub fn copies(&self) -> Option<FileCopies> {
+        self.0.files.copies()
+    }
+
+    /// Handles another node's request.
+    pub fn serve_peer(&self, request: RecordingRequest) -> BoxFuture<'_, Result<RecordingReply, Status>> {
+        Box::pin(self.0.files.serve(request))
+    }
+}

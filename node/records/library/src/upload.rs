@@ -1,0 +1,318 @@
+//! Receives a file in parts, and then adds it to the library in the background.
+
+use std::{fs::File, io, os::unix::fs::FileExt, sync::Arc, time::Duration};
+
+use autoradio_machine::{
+    Command, Level, MountName, Response,
+    library::{AudioId, LibraryWrite, Track, TrackId},
+};
+use autoradio_proto::admin::TRACK_CHUNK_BYTES;
+use autoradio_text::{invalid, size};
+use bytes::Bytes;
+use data_encoding::HEXLOWER;
+use futures_util::{
+    FutureExt,
+    future::{self, BoxFuture},
+};
+use ring::digest::{self, SHA256};
+use tokio::time::{Instant, timeout};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::{
+    Library, LibraryError, Shared, UNDO_MS,
+    analysis::analyse,
+    audio::Reader,
+    file::{BLOCK_BYTES, FILE_BLOCKS, TrackFile, audio_blocks, group_of},
+};
+
+const KEY_BYTES_MAX: usize = 2_048;
+/// The most complete uploads that wait for their measurement.
+const JOBS_MAX: usize = 64;
+/// How long a call waits for the result. It is well below the timeouts of clients and proxies.
+const POLL_TIMEOUT: Duration = Duration::from_secs(5);
+/// A result that nobody collects is dropped after this time.
+const RESULT_TIMEOUT: Duration = Duration::from_secs(600);
+/// How often a write of the index is tried while other writes change the same track.
+const ATTEMPTS_MAX: usize = 5;
+const FILE_BYTES: u64 = FILE_BLOCKS as u64 * BLOCK_BYTES as u64;
+
+/// A file that is being uploaded.
+#[derive(Clone, Debug)]
+pub struct Upload {
+    /// The mount that the track belongs to. `None` if it is shared.
+    pub mount: Option<MountName>,
+    /// The file's path in the library.
+    pub path: String,
+    /// The file's size.
+    pub bytes: u64,
+    /// Identifies the content. It may be the SHA-256 in hexadecimal.
+    pub key: String,
+}
+
+/// The progress of an upload.
+#[derive(Clone, Debug)]
+pub enum UploadState {
+    /// The node expects the data at this offset.
+    Receiving(u64),
+    /// The file is complete.
+    Measuring,
+    /// The track is new. The text is the decoder's last error, or empty.
+    Added(TrackId, Box<Track>, String),
+    /// The library already has the content.
+    Duplicate(TrackId, Box<Track>),
+}
+
+type Outcome = Result<UploadState, Arc<LibraryError>>;
+
+/// The task that adds a complete upload. It stops when the last clone is dropped.
+#[derive(Clone)]
+pub(crate) struct Job {
+    outcome: future::Shared<BoxFuture<'static, Outcome>>,
+    task: tokio::task::AbortHandle,
+    polled: Instant,
+}
+
+impl Job {
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.task.is_finished() && self.polled.elapsed() > RESULT_TIMEOUT
+    }
+}
+
+impl Upload {
+    fn scoped_hash(&self, data: &[u8]) -> digest::Digest {
+        let mount = self.mount.as_ref().map_or("", MountName::as_str);
+        digest::digest(&SHA256, &[mount.as_bytes(), b"\0", data].concat())
+    }
+
+    /// The name of the partial file. It includes the path, so that two copies of a file can be uploaded at once.
+    fn name(&self) -> String {
+        HEXLOWER.encode(self.scoped_hash(format!("{}\0{}\0{}", self.bytes, self.path, self.key).as_bytes()).as_ref())
+    }
+
+    fn stated_hash(&self) -> Option<Vec<u8>> {
+        HEXLOWER.decode(self.key.as_bytes()).ok().filter(|hash| hash.len() == SHA256.output_len())
+    }
+
+    /// The id includes the mount, so that nobody gets another mount's track by stating its hash.
+    fn track_id(&self, content_hash: &[u8]) -> TrackId {
+        TrackId(self.scoped_hash(content_hash).as_ref().first_chunk().copied().map_or(0, u64::from_be_bytes))
+    }
+
+    fn check(&self, data: &[u8]) -> Result<(), LibraryError> {
+        Track::check_path(&self.path)?;
+        let problem = match self.bytes {
+            0 => invalid!("it is empty"),
+            bytes if bytes > Track::BYTES_MAX => invalid!("it is larger than {}", size::show(Track::BYTES_MAX)),
+            _ if !(1..=KEY_BYTES_MAX).contains(&self.key.len()) => invalid!("key must have 1 to {KEY_BYTES_MAX} bytes"),
+            _ if data.len() > TRACK_CHUNK_BYTES => invalid!("send at most {TRACK_CHUNK_BYTES} bytes at a time"),
+            _ => return Ok(()),
+        };
+        Err(problem.into())
+    }
+}
+
+impl Library {
+    /// Stores a part of a file, and returns the upload's state. The caller must have checked the permission.
+    pub fn upload(&self, upload: Upload, offset: u64, data: Bytes) -> BoxFuture<'_, Outcome> {
+        Box::pin(async move {
+            let name = upload.name();
+            let known = self.0.jobs.with(|jobs| {
+                let job = jobs.get_mut(&name)?;
+                job.polled = Instant::now();
+                Some(job.clone())
+            });
+            let job = match known {
+                Some(job) => job,
+                None => match self.0.receive(&upload, offset, data).await? {
+                    UploadState::Measuring => self.start_job(upload)?,
+                    state => return Ok(state),
+                },
+            };
+            let Ok(outcome) = timeout(POLL_TIMEOUT, job.outcome).await else { return Ok(UploadState::Measuring) };
+            self.0.jobs.with(|jobs| jobs.remove(&name));
+            outcome
+        })
+    }
+
+    fn start_job(&self, upload: Upload) -> Result<Job, LibraryError> {
+        let (shared, name) = (self.0.clone(), upload.name());
+        let start = move || {
+            let task = AbortOnDropHandle::new(tokio::spawn(async move { shared.finish(&upload).await }));
+            let (handle, polled) = (task.abort_handle(), Instant::now());
+            let outcome = async { task.await.map_err(io::Error::other).map_err(LibraryError::from)?.map_err(Arc::new) };
+            Job { outcome: outcome.boxed().shared(), task: handle, polled }
+        };
+        self.0.jobs.with(|jobs| {
+            if jobs.values().filter(|job| !job.task.is_finished()).count() >= JOBS_MAX {
+                return Err(LibraryError::Busy);
+            }
+            Ok(jobs.entry(name).or_insert_with(start).clone())
+        })
+    }
+}
+
+impl Shared {
+    async fn receive(&self, upload: &Upload, offset: u64, data: Bytes) -> Result<UploadState, LibraryError> {
+        upload.check(&data)?;
+        if data.is_empty() {
+            let level = self.files.ctx.raft.read(|machine| machine.require_level(Level::EIGHTH));
+            level.map_err(|refusal| autoradio_files::DataError::Blocked(refusal.to_string()))?;
+            // Without a majority, fail before the data is sent.
+            self.files.ctx.raft.barrier().await?;
+            if let Some(hash) = upload.stated_hash()
+                && let Some(state) = self.add_duplicate(upload, upload.track_id(&hash)).await?
+            {
+                return Ok(state);
+            }
+        }
+        if offset.saturating_add(data.len() as u64) > upload.bytes {
+            return Err(invalid!("the data ends after the stated size of the file").into());
+        }
+        let (files, cache, name, total) = (self.files.clone(), self.cache.clone(), upload.name(), upload.bytes);
+        let write = move |_: &_| {
+            let file = cache.upload(&name)?;
+            let length = file.metadata()?.len();
+            // The stored copy needs as much room as the upload.
+            if files.measure_room()? < (2 * total).saturating_sub(length) {
+                return Ok(None);
+            } else if length == offset {
+                file.write_all_at(&data, offset)?;
+            }
+            file.metadata().map(|it| Some(it.len()))
+        };
+        let length = self.files.on_disk(write).await?.ok_or(LibraryError::NoRoom)?;
+        Ok(if length < total { UploadState::Receiving(length) } else { UploadState::Measuring })
+    }
+
+    async fn finish(&self, upload: &Upload) -> Result<UploadState, LibraryError> {
+        let _permit = self.measurements.acquire().await.map_err(io::Error::other)?;
+        let (cache, name) = (self.cache.clone(), upload.name());
+        let file = Arc::new(self.files.on_disk(move |_| cache.upload(&name)).await?);
+        let result = self.add(upload, &file).await;
+        // After any other error, the next attempt needs no new upload.
+        if matches!(result, Ok(_) | Err(LibraryError::Invalid(_))) {
+            let (cache, name) = (self.cache.clone(), upload.name());
+            self.files.on_disk(move |_| cache.delete_upload(&name)).await?;
+        }
+        result
+    }
+
+    async fn add(&self, upload: &Upload, file: &Arc<File>) -> Result<UploadState, LibraryError> {
+        let (mut hash, offsets) = (digest::Context::new(&SHA256), (0..upload.bytes).step_by(FILE_BYTES as usize));
+        for offset in offsets.clone() {
+            let (file, total) = (file.clone(), upload.bytes);
+            let update = move |_: &_| read_part(&file, offset, total).map(|data| hash.update(&data)).map(|()| hash);
+            hash = self.files.on_disk(update).await?;
+        }
+        let hash = hash.finish();
+        if upload.stated_hash().is_some_and(|stated| stated != hash.as_ref()) {
+            return Err(invalid!("it changed during the upload; add it again").into());
+        }
+        let id = upload.track_id(hash.as_ref());
+        if let Some(state) = self.add_duplicate(upload, id).await? {
+            return Ok(state);
+        }
+        let found = analyse(file, upload.path.rsplit('/').next().unwrap_or_default()).await?;
+        let track = Track {
+            mount: upload.mount.clone(),
+            paths: vec![upload.path.clone()],
+            bytes: upload.bytes,
+            has_cover: !found.cover.is_empty(),
+            added_ms: self.files.now_ms(),
+            levels: found.levels,
+            tags: found.tags,
+        };
+        track.check()?;
+        let audio = track.audio(id);
+        // If this node dies before it has written the track, the audio expires.
+        self.write(|write, _| write.discard(audio, Some(audio.added_ms + UNDO_MS)), id).await?;
+        for (first, offset) in (0..).step_by(FILE_BLOCKS as usize).zip(offsets) {
+            let (file, total) = (file.clone(), upload.bytes);
+            self.store(audio, first, move || read_part(&file, offset, total)).await?;
+        }
+        if track.has_cover {
+            self.store(audio, audio_blocks(track.bytes), move || Ok(found.cover)).await?;
+        }
+        let publish = |write: LibraryWrite, old: Option<&Track>| match old {
+            None => write.track(id, &track),
+            // The track has lost its audio, or was added at the same time. It keeps its edits.
+            Some(old) => {
+                let new = Track { added_ms: track.added_ms, has_cover: track.has_cover, ..with_path(old, upload) };
+                write.discard(old.audio(id), Some(audio.added_ms + UNDO_MS)).track(id, &new)
+            }
+        };
+        self.write(publish, id).await?;
+        tracing::info!(%id, path = upload.path, "added a track");
+        Ok(UploadState::Added(id, Box::new(track), found.damage))
+    }
+
+    async fn store(
+        &self,
+        audio: AudioId,
+        first: u32,
+        data: impl FnOnce() -> io::Result<Vec<u8>> + Send + 'static,
+    ) -> Result<(), LibraryError> {
+        let put = self.files.on_disk(move |folder| {
+            let (file, stored) = TrackFile::encode(audio, first, &data()?);
+            folder.put(&group_of(audio.track), &file, &stored)
+        });
+        Ok(put.await?)
+    }
+
+    /// Adds the upload's path to a track that has its content. `None` if there is no such track, or its audio is lost.
+    async fn add_duplicate(&self, upload: &Upload, id: TrackId) -> Result<Option<UploadState>, LibraryError> {
+        let Some(track) = self.files.ctx.raft.with_catalog(|it| it.library.tracks.get(&id).cloned()) else {
+            return Ok(None);
+        };
+        if !Reader::new(self, track.audio(id)).has_all(0..audio_blocks(track.bytes) + u32::from(track.has_cover)).await
+        {
+            return Ok(None);
+        }
+        let moved = with_path(&track, upload);
+        if moved != *track {
+            let add_path = |write: LibraryWrite, old: Option<&Track>| match old {
+                Some(old) => write.track(id, &with_path(old, upload)),
+                None => write,
+            };
+            self.write(add_path, id).await?;
+        }
+        Ok(Some(UploadState::Duplicate(id, Box::new(moved))))
+    }
+
+    /// Writes the index, based on the current state of one track. An import would flood the audit log, so the write
+    /// names no caller.
+    async fn write(
+        &self,
+        build: impl Fn(LibraryWrite, Option<&Track>) -> LibraryWrite,
+        id: TrackId,
+    ) -> Result<(), LibraryError> {
+        let raft = &self.files.ctx.raft;
+        for _ in 0..ATTEMPTS_MAX {
+            raft.barrier().await?;
+            let catalog = raft.catalog();
+            let write =
+                build(LibraryWrite::new(None, catalog.revision), catalog.library.tracks.get(&id).map(Arc::as_ref));
+            raft.read(|machine| machine.check_values(&Command::Library(write.clone())))
+                .map_err(|refusal| autoradio_files::DataError::Blocked(refusal.to_string()))?;
+            if matches!(raft.propose(Command::Library(write)).await?.response, Response::Txn { succeeded: true, .. }) {
+                return Ok(());
+            }
+        }
+        Err(LibraryError::Busy)
+    }
+}
+
+/// The track with the upload's path as a further one, if there is room for it.
+fn with_path(track: &Track, upload: &Upload) -> Track {
+    let mut track = track.clone();
+    if !track.paths.contains(&upload.path) && track.paths.len() < Track::PATHS_MAX {
+        track.paths.push(upload.path.clone());
+    }
+    track
+}
+
+/// Reads the part of an upload that fills one stored file.
+fn read_part(file: &File, offset: u64, total: u64) -> io::Result<Vec<u8>> {
+    let mut data = vec![0; usize::try_from((total - offset).min(FILE_BYTES)).map_err(io::Error::other)?];
+    file.read_exact_at(&mut data, offset).map(|()| data)
+}

@@ -1,0 +1,185 @@
+//! What a node holds in memory of one mount's programme, and the player that reads it.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use autoradio_files::Locked;
+use autoradio_media::{Cut, Format};
+use autoradio_placement::seeded_hash::hash;
+use autoradio_stream::origin::SenderProgress;
+use autoradio_text::Title;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::{render::Encoded, rules::Programme};
+
+/// Playout starts only with this much audio beyond the burst, so that the next segment is ready in time.
+const START_RESERVE: Duration = Duration::from_secs(10);
+/// The number of frames from which a segment's format is detected.
+const SAMPLE_FRAMES: usize = 8;
+
+/// How far a programme has been played. The greater value is the more recent one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Progress {
+    /// The epoch in which the programme was last on air.
+    pub epoch: u64,
+    /// The frame that plays next.
+    pub position: u64,
+}
+
+/// A programme with its JSON, as other nodes receive it.
+#[derive(Debug)]
+pub(crate) struct Edition {
+    pub programme: Arc<Programme>,
+    pub json: Bytes,
+    pub digest: u64,
+}
+
+impl Edition {
+    pub(crate) fn new(programme: Programme) -> Arc<Self> {
+        let json = serde_json::to_string(&programme).expect("plain data always serializes");
+        Arc::new(Self { programme: Arc::new(programme), digest: hash(&json), json: json.into() })
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct Deck {
+    pub edition: Option<Arc<Edition>>,
+    pub progress: Progress,
+    /// The segments around the position, by id.
+    pub loaded: BTreeMap<u64, Arc<Encoded>>,
+    /// The number of players that are on air. There are two for a moment when one replaces another.
+    pub players: usize,
+    /// Whether the other nodes were asked for a newer programme.
+    pub is_current: bool,
+    pub can_encode: bool,
+    pub burst: Duration,
+}
+
+impl Deck {
+    pub(crate) fn programme(&self) -> Option<&Arc<Programme>> {
+        self.edition.as_ref().map(|edition| &edition.programme)
+    }
+
+    /// The id and the frames of the segment that has a frame, and the frame itself.
+    fn frame(&self, number: u64) -> Option<(u64, &Encoded, &Cut)> {
+        let segment = self.programme()?.segment_at(number)?;
+        let encoded = self.loaded.get(&segment.id)?;
+        Some((segment.id, encoded, encoded.frames.get(usize::try_from(number - segment.start).ok()?)?))
+    }
+
+    /// The frames that a programme must have ready before it may go on air.
+    pub(crate) fn reserve(&self, programme: &Programme) -> u64 {
+        if self.players > 0 { 0 } else { programme.format.frames(START_RESERVE + self.burst) }
+    }
+
+    pub(crate) fn has_audio(&self) -> bool {
+        let Some(programme) = self.programme().filter(|_| self.is_current) else { return false };
+        [0, self.reserve(programme)].iter().all(|ahead| self.frame(self.progress.position + ahead).is_some())
+    }
+}
+
+/// An item of a programme.
+pub enum Item {
+    /// The title of the audio that follows.
+    Title(Title),
+    /// A header or a frame of audio, with the progress that lets another node continue after it.
+    Frame(Cut, SenderProgress),
+}
+
+/// Reads a mount's programme. It advances the programme only after [`Player::go_on_air`].
+pub struct Player {
+    deck: Arc<Locked<Deck>>,
+    programme_id: u64,
+    content_type: &'static str,
+    format: Format,
+    position: u64,
+    is_on_air: bool,
+    /// The segment and the start of the entry to which the last frame belonged.
+    segment: Option<u64>,
+    entry_start: Option<u64>,
+}
+
+impl Player {
+    pub(crate) fn open(deck: Arc<Locked<Deck>>) -> Option<Self> {
+        let (programme, position, start) = deck.with(|deck| {
+            let (_, encoded, _) = deck.frame(deck.progress.position).filter(|_| deck.has_audio())?;
+            let cuts = encoded.header.iter().chain(encoded.frames.iter().take(SAMPLE_FRAMES));
+            let start: Vec<&[u8]> = cuts.map(|cut| &cut.data[..]).collect();
+            Some((deck.programme()?.clone(), deck.progress.position, Bytes::from(start.concat())))
+        })?;
+        let (programme_id, content_type) = (programme.id, programme.format.content_type());
+        let format = Format::of_file(content_type, &start)?;
+        Some(Self {
+            deck,
+            programme_id,
+            content_type,
+            format,
+            position,
+            is_on_air: false,
+            segment: None,
+            entry_start: None,
+        })
+    }
+
+    /// The MIME type of the frames.
+    #[must_use]
+    pub fn content_type(&self) -> &'static str {
+        self.content_type
+    }
+
+    /// The format of the frames.
+    #[must_use]
+    pub fn format(&self) -> &Format {
+        &self.format
+    }
+
+    /// Starts to advance the programme. If the mount's log ends with a frame of this programme, which `logged` tells,
+    /// the player continues with the next one.
+    pub fn go_on_air(&mut self, logged: Option<autoradio_media::Progress>) {
+        let logged = logged.filter(|logged| logged.sender == self.programme_id).map(|logged| logged.next);
+        self.position = self.deck.with(|deck| {
+            deck.players += usize::from(!std::mem::replace(&mut self.is_on_air, true));
+            deck.progress.position =
+                logged.filter(|next| deck.frame(*next).is_some()).unwrap_or(deck.progress.position);
+            deck.progress.position
+        });
+    }
+
+    /// Records the epoch in which the player writes, so that other nodes prefer this node's programme.
+    pub fn set_epoch(&self, epoch: u64) {
+        self.deck.with(|deck| deck.progress.epoch = deck.progress.epoch.max(epoch));
+    }
+
+    /// Takes at least `wanted` of audio, or all that is ready. `None` if no frame is ready.
+    pub fn take(&mut self, wanted: Duration) -> Option<Vec<Item>> {
+        self.deck.clone().with(|deck| {
+            let programme = deck.programme().filter(|programme| programme.id == self.programme_id)?;
+            let mut items = Vec::new();
+            for _ in 0..programme.format.frames(wanted).max(1) {
+                let Some((segment, encoded, cut)) = deck.frame(self.position) else { break };
+                let progress = SenderProgress { sender: programme.id, before: self.position, after: self.position };
+                // The splicer drops a repeated header, and then renumbers the pages that follow it.
+                if self.segment.replace(segment) != Some(segment) {
+                    items.extend(encoded.header.clone().map(|header| Item::Frame(header, progress)));
+                }
+                if let Some(entry) = programme.entry_at(self.position) {
+                    let before = self.entry_start.replace(entry.start);
+                    let is_new = before.is_none() || (before != Some(entry.start) && !entry.is_jingle);
+                    items.extend(is_new.then(|| Item::Title(entry.title.clone())));
+                }
+                self.position += 1;
+                items.push(Item::Frame(cut.clone(), SenderProgress { after: self.position, ..progress }));
+            }
+            if self.is_on_air {
+                deck.progress.position = self.position;
+            }
+            Some(items).filter(|items| !items.is_empty())
+        })
+    }
+}
+
+impl Drop for Player {
+    fn drop(&mut self) {
+        self.deck.with(|deck| deck.players -= usize::from(self.is_on_air));
+    }
+}

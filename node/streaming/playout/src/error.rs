@@ -1,0 +1,25 @@
+//! The errors of this crate.
+
+use std::io;
+
+use autoradio_library::LibraryError;
+use autoradio_machine::library::TrackId;
+use autoradio_runtime::child::FfmpegError;
+
+/// Why a segment cannot be prepared.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PlayoutError {
+    /// Other tracks may work.
+    #[error("{1}")]
+    Track(TrackId, LibraryError),
+    #[error(transparent)]
+    Encoder(#[from] FfmpegError),
+    #[error("ffmpeg produced frames that do not fit the stream; use ffmpeg 5.1 or later")]
+    Frames,
+    #[error("ffmpeg is too slow; check this node's load")]
+    Timeout,
+    #[error("{0}; check the disk of the data folder")]
+    Disk(#[from] io::Error),
+    #[error("another node failed: {0}")]
+    Peer(String),
+}

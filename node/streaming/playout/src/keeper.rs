@@ -1,0 +1,317 @@
+//! Keeps one mount's programme ready on this node: copies it from the node that prepares it, or prepares it.
+
+use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
+
+use autoradio_files::{Locked, Notice};
+use autoradio_machine::{Mount, MountName, NodeId, library::Library};
+use autoradio_placement::eligibility::is_alive;
+use autoradio_runtime::aligned;
+use autoradio_stream::{logs::LiveMount, problems::Scope};
+use tokio::{task::spawn_blocking, time::Instant};
+
+use crate::{
+    Playout,
+    deck::{Deck, Edition, Progress},
+    error::PlayoutError,
+    loader::Loader,
+    peers::{self, Report},
+    render::{open_tracks, render},
+    rules::{Inputs, Mix, OutputFormat, Programme, Segment, Situation, keepers, plan, unsupported},
+    store::{Store, encode_segment},
+    trouble::{Playable, Trouble},
+};
+
+pub(crate) const INTERVAL: Duration = Duration::from_secs(1);
+/// After this time off air, playout returns with a new track. A change of the playing node takes less.
+const INTERRUPTION: Duration = Duration::from_secs(5);
+/// The range of [`Situation::margin`]. The minimum covers encoding a short segment, and the other nodes' next poll.
+pub(crate) const MARGIN: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(200));
+
+/// What a plan depends on. While it stays the same, planning again is needless.
+struct Basis {
+    library: Library,
+    mount: Arc<Mount>,
+    playable: Playable,
+    /// The programme's digest, the current segment, the format, and whether playout is on air or interrupted.
+    state: (u64, Option<u64>, OutputFormat, bool, bool),
+}
+
+impl Basis {
+    fn is_same(&self, other: &Self) -> bool {
+        let (old, new) = (&self.library, &other.library);
+        old.tracks.ptr_eq(&new.tracks)
+            && old.playlists.ptr_eq(&new.playlists)
+            && old.queues.ptr_eq(&new.queues)
+            && (&self.mount, &self.playable, self.state) == (&other.mount, &other.playable, other.state)
+    }
+}
+
+struct Keeper<'a> {
+    playout: &'a Playout,
+    name: &'a MountName,
+    deck: &'a Locked<Deck>,
+    store: &'a Store,
+    loader: &'a Loader<'a>,
+    trouble: Trouble,
+    /// The basis of the last plan, if all its segments are ready.
+    basis: Option<Basis>,
+    margin: Duration,
+    on_air_at: Instant,
+    /// Whether the last plan found no track.
+    is_empty: bool,
+}
+
+/// Runs until the future is dropped.
+pub(crate) async fn run(playout: &Playout, name: &MountName, deck: &Locked<Deck>) {
+    let (ctx, mut notice) = (&playout.0.ctx, Notice::default());
+    let store = &Store::new(&ctx.data_dir, name);
+    let loader = &Loader { ctx, name, deck, store };
+    match store.load().await {
+        Ok(Some((saved, progress))) => {
+            deck.with(|deck| (deck.edition, deck.progress) = (Some(Edition::new(saved)), progress))
+        }
+        Ok(None) => {}
+        Err(error) => tracing::warn!(mount = %name, %error, "cannot read the saved programme; starting without it"),
+    }
+    let (trouble, margin, on_air_at) = (Trouble::default(), MARGIN.0, Instant::now());
+    let mut keeper =
+        Keeper { playout, name, deck, store, loader, trouble, basis: None, margin, on_air_at, is_empty: false };
+    let work = async {
+        loop {
+            let has_more = keeper.round().await;
+            let problem = keeper.problem().map(|why| (Scope::Mount(name.clone()), format!("playout on {name}: {why}")));
+            notice.set_scoped(&ctx.problems, problem);
+            if !has_more {
+                aligned::sleep(INTERVAL).await;
+            }
+        }
+    };
+    tokio::join!(work, loader.run());
+}
+
+impl Keeper<'_> {
+    /// Copies or encodes at most one segment. Returns whether more work is waiting.
+    async fn round(&mut self) -> bool {
+        let (ctx, can_encode) = (&self.playout.0.ctx, self.trouble.can_encode(Instant::now()));
+        let view = ctx.view.now();
+        let Some(mount) = ctx.raft.catalog().mounts.get(self.name).cloned() else { return false };
+        // A node that has just started does not know yet which nodes are alive.
+        if !ctx.raft.claims().is_informed() {
+            return false;
+        }
+        let burst = LiveMount::default_buffer(&mount).max;
+        self.deck.with(|deck| (deck.can_encode, deck.burst) = (can_encode, burst));
+        if self.playout.is_on_air(self.name) {
+            self.on_air_at = Instant::now();
+        }
+        let (order, known) = (keepers(&view, self.name), self.playout.report(self.name).edition);
+        let everyone: Vec<_> = view.catalog.members.keys().copied().filter(|node| is_alive(&view, *node)).collect();
+        let mut reports =
+            peers::poll(ctx, self.name, if known.is_some() { &order } else { &everyone }, known.as_ref()).await;
+        reports.push(self.playout.report(self.name));
+        let is_able = |node: &&NodeId| reports.iter().any(|report| report.node == **node && report.can_encode);
+        let is_planner = order.iter().find(is_able).is_none_or(|node| *node == view.me);
+        let result = match self.follow(&reports).await {
+            Ok(false) | Err(PlayoutError::Peer(_)) if is_planner && can_encode => {
+                self.deck.with(|deck| deck.is_current = true);
+                self.prepare(mount).await
+            }
+            result => {
+                self.deck.with(|deck| deck.is_current = true);
+                (self.basis, self.is_empty) = (None, false);
+                result
+            }
+        };
+        match result {
+            Ok(has_more) => has_more,
+            Err(error) => self.note(error).await,
+        }
+    }
+
+    /// Returns whether another attempt can succeed at once.
+    async fn note(&mut self, error: PlayoutError) -> bool {
+        let ctx = &self.playout.0.ctx;
+        tracing::debug!(mount = %self.name, %error, "cannot prepare a segment");
+        match error {
+            PlayoutError::Peer(_) => return false,
+            PlayoutError::Track(id, error) => {
+                let path = ctx.raft.with_catalog(|it| it.library.tracks.get(&id).map(|track| track.path().to_owned()));
+                let message = format!("{} is passed over, because {error}", path.unwrap_or_else(|| id.to_string()));
+                if self.trouble.track_failed(id, message, Instant::now()) {
+                    // If the list cannot be read, the failures of further tracks show why.
+                    self.trouble.restrict_to(ctx.library.cached_tracks().await.unwrap_or_default(), Instant::now());
+                }
+            }
+            error => self.trouble.encoder_failed(format!("this node cannot prepare audio: {error}"), Instant::now()),
+        }
+        ctx.metrics.failures.inc();
+        !self.trouble.keeps_failing()
+    }
+
+    fn problem(&self) -> Option<String> {
+        let is_unsupported = self.basis.is_some() && self.playout.stream_format(self.name) == Some(None);
+        match self.trouble.message() {
+            Some(message) => Some(message.to_owned()),
+            None if self.is_empty => Some("its playlists have no tracks; add some with radioctl library add".into()),
+            None => (is_unsupported || OutputFormat::for_path(self.name).is_none()).then(|| unsupported(self.name)),
+        }
+    }
+
+    /// Catches up with the best report, of which the last is this node's. Returns whether segments remain to be copied.
+    async fn follow(&mut self, reports: &[Report]) -> Result<bool, PlayoutError> {
+        let best = reports.iter().max_by_key(|report| (report.rank(), report.progress));
+        let Some((best @ Report { edition: Some(edition), .. }, own)) = best.zip(reports.last()) else {
+            return Ok(false);
+        };
+        let mut on_disk = self.keep_segments(&edition.programme).await?;
+        let lacking = |on_disk: &BTreeSet<u64>| {
+            edition
+                .programme
+                .segments
+                .iter()
+                .copied()
+                .find(|it| it.end > best.progress.position && !on_disk.contains(&it.id))
+        };
+        let has_it = |report: &&Report| report.node != own.node && report.rank() == best.rank();
+        if let Some((Segment { id, .. }, holder)) = lacking(&on_disk).zip(reports.iter().find(has_it)) {
+            let data = peers::fetch_segment(&self.playout.0.ctx, self.name, holder.node, id).await?;
+            self.store.put_segment(id, data).await?;
+            on_disk.insert(id);
+        } else if best.node == own.node && lacking(&on_disk).is_some() {
+            // A file was lost. Planning encodes it again.
+            self.basis = None;
+            return Ok(false);
+        }
+        if best.node != own.node {
+            // The programme replaces this node's as soon as it can go on air. The later segments follow.
+            let needed_until = best.progress.position + self.deck.with(|deck| deck.reserve(&edition.programme));
+            if lacking(&on_disk).is_none_or(|segment| segment.start > needed_until) {
+                self.install(edition.clone(), Some(best.progress)).await?;
+            }
+        }
+        Ok(lacking(&on_disk).is_some())
+    }
+
+    /// Deletes the segments that neither this programme nor the deck's needs. Returns those that are on the disk.
+    async fn keep_segments(&self, programme: &Programme) -> io::Result<BTreeSet<u64>> {
+        let current = self.deck.with(|deck| deck.programme().cloned());
+        let segments = current.iter().flat_map(|current| &current.segments).chain(&programme.segments);
+        self.store.keep_segments(segments.map(|segment| segment.id).collect()).await
+    }
+
+    /// Makes an edition the deck's programme. `progress` comes with another node's edition. Returns false if audio that
+    /// the edition changes has been played meanwhile.
+    async fn install(&mut self, edition: Arc<Edition>, progress: Option<Progress>) -> io::Result<bool> {
+        let new = &edition.programme;
+        let position = progress.map_or_else(|| self.deck.with(|deck| deck.progress.position), |it| it.position);
+        let segments = self.loader.read(new, position).await?;
+        let (is_new, is_in_time) = self.deck.with(|deck| {
+            let old = deck.programme().filter(|old| old.id == new.id);
+            let is_late = old.and_then(|old| new.first_change(old)).is_some_and(|frame| frame < deck.progress.position);
+            match progress {
+                Some(progress) if deck.players == 0 && old.is_some() => deck.progress = deck.progress.max(progress),
+                Some(progress) if deck.players == 0 => deck.progress = progress,
+                // Another node has taken over. This node's player is about to stop.
+                Some(progress) if progress.epoch > deck.progress.epoch => return (false, false),
+                // Another node prepares for this one, so a jump is better than running dry.
+                Some(_) => {}
+                None if is_late => return (false, false),
+                None if old.is_none() => deck.progress.position = 0,
+                None => {}
+            }
+            deck.loaded.extend(segments);
+            (deck.edition.replace(edition.clone()).is_none_or(|old| old.digest != edition.digest), true)
+        });
+        if is_new {
+            self.store.save_programme(new.clone()).await?;
+        }
+        Ok(is_in_time)
+    }
+
+    /// Plans the programme, and encodes its first missing segment. Returns whether more work is waiting.
+    async fn prepare(&mut self, mount: Arc<Mount>) -> Result<bool, PlayoutError> {
+        let Report { edition, progress, .. } = self.playout.report(self.name);
+        let Some((old, situation)) = self.playout.situation(self.name, edition.as_deref(), progress) else {
+            return Ok(false);
+        };
+        let is_interrupted = situation.now.is_none() && self.on_air_at.elapsed() >= INTERRUPTION;
+        let situation = Situation { margin: self.margin, is_interrupted, ..situation };
+        let segment = old.segment_at(situation.position + old.format.frames(self.margin)).map(|segment| segment.id);
+        let basis = Basis {
+            library: self.playout.0.ctx.raft.with_catalog(|catalog| catalog.library.clone()),
+            mount,
+            playable: self.trouble.playable(Instant::now()),
+            state: (
+                edition.map_or(0, |it| it.digest),
+                segment,
+                situation.format,
+                situation.now.is_some(),
+                is_interrupted,
+            ),
+        };
+        if self.basis.take().is_some_and(|known| known.is_same(&basis)) {
+            self.basis = Some(basis);
+            return Ok(false);
+        }
+        let (basis, mut new, mixes) = self.plan(basis, old.clone(), situation).await?;
+        self.is_empty =
+            new.segments.last().is_none_or(|last| last.start <= situation.position && old.segments.contains(last));
+        if self.is_empty {
+            self.trouble.try_all();
+        }
+        let mut on_disk = self.keep_segments(&new).await?;
+        let is_past = |end: u64| new.id == old.id && end <= situation.position;
+        if let Some((segment, mix)) =
+            new.segments.iter().zip(&mixes).find(|(it, _)| !on_disk.contains(&it.id) && !is_past(it.end))
+        {
+            self.encode(segment.id, mix).await?;
+            on_disk.insert(segment.id);
+        }
+        let ready = new.segments.iter().take_while(|it| on_disk.contains(&it.id) || is_past(it.end)).count();
+        let is_complete = ready == new.segments.len();
+        new.segments.truncate(ready);
+        if new == *old {
+            self.basis = Some(basis);
+            return Ok(false);
+        }
+        // A programme that could go on air is not replaced by one that could not.
+        if !is_complete && situation.now.is_none() && new.end() <= new.cut + self.deck.with(|deck| deck.reserve(&new)) {
+            return Ok(true);
+        }
+        new.edition += 1;
+        let is_in_time = self.install(Edition::new(new), None).await?;
+        self.margin = if is_in_time { MARGIN.0 } else { (2 * self.margin).min(MARGIN.1) };
+        Ok(!is_complete || !is_in_time)
+    }
+
+    /// A large library takes milliseconds to search, so this runs on another thread.
+    async fn plan(
+        &self,
+        basis: Basis,
+        old: Arc<Programme>,
+        situation: Situation,
+    ) -> io::Result<(Basis, Programme, Vec<Mix>)> {
+        let (name, base_url) = (self.name.clone(), self.playout.base_url());
+        let work = move || {
+            let can_play = &|id| basis.playable.contains(id);
+            let inputs =
+                Inputs { library: &basis.library, name: &name, mount: &basis.mount, can_play, base_url: &base_url };
+            let new = plan(&old, &inputs, situation);
+            let mixes = new.segments.iter().map(|segment| inputs.mix(&new, segment.start..segment.end)).collect();
+            (basis, new, mixes)
+        };
+        spawn_blocking(work).await.map_err(io::Error::other)
+    }
+
+    async fn encode(&mut self, id: u64, mix: &Mix) -> Result<(), PlayoutError> {
+        let shared = &self.playout.0;
+        let files = open_tracks(&shared.ctx.library, mix).await?;
+        let permit = shared.encoders.acquire().await.map_err(io::Error::other)?;
+        let encoded = render(mix, files).await?;
+        drop(permit);
+        self.store.put_segment(id, encode_segment(&encoded)?).await?;
+        shared.ctx.metrics.segments.inc();
+        self.trouble.succeeded();
+        Ok(())
+    }
+}

@@ -1,0 +1,184 @@
+//! Playout: chooses the tracks of a mount's playlists, mixes and encodes them ahead of time, and copies the result to
+//! the nodes that may have to play it.
+//!
+//! Read [`Playout`] first, then `rules/plan.rs` and `keeper.rs`. The fallbacks of `autoradio-sources` put a [`Player`]
+//! on air. `docs/architecture/playout.md` explains the design.
+
+mod deck;
+mod error;
+mod keeper;
+mod loader;
+mod peers;
+mod queue;
+mod reconciler;
+mod render;
+mod rules;
+mod store;
+mod trouble;
+
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
+use autoradio_files::Locked;
+use autoradio_library::Library;
+use autoradio_machine::MountName;
+use autoradio_media::Format;
+use autoradio_runtime::supervisor::Supervisor;
+use autoradio_stream::{logs::MountLogs, problems::Problems};
+use jiff::{Timestamp, tz::TimeZone};
+use prometheus_client::{metrics::counter::Counter, registry::Registry};
+use tokio::sync::Semaphore;
+
+use self::{
+    deck::{Deck, Edition, Progress},
+    rules::{LocalTime, OutputFormat, Programme, Situation},
+};
+pub use self::{
+    deck::{Item, Player},
+    queue::Queue,
+    rules::{check_mount, request_entry_id},
+    store::FOLDER,
+};
+
+/// Each run takes a core and up to three ffmpeg processes.
+const ENCODERS_MAX: usize = 4;
+
+/// The handles that playout uses.
+pub struct Context {
+    /// The node's data folder.
+    pub data_dir: PathBuf,
+    /// The replicated state.
+    pub raft: RaftHandle,
+    /// The current view of the cluster.
+    pub view: ViewHandle,
+    /// Connections to the other nodes.
+    pub peers: Peers,
+    /// This node's mount logs.
+    pub logs: MountLogs,
+    /// The audio of the tracks.
+    pub library: Library,
+    /// The problems shown in `radioctl status`.
+    pub problems: Problems,
+    /// The metrics of this crate.
+    pub metrics: Arc<Metrics>,
+    /// Runs the background tasks.
+    pub supervisor: Supervisor,
+}
+
+/// The Prometheus metrics of playout and of the library.
+#[derive(Debug, Default)]
+pub struct Metrics {
+    segments: Counter,
+    failures: Counter,
+    /// The metrics of the stored tracks.
+    pub tracks: autoradio_files::Metrics,
+}
+
+impl Metrics {
+    /// Adds the metrics to a registry.
+    pub fn register(&self, registry: &mut Registry) {
+        registry.register("library_stored_bytes", "Size of the tracks on this node", self.tracks.stored_bytes.clone());
+        for (name, help, counter) in [
+            ("library_damaged_files", "Damaged files of tracks that were set aside", &self.tracks.damaged_files),
+            ("library_archive_errors", "Failed archive requests for tracks", &self.tracks.archive_errors),
+            ("playout_segments", "Segments of playlists that this node has encoded", &self.segments),
+            ("playout_failures", "Segments that this node could not encode", &self.failures),
+        ] {
+            registry.register(name, help, counter.clone());
+        }
+    }
+}
+
+/// The programmes that this node keeps. Cheap to clone.
+#[derive(Clone)]
+pub struct Playout(Arc<Shared>);
+
+struct Shared {
+    ctx: Context,
+    decks: Locked<BTreeMap<MountName, Arc<Locked<Deck>>>>,
+    next_songs: Locked<BTreeMap<MountName, autoradio_text::Title>>,
+    encoders: Semaphore,
+}
+
+impl Playout {
+    /// Creates the handle. It does no IO.
+    #[must_use]
+    pub fn new(ctx: Context) -> Self {
+        let encoders = Semaphore::new(ENCODERS_MAX);
+        Self(Arc::new(Shared { ctx, decks: Locked::default(), next_songs: Locked::default(), encoders }))
+    }
+
+    /// Starts the background tasks.
+    pub fn start(&self) {
+        self.0.ctx.supervisor.supervise("playout", self.clone(), |playout, stop| {
+            Box::pin(async move {
+                stop.run_until_cancelled(async {
+                    tokio::join!(reconciler::run(playout), playout.watch_public_queues())
+                })
+                .await;
+            })
+        });
+    }
+
+    /// The library from which the tracks come.
+    #[must_use]
+    pub fn library(&self) -> &Library {
+        &self.0.ctx.library
+    }
+
+    /// Whether this node can play the mount's playlists now.
+    #[must_use]
+    pub fn has_audio(&self, mount: &MountName) -> bool {
+        self.deck(mount).is_some_and(|deck| deck.with(|deck| deck.has_audio()))
+    }
+
+    /// Returns `None` unless this node [has audio](Self::has_audio).
+    #[must_use]
+    pub fn player(&self, mount: &MountName) -> Option<Player> {
+        Player::open(self.deck(mount)?)
+    }
+
+    fn deck(&self, mount: &MountName) -> Option<Arc<Locked<Deck>>> {
+        self.0.decks.with(|decks| decks.get(mount).cloned())
+    }
+
+    fn is_on_air(&self, mount: &MountName) -> bool {
+        self.0
+            .ctx
+            .raft
+            .with_catalog(|catalog| catalog.origins.get(mount).is_some_and(|claim| claim.origin.is_playout()))
+    }
+
+    /// The format of the mount's last source. The outer `None` means that this node does not know it, and the inner one
+    /// that playout cannot produce it.
+    fn stream_format(&self, mount: &MountName) -> Option<Option<OutputFormat>> {
+        let format = self.0.ctx.logs.get(mount)?.with_log(Format::of)?;
+        Some(OutputFormat::of(&format.describe()))
+    }
+
+    /// The programme to plan from, and the mount's state. `None` if playout has no format for the mount.
+    fn situation(
+        &self,
+        mount: &MountName,
+        edition: Option<&Edition>,
+        progress: Progress,
+    ) -> Option<(Arc<Programme>, Situation)> {
+        let (ctx, is_on_air, known) = (&self.0.ctx, self.is_on_air(mount), edition.map(|it| it.programme.clone()));
+        let streamed = if is_on_air && known.is_some() { None } else { self.stream_format(mount).flatten() };
+        let format = streamed.or(known.as_ref().map(|it| it.format)).or_else(|| OutputFormat::for_path(mount))?;
+        let ms = ctx.peers.keyring().time().now_ms();
+        let offset_s = || {
+            let now = Timestamp::from_millisecond(i64::try_from(ms).ok()?).ok()?;
+            Some(TimeZone::get(&ctx.raft.settings().timezone).ok()?.to_offset(now).seconds())
+        };
+        let now = is_on_air.then(|| LocalTime { ms, offset_ms: i64::from(offset_s().unwrap_or(0)) * 1_000 });
+        let situation =
+            Situation { format, position: progress.position, now, margin: keeper::MARGIN.0, is_interrupted: false };
+        Some((known.unwrap_or_else(|| Arc::new(Programme::new(mount, format))), situation))
+    }
+
+    /// The start of the covers' URLs in titles. Without a domain, they are only paths.
+    fn base_url(&self) -> String {
+        autoradio_placement::balance::cluster_url(&self.0.ctx.view.now()).unwrap_or_default()
+    }
+}

@@ -1,0 +1,77 @@
+//! Keeps the segments around the position in memory, so that the player never waits for the disk.
+
+use std::{io, sync::Arc, time::Duration};
+
+use autoradio_files::{Locked, Notice};
+use autoradio_machine::MountName;
+use autoradio_runtime::aligned;
+use autoradio_stream::problems::Scope;
+
+use crate::{
+    Context,
+    deck::{Deck, Progress},
+    keeper::INTERVAL,
+    render::Encoded,
+    rules::{Programme, Segment},
+    store::Store,
+};
+
+/// The mount's log may end this far behind the position that the playing node has last reported. The time ahead
+/// exceeds the longest burst.
+const WINDOW: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(45));
+/// If all nodes stop, playout repeats up to this much.
+const SAVE_INTERVAL: Duration = Duration::from_secs(5);
+
+pub(crate) struct Loader<'a> {
+    pub ctx: &'a Context,
+    pub name: &'a MountName,
+    pub deck: &'a Locked<Deck>,
+    pub store: &'a Store,
+}
+
+fn near(programme: &Programme, position: u64) -> impl Iterator<Item = &Segment> {
+    let (behind, ahead) = (programme.format.frames(WINDOW.0), programme.format.frames(WINDOW.1));
+    programme.segments.iter().filter(move |segment| segment.end + behind > position && segment.start < position + ahead)
+}
+
+impl Loader<'_> {
+    /// Never returns.
+    pub(crate) async fn run(&self) {
+        let (mut saved, mut notice) = (None, Notice::default());
+        loop {
+            let failure = self.round(&mut saved).await.err();
+            let text = |error| format!("playout on {}: {error}; check the disk of the data folder", self.name);
+            notice.set_scoped(&self.ctx.problems, failure.map(|error| (Scope::Mount(self.name.clone()), text(error))));
+            aligned::sleep(INTERVAL).await;
+        }
+    }
+
+    async fn round(&self, saved: &mut Option<Progress>) -> io::Result<()> {
+        let state = self.deck.with(|deck| {
+            let (programme, position) = (deck.programme()?.clone(), deck.progress.position);
+            deck.loaded.retain(|id, _| near(&programme, position).any(|segment| segment.id == *id));
+            Some((programme, deck.progress))
+        });
+        let Some((programme, progress)) = state else { return Ok(()) };
+        let segments = self.read(&programme, progress.position).await?;
+        self.deck.with(|deck| deck.loaded.extend(segments));
+        if saved
+            .is_none_or(|saved| saved.position.abs_diff(progress.position) >= programme.format.frames(SAVE_INTERVAL))
+        {
+            self.store.save_progress(progress).await?;
+            *saved = Some(progress);
+        }
+        Ok(())
+    }
+
+    /// Reads the segments around a position that are on the disk, and not yet in memory.
+    pub(crate) async fn read(&self, programme: &Programme, position: u64) -> io::Result<Vec<(u64, Arc<Encoded>)>> {
+        let mut ids: Vec<_> = near(programme, position).map(|segment| segment.id).collect();
+        self.deck.with(|deck| ids.retain(|id| !deck.loaded.contains_key(id)));
+        let mut segments = Vec::new();
+        for id in ids {
+            segments.extend(self.store.segment(id).await?.map(|encoded| (id, Arc::new(encoded))));
+        }
+        Ok(segments)
+    }
+}

@@ -1,0 +1,118 @@
+//! Both sides of the peer RPC `Programme`.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_cluster::peer::Lane;
+use autoradio_machine::{MountName, NodeId};
+use autoradio_proto::peer::{ProgrammeReply, ProgrammeRequest};
+use futures_util::future::{BoxFuture, join_all};
+use tokio::time::timeout;
+use tonic::Status;
+
+use crate::{
+    Context, Playout,
+    deck::{Edition, Progress},
+    error::PlayoutError,
+    store::{Store, decode_segment},
+};
+
+const POLL_TIMEOUT: Duration = Duration::from_secs(2);
+const PART_TIMEOUT: Duration = Duration::from_secs(30);
+/// Twice the longest segment at the highest bit rate.
+const SEGMENT_BYTES_MAX: usize = 40 << 20;
+
+/// A node's programme.
+#[derive(Clone, Debug)]
+pub(crate) struct Report {
+    pub node: NodeId,
+    pub edition: Option<Arc<Edition>>,
+    pub progress: Progress,
+    pub can_encode: bool,
+}
+
+impl Report {
+    /// The programme that was last on air wins, and then its latest edition.
+    pub(crate) fn rank(&self) -> Option<(u64, u64, u64)> {
+        self.edition.as_ref().map(|edition| (self.progress.epoch, edition.programme.edition, edition.digest))
+    }
+}
+
+async fn call(ctx: &Context, node: NodeId, request: ProgrammeRequest) -> Result<ProgrammeReply, PlayoutError> {
+    let failed = |reason: &dyn std::fmt::Display| PlayoutError::Peer(reason.to_string());
+    let base = if request.segment.is_some() { PART_TIMEOUT } else { POLL_TIMEOUT };
+    let mut client = ctx.peers.client_on(node, Lane::Data).map_err(|error| failed(&error))?;
+    let reply = timeout(ctx.peers.request_timeout(node, base), Box::pin(client.programme(request))).await;
+    Ok(reply.map_err(|error| failed(&error))?.map_err(|status| failed(&status.message()))?.into_inner())
+}
+
+/// Returns the reports of the nodes that respond. A node does not send a programme that is `known`.
+pub(crate) async fn poll(
+    ctx: &Context,
+    mount: &MountName,
+    nodes: &[NodeId],
+    known: Option<&Arc<Edition>>,
+) -> Vec<Report> {
+    let known_digest = known.map_or(0, |known| known.digest);
+    let ask = async |node: NodeId| {
+        let request = ProgrammeRequest { mount: mount.to_string(), known_digest, ..ProgrammeRequest::default() };
+        let reply = call(ctx, node, request).await;
+        let reply =
+            reply.inspect_err(|error| tracing::debug!(%mount, %error, "cannot poll a node for its programme")).ok()?;
+        let edition = match reply.digest {
+            0 => None,
+            digest if digest == known_digest => known.cloned(),
+            digest => {
+                let programme = Arc::new(serde_json::from_slice(&reply.programme).ok()?);
+                Some(Arc::new(Edition { programme, json: reply.programme, digest }))
+            }
+        };
+        let progress = Progress { epoch: reply.epoch, position: reply.position };
+        Some(Report { node, edition, progress, can_encode: reply.can_encode })
+    };
+    let polls: Vec<_> = nodes.iter().filter(|node| **node != ctx.raft.node_id()).map(|node| ask(*node)).collect();
+    join_all(polls).await.into_iter().flatten().collect()
+}
+
+/// Copies a segment's file from another node, and checks it.
+pub(crate) async fn fetch_segment(
+    ctx: &Context,
+    mount: &MountName,
+    node: NodeId,
+    id: u64,
+) -> Result<Vec<u8>, PlayoutError> {
+    let mut data = Vec::new();
+    while data.len() < SEGMENT_BYTES_MAX {
+        let (mount, offset) = (mount.to_string(), data.len() as u64);
+        match call(ctx, node, ProgrammeRequest { mount, known_digest: 0, segment: Some(id), offset }).await?.data {
+            part if part.is_empty() => break,
+            part => data.extend_from_slice(&part),
+        }
+    }
+    if decode_segment(&data).is_some() { Ok(data) } else { Err(PlayoutError::Peer("its segment is damaged".into())) }
+}
+
+impl Playout {
+    /// This node's report.
+    pub(crate) fn report(&self, mount: &MountName) -> Report {
+        let node = self.0.ctx.raft.node_id();
+        let read = |deck: &mut crate::deck::Deck| (deck.edition.clone(), deck.progress, deck.can_encode);
+        let (edition, progress, can_encode) = self.deck(mount).map(|deck| deck.with(read)).unwrap_or_default();
+        Report { node, edition, progress, can_encode }
+    }
+
+    /// Handles another node's request.
+    pub fn serve_peer(&self, request: ProgrammeRequest) -> BoxFuture<'_, Result<ProgrammeReply, Status>> {
+        Box::pin(async move {
+            let mount = MountName::parse(&request.mount).map_err(Status::invalid_argument)?;
+            if let Some(id) = request.segment {
+                let data = Store::new(&self.0.ctx.data_dir, &mount).segment_part(id, request.offset).await?;
+                return Ok(ProgrammeReply { data: data.into(), ..ProgrammeReply::default() });
+            }
+            let Report { edition, progress: Progress { epoch, position }, can_encode, .. } = self.report(&mount);
+            let digest = edition.as_ref().map_or(0, |edition| edition.digest);
+            let programme =
+                edition.filter(|_| digest != request.known_digest).map(|it| it.json.clone()).unwrap_or_default();
+            Ok(ProgrammeReply { digest, programme, position, epoch, can_encode, data: bytes::Bytes::new() })
+        })
+    }
+}

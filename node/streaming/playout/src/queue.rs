@@ -1,0 +1,107 @@
+//! Shows what a mount plays next. Any node can do that: it plans on from the programme of the nodes that keep it.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use autoradio_machine::MountName;
+use autoradio_proto::admin::{QueueEntry, QueueReply};
+use autoradio_runtime::aligned;
+use autoradio_text::Title;
+use futures_util::future::BoxFuture;
+use tokio::task::spawn_blocking;
+
+use crate::{
+    Playout,
+    peers::{self, Report},
+    rules::{Entry, Inputs, Situation, forecast, keepers},
+};
+
+/// How often the next song of a mount with a public queue is updated.
+const PUBLIC_INTERVAL: Duration = Duration::from_secs(3);
+
+/// A mount's queue.
+#[derive(Debug, Default)]
+pub struct Queue {
+    /// The entries.
+    pub reply: QueueReply,
+    /// The number of the last request that has begun to play.
+    pub played_request: u64,
+}
+
+impl Playout {
+    async fn best_report(&self, name: &MountName) -> Report {
+        let (ctx, own) = (&self.0.ctx, self.report(name));
+        let others = peers::poll(ctx, name, &keepers(&ctx.view.now(), name), own.edition.as_ref()).await;
+        others.into_iter().fold(own, |a, b| std::cmp::max_by_key(a, b, |report| (report.rank(), report.progress)))
+    }
+
+    /// The queue, including the edits that are not encoded yet. It is empty if the mount has no playlists.
+    pub fn queue<'a>(&'a self, name: &'a MountName) -> BoxFuture<'a, std::io::Result<Queue>> {
+        Box::pin(async move {
+            let (Report { edition, progress, .. }, catalog) = (self.best_report(name).await, self.0.ctx.raft.catalog());
+            let mount = catalog.mounts.get(name).filter(|mount| !mount.playlist.is_empty()).cloned();
+            let Some((mount, (old, situation))) = mount.zip(self.situation(name, edition.as_deref(), progress)) else {
+                return Ok(Queue::default());
+            };
+            let (name, is_on_air, library) = (name.clone(), situation.now.is_some(), catalog.library);
+            let situation = Situation { is_interrupted: !is_on_air, ..situation };
+            let list = move || {
+                let inputs =
+                    Inputs { library: &library, name: &name, mount: &mount, can_play: &|_| true, base_url: "" };
+                let new = forecast(&old, &inputs, situation);
+                let (format, position) = (new.format, if is_on_air { situation.position } else { new.cut });
+                let now = position * format.frame_samples();
+                let signed_ms = |samples| i64::try_from(format.ms(samples)).unwrap_or(i64::MAX);
+                let show = |entry: &Entry| {
+                    let track = library.tracks.get(&entry.track);
+                    let tags = track.map_or_else(|| entry.title.clone(), |track| track.tags.to_title(""));
+                    QueueEntry {
+                        id: format!("{:08x}", entry.id),
+                        track: entry.track.to_string(),
+                        artist: tags.tags().artist.into(),
+                        title: tags.tags().title.into(),
+                        playlist: entry.playlist.as_ref().map(ToString::to_string).unwrap_or_default(),
+                        is_jingle: entry.is_jingle,
+                        length_ms: format.ms(entry.length),
+                        starts_in_ms: signed_ms(entry.start) - signed_ms(now),
+                        cover: track.map(|track| autoradio_library::cover_path(entry.track, track)).unwrap_or_default(),
+                    }
+                };
+                let (begun, upcoming) = new.entries.split_at(new.entries.partition_point(|entry| entry.start < now));
+                let reply = QueueReply {
+                    is_on_air,
+                    current: begun.last().map(show),
+                    upcoming: upcoming.iter().filter(|entry| !entry.is_cut).map(show).collect(),
+                    prepared_ms: old
+                        .format
+                        .ms(old.end().saturating_sub(situation.position) * old.format.frame_samples()),
+                };
+                Queue { reply, played_request: begun.last().map_or(&new.base, |entry| &entry.after).request }
+            };
+            spawn_blocking(list).await.map_err(std::io::Error::other)
+        })
+    }
+
+    /// The next song of a mount whose queue is public and on air.
+    #[must_use]
+    pub fn next_song(&self, name: &MountName) -> Option<Title> {
+        self.0.next_songs.with(|songs| songs.get(name).cloned())
+    }
+
+    /// Never returns.
+    pub(crate) async fn watch_public_queues(&self) {
+        loop {
+            aligned::sleep(PUBLIC_INTERVAL).await;
+            let (catalog, mut songs) = (self.0.ctx.raft.catalog(), BTreeMap::new());
+            let on_air = catalog.origins.iter().filter(|(_, claim)| claim.origin.is_playout()).map(|(name, _)| name);
+            let public: Vec<_> =
+                on_air.filter(|name| catalog.mounts.get(*name).is_some_and(|it| it.public_queue)).collect();
+            for name in public {
+                let Report { edition: Some(edition), progress, .. } = self.best_report(name).await else { continue };
+                let now = progress.position * edition.programme.format.frame_samples();
+                let next = edition.programme.entries.iter().find(|entry| entry.start >= now && !entry.is_jingle);
+                songs.extend(next.map(|entry| (name.clone(), entry.title.clone())));
+            }
+            self.0.next_songs.with(|known| *known = songs);
+        }
+    }
+}

@@ -1,0 +1,158 @@
+//! The formats that playout can produce. All have frames of one length, so that separately encoded segments line up.
+
+use std::time::Duration;
+
+use autoradio_machine::{Catalog, Mount, MountName};
+use autoradio_text::{InvalidValue, invalid, shell};
+use serde::{Deserialize, Serialize};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Codec {
+    Mp3,
+    Aac,
+    Opus,
+}
+
+/// A programme's format. Its *frames* are those of the mount's log, so a frame of Opus is an Ogg page of ten packets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct OutputFormat {
+    codec: Codec,
+    pub rate_hz: u32,
+    is_mono: bool,
+}
+
+impl OutputFormat {
+    /// The format that continues a stream with this description, such as `ogg opus 48000 Hz stereo`.
+    pub(crate) fn of(description: &str) -> Option<Self> {
+        let (kind, channels) = description.split_once(" Hz ").filter(|_| !description.contains(" + "))?;
+        let (codec, rate_hz) = match kind.rsplit_once(' ')? {
+            ("mp3", rate) => (Codec::Mp3, rate.parse().ok()?),
+            ("aac", rate) => (Codec::Aac, rate.parse().ok()?),
+            ("ogg opus", _) => (Codec::Opus, 48_000),
+            _ => return None,
+        };
+        let channels = channels.split(' ').next().filter(|channels| ["mono", "stereo"].contains(channels))?;
+        Some(Self { codec, rate_hz, is_mono: channels == "mono" })
+    }
+
+    /// The format for a mount that has had no source.
+    pub(crate) fn for_path(mount: &MountName) -> Option<Self> {
+        Self::of(match mount.as_str().rsplit('.').next().unwrap_or_default() {
+            "webm" | "mkv" | "ts" | "flac" => return None,
+            "ogg" | "oga" | "opus" => "ogg opus 48000 Hz stereo",
+            "aac" => "aac 44100 Hz stereo",
+            _ => "mp3 44100 Hz stereo",
+        })
+    }
+
+    pub(crate) fn content_type(self) -> &'static str {
+        match self.codec {
+            Codec::Mp3 => "audio/mpeg",
+            Codec::Aac => "audio/aac",
+            Codec::Opus => "application/ogg",
+        }
+    }
+
+    pub(crate) fn channels(self) -> usize {
+        if self.is_mono { 1 } else { 2 }
+    }
+
+    pub(crate) fn layout(self) -> &'static str {
+        if self.is_mono { "mono" } else { "stereo" }
+    }
+
+    pub(crate) fn frame_samples(self) -> u64 {
+        match self.codec {
+            Codec::Mp3 if self.rate_hz < 32_000 => 576,
+            Codec::Mp3 => 1_152,
+            Codec::Aac => 1_024,
+            Codec::Opus => 9_600,
+        }
+    }
+
+    pub(crate) fn samples(self, time: Duration) -> u64 {
+        u64::try_from((time.as_micros() * u128::from(self.rate_hz) + 500_000) / 1_000_000).unwrap_or(u64::MAX)
+    }
+
+    /// The number of frames that cover a time.
+    pub(crate) fn frames(self, time: Duration) -> u64 {
+        self.samples(time).div_ceil(self.frame_samples())
+    }
+
+    pub(crate) fn ms(self, samples: u64) -> u64 {
+        samples.saturating_mul(1_000) / u64::from(self.rate_hz)
+    }
+
+    /// The frames that the encoder gets before a segment, so that its state matches that of the previous segment's
+    /// encoder. AAC's rate control takes longest to settle.
+    pub(crate) fn pre_roll_frames(self) -> u64 {
+        self.frames(Duration::from_millis(if self.codec == Codec::Aac { 2_500 } else { 800 }))
+    }
+
+    /// The samples that the encoder gets after a segment, because it looks ahead.
+    pub(crate) fn post_roll_samples(self) -> u64 {
+        if self.codec == Codec::Opus { self.frame_samples() } else { 8 * self.frame_samples() }
+    }
+
+    /// The limit for samples, in hundredths of a decibel. It leaves room for the peaks between samples and for those
+    /// that the encoder adds, so that the true peak stays below -1 dB.
+    pub(crate) fn ceiling_cdb(self) -> i32 {
+        if self.codec == Codec::Aac { -350 } else { -250 }
+    }
+
+    /// How much quieter the encoder makes the audio. LAME scales it by 0.95 at the usual bit rates.
+    pub(crate) fn loss_cdb(self, kbit_per_s: u32) -> i32 {
+        match (self.codec, kbit_per_s) {
+            (Codec::Mp3, ..=175) => 45,
+            (Codec::Mp3, ..=239) => 20,
+            _ => 0,
+        }
+    }
+
+    /// The ffmpeg options that encode samples from the standard input.
+    pub(crate) fn encoder_options(self, kbit_per_s: u32) -> String {
+        let (encoder, kbit_per_s) = match self.codec {
+            // With the bit reservoir, a segment's first frame would need bytes from frames that were dropped.
+            Codec::Mp3 => ("libmp3lame -reservoir 0 -write_xing 0 -id3v2_version 0 -f mp3", kbit_per_s),
+            Codec::Aac => ("aac -f adts", kbit_per_s),
+            Codec::Opus => ("libopus -page_duration 200000 -f ogg", kbit_per_s.min(256 * self.channels() as u32)),
+        };
+        format!(
+            "-format_whitelist f32le -f f32le -ar {} -ac {} -i pipe:0 -fflags +bitexact -flags +bitexact \
+             -b:a {kbit_per_s}k -c:a {encoder} pipe:1",
+            self.rate_hz,
+            self.channels()
+        )
+    }
+}
+
+/// The advice for a mount whose format playout cannot produce.
+pub(crate) fn unsupported(mount: &MountName) -> String {
+    format!(
+        "playlists play only as MP3, AAC or Ogg Opus, in mono or stereo; play them on such a mount, transcode that with \
+         radioctl create-transcoding-mount, and make the result the fallback of {mount}"
+    )
+}
+
+/// Checks that a mount's playlists exist and can play on it.
+///
+/// # Errors
+/// The reason, with the command that fixes it.
+pub fn check_mount(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
+    for entry in &mount.playlist {
+        if OutputFormat::for_path(name).is_none() {
+            return Err(unsupported(name).into());
+        } else if let Some(transcode) = &mount.transcode {
+            return Err(invalid!("{name} is a transcoding mount; give the playlists to {}", transcode.source));
+        } else if catalog.library.playlist_for(&entry.name, name).is_none() {
+            return Err(invalid!(
+                "there is no playlist {} that is shared or belongs to {name}; see radioctl playlist list, or run: \
+                 radioctl playlist create {}",
+                entry.name,
+                shell::quote(entry.name.as_str())
+            ));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,142 @@
+//! Describes the input of one segment's encoder, and mixes it.
+
+use std::{fmt::Write, ops::Range, time::Duration};
+
+use autoradio_machine::library::{AudioId, TrackId};
+use autoradio_placement::seeded_hash::hash;
+
+use super::{Entry, OutputFormat, Programme};
+
+/// The limiter starts this much before a clip, so that its state matches that of the previous segment's limiter.
+const LIMITER_RUN_UP: Duration = Duration::from_secs(1);
+/// Resampling can raise a peak by about this much.
+const PEAK_MARGIN_CDB: i32 = 100;
+
+/// The part of one entry that a segment's encoder gets.
+#[derive(Clone, Debug)]
+pub(crate) struct Clip {
+    pub audio: AudioId,
+    pub bytes: u64,
+    /// The ffmpeg options that decode the clip.
+    pub options: String,
+    /// The clip's place in the mix, in samples.
+    pub place: Range<u64>,
+    /// The samples of the entry before the clip, and those of the file.
+    elapsed: u64,
+    pub skipped: u64,
+    fade_in: u64,
+    /// The start and the length of the fade-out within the entry, if the mix reaches it.
+    fade_out: Option<(u64, u64)>,
+}
+
+/// The input of one segment's encoder: the pre-roll, the segment, and the post-roll.
+#[derive(Clone, Debug)]
+pub(crate) struct Mix {
+    pub format: OutputFormat,
+    pub encoder_options: String,
+    pub frames: Range<u64>,
+    pub samples: u64,
+    pub clips: Vec<Clip>,
+}
+
+impl Mix {
+    /// Entries that cannot play are left out.
+    pub(crate) fn new(
+        programme: &Programme,
+        frames: Range<u64>,
+        kbit_per_s: u32,
+        can_play: &dyn Fn(TrackId) -> bool,
+    ) -> Self {
+        let (format, size) = (programme.format, programme.format.frame_samples());
+        // The pre-roll of the first segment lies before the start of the timeline.
+        let pre_roll = format.pre_roll_frames() * size;
+        let (first, end) =
+            ((frames.start * size).saturating_sub(pre_roll), frames.end * size + format.post_roll_samples());
+        let place = |sample: u64| sample + pre_roll - frames.start * size;
+        let clip = |entry: &Entry| {
+            let (from, until) = (entry.start.max(first), entry.end().min(end));
+            let (elapsed, fade_start) = (from - entry.start, entry.length - entry.fade_out);
+            Clip {
+                audio: entry.audio(),
+                bytes: entry.bytes,
+                options: decoder_options(format, entry, entry.offset + elapsed, format.loss_cdb(kbit_per_s)),
+                place: place(from)..place(until),
+                elapsed,
+                skipped: entry.offset + elapsed,
+                fade_in: entry.fade_in,
+                fade_out: (entry.start + fade_start < until).then_some((fade_start, entry.fade_out)),
+            }
+        };
+        let audible = programme.entries.iter().filter(|it| it.start < end && it.end() > first && can_play(it.track));
+        let (clips, samples) = (audible.map(clip).collect(), place(end));
+        Self { format, encoder_options: format.encoder_options(kbit_per_s), frames, samples, clips }
+    }
+
+    /// Equal mixes give equal audio, so a segment with this id need not be encoded again.
+    pub(crate) fn id(&self) -> u64 {
+        let mut text = format!("{} {} {}", self.encoder_options, self.frames.start, self.frames.end);
+        for Clip { audio, options, place, elapsed, fade_in, fade_out, .. } in &self.clips {
+            let (fade_start, fade_out) = fade_out.unwrap_or_default();
+            write!(
+                text,
+                " {} {options} {} {} {elapsed} {fade_in} {fade_start} {fade_out}",
+                audio.track, place.start, place.end
+            )
+            .expect("writing to a String cannot fail");
+        }
+        hash(&text)
+    }
+}
+
+/// The file is decoded from its start and cut by counting samples, because seeking is not exact in every format.
+fn decoder_options(format: OutputFormat, entry: &Entry, skipped: u64, loss_cdb: i32) -> String {
+    let (rate_hz, layout, ceiling_cdb) = (format.rate_hz, format.layout(), format.ceiling_cdb());
+    // Mixing two channels into one raises the peaks by up to 3 dB.
+    let peak_cdb = entry.peak_cdb + PEAK_MARGIN_CDB + if format.channels() == 1 { 300 } else { 0 };
+    let filters = match entry.gain_cdb.map(|gain_cdb| gain_cdb + loss_cdb) {
+        None => format!("atrim=start_sample={skipped}"),
+        Some(gain_cdb) if gain_cdb + peak_cdb <= ceiling_cdb => {
+            format!("atrim=start_sample={skipped},volume={}dB", f64::from(gain_cdb) / 100.0)
+        }
+        Some(gain_cdb) => {
+            let run_up = format.samples(LIMITER_RUN_UP).min(skipped);
+            format!(
+                "atrim=start_sample={},volume={}dB,alimiter=limit={}dB:level=0:latency=1,atrim=start_sample={run_up}",
+                skipped - run_up,
+                f64::from(gain_cdb) / 100.0,
+                f64::from(ceiling_cdb) / 100.0
+            )
+        }
+    };
+    format!(
+        "-map 0:a:0 -af aformat=sample_fmts=flt:channel_layouts=stereo,\
+         aformat=sample_fmts=flt:sample_rates={rate_hz}:channel_layouts={layout},{filters},asetpts=N -f f32le pipe:1"
+    )
+}
+
+impl Clip {
+    /// The part of `range` that the clip covers.
+    pub(crate) fn within(&self, range: &Range<u64>) -> Range<u64> {
+        self.place.start.max(range.start)..self.place.end.min(range.end)
+    }
+
+    /// The fades are linear, so the sum of two clips never exceeds the louder one's peak.
+    #[allow(clippy::cast_precision_loss, reason = "fades are far shorter than 2^24 samples")]
+    fn gain(&self, place: u64) -> f32 {
+        let at = place - self.place.start + self.elapsed;
+        match self.fade_out {
+            Some((start, length)) if at >= start => 1.0 - (at - start) as f32 / length as f32,
+            _ if at < self.fade_in => at as f32 / self.fade_in as f32,
+            _ => 1.0,
+        }
+    }
+
+    /// Adds decoded samples to `mixed`, which begins at `place`.
+    pub(crate) fn add(&self, mixed: &mut [f32], place: u64, decoded: &[u8], channels: usize) {
+        let frames = mixed.chunks_exact_mut(channels).zip(decoded.as_chunks().0.chunks_exact(channels));
+        for (place, (sums, samples)) in (place..).zip(frames) {
+            let gain = self.gain(place);
+            sums.iter_mut().zip(samples).for_each(|(sum, sample)| *sum += gain * f32::from_le_bytes(*sample));
+        }
+    }
+}

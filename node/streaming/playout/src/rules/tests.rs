@@ -1,0 +1,326 @@
+//! Plans programmes for generated libraries.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use autoradio_machine::{
+    Mount, MountName,
+    library::{JingleRule, Levels, Library, Playlist, QueueEdits, QueueRequest, Track, TrackId, TrackTags},
+};
+
+use super::*;
+use crate::{
+    render::Encoded,
+    store::{decode_segment, encode_segment},
+};
+
+const HOUR_MS: u64 = 3_600_000;
+
+/// A mount that plays in virtual time.
+#[derive(Clone)]
+struct Station {
+    library: Library,
+    name: MountName,
+    mount: Mount,
+    broken: BTreeSet<u64>,
+    programme: Programme,
+    position: u64,
+    /// Every entry that has begun.
+    played: Vec<Entry>,
+}
+
+impl Station {
+    fn new(path: &str) -> Self {
+        let name = MountName::parse(path).unwrap();
+        let programme = Programme::new(&name, OutputFormat::for_path(&name).unwrap());
+        let (library, mount, broken, played) = Default::default();
+        Self { library, name, mount, broken, programme, position: 0, played }
+    }
+
+    /// Adds the tracks `ids` to a folder. Their artists repeat after `artists` tracks.
+    fn add(&mut self, folder: &str, ids: std::ops::Range<u64>, artists: u64, length_ms: u64) {
+        for id in ids {
+            let (start_us, end_us) = (30_000, 30_000 + length_ms * 1_000);
+            let levels = Levels { length_us: end_us, start_us, end_us, loudness_cdb: Some(-1_000), peak_cdb: 0 };
+            let tags =
+                TrackTags { artist: format!("A{}", id % artists), title: format!("T{id}"), ..TrackTags::default() };
+            let track = Track { paths: vec![format!("{folder}/{id}.mp3")], levels, tags, ..Track::default() };
+            self.library.tracks.insert(TrackId(id), Arc::new(track));
+        }
+    }
+
+    /// Puts a folder on the mount. `entry` is the folder's name, and may have a weight.
+    fn with(mut self, entry: &str, playlist: Playlist) -> Self {
+        let entry: autoradio_machine::library::WeightedPlaylist = entry.parse().unwrap();
+        let playlist = Playlist { folders: vec![entry.name.to_string()], ..playlist };
+        self.library.playlists.insert(entry.name.clone(), Arc::new(playlist));
+        self.mount.playlist.push(entry);
+        self
+    }
+
+    fn songs(count: u64, artists: u64, length_ms: u64, playlist: Playlist) -> Self {
+        let mut station = Self::new("/a.mp3");
+        station.add("songs", 0..count, artists, length_ms);
+        station.with("songs", playlist)
+    }
+
+    fn edit(&mut self, requests: &[u64], dropped: &[u64]) {
+        let requests = (1..).zip(requests).map(|(number, id)| QueueRequest { number, track: TrackId(*id) }).collect();
+        self.library.queues.insert(self.name.clone(), Arc::new(QueueEdits { requests, dropped: dropped.into() }));
+    }
+
+    fn ms(&self, frames: u64) -> u64 {
+        self.programme.format.ms(frames * self.programme.format.frame_samples())
+    }
+
+    fn plan_with(&mut self, change: impl FnOnce(&mut Situation)) {
+        let (format, can_play) = (self.programme.format, &|id: TrackId| !self.broken.contains(&id.0));
+        let inputs = Inputs { library: &self.library, name: &self.name, mount: &self.mount, can_play, base_url: "" };
+        let now = Some(LocalTime { ms: 100 * HOUR_MS + self.ms(self.position), offset_ms: 30 * 60_000 });
+        let mut situation =
+            Situation { format, position: self.position, now, margin: Duration::from_secs(3), is_interrupted: false };
+        change(&mut situation);
+        let new = plan(&self.programme, &inputs, situation);
+        if situation.now.is_some() {
+            let change = new.first_change(&self.programme).unwrap_or(u64::MAX);
+            assert!(change >= self.position + format.frames(situation.margin), "audio changed too late");
+        }
+        assert!(new.segments.windows(2).all(|two| two[0].end == two[1].start && two[0].start < two[0].end));
+        assert!(new.entries.windows(2).all(|two| two[1].start + two[1].fade_in == two[0].end()), "a gap");
+        self.programme = new;
+    }
+
+    /// Plays for a time, and plans again after each step.
+    fn play(&mut self, seconds: u64, step_s: u64) {
+        for _ in 0..seconds / step_s {
+            self.plan_with(|_| {});
+            self.position += self.programme.format.frames(Duration::from_secs(step_s));
+            assert!(self.position < self.programme.end(), "the programme ran dry");
+            let now = self.position * self.programme.format.frame_samples();
+            let after = self.played.last().map(|last| last.start);
+            self.played
+                .extend(self.programme.entries.iter().filter(|it| Some(it.start) > after && it.start < now).cloned());
+        }
+    }
+
+    fn order(&self) -> Vec<u64> {
+        self.played.iter().map(|entry| entry.track.0).collect()
+    }
+}
+
+fn shuffled(seed: u32) -> Playlist {
+    Playlist { shuffle: true, seed, ..Playlist::default() }
+}
+
+/// The smallest distance between two equal values.
+fn closest(values: impl IntoIterator<Item = u64>) -> usize {
+    let values = Vec::from_iter(values);
+    let distance = |at: usize| values[at + 1..].iter().position(|other| *other == values[at]).map(|more| more + 1);
+    (0..values.len()).filter_map(distance).min().unwrap_or(usize::MAX)
+}
+
+#[test]
+fn folder_plays_in_order_and_keeps_its_place_when_it_changes() {
+    let mut station = Station::songs(12, 12, 62_000, Playlist::default());
+    station.play(150, 10);
+    station.library.tracks.remove(&TrackId(2));
+    station.library.tracks.remove(&TrackId(0));
+    station.play(660, 10);
+    assert_eq!(station.order(), [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 1, 3]);
+}
+
+#[test]
+fn segments_do_not_depend_on_when_the_programme_is_planned() {
+    for (path, length_ms) in [("/a.mp3", 700), ("/a.aac", 23_456), ("/a.opus", 9_100), ("/a.mp3", 1_500_000)] {
+        let mut station = Station::new(path);
+        station.add("songs", 0..9, 4, length_ms);
+        station.add("ids", 20..22, 1, 1_234);
+        let jingles = Playlist { jingle: Some(JingleRule::EverySongs(2)), ..Playlist::default() };
+        let station = station.with("songs", shuffled(7)).with("ids", jingles);
+        let [often, seldom] = [1, 20].map(|step_s| {
+            let (mut station, mut heard) = (station.clone(), BTreeSet::new());
+            for _ in 0..600 / step_s {
+                station.play(step_s, step_s);
+                let begun = station
+                    .programme
+                    .segments
+                    .iter()
+                    .filter(|it| it.start < station.position && station.ms(it.start) < 500_000);
+                heard.extend(begun.map(|it| (it.start, it.end, it.id)));
+            }
+            heard
+        });
+        assert!(often.len() >= 4, "{path}");
+        assert_eq!(often, seldom, "{path}");
+    }
+}
+
+#[test]
+fn shuffle_plays_every_track_equally_often() {
+    let mut station = Station::songs(100, 100, 202_000, shuffled(1));
+    station.play(300 * 200, 50);
+    assert_eq!(BTreeSet::from_iter(&station.order()[..100]).len(), 100);
+    assert!((0..100).all(|id| (2..=4).contains(&station.order().iter().filter(|it| **it == id).count())));
+    assert!(closest(station.order()) >= 36, "a track repeats within two hours");
+    let mut other = Station::songs(100, 100, 202_000, shuffled(2));
+    other.play(2_000, 50);
+    assert_ne!(other.order(), station.order()[..other.played.len()]);
+}
+
+#[test]
+fn artists_are_kept_apart() {
+    let mut station = Station::songs(200, 20, 202_000, shuffled(3));
+    station.play(400 * 200, 50);
+    assert!(closest(station.order().iter().map(|id| id % 20)) >= 9, "an artist repeats within half an hour");
+    assert!(BTreeSet::from_iter(station.order()).len() == 200);
+}
+
+#[test]
+fn rules_are_relaxed_for_small_playlists() {
+    for (count, artists, distance_min) in [(1, 1, 1), (2, 1, 2), (6, 1, 3), (10, 3, 5)] {
+        let mut station = Station::songs(count, artists, 62_000, shuffled(4));
+        station.play(100 * 60, 30);
+        assert!(closest(station.order()) >= distance_min, "{:?}", station.order());
+        assert_eq!(BTreeSet::from_iter(&station.order()[70..]).len() as u64, count);
+    }
+}
+
+#[test]
+fn playlists_share_the_songs_by_weight() {
+    let mut station = Station::new("/a.mp3");
+    station.add("hits", 0..5, 5, 32_000);
+    station.add("old", 10..15, 5, 32_000);
+    let mut station =
+        station.with("hits:3", Playlist::default()).with("old", Playlist::default()).with("none:9", shuffled(0));
+    station.play(235, 5);
+    assert_eq!(station.order(), [0, 1, 10, 2, 3, 4, 11, 0]);
+}
+
+#[test]
+fn jingles_play_whole_and_keep_the_title() {
+    let mut station = Station::songs(9, 9, 62_000, Playlist::default());
+    station.add("ids", 20..22, 1, 3_000);
+    let mut station = station.with("ids", Playlist { jingle: Some(JingleRule::EverySongs(2)), ..Playlist::default() });
+    station.play(330, 10);
+    assert_eq!(station.order(), [0, 1, 20, 2, 3, 21, 4, 5]);
+    let (jingle, next) = (&station.played[2], &station.played[3]);
+    assert_eq!((jingle.title.text(), jingle.fade_in, next.fade_in), ("A1 - T1", 882, 882));
+}
+
+#[test]
+fn timed_jingle_follows_the_song_at_its_local_minute() {
+    let mut station = Station::songs(9, 9, 202_000, Playlist::default());
+    station.add("news", 20..21, 1, 3_000);
+    let mut station = station.with("news", Playlist { jingle: Some(JingleRule::AtMinute(45)), ..Playlist::default() });
+    station.play(3 * 3_600, 10);
+    let starts = station.played.iter().filter(|it| it.is_jingle).map(|it| station.programme.format.ms(it.start));
+    let late_ms = Vec::from_iter(starts.zip(0..).map(|(ms, hour)| ms - hour * HOUR_MS - 15 * 60_000));
+    assert!(late_ms.len() == 3 && late_ms.iter().all(|ms| *ms <= 202_000), "{late_ms:?}");
+}
+
+#[test]
+fn requests_come_first_and_removed_entries_stay_away() {
+    let mut station = Station::songs(9, 9, 62_000, Playlist::default());
+    station.play(10, 10);
+    let third = station.programme.entries.iter().find(|entry| entry.track.0 == 1).unwrap().id;
+    station.edit(&[7, 99, 8, 5], &[third, request_entry_id(3)]);
+    station.play(250, 10);
+    assert_eq!(station.order(), [0, 7, 5, 2, 3]);
+}
+
+#[test]
+fn skip_fades_into_the_next_track_after_the_margin() {
+    for crossfade_ms in [None, Some(0)] {
+        let mut station = Station::songs(3, 3, 900_000, Playlist { crossfade_ms, ..Playlist::default() });
+        station.play(100, 10);
+        station.edit(&[], &[station.played[0].id]);
+        station.play(10, 1);
+        let [cut, next, ..] = &station.programme.entries[..] else { panic!() };
+        assert!(cut.fade_out == 44_100 && (103_000..104_500).contains(&station.programme.format.ms(next.start)));
+        assert!(
+            station.ms(station.programme.segment_at(station.position).map(|it| it.end - it.start).unwrap()) < 16_000
+        );
+    }
+}
+
+#[test]
+fn rotation_continues_with_a_new_track_after_a_show() {
+    for (played_s, next) in [(90, 2), (62, 1)] {
+        let mut station = Station::songs(9, 9, 62_000, Playlist::default());
+        station.play(played_s, 2);
+        station.plan_with(|it| (it.now, it.is_interrupted) = (None, true));
+        let waiting = station.programme.clone();
+        station.plan_with(|it| (it.now, it.is_interrupted) = (None, true));
+        assert_eq!(station.programme, waiting);
+        assert_eq!((waiting.entries[0].track.0, waiting.entries[0].start), (next, station.position * 1_152));
+    }
+}
+
+#[test]
+fn unreadable_tracks_are_passed_over() {
+    let mut station = Station::songs(4, 4, 3_000_000, Playlist::default());
+    station.play(100, 10);
+    station.broken.extend([0, 1]);
+    station.play(400, 10);
+    assert_eq!(station.order(), [0, 2]);
+}
+
+#[test]
+fn music_of_another_mount_does_not_play() {
+    let other = MountName::parse("/other.mp3").ok();
+    let mut station = Station::songs(2, 2, 62_000, Playlist::default());
+    Arc::make_mut(station.library.tracks.get_mut(&TrackId(1)).unwrap()).mount.clone_from(&other);
+    station.add("theirs", 5..6, 1, 62_000);
+    let mut station = station.with("theirs", Playlist { mount: other, ..Playlist::default() });
+    station.edit(&[1], &[]);
+    station.play(170, 10);
+    assert_eq!(station.order(), [0, 0, 0]);
+}
+
+#[test]
+fn mix_does_not_depend_on_where_a_segment_begins() {
+    let mut station = Station::songs(3, 3, 10_000, Playlist::default());
+    station.plan_with(|_| {});
+    let ones = 1.0_f32.to_le_bytes().repeat(2 * 20 * 44_100);
+    let mixed = |frames: std::ops::Range<u64>| {
+        let mix = Mix::new(&station.programme, frames, 128, &|_| true);
+        let mut samples = vec![0.0; 2 * mix.samples as usize];
+        for clip in mix.clips.iter().filter(|clip| clip.audio.track.0 == 1) {
+            let place = 2 * clip.place.start as usize..2 * clip.place.end as usize;
+            clip.add(&mut samples[place], clip.place.start, &ones, 2);
+        }
+        samples.split_off(2 * 1_152 * mix.format.pre_roll_frames() as usize)
+    };
+    let (whole, late) = (mixed(0..500), mixed(340..500));
+    assert_eq!(whole[2 * 340 * 1_152..], late);
+    assert_eq!([8, 9, 10, 11].map(|second| whole[2 * second * 44_100]), [0.0, 0.5, 1.0, 1.0]);
+}
+
+#[test]
+fn only_formats_with_equal_frames_are_produced() {
+    for good in ["mp3 22050 Hz mono 32 kbit/s", "aac 48000 Hz stereo", "ogg opus 44100 Hz stereo"] {
+        assert!(OutputFormat::of(good).is_some(), "{good}");
+    }
+    for bad in [
+        "",
+        "mp2 48000 Hz stereo",
+        "ogg vorbis 44100 Hz stereo",
+        "webm opus 48000 Hz stereo",
+        "aac 48000 Hz 6 channels",
+    ] {
+        assert_eq!(OutputFormat::of(bad), None, "{bad}");
+    }
+}
+
+#[test]
+fn stored_files_of_version_1_are_read() {
+    let mut station = Station::songs(9, 9, 62_000, Playlist::default());
+    station.programme = serde_json::from_str(include_str!("../../fixtures/programme-1.json")).unwrap();
+    station.position = 3_000;
+    station.play(120, 10);
+    assert_eq!(station.order(), [0, 1, 2, 3]);
+    let stored = include_bytes!("../../fixtures/frames.segment1");
+    let Encoded { header, frames } = decode_segment(stored).unwrap();
+    assert_eq!((header.is_none(), frames[0].duration_us, &frames[0].data[..]), (true, 26_122, &b"mp3"[..]));
+    assert_eq!(encode_segment(&Encoded { header, frames }).unwrap(), stored);
+    assert_eq!(decode_segment(&stored[1..]), None);
+}

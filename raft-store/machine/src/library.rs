@@ -1,0 +1,143 @@
+//! The index of the music library: tracks, playlists and edits of the mounts' queues. The audio is stored outside Raft.
+//!
+//! A track or a playlist belongs to one mount, or is *shared*. Only an operator of all mounts may change what is shared.
+
+mod command;
+mod mount;
+mod playlist;
+mod queue;
+mod track;
+
+use std::sync::Arc;
+
+use autoradio_text::InvalidValue;
+use serde::de::DeserializeOwned;
+
+pub use self::{
+    command::LibraryWrite,
+    playlist::{JingleRule, Playlist, PlaylistName, WeightedPlaylist},
+    queue::{QueueEdits, QueueRequest},
+    track::{AudioId, Levels, Track, TrackId, TrackTags},
+};
+use crate::{MountName, SharedMap};
+
+/// The prefix of all keys of the library.
+pub(crate) const PREFIX: &str = "autoradio/cluster/library/";
+/// Every node keeps the index in memory, which takes about 1.5 KB per track.
+pub const TRACKS_MAX: usize = 200_000;
+/// Each playlist can list thousands of tracks.
+pub const PLAYLISTS_MAX: usize = 1_000;
+
+/// The library's index. Cheap to clone.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Library {
+    /// The tracks.
+    pub tracks: SharedMap<TrackId, Arc<Track>>,
+    /// The playlists.
+    pub playlists: SharedMap<PlaylistName, Arc<Playlist>>,
+    /// The edits of each mount's queue.
+    pub queues: SharedMap<MountName, Arc<QueueEdits>>,
+    /// The audio that belongs to no track, and when it may be deleted, in milliseconds since 1970. Audio that is not
+    /// listed here is never deleted, so restoring an older configuration loses none.
+    pub discarded: SharedMap<AudioId, u64>,
+}
+
+/// A key of the library.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum LibraryKey {
+    Track(TrackId),
+    Playlist(PlaylistName),
+    Queue(MountName),
+    Discarded(AudioId),
+}
+
+impl LibraryKey {
+    pub(crate) fn of(key: &[u8]) -> Option<Self> {
+        let (kind, name) = std::str::from_utf8(key).ok()?.strip_prefix(PREFIX)?.split_once('/')?;
+        match kind {
+            "tracks" => name.parse().ok().map(Self::Track),
+            "playlists" => name.parse().ok().map(Self::Playlist),
+            "queues" => MountName::parse(&format!("/{name}")).ok().map(Self::Queue),
+            "discarded" => name.parse().ok().map(Self::Discarded),
+            _ => None,
+        }
+    }
+
+    /// The key without [`PREFIX`].
+    fn name(&self) -> String {
+        match self {
+            Self::Track(id) => format!("tracks/{id}"),
+            Self::Playlist(name) => format!("playlists/{name}"),
+            Self::Queue(mount) => format!("queues{mount}"),
+            Self::Discarded(id) => format!("discarded/{id}"),
+        }
+    }
+
+    pub(crate) fn check(&self, value: &[u8]) -> Result<(), InvalidValue> {
+        match self {
+            Self::Track(_) => parse::<Track>(value)?.check(),
+            Self::Playlist(_) => parse::<Playlist>(value)?.check(),
+            Self::Queue(_) => parse::<QueueEdits>(value)?.check(),
+            Self::Discarded(_) => parse::<u64>(value).map(drop),
+        }
+    }
+}
+
+fn parse<T: DeserializeOwned>(value: &[u8]) -> Result<T, InvalidValue> {
+    serde_json::from_slice(value).map_err(|error| format!("is not valid JSON for this key: {error}").into())
+}
+
+impl Library {
+    /// Applies a change of a key. `value` is `None` if the key was deleted.
+    pub(crate) fn apply(&mut self, key: LibraryKey, value: Option<&[u8]>) {
+        fn set<K: Ord + Clone, V: Clone + DeserializeOwned>(map: &mut SharedMap<K, V>, key: K, value: Option<&[u8]>) {
+            match value.and_then(|value| parse(value).ok()) {
+                Some(value) => map.insert(key, value),
+                None => map.remove(&key),
+            };
+        }
+        match key {
+            LibraryKey::Track(id) => set(&mut self.tracks, id, value),
+            LibraryKey::Playlist(name) => set(&mut self.playlists, name, value),
+            LibraryKey::Queue(mount) => set(&mut self.queues, mount, value),
+            LibraryKey::Discarded(id) => set(&mut self.discarded, id, value),
+        }
+    }
+
+    /// The playlist with this name, if the mount may play it.
+    #[must_use]
+    pub fn playlist_for(&self, name: &PlaylistName, mount: &MountName) -> Option<&Playlist> {
+        self.playlists.get(name).map(Arc::as_ref).filter(|playlist| is_usable(playlist.mount.as_ref(), Some(mount)))
+    }
+
+    /// The track with this id, if it is shared or belongs to `mount`.
+    #[must_use]
+    pub fn track_for(&self, id: TrackId, mount: Option<&MountName>) -> Option<&Track> {
+        self.tracks.get(&id).map(Arc::as_ref).filter(|track| track.is_usable_by(mount))
+    }
+
+    /// A playlist's tracks: the chosen ones, and then those of its folders. Unless the playlist is shuffled, each
+    /// folder's tracks are ordered by path.
+    #[must_use]
+    pub fn members(&self, playlist: &Playlist) -> Vec<(TrackId, &Track)> {
+        let mount = playlist.mount.as_ref();
+        let mut members: Vec<_> =
+            playlist.tracks.iter().filter_map(|id| Some((*id, self.track_for(*id, mount)?))).collect();
+        let mut found = Vec::new();
+        for (id, track) in self.tracks.iter().filter(|_| !playlist.folders.is_empty()) {
+            let mut folders = playlist.folders.iter().enumerate();
+            let place = folders.find_map(|(at, folder)| Some((at, track.path_in(folder)?)));
+            found.extend(place.filter(|_| track.is_usable_by(mount)).map(|it| (it, *id, &**track)));
+        }
+        if !playlist.shuffle {
+            found.sort_by(|(a, ..), (b, ..)| a.0.cmp(&b.0).then_with(|| Track::compare_paths(a.1, b.1)));
+        }
+        members.extend(found.into_iter().map(|(_, id, track)| (id, track)));
+        members
+    }
+}
+
+/// Whether a mount, or a shared playlist, may use what belongs to `owner`. This is the only place that decides it.
+fn is_usable(owner: Option<&MountName>, user: Option<&MountName>) -> bool {
+    owner.is_none() || owner == user
+}

@@ -1,0 +1,167 @@
+//! The command that changes the library. A transaction cannot replace it, because an operator has no permission for
+//! the library's keys.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::{
+    AudioId, LibraryKey, PLAYLISTS_MAX, PREFIX, Playlist, PlaylistName, QueueEdits, TRACKS_MAX, Track, TrackId,
+};
+use crate::{
+    Access, CallerIdentity, Event, EventKind, Level, MOUNTS_PREFIX, Machine, MountName, Refusal, Response, Revision,
+    audit::Change, listening::check_room, quota::VERSION_BYTES, schema,
+};
+
+/// How many tracks an audit entry names.
+const AUDIT_NAMES_MAX: usize = 3;
+
+/// Writes and deletes entries of the library atomically. Needs [`Level::EIGHTH`].
+///
+/// The response is [`Response::Txn`]. Its `succeeded` is false, and nothing is written, if an entry was written after
+/// `read_revision`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LibraryWrite {
+    /// The mount that all entries belong to; `None` if any is shared, or if they belong to several.
+    mount: Option<MountName>,
+    /// The revision of the catalog on which the change is based.
+    read_revision: Revision,
+    /// The new values, by their key without the library's prefix. `None` deletes the entry.
+    entries: BTreeMap<String, Option<Bytes>>,
+}
+
+impl LibraryWrite {
+    /// The most entries in one command. The caller must also keep the command within the size of a log entry.
+    pub const ENTRIES_MAX: usize = 2_000;
+
+    /// Starts a write that needs the permission to change `mount`, or all mounts.
+    #[must_use]
+    pub fn new(mount: Option<MountName>, read_revision: Revision) -> Self {
+        Self { mount, read_revision, entries: BTreeMap::new() }
+    }
+
+    fn with(mut self, key: &LibraryKey, value: Option<&impl Serialize>) -> Self {
+        // `into_boxed_slice` drops the spare capacity, which would stay in memory for every track.
+        let json = |value| serde_json::to_vec(value).expect("plain data always serializes").into_boxed_slice().into();
+        self.entries.insert(key.name(), value.map(json));
+        self
+    }
+
+    /// Also writes a track, and keeps its audio. The command therefore fails if the track was deleted meanwhile.
+    #[must_use]
+    pub fn track(self, id: TrackId, track: &Track) -> Self {
+        self.with(&LibraryKey::Track(id), Some(track)).discard(track.audio(id), None)
+    }
+
+    /// Also deletes a track, and lets its audio be deleted from `from_ms` on.
+    #[must_use]
+    pub fn delete_track(self, audio: AudioId, from_ms: u64) -> Self {
+        self.with(&LibraryKey::Track(audio.track), None::<&Track>).discard(audio, Some(from_ms))
+    }
+
+    /// Also writes or deletes a playlist.
+    #[must_use]
+    pub fn playlist(self, name: &PlaylistName, playlist: Option<&Playlist>) -> Self {
+        self.with(&LibraryKey::Playlist(name.clone()), playlist)
+    }
+
+    /// Also writes or deletes the edits of a queue.
+    #[must_use]
+    pub fn queue(self, mount: &MountName, edits: Option<&QueueEdits>) -> Self {
+        self.with(&LibraryKey::Queue(mount.clone()), edits)
+    }
+
+    /// Also sets the time from which audio may be deleted, or withdraws that permission.
+    #[must_use]
+    pub fn discard(self, audio: AudioId, from_ms: Option<u64>) -> Self {
+        self.with(&LibraryKey::Discarded(audio), from_ms.as_ref())
+    }
+
+    fn writes(&self) -> impl Iterator<Item = (Bytes, Option<&Bytes>)> {
+        let key = |name| Bytes::from([PREFIX, name].concat());
+        self.entries.iter().map(move |(name, value)| (key(name), value.as_ref()))
+    }
+
+    /// The most bytes that the command can add to the store.
+    pub(crate) fn cost(&self) -> u64 {
+        self.writes().filter_map(|(key, value)| Some(VERSION_BYTES + (key.len() + value?.len()) as u64)).sum()
+    }
+
+    /// The mount whose operators may make this write; `None` if it needs the permission for all mounts.
+    #[must_use]
+    pub fn mount(&self) -> Option<&MountName> {
+        self.mount.as_ref()
+    }
+
+    /// One audit entry for the whole command, so that it does not evict the rest of the audit log.
+    pub(crate) fn describe(events: &[Event]) -> Option<Change> {
+        let named = |event: &Event| match LibraryKey::of(&event.kv.key)? {
+            LibraryKey::Track(_) => {
+                let value = event.prev_kv.as_ref().unwrap_or(&event.kv);
+                Some(("track", super::parse::<Track>(&value.value).ok()?.path().to_owned()))
+            }
+            LibraryKey::Playlist(name) => Some(("playlist", name.to_string())),
+            LibraryKey::Queue(mount) => Some(("queue", mount.to_string())),
+            LibraryKey::Discarded(_) => None,
+        };
+        let changes: Vec<_> = events.iter().filter_map(|event| Some((event.kind, named(event)?))).collect();
+        let (kind, (noun, _)) = changes.first()?;
+        let verb = if *kind == EventKind::Delete { "deleted" } else { "written" };
+        let mut names: Vec<_> = changes.iter().take(AUDIT_NAMES_MAX).map(|(_, (_, name))| name.as_str()).collect();
+        names.extend((changes.len() > AUDIT_NAMES_MAX).then_some("…"));
+        let action = match changes.len() {
+            1 => format!("{noun} {verb}"),
+            count => format!("{count} {noun}s {verb}"),
+        };
+        Some(Change { action, target: names.join(", "), ..Change::default() })
+    }
+}
+
+impl Machine {
+    /// Checks that the caller may change the music of a mount, or the shared music.
+    ///
+    /// # Errors
+    /// [`crate::AuthRefusal`].
+    pub fn permit_library(&self, who: &CallerIdentity, mount: Option<&MountName>) -> Result<(), Refusal> {
+        // `0` is the byte after `/`, so this range covers all mounts.
+        let (first, end) = (format!("{MOUNTS_PREFIX}/"), format!("{MOUNTS_PREFIX}0"));
+        match mount {
+            Some(mount) => self.permit(who, Access::Write(&mount.key(), b"")),
+            None => self.permit(who, Access::Write(first.as_bytes(), end.as_bytes())),
+        }
+    }
+
+    pub(crate) fn write_library(&mut self, write: &LibraryWrite) -> Result<Response, Refusal> {
+        if write.entries.len() > LibraryWrite::ENTRIES_MAX {
+            return Err(Refusal::TooManyOps);
+        }
+        let is_unchanged =
+            |key: &[u8]| self.store.get(key).is_none_or(|it| it.version.mod_revision <= write.read_revision);
+        let succeeded = write.writes().all(|(key, _)| is_unchanged(&key));
+        for (key, value) in write.writes().filter(|_| succeeded) {
+            match value {
+                Some(value) => self.store.put(&key, value.clone(), 0),
+                None => self.store.delete(&key),
+            }
+        }
+        Ok(Response::Txn { succeeded, responses: Vec::new() })
+    }
+
+    /// Checks the entries and the limits, before the command is proposed.
+    pub(crate) fn check_library_write(&self, write: &LibraryWrite) -> Result<(), Refusal> {
+        self.require_level(Level::EIGHTH)?;
+        let (mut tracks, mut playlists) = (0, 0);
+        for (key, value) in write.writes() {
+            let Some(value) = value else { continue };
+            let kind = LibraryKey::of(&key).ok_or_else(|| schema::invalid(&key, "is not a key of the library"))?;
+            kind.check(value).map_err(|reason| schema::invalid(&key, reason))?;
+            if self.store.get(&key).is_none() {
+                tracks += usize::from(matches!(kind, LibraryKey::Track(_)));
+                playlists += usize::from(matches!(kind, LibraryKey::Playlist(_)));
+            }
+        }
+        check_room("tracks", self.catalog.library.tracks.len(), tracks, TRACKS_MAX)?;
+        check_room("playlists", self.catalog.library.playlists.len(), playlists, PLAYLISTS_MAX)
+    }
+}

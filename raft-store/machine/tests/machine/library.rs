@@ -1,0 +1,103 @@
+//! The index of the music library.
+
+use autoradio_machine::{library::*, *};
+
+use crate::{Run, auth::by, mount_changes::station, put};
+
+const ID: TrackId = TrackId(0x00c0_ffee_0000_0001);
+
+fn track(mount: Option<&str>) -> Track {
+    let [artist, title, album, label, isrc] = ["Ann", "One", "First", "Acme", "USRC17607839"].map(String::from);
+    Track {
+        mount: mount.map(|path| path.parse().unwrap()),
+        paths: vec!["Jazz/One.flac".into()],
+        bytes: 7_000,
+        has_cover: true,
+        added_ms: 1_000,
+        levels: Levels {
+            length_us: 9_000_000,
+            start_us: 5_000,
+            end_us: 8_000_000,
+            loudness_cdb: Some(-912),
+            peak_cdb: -3,
+        },
+        tags: TrackTags { artist, title, album, label, isrc },
+    }
+}
+
+fn begin(run: &Run, mount: Option<&str>) -> LibraryWrite {
+    LibraryWrite::new(mount.map(|path| path.parse().unwrap()), run.machine.revision())
+}
+
+fn with_library() -> Run {
+    let mut run = station();
+    run.raise(Level::EIGHTH);
+    run
+}
+
+#[test]
+fn operators_change_only_the_music_of_their_mounts() {
+    let run = with_library();
+    let users = |mount| {
+        let command = Command::Library(begin(&run, mount).track(ID, &track(mount)));
+        let may = |user: &&str| run.machine.clone().apply(99, &by(&run, user, command.clone())).result.is_ok();
+        ["root", "all", "dj"].into_iter().filter(may).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!([Some("/dj/a"), Some("/a"), None].map(users), ["root all dj", "root all", "root all"]);
+    let key = format!("autoradio/cluster/library/tracks/{ID}");
+    assert!(run.machine.check_values(&Command::Put(put(&key, &serde_json::to_string(&track(None)).unwrap()))).is_err());
+}
+
+#[test]
+fn library_and_playlists_need_the_eighth_level() {
+    let mut run = station();
+    run.raise(Level::SEVENTH);
+    let mount = crate::mount_changes::mount(serde_json::json!({"playlist": ["night:2"]}));
+    for command in
+        [Command::Library(begin(&run, None).track(ID, &track(None))), Command::Put(put("autoradio/mounts/a", &mount))]
+    {
+        assert!(matches!(run.machine.check_values(&command), Err(Refusal::LevelTooLow { .. })));
+        assert_eq!(with_library().machine.check_values(&command), Ok(()));
+    }
+}
+
+#[test]
+fn stale_edit_does_not_bring_back_a_deleted_track() {
+    let mut run = with_library();
+    run.ok(Command::Library(begin(&run, None).track(ID, &track(None))));
+    let edit = Command::Library(begin(&run, None).track(ID, &track(None)));
+    run.ok(Command::Library(begin(&run, None).delete_track(track(None).audio(ID), 5_000)));
+    assert!(matches!(run.ok(edit), Response::Txn { succeeded: false, .. }));
+    let library = run.machine.catalog().library;
+    assert_eq!((library.tracks.len(), library.discarded.len()), (0, 1));
+}
+
+/// **If this snapshot changes, replicas will diverge during an upgrade**: see `replicas.rs`.
+#[test]
+fn every_version_writes_the_library_the_same() {
+    let (mut run, mut lines) = (with_library(), Vec::new());
+    let playlist = Playlist {
+        tracks: vec![ID],
+        folders: vec!["Jazz".into()],
+        jingle: Some(JingleRule::AtMinute(5)),
+        ..Playlist::default()
+    };
+    let edits = QueueEdits { requests: vec![QueueRequest { number: 9, track: ID }], dropped: vec![4] };
+    let (other, audit_length) = (TrackId(2), run.machine.audit().count());
+    let start = || LibraryWrite::new(None, 100);
+    for write in [
+        start().track(ID, &track(Some("/a"))).track(other, &track(None)),
+        start().playlist(&"Late night".parse().unwrap(), Some(&playlist)),
+        start().queue(&"/dj/a.mp3".parse().unwrap(), Some(&edits)),
+        start().delete_track(track(None).audio(other), 5_000),
+    ] {
+        lines.push(Command::Library(write.clone()).encode().escape_ascii().to_string());
+        run.ok(by(&run, "root", Command::Library(write)));
+    }
+    let added = run.machine.audit().count() - audit_length;
+    lines.extend(run.machine.audit().take(added).map(|it| format!("{} | {}", it.action, it.target)));
+    insta::assert_snapshot!(lines.join("\n"));
+    let library = run.machine.catalog().library;
+    assert_eq!([library.tracks.len(), library.playlists.len(), library.queues.len(), library.discarded.len()], [1; 4]);
+    assert_eq!(Machine::from_snapshot(&run.machine.to_snapshot()).unwrap().catalog().library, library);
+}
