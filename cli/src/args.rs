@@ -8,59 +8,25 @@ use crate::{
     api_tokens::ApiTokenCommand,
     bans::BanCommand,
     cert::CertCommand,
+    cluster_settings::ClusterCommand,
     dj::{DjCommand, SourceCommand},
     dns::DnsCommand,
     duration, exit,
     files::FileCommand,
     full_backup::BucketOptions,
+    library::LibraryCommand,
     links::LinkSecretCommand,
     listeners::ListenerCommand,
     members_and_backups::{NodeCommand, RaftCommand},
     mount_settings::{self, Settings, TranscodeArgs},
     ops::OpsCommand,
+    playlist::PlaylistCommand,
+    queue::QueueArgs,
+    route::RouteCommand,
     send::{self, SendArgs},
+    trust::TokenCommand,
+    users::{AuthCommand, UserCommand},
 };
-
-/// Summary of the cluster settings, appended to the help of `cluster set`.
-const CLUSTER_SETTINGS_HELP: &str = "\
-Settings:
-  domain            domain served in DNS and used in URLs; DNS is off if this is unset
-  nameservers       node names or full host names for the zone's NS records
-  dns-ttl           how long resolvers cache addresses, including those of dead nodes
-  dns-ns-ttl        how long resolvers cache NS records
-  dns-negative-ttl  how long resolvers cache that a name does not exist
-  hold              how long listeners stay connected after the source is lost
-  acme-email        enables automatic HTTPS certificates; setting it accepts the CA's terms
-  acme-directory    ACME directory URL of the CA that issues the certificates
-  hsts              how long browsers must use only HTTPS; 0 disables HSTS
-  lb-policy         how listeners are spread over the nodes
-  autopilot         whether to replace dead voters and keep the number of voters odd
-  sources-need-majority
-                    whether a node without a majority rejects new sources
-  rtmp-port         port on which every node accepts RTMP and RTMPS encoders, usually 1935
-  extra-http-ports  further ports on which every node serves HTTP, such as 8000,8080
-  directory         URL of the YP directory that lists the --public mounts
-  country-database  path, on each node, of the mmdb file that country rules and statistics use
-  acme-eab          KEY_ID:HMAC_KEY for a CA that requires external account binding (a secret)
-  timezone          time zone of DJ slots, statistics and reports, such as Europe/Berlin
-  history           whether listener sessions, titles and source sessions are recorded
-  history-retention how long individual sessions are kept, such as 400d or forever
-  history-totals-retention
-                    how long daily totals are kept
-  archive           s3://BUCKET/PREFIX for finished recordings and daily session exports
-  archive-endpoint  URL of the archive's server, unless it is Amazon S3
-  archive-region    region of the archive's bucket
-  archive-credentials
-                    KEY_ID:SECRET for the archive (a secret)
-  backup            s3://BUCKET/PREFIX, or a folder on a node, for a full backup every night
-  backup-endpoint   URL of the backup's server, unless it is the archive's
-  backup-region     region of the backup's bucket, unless it is the archive's
-  backup-credentials
-                    KEY_ID:SECRET for the backup (a secret), unless it is the archive's
-  station-name      name of the station on the public page and in the console
-  main-mount        mount that the public page lists first, and that the player plays by default
-  insecure-logins   whether console logins and API tokens are accepted over plain HTTP
-  public-metrics    whether /metrics and /status.json need no login";
 
 /// Manage an autoradio cluster through any of its nodes.
 #[derive(Debug, Parser)]
@@ -213,6 +179,14 @@ pub(crate) enum Command {
     /// Stream to a mount; if the node fails, switch to another node without losing audio
     #[command(after_help = send::HELP)]
     Send(SendArgs),
+    /// Upload and manage the music that playlists play
+    #[command(subcommand)]
+    Library(LibraryCommand),
+    /// Manage the playlists that mounts play while they have no other source
+    #[command(subcommand)]
+    Playlist(PlaylistCommand),
+    /// Show what a mount's playlists play now and next, or skip, add and remove tracks
+    Queue(QueueArgs),
     /// Manage DJs, who stream to a mount with their own passwords
     Dj {
         #[command(subcommand)]
@@ -348,122 +322,6 @@ pub(crate) enum Command {
     },
     /// Print radioctl's version
     Version,
-}
-
-/// Subcommands of `route`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum RouteCommand {
-    /// Show which nodes a listener would be sent to, with each node's score and share of new listeners
-    #[command(after_help = "Example: radioctl route explain 203.0.113.9 /live.ogg")]
-    Explain {
-        /// The listener's IP address
-        ip: std::net::IpAddr,
-        /// The mount's path
-        mount: String,
-    },
-}
-
-/// Subcommands of `token`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum TokenCommand {
-    /// Create a single-use join token (shown only once)
-    Create {
-        /// How long the token is valid, up to 7d
-        #[arg(long, value_name = "TIME", default_value = "60m", value_parser = duration::parse_limit)]
-        ttl: Duration,
-        /// Role of the new node; a learner serves listeners but never votes
-        #[arg(long, value_enum, default_value_t)]
-        role: Role,
-    },
-    /// List join tokens and their states
-    List,
-    /// Revoke a join token
-    Revoke {
-        /// The token's id, as shown by token list
-        id: String,
-    },
-}
-
-/// Raft role of a node that joins with a token.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Role {
-    /// The node becomes a voter if the cluster has fewer than five voters
-    #[default]
-    Voter,
-    /// The node serves listeners but never votes
-    Learner,
-}
-
-/// Subcommands of `cluster`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum ClusterCommand {
-    /// Show the cluster-wide settings
-    Show,
-    /// Change a setting on all nodes; no restart is needed
-    #[command(after_help = CLUSTER_SETTINGS_HELP)]
-    Set {
-        /// The setting's name, as shown by cluster show
-        name: String,
-        /// The new value. For a secret, give - and pass the value on standard input
-        value: String,
-    },
-    /// Reset a setting to its default
-    Unset {
-        /// The setting's name, as shown by cluster show
-        name: String,
-    },
-    /// Enable TLS between the nodes of a cluster that was created without TLS; no downtime is needed
-    Secure {
-        /// How long to wait for all nodes to switch
-        #[arg(long, value_name = "TIME", default_value = "2m", value_parser = duration::parse_limit)]
-        wait: Duration,
-        /// Do not ask for confirmation
-        #[arg(short, long)]
-        yes: bool,
-    },
-}
-
-/// Subcommands of `user`.
-#[derive(Debug, Subcommand)]
-pub(crate) enum UserCommand {
-    /// Add a user and print their password (shown only once)
-    Add {
-        /// The user's name
-        name: String,
-        /// The user's role
-        #[arg(long, value_parser = ["owner", "operator", "viewer"])]
-        role: String,
-        /// Path prefix of the mounts that an operator manages, such as /dj/; use / for all mounts
-        #[arg(long, value_name = "PATH")]
-        prefix: Option<String>,
-    },
-    /// List all users
-    List,
-    /// Delete a user
-    Delete {
-        /// The user's name
-        name: String,
-        /// Do not ask for confirmation
-        #[arg(short, long)]
-        yes: bool,
-    },
-    /// Generate a new password for a user (shown only once)
-    ResetPassword {
-        /// The user's name
-        name: String,
-        /// Do not ask for confirmation
-        #[arg(short, long)]
-        yes: bool,
-    },
-}
-
-/// Subcommands of `auth`.
-#[derive(Clone, Copy, Debug, Subcommand)]
-pub(crate) enum AuthCommand {
-    /// Require all clients, including etcdctl, to log in; the admin socket is not affected
-    Enable,
-    /// Turn authentication off, which gives full access to anyone who can reach the client port
-    Disable,
 }
 
 #[cfg(test)]

@@ -1,15 +1,88 @@
 //! `cluster show`, `cluster set` and `cluster unset`.
 
-use std::path::Path;
+use std::{path::Path, time::Duration};
 
 use autoradio_proto::admin::{ListSettingsRequest, SetSettingRequest, SettingInfo};
+use clap::Subcommand;
 use serde::Serialize;
 
 use crate::{
     command::{Admin, Outcome, Session},
+    duration,
     error::{CliError, Effect},
     login, render, sanitize,
 };
+
+/// Summary of the cluster settings, appended to the help of `cluster set`.
+const CLUSTER_SETTINGS_HELP: &str = "\
+Settings:
+  domain            domain served in DNS and used in URLs; DNS is off if this is unset
+  nameservers       node names or full host names for the zone's NS records
+  dns-ttl           how long resolvers cache addresses, including those of dead nodes
+  dns-ns-ttl        how long resolvers cache NS records
+  dns-negative-ttl  how long resolvers cache that a name does not exist
+  hold              how long listeners stay connected after the source is lost
+  acme-email        enables automatic HTTPS certificates; setting it accepts the CA's terms
+  acme-directory    ACME directory URL of the CA that issues the certificates
+  hsts              how long browsers must use only HTTPS; 0 disables HSTS
+  lb-policy         how listeners are spread over the nodes
+  autopilot         whether to replace dead voters and keep the number of voters odd
+  sources-need-majority
+                    whether a node without a majority rejects new sources
+  rtmp-port         port on which every node accepts RTMP and RTMPS encoders, usually 1935
+  extra-http-ports  further ports on which every node serves HTTP, such as 8000,8080
+  directory         URL of the YP directory that lists the --public mounts
+  country-database  path, on each node, of the mmdb file that country rules and statistics use
+  acme-eab          KEY_ID:HMAC_KEY for a CA that requires external account binding (a secret)
+  timezone          time zone of DJ slots, statistics and reports, such as Europe/Berlin
+  history           whether listener sessions, titles and source sessions are recorded
+  history-retention how long individual sessions are kept, such as 400d or forever
+  history-totals-retention
+                    how long daily totals are kept
+  archive           s3://BUCKET/PREFIX for finished recordings and daily session exports
+  archive-endpoint  URL of the archive's server, unless it is Amazon S3
+  archive-region    region of the archive's bucket
+  archive-credentials
+                    KEY_ID:SECRET for the archive (a secret)
+  backup            s3://BUCKET/PREFIX, or a folder on a node, for a full backup every night
+  backup-endpoint   URL of the backup's server, unless it is the archive's
+  backup-region     region of the backup's bucket, unless it is the archive's
+  backup-credentials
+                    KEY_ID:SECRET for the backup (a secret), unless it is the archive's
+  library-cache     keep the tracks only in the archive, and cache this much of them on each node
+  station-name      name of the station on the public page and in the console
+  main-mount        mount that the public page lists first, and that the player plays by default
+  insecure-logins   whether console logins and API tokens are accepted over plain HTTP
+  public-metrics    whether /metrics and /status.json need no login";
+
+/// Subcommands of `cluster`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ClusterCommand {
+    /// Show the cluster-wide settings
+    Show,
+    /// Change a setting on all nodes; no restart is needed
+    #[command(after_help = CLUSTER_SETTINGS_HELP)]
+    Set {
+        /// The setting's name, as shown by cluster show
+        name: String,
+        /// The new value. For a secret, give - and pass the value on standard input
+        value: String,
+    },
+    /// Reset a setting to its default
+    Unset {
+        /// The setting's name, as shown by cluster show
+        name: String,
+    },
+    /// Enable TLS between the nodes of a cluster that was created without TLS; no downtime is needed
+    Secure {
+        /// How long to wait for all nodes to switch
+        #[arg(long, value_name = "TIME", default_value = "2m", value_parser = duration::parse_limit)]
+        wait: Duration,
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+    },
+}
 
 /// A cluster setting in JSON output.
 #[derive(Debug, Serialize)]

@@ -11,7 +11,8 @@ use tokio::time::{Instant, timeout_at};
 use tonic::{Response, Status, service::interceptor::InterceptedService, transport::Channel};
 
 use crate::{
-    args::{ClusterCommand, Command, Output, RouteCommand},
+    args::{Command, Output},
+    cluster_settings::ClusterCommand,
     connect::Target,
     error::{CliError, Effect},
     exit::Exit,
@@ -19,6 +20,7 @@ use crate::{
     login::{Bearer, Login},
     mount_settings::{self, Settings},
     render::{self, OutputStyle},
+    route::RouteCommand,
     sanitize, screen,
 };
 
@@ -61,6 +63,9 @@ impl Session {
                 let settings = MountSettings { transcode: Some(transcode.to_wire()), ..MountSettings::default() };
                 self.send_edit(EditMountRequest { settings: Some(settings), ..empty_edit(name) }).await
             }
+            Command::Library(command) => self.library(command).await,
+            Command::Playlist(command) => self.playlist(command).await,
+            Command::Queue(args) => self.queue(args).await,
             Command::Dj { command } => self.dj(command).await,
             Command::Source { command } => self.source(command).await,
             Command::Listener { command } => self.listener(command).await,
@@ -293,6 +298,7 @@ macro_rules! rpc_clients {
 }
 rpc_clients!(
     admin_client::AdminClient,
+    library_client::LibraryClient,
     logins_client::LoginsClient,
     ops_client::OpsClient,
     people_client::PeopleClient

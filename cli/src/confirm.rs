@@ -15,7 +15,8 @@ use std::{
 use autoradio_text::file::TextFile;
 
 use crate::{
-    args::{ClusterCommand, Command, UserCommand},
+    args::Command,
+    cluster_settings::ClusterCommand,
     dj::{DjCommand, SourceCommand},
     error::CliError,
     files::FileCommand,
@@ -23,7 +24,10 @@ use crate::{
     listeners::ListenerCommand,
     members_and_backups::NodeCommand,
     ops::OpsCommand,
-    piped_answer, sanitize,
+    piped_answer,
+    playlist::PlaylistCommand,
+    sanitize,
+    users::UserCommand,
 };
 
 /// How long to wait for an answer on a terminal.
@@ -110,6 +114,13 @@ fn question(command: &Command) -> Option<Question> {
         Command::File(FileCommand::Delete { name, yes }) => {
             (format!("delete-file {}", sanitize::line(name)), "Delete the file on all nodes?".into(), yes)
         }
+        Command::Playlist(PlaylistCommand::Delete { name, yes }) => {
+            let name = sanitize::line(name);
+            let text = format!("Delete the playlist {name}? Its tracks stay in the library.");
+            (format!("playlist delete {name}"), text, yes)
+        }
+        // `library delete` calls `ask` itself, after the node has listed the tracks.
+        Command::Library(_) => return None,
         Command::Source { command: SourceCommand::Kick { mount, yes } } => {
             let mount = sanitize::line(mount);
             (format!("source kick {mount}"), format!("Disconnect the source of {mount}?"), yes)
@@ -146,6 +157,9 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Route { .. }
         | Command::Source { command: SourceCommand::Takeover { .. } }
         | Command::File(FileCommand::Put { .. } | FileCommand::List)
+        | Command::Playlist(PlaylistCommand::Create { .. } | PlaylistCommand::Edit(_))
+        | Command::Playlist(PlaylistCommand::List | PlaylistCommand::Show { .. })
+        | Command::Queue(_)
         | Command::ListMounts
         | Command::ShowMount { .. }
         | Command::EditMount { .. }
@@ -184,17 +198,22 @@ fn runs_unconfirmed_in_scripts(command: &Command) -> bool {
 /// read.
 pub(crate) fn confirm(command: &Command) -> Result<(), CliError> {
     let Some(Question { what, text, yes }) = question(command) else { return Ok(()) };
-    let (stdin, stderr) = (io::stdin().is_terminal(), io::stderr().is_terminal());
-    let can_prompt = stdin && stderr;
-    if !yes && !stdin && runs_unconfirmed_in_scripts(command) {
+    if !yes && !io::stdin().is_terminal() && runs_unconfirmed_in_scripts(command) {
         return unless_declined(what);
     }
+    ask(what, &text, yes)
+}
+
+/// Asks the question `text` about the command `what`, unless `--yes` was given. Fails as [`confirm`] does.
+pub(crate) fn ask(what: String, text: &str, yes: bool) -> Result<(), CliError> {
+    let (stdin, stderr) = (io::stdin().is_terminal(), io::stderr().is_terminal());
+    let can_prompt = stdin && stderr;
     let answer = match (yes, stdin, stderr) {
         (true, ..) => None,
-        (false, true, true) => prompt(&text, TERMINAL_TIMEOUT)?,
+        (false, true, true) => prompt(text, TERMINAL_TIMEOUT)?,
         // Do not prompt: standard error is redirected, so the user would not see the question.
         (false, true, false) => None,
-        (false, false, _) => prompt(&text, PIPE_TIMEOUT)?,
+        (false, false, _) => prompt(text, PIPE_TIMEOUT)?,
     };
     decide(yes, can_prompt, answer.as_deref(), what)
 }
@@ -283,6 +302,7 @@ mod tests {
             "user delete anna",
             "user reset-password anna",
             "cluster secure",
+            "playlist delete night",
         ] {
             let parse =
                 |line: &str| Args::try_parse_from(["radioctl"].into_iter().chain(line.split(' '))).unwrap().command;

@@ -27,6 +27,7 @@ mod history;
 mod icecast_lists;
 mod input;
 mod json;
+mod library;
 mod links;
 mod listeners;
 mod login;
@@ -35,7 +36,9 @@ mod mount_settings;
 mod on_air;
 mod ops;
 mod piped_answer;
+mod playlist;
 mod progress;
+mod queue;
 mod recording;
 #[cfg(test)]
 mod reference;

@@ -63,21 +63,24 @@ fn notes(command: &Command, is_subcommand: bool) -> String {
     if text.is_empty() { String::new() } else { format!("\n```text\n{text}\n```\n") }
 }
 
-/// Appends a section for each command below `parent` that has no subcommands.
+/// Appends a section for each command below `parent` that can run without a subcommand.
 fn sections(parent: &Command, prefix: &str, page: &mut String) {
     for command in parent.get_subcommands().filter(|it| it.get_name() != "help" && !it.is_hide_set()) {
         let name = format!("{prefix}{}", command.get_name());
-        if command.has_subcommands() {
-            sections(command, &format!("{name} "), page);
-            continue;
+        if !command.is_subcommand_required_set() {
+            *page += &section(command, &name);
         }
-        let about = command.get_long_about().or(command.get_about()).map(ToString::to_string).unwrap_or_default();
-        let aliases: String = command.get_visible_aliases().map(|alias| format!(" Alias: `{alias}`.")).collect();
-        let usage = command.clone().render_usage().to_string();
-        let usage = usage.trim_start_matches("Usage: ").replace(" [OPTIONS]", "");
-        *page += &format!("\n## {name}\n\n`{usage}`\n\n{}.{aliases}\n", escape(about.trim_end_matches('.')));
-        *page += &(table(command) + &notes(command, true));
+        sections(command, &format!("{name} "), page);
     }
+}
+
+fn section(command: &Command, name: &str) -> String {
+    let about = command.get_long_about().or(command.get_about()).map(ToString::to_string).unwrap_or_default();
+    let aliases: String = command.get_visible_aliases().map(|alias| format!(" Alias: `{alias}`.")).collect();
+    let usage = command.clone().render_usage().to_string();
+    let usage = usage.trim_start_matches("Usage: ").replace(" [OPTIONS]", "");
+    let heading = format!("\n## {name}\n\n`{usage}`\n\n{}.{aliases}\n", escape(about.trim_end_matches('.')));
+    heading + &table(command) + &notes(command, true)
 }
 
 #[test]

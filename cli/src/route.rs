@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use autoradio_proto::admin::{ExplainRouteReply, ExplainRouteRequest, RouteInfo};
+use clap::Subcommand;
 use serde::Serialize;
 
 use crate::{
@@ -10,6 +11,19 @@ use crate::{
     error::{CliError, Effect},
     render,
 };
+
+/// Subcommands of `route`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum RouteCommand {
+    /// Show which nodes a listener would be sent to, with each node's score and share of new listeners
+    #[command(after_help = "Example: radioctl route explain 203.0.113.9 /live.ogg")]
+    Explain {
+        /// The listener's IP address
+        ip: std::net::IpAddr,
+        /// The mount's path
+        mount: String,
+    },
+}
 
 /// JSON form of a candidate node.
 #[derive(Debug, Serialize)]

@@ -21,12 +21,14 @@ const VERBS: [&[&str]; 5] = [
 
 /// Each entry has three parts: the synonyms, the command that they stand for, and the subcommand to use if the user
 /// gives none.
-const NOUNS: [(&[&str], &str, &str); 11] = [
+const NOUNS: [(&[&str], &str, &str); 13] = [
     (&["mount", "mounts", "streams", "sources", "ls"], "mount", "list"),
     (&["nodes", "member", "members", "servers", "peers", "list-nodes"], "node", "list"),
     (&["users"], "user", "list"),
     (&["tokens"], "token", "list"),
     (&["hooks", "webhook", "webhooks"], "hook", "list"),
+    (&["track", "tracks", "songs", "music"], "library", "list"),
+    (&["playlists"], "playlist", "list"),
     (&["djs"], "dj", "list"),
     (&["listeners", "account", "accounts"], "listener", "list"),
     (&["bans"], "ban", "list"),
@@ -36,11 +38,13 @@ const NOUNS: [(&[&str], &str, &str); 11] = [
 ];
 
 /// Hints for unknown commands whose job is done some other way.
-const HINTS: [(&[&str], &str); 6] = [
+const HINTS: [(&[&str], &str); 8] = [
     (&["init", "join"], "to create a cluster, run autoradio-node init; to join one, run autoradio-node join HOST"),
     (&["start", "stop", "restart"], "use systemctl to start, stop or restart autoradio-node"),
     (&["log", "logs"], "see journalctl -u autoradio-node, radioctl events, or radioctl audit"),
     (&["kick"], "see radioctl source kick"),
+    (&["upload"], "see radioctl library add, or radioctl put-file"),
+    (&["skip", "next"], "see radioctl queue MOUNT skip"),
     (&["unban"], "see radioctl ban delete"),
     (&["snapshot", "export"], "see radioctl backup"),
 ];
@@ -132,6 +136,9 @@ mod tests {
             ("remove-mount /a", "delete-mount /a"),
             ("hook rm 4", "hook delete 4"),
             ("djs /a", "dj list /a"),
+            ("tracks", "library list"),
+            ("playlists rm night", "playlist delete night"),
+            ("queue /a rm 2", "queue /a remove 2"),
             ("top", "status --watch"),
             ("stats -w --all", "status --watch --all"),
         ] {

@@ -10,18 +10,49 @@ use autoradio_proto::admin::{
     trust_client::TrustClient,
 };
 use autoradio_text::shell;
+use clap::{Subcommand, ValueEnum};
 use serde::Serialize;
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{Response, Status, transport::Channel};
 
 use crate::{
-    args::{Role, TokenCommand},
     command::{Outcome, Session, rpc_error},
     duration,
     error::{CliError, Effect},
     exit::Exit,
     render, sanitize,
 };
+
+/// Subcommands of `token`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum TokenCommand {
+    /// Create a single-use join token (shown only once)
+    Create {
+        /// How long the token is valid, up to 7d
+        #[arg(long, value_name = "TIME", default_value = "60m", value_parser = duration::parse_limit)]
+        ttl: Duration,
+        /// Role of the new node; a learner serves listeners but never votes
+        #[arg(long, value_enum, default_value_t)]
+        role: Role,
+    },
+    /// List join tokens and their states
+    List,
+    /// Revoke a join token
+    Revoke {
+        /// The token's id, as shown by token list
+        id: String,
+    },
+}
+
+/// Raft role of a node that joins with a token.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Role {
+    /// The node becomes a voter if the cluster has fewer than five voters
+    #[default]
+    Voter,
+    /// The node serves listeners but never votes
+    Learner,
+}
 
 /// How often `cluster secure` polls for progress.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

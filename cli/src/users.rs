@@ -4,16 +4,59 @@ use autoradio_proto::admin::{
     AddUserRequest, AuditEntry, AuditRequest, DeleteUserRequest, ListUsersRequest, ResetUserPasswordRequest,
     SetAuthRequest, UserInfo, UserReply, people_client::PeopleClient,
 };
+use clap::Subcommand;
 use serde::Serialize;
 
 use crate::{
-    args::{AuthCommand, UserCommand},
     command::{Connection, Outcome, Session},
     error::{CliError, Effect},
     json, render, sanitize,
 };
 
 type People = PeopleClient<Connection>;
+
+/// Subcommands of `user`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum UserCommand {
+    /// Add a user and print their password (shown only once)
+    Add {
+        /// The user's name
+        name: String,
+        /// The user's role
+        #[arg(long, value_parser = ["owner", "operator", "viewer"])]
+        role: String,
+        /// Path prefix of the mounts that an operator manages, such as /dj/; use / for all mounts
+        #[arg(long, value_name = "PATH")]
+        prefix: Option<String>,
+    },
+    /// List all users
+    List,
+    /// Delete a user
+    Delete {
+        /// The user's name
+        name: String,
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+    },
+    /// Generate a new password for a user (shown only once)
+    ResetPassword {
+        /// The user's name
+        name: String,
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+    },
+}
+
+/// Subcommands of `auth`.
+#[derive(Clone, Copy, Debug, Subcommand)]
+pub(crate) enum AuthCommand {
+    /// Require all clients, including etcdctl, to log in; the admin socket is not affected
+    Enable,
+    /// Turn authentication off, which gives full access to anyone who can reach the client port
+    Disable,
+}
 
 /// JSON form of a user.
 #[derive(Debug, Serialize)]

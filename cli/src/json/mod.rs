@@ -4,8 +4,10 @@
 //! Field names are snake_case and end in their unit. Numbers are JSON numbers, and absent values are `null`.
 
 mod convert;
+mod library;
 mod members_and_backups;
 
+pub(crate) use library::{playlist, queue, track, tracks, upload};
 pub(crate) use members_and_backups::{NodeRemoval, Nodes, Recovery, RestoreResult, Transfer};
 
 use autoradio_proto::admin as wire;
@@ -155,7 +157,7 @@ pub(crate) struct Mount {
 /// What a mount's listeners hear.
 #[derive(Debug, Serialize)]
 pub(crate) struct Playing {
-    /// `source`, `dj`, `relay`, `fallback`, `transcoder` or `nothing`.
+    /// `source`, `dj`, `relay`, `playout`, `fallback`, `transcoder` or `nothing`.
     kind: String,
     /// The DJ, the fallback, or the mount that is transcoded.
     name: Option<String>,
@@ -188,10 +190,10 @@ pub(crate) struct OneMount {
     pub(crate) password: Option<String>,
 }
 
-/// JSON output of `delete-mount`, `dj delete`, `listener delete` and `user delete`.
+/// JSON output of `delete-mount`, `dj delete`, `listener delete`, `playlist delete` and `user delete`.
 #[derive(Debug, Serialize)]
 pub(crate) struct Deletion {
-    /// The mount's path, or the name of the DJ, listener or user.
+    /// The mount's path, or the name of the DJ, listener, playlist or user.
     pub(crate) deleted: String,
 }
 

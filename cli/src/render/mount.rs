@@ -211,6 +211,9 @@ fn on_air(mount: &MountInfo) -> String {
     if !mount.fallback.is_empty() {
         return format!("no source: the fallback {} is heard by listeners (origin {})", mount.fallback, mount.origin);
     }
+    if playing_of(mount).kind == "playout" {
+        return format!("at {}, from its playlists: see radioctl queue {}", mount.origin, shell::quote(&mount.name));
+    }
     let from = row_if_set(" from ", &mount.source).map_or_else(String::new, |(word, source)| format!("{word}{source}"));
     let by = row_if_set("", &mount.user_agent).map_or_else(String::new, |(_, agent)| format!(" ({agent})"));
     let dj = row_if_set(", dj ", &mount.dj).map_or_else(String::new, |(word, dj)| format!("{word}{dj}"));
@@ -315,6 +318,15 @@ mod tests {
         let mount = MountInfo { waiting: true, ..example::on_air() };
         assert!(!is_on_air(&mount) && is_on_air(&example::on_air()));
         assert!(show(&mount).contains("waiting for the encoder to reconnect (last connected to host2)"));
+    }
+
+    #[test]
+    fn playout_is_on_air_without_a_warning() {
+        let playing = autoradio_proto::admin::Playing { kind: "playout".into(), ..Default::default() };
+        let mount = MountInfo { playing: Some(playing), ..example::on_air() };
+        assert!(show(&mount).contains("from its playlists: see radioctl queue /live"), "{}", show(&mount));
+        let listed = list(&[mount], OutputStyle::default());
+        assert!(listed.contains("playout") && !listed.contains('!'), "{listed}");
     }
 
     #[test]

@@ -24,6 +24,14 @@ pub(super) fn kbit(bits_per_s: u64) -> String {
     format!("{}k", bits_per_s.saturating_add(500) / 1_000)
 }
 
+/// Formats a length of audio as players do: `3:05`, `26:01:40`.
+pub(super) fn playing_time(ms: u64) -> String {
+    match ms.saturating_add(500) / 1_000 {
+        s @ ..3_600 => format!("{}:{:02}", s / 60, s % 60),
+        s => format!("{}:{:02}:{:02}", s / 3_600, s / 60 % 60, s % 60),
+    }
+}
+
 /// Formats a number with a singular or plural noun: `1 node`, `3 nodes`.
 pub(super) fn plural(number: usize, noun: &str) -> String {
     if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
@@ -37,6 +45,7 @@ mod tests {
     fn numbers() {
         assert_eq!([0, 999, 1_284, 1_234_567].map(count), ["0", "999", "1 284", "1 234 567"]);
         assert_eq!([0, 40_000, 1_249_999, 8_250_000].map(mbit), ["0.0", "0.3", "9.9", "66"]);
+        assert_eq!([0, 59_500, 93_700_000].map(playing_time), ["0:00", "1:00", "26:01:40"]);
         assert_eq!(kbit(127_900), "128k");
         assert_eq!((plural(1, "node"), plural(3, "node")), ("1 node".into(), "3 nodes".into()));
     }

@@ -1,0 +1,80 @@
+//! JSON output of `library`, `playlist` and `queue`.
+
+use autoradio_proto::admin::{PlaylistInfo, QueueEntry, QueueReply, TrackInfo};
+use serde_json::{Value, json};
+
+use crate::library::UploadSummary;
+
+fn text(text: &str) -> Option<&str> {
+    (!text.is_empty()).then_some(text)
+}
+
+pub(crate) fn track(it: &TrackInfo) -> Value {
+    json!({
+        "id": it.id,
+        "mount": text(&it.mount),
+        "paths": it.paths,
+        "artist": text(&it.artist),
+        "title": text(&it.title),
+        "album": text(&it.album),
+        "label": text(&it.label),
+        "isrc": text(&it.isrc),
+        "bytes": it.bytes,
+        "length_ms": it.length_ms,
+        "loudness_lufs": it.loudness_lufs,
+        "cover": text(&it.cover),
+        "added_ms": it.added_ms,
+        "leading_silence_ms": it.leading_silence_ms,
+        "trailing_silence_ms": it.trailing_silence_ms,
+    })
+}
+
+pub(crate) fn tracks(tracks: &[TrackInfo]) -> Value {
+    tracks.iter().map(track).collect()
+}
+
+pub(crate) fn upload(it: &UploadSummary) -> Value {
+    json!({
+        "added": tracks(&it.added),
+        "duplicates": tracks(&it.duplicates),
+        "failed": it.failed,
+        "warnings": it.warnings,
+        "passed_over": it.passed_over,
+        "remaining": it.remaining,
+    })
+}
+
+pub(crate) fn playlist(it: &PlaylistInfo) -> Value {
+    json!({
+        "name": it.name,
+        "mount": text(&it.mount),
+        "tracks": it.tracks,
+        "folders": it.folders,
+        "settings": it.settings,
+        "track_count": it.track_count,
+        "length_ms": it.length_ms,
+        "mounts": it.mounts,
+    })
+}
+
+pub(crate) fn queue(queue: &QueueReply) -> Value {
+    let entry = |it: &QueueEntry| {
+        json!({
+            "id": it.id,
+            "track": it.track,
+            "artist": text(&it.artist),
+            "title": text(&it.title),
+            "playlist": text(&it.playlist),
+            "is_jingle": it.is_jingle,
+            "length_ms": it.length_ms,
+            "starts_in_ms": it.starts_in_ms,
+            "cover": text(&it.cover),
+        })
+    };
+    json!({
+        "is_on_air": queue.is_on_air,
+        "current": queue.current.as_ref().map(entry),
+        "upcoming": queue.upcoming.iter().map(entry).collect::<Value>(),
+        "prepared_ms": queue.prepared_ms,
+    })
+}

@@ -1,0 +1,208 @@
+//! The `library` commands.
+
+mod upload;
+mod walk;
+
+use std::{collections::BTreeSet, path::PathBuf};
+
+use autoradio_machine::{MountName, library::Track};
+use autoradio_proto::admin::{
+    DeleteTracksRequest, EditTrackRequest, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackEdit, TrackInfo,
+    library_client::LibraryClient,
+};
+use autoradio_text::InvalidValue;
+use clap::{Args, Subcommand};
+use serde_json::json;
+use tonic::Status;
+
+pub(crate) use self::{
+    upload::{FileNote, UploadSummary},
+    walk::library_path,
+};
+use crate::{
+    command::{Connection, Outcome, Session},
+    confirm,
+    error::{CliError, Effect},
+    json, render,
+};
+
+pub(crate) type Library = LibraryClient<Connection>;
+
+/// Subcommands of `library`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum LibraryCommand {
+    /// Upload audio files and folders. Duplicates are skipped, and an interrupted upload resumes when you repeat the
+    /// command
+    #[command(alias = "upload")]
+    Add {
+        /// Audio files of up to 4 GiB, or folders. A folder keeps its name in the library. Hidden files, pictures and
+        /// text files in it are passed over
+        #[arg(required = true, value_name = "PATH")]
+        paths: Vec<PathBuf>,
+        /// The mount that the tracks belong to [default: all mounts share them]
+        #[arg(long, value_parser = MountName::parse)]
+        mount: Option<MountName>,
+        /// The library's folder in which to put the files and folders
+        #[arg(long, value_parser = parse_folder)]
+        folder: Option<String>,
+    },
+    /// List or search the tracks
+    #[command(alias = "search")]
+    List {
+        /// Words that must all occur in a track's tags or path
+        search: Vec<String>,
+        /// List only this folder and its subfolders
+        #[arg(long, value_parser = parse_folder)]
+        folder: Option<String>,
+        /// List only this playlist's tracks, in its order
+        #[arg(long, value_name = "NAME")]
+        playlist: Option<String>,
+        /// List only the tracks that belong to this mount; "" lists the shared ones
+        #[arg(long)]
+        mount: Option<String>,
+    },
+    /// Change a track's tags or path; an empty value removes a tag
+    Edit {
+        /// The track's id or path, as shown by library list
+        track: String,
+        #[command(flatten)]
+        edit: EditArgs,
+    },
+    /// Delete tracks from the library and from all playlists
+    Delete(DeleteArgs),
+}
+
+/// The options of `library edit`.
+#[derive(Clone, Debug, Args)]
+#[group(required = true)]
+pub(crate) struct EditArgs {
+    /// The artist
+    #[arg(long, value_name = "TEXT")]
+    artist: Option<String>,
+    /// The song's title, without the artist
+    #[arg(long, value_name = "TEXT")]
+    title: Option<String>,
+    /// The album
+    #[arg(long, value_name = "TEXT")]
+    album: Option<String>,
+    /// The record label
+    #[arg(long, value_name = "TEXT")]
+    label: Option<String>,
+    /// The International Standard Recording Code
+    #[arg(long, value_name = "CODE")]
+    isrc: Option<String>,
+    /// Move the track to this path in the library, such as Jazz/One.flac
+    #[arg(long)]
+    path: Option<String>,
+}
+
+/// The arguments of `library delete`.
+#[derive(Debug, Args)]
+pub(crate) struct DeleteArgs {
+    /// The tracks' ids or paths, as shown by library list
+    #[arg(value_name = "TRACK", required_unless_present = "folder", conflicts_with = "folder")]
+    tracks: Vec<String>,
+    /// Delete all tracks in this folder and its subfolders; / is the whole library
+    #[arg(long, value_parser = parse_folder)]
+    folder: Option<String>,
+    /// Delete only the tracks that belong to this mount; "" selects the shared ones
+    #[arg(long)]
+    mount: Option<String>,
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    yes: bool,
+}
+
+/// Parses a folder of the library. The whole library is typed as `/`, so that an unset shell variable cannot select it.
+pub(crate) fn parse_folder(text: &str) -> Result<String, InvalidValue> {
+    match text.trim_matches('/') {
+        "" if !text.is_empty() => Ok(String::new()),
+        folder => Track::check_path(folder).map(|()| folder.to_owned()),
+    }
+}
+
+impl Session {
+    pub(crate) async fn library(&self, command: &LibraryCommand) -> Result<Outcome, CliError> {
+        match command {
+            LibraryCommand::Add { paths, mount, folder } => {
+                let mount = mount.as_ref().map(ToString::to_string).unwrap_or_default();
+                self.add_tracks(paths, &mount, folder.as_deref().unwrap_or_default()).await
+            }
+            LibraryCommand::List { search, folder, playlist, mount } => {
+                let request = ListTracksRequest {
+                    search: search.join(" "),
+                    folder: folder.clone().unwrap_or_default(),
+                    playlist: playlist.clone().unwrap_or_default(),
+                    mount: mount.clone(),
+                    ..ListTracksRequest::default()
+                };
+                let is_filtered = request != ListTracksRequest::default();
+                let tracks = self.list_tracks("library list", request).await?;
+                let to_text = || render::tracks(&tracks, is_filtered, self.style);
+                Ok(self.format_outcome(to_text, || json!({"tracks": json::tracks(&tracks)})))
+            }
+            LibraryCommand::Edit { track, edit } => {
+                let EditArgs { artist, title, album, label, isrc, path } = edit.clone();
+                let edit = Some(TrackEdit { artist, title, album, label, isrc, path });
+                let request = EditTrackRequest { track: track.clone(), edit };
+                let call = async |mut library: Library| library.edit_track(request).await;
+                let track = self.call(&format!("library edit {track}"), Effect::Changes, call).await?;
+                Ok(self.format_outcome(|| render::track(&track), || json!({"track": json::track(&track)})))
+            }
+            LibraryCommand::Delete(args) => self.delete_tracks(args).await,
+        }
+    }
+
+    /// Fetches all pages of a listing.
+    pub(crate) async fn list_tracks(&self, what: &str, request: ListTracksRequest) -> Result<Vec<TrackInfo>, CliError> {
+        let mut tracks = Vec::new();
+        loop {
+            let request = ListTracksRequest { offset: tracks.len().try_into().unwrap_or(u32::MAX), ..request.clone() };
+            let call = async |mut library: Library| library.list_tracks(request).await;
+            let page = self.call(what, Effect::Reads, call).await?;
+            let is_last = page.tracks.is_empty() || tracks.len() + page.tracks.len() >= page.total as usize;
+            tracks.extend(page.tracks);
+            if is_last {
+                return Ok(tracks);
+            }
+        }
+    }
+
+    async fn delete_tracks(&self, args: &DeleteArgs) -> Result<Outcome, CliError> {
+        const WHAT: &str = "library delete";
+        let folder = args.folder.clone().unwrap_or_default();
+        let (mut tracks, mut seen) = (Vec::new(), BTreeSet::new());
+        for names in args.tracks.chunks(TRACKS_PER_CALL_MAX).chain(args.folder.is_some().then_some(&[][..])) {
+            let (folder, mount) = (folder.clone(), args.mount.clone());
+            let request = ListTracksRequest { tracks: names.to_vec(), folder, mount, ..ListTracksRequest::default() };
+            tracks.extend(self.list_tracks(WHAT, request).await?.into_iter().filter(|it| seen.insert(it.id.clone())));
+        }
+        if tracks.is_empty() {
+            let status = Status::not_found("no track matches; see radioctl library list");
+            return Err(CliError::Rejected { what: WHAT.into(), status });
+        }
+        confirm::ask(WHAT.into(), &render::deletion_question(&tracks, &folder), args.yes)?;
+        let mut deleted = Vec::new();
+        for batch in tracks.chunks(TRACKS_PER_CALL_MAX) {
+            let request = DeleteTracksRequest { tracks: batch.iter().map(|track| track.id.clone()).collect() };
+            let call = async |mut library: Library| library.delete_tracks(request).await;
+            let what = match deleted.len() {
+                0 => WHAT.to_owned(),
+                count => format!("{WHAT} (after {count} tracks were deleted)"),
+            };
+            deleted.extend(self.call(&what, Effect::Changes, call).await?.deleted);
+        }
+        Ok(self.format_outcome(|| render::deleted_tracks(&deleted), || json!({"deleted": json::tracks(&deleted)})))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_slash_names_the_whole_library() {
+        let parsed = ["/", "/Jazz/Old/", "", "../Jazz"].map(|text| parse_folder(text).ok());
+        assert_eq!(parsed, [Some(String::new()), Some("Jazz/Old".into()), None, None]);
+    }
+}

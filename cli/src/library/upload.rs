@@ -1,0 +1,150 @@
+//! `library add`: uploads several files at a time, and sums up the results.
+
+mod transfer;
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeSet,
+    fmt::Display,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use autoradio_proto::admin::TrackInfo;
+use indicatif::ProgressBar;
+use serde::Serialize;
+use tokio::time::Instant;
+
+use self::transfer::{Transfer, TransferError};
+use super::{
+    Library,
+    walk::{self, LocalFile},
+};
+use crate::{
+    args::Output,
+    command::{Outcome, RpcClient, Session},
+    error::CliError,
+    exit::Exit,
+    history::notify,
+    json, progress, render, sanitize,
+};
+
+/// The minimum timeout of a call. It lets three chunks share an uplink of 0.5 Mbit/s.
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// An error or a warning about one local file.
+#[derive(Debug, Serialize)]
+pub(crate) struct FileNote {
+    pub(crate) file: String,
+    pub(crate) message: String,
+}
+
+impl FileNote {
+    pub(super) fn new(file: &Path, message: impl Display) -> Self {
+        Self { file: file.display().to_string(), message: message.to_string() }
+    }
+}
+
+/// The result of `library add`.
+#[derive(Debug, Default)]
+pub(crate) struct UploadSummary {
+    pub(crate) added: Vec<TrackInfo>,
+    pub(crate) duplicates: Vec<TrackInfo>,
+    pub(crate) failed: Vec<FileNote>,
+    pub(crate) warnings: Vec<FileNote>,
+    pub(crate) passed_over: usize,
+    /// The number of files that an error of the node left unfinished.
+    pub(crate) remaining: usize,
+}
+
+/// The state that the concurrent transfers share.
+struct Upload<'a> {
+    session: Session,
+    mount: &'a str,
+    files: &'a [LocalFile],
+    next_file: Cell<usize>,
+    total_bytes: u64,
+    bar: ProgressBar,
+    added_ids: RefCell<BTreeSet<String>>,
+    summary: RefCell<UploadSummary>,
+}
+
+impl Session {
+    pub(super) async fn add_tracks(&self, paths: &[PathBuf], mount: &str, folder: &str) -> Result<Outcome, CliError> {
+        let library = Library::on(self.connect(Instant::now() + self.timeout).await?);
+        let bar = progress::spinner("Looking for files");
+        let walk::Scan { files, failed, passed_over, .. } = walk::scan(paths, folder);
+        let upload = Upload {
+            session: Self { timeout: self.timeout.max(CHUNK_TIMEOUT), ..self.clone() },
+            mount,
+            files: &files,
+            next_file: Cell::new(0),
+            total_bytes: files.iter().map(|file| file.bytes).sum(),
+            bar,
+            added_ids: RefCell::default(),
+            summary: UploadSummary { passed_over, remaining: files.len(), ..UploadSummary::default() }.into(),
+        };
+        failed.into_iter().try_for_each(|note| upload.fail(note))?;
+        // The node measures one file while it receives the others.
+        let result = tokio::try_join!(upload.work(library.clone()), upload.work(library.clone()), upload.work(library));
+        upload.bar.finish_and_clear();
+        let summary = upload.summary.into_inner();
+        let to_text = || render::uploaded(&summary, files.iter().map(|file| file.path.as_str()), mount);
+        let outcome = self.format_outcome(to_text, || json::upload(&summary));
+        if result.is_err() && summary.remaining < files.len() {
+            crate::print(&outcome.text)?;
+        }
+        let exit = if summary.failed.is_empty() && !files.is_empty() { Exit::Ok } else { Exit::Failed };
+        result.map(|_| Outcome { exit, ..outcome })
+    }
+}
+
+impl Upload<'_> {
+    /// Uploads files until none is left, or until an error concerns all files.
+    async fn work(&self, mut library: Library) -> Result<(), CliError> {
+        while let Some(file) = self.files.get(self.next_file.replace(self.next_file.get() + 1)) {
+            let shown_bytes = Cell::new(0);
+            let show_progress = |bytes: u64| {
+                let done = (self.bar.position() + bytes).saturating_sub(shown_bytes.replace(bytes));
+                let finished = self.files.len() - self.summary.borrow().remaining;
+                self.bar.set_message(format!("{finished} of {} files", self.files.len()));
+                progress::bytes(&self.bar, done, self.total_bytes);
+            };
+            show_progress(0);
+            let transfer = Transfer { session: &self.session, library: &mut library, mount: self.mount, file };
+            match transfer.run(&show_progress).await {
+                Ok(reply) => {
+                    let mut summary = self.summary.borrow_mut();
+                    // The node reports two copies of a file as added if it receives both at the same time.
+                    let id = reply.track.as_ref().map(|track| track.id.clone()).unwrap_or_default();
+                    let is_new = reply.state == "added" && self.added_ids.borrow_mut().insert(id);
+                    let tracks = if is_new { &mut summary.added } else { &mut summary.duplicates };
+                    tracks.extend(reply.track);
+                    if !reply.warning.is_empty() {
+                        let note = FileNote::new(&file.file, reply.warning);
+                        self.report("Warning", &note)?;
+                        summary.warnings.push(note);
+                    }
+                }
+                Err(TransferError::File(message)) => self.fail(FileNote::new(&file.file, message))?,
+                Err(TransferError::Node(error)) => return Err(*error),
+            }
+            self.summary.borrow_mut().remaining -= 1;
+            show_progress(file.bytes);
+        }
+        Ok(())
+    }
+
+    fn fail(&self, note: FileNote) -> Result<(), CliError> {
+        self.report("Not added", &note)?;
+        self.summary.borrow_mut().failed.push(note);
+        Ok(())
+    }
+
+    fn report(&self, label: &str, FileNote { file, message }: &FileNote) -> Result<(), CliError> {
+        if self.session.output == Output::Json {
+            return Ok(());
+        }
+        self.bar.suspend(|| notify(&(sanitize::line(&format!("{label}: {file}: {message}")) + "\n"))).map(drop)
+    }
+}

@@ -1,0 +1,124 @@
+//! The `playlist` commands.
+
+mod content;
+mod list_file;
+mod settings;
+
+use autoradio_machine::library::PlaylistName;
+use autoradio_proto::admin::{
+    DeletePlaylistRequest, ListPlaylistsRequest, ListTracksRequest, PlaylistInfo, PlaylistSettings, PutPlaylistRequest,
+};
+use clap::{Args, Subcommand};
+use serde_json::json;
+use tonic::Status;
+
+use self::{content::ContentArgs, settings::SettingsArgs};
+use crate::{
+    args::Output,
+    command::{Outcome, Session},
+    error::{CliError, Effect},
+    history::notify,
+    json,
+    library::Library,
+    render, sanitize,
+};
+
+/// Subcommands of `playlist`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum PlaylistCommand {
+    /// Create a playlist from folders, tracks, or M3U and PLS files; without any, it has the whole library
+    Create {
+        #[command(flatten)]
+        playlist: PlaylistArgs,
+        /// The mount that the playlist belongs to; it can then also have that mount's tracks [default: all mounts share
+        /// it]
+        #[arg(long)]
+        mount: Option<String>,
+    },
+    /// Change a playlist; omitted settings keep their values, and any folders, tracks or files replace all its content
+    Edit(PlaylistArgs),
+    /// List the playlists and the mounts that play them
+    List,
+    /// Show a playlist's settings and tracks
+    Show {
+        /// The playlist's name
+        name: String,
+    },
+    /// Delete a playlist that no mount plays; its tracks stay in the library
+    Delete {
+        /// The playlist's name
+        name: String,
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+    },
+}
+
+/// The arguments that `playlist create` and `playlist edit` share.
+#[derive(Debug, Args)]
+pub(crate) struct PlaylistArgs {
+    /// The playlist's name
+    name: PlaylistName,
+    #[command(flatten)]
+    content: ContentArgs,
+    #[command(flatten)]
+    settings: SettingsArgs,
+}
+
+impl Session {
+    pub(crate) async fn playlist(&self, command: &PlaylistCommand) -> Result<Outcome, CliError> {
+        match command {
+            PlaylistCommand::Create { playlist, mount } => self.put_playlist(playlist, true, mount.as_deref()).await,
+            PlaylistCommand::Edit(playlist) => self.put_playlist(playlist, false, None).await,
+            PlaylistCommand::List => {
+                let playlists = self.playlists("playlist list").await?;
+                let to_json = || json!({"playlists": playlists.iter().map(json::playlist).collect::<Vec<_>>()});
+                Ok(self.format_outcome(|| render::playlists(&playlists, self.style), to_json))
+            }
+            PlaylistCommand::Show { name } => {
+                let what = format!("playlist show {name}");
+                let Some(playlist) = self.playlists(&what).await?.into_iter().find(|it| it.name == *name) else {
+                    let status = Status::not_found("no such playlist; see radioctl playlist list");
+                    return Err(CliError::Rejected { what, status });
+                };
+                let request = ListTracksRequest { playlist: name.clone(), ..ListTracksRequest::default() };
+                let tracks = self.list_tracks(&what, request).await?;
+                let to_json = || json!({"playlist": json::playlist(&playlist), "tracks": json::tracks(&tracks)});
+                Ok(self.format_outcome(|| render::playlist(&playlist, &tracks, self.style), to_json))
+            }
+            PlaylistCommand::Delete { name, .. } => {
+                let request = DeletePlaylistRequest { name: name.clone() };
+                let call = async |mut library: Library| library.delete_playlist(request).await;
+                self.call(&format!("playlist delete {name}"), Effect::Changes, call).await?;
+                let to_text = || format!("Deleted the playlist {}.\n", sanitize::line(name));
+                Ok(self.format_outcome(to_text, || json::Deletion { deleted: name.clone() }))
+            }
+        }
+    }
+
+    async fn playlists(&self, what: &str) -> Result<Vec<PlaylistInfo>, CliError> {
+        let call = async |mut library: Library| library.list_playlists(ListPlaylistsRequest {}).await;
+        Ok(self.call(what, Effect::Reads, call).await?.playlists)
+    }
+
+    async fn put_playlist(&self, args: &PlaylistArgs, create: bool, mount: Option<&str>) -> Result<Outcome, CliError> {
+        let what = format!("playlist {} {}", if create { "create" } else { "edit" }, args.name);
+        let mut warnings = Vec::new();
+        let content = self.playlist_content(&what, &args.content, &mut warnings).await?;
+        let settings = args.settings.to_wire();
+        if !create && content.is_none() && settings == PlaylistSettings::default() {
+            return Err(CliError::Usage("nothing to change: give a folder, or a setting such as --shuffle".into()));
+        }
+        let (name, mount) = (args.name.to_string(), mount.unwrap_or_default().into());
+        let request = PutPlaylistRequest { name, create, mount, content, settings: Some(settings) };
+        let call = async |mut library: Library| library.put_playlist(request).await;
+        let reply = self.call(&what, Effect::Changes, call).await?;
+        let playlist = reply.playlist.ok_or(CliError::Incomplete { what, lacks: "the playlist" })?;
+        warnings.extend(reply.warnings);
+        if self.output != Output::Json {
+            notify(&warnings.iter().map(|text| format!("Warning: {}\n", sanitize::line(text))).collect::<String>())?;
+        }
+        let to_json = || json!({"playlist": json::playlist(&playlist), "warnings": warnings});
+        Ok(self.format_outcome(|| render::saved_playlist(&playlist), to_json))
+    }
+}

@@ -1,0 +1,154 @@
+//! Text output of the `library` commands.
+
+use autoradio_proto::admin::TrackInfo;
+use autoradio_text::shell;
+use indicatif::HumanBytes;
+
+use super::{
+    OutputStyle,
+    table::{Column, pairs, table},
+    units::{playing_time, plural},
+};
+use crate::{library::UploadSummary, sanitize};
+
+/// How many tracks the confirmation of `library delete` names.
+const NAMED_MAX: usize = 10;
+
+/// Such as `2 tracks (7:05, 9.50 MiB)`.
+fn totals(tracks: &[TrackInfo]) -> String {
+    let length = playing_time(tracks.iter().map(|track| track.length_ms).sum());
+    let size = HumanBytes(tracks.iter().map(|track| track.bytes).sum());
+    format!("{} ({length}, {size})", plural(tracks.len(), "track"))
+}
+
+/// The output of `library list`. `is_filtered` is whether the tracks are only a part of the library.
+pub(crate) fn tracks(tracks: &[TrackInfo], is_filtered: bool, style: OutputStyle) -> String {
+    match (tracks, is_filtered) {
+        ([], true) => "No tracks match.\n".into(),
+        ([], false) => "No tracks. To upload some: radioctl library add FOLDER\n".into(),
+        _ => format!("{}{}\n", track_table(tracks, style), totals(tracks)),
+    }
+}
+
+pub(super) fn track_table(tracks: &[TrackInfo], style: OutputStyle) -> String {
+    let columns = [
+        ("ID", Column::Text),
+        ("ARTIST", Column::Truncated),
+        ("TITLE", Column::Truncated),
+        ("LENGTH", Column::Number),
+        ("PATH", Column::Truncated),
+        ("MOUNT", Column::Truncated),
+    ];
+    let count = columns.len() - usize::from(tracks.iter().all(|track| track.mount.is_empty()));
+    let row = |it: &TrackInfo| {
+        let cells = [&it.id, &it.artist, &it.title, &playing_time(it.length_ms), &it.paths.join(", "), &it.mount];
+        cells.into_iter().take(count).cloned().collect()
+    };
+    table(style, &columns[..count], tracks.iter().map(row).collect())
+}
+
+/// One track's tags and measurements.
+pub(crate) fn track(track: &TrackInfo) -> String {
+    let mut rows: Vec<_> = track.paths.iter().map(|path| ("path", path.clone())).collect();
+    let TrackInfo { mount, artist, title, album, label, isrc, .. } = track.clone();
+    rows.extend([("mount", mount), ("artist", artist), ("title", title), ("album", album), ("label", label)]);
+    rows.extend([("ISRC", isrc), ("length", playing_time(track.length_ms))]);
+    rows.extend(track.loudness_lufs.map(|lufs| ("loudness", format!("{lufs:.1} LUFS"))));
+    rows.retain(|(_, value)| !value.is_empty());
+    format!("{}\n{}", sanitize::line(&track.id), pairs(&rows))
+}
+
+/// Names what `library delete` deletes. `folder` is empty unless the tracks were selected by a folder.
+pub(crate) fn deletion_question(tracks: &[TrackInfo], folder: &str) -> String {
+    let line = |track: &TrackInfo| format!("  {}\n", sanitize::line(&track.paths.join(", ")));
+    let mut out: String = tracks.iter().take(NAMED_MAX).map(line).collect();
+    if tracks.len() > NAMED_MAX {
+        out += &format!("  … and {} more\n", tracks.len() - NAMED_MAX);
+    }
+    let is_elsewhere = |path: &String| !folder.is_empty() && !path.starts_with(&format!("{folder}/"));
+    let elsewhere = tracks.iter().filter(|track| track.paths.iter().any(is_elsewhere)).count();
+    if elsewhere > 0 {
+        out += &format!("Other folders will lose {} too.\n", plural(elsewhere, "track"));
+    }
+    format!("{out}Delete {} from the library and from all playlists?", totals(tracks))
+}
+
+pub(crate) fn deleted_tracks(tracks: &[TrackInfo]) -> String {
+    format!("Deleted {}.\n", totals(tracks))
+}
+
+/// The summary of `library add`, with the next command. `paths` are the files' paths in the library.
+pub(crate) fn uploaded<'a>(summary: &UploadSummary, paths: impl Iterator<Item = &'a str>, mount: &str) -> String {
+    let UploadSummary { added, duplicates, failed, passed_over, remaining, .. } = summary;
+    let mut out = if added.is_empty() { "Added no tracks.\n".into() } else { format!("Added {}.\n", totals(added)) };
+    for (count, verb, rest) in [
+        (duplicates.len(), "Skipped", " that the library already has"),
+        (*passed_over, "Passed over", " (hidden, or not audio)"),
+        (failed.len(), "Could not add", ""),
+        (*remaining, "Stopped with", " left. To resume, repeat the command"),
+    ] {
+        out.extend((count > 0).then(|| format!("{verb} {}{rest}.\n", plural(count, "file"))));
+    }
+    if *remaining == 0 && added.len() + duplicates.len() > 0 {
+        let options = [("folder", common_folder(paths)), ("mount", mount)].into_iter().filter(|it| !it.1.is_empty());
+        let options: String = options.map(|(name, value)| format!(" --{name} {}", shell::quote(value))).collect();
+        out += &format!("To make a playlist: radioctl playlist create NAME{options} --shuffle\n");
+    }
+    out
+}
+
+/// The innermost folder that contains all the paths.
+fn common_folder<'a>(paths: impl Iterator<Item = &'a str>) -> &'a str {
+    let parent = |path: &'a str| path.rsplit_once('/').map_or("", |(folder, _)| folder);
+    let common = paths.map(parent).reduce(|mut common, folder| {
+        while !std::path::Path::new(folder).starts_with(common) {
+            common = parent(common);
+        }
+        common
+    });
+    common.unwrap_or_default()
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use crate::library::FileNote;
+
+    pub(in crate::render) fn examples() -> Vec<TrackInfo> {
+        let track = |id: u64, artist: &str, paths: &[&str]| TrackInfo {
+            id: format!("{id:016x}"),
+            paths: paths.iter().map(ToString::to_string).collect(),
+            artist: artist.into(),
+            title: "One".into(),
+            bytes: 5 << 20,
+            length_ms: 185_000,
+            loudness_lufs: Some(-9.26),
+            ..TrackInfo::default()
+        };
+        vec![track(1, "Anna\u{1b}[2J", &["Jazz/1.mp3"]), track(2, "", &["Jazz/Old/\u{202e}2.mp3", "Best/2.mp3"])]
+    }
+
+    #[test]
+    fn listing_details_and_question() {
+        let (all, style) = (examples(), OutputStyle::default());
+        insta::assert_snapshot!(
+            [tracks(&all, false, style), track(&all[1]), deletion_question(&all, "Jazz")].join("\n")
+        );
+    }
+
+    #[test]
+    fn summary_suggests_a_playlist_or_resuming() {
+        let failed = vec![FileNote { file: "a".into(), message: "b".into() }];
+        let done = UploadSummary { added: examples(), failed, passed_over: 3, ..UploadSummary::default() };
+        let stopped = UploadSummary { duplicates: examples(), remaining: 1, ..UploadSummary::default() };
+        let text = |summary| uploaded(summary, ["My Jazz/1.mp3"].into_iter(), "/live.mp3");
+        insta::assert_snapshot!([text(&done), text(&stopped)].join("\n"));
+    }
+
+    #[test]
+    fn common_folder_has_whole_names() {
+        assert_eq!(common_folder(["a/b/c/1", "a/b/2"].into_iter()), "a/b");
+        assert_eq!(common_folder(["a/b/1", "a/bc/2"].into_iter()), "a");
+        assert_eq!(common_folder(["a/1", "2"].into_iter()), "");
+    }
+}

@@ -1,0 +1,110 @@
+//! Text output of the `playlist` commands.
+
+use std::time::Duration;
+
+use autoradio_proto::admin::{PlaylistInfo, PlaylistSettings, TrackInfo};
+use autoradio_text::shell;
+
+use super::{
+    OutputStyle,
+    library::track_table,
+    table::{Column, pairs, table},
+    units::{playing_time, plural},
+};
+use crate::{duration, sanitize};
+
+pub(crate) fn playlists(playlists: &[PlaylistInfo], style: OutputStyle) -> String {
+    if playlists.is_empty() {
+        return "No playlists. To create one: radioctl playlist create NAME --shuffle\n".into();
+    }
+    let columns = [
+        ("PLAYLIST", Column::Text),
+        ("TRACKS", Column::Number),
+        ("LENGTH", Column::Number),
+        ("PLAYS", Column::Truncated),
+        ("USED BY", Column::Truncated),
+    ];
+    let row = |it: &PlaylistInfo| {
+        let order = order(&it.settings.unwrap_or_default());
+        vec![it.name.clone(), it.track_count.to_string(), playing_time(it.length_ms), order, it.mounts.join(", ")]
+    };
+    table(style, &columns, playlists.iter().map(row).collect())
+}
+
+/// The output of `playlist show`.
+pub(crate) fn playlist(playlist: &PlaylistInfo, tracks: &[TrackInfo], style: OutputStyle) -> String {
+    if tracks.is_empty() { details(playlist) } else { format!("{}\n{}", details(playlist), track_table(tracks, style)) }
+}
+
+/// The output of `playlist create` and `playlist edit`.
+pub(crate) fn saved_playlist(playlist: &PlaylistInfo) -> String {
+    if !playlist.mounts.is_empty() {
+        return details(playlist);
+    }
+    let mount = if playlist.mount.is_empty() { "MOUNT".into() } else { shell::quote(&playlist.mount) };
+    // `--playlist` replaces the mount's list, and jingles alone are no programme.
+    let songs = if jingle_rule(&playlist.settings.unwrap_or_default()).is_some() { "SONGS," } else { "" };
+    let name = shell::quote(&playlist.name);
+    format!("{}\nTo play it: radioctl edit-mount {mount} --playlist {songs}{name}\n", details(playlist))
+}
+
+fn details(playlist: &PlaylistInfo) -> String {
+    let settings = playlist.settings.unwrap_or_default();
+    let time = |ms: u32| if ms == 0 { "off".into() } else { duration::show(Duration::from_millis(ms.into())) };
+    let chosen = (!playlist.tracks.is_empty()).then(|| plural(playlist.tracks.len(), "chosen track"));
+    let folder = |name: &String| if name.is_empty() { "the whole library".into() } else { format!("{name}/") };
+    let content: Vec<_> = chosen.into_iter().chain(playlist.folders.iter().map(folder)).collect();
+    let mut rows = vec![
+        ("belongs to", playlist.mount.clone()),
+        ("content", content.join(", ")),
+        ("tracks", format!("{} ({})", playlist.track_count, playing_time(playlist.length_ms))),
+        ("plays", order(&settings)),
+        ("crossfade", time(settings.crossfade_ms())),
+        ("normalize", settings.normalize().to_string()),
+    ];
+    if settings.shuffle() {
+        rows.push(("seed", settings.seed().to_string()));
+        rows.push(("repeat-track", time(settings.repeat_track_ms())));
+        rows.push(("repeat-artist", time(settings.repeat_artist_ms())));
+    }
+    rows.push(("used by", playlist.mounts.join(", ")));
+    rows.retain(|(_, value)| !value.is_empty());
+    format!("{}\n{}", sanitize::line(&playlist.name), pairs(&rows))
+}
+
+fn order(settings: &PlaylistSettings) -> String {
+    let order = if settings.shuffle() { "shuffled" } else { "in order" };
+    jingle_rule(settings).map_or_else(|| order.into(), |rule| format!("{order}, one jingle {rule}"))
+}
+
+fn jingle_rule(settings: &PlaylistSettings) -> Option<String> {
+    match settings.jingle_every_songs() {
+        0 => settings.jingle_at_minute.map(|minute| format!("at minute {minute} of each hour")),
+        songs => Some(format!("after {}", plural(songs as usize, "song"))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::library::tests::examples, *};
+
+    #[test]
+    fn songs_and_jingles() {
+        let settings = PlaylistSettings { normalize: Some(true), ..PlaylistSettings::default() };
+        let songs = PlaylistInfo {
+            name: "Late night".into(),
+            tracks: vec!["0000000000000001".into()],
+            folders: vec!["Jazz".into()],
+            settings: Some(PlaylistSettings { shuffle: Some(true), repeat_track_ms: Some(7_200_000), ..settings }),
+            track_count: 2,
+            length_ms: 3_700_000,
+            ..PlaylistInfo::default()
+        };
+        let settings = Some(PlaylistSettings { jingle_at_minute: Some(0), crossfade_ms: Some(20), ..settings });
+        let jingles = PlaylistInfo { name: "ids".into(), mount: "/a".into(), settings, ..songs.clone() };
+        let (used, style) = (PlaylistInfo { mounts: vec!["/a".into()], ..songs.clone() }, OutputStyle::default());
+        let shown = playlist(&used, &examples(), style);
+        let texts = [saved_playlist(&songs), saved_playlist(&jingles), shown, playlists(&[used, jingles], style)];
+        insta::assert_snapshot!(texts.join("\n"));
+    }
+}
