@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use self::Needs::{Dj, Login, Nothing, Operator, Owner, Viewer};
+use self::Needs::{Dj, Login, Music, Nothing, Operator, Owner, Viewer};
 use super::{Client, JSON, Reply, mp3, text};
 use crate::support::Cluster;
 
@@ -15,6 +15,8 @@ enum Needs {
     Login,
     Viewer,
     Operator,
+    /// An operator of the mount that a track or a playlist belongs to. It does not exist for other viewers.
+    Music,
     Owner,
     Dj,
 }
@@ -22,8 +24,8 @@ enum Needs {
 /// Each route with its query, the right that it needs, its status for a caller with that right, and its body.
 ///
 /// Each caller tries the rows in order, so a row may use what an earlier row created. `{name}` is unique to the caller,
-/// and `{id}` is the id of the resource that was created last. Routes that need a source or a listener fail with 404 or
-/// 409 after their permission check; `live.rs` tests their success.
+/// and `{id}` is the id of the resource that was created last. Routes that need a source, a listener or a queue fail
+/// with 404 or 409 after their permission check; `live.rs` and the console's tests cover their success.
 #[rustfmt::skip]
 const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET status", Viewer, 200, ""),
@@ -62,6 +64,24 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET files", Viewer, 200, ""),
     ("PUT files/{name}", Owner, 200, "audio"),
     ("DELETE files/{name}", Owner, 204, ""),
+    ("GET tracks", Viewer, 200, ""),
+    ("POST tracks?mount=/dj/live&path=new.mp3&bytes=9&key={name}", Operator, 200, ""),
+    ("POST tracks?path=new.mp3&bytes=9&key={name}", Owner, 200, ""),
+    ("GET tracks/{track}", Music, 200, ""),
+    ("GET tracks/{track}/audio", Music, 200, ""),
+    ("PATCH tracks/{track}", Music, 200, r#"{"artist": "{name}"}"#),
+    ("POST playlists", Owner, 201, r#"{"name": "shared-{name}"}"#),
+    ("POST playlists", Operator, 201, r#"{"name": "new-{name}", "mount": "/dj/live"}"#),
+    ("GET playlists", Viewer, 200, ""),
+    ("GET playlists/{name}", Music, 200, ""),
+    ("PATCH playlists/{name}", Music, 200, r#"{"settings": {"shuffle": true}}"#),
+    ("DELETE playlists/{name}", Music, 204, ""),
+    ("DELETE tracks/{track}", Music, 204, ""),
+    ("POST tracks/delete", Music, 204, r#"{"tracks": ["two.mp3"]}"#),
+    ("GET mounts/{mount}/queue", Viewer, 409, ""),
+    ("POST mounts/{mount}/queue", Operator, 409, r#"{"track": "one.mp3"}"#),
+    ("POST mounts/{mount}/queue/skip", Operator, 409, "{}"),
+    ("DELETE mounts/{mount}/queue/{entry}", Operator, 409, ""),
     ("GET hooks", Owner, 200, ""),
     ("POST hooks", Owner, 201, r#"{"event": "node-down", "url": "http://{address}/{name}"}"#),
     ("DELETE hooks/{id}", Owner, 204, ""),
@@ -97,8 +117,8 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
 const ROLES: [(&str, &str, &[Needs]); 4] = [
     ("viewer", "", &[Nothing, Login, Viewer]),
     ("operator", "/news/", &[Nothing, Login, Viewer]),
-    ("operator", "/dj/", &[Nothing, Login, Viewer, Operator]),
-    ("owner", "", &[Nothing, Login, Viewer, Operator, Owner]),
+    ("operator", "/dj/", &[Nothing, Login, Viewer, Operator, Music]),
+    ("owner", "", &[Nothing, Login, Viewer, Operator, Music, Owner]),
 ];
 
 struct Caller {
@@ -134,9 +154,21 @@ async fn callers(owner: &Client, round: &str) -> Vec<Caller> {
     all
 }
 
+/// Adds the tracks and the playlist that a caller tries to read, change and delete.
+async fn add_music(owner: &Client, caller: &Caller) {
+    for (path, file) in [("one.mp3", mp3(100)), ("two.mp3", mp3(101))] {
+        let line = format!("POST tracks?mount=/dj/live&path={path}&key={path}&bytes={}", file.len());
+        while owner.call(&format!("GET tracks/{path}")).await.status == 404 {
+            owner.raw(&line, &[], file.clone()).await.expect(200);
+        }
+    }
+    owner.send("POST playlists", json!({ "name": caller.name, "mount": "/dj/live" })).await.expect(201);
+}
+
 async fn try_route(caller: &Caller, route: &str, body: &str, id: &str) -> Reply {
     let mount = if route == "DELETE mounts/{mount}" { "dj%2F{name}" } else { "dj%2Flive" };
     let line = route.replace("settings/{name}", "settings/station-name").replace("{mount}", mount);
+    let line = line.replace("{track}", "one.mp3").replace("{entry}", "1");
     let line =
         line.replace("{node}", "n0").replace("{kind}", "ppl").replace("{id}", id).replace("{name}", &caller.name);
     let body = body.replace("{name}", &caller.name).replace("{address}", &caller.client.address.to_string());
@@ -156,6 +188,7 @@ async fn try_all_routes(caller: &Caller, is_auth_enabled: bool) {
             true if caller.is_token && route == "DELETE session" => 400,
             true => success,
             false if caller.client.bearer.is_none() => 401,
+            false if needs == Music && caller.rights.contains(&Viewer) => 404,
             false => 403,
         };
         let reply = try_route(caller, route, &body.replace("{auth}", &is_auth_enabled.to_string()), &id).await;
@@ -202,6 +235,7 @@ async fn every_route_admits_exactly_its_roles() {
     for (round, is_auth_enabled) in [("auth-off", false), ("auth-on", true)] {
         owner.send("PUT auth", json!({ "enabled": is_auth_enabled })).await.expect(200);
         for caller in callers(&owner, round).await {
+            add_music(&owner, &caller).await;
             try_all_routes(&caller, is_auth_enabled).await;
         }
     }

@@ -18,10 +18,13 @@ const WITHOUT_AUDIO: &[&str] = &[
     "/api/nowplaying_static/{file}",
     "/api/live/nowplaying/sse",
     "/api/cover/{mount}",
+    "/api/covers/{file}",
     "/static/public/{file}",
     "/static/console/{file}",
     "GET events",
     "GET reports/{kind}",
+    // This serves an uploaded file, not a mount's stream. `roles.rs` tests who may read it.
+    "GET tracks/{track}/audio",
     // A DJ sends audio here.
     "GET dj/live",
     "History/Report",

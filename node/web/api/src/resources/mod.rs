@@ -16,10 +16,14 @@ mod mount_settings;
 mod mounts;
 mod params;
 mod people;
+mod playlists;
+mod queue;
 mod recordings;
 mod reports;
 mod settings;
 mod sources;
+mod track_audio;
+mod tracks;
 
 pub(crate) use recordings::{AudioQuery, audio_file};
 use utoipa_axum::router::OpenApiRouter;
@@ -42,10 +46,14 @@ pub(crate) fn routes() -> OpenApiRouter<Api> {
         mount_settings::routes(),
         mounts::routes(),
         people::routes(),
+        playlists::routes(),
+        queue::routes(),
         recordings::routes(),
         reports::routes(),
         settings::routes(),
         sources::routes(),
+        track_audio::routes(),
+        tracks::routes(),
     ];
     all.into_iter().fold(OpenApiRouter::default(), OpenApiRouter::merge)
 }

@@ -28,7 +28,7 @@ struct MountRow {
     /// The current song.
     title: String,
     listeners: u32,
-    /// `source`, `dj`, `relay`, `fallback`, `transcoder` or `nothing`.
+    /// `source`, `dj`, `relay`, `playout`, `fallback`, `transcoder` or `nothing`.
     playing: String,
     /// The DJ, the fallback, or the mount that is transcoded.
     playing_name: String,

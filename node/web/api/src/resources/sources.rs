@@ -44,7 +44,7 @@ struct Source {
 impl Source {
     fn of(mount: MountInfo) -> Option<Self> {
         let playing = mount.playing.unwrap_or_default();
-        (!mount.origin.is_empty() && mount.fallback.is_empty()).then_some(Self {
+        (!mount.origin.is_empty() && mount.fallback.is_empty() && playing.kind != "playout").then_some(Self {
             mount: mount.name,
             kind: playing.kind,
             dj: mount.dj,

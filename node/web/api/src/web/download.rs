@@ -1,4 +1,4 @@
-//! Serves a file that was built on request, with support for ranges.
+//! Serves files with support for ranges, and limits the space of those that are built on request.
 
 use std::{fs::File, io, ops::Range, os::unix::fs::FileExt, sync::Arc, time::Duration};
 
@@ -103,6 +103,50 @@ fn disposition(name: &str, is_attachment: bool) -> String {
     format!("{}; filename=\"{name}\"", if is_attachment { "attachment" } else { "inline" })
 }
 
+/// The description of a file in a response's headers.
+pub(crate) struct FileHead<'a> {
+    pub(crate) bytes: u64,
+    /// The `ETag`, without its quotes.
+    pub(crate) version: &'a str,
+    /// The name under which a browser saves the file.
+    pub(crate) name: &'a str,
+    pub(crate) content_type: &'static str,
+    pub(crate) is_attachment: bool,
+}
+
+impl FileHead<'_> {
+    fn etag(&self) -> String {
+        format!("\"{}\"", self.version)
+    }
+
+    /// The part that a request selects; `None` for the whole file. An empty range cannot be satisfied.
+    pub(crate) fn range(&self, request: Option<&HeaderMap>) -> Option<Range<u64>> {
+        let is_same_file = request?.get(header::IF_RANGE).is_none_or(|value| *value == self.etag());
+        let range = request?.get(header::RANGE).filter(|_| is_same_file)?;
+        requested_range(range.to_str().ok()?, self.bytes)
+    }
+
+    /// Responds with the bytes that `request` selects. Without `request`, ranges are not offered.
+    pub(crate) fn respond(&self, request: Option<&HeaderMap>, read: impl FnOnce(Range<u64>) -> Body) -> Response {
+        let (bytes, range) = (self.bytes, self.range(request));
+        if range.as_ref().is_some_and(Range::is_empty) {
+            let problem = Problem::new(StatusCode::RANGE_NOT_SATISFIABLE, format!("the file has only {bytes} bytes"));
+            return ([(header::CONTENT_RANGE, format!("bytes */{bytes}"))], problem).into_response();
+        }
+        let status = if range.is_some() { StatusCode::PARTIAL_CONTENT } else { StatusCode::OK };
+        let part =
+            range.as_ref().map(|it| [(header::CONTENT_RANGE, format!("bytes {}-{}/{bytes}", it.start, it.end - 1))]);
+        let range = range.unwrap_or(0..bytes);
+        let headers = [
+            (header::CONTENT_TYPE, self.content_type.to_owned()),
+            (header::CONTENT_LENGTH, (range.end - range.start).to_string()),
+            (header::CONTENT_DISPOSITION, disposition(self.name, self.is_attachment)),
+        ];
+        let offer = request.map(|_| [(header::ETAG, self.etag()), (header::ACCEPT_RANGES, "bytes".to_owned())]);
+        (status, headers, offer, part, read(range)).into_response()
+    }
+}
+
 /// Reads a part of a file without its cursor, because several responses may share the file.
 fn read_range(file: Arc<File>, range: Range<u64>) -> impl Stream<Item = io::Result<Vec<u8>>> {
     let end = range.end;
@@ -124,29 +168,13 @@ impl TemporaryFile {
         let measured = file.clone();
         let bytes = blocking(move || measured.metadata()).await?.map_err(temporary_file_problem)?.len();
         // A recording changes only by gaining or losing audio, so its size identifies its version.
-        let etag = format!("\"{bytes}\"");
-        let is_same_file = request.and_then(|it| it.get(header::IF_RANGE)).is_none_or(|value| *value == etag);
-        let range = request.and_then(|it| it.get(header::RANGE)).filter(|_| is_same_file);
-        let range = range.and_then(|value| requested_range(value.to_str().ok()?, bytes));
-        if range.as_ref().is_some_and(Range::is_empty) {
-            let problem = Problem::new(StatusCode::RANGE_NOT_SATISFIABLE, format!("the file has only {bytes} bytes"));
-            return Ok(([(header::CONTENT_RANGE, format!("bytes */{bytes}"))], problem).into_response());
-        }
-        let status = if range.is_some() { StatusCode::PARTIAL_CONTENT } else { StatusCode::OK };
-        let part =
-            range.as_ref().map(|it| [(header::CONTENT_RANGE, format!("bytes {}-{}/{bytes}", it.start, it.end - 1))]);
-        let Range { start, end } = range.unwrap_or(0..bytes);
-        let chunks = read_range(file, start..end).map(move |chunk| {
-            let _held_until_the_end = &space;
-            if is_permitted() { chunk } else { Err(io::ErrorKind::PermissionDenied.into()) }
-        });
-        let headers = [
-            (header::CONTENT_TYPE, content_type.to_owned()),
-            (header::CONTENT_LENGTH, (end - start).to_string()),
-            (header::CONTENT_DISPOSITION, disposition(&name, is_attachment)),
-        ];
-        let offer = request.map(|_| [(header::ETAG, etag), (header::ACCEPT_RANGES, "bytes".to_owned())]);
-        Ok((status, headers, offer, part, Body::from_stream(chunks)).into_response())
+        let head = FileHead { bytes, version: &bytes.to_string(), name: &name, content_type, is_attachment };
+        Ok(head.respond(request, |range| {
+            Body::from_stream(read_range(file, range).map(move |chunk| {
+                let _held_until_the_end = &space;
+                if is_permitted() { chunk } else { Err(io::ErrorKind::PermissionDenied.into()) }
+            }))
+        }))
     }
 }
 

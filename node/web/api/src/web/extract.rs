@@ -27,6 +27,22 @@ pub(crate) struct Query<T>(pub(crate) T);
 /// The parameters in the path, percent-decoded.
 pub(crate) struct Path<T>(pub(crate) T);
 
+/// Reads a whole body into memory.
+pub(crate) async fn read_body(request: Request, bytes_max: usize, timeout: Duration) -> Result<Bytes, Problem> {
+    match tokio::time::timeout(timeout, Limited::new(request.into_body(), bytes_max).collect()).await {
+        Ok(Ok(body)) => Ok(body.to_bytes()),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => {
+            let detail = format!("the body is larger than the limit of {} KiB", bytes_max >> 10);
+            Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, detail))
+        }
+        Ok(Err(error)) => Err(Problem::invalid(format!("cannot read the body: {error}"))),
+        Err(_) => {
+            let detail = format!("the body did not arrive within {} s", timeout.as_secs());
+            Err(Problem::new(StatusCode::REQUEST_TIMEOUT, detail))
+        }
+    }
+}
+
 /// Reads a body that must be a JSON object. This is not generic, so it is compiled only once.
 async fn read_object(request: Request) -> Result<Bytes, Problem> {
     let content_type = request.headers().get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
@@ -35,19 +51,7 @@ async fn read_object(request: Request) -> Result<Bytes, Problem> {
         let detail = "the body must be JSON; send the header Content-Type: application/json";
         return Err(Problem::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, detail));
     }
-    let body =
-        match tokio::time::timeout(BODY_TIMEOUT, Limited::new(request.into_body(), JSON_BYTES_MAX).collect()).await {
-            Ok(Ok(body)) => body.to_bytes(),
-            Ok(Err(error)) if error.is::<LengthLimitError>() => {
-                let detail = format!("the body is larger than the limit of {} KiB", JSON_BYTES_MAX >> 10);
-                return Err(Problem::new(StatusCode::PAYLOAD_TOO_LARGE, detail));
-            }
-            Ok(Err(error)) => return Err(Problem::invalid(format!("cannot read the body: {error}"))),
-            Err(_) => {
-                let detail = format!("the body did not arrive within {} s", BODY_TIMEOUT.as_secs());
-                return Err(Problem::new(StatusCode::REQUEST_TIMEOUT, detail));
-            }
-        };
+    let body = read_body(request, JSON_BYTES_MAX, BODY_TIMEOUT).await?;
     // serde would also accept an array, and assign its items to the fields in order.
     if !body.trim_ascii_start().starts_with(b"{") {
         return Err(Problem::invalid("the body must be a JSON object"));

@@ -10,7 +10,7 @@ mod problem;
 mod state;
 
 pub(crate) use compression::compress;
-pub(crate) use extract::{Json, Path, Query};
+pub(crate) use extract::{Json, Path, Query, read_body};
 pub(crate) use paging::{Page, Paging};
 pub(crate) use problem::Problem;
 pub(crate) use state::Api;

@@ -37,6 +37,14 @@ pub(crate) struct Page<T> {
     pub(crate) total: usize,
 }
 
+impl<T> Page<T> {
+    /// The page of the items that a service returned for [`Paging::window`].
+    pub(crate) fn of_window(items: Vec<T>, offset: u32, total: u32) -> Self {
+        let (end, total) = ((offset as usize).saturating_add(items.len()), total as usize);
+        Self { next_cursor: (!items.is_empty() && end < total).then(|| format!("{}-0", end - 1)), items, total }
+    }
+}
+
 fn hash(key: &str) -> u64 {
     let mut hasher = DefaultHasher::new();
     key.hash(&mut hasher);
@@ -54,24 +62,33 @@ impl Paging {
         Ok(Page { items, next_cursor, total })
     }
 
+    /// The offset and the limit, for a list that its service splits by position. See [`Page::of_window`].
+    pub(crate) fn window(&self) -> Result<(u32, u32), Problem> {
+        let offset = self.cursor()?.map_or(0, |(position, _)| position.saturating_add(1));
+        Ok((u32::try_from(offset).unwrap_or(u32::MAX), self.limit()? as u32))
+    }
+
+    fn limit(&self) -> Result<usize, Problem> {
+        let limit = Some(self.limit.unwrap_or(DEFAULT_LIMIT)).filter(|limit| (1..=LIMIT_MAX).contains(limit));
+        limit.ok_or_else(|| Problem::invalid(format!("limit must be between 1 and {LIMIT_MAX}")))
+    }
+
+    fn cursor(&self) -> Result<Option<(usize, u64)>, Problem> {
+        let invalid = || Problem::invalid("invalid cursor; pass the next_cursor of the previous page");
+        let given = self.cursor.as_deref().filter(|cursor| !cursor.is_empty());
+        given.map(|cursor| parse_cursor(cursor).ok_or_else(invalid)).transpose()
+    }
+
     fn bounds(
         &self,
         total: usize,
         hash_at: &dyn Fn(usize) -> Option<u64>,
     ) -> Result<(usize, usize, Option<String>), Problem> {
-        let limit = self.limit.unwrap_or(DEFAULT_LIMIT);
-        if !(1..=LIMIT_MAX).contains(&limit) {
-            return Err(Problem::invalid(format!("limit must be between 1 and {LIMIT_MAX}")));
-        }
-        let start = match self.cursor.as_deref().filter(|cursor| !cursor.is_empty()) {
-            None => 0,
-            Some(cursor) => {
-                let (position, hash) = parse_cursor(cursor)
-                    .ok_or_else(|| Problem::invalid("invalid cursor; pass the next_cursor of the previous page"))?;
-                let found = std::iter::once(position).chain(0..total).find(|index| hash_at(*index) == Some(hash));
-                found.map_or(position.min(total), |index| index + 1)
-            }
-        };
+        let limit = self.limit()?;
+        let start = self.cursor()?.map_or(0, |(position, hash)| {
+            let found = std::iter::once(position).chain(0..total).find(|index| hash_at(*index) == Some(hash));
+            found.map_or(position.min(total), |index| index + 1)
+        });
         let end = total.min(start + limit);
         let cursor = || hash_at(end - 1).map(|hash| format!("{}-{hash:x}", end - 1));
         Ok((start, end, if end < total { cursor() } else { None }))
@@ -101,6 +118,15 @@ mod tests {
         let last = page("bcde", 2, first.next_cursor.as_deref()).unwrap();
         assert_eq!(last.next_cursor, None);
         assert!(page("", 2, first.next_cursor.as_deref()).unwrap().items.is_empty());
+    }
+
+    #[test]
+    fn windows_follow_each_other() {
+        let window = |cursor| Paging { limit: Some(2), cursor }.window().unwrap();
+        assert_eq!(window(None), (0, 2));
+        assert_eq!(window(Page::of_window(vec!['c', 'd'], 2, 5).next_cursor), (4, 2));
+        assert_eq!(Page::of_window(vec!['e'], 4, 5).next_cursor, None);
+        assert_eq!(window(Some(format!("{}-0", usize::MAX))), (u32::MAX, 2));
     }
 
     #[test]

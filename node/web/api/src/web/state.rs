@@ -23,7 +23,7 @@ pub(crate) struct Services {
     pub(crate) context: Context,
     /// For creating further services.
     pub(crate) node: NodeHandle,
-    /// Implements the services `Admin`, `Ops`, `History` and `Recordings`.
+    /// Implements the services `Admin`, `Ops`, `History`, `Recordings` and `Library`.
     pub(crate) admin: AdminService,
     pub(crate) built_files: BuiltFiles,
 }

@@ -1,0 +1,144 @@
+//! Playlists. A mount's setting `playlist` puts them on air.
+
+use autoradio_proto::admin::{
+    DeletePlaylistRequest, ListPlaylistsRequest, PlaylistContent, PlaylistInfo, PlaylistSettings, PutPlaylistReply,
+    PutPlaylistRequest, library_server::Library,
+};
+use axum::{extract::State, http::StatusCode};
+use serde::Deserialize;
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::{
+    change::{Created, Writer, created},
+    params::NamePath,
+};
+use crate::{
+    auth::Login,
+    web::{Api, Json, Page, Paging, Path, Problem, Query},
+};
+
+pub(super) fn routes() -> OpenApiRouter<Api> {
+    OpenApiRouter::default().routes(routes!(list_playlists, create_playlist)).routes(routes!(
+        get_playlist,
+        edit_playlist,
+        delete_playlist
+    ))
+}
+
+/// The tracks of a playlist.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+struct NewPlaylistContent {
+    /// The ids or paths of the chosen tracks, in order.
+    tracks: Vec<String>,
+    /// The folders whose tracks follow, including those that are added later. The empty folder is the whole library.
+    folders: Vec<String>,
+    /// Whether tracks that are not in the library are left out with a warning. Otherwise the request fails.
+    skip_unknown: bool,
+}
+
+impl From<NewPlaylistContent> for PlaylistContent {
+    fn from(NewPlaylistContent { tracks, folders, skip_unknown }: NewPlaylistContent) -> Self {
+        Self { tracks, folders, skip_unknown }
+    }
+}
+
+/// Without `content`, the playlist has the whole library.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct NewPlaylist {
+    #[schema(example = "night")]
+    name: String,
+    /// The mount that the playlist belongs to, such as `/live.mp3`. Without it, the playlist is shared.
+    mount: Option<String>,
+    content: Option<NewPlaylistContent>,
+    settings: Option<PlaylistSettings>,
+}
+
+/// `content` replaces all tracks and folders. Absent settings keep their values.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct PlaylistEdit {
+    content: Option<NewPlaylistContent>,
+    settings: Option<PlaylistSettings>,
+}
+
+async fn all(api: &Api, login: &Login) -> Result<Vec<PlaylistInfo>, Problem> {
+    Ok(api.admin.list_playlists(login.request(ListPlaylistsRequest {})).await?.into_inner().playlists)
+}
+
+/// List the playlists
+///
+/// The list leaves out the playlists of mounts that you may not change.
+#[utoipa::path(
+    get, path = "/playlists", tag = "music", params(Paging),
+    responses((status = 200, description = "The playlists, by name", body = Page<PlaylistInfo>))
+)]
+async fn list_playlists(
+    State(api): State<Api>,
+    login: Login,
+    Query(paging): Query<Paging>,
+) -> Result<Json<Page<PlaylistInfo>>, Problem> {
+    paging.page(all(&api, &login).await?, |playlist| playlist.name.clone()).map(Json)
+}
+
+/// Create a playlist
+#[utoipa::path(
+    post, path = "/playlists", tag = "music", request_body = NewPlaylist,
+    responses((status = 201, description = "The playlist", body = PutPlaylistReply))
+)]
+async fn create_playlist(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Json(NewPlaylist { name, mount, content, settings }): Json<NewPlaylist>,
+) -> Result<Created<PutPlaylistReply>, Problem> {
+    let (mount, content) = (mount.unwrap_or_default(), content.map(Into::into));
+    let request = PutPlaylistRequest { name, create: true, mount, content, settings };
+    Ok(created(api.admin.put_playlist(login.request(request)).await?.into_inner()))
+}
+
+/// Get a playlist
+#[utoipa::path(
+    get, path = "/playlists/{name}", tag = "music", params(NamePath),
+    responses((status = 200, description = "The playlist", body = PlaylistInfo))
+)]
+async fn get_playlist(
+    State(api): State<Api>,
+    login: Login,
+    Path(NamePath { name }): Path<NamePath>,
+) -> Result<Json<PlaylistInfo>, Problem> {
+    let found = all(&api, &login).await?.into_iter().find(|playlist| playlist.name == name);
+    found.map(Json).ok_or_else(|| Problem::not_found(format!("there is no playlist named {name}")))
+}
+
+/// Change a playlist
+#[utoipa::path(
+    patch, path = "/playlists/{name}", tag = "music", params(NamePath), request_body = PlaylistEdit,
+    responses((status = 200, description = "The playlist", body = PutPlaylistReply))
+)]
+async fn edit_playlist(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Path(NamePath { name }): Path<NamePath>,
+    Json(PlaylistEdit { content, settings }): Json<PlaylistEdit>,
+) -> Result<Json<PutPlaylistReply>, Problem> {
+    let request = PutPlaylistRequest { name, content: content.map(Into::into), settings, ..Default::default() };
+    Ok(Json(api.admin.put_playlist(login.request(request)).await?.into_inner()))
+}
+
+/// Delete a playlist
+///
+/// A playlist that a mount plays cannot be deleted. Its tracks stay in the library.
+#[utoipa::path(
+    delete, path = "/playlists/{name}", tag = "music", params(NamePath),
+    responses((status = 204, description = "Deleted"))
+)]
+async fn delete_playlist(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Path(NamePath { name }): Path<NamePath>,
+) -> Result<StatusCode, Problem> {
+    api.admin.delete_playlist(login.request(DeletePlaylistRequest { name })).await?;
+    Ok(StatusCode::NO_CONTENT)
+}

@@ -1,0 +1,88 @@
+//! Serves a track's original file.
+
+use std::{io, ops::Range};
+
+use autoradio_admin::ReadTrack;
+use axum::{body::Body, extract::State, http::HeaderMap, response::Response};
+use bytes::Bytes;
+use futures_util::{Stream, stream};
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::tracks::{TrackPath, find};
+use crate::{
+    auth::Login,
+    web::{
+        Api, Path, Problem,
+        download::{Binary, FileHead},
+    },
+};
+
+pub(super) fn routes() -> OpenApiRouter<Api> {
+    OpenApiRouter::default().routes(routes!(download_track))
+}
+
+/// Download or play a track
+///
+/// The response is the file as it was uploaded. `Range` requests are supported.
+#[utoipa::path(
+    get, path = "/tracks/{track}/audio", tag = "music", params(TrackPath),
+    responses(
+        (status = 200, description = "The audio file", body = Binary, content_type = "audio/*"),
+        (status = 206, description = "The requested bytes of the file", body = Binary, content_type = "audio/*"),
+    )
+)]
+async fn download_track(
+    State(api): State<Api>,
+    login: Login,
+    Path(TrackPath { track }): Path<TrackPath>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    // A path could name another track by the time of the next read. An id always names the same content.
+    let track = find(&api, &login, track).await?;
+    let name = track.paths.first().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
+    let head =
+        FileHead { bytes: track.bytes, version: &track.id, name, content_type: media_type(name), is_attachment: false };
+    // The first read precedes the response, so that a missing permission or missing audio gets its own status.
+    let offset = head.range(Some(&headers)).filter(|range| !range.is_empty()).map_or(0, |range| range.start);
+    let first = api.admin.read_track(login.request(ReadTrack { track: track.id.clone(), offset })).await?.data;
+    Ok(head.respond(Some(&headers), |range| Body::from_stream(parts(api, login, track.id.clone(), range, first))))
+}
+
+/// Reads one part at a time, starting with `first`. The stream breaks off when the login or the permission ends.
+fn parts(api: Api, login: Login, id: String, range: Range<u64>, first: Bytes) -> impl Stream<Item = io::Result<Bytes>> {
+    let end = range.end;
+    stream::try_unfold((range.start, Some(first)), move |(offset, ready)| {
+        let (api, is_logged_in) = (api.clone(), login.is_current());
+        let request = login.request(ReadTrack { track: id.clone(), offset });
+        async move {
+            let mut data = match ready {
+                _ if offset >= end => return Ok(None),
+                _ if !is_logged_in => return Err(io::ErrorKind::PermissionDenied.into()),
+                Some(data) => data,
+                None => api.admin.read_track(request).await.map_err(io::Error::other)?.data,
+            };
+            if data.is_empty() {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+            data.truncate(usize::try_from(end - offset).unwrap_or(usize::MAX));
+            let next = offset + data.len() as u64;
+            Ok(Some((data, (next, None))))
+        }
+    })
+}
+
+/// Always an audio type, because users choose the name and the content, and a browser must not run either as a page.
+fn media_type(name: &str) -> &'static str {
+    match name.rsplit('.').next().unwrap_or_default().to_ascii_lowercase().as_str() {
+        "aac" => "audio/aac",
+        "m4a" | "mp4" => "audio/mp4",
+        "ogg" | "oga" | "opus" => "audio/ogg",
+        "flac" => "audio/flac",
+        "wav" => "audio/wav",
+        "aif" | "aiff" => "audio/aiff",
+        "webm" => "audio/webm",
+        "mka" | "mkv" => "audio/x-matroska",
+        // Players detect the real format from the content.
+        _ => "audio/mpeg",
+    }
+}
