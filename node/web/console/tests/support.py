@@ -6,14 +6,19 @@ Node N listens on 127.0.0.(N+1), so each node is a separate site for the browser
 
 import ctypes
 import functools
+import io
+import json
 import mimetypes
 import os
+import random
 import re
 import shutil
 import signal
 import subprocess
 import unittest
+import wave
 from pathlib import Path
+from urllib.parse import urlencode
 
 from cluster import CLONE_NEWNET, LIBC, Cluster, temporary, wait_until
 from playwright.sync_api import expect, sync_playwright
@@ -23,6 +28,7 @@ TIMEOUT_S = 40
 REMOTE_ADDRESS = "192.0.2.1"
 DESKTOP = {"width": 1280, "height": 800}
 PHONE = {"width": 390, "height": 844}
+JSON = {"Content-Type": "application/json"}
 # Text that runs a script, or adds an element, if a page treats it as HTML.
 MARKUP = '<img src=x onerror="window.injected=1"><b>&amp;'
 WEB_FOLDERS = {"console": Path(__file__).resolve().parents[1] / "web"}
@@ -55,6 +61,31 @@ class ConsoleCluster(Cluster):
     def login_link(self, node=1):
         """A one-time link that logs an owner in at this node."""
         return self.url(node) + re.search(r"/admin/#link=\S+", self.radioctl("console", node=node))[0]
+
+    def log_in(self):
+        """Returns the headers of an owner's session. Unlike a token, generated requests cannot revoke it."""
+        link = json.dumps({"link": self.login_link().split("=")[1]}).encode()
+        _, headers, body = self.request("/api/v1/session", method="POST", headers=JSON, body=link)
+        return {"Cookie": headers["Set-Cookie"].split(";")[0], "X-CSRF-Token": json.loads(body)["csrf_token"]}
+
+    def add_track(self, path, content, headers):
+        """Uploads a shared track through the HTTP API."""
+        query, offset, chunk = urlencode({"path": path, "bytes": len(content), "key": path}), 0, b""
+        while True:
+            status, _, body = self.request(f"/api/v1/tracks?{query}&offset={offset}", 1, "POST", headers, chunk)
+            assert status == 200, body
+            if (reply := json.loads(body))["track"]:
+                return reply["track"]
+            offset = reply["offset"]
+            chunk = content[offset : offset + (1 << 20)]
+
+
+def noise_wav(seconds):
+    """A WAV file of 176,400 bytes per second."""
+    with wave.open(file := io.BytesIO(), "wb") as writer:
+        writer.setparams((2, 2, 44100, 0, "NONE", ""))
+        writer.writeframes(random.Random(seconds).randbytes(176_400 * seconds))
+    return file.getvalue()
 
 
 class ClusterTest(unittest.TestCase):

@@ -28,9 +28,12 @@ CONFIGURATION = """
 settings.values = ["station-name", "hold", "timezone", "main-mount", "lb-policy", "nameservers", "acme-eab"]
 mounts.values = ["live.mp3"]
 djs.values = ["ada"]
+tracks.values = ["tone.wav"]
+playlists.values = ["night"]
 
 [parameters]
 "path.mount" = { dictionary = "mounts", probability = 0.8 }
+"path.track" = { dictionary = "tracks", probability = 0.8 }
 "path.node" = "host1"
 
 [[operations]]
@@ -42,25 +45,29 @@ include-operation-id = ["get_mount_dj", "edit_dj"]
 parameters = { "path.name" = { dictionary = "djs", probability = 0.8 } }
 
 [[operations]]
+include-operation-id = ["get_playlist", "edit_playlist"]
+parameters = { "path.name" = { dictionary = "playlists", probability = 0.8 } }
+
+[[operations]]
+include-operation-id = ["delete_track"]
+parameters = { "path.track" = "spare.wav" }
+
+[[operations]]
 include-operation-id = ["delete_mount", "reset_mount_password", "kick_source"]
 parameters = { "path.mount" = "spare.mp3" }
 """
 
 
 class OpenApiTest(support.ClusterTest):
-    def log_in(self):
-        """Returns the headers of a session. Unlike a token, generated requests cannot revoke it."""
-        link = json.dumps({"link": self.cluster.login_link().split("=")[1]}).encode()
-        headers = {"Content-Type": "application/json"}
-        _, headers, body = self.cluster.request("/api/v1/session", method="POST", headers=headers, body=link)
-        return {"Cookie": headers["Set-Cookie"].split(";")[0], "X-CSRF-Token": json.loads(body)["csrf_token"]}
-
     def test_schemathesis_finds_no_server_error_or_schema_mismatch(self):
         cluster = self.cluster
         cluster.send_tone("/live.mp3", cluster.create_mount("/live.mp3", "--record", "1h"))
         cluster.create_mount("/spare.mp3")
         cluster.radioctl("dj", "create", "/live.mp3", "ada")
-        headers = self.log_in()
+        headers = cluster.log_in()
+        cluster.add_track("tone.wav", support.noise_wav(seconds=5), headers)
+        status, _, _ = cluster.request("/api/v1/playlists", 1, "POST", headers | support.JSON, b'{"name": "night"}')
+        self.assertEqual(status, 201)
         (cluster.folder / "schemathesis.toml").write_text(CONFIGURATION)
         # The event stream never ends, and a logout would end the session.
         options = f"""--checks {",".join(CHECKS)} --seed {SEED} --max-time {SECONDS} --generation-database none

@@ -11,6 +11,7 @@ import { fallbackTab } from "./mounts/fallback.js";
 import { listenersTab } from "./mounts/listeners.js";
 import { needsEncoder } from "./mounts/mount.js";
 import { nowTab } from "./mounts/now.js";
+import { playlistsTab } from "./mounts/playlists.js";
 import { settingsTab } from "./mounts/settings.js";
 import { shareTab } from "./mounts/share.js";
 import { MOUNTS_REFRESH_MS, mountTable, newMountButton, stateBadge } from "./parts/mount-table.js";
@@ -25,6 +26,7 @@ const TABS = [
   { name: "listeners", label: "Listeners", render: listenersTab, isShown: mount => canEdit(mount.name) },
   { name: "encoder", label: "Encoder", render: encoderTab, isShown: needsEncoder },
   { name: "djs", label: "DJs", render: djsTab },
+  { name: "playlists", label: "Playlists", render: playlistsTab, isShown: mount => !mount.settings.transcode },
   { name: "fallback", label: "Fallback", render: fallbackTab },
   { name: "share", label: "Share", render: shareTab },
   { name: "settings", label: "Settings", render: settingsTab },

@@ -19,7 +19,9 @@ const withSlash = text => text.trim().replace(/^\/?/, "/");
 
 /** The choice of the audio's origin. The fields of the other choices are disabled, so that the form ignores them. */
 function sourceFields() {
-  const kind = select("kind", [["encoder", "An encoder or DJs"], ["relay", "Another server (relay)"], ["transcode", "Another mount, in another format"]]);
+  const kind = select("kind", [
+    ["encoder", "An encoder or DJs"], ["playlists", "Playlists"], ["relay", "Another server (relay)"], ["transcode", "Another mount, in another format"],
+  ]);
   const groups = {
     relay: h("fieldset", { class: "form" },
       field("URL to relay", input("relay", { type: "url", required: true, placeholder: "https://example.org/stream.mp3" })),
@@ -54,7 +56,7 @@ async function create({ path, title, hidden, kind, relay, allow_private, source,
     element.reset();
     await showDialog(`Settings for ${mount.name}`, passwordNotice(), encoderSettings(mount, mount.username, password).element);
   }
-  navigate(mountHref(mount.name, kind === "encoder" ? "encoder" : undefined));
+  navigate(mountHref(mount.name, kind === "encoder" || kind === "playlists" ? kind : undefined));
 }
 
 /** @param {import("../lib/page.js").Page} page */

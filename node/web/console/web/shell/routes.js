@@ -19,6 +19,7 @@ export const ROUTES = [
   { name: "overview", module: "overview", isAllowed: isStaff, menu: { label: "Overview", icon: "overview", group: "Station" } },
   { name: "mounts", module: "mounts", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Mounts", icon: "radio", group: "Station" } },
   { name: "new-mount", module: "new-mount", isAllowed: canCreateMounts, parent: "mounts" },
+  { name: "music", module: "music", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Music", icon: "music", group: "Station" } },
   { name: "schedule", module: "schedule", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Schedule", icon: "calendar", group: "Station" } },
   { name: "statistics", module: "statistics", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Statistics", icon: "chart", group: "Station" } },
   { name: "recordings", module: "recordings", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Recordings", icon: "disc", group: "Station" } },

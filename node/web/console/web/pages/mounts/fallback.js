@@ -88,6 +88,7 @@ export async function fallbackTab(view) {
   };
   /** @param {string} entry */
   const isPlaying = entry => view.mount.playing.kind === "fallback" && view.mount.playing.name === entry;
+  const stopped = view.mount.settings.playlist.length > 0 ? "the source stops and the playlists cannot play" : "the source stops";
   const list = table({
     label: "Fallbacks",
     key: (/** @type {Row} */ row) => row.entry,
@@ -99,13 +100,13 @@ export async function fallbackTab(view) {
     empty: emptyState({
       icon: "file",
       title: "No fallback",
-      text: `If the source stops, listeners hear nothing and are then disconnected. ${mayEdit ? "Add" : "An operator can add"} a file, another mount or silence.`,
+      text: `If ${stopped}, listeners hear nothing and are then disconnected. ${mayEdit ? "Add" : "An operator can add"} a file, another mount or silence.`,
     }),
   });
   view.watch(({ settings }) => list.update([...new Set(settings.fallback)].map((entry, index) => ({ entry, position: index + 1 }))));
   return [card({
     title: "Fallback",
-    description: "While the mount has no source, listeners hear the first entry that has audio.",
+    description: "While no source or playlist is on air, listeners hear the first entry that has audio.",
     actions: mayEdit && [
       button("Add fallback", () => choose(view), { icon: "plus" }),
       isOwner() && button("Upload file", () => upload(view), { kind: "primary", icon: "upload" }),

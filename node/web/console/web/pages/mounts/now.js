@@ -50,12 +50,13 @@ async function player(view) {
 }
 
 /** @param {Mount} mount */
-function sourceFacts({ playing, title, listeners, codec, bitrate_bits_per_s, origin, source, user_agent, followers }) {
+function sourceFacts({ name, playing, title, listeners, codec, bitrate_bits_per_s, origin, source, user_agent, followers }) {
   const bitrate = bitrate_bits_per_s > 0 && !codec.endsWith("kbit/s") ? `, ${formatBitrate(bitrate_bits_per_s)}` : "";
+  const from = sourceText(playing.kind, playing.name);
   return facts([
     ["Title", title && h("strong", {}, title)],
     ["Listeners", formatNumber(listeners)],
-    ["From", sourceText(playing.kind, playing.name)],
+    ["From", playing.kind === "playout" ? h("a", { href: mountHref(name, "playlists") }, from) : from],
     ["Playing for", playing.for_s !== null && (playing.for_s < 60 ? "less than a minute" : formatDuration(60_000 * Math.floor(playing.for_s / 60)))],
     ["Format", codec && codec + bitrate],
     ["Encoder", hasEncoder(playing) && [source, user_agent].filter(Boolean).join(" · ")],
@@ -76,7 +77,9 @@ function sourceState(mount) {
   const why = [reason, detail].filter(Boolean).map(errorText).join(" ");
   if (kind !== "nothing") return [impaired && notice("warn", why), sourceFacts(mount)];
   const action = needsEncoder(mount)
-    ? linkButton("Connect an encoder", mountHref(mount.name, "encoder"), { kind: "primary" })
+    ? h("div", { class: "row" },
+      linkButton("Connect an encoder", mountHref(mount.name, "encoder"), { kind: "primary" }),
+      linkButton("Play music", mountHref(mount.name, "playlists")))
     : linkButton("Check the settings", mountHref(mount.name, "settings"));
   return emptyState({ icon: "mic", title: "Nothing is playing", text: why, action });
 }
@@ -85,7 +88,7 @@ function sourceState(mount) {
 function kickButton(view) {
   const { name } = view.mount;
   return button("Disconnect source", async () => {
-    const text = "Listeners hear the standby source or the fallback, if there is one. The encoder can reconnect until its password is changed.";
+    const text = "Listeners hear the standby source, the playlists or the fallback, if the mount has any. The encoder can reconnect until its password is changed.";
     if (!await confirmDialog({ title: `Disconnect the source of ${name}?`, text, confirm: "Disconnect", action: () => api.delete(mountPath(name, "source")) })) return;
     toast("Disconnected the source.");
     await view.refresh();

@@ -21,12 +21,14 @@ const LABELS = {
   "auth-url": "Auth URL", "auth-remove-url": "Auth URL for leaving", "auth-timelimit-header": "Auth time limit header", "chain": "Chained Ogg",
   "max-listen-time": "Maximum listening time", "record": "Keep recordings for", "relay": "Relay URLs", "source": "Mount to transcode",
   "bitrate": "Bit rate", "samplerate": "Sample rate", "username": "User name", "allow-private": "Allow private addresses", "fallback": "Fallbacks",
+  "playlist": "Playlists", "playout-bitrate": "Playout bit rate", "public-queue": "Publish the next song",
 };
 /** Replaces the API's help where that names radioctl commands. @type {Record<string, string>} */
 const HELP = {
   "cover": "Picture for the public page and for songs without a cover. Enter a URL, or file:NAME for a picture on the Files page",
   "intro": "Audio that each new listener hears first, for at most 60 s. Enter file:NAME for a file on the Files page",
   "fallback": "Mounts, file:NAME or silence, in order of preference. The Fallback tab edits the same list",
+  "playlist": "NAME or NAME:WEIGHT. The Playlists tab edits the same list",
   "private": "Require a signed link to listen. The Share tab creates such links",
   "require-account": "Require a listener account to listen. The Listeners tab manages the accounts",
 };

@@ -20,6 +20,7 @@ const USERNAME = { name: "username", field: "username", kind: "text", help: "Use
 const SECTIONS = Object.entries({
   "Presentation": ["title", "description", "genre", "url", "cover", "intro", "hidden", "public"],
   "Source": ["username", "source-timeout", "charset", "convert-sources", "shoutcast", "shoutcast-port"],
+  "Playlists": ["playlist", "playout-bitrate", "public-queue"],
   "Fallback": ["fallback", "fallback-after", "silence-after", "hold"],
   "Recording and HLS": ["record", "rewind", "variants", "hls-aac"],
   "Access": ["max-listeners", "max-listen-time", "allow-countries", "deny-countries", "private", "require-account"],

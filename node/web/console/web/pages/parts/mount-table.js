@@ -26,7 +26,7 @@ export function stateBadge(kind, isImpaired) {
  */
 export function sourceText(kind, name) {
   const fallback = `Fallback: ${name.replace(/^file:/, "")}`;
-  return { source: "Encoder", dj: `DJ ${name}`, relay: "Relay", fallback, transcoder: `Transcoded from ${name}` }[kind] ?? "";
+  return { source: "Encoder", dj: `DJ ${name}`, relay: "Relay", playout: "Playlists", fallback, transcoder: `Transcoded from ${name}` }[kind] ?? "";
 }
 
 /**

@@ -37,7 +37,10 @@ export const SECTIONS = [
       },
       {
         title: "Archive",
-        labels: { archive: "Bucket", "archive-endpoint": "Server", "archive-region": "Region", "archive-credentials": "Credentials" },
+        labels: {
+          archive: "Bucket", "archive-endpoint": "Server", "archive-region": "Region", "archive-credentials": "Credentials",
+          "library-cache": "Music cache",
+        },
       },
       {
         title: "Nightly backup",
