@@ -10,6 +10,7 @@ use autoradio_demo::{
     node::{DemoNode, address, http_address},
 };
 use autoradio_machine::{MountName, Settings};
+use autoradio_placement::{ClusterView, fallback};
 use autoradio_runtime::open_files::ConnectionLimits;
 use tokio::{
     runtime::Runtime,
@@ -105,6 +106,19 @@ impl DemoNode for InProcessNode {
         let view = self.running.as_ref()?.node.context().view.now();
         let claim = view.catalog.origins.get(mount)?;
         Some(view.catalog.members.get(&claim.origin.node)?.name.clone())
+    }
+
+    fn title(&self, mount: &MountName) -> Option<String> {
+        let live = self.running.as_ref()?.node.context().http.logs.get(mount)?;
+        Some(live.with_log(|log| log.title())?.text().to_owned())
+    }
+
+    fn playout_order(&self, mount: &MountName) -> Vec<String> {
+        let Some(view) = self.running.as_ref().map(|running| running.node.context().view.now()) else { return vec![] };
+        let mut members: Vec<_> = view.catalog.members.iter().collect();
+        // In an empty view all nodes are equally healthy, including one that has just joined.
+        members.sort_by_key(|(id, _)| fallback::rank(&ClusterView::default(), mount, **id));
+        members.into_iter().map(|(_, member)| member.name.clone()).collect()
     }
 
     /// Retries for a while, because a killed node releases its files and ports with a delay.

@@ -48,7 +48,7 @@ pub(crate) async fn console_link(index: usize) -> Result<String, DemoError> {
     }
 }
 
-async fn channel(index: usize) -> Result<Channel, DemoError> {
+pub(crate) async fn channel(index: usize) -> Result<Channel, DemoError> {
     let url = format!("http://{}", address(index, 1));
     let endpoint = Endpoint::from_shared(url).map_err(|e| DemoError::Admin(e.to_string()))?;
     let endpoint = endpoint.connect_timeout(Duration::from_secs(2)).timeout(Duration::from_secs(10));

@@ -31,6 +31,12 @@ pub enum DemoError {
     /// An admin request failed.
     #[error("a request to the demo cluster failed: {0}")]
     Admin(String),
+    /// The station needs ffmpeg.
+    #[error(transparent)]
+    Ffmpeg(#[from] autoradio_runtime::child::FfmpegError),
+    /// The station did not start.
+    #[error("it did not go on air in time; see the console for the reason")]
+    StationTimeout,
 }
 
 impl DemoError {

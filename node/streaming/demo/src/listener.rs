@@ -4,7 +4,7 @@ use std::{
     io::ErrorKind,
     net::SocketAddr,
     sync::{Arc, Mutex, MutexGuard},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use autoradio_runtime::backoff::jittered;
@@ -16,6 +16,7 @@ use tokio::{
 
 use super::{
     encoder::NodeRotation,
+    player::{Playback, Player},
     tally::{Counts, Tally},
 };
 
@@ -26,30 +27,76 @@ const RECONNECT: Duration = Duration::from_millis(500);
 /// Maximum size of a response head.
 const MAX_HEAD: usize = 16 * 1024;
 
+/// Measures the stream that a listener receives.
+pub trait Meter {
+    /// Called at the start of each connection.
+    fn connected(&mut self);
+    /// Processes the next bytes of the stream.
+    fn receive(&mut self, bytes: &[u8]);
+}
+
+impl Meter for Tally {
+    fn connected(&mut self) {
+        self.reconnected();
+    }
+
+    fn receive(&mut self, bytes: &[u8]) {
+        self.receive(bytes);
+    }
+}
+
+impl Meter for Player {
+    fn connected(&mut self) {
+        self.restart(Instant::now());
+    }
+
+    fn receive(&mut self, bytes: &[u8]) {
+        if !bytes.is_empty() {
+            self.add(bytes.len(), Instant::now());
+        }
+    }
+}
+
 /// A listener's statistics, shared with the table that displays them. Cheap to clone.
-#[derive(Clone, Debug)]
-pub struct ListenerStats(Arc<Mutex<State>>);
+#[derive(Debug)]
+pub struct ListenerStats<M = Tally>(Arc<Mutex<State<M>>>);
+
+impl<M> Clone for ListenerStats<M> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
 
 #[derive(Debug)]
-struct State {
-    tally: Tally,
+struct State<M> {
+    meter: M,
     connections: u64,
     /// The node that the listener is connected to.
     node: Option<SocketAddr>,
 }
 
 impl ListenerStats {
-    /// Statistics of a listener that has not connected yet.
-    #[must_use]
-    pub fn new(tally: Tally) -> Self {
-        Self(Arc::new(Mutex::new(State { tally, connections: 0, node: None })))
-    }
-
     /// The audio received, lost and repeated, and the number of connections.
     #[must_use]
     pub fn counts(&self) -> (Counts, u64) {
         let state = self.lock();
-        (state.tally.counts(), state.connections)
+        (state.meter.counts(), state.connections)
+    }
+}
+
+impl ListenerStats<Player> {
+    /// What was heard so far, and the number of connections.
+    pub(crate) fn playback(&self) -> (Playback, u64) {
+        let state = self.lock();
+        (state.meter.playback(Instant::now()), state.connections)
+    }
+}
+
+impl<M: Meter> ListenerStats<M> {
+    /// Statistics of a listener that has not connected yet.
+    #[must_use]
+    pub fn new(meter: M) -> Self {
+        Self(Arc::new(Mutex::new(State { meter, connections: 0, node: None })))
     }
 
     /// The node that the listener is connected to.
@@ -60,30 +107,30 @@ impl ListenerStats {
 
     fn connected(&self, node: SocketAddr) {
         let mut state = self.lock();
-        state.tally.reconnected();
+        state.meter.connected();
         state.connections += 1;
         state.node = Some(node);
     }
 
     fn receive(&self, bytes: &[u8]) {
-        self.lock().tally.receive(bytes);
+        self.lock().meter.receive(bytes);
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, State<M>> {
         self.0.lock().expect("the lock is not poisoned")
     }
 }
 
 /// Listens on the first node that serves the mount, until the task is dropped. If that node dies, tries the next, as a
 /// player does with a playlist.
-pub async fn listen(nodes: Vec<SocketAddr>, mount: String, stats: ListenerStats) {
+pub async fn listen(nodes: Vec<SocketAddr>, mount: String, stats: ListenerStats<impl Meter>) {
     let mut rotation = NodeRotation::new(nodes);
     while let Some(node) = rotation.next_node() {
         if let Err(error) = listen_once(node, &mount, &stats).await {
             tracing::debug!(mount, %node, %error, "the listener's connection ended");
             // A 404 before the first connection means that the encoder has not started yet, so retry this node. The
             // next node will become the origin, which the demo kills.
-            if error.kind() == ErrorKind::NotFound && stats.counts().1 == 0 {
+            if error.kind() == ErrorKind::NotFound && stats.lock().connections == 0 {
                 rotation.retry(node);
             }
         }
@@ -94,7 +141,7 @@ pub async fn listen(nodes: Vec<SocketAddr>, mount: String, stats: ListenerStats)
     }
 }
 
-async fn listen_once(node: SocketAddr, mount: &str, stats: &ListenerStats) -> std::io::Result<()> {
+async fn listen_once(node: SocketAddr, mount: &str, stats: &ListenerStats<impl Meter>) -> std::io::Result<()> {
     let timed_out = |_| std::io::Error::from(std::io::ErrorKind::TimedOut);
     let mut stream = timeout(IO_TIMEOUT, TcpStream::connect(node)).await.map_err(timed_out)??;
     // `/_stream` is never redirected, so the listener stays on this node.

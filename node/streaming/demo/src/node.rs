@@ -30,6 +30,12 @@ pub trait DemoNode {
     /// The name of a mount's origin node, as this node sees it. `None` if this node is not running.
     fn origin(&self, mount: &MountName) -> Option<String>;
 
+    /// A mount's current title, as this node sees it.
+    fn title(&self, mount: &MountName) -> Option<String>;
+
+    /// The names of the nodes, in the order in which they take over a mount's playlists while all are healthy.
+    fn playout_order(&self, mount: &MountName) -> Vec<String>;
+
     /// Starts the node, unless it is running. At their first start, node 0 creates the cluster and the others join it.
     fn start(&mut self) -> impl Future<Output = Result<(), DemoError>>;
 

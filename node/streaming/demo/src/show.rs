@@ -1,16 +1,15 @@
-//! The demo's main loop: three nodes, two mounts with a listener each, and keys to kill and restart nodes.
+//! The demo's main loop: three nodes, three mounts with a listener each, and keys to kill and restart nodes.
 
 use std::{
-    io::{IsTerminal, Write},
+    io::IsTerminal,
+    net::SocketAddr,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use autoradio_runtime::open_files::{self, ConnectionLimits, DEFAULT_MAX_CLIENTS};
 use autoradio_text::{MountName, sanitize};
-use crossterm::{cursor, event, execute, queue, terminal};
 use tokio::{
-    sync::mpsc,
     task::JoinSet,
     time::{sleep, timeout},
 };
@@ -21,27 +20,28 @@ use crate::{
     encoder::{Encoder, Progress},
     listener::{ListenerStats, listen},
     node::{DemoNode, NODES, check_ports, http_address},
-    table::{Kill, Table},
+    station::{self, Station},
+    table::{Kill, StationRow, Table},
     tally::Tally,
+    terminal::{Screen, draw, read_keys},
 };
 
 /// How often the table is redrawn and the origin is checked.
 const TICK: Duration = Duration::from_millis(100);
 /// Interval between status lines when there is no terminal.
 const LINE_EVERY: Duration = Duration::from_secs(2);
-/// The listeners' preferred node. Encoders prefer the other nodes, so killing the origin does not disconnect a
-/// listener.
-const LISTENERS_NODE: usize = NODES - 1;
 /// Timeout for a change requested by a key press. Without a majority the change never completes.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of kills shown in the table.
 const MAX_KILLS: usize = 8;
 
-/// The demo's mounts and their formats.
+const KEYS: &str = "k kills the origin, r starts it again, d drains it, c makes a new link, q quits";
+
+/// The encoders' mounts and their formats.
 const MOUNTS: [(&str, AudioFormat); 2] = [("/demo.mp3", AudioFormat::Mp3), ("/demo.opus", AudioFormat::Opus)];
 
 /// Runs the demo until `q` is pressed or `seconds` have passed. Without a terminal it prints status lines, kills the
-/// origin after a third of the time, and restarts it after two thirds.
+/// origin after a third of the time, and restarts it after two thirds. The time counts from the station's start.
 pub async fn run<N: DemoNode>(seconds: Option<u64>) -> Result<(), DemoError> {
     // Try to raise the open-file limit. The demo also works if the system grants less.
     open_files::raise(NODES as u64 * ConnectionLimits::files_wanted(DEFAULT_MAX_CLIENTS));
@@ -57,6 +57,11 @@ pub async fn run<N: DemoNode>(seconds: Option<u64>) -> Result<(), DemoError> {
 
 struct Demo<N> {
     members: Vec<N>,
+    /// The nodes' indexes, in the order in which they take over the station. Encoders use the same order, so one kill
+    /// hits all mounts. Listeners prefer the last node, so killing the origin does not disconnect them.
+    order: Vec<usize>,
+    station: Station,
+    station_mount: MountName,
     /// The encoder and listener tasks. Dropping the set aborts them.
     tasks: JoinSet<()>,
     stats: Vec<(MountName, ListenerStats)>,
@@ -74,6 +79,9 @@ impl<N: DemoNode> Demo<N> {
     async fn open(dir: &std::path::Path) -> Result<Self, DemoError> {
         let mut demo = Self {
             members: (0..NODES).map(|index| N::new(index, dir)).collect(),
+            order: (0..NODES).collect(),
+            station: Station::new(),
+            station_mount: mount_name(station::MOUNT)?,
             tasks: JoinSet::new(),
             stats: Vec::new(),
             kills: Vec::new(),
@@ -83,25 +91,31 @@ impl<N: DemoNode> Demo<N> {
             console_link: String::new(),
         };
         demo.start_nodes().await?;
+        let names = demo.members[0].playout_order(&demo.station_mount);
+        demo.order.sort_by_key(|index| names.iter().position(|name| name == demo.members[*index].name()));
         for (mount, form) in MOUNTS {
-            let name = MountName::parse(mount).map_err(|reason| DemoError::Admin(reason.into()))?;
-            demo.put_on_air(name, AudioLoop::new(form)).await?;
+            demo.put_on_air(mount_name(mount)?, AudioLoop::new(form)).await?;
         }
-        if let Some(node) = demo.running_node() {
-            demo.console_link = admin::console_link(node).await?;
-        }
+        demo.console_link = admin::console_link(demo.listeners_node()).await?;
+        demo.tasks.spawn(demo.station.clone().run(demo.listeners_node(), demo.listener_addresses()));
         Ok(demo)
+    }
+
+    fn listeners_node(&self) -> usize {
+        self.order[NODES - 1]
+    }
+
+    fn listener_addresses(&self) -> Vec<SocketAddr> {
+        self.order.iter().rev().copied().map(http_address).collect()
     }
 
     async fn put_on_air(&mut self, name: MountName, sound: AudioLoop) -> Result<(), DemoError> {
         let login = admin::create_mount(0, &name).await?;
-        let others = || (0..NODES).filter(|index| *index != LISTENERS_NODE).map(http_address);
-        let nodes = others().chain([http_address(LISTENERS_NODE)]).collect();
-        let listener_nodes = [http_address(LISTENERS_NODE)].into_iter().chain(others()).collect();
+        let nodes = self.order.iter().copied().map(http_address).collect();
         let stats = ListenerStats::new(Tally::new(sound.clone()));
         let encoder = Encoder { sound, mount: name.to_string(), login, nodes, progress: Arc::new(Progress::default()) };
         self.tasks.spawn(encoder.run());
-        self.tasks.spawn(listen(listener_nodes, name.to_string(), stats.clone()));
+        self.tasks.spawn(listen(self.listener_addresses(), name.to_string(), stats.clone()));
         self.stats.push((name, stats));
         Ok(())
     }
@@ -111,16 +125,20 @@ impl<N: DemoNode> Demo<N> {
         let _screen = if on_terminal { Some(Screen::open()?) } else { None };
         let mut keys = if on_terminal { Some(read_keys()) } else { None };
         if !on_terminal {
-            println!("{}", sanitize::line(&self.console_line()));
+            println!("{}\n{}", sanitize::line(&self.console_line()), self.play_line());
         }
-        let began = Instant::now();
+        let mut began = Instant::now();
         let (mut printed, mut killed, mut restarted) = (None::<Instant>, false, false);
         while limit.is_none_or(|limit| began.elapsed() < limit) {
+            if self.station.start.get().is_none() {
+                began = Instant::now();
+            }
             self.measure_gaps();
             if on_terminal {
-                let mut lines = self.table().lines();
+                let mut lines = vec![self.play_line(), self.console_line(), KEYS.into(), String::new()];
+                lines.extend(self.table().lines());
                 lines.extend(self.note.iter().flat_map(|note| [String::new(), note.clone()]));
-                draw(&self.console_line(), &lines).map_err(DemoError::Terminal)?;
+                draw(&lines).map_err(DemoError::Terminal)?;
             } else if printed.is_none_or(|at| at.elapsed() >= LINE_EVERY) {
                 printed = Some(Instant::now());
                 println!(
@@ -163,6 +181,14 @@ impl<N: DemoNode> Demo<N> {
         Ok(())
     }
 
+    fn play_line(&self) -> String {
+        let (url, music) = (format!("http://{}", http_address(self.listeners_node())), station::MOUNT);
+        match self.station.start.get() {
+            Some(Err(_)) => format!("Play {url}/demo.mp3 or {url}/demo.opus"),
+            _ => format!("Play {url}{music} (music), /demo.mp3 or /demo.opus (a voice)"),
+        }
+    }
+
     fn console_line(&self) -> String {
         format!("Console (the link works once): {}", self.console_link)
     }
@@ -176,7 +202,7 @@ impl<N: DemoNode> Demo<N> {
 
     /// The index of any running node, preferably the listeners' node.
     fn running_node(&self) -> Option<usize> {
-        self.members.iter().rposition(N::is_running)
+        self.order.iter().copied().rfind(|index| self.members[*index].is_running())
     }
 
     /// The index of the mount's origin node, as seen by a running node.
@@ -185,8 +211,14 @@ impl<N: DemoNode> Demo<N> {
         self.members.iter().position(|member| member.name() == name)
     }
 
+    /// The origin that the keys act on: the station's, or without a station that of the first encoder's mount.
+    fn main_origin(&self) -> Option<usize> {
+        let has_station = self.station.start.get().is_some_and(Result::is_ok);
+        self.origin(if has_station { &self.station_mount } else { &self.stats.first()?.0 })
+    }
+
     fn kill_origin(&mut self) {
-        let Some(origin) = self.stats.first().and_then(|(mount, _)| self.origin(mount)) else { return };
+        let Some(origin) = self.main_origin() else { return };
         let before = self.stats.iter().map(|(mount, stats)| (mount.to_string(), stats.counts().0)).collect();
         let Some(member) = self.members.get_mut(origin).filter(|member| member.is_running()) else { return };
         member.kill();
@@ -200,8 +232,7 @@ impl<N: DemoNode> Demo<N> {
 
     /// Records the failover time of each pending kill once the mount's origin is a running node again.
     fn measure_gaps(&mut self) {
-        let holder = self.stats.first().and_then(|(mount, _)| self.origin(mount));
-        let lives = holder.and_then(|index| self.members.get(index)).is_some_and(N::is_running);
+        let lives = self.main_origin().and_then(|index| self.members.get(index)).is_some_and(N::is_running);
         if lives {
             for (kill, at) in self.kills.iter_mut().filter(|(kill, _)| kill.gap.is_none()) {
                 kill.gap = Some(at.elapsed());
@@ -218,9 +249,8 @@ impl<N: DemoNode> Demo<N> {
 
     /// Drains the origin, or puts the drained node back into service.
     async fn drain(&mut self) -> Result<(), DemoError> {
-        let origin = || self.stats.first().and_then(|(mount, _)| self.origin(mount));
         let drains = self.drained.is_none();
-        let Some(index) = self.drained.or_else(origin) else { return Ok(()) };
+        let Some(index) = self.drained.or_else(|| self.main_origin()) else { return Ok(()) };
         let (Some(asked), Some(member)) = (self.running_node(), self.members.get(index)) else { return Ok(()) };
         let done = timeout(COMMAND_TIMEOUT, admin::set_drained(asked, member.name(), drains)).await;
         done.map_err(|_| no_majority())??;
@@ -242,10 +272,22 @@ impl<N: DemoNode> Demo<N> {
             };
             table.nodes.push((member.name().to_owned(), state));
         }
+        let origin = |mount| {
+            let member = self.members.get(self.origin(mount)?).filter(|member| member.is_running())?;
+            Some(member.name().to_owned())
+        };
+        table.station = match self.station.start.get() {
+            None => StationRow::Starting,
+            Some(Err(error)) => StationRow::Missing(error.to_string()),
+            Some(Ok(())) => {
+                let (mount, (playback, connections)) = (&self.station_mount, self.station.listener.playback());
+                let title = self.running_node().and_then(|index| self.members[index].title(mount)).unwrap_or_default();
+                StationRow::OnAir { origin: origin(mount), title, playback, connections }
+            }
+        };
         for (mount, stats) in &self.stats {
-            let origin = self.origin(mount).and_then(|index| self.members.get(index)).filter(|s| s.is_running());
             let (counts, connections) = stats.counts();
-            table.mounts.push((mount.to_string(), origin.map(|member| member.name().to_owned()), counts, connections));
+            table.mounts.push((mount.to_string(), origin(mount), counts, connections));
         }
         table.kills = self.kills.iter().map(|(kill, _)| kill.clone()).collect();
         table
@@ -259,62 +301,10 @@ impl<N: DemoNode> Demo<N> {
     }
 }
 
+fn mount_name(mount: &str) -> Result<MountName, DemoError> {
+    MountName::parse(mount).map_err(|reason| DemoError::Admin(reason.into()))
+}
+
 fn no_majority() -> DemoError {
     DemoError::Admin("the cluster has no majority; press r to restart the dead nodes".into())
-}
-
-/// Puts the terminal in raw mode, and restores it on drop.
-struct Screen;
-
-impl Screen {
-    fn open() -> Result<Self, DemoError> {
-        terminal::enable_raw_mode().map_err(DemoError::Terminal)?;
-        let screen = Self;
-        execute!(std::io::stdout(), terminal::EnterAlternateScreen, cursor::Hide).map_err(DemoError::Terminal)?;
-        Ok(screen)
-    }
-}
-
-impl Drop for Screen {
-    fn drop(&mut self) {
-        // If the terminal is gone, there is nothing to restore.
-        let _ = execute!(std::io::stdout(), terminal::LeaveAlternateScreen, cursor::Show);
-        let _ = terminal::disable_raw_mode();
-    }
-}
-
-fn draw(console: &str, lines: &[String]) -> std::io::Result<()> {
-    let mut out = std::io::stdout();
-    queue!(out, cursor::MoveTo(0, 0), terminal::Clear(terminal::ClearType::FromCursorDown))?;
-    let play = format!("Play http://{0}/demo.mp3 or http://{0}/demo.opus", http_address(LISTENERS_NODE));
-    let keys = "k kills the origin, r starts it again, d drains it, c makes a new link, q quits";
-    for line in [play.as_str(), console, keys, ""].into_iter().chain(lines.iter().map(String::as_str)) {
-        write!(out, "{}\r\n", sanitize::line(line))?;
-    }
-    out.flush()
-}
-
-/// Reads key presses on a thread, which exits when the receiver is dropped.
-fn read_keys() -> mpsc::Receiver<char> {
-    let (sender, receiver) = mpsc::channel(16);
-    std::thread::spawn(move || {
-        while !sender.is_closed() {
-            match event::poll(TICK) {
-                Ok(true) => {}
-                Ok(false) => continue,
-                // There is no terminal to read from. The demo still displays its table.
-                Err(_) => {
-                    std::thread::sleep(TICK);
-                    continue;
-                }
-            }
-            let Ok(event::Event::Key(key)) = event::read() else { continue };
-            let ctrl_c = key.code == event::KeyCode::Char('c') && key.modifiers.contains(event::KeyModifiers::CONTROL);
-            let event::KeyCode::Char(letter) = key.code else { continue };
-            if sender.blocking_send(if ctrl_c { 'q' } else { letter }).is_err() {
-                return;
-            }
-        }
-    });
-    receiver
 }

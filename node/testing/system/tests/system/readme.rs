@@ -183,7 +183,7 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
     // The line starts with escape sequences that restore the terminal.
     assert!(sum.contains("3 nodes died") && sum.contains("/demo.mp3") && sum.contains("/demo.opus"), "{sum}");
     // At least 35 seconds were played, and every node has died in turn.
-    let heard = sum.split("played ").nth(1).and_then(|part| part.split(' ').next()?.parse::<f64>().ok());
+    let heard = sum.split("/demo.mp3 played ").nth(1).and_then(|part| part.split(' ').next()?.parse::<f64>().ok());
     assert!(heard.is_some_and(|heard| heard > 15.0), "{sum}");
 
     let first = testbed.spawn(Host::Node(1), "first.log", &["bash", "-c", &script]);
