@@ -18,6 +18,7 @@ import history
 import mount_cost
 import nowplaying
 import off_air
+import playout
 import prepare
 import recording
 import sizing
@@ -142,6 +143,13 @@ def make_parser() -> argparse.ArgumentParser:
     option("--mounts", type=int, default=100, help="of 128 kbit/s")
     option("--nodes", type=int, default=2, help="cluster size; with two nodes, each records every mount")
     option("--warm-up", type=float, default=20, help="seconds before each measurement of the nodes")
+
+    summary = "CPU and memory of playout, beside Liquidsoap, and a large library; 15 minutes"
+    option = benchmark(playout.playout, summary, 400, "ffmpeg liquidsoap asc-music etcd-server etcd-client")
+    option("--only", choices=playout.PARTS, help="run one part")
+    option("--mounts", type=int, default=2, help="of 128 kbit/s")
+    option("--warm-up", type=float, default=30, help="seconds before each measurement")
+    option("--tracks", type=int, default=50_000, help="of the part `library`")
 
     summary = "CPU and memory for HLS viewers, beside MediaMTX and nginx-rtmp; five minutes"
     option = benchmark(video.video, summary, 60, "ffmpeg nginx libnginx-mod-rtmp")

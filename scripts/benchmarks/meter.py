@@ -1,6 +1,7 @@
 """The one reader of the CPU time, memory and traffic of processes."""
 
 import contextlib
+import os
 import re
 import time
 from collections.abc import Iterable
@@ -22,6 +23,19 @@ def cpu_s(pid: int) -> float:
     """The process's CPU-time clock counts nanoseconds, and includes threads that have ended."""
     # The clock id that clock_getcpuclockid(3) returns on Linux.
     return time.clock_gettime(~pid << 3 | 2)
+
+
+def cpu_with_children_s(pid: int) -> float:
+    """Includes the children that have ended, but not those that still run."""
+    ticks = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[13:15]
+    return cpu_s(pid) + sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")
+
+
+def proportional_memory_mb(pid: int) -> float:
+    """Resident memory, with each shared page divided among its users. 0 if the process has ended."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        return sum(map(int, re.findall(r"\nPss:\s+(\d+)", Path(f"/proc/{pid}/smaps_rollup").read_text()))) * 1024 / 1e6
+    return 0
 
 
 def memory_mb(pid: int, field: str = "VmRSS") -> float:
