@@ -1,11 +1,14 @@
 //! Runs child processes, such as ffmpeg, only while all threads of their parent wait. A child takes no virtual time, and
 //! its parent finds the same bytes in the pipes in every run.
 
-use std::{fs, sync::Mutex};
+use std::{fs, ptr, sync::Mutex};
 
 use libc::{c_int, c_void, pid_t};
 
 type Opaque = *const c_void;
+
+/// The range of the real time between two polls of a running child. Most turns only fill or drain one pipe.
+const POLL_NS: (i64, i64) = (250_000, 2_000_000);
 
 static CHILDREN: Mutex<Vec<pid_t>> = Mutex::new(Vec::new());
 
@@ -17,7 +20,7 @@ fn with<R>(f: impl FnOnce(&mut Vec<pid_t>) -> R) -> R {
 pub(crate) unsafe fn block_signal() {
     let mut signals = std::mem::zeroed();
     libc::sigaddset(&raw mut signals, libc::SIGCHLD);
-    libc::pthread_sigmask(libc::SIG_BLOCK, &raw const signals, std::ptr::null_mut());
+    libc::pthread_sigmask(libc::SIG_BLOCK, &raw const signals, ptr::null_mut());
 }
 
 /// Rust starts a program with this function, unless the child must run code of its parent first.
@@ -38,29 +41,46 @@ unsafe extern "C" fn posix_spawnp(
     error
 }
 
+/// A killed child has ended when this returns. Its parent would otherwise find it ended only in some runs.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn kill(pid: pid_t, signal: c_int) -> c_int {
+    let result = real!(kill: fn(pid_t, c_int) -> c_int)(pid, signal);
+    if signal == libc::SIGKILL && with(|children| children.extract_if(.., |child| *child == pid).count()) > 0 {
+        await_state(pid, libc::WEXITED);
+    }
+    result
+}
+
 pub(crate) fn run_all() {
     with(|children| children.retain(|pid| run(*pid)));
 }
 
 /// Lets a child run until all its threads wait for its parent, and stops it. Returns false if it has exited.
 fn run(pid: pid_t) -> bool {
-    for (signal, wanted) in [(libc::SIGCONT, 'S'), (libc::SIGSTOP, 'T')] {
-        // SAFETY: the call takes no pointer. The id is not reused before this process has waited for the child.
-        unsafe { libc::kill(pid, signal) };
-        // One thread may wake another while their states are read, so two readings must agree.
-        let mut readings = 0;
-        while readings < 2 {
-            match &states(pid)[..] {
-                [] | ['Z'] => return false,
-                states if states.iter().all(|state| *state == wanted) => readings += 1,
-                _ => {
-                    readings = 0;
-                    pause();
-                }
+    // SAFETY: the call takes no pointer. The id is not reused before this process has waited for the child.
+    let send = |signal| unsafe { kill(pid, signal) };
+    send(libc::SIGCONT);
+    // One thread may wake another while their states are read, so two readings must agree.
+    let (mut readings, mut pause_ns) = (0, POLL_NS.0);
+    while readings < 2 {
+        match &states(pid)[..] {
+            [] | ['Z'] => return false,
+            states if states.iter().all(|state| *state == 'S') => readings += 1,
+            _ => {
+                pause(pause_ns);
+                (readings, pause_ns) = (0, (2 * pause_ns).min(POLL_NS.1));
             }
         }
     }
+    send(libc::SIGSTOP);
+    await_state(pid, libc::WSTOPPED | libc::WEXITED);
     true
+}
+
+/// Waits until a child is in one of these states. Its parent can still collect its exit status.
+fn await_state(pid: pid_t, states: c_int) {
+    // SAFETY: zeros are a valid `siginfo_t`, and it outlives the call.
+    unsafe { libc::waitid(libc::P_PID, pid.cast_unsigned(), &mut std::mem::zeroed(), states | libc::WNOWAIT) };
 }
 
 /// The state letter of each thread (proc(5)). A thread that waits only for a timer counts as running.
@@ -77,8 +97,8 @@ fn states(pid: pid_t) -> Vec<char> {
     threads.map(|thread| state(thread).unwrap_or('R')).collect()
 }
 
-/// Waits for a millisecond of real time.
-fn pause() {
-    // SAFETY: the list of descriptors is empty.
-    unsafe { libc::poll(std::ptr::null_mut(), 0, 1) };
+/// Waits in real time.
+fn pause(ns: i64) {
+    // SAFETY: the list of descriptors is empty, and the timeout outlives the call.
+    unsafe { libc::ppoll(ptr::null_mut(), 0, &libc::timespec { tv_sec: 0, tv_nsec: ns }, ptr::null()) };
 }

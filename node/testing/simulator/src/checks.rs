@@ -4,6 +4,7 @@ use crate::{
     machine::links::Host,
     media::Format,
     plan::{Fallback, Fault, FaultKind, MountPlan},
+    programme::PLAYOUT_LETTER,
     station::{
         listener::{Listener, Symptom},
         source::Source,
@@ -21,6 +22,7 @@ const NEARLY_DRY_MS: u64 = 1_000;
 pub(crate) struct Situation<'a> {
     pub(crate) mount: &'a MountPlan,
     pub(crate) sources: &'a [Source],
+    pub(crate) listeners: &'a [Listener],
     /// The faults of the current episode that have begun.
     pub(crate) faults: Vec<&'a Fault>,
     pub(crate) episode_start_ms: u64,
@@ -45,6 +47,10 @@ impl Situation<'_> {
         })
     }
 
+    fn is_of_show(&self, title: &str) -> bool {
+        self.has(|kind| *kind == FaultKind::Show) && title.starts_with(self.mount.sources[0].letter)
+    }
+
     fn own_source(&self, letter: char) -> Option<&Source> {
         let is_own = self.mount.sources.iter().any(|source| source.letter == letter);
         self.sources.iter().find(|source| is_own && source.plan.letter == letter)
@@ -53,9 +59,17 @@ impl Situation<'_> {
     /// Whether `docs/operating/failover.md` or `docs/streaming/` admits the symptom.
     pub(crate) fn excuses(&self, listener: &Listener, symptom: &Symptom) -> bool {
         let node = listener.node;
-        let has_no_audio = self.mount.fallback == Fallback::None && self.may_lack_source();
+        let has_no_audio =
+            self.mount.fallback == Fallback::None && self.mount.playout.is_none() && self.may_lack_source();
+        // Each side of a partition plays on by itself, and so does a node after its pause.
+        let is_split =
+            self.has(|kind| matches!(kind, FaultKind::Pause(_) | FaultKind::Partition(_) | FaultKind::OneWay(..)));
         match symptom {
             Symptom::Undecodable(_) => false,
+            // ICY can send a show's first title with the last chunk of playout.
+            Symptom::WrongTitle(title) => matches!(self.mount.format, Format::Mp3(_)) && self.is_of_show(title),
+            Symptom::Lost(PLAYOUT_LETTER, _) | Symptom::Repeated(PLAYOUT_LETTER, _) => is_split,
+            Symptom::Foreign | Symptom::NeedlessChain => is_split || self.has(|kind| *kind == FaultKind::Show),
             Symptom::Rejected(_) => self.has_died(node) || has_no_audio,
             Symptom::Disconnected(buffered_ms) => self.has_died(node) || (has_no_audio && *buffered_ms < NEARLY_DRY_MS),
             Symptom::Dry(_) => {
@@ -74,14 +88,15 @@ impl Situation<'_> {
 
     /// Checks a listener at the end of an episode.
     pub(crate) fn check_healed(&self, listener: &Listener) -> Result<(), String> {
+        if self.mount.playout.is_some() {
+            return self.check_playout(listener);
+        }
         let Some(best) = self.mount.best_source(self.now_ms).and_then(|best| self.own_source(best.letter)) else {
             return Ok(());
         };
         let (letter, frame_ms) = (best.plan.letter, self.mount.format.frame_ms());
         let slack_ms = BUFFER_TOLERANCE_MS + self.mount.format.join_interval_ms();
-        let heard =
-            listener.sequence.runs.last().and_then(|(first, count)| first.map(|(it, number)| (it, number + count)));
-        let Some((_, next)) = heard.filter(|(heard, _)| *heard == letter) else {
+        let Some((_, next)) = listener.sequence.next().filter(|(heard, _)| *heard == letter) else {
             return Err(format!("wrong source: it does not get {letter}"));
         };
         let (behind_ms, burst_ms) = (self.now_ms.saturating_sub(next * frame_ms), self.mount.burst_ms());
@@ -104,6 +119,31 @@ impl Situation<'_> {
         match titles.contains(&listener.title.as_str()) {
             true => Ok(()),
             false => Err(format!("wrong title: it has {:?} instead of {titles:?}", listener.title)),
+        }
+    }
+
+    /// Playout follows no outside clock, so a listener's delay is measured against the listener that is furthest ahead.
+    fn check_playout(&self, listener: &Listener) -> Result<(), String> {
+        let (format, burst_ms) = (self.mount.format, self.mount.burst_ms());
+        let position = |it: &Listener| Some(it.sequence.next().filter(|(letter, _)| *letter == PLAYOUT_LETTER)?.1);
+        let behind_ms = if self.has(|kind| *kind == FaultKind::Show) {
+            if !listener.has_heard_source() || listener.sequence.next().is_some() {
+                return Err("wrong source: it did not get the show, and then playout".into());
+            }
+            listener.check_rotation(|title| self.is_of_show(title))?;
+            0
+        } else {
+            let own = position(listener).ok_or("wrong source: it does not get the programme")?;
+            format.ms(self.listeners.iter().filter_map(position).max().unwrap_or(own) - own)
+        };
+        // A second passes between two writes to a listener.
+        let slack_ms = BUFFER_TOLERANCE_MS + format.join_interval_ms() + 1_000;
+        match listener.dry_at_ms.unwrap_or(0).saturating_sub(self.now_ms) {
+            ms if behind_ms + ms > burst_ms + slack_ms => {
+                Err(format!("lasting delay: it plays {} ms behind playout", behind_ms + ms))
+            }
+            ms if ms + slack_ms < burst_ms => Err(format!("drained buffer: it has only {ms} ms")),
+            _ => Ok(()),
         }
     }
 }

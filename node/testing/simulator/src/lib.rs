@@ -8,20 +8,25 @@ mod checks;
 mod machine;
 mod media;
 mod plan;
+mod programme;
 mod records;
 mod station;
 mod trace;
 mod world;
 
-use std::path::PathBuf;
+use std::{path::PathBuf, rc::Rc};
 
 use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 
 use crate::{
     machine::{Machines, links::Links},
     plan::Plan,
+    programme::Programme,
     world::World,
 };
+
+/// The undisturbed run lasts this much longer, because playout may be ahead in the other run.
+const REFERENCE_MARGIN_MS: u64 = 20_000;
 
 /// What to simulate, apart from the seed.
 #[derive(Clone, Debug)]
@@ -34,6 +39,8 @@ pub struct Options {
     pub episodes: usize,
     /// The nodes' `--log-level`.
     pub log_level: String,
+    /// Whether the mount plays playlists, instead of sources and fallbacks.
+    pub playout: bool,
 }
 
 impl Options {
@@ -41,7 +48,13 @@ impl Options {
     #[must_use]
     pub fn new(build: &std::path::Path) -> Self {
         let programs = std::env::var_os("AUTORADIO_BIN_DIR").map_or_else(|| build.into(), PathBuf::from);
-        Self { programs, shim: build.join("examples/libshim.so"), episodes: 10, log_level: "info".into() }
+        Self {
+            programs,
+            shim: build.join("examples/libshim.so"),
+            episodes: 10,
+            log_level: "info".into(),
+            playout: false,
+        }
     }
 }
 
@@ -100,6 +113,31 @@ pub fn pin_to_cpu(slot: usize) -> std::io::Result<()> {
     Ok(sched_setaffinity(None, &chosen)?)
 }
 
+/// The folder is deleted when it is dropped, so it must outlive the machines.
+fn machines(
+    plan: &Plan,
+    folder: &tempfile::TempDir,
+    options: &Options,
+    rng: fastrand::Rng,
+) -> anyhow::Result<Machines> {
+    let links = Links { round_trip_ms: plan.round_trip_ms, loss_per_mille: plan.loss_per_mille, ..Links::default() };
+    Machines::new(links, folder.path().into(), options.shim.clone(), rng)
+}
+
+/// Returns what playout sends on a single node without faults.
+fn undisturbed_programme(plan: &Plan, options: &Options, rng: &mut fastrand::Rng) -> anyhow::Result<Programme> {
+    let (undisturbed, folder) = (plan.undisturbed(), tempfile::tempdir()?);
+    let mut world =
+        World::new(&undisturbed, machines(&undisturbed, &folder, options, rng.fork())?, options, rng.fork());
+    let programme = world.record_programme(plan.end_ms() + REFERENCE_MARGIN_MS);
+    if programme.is_err() || !world.findings.is_empty() {
+        let trace = Vec::from_iter(world.machines.trace.lines.iter().map(|(_, line)| line.as_str())).join("\n");
+        let error = programme.err().map(|error| format!("{error:#}")).unwrap_or_default();
+        anyhow::bail!("the undisturbed run has failed: {error}\n{trace}");
+    }
+    programme
+}
+
 /// Runs one seed.
 ///
 /// # Errors
@@ -107,12 +145,15 @@ pub fn pin_to_cpu(slot: usize) -> std::io::Result<()> {
 pub fn simulate(seed: u64, options: &Options) -> anyhow::Result<Report> {
     let mut rng = fastrand::Rng::with_seed(seed);
     let (machine_rng, world_rng) = (rng.fork(), rng.fork());
-    let plan = Plan::new(&mut rng, options.episodes);
+    let plan = match options.playout {
+        true => Plan::with_playout(&mut rng, seed, options.episodes),
+        false => Plan::new(&mut rng, options.episodes),
+    };
     let Plan { nodes, round_trip_ms, loss_per_mille, .. } = plan;
-    let (links, folder) = (Links { round_trip_ms, loss_per_mille, ..Links::default() }, tempfile::tempdir()?);
-    let machines = Machines::new(links, folder.path().into(), options.shim.clone(), machine_rng)?;
-    let mut world = World::new(&plan, machines, options, world_rng);
-    if let Err(error) = world.run() {
+    let folder = tempfile::tempdir()?;
+    let mut world = World::new(&plan, machines(&plan, &folder, options, machine_rng)?, options, world_rng);
+    let reference = options.playout.then(|| undisturbed_programme(&plan, options, &mut rng).map(Rc::new)).transpose();
+    if let Err(error) = reference.and_then(|reference| world.run(reference)) {
         let at_ms = world.machines.now_ms();
         world
             .findings

@@ -29,6 +29,9 @@ struct Arguments {
     /// Run each seed twice, and fail if the runs differ
     #[arg(long)]
     twice: bool,
+    /// Play playlists, and compare every frame with an undisturbed run
+    #[arg(long)]
+    playout: bool,
 }
 
 #[derive(Default)]
@@ -69,7 +72,7 @@ fn main() -> anyhow::Result<ExitCode> {
     let (arguments, totals, began) = (Arguments::parse(), Totals::default(), Instant::now());
     let mut options = Options::new(std::env::current_exe()?.parent().context("the program has no folder")?);
     options.log_level = arguments.trace.clone().unwrap_or(options.log_level);
-    options.episodes = arguments.episodes;
+    (options.episodes, options.playout) = (arguments.episodes, arguments.playout);
     let cpus = thread::available_parallelism()?.get().min(usize::try_from(arguments.seeds)?);
     thread::scope(|scope| {
         let (arguments, options, totals) = (&arguments, &options, &totals);

@@ -8,6 +8,8 @@ use crate::{machine::links::Host, media::Format};
 const HEALING_MS: u64 = 22_000;
 /// The time before the first fault, in which listeners connect and fallback files are converted.
 pub(crate) const WARM_UP_MS: u64 = 45_000;
+/// When a mount gets its playlists.
+pub(crate) const PLAYOUT_START_MS: u64 = 25_000;
 /// The name of each fallback file without its extension, and so its title.
 pub(crate) const FALLBACK_FILE: &str = "night";
 
@@ -43,6 +45,8 @@ pub(crate) struct MountPlan {
     pub(crate) fallback_after_s: Option<u64>,
     pub(crate) is_recorded: bool,
     pub(crate) sources: Vec<SourcePlan>,
+    /// The seed of the mount's library and playlists. With one, the source connects only for a [`FaultKind::Show`].
+    pub(crate) playout: Option<u32>,
 }
 
 /// A kind of fault.
@@ -63,6 +67,8 @@ pub(crate) enum FaultKind {
     WrongClock(Host, i64),
     /// The source with this letter holds back its audio, and then sends it. With `false`, the audio is lost.
     Stall(char, bool),
+    /// A source takes over from playout.
+    Show,
 }
 
 /// A fault and when it lasts.
@@ -78,6 +84,28 @@ pub(crate) struct Fault {
 pub(crate) struct Episode {
     pub(crate) faults: Vec<Fault>,
     pub(crate) end_ms: u64,
+    /// The node that fails in this episode.
+    node: Host,
+    /// Whether the node that is playing must fail instead.
+    pub(crate) aims_at_playout: bool,
+}
+
+impl Episode {
+    /// Lets `target` and the node that fails swap their roles.
+    pub(crate) fn aim_at(&mut self, target: Host) {
+        use FaultKind::{Degrade, Kill, OneWay, Partition, Pause, PowerCut, Restart, Show, Stall, WrongClock};
+        let planned = std::mem::replace(&mut self.node, target);
+        for fault in &mut self.faults {
+            match &mut fault.kind {
+                Kill(node) | PowerCut(node) | Restart(node) | Pause(node) => *node = target,
+                OneWay(node, _) | Degrade(node, ..) | WrongClock(node, _) => *node = target,
+                Partition(side) if !side.contains(&target) => {
+                    side.iter_mut().filter(|node| **node == planned).for_each(|node| *node = target);
+                }
+                Partition(_) | Stall(..) | Show => {}
+            }
+        }
+    }
 }
 
 /// Everything that a seed decides in advance.
@@ -95,10 +123,14 @@ fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
 }
 
 impl Plan {
+    fn cluster(rng: &mut Rng, nodes: Host) -> Self {
+        let (round_trip_ms, loss_per_mille) = pick(rng, &[(0, 0), (0, 0), (20, 0), (80, 10), (120, 0), (150, 0)]);
+        Self { nodes, round_trip_ms, loss_per_mille, mounts: Vec::new(), episodes: Vec::new() }
+    }
+
     pub(crate) fn new(rng: &mut Rng, episodes: usize) -> Self {
         let nodes = pick(rng, &[1, 2, 2, 2, 2, 2, 2, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 6, 7]);
-        let (round_trip_ms, loss_per_mille) = pick(rng, &[(0, 0), (0, 0), (20, 0), (80, 10), (120, 0), (150, 0)]);
-        let mut plan = Self { nodes, round_trip_ms, loss_per_mille, mounts: Vec::new(), episodes: Vec::new() };
+        let mut plan = Self::cluster(rng, nodes);
         for _ in 0..rng.usize(1..=3) {
             plan.add_mount(rng);
         }
@@ -108,9 +140,67 @@ impl Plan {
         plan
     }
 
+    /// One mount that plays its playlists. The seed's last digit selects the shape of the run.
+    pub(crate) fn with_playout(rng: &mut Rng, seed: u64, episodes: usize) -> Self {
+        let (has_only_deaths, has_outage, has_show) = (seed.is_multiple_of(10), seed % 5 == 1, seed % 5 == 2);
+        let nodes = if has_outage { 2 } else { pick(rng, &[2, 2, 3, 3, 3, 4, 5]) };
+        let mut plan = Self::cluster(rng, nodes);
+        // Playout chooses these formats for a mount that has had no source.
+        let format = pick(rng, &[Format::Mp3(44_100), Format::Opus(10)]);
+        let mount = MountPlan {
+            name: format!("/a.{}", format.extension()),
+            format,
+            // Only three nodes keep the programme. Another node that is cut off from them needs a fallback.
+            fallback: if rng.bool() || nodes > 3 { Fallback::Silence } else { Fallback::None },
+            burst_s: pick(rng, &[None, None, None, Some(15)]),
+            fallback_after_s: None,
+            is_recorded: false,
+            sources: vec![SourcePlan { letter: 'A', slot_end_minute: None, is_sender: false, has_titles: true }],
+            playout: Some(rng.u32(..)),
+        };
+        let death = |rng: &mut Rng| if rng.bool() { FaultKind::Kill(1) } else { FaultKind::PowerCut(1) };
+        if has_outage {
+            // The prepared queue is at most the current segment and three more, each of less than 30 s.
+            plan.add_single_fault(death(rng), rng.u64(150_000..180_000), rng);
+        }
+        while plan.episodes.len() < if has_only_deaths { 3 * episodes } else { episodes } {
+            if has_only_deaths {
+                plan.add_single_fault(death(rng), rng.u64(300..10_000), rng);
+            } else {
+                plan.add_episode(rng);
+                plan.episodes.last_mut().into_iter().for_each(|episode| episode.aims_at_playout = rng.u8(..4) > 0);
+            }
+        }
+        if has_show {
+            // The show comes last, because no later frame can be compared. A second song must begin after it.
+            plan.add_single_fault(FaultKind::Show, rng.u64(12_000..30_000), rng);
+            plan.episodes.last_mut().into_iter().for_each(|episode| episode.end_ms += HEALING_MS);
+        }
+        plan.mounts.push(mount);
+        plan
+    }
+
+    /// The same mounts on one node, without faults.
+    pub(crate) fn undisturbed(&self) -> Self {
+        Self { nodes: 1, round_trip_ms: 0, loss_per_mille: 0, mounts: self.mounts.clone(), episodes: Vec::new() }
+    }
+
+    /// When the last episode ends.
+    pub(crate) fn end_ms(&self) -> u64 {
+        self.episodes.last().map_or(WARM_UP_MS, |episode| episode.end_ms)
+    }
+
+    /// Adds an episode with one fault of the node that is playing.
+    fn add_single_fault(&mut self, kind: FaultKind, length_ms: u64, rng: &mut Rng) {
+        let from_ms = self.end_ms() + rng.u64(1_000..4_000);
+        let (until_ms, end_ms) = (from_ms + length_ms, from_ms + length_ms + HEALING_MS);
+        let faults = vec![Fault { kind, from_ms, until_ms }];
+        self.episodes.push(Episode { faults, end_ms, node: 1, aims_at_playout: true });
+    }
+
     fn add_mount(&mut self, rng: &mut Rng) {
         let (opus, video) = (Format::Opus(pick(rng, &[10, 25, 50])), Format::Video(pick(rng, &[10, 20])));
-        let mut format = pick(rng, &[Format::Mp3, Format::Mp3, opus, opus, video]);
+        let mut format = pick(rng, &[Format::Mp3(48_000), Format::Mp3(48_000), opus, opus, video]);
         let choices = [Fallback::None, Fallback::Silence, Fallback::Silence, Fallback::File, Fallback::FirstMount];
         let mut fallback = pick(rng, &choices);
         match self.mounts.first() {
@@ -140,12 +230,13 @@ impl Plan {
             fallback_after_s: fallback_after_s.filter(|_| fallback != Fallback::None),
             is_recorded: rng.bool(),
             sources,
+            playout: None,
         });
     }
 
     /// One node fails in an episode, in one or several ways. Sources may stall meanwhile.
     fn add_episode(&mut self, rng: &mut Rng) {
-        let start_ms = self.episodes.last().map_or(WARM_UP_MS, |episode| episode.end_ms) + rng.u64(1_000..4_000);
+        let start_ms = self.end_ms() + rng.u64(1_000..4_000);
         let (node, mut faults) = (rng.u8(1..=self.nodes), Vec::new());
         let mut add = |kind: FaultKind, from_ms: u64, length_ms: u64| {
             faults.push(Fault { kind, from_ms, until_ms: from_ms + length_ms });
@@ -178,7 +269,7 @@ impl Plan {
             }
         }
         let end_ms = faults.iter().map(|fault| fault.until_ms).max().unwrap_or(start_ms) + HEALING_MS;
-        self.episodes.push(Episode { faults, end_ms });
+        self.episodes.push(Episode { faults, end_ms, node, aims_at_playout: false });
     }
 }
 
@@ -198,6 +289,7 @@ impl MountPlan {
 
     /// Whether the fallback starts before the players' buffers are empty.
     pub(crate) fn is_protected(&self) -> bool {
-        self.fallback != Fallback::None && self.fallback_after_s.is_none_or(|after_s| after_s * 1_000 < self.burst_ms())
+        (self.fallback != Fallback::None || self.playout.is_some())
+            && self.fallback_after_s.is_none_or(|after_s| after_s * 1_000 < self.burst_ms())
     }
 }

@@ -52,7 +52,7 @@ pub(crate) fn check_recording(
     let (mut sequence, mut missing, mut at_ms, mut found) = (Sequence::default(), heard.clone(), 0, Vec::new());
     for decoded in mount.format.decoder().decode(&mut bytes) {
         match decoded {
-            Decoded::Frame(mark) => {
+            Decoded::Frame(mark, _) => {
                 at_ms = mark.map_or(at_ms, |(_, number)| number * frame_ms);
                 if let Some((_, number)) = mark.filter(|(own, _)| *own == letter) {
                     missing.remove(&number);

@@ -1,6 +1,8 @@
 //! Runs one plan: sets up the station, injects the faults, and collects the findings.
 
-use std::{collections::BTreeSet, fs};
+mod playout;
+
+use std::{collections::BTreeSet, fs, rc::Rc};
 
 use anyhow::{Context, bail};
 use serde_json::Value;
@@ -13,6 +15,7 @@ use crate::{
         links::{Host, ip},
     },
     plan::{Episode, FALLBACK_FILE, Fallback, Fault, FaultKind, MountPlan, Plan, WARM_UP_MS},
+    programme::Programme,
     records,
     station::{
         listener::Listener,
@@ -33,8 +36,10 @@ const RADIOCTL_TIMEOUT_MS: u64 = 120_000;
 pub(crate) struct World<'a> {
     pub(crate) machines: Machines,
     pub(crate) findings: Vec<Finding>,
+    /// The undisturbed run of playout.
+    reference: Option<Rc<Programme>>,
     plan: &'a Plan,
-    episode: Option<(u64, &'a Episode)>,
+    episode: Option<(u64, Episode)>,
     nodes: Nodes,
     sources: Vec<Source>,
     listeners: Vec<Listener>,
@@ -50,10 +55,22 @@ impl<'a> World<'a> {
         let nodes = Nodes::new(plan.nodes, options.programs.clone(), options.log_level.clone());
         let (findings, sources, listeners, restarting) = Default::default();
         let heard = vec![BTreeSet::new(); plan.mounts.len()];
-        Self { machines, findings, plan, episode: None, nodes, sources, listeners, heard, restarting, rng }
+        Self {
+            machines,
+            findings,
+            reference: None,
+            plan,
+            episode: None,
+            nodes,
+            sources,
+            listeners,
+            heard,
+            restarting,
+            rng,
+        }
     }
 
-    pub(crate) fn run(&mut self) -> anyhow::Result<()> {
+    fn set_up(&mut self) -> anyhow::Result<()> {
         for node in 1..=self.plan.nodes {
             self.nodes.start(&mut self.machines, node)?;
         }
@@ -64,10 +81,20 @@ impl<'a> World<'a> {
         self.run_until(self.machines.now_ms() + JOIN_MS)?;
         for mount in &self.plan.mounts {
             self.set_fallback(mount)?;
+            mount.playout.map_or(Ok(()), |seed| self.start_playout(mount, seed))?;
         }
+        Ok(())
+    }
+
+    pub(crate) fn run(&mut self, reference: Option<Rc<Programme>>) -> anyhow::Result<()> {
+        self.reference = reference;
+        self.set_up()?;
         self.run_until(WARM_UP_MS - JOIN_MS)?;
         for episode in &self.plan.episodes {
-            self.run_episode(episode)?;
+            self.run_episode(episode.clone())?;
+        }
+        if self.reference.is_some() {
+            return Ok(());
         }
         self.listeners.iter_mut().for_each(|listener| listener.disconnect(&mut self.machines));
         self.remove_listeners();
@@ -151,13 +178,17 @@ impl<'a> World<'a> {
                     None,
                 )?;
             }
-            self.sources.push(Source::new(mount, plan, password, connect_at_ms + self.rng.u64(..300)));
+            let connect_at_ms = if mount.playout.is_some() { u64::MAX } else { connect_at_ms + self.rng.u64(..300) };
+            self.sources.push(Source::new(mount, plan, password, connect_at_ms));
         }
         Ok(())
     }
 
-    fn run_episode(&mut self, episode: &'a Episode) -> anyhow::Result<()> {
-        self.episode = Some((self.machines.now_ms(), episode));
+    fn run_episode(&mut self, mut episode: Episode) -> anyhow::Result<()> {
+        if episode.aims_at_playout {
+            episode.aim_at(self.playing_node()?);
+        }
+        self.episode = Some((self.machines.now_ms(), episode.clone()));
         self.add_listeners();
         let starts = episode.faults.iter().map(|fault| (fault.from_ms, true, fault));
         let mut changes =
@@ -222,6 +253,7 @@ impl<'a> World<'a> {
                 let stalled = self.sources.iter_mut().filter(|source| source.plan.letter == *letter);
                 stalled.for_each(|source| source.stall = begins.then_some(*is_sent));
             }
+            (FaultKind::Show, _) => self.sources.iter_mut().for_each(|source| source.switch_show(machines, begins)),
         }
         Ok(())
     }
@@ -230,7 +262,7 @@ impl<'a> World<'a> {
     fn add_listeners(&mut self) {
         for listener in &mut self.listeners {
             let is_drained = !self.plan.mounts[listener.mount].is_protected() && listener.was_dry_ms.is_some();
-            if is_drained && self.episode.is_some_and(|(start_ms, _)| start_ms == self.machines.now_ms()) {
+            if is_drained && self.episode.as_ref().is_some_and(|(start_ms, _)| *start_ms == self.machines.now_ms()) {
                 listener.disconnect(&mut self.machines);
             }
         }
@@ -240,7 +272,7 @@ impl<'a> World<'a> {
             let mut free = Vec::from_iter((1..=self.plan.nodes).filter(|node| !taken.contains(node)));
             self.rng.shuffle(&mut free);
             for node in free.into_iter().take(3 - taken.len()) {
-                self.listeners.push(Listener::connect(&mut self.machines, node, mount));
+                self.listeners.push(Listener::connect(&mut self.machines, node, mount, self.reference.clone()));
             }
         }
     }
@@ -260,8 +292,9 @@ impl<'a> World<'a> {
         Situation {
             mount: &self.plan.mounts[listener.mount],
             sources: &self.sources,
+            listeners: &self.listeners,
             faults: faults.filter(|fault| fault.from_ms <= now_ms).collect(),
-            episode_start_ms: self.episode.map_or(0, |(start_ms, _)| start_ms),
+            episode_start_ms: self.episode.as_ref().map_or(0, |(start_ms, _)| *start_ms),
             now_ms,
         }
     }

@@ -4,13 +4,16 @@ mod mp3;
 mod opus;
 mod video;
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+
 /// Starts the mark of a frame. The source's letter and eight digits follow.
 const MARK: &[u8] = b"#!#";
 
 /// A stream's container and codec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Format {
-    Mp3,
+    /// MP3 with this sample rate.
+    Mp3(u64),
     /// Opus in Ogg, with this many packets on a page.
     Opus(u64),
     /// H.264 and AAC in MPEG-TS, with a key frame after this many pictures.
@@ -20,8 +23,8 @@ pub(crate) enum Format {
 /// What a decoder finds in a stream.
 #[derive(Debug)]
 pub(crate) enum Decoded {
-    /// A frame with its mark. Silence and fallback files have none.
-    Frame(Option<(char, u64)>),
+    /// A frame with its mark, and for audio a hash of its bytes. Silence, fallback files and playout have no marks.
+    Frame(Option<(char, u64)>, u64),
     Title(String),
     /// Data that a player cannot decode, and why.
     Error(String),
@@ -42,7 +45,7 @@ pub(crate) trait Decoder {
 impl Format {
     pub(crate) fn extension(self) -> &'static str {
         match self {
-            Self::Mp3 => "mp3",
+            Self::Mp3(_) => "mp3",
             Self::Opus(_) => "opus",
             Self::Video(_) => "ts",
         }
@@ -50,31 +53,45 @@ impl Format {
 
     pub(crate) fn content_type(self) -> &'static str {
         match self {
-            Self::Mp3 => "audio/mpeg",
+            Self::Mp3(_) => "audio/mpeg",
             Self::Opus(_) => "audio/ogg",
             Self::Video(_) => "video/mp2t",
         }
     }
 
+    /// Exact, except for MP3 at 44.1 kHz.
     pub(crate) fn frame_ms(self) -> u64 {
+        self.ms(1)
+    }
+
+    /// The length of this many frames.
+    pub(crate) fn ms(self, frames: u64) -> u64 {
         match self {
-            Self::Mp3 => mp3::FRAME_MS,
-            Self::Opus(_) => opus::PACKET_MS,
-            Self::Video(_) => video::PICTURE_MS,
+            Self::Mp3(rate_hz) => frames * mp3::FRAME_SAMPLES * 1_000 / rate_hz,
+            Self::Opus(_) => frames * opus::PACKET_MS,
+            Self::Video(_) => frames * video::PICTURE_MS,
+        }
+    }
+
+    /// The number of whole frames in this time.
+    pub(crate) fn frames(self, ms: u64) -> u64 {
+        match self {
+            Self::Mp3(rate_hz) => ms * rate_hz / (mp3::FRAME_SAMPLES * 1_000),
+            Self::Opus(_) | Self::Video(_) => ms / self.frame_ms(),
         }
     }
 
     /// The time between two points at which a listener can join.
     pub(crate) fn join_interval_ms(self) -> u64 {
         match self {
-            Self::Mp3 => mp3::FRAME_MS,
+            Self::Mp3(_) => self.frame_ms(),
             Self::Opus(frames) | Self::Video(frames) => frames * self.frame_ms(),
         }
     }
 
     pub(crate) fn encoder(self, serial: u32) -> Box<dyn Encoder> {
         match self {
-            Self::Mp3 => Box::new(mp3::Mp3),
+            Self::Mp3(rate_hz) => Box::new(mp3::Mp3(rate_hz)),
             Self::Opus(packets) => Box::new(opus::OpusEncoder::new(serial, packets)),
             Self::Video(pictures) => Box::new(video::VideoEncoder::new(pictures)),
         }
@@ -82,7 +99,7 @@ impl Format {
 
     pub(crate) fn decoder(self) -> Box<dyn Decoder> {
         match self {
-            Self::Mp3 => Box::new(mp3::Mp3),
+            Self::Mp3(rate_hz) => Box::new(mp3::Mp3(rate_hz)),
             Self::Opus(_) => Box::<opus::OpusDecoder>::default(),
             Self::Video(_) => Box::<video::VideoDecoder>::default(),
         }
@@ -91,6 +108,10 @@ impl Format {
 
 fn mark(letter: char, number: u64) -> Vec<u8> {
     [MARK, format!("{letter}{number:08}").as_bytes()].concat()
+}
+
+fn fingerprint(frame: &[u8]) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(frame)
 }
 
 /// Reads the mark at the start of `bytes`.
@@ -109,13 +130,14 @@ mod tests {
         let writes = (0..60).map(|number| (number, encoder.encode('A', number)));
         let mut bytes = writes.filter(|(number, _)| !lost.contains(number)).flat_map(|(_, bytes)| bytes).collect();
         let found = format.decoder().decode(&mut bytes);
-        let number = |it: &Decoded| if let Decoded::Frame(Some(('A', number))) = it { Some(*number) } else { None };
+        let number = |it: &Decoded| if let Decoded::Frame(Some(('A', number)), _) = it { Some(*number) } else { None };
         (found.iter().filter_map(number).collect(), found.iter().filter(|it| matches!(it, Decoded::Error(_))).count())
     }
 
     #[test]
     fn decoders_read_the_marks_back() {
-        assert_eq!(decode(Format::Mp3, 0..0), ((0..60).collect(), 0));
+        assert_eq!(decode(Format::Mp3(48_000), 0..0), ((0..60).collect(), 0));
+        assert_eq!(decode(Format::Mp3(44_100), 0..0), ((0..60).collect(), 0));
         assert_eq!(decode(Format::Opus(10), 0..0), ((0..60).collect(), 0));
         // A picture is complete only when the next one begins.
         assert_eq!(decode(Format::Video(10), 0..0), ((0..59).collect(), 0));

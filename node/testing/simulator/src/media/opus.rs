@@ -2,7 +2,7 @@
 
 use crc::{Algorithm, CRC_32_CKSUM, Crc};
 
-use super::{Decoded, Decoder, Encoder, mark, read_mark};
+use super::{Decoded, Decoder, Encoder, fingerprint, mark, read_mark};
 
 pub(super) const PACKET_MS: u64 = 20;
 const PACKET_SAMPLES: u64 = 48 * PACKET_MS;
@@ -108,7 +108,7 @@ fn read_packet(packet: &[u8]) -> Option<Decoded> {
         let title = at.and_then(|at| packet.get(at + 6..at + usize::from(packet[at - 4]))).unwrap_or_default();
         return Some(Decoded::Title(String::from_utf8_lossy(title).into_owned()));
     }
-    (!packet.starts_with(b"OpusHead")).then_some(Decoded::Frame(read_mark(packet.get(1..)?)))
+    (!packet.starts_with(b"OpusHead")).then_some(Decoded::Frame(read_mark(packet.get(1..)?), fingerprint(packet)))
 }
 
 impl Decoder for OpusDecoder {

@@ -1,6 +1,6 @@
 //! A player that starts with its first audio, plays in real time, and notices what goes wrong.
 
-use std::{collections::BTreeMap, net::SocketAddrV4};
+use std::{collections::BTreeMap, net::SocketAddrV4, rc::Rc};
 
 use autoradio_media::icy::{IcyExtractor, Part};
 
@@ -12,8 +12,13 @@ use crate::{
         tcp::SocketId,
     },
     media::{Decoded, Decoder, Format},
-    plan::MountPlan,
+    plan::{MountPlan, PLAYOUT_START_MS},
+    programme::{PLAYOUT_LETTER, Programme},
 };
+
+/// How far an ICY title can differ between two connections: ICY's interval of 1 s at 128 kbit/s, a chunk of 1 s, and
+/// some frames for rounding.
+const ICY_TOLERANCE_MS: u64 = 2_100;
 
 /// Something that a listener notices.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,6 +33,12 @@ pub(crate) enum Symptom {
     /// A source's audio went back by this many frames.
     Repeated(char, u64),
     Undecodable(String),
+    /// Audio began that the undisturbed run of playout does not have.
+    Foreign,
+    /// A frame of playout came with this title, which it does not have in the undisturbed run.
+    WrongTitle(String),
+    /// A new Ogg stream began within a track of playout. It resets the decoder, which is audible.
+    NeedlessChain,
 }
 
 /// Follows the marks of a stream's frames.
@@ -39,6 +50,11 @@ pub(crate) struct Sequence {
 }
 
 impl Sequence {
+    /// The mark that continues the last run.
+    pub(crate) fn next(&self) -> Option<(char, u64)> {
+        self.runs.last().and_then(|(first, count)| first.map(|(letter, number)| (letter, number + count)))
+    }
+
     pub(crate) fn push(&mut self, mark: Option<(char, u64)>) -> Option<Symptom> {
         let expected = self.runs.last().map(|(first, count)| first.map(|(letter, number)| (letter, number + count)));
         let highest = mark.and_then(|(letter, number)| self.highest.insert(letter, number));
@@ -62,6 +78,7 @@ pub(crate) struct Listener {
     /// The mount's index in the plan.
     pub(crate) mount: usize,
     format: Format,
+    burst_ms: u64,
     /// `None` once the connection has ended.
     socket: Option<SocketId>,
     has_head: bool,
@@ -76,10 +93,24 @@ pub(crate) struct Listener {
     pub(crate) buffered_ms: u64,
     /// When the player last ran dry.
     pub(crate) was_dry_ms: Option<u64>,
+    frames: u64,
+    /// The undisturbed run of playout, which gives marks to its frames.
+    reference: Option<Rc<Programme>>,
+    /// Filled only if there is no reference yet.
+    pub(crate) received: Programme,
+    titles: Vec<String>,
+    /// The number of the last frame that the reference has, and how many titles came before it.
+    matched: Option<(u64, usize)>,
+    has_wrong_title: bool,
 }
 
 impl Listener {
-    pub(crate) fn connect(machines: &mut Machines, node: Host, (mount, plan): (usize, &MountPlan)) -> Self {
+    pub(crate) fn connect(
+        machines: &mut Machines,
+        node: Host,
+        (mount, plan): (usize, &MountPlan),
+        reference: Option<Rc<Programme>>,
+    ) -> Self {
         let socket = machines.tcp.connect(FIRST_CLIENT, SocketAddrV4::new(ip(node), 80));
         let head = format!("GET /_stream{} HTTP/1.0\r\nUser-Agent: player\r\nIcy-MetaData: 1\r\n\r\n", plan.name);
         machines.tcp.write(socket, head.into_bytes());
@@ -88,6 +119,7 @@ impl Listener {
             node,
             mount,
             format: plan.format,
+            burst_ms: plan.burst_ms(),
             socket: Some(socket),
             has_head: false,
             icy: None,
@@ -98,6 +130,12 @@ impl Listener {
             dry_at_ms: None,
             buffered_ms: 0,
             was_dry_ms: None,
+            frames: 0,
+            reference,
+            received: Programme::default(),
+            titles: Vec::new(),
+            matched: None,
+            has_wrong_title: false,
         }
     }
 
@@ -127,8 +165,8 @@ impl Listener {
         let mut symptoms = Vec::new();
         if !bytes.is_empty() {
             machines.trace.add_to_digest((now_ms, &bytes));
-            self.receive(bytes);
-            symptoms = self.play(machines);
+            let decoded = self.decode(bytes);
+            symptoms = self.play(machines, decoded);
         }
         if !is_open {
             self.disconnect(machines);
@@ -137,37 +175,57 @@ impl Listener {
         symptoms
     }
 
-    fn receive(&mut self, bytes: Vec<u8>) {
-        let Some(icy) = &mut self.icy else { return self.pending.extend(bytes) };
-        for part in icy.push(&bytes.into()) {
+    fn decode(&mut self, bytes: Vec<u8>) -> Vec<Decoded> {
+        let (bytes, mut found) = (bytes.into(), Vec::new());
+        let parts = match &mut self.icy {
+            Some(icy) => icy.push(&bytes),
+            None => vec![Part::Audio(bytes)],
+        };
+        for part in parts {
             match part {
-                Part::Audio(audio) => self.pending.extend(audio),
+                Part::Audio(audio) => {
+                    self.pending.extend(audio);
+                    found.extend(self.decoder.decode(&mut self.pending));
+                }
                 Part::Block(block) => {
                     let text = String::from_utf8_lossy(&block);
-                    text.split('\'').nth(1).unwrap_or_default().clone_into(&mut self.title);
+                    found.push(Decoded::Title(text.split('\'').nth(1).unwrap_or_default().into()));
                 }
             }
         }
+        found
     }
 
-    fn play(&mut self, machines: &mut Machines) -> Vec<Symptom> {
+    fn play(&mut self, machines: &mut Machines, decoded: Vec<Decoded>) -> Vec<Symptom> {
         let (now_ms, mut symptoms) = (machines.now_ms(), Vec::new());
-        for decoded in self.decoder.decode(&mut self.pending) {
+        for decoded in decoded {
             match decoded {
-                Decoded::Title(title) => self.title = title,
+                Decoded::Title(title) => {
+                    let is_playout = self.sequence.next().is_some_and(|(letter, _)| letter == PLAYOUT_LETTER);
+                    if is_playout && self.icy.is_none() && title == self.title {
+                        symptoms.push(Symptom::NeedlessChain);
+                    }
+                    self.titles.push(title.clone());
+                    self.title = title;
+                }
                 Decoded::Error(error) => symptoms.push(Symptom::Undecodable(error)),
-                Decoded::Frame(mark) => {
+                Decoded::Frame(mark, fingerprint) => {
+                    let mark = mark.or_else(|| self.identify(fingerprint, now_ms));
                     let (dry_at_ms, runs) = (self.dry_at_ms.unwrap_or(now_ms), self.sequence.runs.len());
                     if dry_at_ms < now_ms {
                         symptoms.push(Symptom::Dry(now_ms - dry_at_ms));
                         self.was_dry_ms = Some(now_ms);
                     }
-                    self.buffered_ms = dry_at_ms.saturating_sub(now_ms) + self.format.frame_ms();
+                    self.frames += 1;
+                    let frame_ms = self.format.ms(self.frames) - self.format.ms(self.frames - 1);
+                    self.buffered_ms = dry_at_ms.saturating_sub(now_ms) + frame_ms;
                     self.dry_at_ms = Some(now_ms + self.buffered_ms);
                     symptoms.extend(self.sequence.push(mark));
+                    symptoms.extend(self.check_title());
                     if self.sequence.runs.len() > runs {
-                        let from = |(letter, number)| format!("{letter} from {} ms", number * self.format.frame_ms());
-                        let what = mark.map_or("silence or a file".into(), from);
+                        symptoms.extend((self.reference.is_some() && mark.is_none()).then_some(Symptom::Foreign));
+                        let from = |(letter, number)| format!("{letter} from {} ms", self.format.ms(number));
+                        let what = mark.map_or("unmarked audio".into(), from);
                         machines.note(&self.name, format_args!("gets {what}, with {} ms buffered", self.buffered_ms));
                     }
                 }
@@ -175,6 +233,53 @@ impl Listener {
         }
         symptoms.dedup();
         symptoms
+    }
+
+    /// Looks for an unmarked frame in the reference. After a show, playout is on another frame grid.
+    fn identify(&mut self, fingerprint: u64, now_ms: u64) -> Option<(char, u64)> {
+        let Some(reference) = &self.reference else {
+            self.received.push(fingerprint, &self.title);
+            return None;
+        };
+        let expected = self.matched.map_or_else(|| self.format.frames(now_ms - PLAYOUT_START_MS), |(last, _)| last + 1);
+        let number = reference.find(fingerprint, expected).filter(|_| !self.has_heard_source())?;
+        self.matched = Some((number, self.titles.len()));
+        Some((PLAYOUT_LETTER, number))
+    }
+
+    pub(crate) fn has_heard_source(&self) -> bool {
+        self.sequence.highest.keys().any(|letter| *letter != PLAYOUT_LETTER)
+    }
+
+    /// The number of frames by which a title may be early or late. A node sends a chunk with the title of its end, and
+    /// a chunk that fills the buffer is longer than usual.
+    fn title_tolerance(&self) -> u64 {
+        let missing_ms = self.burst_ms.saturating_sub(self.buffered_ms);
+        self.icy.as_ref().map_or(0, |_| self.format.frames(ICY_TOLERANCE_MS + missing_ms))
+    }
+
+    /// Returns a symptom when the title of playout's last frame becomes wrong.
+    fn check_title(&mut self) -> Option<Symptom> {
+        let (_, next) = self.sequence.next().filter(|(letter, _)| *letter == PLAYOUT_LETTER)?;
+        let (tolerance, (_, run)) = (self.title_tolerance(), self.sequence.runs.last()?);
+        let is_wrong = *run > tolerance && !self.reference.as_ref()?.has_titles(&[&self.title], next - 1, tolerance);
+        (!std::mem::replace(&mut self.has_wrong_title, is_wrong) && is_wrong)
+            .then(|| Symptom::WrongTitle(self.title.clone()))
+    }
+
+    /// Checks that the songs after a show are those that would have followed without it.
+    pub(crate) fn check_rotation(&self, is_of_show: impl Fn(&str) -> bool) -> Result<(), String> {
+        let (reference, (last, titles)) =
+            self.reference.as_ref().zip(self.matched).ok_or("wrong source: it got no playout")?;
+        let is_song = |title: &&String| !title.is_empty() && !is_of_show(title);
+        let (before, after) = self.titles.split_at(titles);
+        let songs = before.iter().rfind(is_song).into_iter().chain(after.iter().filter(is_song));
+        let mut songs = Vec::from_iter(songs.map(String::as_str));
+        songs.dedup();
+        match songs.len() > 1 && reference.has_titles(&songs, last, self.title_tolerance()) {
+            true => Ok(()),
+            false => Err(format!("wrong rotation: from the show on, it has {songs:?}")),
+        }
     }
 }
 

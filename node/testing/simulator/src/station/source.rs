@@ -87,6 +87,12 @@ impl Source {
             || self.nodes.iter().rfind(|(since_ms, _)| *since_ms <= at_ms).is_some_and(|it| it.1 == node)
     }
 
+    /// Begins or ends a show, outside of which the encoder stays disconnected.
+    pub(crate) fn switch_show(&mut self, machines: &mut Machines, begins: bool) {
+        self.connect_at_ms = if begins { 0 } else { u64::MAX };
+        self.connection.take().into_iter().for_each(|connection| machines.tcp.close(connection.socket));
+    }
+
     /// Does what is due. `node` is where a new connection goes. Returns the response if a node has rejected the source.
     pub(crate) fn step(&mut self, machines: &mut Machines, node: Host) -> Option<String> {
         let now_ms = machines.now_ms();
@@ -101,7 +107,7 @@ impl Source {
         let status = response.as_ref().map(|(head, _)| status_of(head));
         if status == Some(200) {
             connection.encoder = Some(self.format.encoder(connection.socket as u32));
-            self.next_frame = now_ms / self.format.frame_ms();
+            self.next_frame = self.format.frames(now_ms);
         }
         is_open &=
             connection.encoder.is_some() || (status.is_none() && now_ms < connection.since_ms + RESPONSE_TIMEOUT_MS);
@@ -142,7 +148,7 @@ impl Source {
 
     fn send_audio(&mut self, machines: &mut Machines, connection: &mut Connection) {
         let Some(encoder) = connection.encoder.as_mut().filter(|_| self.stall != Some(true)) else { return };
-        let due = machines.now_ms() / self.format.frame_ms();
+        let due = self.format.frames(machines.now_ms());
         let numbers = std::mem::replace(&mut self.next_frame, due)..due;
         if self.stall.is_some() {
             // Pictures that follow lost ones cannot be decoded, so a real encoder sends a key frame.
