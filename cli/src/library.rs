@@ -15,10 +15,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tonic::Status;
 
-pub(crate) use self::{
-    upload::{FileNote, UploadSummary},
-    walk::library_path,
-};
+pub(crate) use self::walk::library_path;
 use crate::{
     command::{Connection, Outcome, Session},
     confirm,

@@ -49,6 +49,7 @@ mod send;
 mod synonyms;
 mod tls;
 mod trust;
+mod upload_summary;
 mod users;
 
 use std::{

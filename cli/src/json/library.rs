@@ -3,7 +3,7 @@
 use autoradio_proto::admin::{PlaylistInfo, QueueEntry, QueueReply, TrackInfo};
 use serde_json::{Value, json};
 
-use crate::library::UploadSummary;
+use crate::upload_summary::UploadSummary;
 
 fn text(text: &str) -> Option<&str> {
     (!text.is_empty()).then_some(text)

@@ -5,14 +5,11 @@ mod transfer;
 use std::{
     cell::{Cell, RefCell},
     collections::BTreeSet,
-    fmt::Display,
-    path::{Path, PathBuf},
+    path::PathBuf,
     time::Duration,
 };
 
-use autoradio_proto::admin::TrackInfo;
 use indicatif::ProgressBar;
-use serde::Serialize;
 use tokio::time::Instant;
 
 use self::transfer::{Transfer, TransferError};
@@ -27,35 +24,11 @@ use crate::{
     exit::Exit,
     history::notify,
     json, progress, render, sanitize,
+    upload_summary::{FileNote, UploadSummary},
 };
 
 /// The minimum timeout of a call. It lets three chunks share an uplink of 0.5 Mbit/s.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// An error or a warning about one local file.
-#[derive(Debug, Serialize)]
-pub(crate) struct FileNote {
-    pub(crate) file: String,
-    pub(crate) message: String,
-}
-
-impl FileNote {
-    pub(super) fn new(file: &Path, message: impl Display) -> Self {
-        Self { file: file.display().to_string(), message: message.to_string() }
-    }
-}
-
-/// The result of `library add`.
-#[derive(Debug, Default)]
-pub(crate) struct UploadSummary {
-    pub(crate) added: Vec<TrackInfo>,
-    pub(crate) duplicates: Vec<TrackInfo>,
-    pub(crate) failed: Vec<FileNote>,
-    pub(crate) warnings: Vec<FileNote>,
-    pub(crate) passed_over: usize,
-    /// The number of files that an error of the node left unfinished.
-    pub(crate) remaining: usize,
-}
 
 /// The state that the concurrent transfers share.
 struct Upload<'a> {

@@ -10,8 +10,8 @@ use autoradio_icy::charset;
 use autoradio_machine::library::Track;
 use autoradio_text::size;
 
-use super::FileNote;
 use crate::sanitize;
+use crate::upload_summary::FileNote;
 
 /// The extensions of files that lie beside music. Any other file is tried, because the node recognizes audio by content.
 const NOT_AUDIO: &str = "jpg jpeg png gif webp bmp tif tiff svg ico txt md rtf pdf doc docx htm html xml json csv nfo \

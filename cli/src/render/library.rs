@@ -9,7 +9,7 @@ use super::{
     table::{Column, pairs, table},
     units::{playing_time, plural},
 };
-use crate::{library::UploadSummary, sanitize};
+use crate::{sanitize, upload_summary::UploadSummary};
 
 /// How many tracks the confirmation of `library delete` names.
 const NAMED_MAX: usize = 10;
@@ -112,7 +112,7 @@ fn common_folder<'a>(paths: impl Iterator<Item = &'a str>) -> &'a str {
 #[cfg(test)]
 pub(super) mod tests {
     use super::*;
-    use crate::library::FileNote;
+    use crate::upload_summary::FileNote;
 
     pub(in crate::render) fn examples() -> Vec<TrackInfo> {
         let track = |id: u64, artist: &str, paths: &[&str]| TrackInfo {

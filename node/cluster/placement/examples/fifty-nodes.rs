@@ -30,6 +30,7 @@ fn name(n: u64) -> MountName {
 
 fn log(n: u64, seq: u64) -> MountLoad {
     MountLoad {
+        file: String::new(),
         has_waiting_source: false,
         is_leftover: false,
         song: autoradio_placement::song::Song::default(),

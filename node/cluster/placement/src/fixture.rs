@@ -18,6 +18,7 @@ pub fn view() -> ClusterView {
         let mut load = Load { ready: true, listeners: 5, uptime_s: 60, icecast: "off".into(), ..Load::default() };
         if id < 3 {
             let log = MountLoad {
+                file: String::new(),
                 has_waiting_source: false,
                 is_leftover: false,
                 song: crate::song::Song::default(),

@@ -72,11 +72,12 @@ fn groups_list_every_field_of_their_message() {
     }
 }
 
-/// `radioctl apply` derives the names in its list of differences from the stored fields in this way.
+/// An option is named as its field, without the unit.
 #[test]
 fn names_follow_from_field_names() {
     for setting in ALL {
-        assert_eq!(setting.name, setting.field.trim_end_matches("_ms").trim_end_matches("_s").replace('_', "-"));
+        let name = ["_kbit_per_s", "_ms", "_s"].iter().fold(setting.field, |name, unit| name.trim_end_matches(unit));
+        assert_eq!(setting.name, name.replace('_', "-"));
         assert_eq!(setting.field.ends_with("_ms"), matches!(setting.kind, Kind::Duration(_)), "{}", setting.name);
         assert_eq!(setting.field.ends_with("_s"), matches!(setting.kind, Kind::LongDuration(_)), "{}", setting.name);
     }

@@ -40,7 +40,13 @@ pub(crate) struct Analysis {
 
 pub(crate) async fn analyse(file: &File, name: &str) -> Result<Analysis, LibraryError> {
     let steps = async {
-        let (levels, damage) = measure(file).await?;
+        // ffmpeg fails at a change of the format if it may not rebuild its filters.
+        let (levels, damage) = match measure(file, "-reinit_filter 0").await {
+            Err(LibraryError::Invalid(_)) => {
+                measure(file, "").await.map(|(levels, damage)| (Levels { changes_format: true, ..levels }, damage))?
+            }
+            measured => measured?,
+        };
         let tags = tags::parse(&optional_output(file, tags::OPTIONS, TAGS_BYTES_MAX).await?, name);
         Ok(Analysis { levels, tags, cover: optional_output(file, COVER, BLOCK_BYTES).await?, damage })
     };
@@ -54,15 +60,15 @@ async fn read_up_to(from: &mut (impl AsyncRead + Unpin), bytes: u64) -> io::Resu
 
 /// Returns ffmpeg's output, or nothing if it rejects the file or writes more than `limit` bytes.
 async fn optional_output(file: &File, options: &str, limit: usize) -> Result<Vec<u8>, LibraryError> {
-    let (ffmpeg, mut output) = Ffmpeg::start_on(file.try_clone()?, &format!("{options} pipe:1")).await?;
+    let (ffmpeg, mut output) = Ffmpeg::start_on(file.try_clone()?, "", &format!("{options} pipe:1")).await?;
     ffmpeg.lower_priority();
     let data = read_up_to(&mut output, limit as u64 + 1).await?;
     Ok(if data.len() <= limit && ffmpeg.wait_for_exit().await.is_ok() { data } else { Vec::new() })
 }
 
-async fn measure(file: &File) -> Result<(Levels, String), LibraryError> {
+async fn measure(file: &File, input_options: &str) -> Result<(Levels, String), LibraryError> {
     let options = format!("{SAMPLES} -t {} pipe:1", LENGTH_MAX_S + 1);
-    let (ffmpeg, mut output) = Ffmpeg::start_on(file.try_clone()?, &options).await?;
+    let (ffmpeg, mut output) = Ffmpeg::start_on(file.try_clone()?, input_options, &options).await?;
     ffmpeg.lower_priority();
     let head = read_up_to(&mut output, 24).await?;
     let field = |at: usize| Some(u32::from_be_bytes(*head.get(at..)?.first_chunk()?));

@@ -71,6 +71,7 @@ impl Meter {
             end_us: us(end),
             loudness_cdb: loudness.map(hundredths),
             peak_cdb: hundredths(decibels(self.peak)),
+            changes_format: false,
         }
     }
 }

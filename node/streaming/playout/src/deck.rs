@@ -10,7 +10,10 @@ use autoradio_text::Title;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{render::Encoded, rules::Programme};
+use crate::{
+    render::Encoded,
+    rules::{OutputFormat, Programme},
+};
 
 /// Playout starts only with this much audio beyond the burst, so that the next segment is ready in time.
 const START_RESERVE: Duration = Duration::from_secs(10);
@@ -20,7 +23,8 @@ const SAMPLE_FRAMES: usize = 8;
 /// How far a programme has been played. The greater value is the more recent one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Progress {
-    /// The epoch in which the programme was last on air.
+    /// When the programme was last on air, in milliseconds since 1970, and in which epoch.
+    pub aired_ms: u64,
     pub epoch: u64,
     /// The frame that plays next.
     pub position: u64,
@@ -51,6 +55,8 @@ pub(crate) struct Deck {
     pub players: usize,
     /// Whether the other nodes were asked for a newer programme.
     pub is_current: bool,
+    /// The format that the mount's listeners are decoding, unless that is the programme's own.
+    pub stream_format: Option<OutputFormat>,
     pub can_encode: bool,
     pub burst: Duration,
 }
@@ -73,7 +79,9 @@ impl Deck {
     }
 
     pub(crate) fn has_audio(&self) -> bool {
-        let Some(programme) = self.programme().filter(|_| self.is_current) else { return false };
+        let suits =
+            |programme: &Programme| self.players > 0 || self.stream_format.is_none_or(|it| it == programme.format);
+        let Some(programme) = self.programme().filter(|it| self.is_current && suits(it)) else { return false };
         [0, self.reserve(programme)].iter().all(|ahead| self.frame(self.progress.position + ahead).is_some())
     }
 }
@@ -145,9 +153,9 @@ impl Player {
         });
     }
 
-    /// Records the epoch in which the player writes, so that other nodes prefer this node's programme.
-    pub fn set_epoch(&self, epoch: u64) {
-        self.deck.with(|deck| deck.progress.epoch = deck.progress.epoch.max(epoch));
+    /// Records that the player has written in an epoch, so that other nodes prefer this node's programme.
+    pub fn note_aired(&self, epoch: u64, now_ms: u64) {
+        self.deck.with(|deck| (deck.progress.epoch, deck.progress.aired_ms) = (epoch, now_ms));
     }
 
     /// Takes at least `wanted` of audio, or all that is ready. `None` if no frame is ready.

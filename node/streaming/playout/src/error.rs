@@ -2,7 +2,6 @@
 
 use std::io;
 
-use autoradio_library::LibraryError;
 use autoradio_machine::library::TrackId;
 use autoradio_runtime::child::FfmpegError;
 
@@ -11,7 +10,7 @@ use autoradio_runtime::child::FfmpegError;
 pub(crate) enum PlayoutError {
     /// Other tracks may work.
     #[error("{1}")]
-    Track(TrackId, LibraryError),
+    Track(TrackId, String),
     #[error(transparent)]
     Encoder(#[from] FfmpegError),
     #[error("ffmpeg produced frames that do not fit the stream; use ffmpeg 5.1 or later")]

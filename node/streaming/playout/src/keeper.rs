@@ -11,11 +11,12 @@ use tokio::{task::spawn_blocking, time::Instant};
 
 use crate::{
     Playout,
+    copies::Copies,
     deck::{Deck, Edition, Progress},
     error::PlayoutError,
     loader::Loader,
     peers::{self, Report},
-    render::{open_tracks, render},
+    render::render,
     rules::{Inputs, Mix, OutputFormat, Programme, Segment, Situation, keepers, plan, unsupported},
     store::{Store, encode_segment},
     trouble::{Playable, Trouble},
@@ -26,6 +27,9 @@ pub(crate) const INTERVAL: Duration = Duration::from_secs(1);
 const INTERRUPTION: Duration = Duration::from_secs(5);
 /// The range of [`Situation::margin`]. The minimum covers encoding a short segment, and the other nodes' next poll.
 pub(crate) const MARGIN: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(200));
+
+/// A track is passed over if copying it takes half of the prepared audio's time, within this range.
+const COPY_TIMEOUT: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(60));
 
 /// What a plan depends on. While it stays the same, planning again is needless.
 struct Basis {
@@ -53,6 +57,9 @@ struct Keeper<'a> {
     store: &'a Store,
     loader: &'a Loader<'a>,
     trouble: Trouble,
+    copies: Copies,
+    /// The segments of the last plan, which may not be installed yet.
+    planned: BTreeSet<u64>,
     /// The basis of the last plan, if all its segments are ready.
     basis: Option<Basis>,
     margin: Duration,
@@ -74,8 +81,20 @@ pub(crate) async fn run(playout: &Playout, name: &MountName, deck: &Locked<Deck>
         Err(error) => tracing::warn!(mount = %name, %error, "cannot read the saved programme; starting without it"),
     }
     let (trouble, margin, on_air_at) = (Trouble::default(), MARGIN.0, Instant::now());
-    let mut keeper =
-        Keeper { playout, name, deck, store, loader, trouble, basis: None, margin, on_air_at, is_empty: false };
+    let mut keeper = Keeper {
+        playout,
+        name,
+        deck,
+        store,
+        loader,
+        trouble,
+        copies: Copies::default(),
+        planned: BTreeSet::new(),
+        basis: None,
+        margin,
+        on_air_at,
+        is_empty: false,
+    };
     let work = async {
         loop {
             let has_more = keeper.round().await;
@@ -100,7 +119,8 @@ impl Keeper<'_> {
             return false;
         }
         let burst = LiveMount::default_buffer(&mount).max;
-        self.deck.with(|deck| (deck.can_encode, deck.burst) = (can_encode, burst));
+        let format = self.playout.stream_format(self.name).flatten();
+        self.deck.with(|deck| (deck.can_encode, deck.burst, deck.stream_format) = (can_encode, burst, format));
         if self.playout.is_on_air(self.name) {
             self.on_air_at = Instant::now();
         }
@@ -159,7 +179,7 @@ impl Keeper<'_> {
 
     /// Catches up with the best report, of which the last is this node's. Returns whether segments remain to be copied.
     async fn follow(&mut self, reports: &[Report]) -> Result<bool, PlayoutError> {
-        let best = reports.iter().max_by_key(|report| (report.rank(), report.progress));
+        let best = peers::best(reports);
         let Some((best @ Report { edition: Some(edition), .. }, own)) = best.zip(reports.last()) else {
             return Ok(false);
         };
@@ -172,7 +192,9 @@ impl Keeper<'_> {
                 .copied()
                 .find(|it| it.end > best.progress.position && !on_disk.contains(&it.id))
         };
-        let has_it = |report: &&Report| report.node != own.node && report.rank() == best.rank();
+        let has_it = |report: &&Report| {
+            report.node != own.node && report.edition.as_ref().is_some_and(|it| it.digest == edition.digest)
+        };
         if let Some((Segment { id, .. }, holder)) = lacking(&on_disk).zip(reports.iter().find(has_it)) {
             let data = peers::fetch_segment(&self.playout.0.ctx, self.name, holder.node, id).await?;
             self.store.put_segment(id, data).await?;
@@ -196,7 +218,7 @@ impl Keeper<'_> {
     async fn keep_segments(&self, programme: &Programme) -> io::Result<BTreeSet<u64>> {
         let current = self.deck.with(|deck| deck.programme().cloned());
         let segments = current.iter().flat_map(|current| &current.segments).chain(&programme.segments);
-        self.store.keep_segments(segments.map(|segment| segment.id).collect()).await
+        self.store.keep_segments(segments.map(|segment| segment.id).chain(self.planned.iter().copied()).collect()).await
     }
 
     /// Makes an edition the deck's programme. `progress` comes with another node's edition. Returns false if audio that
@@ -208,11 +230,12 @@ impl Keeper<'_> {
         let (is_new, is_in_time) = self.deck.with(|deck| {
             let old = deck.programme().filter(|old| old.id == new.id);
             let is_late = old.and_then(|old| new.first_change(old)).is_some_and(|frame| frame < deck.progress.position);
+            let is_other_epoch = progress.is_some_and(|progress| progress.epoch != deck.progress.epoch);
             match progress {
-                Some(progress) if deck.players == 0 && old.is_some() => deck.progress = deck.progress.max(progress),
-                Some(progress) if deck.players == 0 => deck.progress = progress,
-                // Another node has taken over. This node's player is about to stop.
-                Some(progress) if progress.epoch > deck.progress.epoch => return (false, false),
+                // A player must not lose its timeline. If another node has taken over, the player is about to stop.
+                _ if deck.players > 0 && (old.is_none() || is_other_epoch) => return (false, false),
+                Some(progress) if old.is_none() || is_other_epoch => deck.progress = progress,
+                Some(progress) if deck.players == 0 => deck.progress = deck.progress.max(progress),
                 // Another node prepares for this one, so a jump is better than running dry.
                 Some(_) => {}
                 None if is_late => return (false, false),
@@ -259,12 +282,15 @@ impl Keeper<'_> {
         if self.is_empty {
             self.trouble.try_all();
         }
+        self.planned = new.segments.iter().map(|segment| segment.id).collect();
         let mut on_disk = self.keep_segments(&new).await?;
         let is_past = |end: u64| new.id == old.id && end <= situation.position;
         if let Some((segment, mix)) =
             new.segments.iter().zip(&mixes).find(|(it, _)| !on_disk.contains(&it.id) && !is_past(it.end))
         {
-            self.encode(segment.id, mix).await?;
+            let prepared = old.end().saturating_sub(situation.position) * old.format.frame_samples();
+            let copy_timeout = Duration::from_millis(old.format.ms(prepared) / 2).clamp(COPY_TIMEOUT.0, COPY_TIMEOUT.1);
+            self.encode(segment.id, mix, copy_timeout).await?;
             on_disk.insert(segment.id);
         }
         let ready = new.segments.iter().take_while(|it| on_disk.contains(&it.id) || is_past(it.end)).count();
@@ -303,11 +329,16 @@ impl Keeper<'_> {
         spawn_blocking(work).await.map_err(io::Error::other)
     }
 
-    async fn encode(&mut self, id: u64, mix: &Mix) -> Result<(), PlayoutError> {
+    async fn encode(&mut self, id: u64, mix: &Mix, copy_timeout: Duration) -> Result<(), PlayoutError> {
         let shared = &self.playout.0;
-        let files = open_tracks(&shared.ctx.library, mix).await?;
+        let files = self.copies.open(&shared.ctx.library, mix, copy_timeout).await?;
         let permit = shared.encoders.acquire().await.map_err(io::Error::other)?;
-        let encoded = render(mix, files).await?;
+        let encoded = render(mix, files).await.inspect_err(|error| {
+            // The new track may be the cause, and would then stop every node.
+            if let (PlayoutError::Timeout, Some(clip)) = (error, mix.clips.last()) {
+                self.trouble.track_failed(clip.audio.track, error.to_string(), Instant::now());
+            }
+        })?;
         drop(permit);
         self.store.put_segment(id, encode_segment(&encoded)?).await?;
         shared.ctx.metrics.segments.inc();

@@ -4,6 +4,7 @@
 //! Read [`Playout`] first, then `rules/plan.rs` and `keeper.rs`. The fallbacks of `autoradio-sources` put a [`Player`]
 //! on air. `docs/architecture/playout.md` explains the design.
 
+mod copies;
 mod deck;
 mod error;
 mod keeper;
@@ -22,7 +23,7 @@ use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
 use autoradio_files::Locked;
 use autoradio_library::Library;
 use autoradio_machine::MountName;
-use autoradio_media::Format;
+use autoradio_media::{EpochKind, Format, MountLog};
 use autoradio_runtime::supervisor::Supervisor;
 use autoradio_stream::{logs::MountLogs, problems::Problems};
 use jiff::{Timestamp, tz::TimeZone};
@@ -149,10 +150,13 @@ impl Playout {
             .with_catalog(|catalog| catalog.origins.get(mount).is_some_and(|claim| claim.origin.is_playout()))
     }
 
-    /// The format of the mount's last source. The outer `None` means that this node does not know it, and the inner one
-    /// that playout cannot produce it.
+    /// The format of the source or fallback with which the mount's log ends. The inner `None` means that playout cannot
+    /// produce it.
     fn stream_format(&self, mount: &MountName) -> Option<Option<OutputFormat>> {
-        let format = self.0.ctx.logs.get(mount)?.with_log(Format::of)?;
+        let of_others = |log: &MountLog| {
+            Format::of(log).filter(|_| log.newest_epoch().is_some_and(|it| it.source.kind != EpochKind::Playout))
+        };
+        let format = self.0.ctx.logs.get(mount)?.with_log(of_others)?;
         Some(OutputFormat::of(&format.describe()))
     }
 

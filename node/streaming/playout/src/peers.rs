@@ -30,11 +30,13 @@ pub(crate) struct Report {
     pub can_encode: bool,
 }
 
-impl Report {
-    /// The programme that was last on air wins, and then its latest edition.
-    pub(crate) fn rank(&self) -> Option<(u64, u64, u64)> {
-        self.edition.as_ref().map(|edition| (self.progress.epoch, edition.programme.edition, edition.digest))
-    }
+/// The latest edition of the programme that was on air last. An epoch's number does not tell that, because a node that
+/// was cut off may have played under a higher one. Of equal reports, the last one wins.
+pub(crate) fn best(reports: &[Report]) -> Option<&Report> {
+    let with_edition = || reports.iter().filter_map(|report| Some((report, report.edition.as_ref()?)));
+    let epoch = with_edition().map(|(report, _)| report.progress).max()?.epoch;
+    let candidates = with_edition().filter(|(report, _)| report.progress.epoch == epoch);
+    candidates.max_by_key(|(report, it)| (it.programme.edition, it.digest, report.progress)).map(|(report, _)| report)
 }
 
 async fn call(ctx: &Context, node: NodeId, request: ProgrammeRequest) -> Result<ProgrammeReply, PlayoutError> {
@@ -66,7 +68,7 @@ pub(crate) async fn poll(
                 Some(Arc::new(Edition { programme, json: reply.programme, digest }))
             }
         };
-        let progress = Progress { epoch: reply.epoch, position: reply.position };
+        let progress = Progress { aired_ms: reply.aired_ms, epoch: reply.epoch, position: reply.position };
         Some(Report { node, edition, progress, can_encode: reply.can_encode })
     };
     let polls: Vec<_> = nodes.iter().filter(|node| **node != ctx.raft.node_id()).map(|node| ask(*node)).collect();
@@ -108,11 +110,36 @@ impl Playout {
                 let data = Store::new(&self.0.ctx.data_dir, &mount).segment_part(id, request.offset).await?;
                 return Ok(ProgrammeReply { data: data.into(), ..ProgrammeReply::default() });
             }
-            let Report { edition, progress: Progress { epoch, position }, can_encode, .. } = self.report(&mount);
+            let Report { edition, progress: Progress { aired_ms, epoch, position }, can_encode, .. } =
+                self.report(&mount);
             let digest = edition.as_ref().map_or(0, |edition| edition.digest);
             let programme =
                 edition.filter(|_| digest != request.known_digest).map(|it| it.json.clone()).unwrap_or_default();
-            Ok(ProgrammeReply { digest, programme, position, epoch, can_encode, data: bytes::Bytes::new() })
+            Ok(ProgrammeReply { digest, programme, position, epoch, aired_ms, can_encode, data: bytes::Bytes::new() })
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::rules::{OutputFormat, Programme};
+
+    #[test]
+    fn latest_edition_of_the_epoch_that_aired_last_wins() {
+        let name = MountName::parse("/a.mp3").unwrap();
+        let report = |node, (aired_ms, epoch, edition)| Report {
+            node,
+            edition: Some(Edition::new(Programme {
+                edition,
+                ..Programme::new(&name, OutputFormat::for_path(&name).unwrap())
+            })),
+            progress: Progress { aired_ms, epoch, position: 0 },
+            can_encode: true,
+        };
+        let (playing, once_cut_off, planning) =
+            (report(1, (900, 5, 3)), report(2, (100, 8, 9)), report(3, (800, 5, 4)));
+        assert_eq!(best(&[playing.clone(), once_cut_off.clone()]).unwrap().node, 1);
+        assert_eq!(best(&[playing, once_cut_off, planning]).unwrap().node, 3);
     }
 }

@@ -30,8 +30,9 @@ pub struct Queue {
 impl Playout {
     async fn best_report(&self, name: &MountName) -> Report {
         let (ctx, own) = (&self.0.ctx, self.report(name));
-        let others = peers::poll(ctx, name, &keepers(&ctx.view.now(), name), own.edition.as_ref()).await;
-        others.into_iter().fold(own, |a, b| std::cmp::max_by_key(a, b, |report| (report.rank(), report.progress)))
+        let mut reports = peers::poll(ctx, name, &keepers(&ctx.view.now(), name), own.edition.as_ref()).await;
+        reports.push(own.clone());
+        peers::best(&reports).cloned().unwrap_or(own)
     }
 
     /// The queue, including the edits that are not encoded yet. It is empty if the mount has no playlists.

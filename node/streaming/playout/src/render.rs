@@ -2,7 +2,6 @@
 
 use std::{io, ops::Range, time::Duration};
 
-use autoradio_library::{Library, LibraryError};
 use autoradio_media::{Cut, FrameKind, Parser};
 use autoradio_runtime::child::Ffmpeg;
 use bytes::Bytes;
@@ -22,9 +21,6 @@ use crate::{
 const BLOCK_SAMPLES: u64 = 8_192;
 /// A run may take this long, plus the length of its audio, plus a twentieth of the audio that it skips.
 const RUN_TIMEOUT: Duration = Duration::from_secs(30);
-/// Copying a track may take this long, plus the time that it takes at [`COPY_BYTES_PER_S_MIN`].
-const COPY_TIMEOUT: Duration = Duration::from_secs(60);
-const COPY_BYTES_PER_S_MIN: u64 = 100_000;
 
 /// The frames of a segment.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,22 +34,6 @@ enum Decoder {
     Waiting(std::fs::File),
     Running(Box<Ffmpeg>, ChildStdout),
     Finished,
-}
-
-/// Copies the tracks of a mix to this node.
-pub(crate) async fn open_tracks(library: &Library, mix: &Mix) -> Result<Vec<std::fs::File>, PlayoutError> {
-    let mut files = Vec::new();
-    for Clip { audio, bytes, .. } in &mix.clips {
-        let opened =
-            timeout(COPY_TIMEOUT + Duration::from_secs(bytes / COPY_BYTES_PER_S_MIN), library.open(*audio, *bytes));
-        let opened = opened.await.unwrap_or_else(|_| Err(LibraryError::Missing(" (copying it timed out)".into())));
-        files.push(opened.map_err(|error| match error {
-            LibraryError::Missing(_) => PlayoutError::Track(audio.track, error),
-            // The cache has failed, so another node must take over.
-            error => io::Error::other(error).into(),
-        })?);
-    }
-    Ok(files)
 }
 
 /// `files` has the track of each clip.
@@ -98,7 +78,7 @@ async fn write_mix(mix: &Mix, files: Vec<std::fs::File>, mut input: ChildStdin) 
         mixed.resize(values(block.clone()), 0.0);
         for (clip, decoder) in mix.clips.iter().zip(&mut decoders).filter(|(clip, _)| !clip.within(&block).is_empty()) {
             let part = clip.within(&block);
-            decoder.read(clip, 4 * values(part.clone()), &mut bytes).await?;
+            decoder.read((clip, channels), 4 * values(part.clone()), &mut bytes).await?;
             clip.add(&mut mixed[values(start..part.start)..], part.start, &bytes, channels);
             if part.end == clip.place.end {
                 *decoder = Decoder::Finished;
@@ -116,11 +96,19 @@ async fn write_mix(mix: &Mix, files: Vec<std::fs::File>, mut input: ChildStdin) 
 
 impl Decoder {
     /// Replaces `bytes` by the next `count` bytes. There are fewer if the file ends early.
-    async fn read(&mut self, clip: &Clip, count: usize, bytes: &mut Vec<u8>) -> Result<(), PlayoutError> {
+    async fn read(
+        &mut self,
+        (clip, channels): (&Clip, usize),
+        count: usize,
+        bytes: &mut Vec<u8>,
+    ) -> Result<(), PlayoutError> {
         bytes.clear();
         let (ffmpeg, mut output) = match std::mem::replace(self, Self::Finished) {
             Self::Waiting(file) => {
-                Ffmpeg::start_on(file, &clip.options).await.map(|(it, output)| (Box::new(it), output))?
+                let (ffmpeg, mut output) = Ffmpeg::start_on(file, "", &clip.options).await?;
+                tokio::io::copy(&mut (&mut output).take(4 * clip.surplus * channels as u64), &mut tokio::io::sink())
+                    .await?;
+                (Box::new(ffmpeg), output)
             }
             Self::Running(ffmpeg, output) => (ffmpeg, output),
             Self::Finished => return Ok(()),
@@ -130,6 +118,6 @@ impl Decoder {
             *self = Self::Running(ffmpeg, output);
             return Ok(());
         }
-        ffmpeg.wait_for_exit().await.map_err(|error| PlayoutError::Track(clip.audio.track, error.into()))
+        ffmpeg.wait_for_exit().await.map_err(|error| PlayoutError::Track(clip.audio.track, error.to_string()))
     }
 }

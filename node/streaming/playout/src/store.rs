@@ -98,7 +98,10 @@ impl Store {
     /// `None` if there is no intact programme.
     pub(crate) async fn load(&self) -> io::Result<Option<(Programme, Progress)>> {
         let Some(programme) = self.read_json::<Programme>(PROGRAMME).await? else { return Ok(None) };
-        let start = Progress { epoch: 0, position: programme.segments.first().map_or(programme.cut, |it| it.start) };
+        let start = Progress {
+            position: programme.segments.first().map_or(programme.cut, |it| it.start),
+            ..Progress::default()
+        };
         Ok(Some((programme, self.read_json(PROGRESS).await?.unwrap_or(start))))
     }
 

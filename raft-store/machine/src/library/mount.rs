@@ -9,11 +9,6 @@ impl Mount {
         if self.playlist.len() > Self::PLAYLISTS_MAX {
             return Err(invalid!("a mount can have at most {} playlists", Self::PLAYLISTS_MAX));
         }
-        for (at, entry) in self.playlist.iter().enumerate() {
-            if self.playlist[..at].iter().any(|earlier| earlier.name == entry.name) {
-                return Err(invalid!("the playlist {0} is listed twice; give it a weight, such as {0}:2", entry.name));
-            }
-        }
         let rates = Self::PLAYOUT_KBIT_PER_S;
         if self.playout_bitrate_kbit_per_s.is_some_and(|rate| !rates.contains(&rate)) {
             return Err(invalid!("playout_bitrate_kbit_per_s must be {} to {}", rates.start(), rates.end()));

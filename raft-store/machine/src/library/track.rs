@@ -106,6 +106,9 @@ pub struct Levels {
     pub loudness_cdb: Option<i32>,
     /// The highest sample, relative to full scale.
     pub peak_cdb: i32,
+    /// Whether the sample rate or the channels change within the file.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub changes_format: bool,
 }
 
 /// A track in the library.
@@ -165,8 +168,8 @@ impl Track {
     /// Orders paths as a file manager does: ASCII case is ignored, and `2` comes before `10`.
     #[must_use]
     pub fn compare_paths(a: &str, b: &str) -> Ordering {
-        fn words(path: &str) -> impl Iterator<Item = (usize, &[u8])> {
-            let words = path.as_bytes().chunk_by(|a, b| a.is_ascii_digit() && b.is_ascii_digit());
+        fn words(path: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
+            let words = path.chunk_by(|a, b| a.is_ascii_digit() && b.is_ascii_digit());
             words.map(|word| (word.iter().skip_while(|byte| **byte == b'0').count(), word))
         }
         let key = |(digits, word): (usize, &[u8])| match word {
@@ -177,7 +180,10 @@ impl Track {
                 word.iter().fold(0_u64, |sum, it| sum.saturating_mul(10).saturating_add((it - b'0').into())),
             ),
         };
-        words(a).map(key).cmp(words(b).map(key)).then_with(|| a.cmp(b))
+        // Paths in one folder share a long start, which need not be split into words.
+        let same = a.bytes().zip(b.bytes()).take_while(|(a, b)| a == b).count();
+        let start = a.as_bytes()[..same].iter().rposition(|byte| !byte.is_ascii_digit()).map_or(0, |at| at + 1);
+        words(&a.as_bytes()[start..]).map(key).cmp(words(&b.as_bytes()[start..]).map(key)).then_with(|| a.cmp(b))
     }
 
     /// Checks a path in the library, or a folder's path.

@@ -20,6 +20,7 @@ fn track(mount: Option<&str>) -> Track {
             end_us: 8_000_000,
             loudness_cdb: Some(-912),
             peak_cdb: -3,
+            changes_format: false,
         },
         tags: TrackTags { artist, title, album, label, isrc },
     }

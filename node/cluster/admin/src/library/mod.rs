@@ -25,7 +25,7 @@ pub(crate) use self::restore::restore;
 pub use self::tracks::{ReadTrack, TrackPart};
 use crate::{
     context::{Context, NodeHandle},
-    error::{from_raft, from_refusal},
+    error::{from_raft, from_refusal, no_mount},
     mounts::{self, ATTEMPTS_MAX},
     service::{AdminService, parse},
 };
@@ -38,6 +38,14 @@ pub(crate) fn service(node: NodeHandle) -> LibraryServer<AdminService> {
 /// Parses the mount that something belongs to. The empty text stands for all mounts.
 fn parse_owner(mount: &str) -> Result<Option<MountName>, Status> {
     (!mount.is_empty()).then(|| parse(mount)).transpose()
+}
+
+/// Like [`parse_owner`], for new music. A misspelt mount would make it unplayable.
+fn existing_owner(catalog: &Catalog, mount: &str) -> Result<Option<MountName>, Status> {
+    match parse_owner(mount)? {
+        Some(name) if !catalog.mounts.contains_key(&name) => Err(no_mount(mount)),
+        owner => Ok(owner),
+    }
 }
 
 fn owner_text(mount: Option<&MountName>) -> String {
@@ -168,6 +176,9 @@ impl Library for AdminService {
 
     async fn put_playlist(&self, request: Request<PutPlaylistRequest>) -> Result<Response<PutPlaylistReply>, Status> {
         let (context, asker, request) = self.library_call(request).await?;
+        if request.create {
+            permit(&context.raft, &asker, parse_owner(&request.mount)?.as_ref()).await?;
+        }
         let seed = getrandom::u32().map_err(|error| Status::internal(error.to_string()))?;
         change(&context, &asker, move |visible| playlists::put(visible, &request, seed)).await.map(Response::new)
     }

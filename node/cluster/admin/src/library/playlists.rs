@@ -8,7 +8,7 @@ use autoradio_proto::admin::{
 use autoradio_text::shell;
 use tonic::Status;
 
-use super::{Visible, owner_text, parse_owner, references::References, tracks::length_ms};
+use super::{Visible, existing_owner, owner_text, references::References, tracks::length_ms};
 
 /// The most unknown tracks that a reply names.
 const WARNINGS_MAX: usize = 100;
@@ -89,7 +89,7 @@ fn fill(visible: &Visible, playlist: &mut Playlist, content: &PlaylistContent) -
     let references = References::new(library, |track: &Track| track.is_usable_by(owner.as_ref()));
     playlist.tracks.clear();
     for reference in &content.tracks {
-        match references.find(reference) {
+        match if content.skip_unknown { references.find_imported(reference) } else { references.find(reference) } {
             Ok((id, _)) => playlist.tracks.push(id),
             Err(status) if content.skip_unknown => warnings.push(format!("left out: {}", status.message())),
             Err(status) => return Err(status),
@@ -127,7 +127,8 @@ pub(super) fn put(
     } else if visible.catalog.library.playlists.contains_key(&name) {
         return Err(Status::already_exists(format!("the playlist {name} exists; choose another name, or edit it")));
     } else {
-        let playlist = Playlist { mount: parse_owner(&request.mount)?, seed, ..Playlist::default() };
+        let playlist =
+            Playlist { mount: existing_owner(&visible.catalog, &request.mount)?, seed, ..Playlist::default() };
         (playlist, request.content.as_ref().or(Some(&everything)))
     };
     apply(&mut playlist, &request.settings.unwrap_or_default())?;

@@ -35,18 +35,31 @@ impl<'a, F: Fn(&Track) -> bool> References<'a, F> {
         by_name
     }
 
-    /// A path names the track whose path is the same, or else has the longest ending in common with it.
+    /// Finds a track by its id, its path, or the end of its path.
     pub(super) fn find(&self, reference: &str) -> Result<(TrackId, &'a Track), Status> {
+        self.search(reference, false)
+    }
+
+    /// Also accepts the path of the file on another machine, as in an M3U file. It must end with the track's path, or
+    /// with its folder and name.
+    pub(super) fn find_imported(&self, reference: &str) -> Result<(TrackId, &'a Track), Status> {
+        self.search(reference, true)
+    }
+
+    fn search(&self, reference: &str, is_imported: bool) -> Result<(TrackId, &'a Track), Status> {
         let get = |id| Some((id, &**self.library.tracks.get(&id)?)).filter(|(_, track)| (self.is_candidate)(track));
         if let Some(found) = reference.parse().ok().and_then(get) {
             return Ok(found);
         }
         let named = self.by_name.get_or_init(|| self.index()).get(&parts(reference).next().unwrap_or_default());
-        let score =
-            |path: &str| (path == reference, parts(path).zip(parts(reference)).take_while(|(a, b)| a == b).count());
-        let named = named.map_or(&[][..], Vec::as_slice);
-        let best = named.iter().map(|(_, path)| score(path)).max();
-        let mut ids: Vec<_> = named.iter().filter(|(_, path)| Some(score(path)) == best).map(|(id, _)| *id).collect();
+        let score = |(id, path): &(TrackId, &str)| {
+            let common = parts(path).zip(parts(reference)).take_while(|(a, b)| a == b).count();
+            let is_match = common == parts(reference).count() || (is_imported && common >= parts(path).count().min(2));
+            is_match.then_some(((*path == reference, common), *id))
+        };
+        let matches: Vec<_> = named.into_iter().flatten().filter_map(score).collect();
+        let best = matches.iter().map(|(score, _)| score).max();
+        let mut ids: Vec<_> = matches.iter().filter(|(score, _)| Some(score) == best).map(|(_, id)| *id).collect();
         ids.dedup();
         let unknown = || Status::not_found(format!("no track {reference:?} is available; see radioctl library list"));
         match ids[..] {
@@ -73,13 +86,15 @@ mod tests {
         let references = References::new(&library, |track| track.path() != "Hidden/x.mp3");
         let found = |reference| references.find(reference).map(|(id, _)| id.0).map_err(|status| status.code());
         for (reference, id) in
-            [("a/01.MP3", 0), ("B/01.mp3", 1), ("D:\\Live\\B\\01.mp3", 2), ("only.mp3", 3), ("0000000000000001", 1)]
+            [("a/01.MP3", 0), ("B/01.mp3", 1), ("Live\\B\\01.mp3", 2), ("only.mp3", 3), ("0000000000000001", 1)]
         {
             assert_eq!(found(reference), Ok(id), "{reference}");
         }
         assert_eq!(found("01.mp3"), Err(tonic::Code::InvalidArgument));
-        for reference in ["", "x.mp3", "0000000000000004", "A"] {
+        for reference in ["", "x.mp3", "0000000000000004", "A", "Rock/Only.mp3", "Old/A/01.mp3"] {
             assert_eq!(found(reference), Err(tonic::Code::NotFound), "{reference}");
         }
+        let imported = ["D:\\Music\\Live\\B\\01.mp3", "../A/01.mp3", "/music/Rock/Only.mp3"];
+        assert_eq!(imported.map(|it| references.find_imported(it).ok().map(|(id, _)| id.0)), [Some(2), Some(0), None]);
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use autoradio_cluster::caller::Requester;
 use autoradio_library::{UNDO_MS, Upload, UploadState, cover_path};
-use autoradio_machine::library::{LibraryWrite, Track, TrackId};
+use autoradio_machine::library::{Library, LibraryWrite, Track, TrackId};
 use autoradio_proto::admin::{
     DeleteTracksReply, EditTrackRequest, ListTracksReply, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackInfo,
     UploadTrackReply, UploadTrackRequest,
@@ -12,7 +12,9 @@ use autoradio_proto::admin::{
 use bytes::Bytes;
 use tonic::Status;
 
-use super::{Visible, from_library, owner_text, parse_owner, permit, playlists, references::References};
+use super::{
+    Visible, existing_owner, from_library, owner_text, parse_owner, permit, playlists, references::References,
+};
 use crate::{Context, error::from_refusal};
 
 /// Each word of a search is compared with every track.
@@ -75,8 +77,8 @@ pub(super) async fn upload(
     request: UploadTrackRequest,
 ) -> Result<UploadTrackReply, Status> {
     let UploadTrackRequest { mount, path, bytes, key, offset, data } = request;
-    let mount = parse_owner(&mount)?;
-    permit(&context.raft, asker, mount.as_ref()).await?;
+    permit(&context.raft, asker, parse_owner(&mount)?.as_ref()).await?;
+    let mount = existing_owner(&context.raft.catalog(), &mount)?;
     let state = context.playout.library().upload(Upload { mount, path, bytes, key }, offset, data).await;
     let reply =
         |state: &str, track| UploadTrackReply { state: state.into(), offset: bytes, track, warning: String::new() };
@@ -84,12 +86,22 @@ pub(super) async fn upload(
         UploadState::Receiving(offset) => UploadTrackReply { offset, ..reply("receiving", None) },
         UploadState::Measuring => reply("measuring", None),
         UploadState::Duplicate(id, track) => reply("duplicate", Some(info(id, &track))),
-        UploadState::Added(id, track, damage) if damage.is_empty() => reply("added", Some(info(id, &track))),
         UploadState::Added(id, track, damage) => {
-            let warning = format!("parts of it are damaged, and will be left out ({damage})");
+            let warning = upload_warning(&context.raft.catalog().library, id, &track, &damage);
             UploadTrackReply { warning, ..reply("added", Some(info(id, &track))) }
         }
     })
+}
+
+fn upload_warning(library: &Library, id: TrackId, track: &Track, damage: &str) -> String {
+    let has_path = |other: &Track| other.mount == track.mount && other.paths.iter().any(|path| path == track.path());
+    let older = library.tracks.iter().find(|(other, it)| **other != id && has_path(it)).map(|(older, _)| {
+        format!(
+            "another track has the same path, and both will play; to replace it, run: radioctl library delete {older}"
+        )
+    });
+    let damage = (!damage.is_empty()).then(|| format!("parts of it are damaged, and will be left out ({damage})"));
+    Vec::from_iter(damage.into_iter().chain(older)).join("; ")
 }
 
 pub(super) async fn read(context: &Context, asker: &Requester, request: ReadTrack) -> Result<TrackPart, Status> {
@@ -112,7 +124,12 @@ fn has_words(track: &Track, words: &[String], text: &mut String) -> bool {
     text.clear();
     for part in track.tags.all().into_iter().chain(track.paths.iter().map(String::as_str)).filter(|_| !words.is_empty())
     {
-        text.extend([&part.to_lowercase(), " "]);
+        text.extend([part, " "]);
+    }
+    if text.is_ascii() {
+        text.make_ascii_lowercase();
+    } else {
+        *text = text.to_lowercase();
     }
     words.iter().all(|word| text.contains(word))
 }

@@ -59,14 +59,22 @@ impl Ffmpeg {
         Ok((ffmpeg, input, output))
     }
 
-    /// Starts ffmpeg on a file in which it can seek, and returns it with its standard output. `options` follow the
-    /// input. ffmpeg opens the file again through its descriptor, so the file's mode must let everybody read it. Its
+    /// Starts ffmpeg on a file in which it can seek, and returns it with its standard output. `input_options` precede
+    /// the input, and `options` follow it. ffmpeg opens the file again through its descriptor, so the file's mode must let everybody read it. Its
     /// folder need not.
     ///
     /// # Errors
     /// ffmpeg is not installed or cannot be started.
-    pub async fn start_on(file: std::fs::File, options: &str) -> Result<(Self, ChildStdout), FfmpegError> {
-        Self::spawn(&format!("-nostdin -protocol_whitelist file -i file:/proc/self/fd/0 {options}"), file.into()).await
+    pub async fn start_on(
+        file: std::fs::File,
+        input_options: &str,
+        options: &str,
+    ) -> Result<(Self, ChildStdout), FfmpegError> {
+        Self::spawn(
+            &format!("-nostdin -protocol_whitelist file {input_options} -i file:/proc/self/fd/0 {options}"),
+            file.into(),
+        )
+        .await
     }
 
     async fn spawn(options: &str, input: Stdio) -> Result<(Self, ChildStdout), FfmpegError> {

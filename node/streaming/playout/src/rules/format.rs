@@ -140,8 +140,10 @@ pub(crate) fn unsupported(mount: &MountName) -> String {
 /// # Errors
 /// The reason, with the command that fixes it.
 pub fn check_mount(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
-    for entry in &mount.playlist {
-        if OutputFormat::for_path(name).is_none() {
+    for (at, entry) in mount.playlist.iter().enumerate() {
+        if mount.playlist[..at].iter().any(|earlier| earlier.name == entry.name) {
+            return Err(invalid!("the playlist {0} is listed twice; give it a weight, such as {0}:2", entry.name));
+        } else if OutputFormat::for_path(name).is_none() {
             return Err(unsupported(name).into());
         } else if let Some(transcode) = &mount.transcode {
             return Err(invalid!("{name} is a transcoding mount; give the playlists to {}", transcode.source));

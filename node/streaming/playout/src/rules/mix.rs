@@ -24,6 +24,8 @@ pub(crate) struct Clip {
     /// The samples of the entry before the clip, and those of the file.
     elapsed: u64,
     pub skipped: u64,
+    /// The samples of the decoder's output that precede the clip.
+    pub surplus: u64,
     fade_in: u64,
     /// The start and the length of the fade-out within the entry, if the mix reaches it.
     fade_out: Option<(u64, u64)>,
@@ -56,13 +58,16 @@ impl Mix {
         let clip = |entry: &Entry| {
             let (from, until) = (entry.start.max(first), entry.end().min(end));
             let (elapsed, fade_start) = (from - entry.start, entry.length - entry.fade_out);
+            // ffmpeg starts to count again where the format changes, so it cannot cut such a file.
+            let surplus = if entry.changes_format { entry.offset + elapsed } else { 0 };
             Clip {
                 audio: entry.audio(),
                 bytes: entry.bytes,
-                options: decoder_options(format, entry, entry.offset + elapsed, format.loss_cdb(kbit_per_s)),
+                options: decoder_options(format, entry, entry.offset + elapsed - surplus, format.loss_cdb(kbit_per_s)),
                 place: place(from)..place(until),
                 elapsed,
                 skipped: entry.offset + elapsed,
+                surplus,
                 fade_in: entry.fade_in,
                 fade_out: (entry.start + fade_start < until).then_some((fade_start, entry.fade_out)),
             }

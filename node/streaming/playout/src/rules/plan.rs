@@ -200,6 +200,7 @@ impl<'a> Planner<'a> {
         let (format, size, last) = (programme.format, programme.format.frame_samples(), programme.entries.last());
         let (mut after, end) =
             last.map_or((programme.base.clone(), programme.end() * size), |it| (it.after.clone(), it.end()));
+        after.forget_deleted(self.inputs.library, &self.lists);
         let wait_ms = format.ms(end.saturating_sub(situation.position * size));
         let time = situation.now.map(|now| LocalTime { ms: now.ms + wait_ms, ..now });
         let Pick { entry_id, id, track, list } = after.next(&self.lists, (&self.requests, &self.edits), time)?;
@@ -237,6 +238,7 @@ impl<'a> Planner<'a> {
             is_cut: false,
             gain_cdb: playlist.normalize.then_some(gain_cdb),
             peak_cdb: track.levels.peak_cdb,
+            changes_format: track.levels.changes_format,
             after,
         };
         if let Some(last) = programme.entries.last_mut().filter(|last| !last.is_cut) {

@@ -40,6 +40,8 @@ pub(crate) struct Entry {
     /// In hundredths of a decibel. `None` leaves the audio as it is.
     pub gain_cdb: Option<i32>,
     pub peak_cdb: i32,
+    #[serde(default)]
+    pub changes_format: bool,
     /// The rotation after this entry was chosen.
     pub after: Rotation,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_machine::library::{JingleRule, Playlist, PlaylistName, QueueEdits, Track, TrackId};
+use autoradio_machine::library::{JingleRule, Library, Playlist, PlaylistName, QueueEdits, Track, TrackId};
 use autoradio_placement::seeded_hash::{hash, mix};
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 const CANDIDATES_MAX: usize = 64;
 /// How many tracks the repeat rules remember. This is more than a day of songs.
 const RECENT_MAX: usize = 500;
+/// The most playlists whose places are remembered.
+const CURSORS_MAX: usize = 64;
 const HOUR_MS: u64 = 3_600_000;
 /// The estimate of an entry's start can change by this much between two choices.
 const START_ERROR_MS: u64 = 10_000;
@@ -53,8 +55,9 @@ struct Cursor {
     /// For jingles: the songs since the last one, and the last minute that was served.
     songs: u32,
     served_ms: u64,
-    /// For a playlist in order: the last track and its index.
+    /// For a playlist in order: the last track, its index, and the track that followed it then.
     last: Option<(TrackId, usize)>,
+    successor: Option<TrackId>,
     /// For a shuffled playlist: the number of the pass, and the sort key that was reached in it.
     pass: u32,
     key: u64,
@@ -99,7 +102,6 @@ impl Rotation {
         (requests, edits): (&Requests<'a>, &QueueEdits),
         start: Option<LocalTime>,
     ) -> Option<Pick<'a>> {
-        self.cursors.retain(|name, _| lists.iter().any(|list| list.name == name));
         let mut picks = std::iter::from_fn(|| self.choose(lists, requests, start));
         let pick = picks.find(|pick| !edits.dropped.contains(&pick.entry_id))?;
         let is_song = pick.list.is_none_or(|list| list.playlist.jingle.is_none());
@@ -116,6 +118,14 @@ impl Rotation {
         self.recent.truncate(RECENT_MAX);
         self.clock_ms += pick.track.levels.end_us.saturating_sub(pick.track.levels.start_us) / 1_000;
         Some(pick)
+    }
+
+    /// A playlist that leaves the mount keeps its place, because it may return.
+    pub(super) fn forget_deleted(&mut self, library: &Library, lists: &[List<'_>]) {
+        let has_room = self.cursors.len() <= CURSORS_MAX;
+        self.cursors.retain(|name, _| {
+            (has_room && library.playlists.contains_key(name)) || lists.iter().any(|it| it.name == name)
+        });
     }
 
     fn cursor(&mut self, list: &List<'_>) -> &mut Cursor {
@@ -220,14 +230,15 @@ impl Rotation {
 impl Cursor {
     fn in_order(&mut self, list: &List<'_>) -> usize {
         let is_at = |id, index: usize| list.members.get(index).is_some_and(|(other, _)| *other == id);
+        let find = |id| list.members.iter().position(|(other, _)| *other == id);
         let next = match self.last {
             None => 0,
             Some((id, index)) if is_at(id, index) => index + 1,
-            // If the last track was deleted, its successor has moved to its index.
-            Some((id, index)) => (0..list.members.len()).find(|at| is_at(id, *at)).map_or(index, |at| at + 1),
+            Some((id, index)) => find(id).map(|at| at + 1).or_else(|| find(self.successor?)).unwrap_or(index),
         };
         let next = if next < list.members.len() { next } else { 0 };
         self.last = list.members.get(next).map(|(id, _)| (*id, next));
+        self.successor = list.members.get(next + 1).map(|(id, _)| *id);
         next
     }
 

@@ -40,7 +40,8 @@ impl Station {
     fn add(&mut self, folder: &str, ids: std::ops::Range<u64>, artists: u64, length_ms: u64) {
         for id in ids {
             let (start_us, end_us) = (30_000, 30_000 + length_ms * 1_000);
-            let levels = Levels { length_us: end_us, start_us, end_us, loudness_cdb: Some(-1_000), peak_cdb: 0 };
+            let levels =
+                Levels { length_us: end_us, start_us, end_us, loudness_cdb: Some(-1_000), ..Levels::default() };
             let tags =
                 TrackTags { artist: format!("A{}", id % artists), title: format!("T{id}"), ..TrackTags::default() };
             let track = Track { paths: vec![format!("{folder}/{id}.mp3")], levels, tags, ..Track::default() };
@@ -193,6 +194,19 @@ fn playlists_share_the_songs_by_weight() {
         station.with("hits:3", Playlist::default()).with("old", Playlist::default()).with("none:9", shuffled(0));
     station.play(235, 5);
     assert_eq!(station.order(), [0, 1, 10, 2, 3, 4, 11, 0]);
+}
+
+#[test]
+fn playlist_that_returns_to_the_mount_continues() {
+    let mut station = Station::songs(9, 9, 62_000, Playlist::default());
+    station.add("night", 20..29, 9, 62_000);
+    let mut station = station.with("night", Playlist::default());
+    let both = station.mount.playlist.clone();
+    for (index, seconds) in [(0, 90), (1, 120), (0, 120)] {
+        station.mount.playlist = vec![both[index].clone()];
+        station.play(seconds, 10);
+    }
+    assert_eq!(station.order(), [0, 1, 20, 21, 2, 3]);
 }
 
 #[test]

@@ -160,7 +160,7 @@ async fn play(
             items = choice.feed.next(live) => {
                 let Some(items) = items else { break EndReason::Fallback(writer.epoch()) };
                 if let Feed::Playout(player) = &choice.feed {
-                    player.set_epoch(writer.epoch());
+                    player.note_aired(writer.epoch(), ctx.peers.keyring().time().now_ms());
                 }
                 write(&mut writer, items);
                 if !is_timed {

@@ -1,0 +1,31 @@
+//! The result of `library add`, which the command fills in and the renderers show.
+
+use std::{fmt::Display, path::Path};
+
+use autoradio_proto::admin::TrackInfo;
+use serde::Serialize;
+
+/// An error or a warning about one local file.
+#[derive(Debug, Serialize)]
+pub(crate) struct FileNote {
+    pub(crate) file: String,
+    pub(crate) message: String,
+}
+
+impl FileNote {
+    pub(crate) fn new(file: &Path, message: impl Display) -> Self {
+        Self { file: file.display().to_string(), message: message.to_string() }
+    }
+}
+
+/// The result of `library add`.
+#[derive(Debug, Default)]
+pub(crate) struct UploadSummary {
+    pub(crate) added: Vec<TrackInfo>,
+    pub(crate) duplicates: Vec<TrackInfo>,
+    pub(crate) failed: Vec<FileNote>,
+    pub(crate) warnings: Vec<FileNote>,
+    pub(crate) passed_over: usize,
+    /// The number of files that an error of the node left unfinished.
+    pub(crate) remaining: usize,
+}
