@@ -19,6 +19,7 @@ mod moved;
 mod names;
 mod no_majority;
 mod operating;
+mod playlists;
 mod playout;
 mod ports;
 mod programmes;

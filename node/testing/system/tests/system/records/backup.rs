@@ -6,6 +6,7 @@ use autoradio_system::{Cluster, Host, Job};
 use serde_json::Value;
 
 use super::{Show, create_recorded_mount, destroy, recorded_frames, restore_as_new_cluster, transfer, wait_for};
+use crate::playlists::{add_music, make_track, wait_on_air};
 
 const KEY: &str = "station:5ec2e75ec2e7";
 
@@ -21,6 +22,8 @@ fn round_trip(mut cluster: Cluster, place: &[&str], between: impl FnOnce(&Cluste
     let file = cluster.testbed.folder("files").join("jingle.mp3");
     fs::rename(autoradio_system::Encoding::Mp3.make_file(&cluster.testbed.folder("files"), 1), &file).expect("a file");
     let _ = cluster.radioctl_ok(1, &["put-file", &file.display().to_string()]);
+    make_track(&cluster.testbed.folder("music"), "One.flac", "sine=d=5");
+    add_music(&cluster, &cluster.testbed.folder("music"), &["night"]);
     wait_for("the show is stored", || show.is_stored(&cluster, 1));
     let back_up = || transfer(&cluster, 2, &[&["backup", "--to"], place].concat());
     assert!(copied_bytes(&back_up(), "recordings") > 0, "the recording in progress is saved");
@@ -30,15 +33,19 @@ fn round_trip(mut cluster: Cluster, place: &[&str], between: impl FnOnce(&Cluste
     between(&cluster);
 
     let _ = cluster.radioctl_ok(1, &["delete-file", "jingle.mp3", "--yes"]);
+    let _ = cluster.radioctl_ok(1, &["library", "delete", "One.flac", "--yes"]);
     let filled = transfer(&cluster, 1, &[&["restore", "--from"], place].concat());
     assert_eq!([copied_bytes(&filled, "recordings"), copied_bytes(&filled, "history")], [0, 0], "{filled}");
     assert!(cluster.radioctl_ok(1, &["list-files"]).contains("jingle.mp3") && show.is_stored(&cluster, 1));
+    assert!(cluster.radioctl_ok(1, &["library", "list"]).contains("One"));
 
     (1..=2).for_each(|n| destroy(&mut cluster, n));
     restore_as_new_cluster(&mut cluster, 1, place);
     assert!(!cluster.radioctl_ok(1, &["cluster", "show"]).contains("/nightly"), "a trial must not write there");
     wait_for("the show is restored", || show.is_stored(&cluster, 1));
     assert!(cluster.radioctl_ok(1, &["list-files"]).contains("jingle.mp3"));
+    let _ = cluster.radioctl_ok(1, &["create-mount", "/night.mp3", "--playlist", "night"]);
+    wait_on_air(&cluster, 1, "/night.mp3");
 }
 
 fn two_nodes() -> Cluster {

@@ -1,0 +1,250 @@
+//! Playlists on air: joints, loudness, titles, shows, and the death of the playing node.
+
+use std::{
+    f32::consts::TAU,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+    thread::sleep,
+    time::Duration,
+};
+
+use autoradio_system::{Cluster, Encoding, Host, Recording, Tone, detect_tones, packets, wait_until};
+use serde_json::Value;
+
+const STEP_TIMEOUT: Duration = Duration::from_secs(90);
+/// The bytes of one second at the default bit rate.
+const SECOND: u64 = 16_000;
+
+/// Polls at a pace that leaves the CPU to the nodes.
+pub(crate) fn wait_for<T>(what: &str, mut find: impl FnMut() -> Option<T>) -> T {
+    wait_until(what, STEP_TIMEOUT, || find().or_else(|| (sleep(Duration::from_millis(300)), None).1)).0
+}
+
+fn ffmpeg(input: &[&str], output: &[&str]) -> std::process::Output {
+    let done = Command::new("ffmpeg").args(["-nostdin", "-nostats"]).args(input).args(output).output().expect("ffmpeg");
+    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
+    done
+}
+
+/// Writes a file of an ffmpeg source. Its stem is its title.
+pub(crate) fn make_track(folder: &Path, name: &str, source: &str) {
+    let (path, title) = (folder.join(name), format!("title={}", name.split('.').next().expect("a stem")));
+    let tags = ["-metadata", &title, "-metadata", "artist=Ann", "-metadata", "album=First", "-fflags", "+bitexact"];
+    ffmpeg(&["-f", "lavfi", "-i", source], &[&tags[..], &[path.to_str().expect("UTF-8")]].concat());
+}
+
+/// Tracks of different formats, sample rates and levels, with silence at their ends.
+fn mixed_music(cluster: &Cluster) -> PathBuf {
+    let folder = cluster.testbed.folder("music");
+    for (name, hz, rate, db) in [
+        ("1.mp3", 400, 44_100, 17),
+        ("2.flac", 600, 96_000, -14),
+        ("3.ogg", 800, 22_050, 0),
+        ("4.m4a", 1_000, 48_000, 6),
+    ] {
+        make_track(&folder, name, &format!("sine={hz}:r={rate}:d=7,volume={db}dB,adelay=700,apad=pad_dur=1.5"));
+    }
+    folder
+}
+
+pub(crate) fn add_music(cluster: &Cluster, folder: &Path, playlist: &[&str]) {
+    wait_for("the feature level of playlists", || {
+        (cluster.radioctl(1, &["library", "add", folder.to_str()?]).0 == 0).then_some(())
+    });
+    let _ = cluster.radioctl_ok(1, &[&["playlist", "create"], playlist].concat());
+}
+
+fn queue(cluster: &Cluster, n: usize, mount: &str) -> Value {
+    cluster.json(n, &["queue", mount])
+}
+
+pub(crate) fn wait_on_air(cluster: &Cluster, n: usize, mount: &str) {
+    wait_for("the playlists are on air", || (queue(cluster, n, mount)["is_on_air"] == true).then_some(()));
+}
+
+fn listen(cluster: &Cluster, n: usize, mount: &str, name: &str) -> Recording {
+    let url = format!("http://{}/_stream{mount}", Host::Node(n).ip());
+    wait_for("a listener gets audio", || {
+        let mut listener = Recording::at(&cluster.testbed, name, &url);
+        wait_for("a response", || (listener.len() > SECOND || !listener.connected()).then_some(()));
+        listener.connected().then_some(listener)
+    })
+}
+
+/// The left channel, without the start, where the decoder settles.
+fn samples(path: &Path) -> Vec<f32> {
+    let decoded =
+        ffmpeg(&["-i", path.to_str().expect("UTF-8")], &["-af", "pan=mono|c0=c0", "-ar", "48000", "-f", "f32le", "-"]);
+    let all: Vec<_> = decoded.stdout.as_chunks().0.iter().copied().map(f32::from_le_bytes).collect();
+    all[48_000..all.len() - 24_000].to_vec()
+}
+
+/// The loudness and the true peak, by ffmpeg's meter.
+fn levels(path: &Path) -> [f64; 2] {
+    let measured = ffmpeg(&["-i", path.to_str().expect("UTF-8")], &["-af", "ebur128=peak=true", "-f", "null", "-"]);
+    let summary = String::from_utf8_lossy(&measured.stderr);
+    [" I:", " Peak:"].map(|name| {
+        summary.rsplit(name).next().and_then(|rest| rest.split_whitespace().next()?.parse().ok()).expect(name)
+    })
+}
+
+/// One tone is cut into files at odd samples, so any lost, added or damaged sample at a joint shows.
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn continuous_mix_has_no_click_or_gap_in_any_format() {
+    let cluster = Cluster::up(1);
+    let folder = cluster.testbed.folder("mix");
+    for (name, from, until) in [("1.wav", 0, 230_011), ("2.flac", 230_011, 260_003), ("3.aiff", 260_003, 485_100)] {
+        make_track(
+            &folder,
+            name,
+            &format!("aevalsrc=0.3*sin(2*PI*400*t):c=stereo:s=44100,atrim=start_sample={from}:end_sample={until}"),
+        );
+    }
+    add_music(&cluster, &folder, &["mix", "--crossfade", "off", "--normalize", "false"]);
+    let mounts = [("/a.mp3", Encoding::Mp3), ("/a.aac", Encoding::Aac), ("/a.opus", Encoding::Opus)];
+    mounts.iter().for_each(|(mount, _)| {
+        drop(cluster.radioctl_ok(1, &["create-mount", mount, "--playlist", "mix", "--chain", "false"]))
+    });
+    let listeners = mounts.map(|(mount, _)| listen(&cluster, 1, mount, &mount[1..]));
+    wait_for("two passes", || listeners.iter().all(|it| it.len() > 24 * SECOND).then_some(()));
+    for (listener, (mount, encoding)) in listeners.into_iter().zip(mounts) {
+        let samples = samples(&listener.finish(encoding));
+        // Whatever its phase, a tone repeats after one period.
+        let error = samples.iter().zip(&samples[120..]).map(|(a, b)| (a - b).abs()).fold(0.0, f32::max);
+        let peaks = samples.chunks_exact(120).map(|period| period.iter().copied().fold(0.0, f32::max));
+        let weakest = peaks.fold(1.0, f32::min);
+        println!("{mount}: error {error}, weakest period {weakest}");
+        // One lost sample would give this error.
+        assert!(
+            error < 0.3 * TAU * 400.0 / 44_100.0 && weakest > 0.27,
+            "{mount}: error {error}, weakest period {weakest}"
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn station_plays_evenly_and_continues_after_a_show() {
+    let (cluster, mount) = (Cluster::up(1), "/live.mp3");
+    let folder = mixed_music(&cluster);
+    add_music(&cluster, &folder, &["songs", "--folder", "music", "--crossfade", "1s"]);
+    fs::write(folder.join("0 broken.mp3"), b"not audio").expect("the folder is writable");
+    let (code, out, errors) = cluster.radioctl(1, &["library", "add", folder.to_str().expect("UTF-8")]);
+    assert!(code != 0 && (out + &errors).contains("0 broken.mp3"), "{errors}");
+    let credentials = cluster.create_mount(1, mount);
+    let _ = cluster.radioctl_ok(1, &["edit-mount", mount, "--playlist", "songs", "--fallback", "silence"]);
+    let (first, mut listener) = (listen(&cluster, 1, mount, "first.mp3"), listen(&cluster, 1, mount, "all.mp3"));
+    let wait_title =
+        |title: &str| wait_for(title, || (queue(&cluster, 1, mount)["current"]["title"] == title).then_some(()));
+    ["4", "1", "2"].into_iter().for_each(wait_title);
+    let playing = cluster.json(1, &["show-mount", mount]).to_string();
+    assert!(playing.contains(r#""kind":"playout""#) && playing.contains(r#""impaired":false"#), "{playing}");
+    let first = first.finish(Encoding::Mp3);
+    let [loudness, peak] = levels(&first);
+    assert!((loudness + 16.0).abs() <= 1.0 && peak <= -1.0, "{loudness} LUFS, {peak} dB");
+    let weakest =
+        samples(&first).chunks_exact(480).map(|it| it.iter().copied().fold(0.0, f32::max)).fold(1.0, f32::min);
+    assert!(weakest > 0.1, "a gap or a quiet track: {weakest}");
+
+    let show = Tone::start(&cluster.testbed, Encoding::Mp3, &credentials, Host::Node(1), 1_300);
+    wait_for("the show is on air", || (queue(&cluster, 1, mount)["is_on_air"] == false).then_some(()));
+    let _ = cluster.radioctl_ok(1, &["queue", mount, "add", "1.mp3"]);
+    listener.wait_more(10 * SECOND, STEP_TIMEOUT);
+    let waiting = queue(&cluster, 1, mount)["upcoming"].clone();
+    show.end();
+    wait_on_air(&cluster, 1, mount);
+    listener.wait_more(12 * SECOND, STEP_TIMEOUT);
+    assert!(listener.connected());
+    let heard = detect_tones(&listener.finish(Encoding::Mp3));
+    let long = Vec::from_iter(heard.iter().filter(|(_, length)| length.as_secs() >= 2).map(|(hz, _)| *hz));
+    let next: u32 = waiting[1]["title"].as_str().and_then(|title| title.parse().ok()).expect("a title");
+    assert!(
+        next > 1 && long.windows(3).any(|three| three == [1_300, 400, 200 + 200 * next]),
+        "{heard:?} after {waiting}"
+    );
+    let is_logged = |play: &Value| {
+        play["title"] == "3"
+            && play["album"] == "First"
+            && play["length_s"].as_f64().is_some_and(|s| (s - 6.0).abs() <= 0.5)
+    };
+    wait_for("the play log", || {
+        cluster.json(1, &["history", mount])["plays"].as_array()?.iter().any(is_logged).then_some(())
+    });
+}
+
+/// `AUTORADIO_DEATHS` sets the number of deaths.
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn deaths_of_the_playing_node_change_no_frame() {
+    let deaths = std::env::var("AUTORADIO_DEATHS").map_or(3, |count| count.parse().expect("a number"));
+    let (mut cluster, undisturbed, mount) = (Cluster::up(3), Cluster::up(1), "/live.mp3");
+    let folder = mixed_music(&cluster);
+    for cluster in [&cluster, &undisturbed] {
+        // The crossfades take nearly all the time, so most deaths hit one.
+        add_music(cluster, &folder, &["songs", "--shuffle", "--seed", "5", "--crossfade", "3s"]);
+    }
+    let _ = undisturbed.radioctl_ok(1, &["create-mount", mount, "--playlist", "songs"]);
+    let reference = listen(&undisturbed, 1, mount, "reference.mp3");
+    let _ = cluster.radioctl_ok(1, &["create-mount", mount, "--playlist", "songs"]);
+    // The reference lacks the frames that were played before its listener connected.
+    listen(&cluster, 1, mount, "start.mp3").wait_more(5 * SECOND, STEP_TIMEOUT);
+    let mut listeners = Vec::from_iter((1..=3).map(|n| listen(&cluster, n, mount, &format!("{n}.mp3"))));
+    let mut recordings = Vec::new();
+    for death in 0..deaths {
+        Recording::wait_more_of_each(&listeners, 3 * SECOND, STEP_TIMEOUT);
+        let n: usize = wait_for("an origin", || cluster.origin(1, mount)?.strip_prefix("host")?.parse().ok());
+        recordings.push(listeners.remove(n - 1).finish(Encoding::Mp3));
+        cluster.kill(n);
+        Recording::wait_more_of_each(&listeners, 3 * SECOND, STEP_TIMEOUT);
+        assert!(listeners.iter_mut().all(Recording::connected), "death {death}");
+        cluster.restart(n);
+        cluster.wait_healthy(n % 3 + 1);
+        listeners.insert(n - 1, listen(&cluster, n, mount, &format!("{n}-{death}.mp3")));
+    }
+    recordings.extend(listeners.into_iter().map(|listener| listener.finish(Encoding::Mp3)));
+    reference.wait_more(2 * SECOND, STEP_TIMEOUT);
+    let hashes = |path: &Path| Vec::from_iter(packets(path).into_iter().map(|packet| packet.hash));
+    let reference = hashes(&reference.finish(Encoding::Mp3));
+    for path in recordings {
+        let heard = hashes(&path);
+        assert!(heard.len() > 200 && reference.windows(heard.len()).any(|run| run == heard), "{}", path.display());
+    }
+}
+
+/// The only node that has a track leaves. The other one then has all of them, and passes over the one that it loses.
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn tracks_are_handed_over_and_a_lost_one_is_passed_over() {
+    let (mut cluster, mount) = (Cluster::idle(2, &[]), "/live.mp3");
+    cluster.init();
+    let folder = mixed_music(&cluster);
+    add_music(&cluster, &folder, &["songs"]);
+    cluster.join(2);
+    let _ = cluster.radioctl_ok(1, &["node", "leave", "--yes"]);
+    let lost = cluster.json(2, &["library", "list", "2.flac"])["tracks"][0]["id"].as_str().expect("an id").to_owned();
+    let stored = cluster.data_dir(2).join("tracks");
+    assert!(
+        Command::new("find")
+            .arg(stored)
+            .args(["-name", &format!("{lost}*"), "-delete"])
+            .status()
+            .expect("find")
+            .success()
+    );
+    let _ = cluster.radioctl_ok(2, &["create-mount", mount, "--playlist", "songs"]);
+    let listener = listen(&cluster, 2, mount, "heard.mp3");
+    wait_for("the status names the track", || {
+        cluster.radioctl(2, &["status"]).1.contains("music/2.flac").then_some(())
+    });
+    wait_for("the last track", || (queue(&cluster, 2, mount)["current"]["title"] == "4").then_some(()));
+    let tones = Vec::from_iter(detect_tones(&listener.finish(Encoding::Mp3)).into_iter().map(|(hz, _)| hz));
+    assert!(tones.contains(&800) && !tones.contains(&0), "{tones:?}");
+    let again = cluster.json(2, &["library", "add", folder.to_str().expect("UTF-8")]);
+    assert_eq!(
+        [&again["added"], &again["duplicates"]].map(|it| it.as_array().map(Vec::len)),
+        [Some(1), Some(3)],
+        "{again}"
+    );
+}
