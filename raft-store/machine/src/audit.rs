@@ -5,6 +5,7 @@
 
 mod describe;
 mod difference;
+mod library;
 mod logins;
 
 use std::sync::Arc;

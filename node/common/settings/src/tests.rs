@@ -79,7 +79,8 @@ fn names_follow_from_field_names() {
         let name = ["_kbit_per_s", "_ms", "_s"].iter().fold(setting.field, |name, unit| name.trim_end_matches(unit));
         assert_eq!(setting.name, name.replace('_', "-"));
         assert_eq!(setting.field.ends_with("_ms"), matches!(setting.kind, Kind::Duration(_)), "{}", setting.name);
-        assert_eq!(setting.field.ends_with("_s"), matches!(setting.kind, Kind::LongDuration(_)), "{}", setting.name);
+        let is_seconds = setting.field.ends_with("_s") && !setting.field.ends_with("_per_s");
+        assert_eq!(is_seconds, matches!(setting.kind, Kind::LongDuration(_)), "{}", setting.name);
     }
 }
 

@@ -2,14 +2,13 @@
 
 use autoradio_text::redact;
 
-use super::{Audit, Change, difference::difference, logins};
+use super::{Audit, Change, difference::difference, library, logins};
 use crate::{
     Alarm, AttributedCommand, AuthCommand, Command, Event, EventKind, KeyValue, Level, Machine, Permission,
     PermissionKind, Reassignment, Setting, TrustCommand,
     alarm::is_internal_key,
     auth::Auth,
     dns, identity,
-    library::LibraryWrite,
     listening::ListeningKey,
     schema::{self, KeyKind},
 };
@@ -52,7 +51,7 @@ impl Audit {
             return self.record(&attributed.caller, std::iter::once(list_summary(before.level, events)), 1);
         }
         if matches!(attributed.command, Command::Library(_)) {
-            return self.record(&attributed.caller, LibraryWrite::describe(events).into_iter(), 1);
+            return self.record(&attributed.caller, library::change(events).into_iter(), 1);
         }
         // Describe the changes lazily, because a command may change 100,000 keys.
         let is_audited = |event: &Event| {

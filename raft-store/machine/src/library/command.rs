@@ -10,12 +10,9 @@ use super::{
     AudioId, LibraryKey, PLAYLISTS_MAX, PREFIX, Playlist, PlaylistName, QueueEdits, TRACKS_MAX, Track, TrackId,
 };
 use crate::{
-    Access, CallerIdentity, Event, EventKind, Level, MOUNTS_PREFIX, Machine, MountName, Refusal, Response, Revision,
-    audit::Change, listening::check_room, quota::VERSION_BYTES, schema,
+    Access, CallerIdentity, Level, MOUNTS_PREFIX, Machine, MountName, Refusal, Response, Revision,
+    listening::check_room, quota::VERSION_BYTES, schema,
 };
-
-/// How many tracks an audit entry names.
-const AUDIT_NAMES_MAX: usize = 3;
 
 /// Writes and deletes entries of the library atomically. Needs [`Level::EIGHTH`].
 ///
@@ -92,29 +89,6 @@ impl LibraryWrite {
     #[must_use]
     pub fn mount(&self) -> Option<&MountName> {
         self.mount.as_ref()
-    }
-
-    /// One audit entry for the whole command, so that it does not evict the rest of the audit log.
-    pub(crate) fn describe(events: &[Event]) -> Option<Change> {
-        let named = |event: &Event| match LibraryKey::of(&event.kv.key)? {
-            LibraryKey::Track(_) => {
-                let value = event.prev_kv.as_ref().unwrap_or(&event.kv);
-                Some(("track", super::parse::<Track>(&value.value).ok()?.path().to_owned()))
-            }
-            LibraryKey::Playlist(name) => Some(("playlist", name.to_string())),
-            LibraryKey::Queue(mount) => Some(("queue", mount.to_string())),
-            LibraryKey::Discarded(_) => None,
-        };
-        let changes: Vec<_> = events.iter().filter_map(|event| Some((event.kind, named(event)?))).collect();
-        let (kind, (noun, _)) = changes.first()?;
-        let verb = if *kind == EventKind::Delete { "deleted" } else { "written" };
-        let mut names: Vec<_> = changes.iter().take(AUDIT_NAMES_MAX).map(|(_, (_, name))| name.as_str()).collect();
-        names.extend((changes.len() > AUDIT_NAMES_MAX).then_some("…"));
-        let action = match changes.len() {
-            1 => format!("{noun} {verb}"),
-            count => format!("{count} {noun}s {verb}"),
-        };
-        Some(Change { action, target: names.join(", "), ..Change::default() })
     }
 }
 
