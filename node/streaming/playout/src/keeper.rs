@@ -131,6 +131,10 @@ impl Keeper<'_> {
         reports.push(self.playout.report(self.name));
         let is_able = |node: &&NodeId| reports.iter().any(|report| report.node == **node && report.can_encode);
         let is_planner = order.iter().find(is_able).is_none_or(|node| *node == view.me);
+        if can_encode && !is_planner {
+            // Only the planner's failures matter, and only it would notice that they are over.
+            self.trouble = Trouble::default();
+        }
         let result = match self.follow(&reports).await {
             Ok(false) | Err(PlayoutError::Peer(_)) if is_planner && can_encode => {
                 self.deck.with(|deck| deck.is_current = true);
@@ -152,6 +156,7 @@ impl Keeper<'_> {
     async fn note(&mut self, error: PlayoutError) -> bool {
         let ctx = &self.playout.0.ctx;
         tracing::debug!(mount = %self.name, %error, "cannot prepare a segment");
+        let has_alternative = matches!(error, PlayoutError::Track(..));
         match error {
             PlayoutError::Peer(_) => return false,
             PlayoutError::Track(id, error) => {
@@ -165,7 +170,7 @@ impl Keeper<'_> {
             error => self.trouble.encoder_failed(format!("this node cannot prepare audio: {error}"), Instant::now()),
         }
         ctx.metrics.failures.inc();
-        !self.trouble.keeps_failing()
+        has_alternative && !self.trouble.keeps_failing()
     }
 
     fn problem(&self) -> Option<String> {

@@ -248,3 +248,22 @@ fn tracks_are_handed_over_and_a_lost_one_is_passed_over() {
         "{again}"
     );
 }
+
+/// ffmpeg counts samples anew where a file's format changes. The second segment begins after that point.
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn file_that_changes_its_sample_rate_plays_whole() {
+    let (cluster, mount) = (Cluster::up(1), "/live.mp3");
+    let (parts, folder) = (cluster.testbed.folder("parts"), cluster.testbed.folder("music"));
+    let part = |name: &str, source| (make_track(&parts, name, source), fs::read(parts.join(name)).expect("a file")).1;
+    let joined = [part("a.aac", "sine=400:r=44100:d=8"), part("b.aac", "sine=800:r=48000:d=16")].concat();
+    fs::write(folder.join("1.aac"), joined).expect("the folder is writable");
+    make_track(&folder, "2.flac", "sine=1200:d=30");
+    add_music(&cluster, &folder, &["songs", "--crossfade", "off"]);
+    let _ = cluster.radioctl_ok(1, &["create-mount", mount, "--playlist", "songs", "--burst", "20s"]);
+    let listener = listen(&cluster, 1, mount, "heard.mp3");
+    wait_for("the second track", || (listener.len() > 27 * SECOND).then_some(()));
+    let heard = detect_tones(&listener.finish(Encoding::Mp3));
+    let length = |wanted| heard.iter().filter(|(hz, _)| *hz == wanted).map(|(_, length)| *length).sum::<Duration>();
+    assert!(length(800).as_secs() >= 15 && length(1_200).as_secs() >= 2 && length(0).is_zero(), "{heard:?}");
+}
