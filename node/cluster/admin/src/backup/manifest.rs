@@ -25,8 +25,16 @@ pub(super) struct Manifest {
     members: Vec<String>,
     /// The SHA-256 of each chunk of the snapshot, in order.
     pub chunks: Vec<String>,
+    /// The kinds of data that the run had to save. A later release may know more of them.
+    #[serde(default = "first_datasets")]
+    pub datasets: Vec<String>,
     /// For each kind of data that the run saved completely, the number of its objects in the backup.
     pub complete: BTreeMap<String, u64>,
+}
+
+/// The kinds of data of a manifest that does not list them.
+fn first_datasets() -> Vec<String> {
+    vec!["history".into(), "recordings".into()]
 }
 
 pub(super) fn digest(data: &[u8]) -> String {
@@ -78,6 +86,10 @@ impl Manifest {
 
     pub(super) async fn write(&self, store: &dyn ObjectStore, number: u64) -> Result<(), DataError> {
         store.put(&key(number), serde_json::to_vec_pretty(self).expect("plain data always serializes").into()).await
+    }
+
+    pub(super) fn is_complete(&self) -> bool {
+        self.unreachable_ms.is_none() && self.datasets.iter().all(|name| self.complete.contains_key(name))
     }
 
     /// The time up to which the run has all data of the kinds that it saved completely.

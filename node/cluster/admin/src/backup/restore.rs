@@ -153,8 +153,10 @@ async fn restore_data(
         let name = dataset.name();
         let saved = |manifest: &Manifest| Some((manifest.saved_ms(), *manifest.complete.get(name)?));
         let complete = runs.iter().rev().find_map(|(_, manifest)| saved(manifest.as_ref()?));
+        // A run of an earlier release does not lack the kinds of data that were added later.
+        let is_expected = newest.datasets.iter().any(|it| it == name);
         // The gaps come first, because the restore may be interrupted.
-        let unknown = match is_own {
+        let unknown = match is_own || !is_expected {
             true => None,
             false => Some(adopt_gaps(context, newest, name).await?),
         };
@@ -169,7 +171,7 @@ async fn restore_data(
             },
             _ => {}
         }
-        if !newest.complete.contains_key(name) {
+        if is_expected && !newest.complete.contains_key(name) {
             restored.problem(format!("the backup's run of {} did not save all {name}", timestamp(newest.time_ms)));
         }
         add(result, name, restored);

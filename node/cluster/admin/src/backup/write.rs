@@ -53,10 +53,11 @@ pub(super) fn run<'a>(
             result.problems.push("the configuration may be out of date, because this node has no majority".into());
         }
         let mut manifest = context.raft.read(|machine| Manifest::new(machine, time_ms));
+        manifest.datasets = context.data.datasets().iter().map(|dataset| dataset.name().to_owned()).collect();
         note_missing_data(context, &mut manifest, &mut result);
         add(&mut result, CONFIGURATION, save_store(context, store, &mut manifest, verify, progress).await?);
         manifest.write(store, number).await?;
-        drop_old_runs(store, runs, &manifest, context.data.datasets().len()).await?;
+        drop_old_runs(store, runs, &manifest).await?;
         for dataset in context.data.datasets() {
             let saved = dataset.back_up(store, verify, progress).await?;
             manifest.complete.extend(saved.problems.is_empty().then(|| (dataset.name().to_owned(), saved.stored)));
@@ -134,11 +135,9 @@ async fn drop_old_runs(
     store: &dyn ObjectStore,
     runs: Vec<(u64, Option<Manifest>)>,
     newest: &Manifest,
-    datasets: usize,
 ) -> Result<(), DataError> {
-    let is_complete = |it: &Manifest| it.complete.len() >= datasets && it.unreachable_ms.is_none();
     let (mut kept, mut runs): (Vec<_>, Vec<_>) =
-        runs.into_iter().partition(|(_, manifest)| manifest.as_ref().is_some_and(is_complete));
+        runs.into_iter().partition(|(_, manifest)| manifest.as_ref().is_some_and(Manifest::is_complete));
     runs.extend(kept.drain(..kept.len().saturating_sub(RUNS_KEPT - 1)));
     let kept = kept.iter().filter_map(|(_, manifest)| manifest.as_ref()).chain([newest]);
     let needed: BTreeSet<_> = kept.flat_map(|manifest| &manifest.chunks).collect();
