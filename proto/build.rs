@@ -4,7 +4,7 @@
 const INTERNAL: [&str; 2] = ["proto/peer.proto", "proto/recovery.proto"];
 
 /// Services on the client port (2379), which also offers them through reflection and as JSON.
-const CLIENTS: [&str; 19] = [
+const CLIENTS: &[&str] = &[
     "proto/admin.proto",
     "proto/ops.proto",
     "proto/records_dns.proto",
@@ -13,6 +13,10 @@ const CLIENTS: [&str; 19] = [
     "proto/recordings.proto",
     "proto/logins.proto",
     "proto/library.proto",
+    "proto/shows.proto",
+    "proto/episodes.proto",
+    "proto/alerts.proto",
+    "proto/station.proto",
     "proto/etcd/mvccpb.proto",
     "proto/etcd/authpb.proto",
     "proto/etcd/kv.proto",
@@ -28,12 +32,13 @@ const CLIENTS: [&str; 19] = [
 
 /// The messages that derive serde's traits, because settings are converted to and from JSON. Their nested
 /// messages derive the traits too.
-const SETTINGS: [&str; 5] = ["MountSettings", "RelaySettings", "TranscodeSettings", "PlaylistSettings", "TrackEdit"];
+const SETTINGS: &[&str] =
+    &["MountSettings", "RelaySettings", "TranscodeSettings", "PlaylistSettings", "TrackEdit", "ShowSettings"];
 const DERIVE_SERDE: &str =
     "#[derive(serde::Serialize, serde::Deserialize, utoipa::ToSchema)] #[serde(default, deny_unknown_fields)]";
 
 /// The messages that the HTTP API sends as JSON.
-const RESPONSES: [&str; 30] = [
+const RESPONSES: &[&str] = &[
     "DataInfo",
     "BackupInfo",
     "ApiTokenInfo",
@@ -64,12 +69,16 @@ const RESPONSES: [&str; 30] = [
     "PutPlaylistReply",
     "QueueReply",
     "QueueEntry",
+    "ShowInfo",
+    "BroadcastInfo",
+    "PutShowReply",
+    "DeleteShowReply",
 ];
 const DERIVE_RESPONSE: &str = "#[derive(serde::Serialize, utoipa::ToSchema)]";
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo:rerun-if-changed=proto");
-    let files = protox::compile(CLIENTS.into_iter().chain(INTERNAL), ["proto"])?;
+    let files = protox::compile(CLIENTS.iter().chain(&INTERNAL), ["proto"])?;
     let mut builder = tonic_prost_build::configure().bytes(".").codec_path("crate::codec::FittingCodec");
     for message in SETTINGS {
         builder = builder.message_attribute(format!(".autoradio.admin.v1.{message}"), DERIVE_SERDE);

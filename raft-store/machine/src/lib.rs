@@ -50,6 +50,7 @@ mod response;
 mod rules;
 mod schema;
 mod setting;
+pub mod show;
 mod snapshot;
 mod span;
 mod transcode;

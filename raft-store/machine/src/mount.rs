@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Dj, Fallback, FileName, Level, MountName, Relay, Takeover, Transcode, format_time, library::WeightedPlaylist,
-    relay, values,
+    relay, show::Show, values,
 };
 
 /// Maximum length of a mount's title, description, genre and URL, which are sent in HTTP headers.
@@ -47,7 +47,7 @@ const SIXTH_LEVEL_FIELDS: [&str; 2] = ["record_s", "rewind_s"];
 /// The fields that need [`Level::SEVENTH`].
 const SEVENTH_LEVEL_FIELDS: [&str; 2] = ["cover", "convert_sources"];
 /// The fields that need [`Level::EIGHTH`].
-const EIGHTH_LEVEL_FIELDS: [&str; 3] = ["playlist", "playout_bitrate_kbit_per_s", "public_queue"];
+const EIGHTH_LEVEL_FIELDS: [&str; 4] = ["playlist", "playout_bitrate_kbit_per_s", "public_queue", "shows"];
 
 /// A mount's stored configuration. Passwords are stored only as hashes (PHC strings).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -185,6 +185,9 @@ pub struct Mount {
     /// Whether the now-playing API shows the next song.
     #[serde(default, skip_serializing_if = "is_default")]
     pub public_queue: bool,
+    /// The mount's schedule.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shows: Vec<Show>,
     /// The DJs who may send in addition to `username`, by name.
     #[serde(default)]
     pub djs: BTreeMap<String, Dj>,
@@ -256,7 +259,7 @@ impl Mount {
     /// The uploaded file that `cover` names.
     #[must_use]
     pub fn cover_file(&self) -> Option<FileName> {
-        self.cover.as_ref()?.strip_prefix("file:")?.parse().ok()
+        uploaded_cover(self.cover.as_deref()?)
     }
 
     /// The port on which the mount accepts SHOUTcast v1 sources; `None` if it accepts none.
@@ -359,9 +362,7 @@ impl Mount {
         check_text("description", self.description.as_deref())?;
         check_text("genre", self.genre.as_deref())?;
         check_text("url", self.url.as_deref())?;
-        if self.cover.as_deref().is_some_and(|cover| !relay::is_http_url(cover)) && self.cover_file().is_none() {
-            return Err("cover must be an http or https URL, or file:NAME".into());
-        }
+        check_cover(self.cover.as_deref())?;
         if self.fallback.len() > Self::FALLBACKS_MAX {
             return Err(invalid!("a mount can have at most {} fallbacks", Self::FALLBACKS_MAX));
         }
@@ -378,6 +379,7 @@ impl Mount {
             check_username(name)?;
             dj.check().map_err(|reason| invalid!("DJ {name}: {reason}"))
         })?;
+        self.check_shows()?;
         self.relay.as_ref().map_or(Ok(()), Relay::check)?;
         self.transcode.as_ref().map_or(Ok(()), Transcode::check)?;
         if self.relay.is_some() && self.transcode.is_some() {
@@ -394,7 +396,18 @@ impl Mount {
     }
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub(crate) fn uploaded_cover(cover: &str) -> Option<FileName> {
+    cover.strip_prefix("file:")?.parse().ok()
+}
+
+pub(crate) fn check_cover(cover: Option<&str>) -> Result<(), InvalidValue> {
+    if cover.is_some_and(|cover| !relay::is_http_url(cover) && uploaded_cover(cover).is_none()) {
+        return Err("cover must be an http or https URL, or file:NAME".into());
+    }
+    Ok(())
+}
+
+pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
@@ -402,7 +415,11 @@ pub(crate) fn check_duration(field: &str, ms: Option<u32>, valid: RangeInclusive
     check_time(field, ms, valid, 1)
 }
 
-fn check_long_duration(field: &str, seconds: Option<u32>, valid: RangeInclusive<u32>) -> Result<(), InvalidValue> {
+pub(crate) fn check_long_duration(
+    field: &str,
+    seconds: Option<u32>,
+    valid: RangeInclusive<u32>,
+) -> Result<(), InvalidValue> {
     check_time(field, seconds, valid, 1_000)
 }
 
@@ -415,7 +432,7 @@ fn check_time(field: &str, value: Option<u32>, valid: RangeInclusive<u32>, unit_
     Err(invalid!("{field} must be {min} to {max} ({shortest} to {longest})"))
 }
 
-fn check_text(field: &str, text: Option<&str>) -> Result<(), InvalidValue> {
+pub(crate) fn check_text(field: &str, text: Option<&str>) -> Result<(), InvalidValue> {
     if text.is_some_and(|text| text.len() > TEXT_BYTES_MAX || text.chars().any(char::is_control)) {
         return Err(invalid!("the {field} must be at most {TEXT_BYTES_MAX} bytes without control characters"));
     }

@@ -9,6 +9,7 @@
 
 mod fifth_level;
 mod panel;
+mod shows;
 
 pub(crate) use fifth_level::ListenerRules;
 use serde::{Deserialize, de::DeserializeOwned};
@@ -151,6 +152,10 @@ impl Machine {
             if self.level >= Level::FIFTH {
                 let (before, after) = self.before_and_after(put)?;
                 rights.extend(self.fifth_level_rights(&mount, &before, &after));
+            }
+            if self.level >= Level::EIGHTH {
+                let (before, after) = self.before_and_after::<shows::GuardedShows>(put)?;
+                rights.extend(after.right_added_to(&before));
             }
             rights.iter().try_for_each(|it| permit(&mount, it))
         })

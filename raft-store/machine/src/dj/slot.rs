@@ -2,6 +2,8 @@
 
 use std::{fmt, ops::Range};
 
+use autoradio_text::clock::DAY_MINUTES;
+use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
 
 use super::spelling::{self, SlotError};
@@ -49,6 +51,12 @@ impl Slot {
     #[must_use]
     pub fn minutes(self) -> Range<u16> {
         self.start_minute..self.start_minute + self.length_minutes
+    }
+
+    /// Whether the slot starts on the weekday of `date`.
+    #[must_use]
+    pub fn starts_on(self, date: Date) -> bool {
+        self.start_minute / DAY_MINUTES == u16::from(date.weekday().to_monday_zero_offset().unsigned_abs())
     }
 }
 

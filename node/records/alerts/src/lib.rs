@@ -1,0 +1,1 @@
+//! Detects alert conditions, and sends their messages.

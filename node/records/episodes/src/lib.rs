@@ -1,0 +1,1 @@
+//! Builds, stores and expires the episodes of shows.
