@@ -18,6 +18,19 @@ pub struct Song {
     /// The stream name that a DJ's encoder announced. It is never the DJ's login name.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub streamer: String,
+    /// The details that only playout knows.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub track: Option<Box<TrackPlay>>,
+}
+
+/// The details of a song that comes from the library.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TrackPlay {
+    /// How long the track is planned to play.
+    pub length_ms: u64,
+    /// The name of its playlist; empty if the track was requested.
+    pub playlist: String,
 }
 
 impl Song {

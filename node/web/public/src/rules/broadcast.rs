@@ -138,7 +138,12 @@ impl<'a> Broadcast<'a> {
             // The source sends no title, or its origin runs an earlier release.
             Some((origin, log)) => {
                 let title = if is_silence(origin) { Title::default() } else { log.title.clone() };
-                Some(Song { started_ms: origin.since_ms.unwrap_or(0), title, streamer: streamer(origin), revision: 0 })
+                Some(Song {
+                    started_ms: origin.since_ms.unwrap_or(0),
+                    title,
+                    streamer: streamer(origin),
+                    ..Song::default()
+                })
             }
             None => source.is_online.then(Song::default),
         };

@@ -65,7 +65,7 @@ impl SongList {
             _ => {
                 let earliest_ms = newest.map_or(0, |entry| (entry.song.started_ms / 1_000 + 1).saturating_mul(1_000));
                 let started_ms = now_ms.max(earliest_ms);
-                Song { started_ms, revision: 0, title: title.clone(), streamer: streamer.to_owned() }
+                Song { started_ms, title: title.clone(), streamer: streamer.to_owned(), ..Song::default() }
             }
         };
         self.record_song(&song, now_ms);
