@@ -33,7 +33,7 @@ const CLIENTS: &[&str] = &[
 /// The messages that derive serde's traits, because settings are converted to and from JSON. Their nested
 /// messages derive the traits too.
 const SETTINGS: &[&str] =
-    &["MountSettings", "RelaySettings", "TranscodeSettings", "PlaylistSettings", "TrackEdit", "ShowSettings"];
+    &["MountSettings", "RelaySettings", "TranscodeSettings", "PlaylistSettings", "TrackEdit", "ShowSettings", "EpisodeEdit"];
 const DERIVE_SERDE: &str =
     "#[derive(serde::Serialize, serde::Deserialize, utoipa::ToSchema)] #[serde(default, deny_unknown_fields)]";
 
@@ -69,6 +69,10 @@ const RESPONSES: &[&str] = &[
     "PutPlaylistReply",
     "QueueReply",
     "QueueEntry",
+    "EpisodeInfo",
+    "ChapterInfo",
+    "UploadInfo",
+    "UploadShowAudioReply",
     "ShowInfo",
     "BroadcastInfo",
     "PutShowReply",

@@ -1,8 +1,10 @@
-//! The index of the music library: tracks, playlists and edits of the mounts' queues. The audio is stored outside Raft.
+//! The index of the library: tracks, playlists, edits of the mounts' queues, and episodes. The audio is stored outside
+//! Raft.
 //!
 //! A track or a playlist belongs to one mount, or is *shared*. Only an operator of all mounts may change what is shared.
 
 mod command;
+mod episode;
 mod mount;
 mod playlist;
 mod queue;
@@ -15,6 +17,7 @@ use serde::de::DeserializeOwned;
 
 pub use self::{
     command::LibraryWrite,
+    episode::{BroadcastKey, Chapter, Clip, Episode, EpisodeFormat, EpisodeSource, PublicEpisode, Trim},
     playlist::{JingleRule, Playlist, PlaylistName, WeightedPlaylist},
     queue::{QueueEdits, QueueRequest},
     track::{AudioId, Levels, Track, TrackId, TrackTags},
@@ -27,6 +30,10 @@ pub(crate) const PREFIX: &str = "autoradio/cluster/library/";
 pub const TRACKS_MAX: usize = 200_000;
 /// Each playlist can list thousands of tracks.
 pub const PLAYLISTS_MAX: usize = 1_000;
+/// An episode with 30 chapters takes about 5 KB on every node.
+pub const EPISODES_MAX: usize = 50_000;
+/// The most files that wait for their broadcasts.
+pub const UPLOADS_MAX: usize = 10_000;
 
 /// The library's index. Cheap to clone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,6 +44,10 @@ pub struct Library {
     pub playlists: SharedMap<PlaylistName, Arc<Playlist>>,
     /// The edits of each mount's queue.
     pub queues: SharedMap<MountName, Arc<QueueEdits>>,
+    /// The episodes. Read them through [`crate::Catalog::episodes`], which knows the mount that they belong to.
+    pub episodes: SharedMap<BroadcastKey, Arc<Episode>>,
+    /// The files that were uploaded for broadcasts. Read them through [`crate::Catalog::uploads`].
+    pub uploads: SharedMap<BroadcastKey, Arc<Clip>>,
     /// The audio that belongs to no track, and when it may be deleted, in milliseconds since 1970. Audio that is not
     /// listed here is never deleted, so restoring an older configuration loses none.
     pub discarded: SharedMap<AudioId, u64>,
@@ -48,6 +59,8 @@ pub(crate) enum LibraryKey {
     Track(TrackId),
     Playlist(PlaylistName),
     Queue(MountName),
+    Episode(BroadcastKey),
+    Upload(BroadcastKey),
     Discarded(AudioId),
 }
 
@@ -58,6 +71,8 @@ impl LibraryKey {
             "tracks" => name.parse().ok().map(Self::Track),
             "playlists" => name.parse().ok().map(Self::Playlist),
             "queues" => MountName::parse(&format!("/{name}")).ok().map(Self::Queue),
+            "episodes" => name.parse().ok().map(Self::Episode),
+            "uploads" => name.parse().ok().map(Self::Upload),
             "discarded" => name.parse().ok().map(Self::Discarded),
             _ => None,
         }
@@ -69,6 +84,8 @@ impl LibraryKey {
             Self::Track(id) => format!("tracks/{id}"),
             Self::Playlist(name) => format!("playlists/{name}"),
             Self::Queue(mount) => format!("queues{mount}"),
+            Self::Episode(key) => format!("episodes/{key}"),
+            Self::Upload(key) => format!("uploads/{key}"),
             Self::Discarded(id) => format!("discarded/{id}"),
         }
     }
@@ -78,6 +95,8 @@ impl LibraryKey {
             Self::Track(_) => parse::<Track>(value)?.check(),
             Self::Playlist(_) => parse::<Playlist>(value)?.check(),
             Self::Queue(_) => parse::<QueueEdits>(value)?.check(),
+            Self::Episode(_) => parse::<Episode>(value)?.check(),
+            Self::Upload(_) => parse::<Clip>(value)?.track.check(),
             Self::Discarded(_) => parse::<u64>(value).map(drop),
         }
     }
@@ -100,6 +119,8 @@ impl Library {
             LibraryKey::Track(id) => set(&mut self.tracks, id, value),
             LibraryKey::Playlist(name) => set(&mut self.playlists, name, value),
             LibraryKey::Queue(mount) => set(&mut self.queues, mount, value),
+            LibraryKey::Episode(key) => set(&mut self.episodes, key, value),
+            LibraryKey::Upload(key) => set(&mut self.uploads, key, value),
             LibraryKey::Discarded(id) => set(&mut self.discarded, id, value),
         }
     }

@@ -18,6 +18,8 @@ pub(super) fn change(events: &[Event]) -> Option<Change> {
         }
         LibraryKey::Playlist(name) => Some(("playlist", name.to_string())),
         LibraryKey::Queue(mount) => Some(("queue", mount.to_string())),
+        LibraryKey::Episode(key) => Some(("episode", format!("{} of show {}", key.episode_id(), key.show))),
+        LibraryKey::Upload(key) => Some(("upload", format!("{} of show {}", key.episode_id(), key.show))),
         LibraryKey::Discarded(_) => None,
     };
     let changes: Vec<_> = events.iter().filter_map(|event| Some((event.kind, named(event)?))).collect();

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AudioId, LibraryKey, PLAYLISTS_MAX, PREFIX, Playlist, PlaylistName, QueueEdits, TRACKS_MAX, Track, TrackId,
+    AudioId, BroadcastKey, Clip, EPISODES_MAX, Episode, LibraryKey, PLAYLISTS_MAX, PREFIX, Playlist, PlaylistName,
+    QueueEdits, TRACKS_MAX, Track, TrackId, UPLOADS_MAX,
 };
 use crate::{
     Access, CallerIdentity, Level, MOUNTS_PREFIX, Machine, MountName, Refusal, Response, Revision,
@@ -69,6 +70,30 @@ impl LibraryWrite {
         self.with(&LibraryKey::Queue(mount.clone()), edits)
     }
 
+    /// Also replaces the episode `old` with `new`. The audio that only `old` has may be deleted from `from_ms` on.
+    #[must_use]
+    pub fn episode(self, key: BroadcastKey, old: Option<&Episode>, new: Option<&Episode>, from_ms: u64) -> Self {
+        let (old_clips, new_clips) =
+            (old.into_iter().flat_map(Episode::clips), new.into_iter().flat_map(Episode::clips));
+        self.with(&LibraryKey::Episode(key), new).replace_clips(old_clips, new_clips, from_ms)
+    }
+
+    /// Like [`Self::episode`], for the file that was uploaded for a broadcast.
+    #[must_use]
+    pub fn upload(self, key: BroadcastKey, old: Option<&Clip>, new: Option<&Clip>, from_ms: u64) -> Self {
+        self.with(&LibraryKey::Upload(key), new).replace_clips(old.into_iter(), new.into_iter(), from_ms)
+    }
+
+    fn replace_clips<'a>(
+        self,
+        old: impl Iterator<Item = &'a Clip>,
+        new: impl Iterator<Item = &'a Clip>,
+        from_ms: u64,
+    ) -> Self {
+        let write = old.fold(self, |write, clip| write.discard(clip.audio(), Some(from_ms)));
+        new.fold(write, |write, clip| write.discard(clip.audio(), None))
+    }
+
     /// Also sets the time from which audio may be deleted, or withdraws that permission.
     #[must_use]
     pub fn discard(self, audio: AudioId, from_ms: Option<u64>) -> Self {
@@ -125,7 +150,7 @@ impl Machine {
     /// Checks the entries and the limits, before the command is proposed.
     pub(crate) fn check_library_write(&self, write: &LibraryWrite) -> Result<(), Refusal> {
         self.require_level(Level::EIGHTH)?;
-        let (mut tracks, mut playlists) = (0, 0);
+        let (mut tracks, mut playlists, mut episodes, mut uploads) = (0, 0, 0, 0);
         for (key, value) in write.writes() {
             let Some(value) = value else { continue };
             let kind = LibraryKey::of(&key).ok_or_else(|| schema::invalid(&key, "is not a key of the library"))?;
@@ -133,9 +158,13 @@ impl Machine {
             if self.store.get(&key).is_none() {
                 tracks += usize::from(matches!(kind, LibraryKey::Track(_)));
                 playlists += usize::from(matches!(kind, LibraryKey::Playlist(_)));
+                episodes += usize::from(matches!(kind, LibraryKey::Episode(_)));
+                uploads += usize::from(matches!(kind, LibraryKey::Upload(_)));
             }
         }
         check_room("tracks", self.catalog.library.tracks.len(), tracks, TRACKS_MAX)?;
+        check_room("episodes", self.catalog.library.episodes.len(), episodes, EPISODES_MAX)?;
+        check_room("uploads", self.catalog.library.uploads.len(), uploads, UPLOADS_MAX)?;
         check_room("playlists", self.catalog.library.playlists.len(), playlists, PLAYLISTS_MAX)
     }
 }
