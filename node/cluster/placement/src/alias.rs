@@ -24,7 +24,7 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
         | Route::Playlist { mount, .. }
         | Route::Source { mount, .. }
         | Route::Numbered(mount) => catalog.mounts.contains_key(mount),
-        Route::Web => return direct,
+        Route::Web | Route::Show => return direct,
         _ => false,
     };
     if mount_exists {
@@ -190,6 +190,7 @@ mod tests {
                 | (Handler::IcecastLogin, Route::IcecastLogin)
                 | (Handler::Poke, Route::Poke)
                 | (Handler::Web, Route::Web)
+                | (Handler::Show, Route::Show)
                 | (Handler::Console, Route::Http)
                 | (Handler::Options, Route::Options)
                 | (

@@ -93,6 +93,8 @@ pub enum Route {
     Numbered(MountName),
     /// An HLS playlist or segment.
     Hls(MountName, paths::Resource),
+    /// A public file of a show.
+    Show,
     /// A title update (`mode=updinfo`).
     Metadata {
         /// The mount.
@@ -141,6 +143,7 @@ pub fn route_among(head: &RequestHead, is_stored: &dyn Fn(&MountName) -> bool) -
         _ if method == "CONNECT" || head.path == "*" => bad(400, "this server is not a proxy"),
         Some(Handler::Source) => source(&head.path, is_built_in),
         Some(Handler::Web) => Route::Web,
+        Some(Handler::Show) => Route::Show,
         Some(Handler::Poke) => Route::Poke,
         Some(Handler::IcecastLogin) => Route::IcecastLogin,
         Some(Handler::ShoutcastAdmin) if head.parameter("mode") != Some("updinfo") => Route::Http,

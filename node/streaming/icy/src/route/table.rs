@@ -70,6 +70,8 @@ pub enum Handler {
     Playlist(PlaylistKind),
     /// Sends an HLS playlist or segment. `paths::resource` matches the path.
     Hls,
+    /// Sends a show's feed or cover, or an episode's audio or chapters.
+    Show,
     /// `alias::resolve` rewrites the path to that of another route.
     Alias,
     /// Updates a mount's title.
@@ -210,6 +212,12 @@ pub const ROUTES: &[RouteEntry] = {
         public(Exact("/api/live/nowplaying/sse"), Web, "Now-playing updates as server-sent events."),
         public(Subtree("/api/cover/{mount}"), Web, "The cover image of a public mount."),
         public(Subtree("/api/covers/{file}"), Web, "The cover of a track in the library."),
+        public(
+            Subtree("/api/shows/{mount}/{show}/{file}"),
+            Handler::Show,
+            "A show's podcast feed (`feed.xml`) and cover, and its episodes' audio and chapters. The mount's access \
+             rules apply.",
+        ),
         public(Subtree("/static/public/{file}"), Web, "The scripts, styles and images of the public page."),
         public(Subtree("/static/console/{file}"), Web, "The scripts, styles and images of the web console."),
         public(Exact("/admin"), Console, "Redirects to `/admin/`."),

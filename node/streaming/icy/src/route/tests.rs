@@ -32,6 +32,7 @@ fn route_of(text: &str) -> String {
         Route::IcecastLogin => "icecast-login".into(),
         Route::Http => "http".into(),
         Route::Web => "web".into(),
+        Route::Show => "show".into(),
         Route::Numbered(mount) => format!("numbered {mount}"),
         Route::Hls(mount, resource) => format!("hls {mount} {resource:?}"),
         Route::Bad { status, .. } => format!("bad {status}"),
