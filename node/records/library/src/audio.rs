@@ -45,6 +45,13 @@ impl<'a> Reader<'a> {
         Self { shared, audio, unlisted, files: Vec::new(), last_error: String::new() }
     }
 
+    /// Like [`Self::new`], without this node's files.
+    pub(crate) fn elsewhere(shared: &'a Shared, audio: AudioId) -> Self {
+        let mut reader = Self::new(shared, audio);
+        reader.unlisted.retain(|holder| *holder != Holder::Node(shared.files.me()));
+        reader
+    }
+
     /// Returns the index of a file that has the block.
     async fn find(&mut self, block: u32) -> Result<usize, LibraryError> {
         let (group, day) = (group_of(self.audio.track), day_of(self.audio.added_ms));
@@ -99,7 +106,12 @@ impl Shared {
     }
 
     /// Opens the plain copy of some blocks, and makes it first if necessary.
-    async fn copy(&self, audio: AudioId, name: String, mut blocks: Range<u32>) -> Result<fs::File, LibraryError> {
+    pub(crate) async fn copy(
+        &self,
+        audio: AudioId,
+        name: String,
+        mut blocks: Range<u32>,
+    ) -> Result<fs::File, LibraryError> {
         if let Some(file) = self.cached(name.clone()).await? {
             return Ok(file);
         }
@@ -132,7 +144,7 @@ impl Library {
         Box::pin(self.0.copy(audio, audio.to_string(), 0..audio_blocks(bytes)))
     }
 
-    /// Reads up to 8 MiB of the uploaded file. The result is empty only at the end.
+    /// Reads up to 8 MiB of the stored file. The result is empty only at the end.
     pub fn read<'a>(
         &'a self,
         id: TrackId,

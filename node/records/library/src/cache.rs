@@ -19,11 +19,15 @@ const IN_USE: Duration = Duration::from_secs(15 * 60);
 /// An upload that has not grown for this long is deleted.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 
+/// The ending of a copy that holds a part of some audio. Its readers keep it open, so it can go at any time.
+pub(crate) const SPAN_ENDING: &str = ".span";
+
 /// All methods block.
 #[derive(Clone)]
 pub(crate) struct Cache {
     copies: PathBuf,
     uploads: PathBuf,
+    work: PathBuf,
 }
 
 /// Treats a missing file as no result.
@@ -58,7 +62,7 @@ fn by_age(folder: &Path) -> io::Result<Vec<(Duration, u64, PathBuf)>> {
 
 impl Cache {
     pub(crate) fn new(root: &Path) -> Self {
-        Self { copies: root.join("cache"), uploads: root.join("uploads") }
+        Self { copies: root.join("cache"), uploads: root.join("uploads"), work: root.join("work") }
     }
 
     /// Opens a copy, and marks it as used.
@@ -93,19 +97,29 @@ impl Cache {
         share_with_ffmpeg(&file).map(|()| file)
     }
 
+    /// The folder for temporary files and folders.
+    pub(crate) fn work_folder(&self) -> io::Result<PathBuf> {
+        create_folder(&self.work).map(|()| self.work.clone())
+    }
+
     pub(crate) fn delete_upload(&self, name: &str) -> io::Result<()> {
         found(fs::remove_file(self.uploads.join(name))).map(drop)
     }
 
-    /// Deletes abandoned uploads, and the least recently used copies beyond `limit_bytes`.
+    /// Deletes abandoned uploads and temporary folders, and the least recently used copies beyond `limit_bytes`.
     pub(crate) fn trim(&self, limit_bytes: u64) -> io::Result<()> {
         for (.., path) in by_age(&self.uploads)?.into_iter().take_while(|(age, ..)| *age > UPLOAD_TIMEOUT) {
             found(fs::remove_file(path))?;
         }
-        let copies = by_age(&self.copies)?;
+        for (.., path) in by_age(&self.work)?.into_iter().take_while(|(age, ..)| *age > UPLOAD_TIMEOUT) {
+            found(if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) })?;
+        }
+        let is_span = |path: &Path| path.to_string_lossy().ends_with(SPAN_ENDING);
+        let mut copies = by_age(&self.copies)?;
+        copies.sort_by_key(|(.., path)| !is_span(path));
         let mut total_bytes: u64 = copies.iter().map(|(_, bytes, _)| bytes).sum();
         for (age, bytes, path) in copies {
-            if total_bytes <= limit_bytes || age < IN_USE {
+            if total_bytes <= limit_bytes || (age < IN_USE && !is_span(&path)) {
                 break;
             }
             found(fs::remove_file(path))?;

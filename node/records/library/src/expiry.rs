@@ -68,7 +68,7 @@ async fn forget_old_keys(shared: &Shared) -> Result<(), DataError> {
     let (start, count) = (LibraryWrite::new(None, catalog.revision), LibraryWrite::ENTRIES_MAX / 2);
     let old = catalog.library.discarded.iter().filter(|(_, from_ms)| from_ms.saturating_add(LISTED_MS) < now_ms);
     let unused =
-        catalog.library.queues.keys().filter(|name| catalog.mounts.get(*name).is_none_or(|it| it.playlist.is_empty()));
+        catalog.library.queues.keys().filter(|name| catalog.mounts.get(*name).is_none_or(|it| !it.has_playout()));
     let write = old.take(count).fold(start.clone(), |write, (audio, _)| write.discard(*audio, None));
     let write = unused.take(count).fold(write, |write, name| write.queue(name, None));
     if write != start && raft.is_leader() {

@@ -14,7 +14,7 @@ use bytes::Bytes;
 pub(crate) const BLOCK_BYTES: usize = 512 << 10;
 /// The most blocks in a stored file, which is read into memory as a whole.
 pub(crate) const FILE_BLOCKS: u32 = 16;
-const HEAD_BYTES: usize = 8;
+pub(crate) const HEAD_BYTES: usize = 8;
 const STRIDE: usize = HEAD_BYTES + BLOCK_BYTES;
 /// The number of bits of a track's id that select its group. The groups spread a library over the nodes.
 const GROUP_BITS: u32 = 6;
@@ -23,6 +23,11 @@ const EXTENSION: &str = ".track1";
 /// The lowest id in each group.
 pub(crate) fn group_starts() -> impl Iterator<Item = TrackId> {
     (0..1 << GROUP_BITS).map(|number: u64| TrackId(number << (u64::BITS - GROUP_BITS)))
+}
+
+/// The lowest id in a track's group.
+pub(crate) fn group_start(id: TrackId) -> TrackId {
+    TrackId(id.0 & !(u64::MAX >> GROUP_BITS))
 }
 
 /// The group in which a track is stored.

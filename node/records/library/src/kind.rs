@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use autoradio_files::{Files, Kind, Policy, layout::Group, rules::deletion::Rules};
 use autoradio_machine::library::AudioId;
 
-use crate::file::{TrackFile, group_of, group_starts, ids_of};
+use crate::file::{TrackFile, group_of, group_start, group_starts, ids_of};
+use crate::retention::collections;
 
 /// The audio of a deleted track stays for this long, so that a mistake can be undone from a backup's index.
 pub const UNDO_MS: u64 = 24 * 3_600_000;
@@ -25,12 +26,17 @@ impl Kind for Tracks {
     type Policy = Retention;
 
     fn written_groups(files: &Files<Self>) -> BTreeSet<Group> {
-        let tracks = files.ctx.raft.with_catalog(|catalog| catalog.library.tracks.clone());
-        group_starts().filter_map(|first| tracks.range(first..).next().map(|(id, _)| group_of(*id))).collect()
+        let (library, now_ms) = (files.ctx.raft.with_catalog(|catalog| catalog.library.clone()), files.now_ms());
+        let tracks = group_starts().filter_map(|first| library.tracks.range(first..).next().map(|(id, _)| *id));
+        // Audio that is being stored is listed as discarded.
+        let unexpired = library.discarded.iter().filter(|(_, ms)| **ms > now_ms).map(|(audio, _)| audio.track);
+        let starts: BTreeSet<_> =
+            tracks.chain(library.clips().map(|it| it.id)).chain(unexpired).map(group_start).collect();
+        starts.into_iter().map(group_of).collect()
     }
 
-    fn rules(_: &Files<Self>) -> Rules {
-        Rules::default()
+    fn rules(files: &Files<Self>) -> Rules {
+        collections(&files.ctx.raft.catalog()).iter().map(|it| (it.subject(), it.rule())).collect()
     }
 
     fn policy(files: &Files<Self>, group: &Group) -> Retention {

@@ -6,11 +6,14 @@
 mod analysis;
 mod audio;
 mod cache;
+mod clips;
 mod error;
 mod expiry;
 mod file;
 mod kind;
 mod meter;
+pub mod retention;
+mod spans;
 pub mod tags;
 mod upload;
 
@@ -28,7 +31,8 @@ use self::{cache::Cache, kind::Tracks};
 pub use self::{
     error::LibraryError,
     kind::UNDO_MS,
-    upload::{Upload, UploadState},
+    spans::{Span, Spans},
+    upload::{Receiver, Upload, UploadState},
 };
 
 /// Each measurement takes a core, and the streams need the rest.

@@ -60,7 +60,12 @@ pub enum UploadState {
     Added(TrackId, Box<Track>, String),
     /// The library already has the content.
     Duplicate(TrackId, Box<Track>),
+    /// The [`Receiver`] has taken the file. The text is its warning, or empty.
+    Taken(String),
 }
+
+/// Takes a complete upload that does not become a track. It returns a warning, or an empty text.
+pub type Receiver = Box<dyn FnOnce(File) -> BoxFuture<'static, Result<String, LibraryError>> + Send>;
 
 type Outcome = Result<UploadState, Arc<LibraryError>>;
 
@@ -112,8 +117,15 @@ impl Upload {
 }
 
 impl Library {
-    /// Stores a part of a file, and returns the upload's state. The caller must have checked the permission.
-    pub fn upload(&self, upload: Upload, offset: u64, data: Bytes) -> BoxFuture<'_, Outcome> {
+    /// Stores a part of a file, and returns the upload's state. The caller must have checked the permission. The
+    /// complete file becomes a track, unless there is a `receiver`.
+    pub fn upload(
+        &self,
+        upload: Upload,
+        offset: u64,
+        data: Bytes,
+        receiver: Option<Receiver>,
+    ) -> BoxFuture<'_, Outcome> {
         Box::pin(async move {
             let name = upload.name();
             let known = self.0.jobs.with(|jobs| {
@@ -123,8 +135,8 @@ impl Library {
             });
             let job = match known {
                 Some(job) => job,
-                None => match self.0.receive(&upload, offset, data).await? {
-                    UploadState::Measuring => self.start_job(upload)?,
+                None => match self.0.receive(&upload, offset, data, receiver.is_none()).await? {
+                    UploadState::Measuring => self.start_job(upload, receiver)?,
                     state => return Ok(state),
                 },
             };
@@ -134,10 +146,10 @@ impl Library {
         })
     }
 
-    fn start_job(&self, upload: Upload) -> Result<Job, LibraryError> {
+    fn start_job(&self, upload: Upload, receiver: Option<Receiver>) -> Result<Job, LibraryError> {
         let (shared, name) = (self.0.clone(), upload.name());
         let start = move || {
-            let task = AbortOnDropHandle::new(tokio::spawn(async move { shared.finish(&upload).await }));
+            let task = AbortOnDropHandle::new(tokio::spawn(async move { shared.finish(&upload, receiver).await }));
             let (handle, polled) = (task.abort_handle(), Instant::now());
             let outcome = async { task.await.map_err(io::Error::other).map_err(LibraryError::from)?.map_err(Arc::new) };
             Job { outcome: outcome.boxed().shared(), task: handle, polled }
@@ -152,14 +164,20 @@ impl Library {
 }
 
 impl Shared {
-    async fn receive(&self, upload: &Upload, offset: u64, data: Bytes) -> Result<UploadState, LibraryError> {
+    async fn receive(
+        &self,
+        upload: &Upload,
+        offset: u64,
+        data: Bytes,
+        is_track: bool,
+    ) -> Result<UploadState, LibraryError> {
         upload.check(&data)?;
         if data.is_empty() {
             let level = self.files.ctx.raft.read(|machine| machine.require_level(Level::EIGHTH));
             level.map_err(|refusal| autoradio_files::DataError::Blocked(refusal.to_string()))?;
             // Without a majority, fail before the data is sent.
             self.files.ctx.raft.barrier().await?;
-            if let Some(hash) = upload.stated_hash()
+            if let Some(hash) = upload.stated_hash().filter(|_| is_track)
                 && let Some(state) = self.add_duplicate(upload, upload.track_id(&hash)).await?
             {
                 return Ok(state);
@@ -184,11 +202,15 @@ impl Shared {
         Ok(if length < total { UploadState::Receiving(length) } else { UploadState::Measuring })
     }
 
-    async fn finish(&self, upload: &Upload) -> Result<UploadState, LibraryError> {
+    async fn finish(&self, upload: &Upload, receiver: Option<Receiver>) -> Result<UploadState, LibraryError> {
         let _permit = self.measurements.acquire().await.map_err(io::Error::other)?;
         let (cache, name) = (self.cache.clone(), upload.name());
         let file = Arc::new(self.files.on_disk(move |_| cache.upload(&name)).await?);
-        let result = self.add(upload, &file).await;
+        let result = match (self.checked_hash(upload, &file).await, receiver) {
+            (Ok(hash), None) => self.add(upload, &file, upload.track_id(hash.as_ref())).await,
+            (Ok(_), Some(receiver)) => receiver(file.try_clone()?).await.map(UploadState::Taken),
+            (Err(error), _) => Err(error),
+        };
         // After any other error, the next attempt needs no new upload.
         if matches!(result, Ok(_) | Err(LibraryError::Invalid(_))) {
             let (cache, name) = (self.cache.clone(), upload.name());
@@ -197,9 +219,9 @@ impl Shared {
         result
     }
 
-    async fn add(&self, upload: &Upload, file: &Arc<File>) -> Result<UploadState, LibraryError> {
-        let (mut hash, offsets) = (digest::Context::new(&SHA256), (0..upload.bytes).step_by(FILE_BYTES as usize));
-        for offset in offsets.clone() {
+    async fn checked_hash(&self, upload: &Upload, file: &Arc<File>) -> Result<digest::Digest, LibraryError> {
+        let mut hash = digest::Context::new(&SHA256);
+        for offset in (0..upload.bytes).step_by(FILE_BYTES as usize) {
             let (file, total) = (file.clone(), upload.bytes);
             let update = move |_: &_| read_part(&file, offset, total).map(|data| hash.update(&data)).map(|()| hash);
             hash = self.files.on_disk(update).await?;
@@ -208,7 +230,10 @@ impl Shared {
         if upload.stated_hash().is_some_and(|stated| stated != hash.as_ref()) {
             return Err(invalid!("it changed during the upload; add it again").into());
         }
-        let id = upload.track_id(hash.as_ref());
+        Ok(hash)
+    }
+
+    async fn add(&self, upload: &Upload, file: &Arc<File>, id: TrackId) -> Result<UploadState, LibraryError> {
         if let Some(state) = self.add_duplicate(upload, id).await? {
             return Ok(state);
         }
@@ -224,12 +249,7 @@ impl Shared {
         };
         track.check()?;
         let audio = track.audio(id);
-        // If this node dies before it has written the track, the audio expires.
-        self.write(|write, _| write.discard(audio, Some(audio.added_ms + UNDO_MS)), id).await?;
-        for (first, offset) in (0..).step_by(FILE_BLOCKS as usize).zip(offsets) {
-            let (file, total) = (file.clone(), upload.bytes);
-            self.store(audio, first, move || read_part(&file, offset, total)).await?;
-        }
+        self.store_audio(audio, file, upload.bytes).await?;
         if track.has_cover {
             self.store(audio, audio_blocks(track.bytes), move || Ok(found.cover)).await?;
         }
@@ -244,6 +264,16 @@ impl Shared {
         self.write(publish, id).await?;
         tracing::info!(%id, path = upload.path, "added a track");
         Ok(UploadState::Added(id, Box::new(track), found.damage))
+    }
+
+    /// Stores a file as discarded audio. It thus expires if this node dies before it has written the index.
+    pub(crate) async fn store_audio(&self, audio: AudioId, file: &Arc<File>, bytes: u64) -> Result<(), LibraryError> {
+        self.write(|write, _| write.discard(audio, Some(audio.added_ms + UNDO_MS)), audio.track).await?;
+        for (first, offset) in (0..).step_by(FILE_BLOCKS as usize).zip((0..bytes).step_by(FILE_BYTES as usize)) {
+            let file = file.clone();
+            self.store(audio, first, move || read_part(&file, offset, bytes)).await?;
+        }
+        Ok(())
     }
 
     async fn store(

@@ -4,7 +4,7 @@ use std::{
     fs::{self, File},
     io::{self, BufWriter, Seek, Write},
     ops::Range,
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::Duration,
 };
 
@@ -57,18 +57,19 @@ struct Spool {
 }
 
 impl Spool {
-    fn new() -> io::Result<Self> {
+    fn new(parent: &Path) -> io::Result<Self> {
         Ok(Self {
-            folder: tempfile::tempdir()?,
+            folder: tempfile::tempdir_in(parent)?,
             parts: Vec::new(),
             video: None,
-            body: BufWriter::new(tempfile::tempfile()?),
+            body: BufWriter::new(tempfile::tempfile_in(parent)?),
         })
     }
 
     /// Takes the open part's body, positioned at its start.
     fn take_body(&mut self) -> io::Result<File> {
-        let mut body = std::mem::replace(&mut self.body, BufWriter::new(tempfile::tempfile()?)).into_inner()?;
+        let mut body =
+            std::mem::replace(&mut self.body, BufWriter::new(tempfile::tempfile_in(&self.folder)?)).into_inner()?;
         body.rewind()?;
         Ok(body)
     }
@@ -119,7 +120,15 @@ impl Download {
     /// # Errors
     /// The temporary files cannot be created.
     pub fn new(range_ms: Range<u64>) -> Result<Self, DownloadError> {
-        let (remuxer, spool) = (Remuxer::new(range_ms.clone()), Spool::new().map_err(DownloadError::Spool)?);
+        Self::in_folder(range_ms, &std::env::temp_dir())
+    }
+
+    /// Like [`Self::new`], with the temporary files in `folder`.
+    ///
+    /// # Errors
+    /// The temporary files cannot be created.
+    pub fn in_folder(range_ms: Range<u64>, folder: &Path) -> Result<Self, DownloadError> {
+        let (remuxer, spool) = (Remuxer::new(range_ms.clone()), Spool::new(folder).map_err(DownloadError::Spool)?);
         Ok(Self { range_ms, content_type: String::new(), is_video: false, video_header: None, remuxer, spool })
     }
 
@@ -143,7 +152,14 @@ impl Download {
             };
             Cut { kind, duration_us: frame.duration_us, data: frame.data }
         });
-        let (cuts, mut time_ms) = (cuts.collect::<Vec<_>>(), batch.time_ms);
+        self.push_cuts(batch.time_ms, &cuts.collect::<Vec<_>>())
+    }
+
+    /// Like [`Self::push`], for a parser's frames. The first is at `time_ms`.
+    ///
+    /// # Errors
+    /// The format is not supported, or the temporary file cannot be written.
+    pub fn push_cuts(&mut self, mut time_ms: u64, cuts: &[Cut]) -> Result<(), DownloadError> {
         for chain in cuts.chunk_by(|_, next| next.kind != FrameKind::Header) {
             if let Some(header) = chain.first().filter(|first| first.kind == FrameKind::Header) {
                 let format = Format::of_video_header(&self.content_type, &header.data);

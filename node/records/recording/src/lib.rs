@@ -25,3 +25,4 @@ pub use error::RecordingError;
 pub use handle::Recordings;
 pub use metrics::Metrics;
 pub use read::{Download, Filter};
+pub use rules::retention::{EPISODES_KEEP_S, makes_episodes};

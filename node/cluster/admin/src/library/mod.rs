@@ -52,7 +52,7 @@ fn owner_text(mount: Option<&MountName>) -> String {
     mount.map(ToString::to_string).unwrap_or_default()
 }
 
-fn from_library(error: &LibraryError) -> Status {
+pub(crate) fn from_library(error: &LibraryError) -> Status {
     match error {
         LibraryError::Invalid(_) => Status::invalid_argument(error.to_string()),
         LibraryError::NoRoom => Status::resource_exhausted(error.to_string()),

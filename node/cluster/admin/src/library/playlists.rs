@@ -24,7 +24,9 @@ pub(super) fn find<'a>(visible: &'a Visible, name: &str) -> Result<(PlaylistName
 fn info(visible: &Visible, name: &PlaylistName, playlist: &Playlist) -> PlaylistInfo {
     // The order does not matter here, and a shuffled playlist is not sorted.
     let members = visible.catalog.library.members(&Playlist { shuffle: true, ..playlist.clone() });
-    let users = visible.catalog.mounts.iter().filter(|(_, mount)| mount.playlist.iter().any(|it| it.name == *name));
+    let users = visible.catalog.mounts.iter().filter(|(_, mount)| {
+        mount.playlist.iter().any(|it| it.name == *name) || mount.shows.iter().any(|it| it.playlist() == Some(name))
+    });
     let (jingle_every_songs, jingle_at_minute) = match playlist.jingle {
         Some(JingleRule::EverySongs(songs)) => (Some(songs), None),
         Some(JingleRule::AtMinute(minute)) => (None, Some(minute)),
@@ -140,6 +142,15 @@ pub(super) fn put(
 
 pub(super) fn delete(visible: &Visible, name: &str) -> Result<(LibraryWrite, DeletePlaylistReply), Status> {
     let (name, playlist) = find(visible, name)?;
+    for (mount, settings) in &visible.catalog.mounts {
+        if let Some(show) = settings.shows.iter().find(|show| show.playlist() == Some(&name)) {
+            let fix = "change its content with radioctl show edit";
+            return Err(Status::failed_precondition(format!(
+                "the show {:?} on {mount} plays {name}; {fix}",
+                show.name
+            )));
+        }
+    }
     if let Some(mount) = info(visible, &name, playlist).mounts.first() {
         let fix = format!("radioctl edit-mount {} --clear playlist", shell::quote(mount));
         return Err(Status::failed_precondition(format!(

@@ -14,7 +14,7 @@ use super::{Visible, change, permit, references::References};
 use crate::{Context, mounts, service::parse};
 
 pub(super) async fn get(context: &Context, name: &MountName) -> Result<Queue, Status> {
-    if mounts::find(&context.raft, name).await?.playlist.is_empty() {
+    if !mounts::find(&context.raft, name).await?.has_playout() {
         let fix = format!("radioctl edit-mount {} --playlist NAME", shell::quote(name));
         return Err(Status::failed_precondition(format!("{name} has no playlists, and so no queue; run: {fix}")));
     }

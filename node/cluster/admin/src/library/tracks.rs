@@ -79,12 +79,13 @@ pub(super) async fn upload(
     let UploadTrackRequest { mount, path, bytes, key, offset, data } = request;
     permit(&context.raft, asker, parse_owner(&mount)?.as_ref()).await?;
     let mount = existing_owner(&context.raft.catalog(), &mount)?;
-    let state = context.playout.library().upload(Upload { mount, path, bytes, key }, offset, data).await;
+    let state = context.playout.library().upload(Upload { mount, path, bytes, key }, offset, data, None).await;
     let reply =
         |state: &str, track| UploadTrackReply { state: state.into(), offset: bytes, track, warning: String::new() };
     Ok(match state.map_err(|error| from_library(&error))? {
         UploadState::Receiving(offset) => UploadTrackReply { offset, ..reply("receiving", None) },
         UploadState::Measuring => reply("measuring", None),
+        UploadState::Taken(_) => return Err(Status::aborted("another upload has the same path and key; try again")),
         UploadState::Duplicate(id, track) => reply("duplicate", Some(info(id, &track))),
         UploadState::Added(id, track, damage) => {
             let warning = upload_warning(&context.raft.catalog().library, id, &track, &damage);

@@ -186,7 +186,7 @@ mod tests {
     /// Appends frames to the log, and records them `at_s` seconds after the start.
     fn write(track: &mut Track, live: &LiveMount, frames: RangeInclusive<u64>, at_s: u64) -> Result<u64, DataError> {
         live.append(frames.map(frame).collect(), None).unwrap();
-        let settings = Settings { record_s: 60, rewind_s: 0 };
+        let settings = Settings { record_s: 60, ..Settings::default() };
         track.write(
             live,
             Tick { now_us: START_US + at_s * SECOND_US, settings, mount_id: UniqueId::NONE, is_last: true },

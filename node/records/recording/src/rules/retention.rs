@@ -6,11 +6,21 @@ use autoradio_files::rules::deletion::Rule;
 use autoradio_machine::{Catalog, Identity, Mount, MountName, UniqueId};
 use autoradio_placement::seeded_hash::hash;
 
+/// A mount that makes episodes keeps its recordings for at least this long, so that they outlast an outage.
+pub const EPISODES_KEEP_S: u64 = 2 * 86_400;
+
+/// Whether the broadcasts of a mount's shows become episodes. The mount is then recorded even without `record_s`.
+#[must_use]
+pub fn makes_episodes(mount: &Mount) -> bool {
+    mount.shows.iter().any(|show| mount.record_s.is_some() || mount.needs_episodes(show))
+}
+
 /// A mount's recording settings in seconds. 0 means that a setting is absent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Settings {
     pub record_s: u64,
     pub rewind_s: u64,
+    pub episodes_s: u64,
 }
 
 impl Settings {
@@ -22,7 +32,8 @@ impl Settings {
             catalog.mounts.get(&transcode.source).filter(|input| is_aac_copy && input.hls_aac)?.rewind_s
         });
         let rewind_s = mount.rewind_s.max(inherited);
-        Self { record_s: mount.record_s.map_or(0, u64::from), rewind_s: rewind_s.map_or(0, u64::from) }
+        let episodes_s = if makes_episodes(mount) { EPISODES_KEEP_S } else { 0 };
+        Self { record_s: mount.record_s.map_or(0, u64::from), rewind_s: rewind_s.map_or(0, u64::from), episodes_s }
     }
 
     /// The settings of a mount that may have been deleted.
@@ -43,7 +54,7 @@ impl Settings {
 
     /// The retention time of new recordings, or 0 if the mount is not recorded.
     pub(crate) fn keep_s(self) -> u64 {
-        self.record_s.max(self.rewind_s)
+        self.record_s.max(self.rewind_s).max(self.episodes_s)
     }
 
     /// Reassigned recordings change the identity, so they get the same delay as a shortened setting.
@@ -72,8 +83,7 @@ impl Retention {
     /// When a file expires that ends at `end_ms` and was recorded with the retention time `keep_s`.
     pub(crate) fn expiry_ms(&self, end_ms: u64, keep_s: u64) -> u64 {
         let keep_s = match (self.settings.record_s, self.is_confirmed) {
-            (0, _) => keep_s.max(self.last_keep_s).max(self.settings.rewind_s),
-            (_, false) => keep_s.max(self.last_keep_s).max(self.settings.keep_s()),
+            (0, _) | (_, false) => keep_s.max(self.last_keep_s).max(self.settings.keep_s()),
             (_, true) => self.settings.keep_s(),
         };
         end_ms.saturating_add(keep_s.max(self.previous_s).saturating_mul(1_000))
@@ -133,7 +143,7 @@ mod tests {
     use crate::file_name::FileInfo;
 
     fn kept_s(record_s: u64, rewind_s: u64, is_confirmed: bool, last_keep_s: u64) -> u64 {
-        Retention { settings: Settings { record_s, rewind_s }, is_confirmed, previous_s: 0, last_keep_s }
+        Retention { settings: Settings { record_s, rewind_s, episodes_s: 0 }, is_confirmed, previous_s: 0, last_keep_s }
             .expiry_ms(0, 100)
             / 1_000
     }
@@ -152,7 +162,7 @@ mod tests {
         const DAY_S: u64 = 86_400;
         let files = || (0..42).map(|day| (day * DAY_S * 1_000, 42 * DAY_S));
         let deletes_early = |record_days: u64| {
-            let settings = Settings { record_s: record_days * DAY_S, rewind_s: 0 };
+            let settings = Settings { record_s: record_days * DAY_S, ..Settings::default() };
             Retention { settings, ..Retention::default() }.deletes_any_early(files(), 43 * DAY_S * 1_000)
         };
         assert_eq!([4, 41, 42, 50].map(deletes_early), [true, true, false, false]);
@@ -166,9 +176,21 @@ mod tests {
     }
 
     #[test]
+    fn episodes_lengthen_the_retention_and_never_shorten_it() {
+        let kept_s = |record_s, recorded_with_s| {
+            let settings = Settings { record_s, rewind_s: 0, episodes_s: 200 };
+            Retention { settings, is_confirmed: true, ..Retention::default() }.expiry_ms(0, recorded_with_s) / 1_000
+        };
+        assert_eq!([kept_s(60, 60), kept_s(900, 900), kept_s(0, 900)], [200, 900, 900]);
+    }
+
+    #[test]
     fn new_mount_does_not_shorten_the_retention_of_an_earlier_one() {
-        let own =
-            Retention { settings: Settings { record_s: 10, rewind_s: 0 }, is_confirmed: true, ..Retention::default() };
+        let own = Retention {
+            settings: Settings { record_s: 10, ..Settings::default() },
+            is_confirmed: true,
+            ..Retention::default()
+        };
         let (current, earlier) = (UniqueId::NONE, UniqueId(7));
         let mut retentions = Retentions::new(own, Identity::default());
         retentions.note_newest(earlier, 500);
@@ -179,7 +201,7 @@ mod tests {
 
     #[test]
     fn setting_that_was_raised_and_then_mistyped_keeps_older_files() {
-        let settings = Settings { record_s: 60, rewind_s: 0 };
+        let settings = Settings { record_s: 60, ..Settings::default() };
         let retention = Retention { settings, is_confirmed: false, previous_s: 9_000, last_keep_s: 60 };
         assert_eq!([retention, retention.confirmed()].map(|it| it.expiry_ms(0, 60)), [9_000_000, 60_000]);
     }
