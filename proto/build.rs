@@ -32,8 +32,15 @@ const CLIENTS: &[&str] = &[
 
 /// The messages that derive serde's traits, because settings are converted to and from JSON. Their nested
 /// messages derive the traits too.
-const SETTINGS: &[&str] =
-    &["MountSettings", "RelaySettings", "TranscodeSettings", "PlaylistSettings", "TrackEdit", "ShowSettings", "EpisodeEdit"];
+const SETTINGS: &[&str] = &[
+    "MountSettings",
+    "RelaySettings",
+    "TranscodeSettings",
+    "PlaylistSettings",
+    "TrackEdit",
+    "ShowSettings",
+    "EpisodeEdit",
+];
 const DERIVE_SERDE: &str =
     "#[derive(serde::Serialize, serde::Deserialize, utoipa::ToSchema)] #[serde(default, deny_unknown_fields)]";
 
@@ -42,6 +49,12 @@ const RESPONSES: &[&str] = &[
     "DataInfo",
     "BackupInfo",
     "ApiTokenInfo",
+    "InvitationInfo",
+    "InviteUserReply",
+    "FindingInfo",
+    "ShowCertificateReply",
+    "CertificateInfo",
+    "AcmeInfo",
     "NodeInfo",
     "MountInfo",
     "Playing",
@@ -53,6 +66,9 @@ const RESPONSES: &[&str] = &[
     "UserInfo",
     "AuditEntry",
     "HookInfo",
+    "AlertInfo",
+    "DeliveryInfo",
+    "IncidentInfo",
     "HistoryCoverage",
     "StatsReply",
     "StatsRow",

@@ -129,7 +129,7 @@ impl Session {
     }
 
     /// Writes notes to standard error, so that standard output holds only the secret.
-    fn explain(&self, notes: &str) -> Result<(), CliError> {
+    pub(crate) fn explain(&self, notes: &str) -> Result<(), CliError> {
         if self.output == Output::Json { Ok(()) } else { write!(io::stderr(), "{notes}").map_err(CliError::Output) }
     }
 }

@@ -24,6 +24,7 @@ use crate::{
     queue::QueueArgs,
     route::RouteCommand,
     send::{self, SendArgs},
+    show::ShowCommand,
     trust::TokenCommand,
     users::{AuthCommand, UserCommand},
 };
@@ -187,6 +188,9 @@ pub(crate) enum Command {
     Playlist(PlaylistCommand),
     /// Show what a mount's playlists play now and next, or skip, add and remove tracks
     Queue(QueueArgs),
+    /// Manage the schedule: shows with DJs, playlists, relays and repeats
+    #[command(subcommand, after_help = "To see a mount's settings, run radioctl show-mount.")]
+    Show(ShowCommand),
     /// Manage DJs, who stream to a mount with their own passwords
     Dj {
         #[command(subcommand)]

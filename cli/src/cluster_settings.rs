@@ -51,6 +51,7 @@ Settings:
                     KEY_ID:SECRET for the backup (a secret), unless it is the archive's
   library-cache     keep the tracks only in the archive, and cache this much of them on each node
   station-name      name of the station on the public page and in the console
+  station-color     colour of the public page and the player, such as 4f3fd0
   main-mount        mount that the public page lists first, and that the player plays by default
   insecure-logins   whether console logins and API tokens are accepted over plain HTTP
   public-metrics    whether /metrics and /status.json need no login";

@@ -66,6 +66,7 @@ impl Session {
             Command::Library(command) => self.library(command).await,
             Command::Playlist(command) => self.playlist(command).await,
             Command::Queue(args) => self.queue(args).await,
+            Command::Show(command) => self.shows(command).await,
             Command::Dj { command } => self.dj(command).await,
             Command::Source { command } => self.source(command).await,
             Command::Listener { command } => self.listener(command).await,
@@ -298,10 +299,13 @@ macro_rules! rpc_clients {
 }
 rpc_clients!(
     admin_client::AdminClient,
+    alerts_client::AlertsClient,
     library_client::LibraryClient,
     logins_client::LoginsClient,
     ops_client::OpsClient,
-    people_client::PeopleClient
+    passwords_client::PasswordsClient,
+    people_client::PeopleClient,
+    shows_client::ShowsClient
 );
 
 /// The largest response accepted, in bytes. Enough for tens of thousands of mounts.

@@ -27,6 +27,7 @@ use crate::{
     piped_answer,
     playlist::PlaylistCommand,
     sanitize,
+    show::ShowCommand,
     users::UserCommand,
 };
 
@@ -90,6 +91,11 @@ fn question(command: &Command) -> Option<Question> {
             let text = format!("Reset the password of {name} and end all their sessions?");
             (format!("user reset-password {name}"), text, yes)
         }
+        Command::Dj { command: DjCommand::ResetPassword { mount, name, yes } } => {
+            let (mount, name) = (sanitize::line(mount), sanitize::line(name));
+            let text = format!("Reset the password of the DJ {name} on {mount} and disconnect them?");
+            (format!("dj reset-password {mount} {name}"), text, yes)
+        }
         Command::Dj { command: DjCommand::Delete { mount, name, yes } } => {
             let (mount, name) = (sanitize::line(mount), sanitize::line(name));
             (
@@ -119,6 +125,11 @@ fn question(command: &Command) -> Option<Question> {
             let text = format!("Delete the playlist {name}? Its tracks stay in the library.");
             (format!("playlist delete {name}"), text, yes)
         }
+        Command::Show(ShowCommand::Delete { show, delete_episodes, yes }) => {
+            let (mount, name) = (sanitize::line(&show.mount), sanitize::line(&show.show));
+            let audio = if *delete_episodes { ", with all its episodes and uploaded files" } else { "" };
+            (format!("show delete {mount} {name}"), format!("Delete the show {name} from {mount}{audio}?"), yes)
+        }
         // `library delete` calls `ask` itself, after the node has listed the tracks.
         Command::Library(_) => return None,
         Command::Source { command: SourceCommand::Kick { mount, yes } } => {
@@ -140,9 +151,12 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Cluster { command: ClusterCommand::Unset { .. } }
         | Command::Node(NodeCommand::List)
         | Command::User { command: UserCommand::Add { .. } | UserCommand::List }
+        | Command::User { command: UserCommand::Invite { .. } | UserCommand::SetPassword { .. } }
         | Command::Status { .. }
         | Command::Ops(OpsCommand::Doctor { .. } | OpsCommand::Check { .. } | OpsCommand::Events { .. })
-        | Command::Ops(OpsCommand::Apply { .. } | OpsCommand::Import { .. } | OpsCommand::Hook(_))
+        | Command::Ops(
+            OpsCommand::Apply { .. } | OpsCommand::Import { .. } | OpsCommand::Alert(_) | OpsCommand::Hook(_),
+        )
         | Command::CreateMount { .. }
         | Command::CreateTranscodingMount { .. }
         | Command::Dj { .. }
@@ -160,6 +174,7 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Playlist(PlaylistCommand::Create { .. } | PlaylistCommand::Edit(_))
         | Command::Playlist(PlaylistCommand::List | PlaylistCommand::Show { .. })
         | Command::Queue(_)
+        | Command::Show(_)
         | Command::ListMounts
         | Command::ShowMount { .. }
         | Command::EditMount { .. }

@@ -62,6 +62,16 @@ pub(crate) enum DjCommand {
         /// The mount's path
         mount: String,
     },
+    /// Generate a new password for a DJ (shown only once), and disconnect them
+    ResetPassword {
+        /// The mount's path
+        mount: String,
+        /// The DJ's name
+        name: String,
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+    },
     /// Delete a DJ and disconnect them immediately
     Delete {
         /// The mount's path
@@ -137,16 +147,17 @@ struct Dj {
     from_ms: Option<u64>,
     until_ms: Option<u64>,
     slots: Vec<String>,
+    shows: Vec<String>,
     on_air: bool,
-    /// Present only in the output of `dj create`.
+    /// Present only when the password has just been generated.
     #[serde(skip_serializing_if = "Option::is_none")]
     password: Option<String>,
 }
 
 impl Dj {
     fn new(info: DjInfo, password: Option<String>) -> Self {
-        let DjInfo { name, priority, from_ms, until_ms, on_air, slots } = info;
-        Self { name, priority, from_ms, until_ms, slots, on_air, password }
+        let DjInfo { name, priority, from_ms, until_ms, on_air, slots, shows, .. } = info;
+        Self { name, priority, from_ms, until_ms, slots, shows, on_air, password }
     }
 }
 
@@ -172,7 +183,7 @@ impl Session {
                 let (name, priority, slots) = (name.clone(), *priority, stored_slots(slots)?);
                 let (from_ms, until_ms) =
                     (self.future_ms(from.as_deref()).await?, self.future_ms(until.as_deref()).await?);
-                let dj = DjInfo { name, priority, from_ms, until_ms, on_air: false, slots };
+                let dj = DjInfo { name, priority, from_ms, until_ms, slots, ..DjInfo::default() };
                 self.create_dj(mount, dj).await
             }
             DjCommand::Edit { mount, name, changes } => self.edit_dj(mount, name, changes).await,
@@ -183,6 +194,11 @@ impl Session {
                 let to_json = || Djs { djs: djs.iter().cloned().map(|dj| Dj::new(dj, None)).collect() };
                 let note = self.time_zone_note(&djs).await;
                 Ok(self.format_outcome(|| render::djs(mount, &djs, self.style) + &note, to_json))
+            }
+            DjCommand::ResetPassword { mount, name, .. } => {
+                let (mount, dj, password) = self.new_dj_password(mount, name).await?;
+                let to_json = || OneDj { dj: Dj::new(dj.clone(), Some(password.clone())) };
+                Ok(self.format_outcome(|| render::new_dj(&mount, &dj, &password), to_json))
             }
             DjCommand::Delete { mount, name, .. } => {
                 let request = DeleteDjRequest { mount: mount.clone(), name: name.clone() };

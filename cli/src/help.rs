@@ -13,7 +13,15 @@ const EXAMPLES: &[&str] = &[
     "import /etc/icecast2/icecast.xml --dry-run",
     "events source-up source-down --mount /live.mp3",
     "hook add source-down https://example.org/hook",
+    "hook add title 'https://example.org/playing?artist={artist}&title={title}' --mount /live.mp3",
     "hook list",
+    "hook test 42",
+    "alert add ntfy https://ntfy.sh/a-secret-topic",
+    "alert add mail - --to owner@example.org --on dead-air,node-down --delay 1m",
+    "alert add heartbeat https://monitor.example.org/ping/KEY",
+    "alert list",
+    "alert test 42",
+    "alert delete 42",
     "hook delete 42",
     "create-mount /live.mp3 --fallback silence",
     "edit-transcoding-mount /low.mp3 --source /live.ogg --codec mp3 --bitrate 96",
@@ -37,7 +45,18 @@ const EXAMPLES: &[&str] = &[
     "playlist show night",
     "playlist delete night",
     "queue /live.mp3",
+    "show create /live.mp3 Jazz --slot 'Tue 20:00-22:00' --dj anna",
+    "show create /live.mp3 Partner --slot 'Sun 10:00-12:00' --runs first --relay https://radio.example.org/live.mp3",
+    "show edit /live.mp3 Jazz --listen-again --expire 30d",
+    "show list",
+    "show info /live.mp3 Jazz",
+    "show week /live.mp3",
+    "show cancel /live.mp3 Jazz 2027-01-05",
+    "show move /live.mp3 Jazz 2027-01-12 '2027-01-13 18:00-20:00'",
+    "show restore /live.mp3 Jazz 2027-01-05",
+    "show delete /live.mp3 Jazz",
     "dj list /live.mp3",
+    "dj reset-password /live.mp3 anna",
     "dj delete /live.mp3 anna",
     "source kick /live.mp3",
     "listener add /members.mp3 anna",
@@ -81,6 +100,8 @@ const EXAMPLES: &[&str] = &[
     "cluster unset hold",
     "cluster secure",
     "user add anna --role operator --prefix /anna/",
+    "user invite ben --role viewer",
+    "user set-password anna",
     "user list",
     "user delete anna",
     "user reset-password anna",
@@ -135,7 +156,10 @@ mod tests {
     #[test]
     fn examples_parse() {
         for example in EXAMPLES {
-            let words = example.split(' ').take_while(|word| *word != ">");
+            let is_quoted = [false, true].into_iter().cycle();
+            let parts = example.split('\'').zip(is_quoted);
+            let words = parts.flat_map(|(part, is_quoted)| part.split(move |c| c == ' ' && !is_quoted));
+            let words = words.filter(|word| !word.is_empty()).take_while(|word| *word != ">");
             assert!(Args::try_parse_from(["radioctl"].into_iter().chain(words)).is_ok(), "{example}");
         }
     }

@@ -11,14 +11,14 @@ use autoradio_proto::admin::{CalendarRequest, history_client::HistoryClient};
 use tokio::time::Instant;
 use tonic::{Response, Status, Streaming};
 
+pub(crate) use self::{
+    args::{Grouping, HistoryCommand, TIMES},
+    chart::chart,
+    views::{Coverage, Figures, Play, Plays, Report, SessionLengths, Stats},
+};
 use self::{
     args::{HistoryArgs, ReportArgs, ReportKind, StatsArgs},
     spreadsheet::{plays_csv, stats_csv},
-};
-pub(crate) use self::{
-    args::{HistoryCommand, TIMES},
-    chart::chart,
-    views::{Coverage, Figures, Play, Plays, Report, SessionLengths, Stats},
 };
 use crate::{
     args::Output,

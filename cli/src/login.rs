@@ -112,14 +112,30 @@ pub(crate) fn password_from_file(path: &Path) -> Result<String, CliError> {
     Ok(from_file(path)?.likely().to_owned())
 }
 
-/// Prompts for the password on the terminal, without echo.
+/// Prompts twice for a new password.
+pub(crate) fn prompt_new_password(user: &str) -> Result<String, CliError> {
+    let alternative = "use --password-from FILE";
+    let password = prompt(&format!("New password for {user}"), alternative)?;
+    if password.is_empty() {
+        return Err(CliError::NoPassword("nothing was entered".into()));
+    }
+    if prompt("Repeat the new password", alternative)? != password {
+        return Err(CliError::NoPassword("the two entries differ, so nothing was changed".into()));
+    }
+    Ok(password)
+}
+
 fn prompt_password(user: &str) -> Result<String, CliError> {
+    prompt(&format!("Password for {user}"), "use --password-file FILE or set AUTORADIO_PASSWORD")
+}
+
+/// Prompts on the terminal, without echo. `alternative` is the advice if there is no terminal.
+fn prompt(label: &str, alternative: &str) -> Result<String, CliError> {
     if !io::stdin().is_terminal() {
-        let text = "there is no terminal to prompt on; use --password-file FILE or set AUTORADIO_PASSWORD";
-        return Err(CliError::NoPassword(text.into()));
+        return Err(CliError::NoPassword(format!("there is no terminal to prompt on; {alternative}")));
     }
     let mut stderr = io::stderr();
-    let asked = write!(stderr, "Password for {}: ", crate::sanitize::line(user));
+    let asked = write!(stderr, "{}: ", crate::sanitize::line(label));
     asked.and_then(|()| stderr.flush()).map_err(CliError::Output)?;
     let is_raw = crossterm::terminal::enable_raw_mode().is_ok();
     let read = if is_raw {

@@ -14,10 +14,8 @@ use tonic::Status;
 
 use self::{content::ContentArgs, settings::SettingsArgs};
 use crate::{
-    args::Output,
     command::{Outcome, Session},
     error::{CliError, Effect},
-    history::notify,
     json,
     library::Library,
     render, sanitize,
@@ -115,9 +113,7 @@ impl Session {
         let reply = self.call(&what, Effect::Changes, call).await?;
         let playlist = reply.playlist.ok_or(CliError::Incomplete { what, lacks: "the playlist" })?;
         warnings.extend(reply.warnings);
-        if self.output != Output::Json {
-            notify(&warnings.iter().map(|text| format!("Warning: {}\n", sanitize::line(text))).collect::<String>())?;
-        }
+        self.warn(&warnings)?;
         let to_json = || json!({"playlist": json::playlist(&playlist), "warnings": warnings});
         Ok(self.format_outcome(|| render::saved_playlist(&playlist), to_json))
     }

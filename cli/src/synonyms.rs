@@ -21,14 +21,17 @@ const VERBS: [&[&str]; 5] = [
 
 /// Each entry has three parts: the synonyms, the command that they stand for, and the subcommand to use if the user
 /// gives none.
-const NOUNS: [(&[&str], &str, &str); 13] = [
+const NOUNS: [(&[&str], &str, &str); 16] = [
     (&["mount", "mounts", "streams", "sources", "ls"], "mount", "list"),
     (&["nodes", "member", "members", "servers", "peers", "list-nodes"], "node", "list"),
     (&["users"], "user", "list"),
     (&["tokens"], "token", "list"),
+    (&["alerts"], "alert", "list"),
     (&["hooks", "webhook", "webhooks"], "hook", "list"),
     (&["track", "tracks", "songs", "music"], "library", "list"),
     (&["playlists"], "playlist", "list"),
+    (&["shows"], "show", "list"),
+    (&["schedule"], "show", "week"),
     (&["djs"], "dj", "list"),
     (&["listeners", "account", "accounts"], "listener", "list"),
     (&["bans"], "ban", "list"),

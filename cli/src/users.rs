@@ -1,8 +1,10 @@
 //! The `user`, `auth` and `audit` commands.
 
+use std::path::PathBuf;
+
 use autoradio_proto::admin::{
-    AddUserRequest, AuditEntry, AuditRequest, DeleteUserRequest, ListUsersRequest, ResetUserPasswordRequest,
-    SetAuthRequest, UserInfo, UserReply, people_client::PeopleClient,
+    AddUserRequest, AuditEntry, AuditRequest, DeleteUserRequest, InviteUserRequest, ListUsersRequest,
+    ResetUserPasswordRequest, SetAuthRequest, UserInfo, UserReply, people_client::PeopleClient,
 };
 use clap::Subcommand;
 use serde::Serialize;
@@ -28,6 +30,25 @@ pub(crate) enum UserCommand {
         /// Path prefix of the mounts that an operator manages, such as /dj/; use / for all mounts
         #[arg(long, value_name = "PATH")]
         prefix: Option<String>,
+    },
+    /// Print a link at which a user chooses their password; with --role, add the user first
+    Invite {
+        /// The user's name
+        name: String,
+        /// The role of a new user. An existing user needs none, and their password works until the link is used
+        #[arg(long, value_parser = ["owner", "operator", "viewer"])]
+        role: Option<String>,
+        /// Path prefix of the mounts that an operator manages, such as /dj/; use / for all mounts
+        #[arg(long, value_name = "PATH", requires = "role")]
+        prefix: Option<String>,
+    },
+    /// Choose a password: your own or, as an owner, anybody's
+    SetPassword {
+        /// The user's name
+        name: String,
+        /// Read the new password from this file (- for standard input), instead of prompting for it
+        #[arg(long, value_name = "FILE")]
+        password_from: Option<PathBuf>,
     },
     /// List all users
     List,
@@ -135,6 +156,11 @@ impl Session {
                 let reply = self.call(&what, Effect::Changes, call).await?;
                 self.with_user_password(&what, reply, render::added)
             }
+            UserCommand::Invite { name, role, prefix } => {
+                let (role, prefix) = (role.clone().unwrap_or_default(), prefix.clone().unwrap_or_default());
+                self.invite(InviteUserRequest { name: name.clone(), role, prefix }).await
+            }
+            UserCommand::SetPassword { name, password_from } => self.set_password(name, password_from.as_deref()).await,
             UserCommand::List => {
                 let call = async |mut people: People| people.list_users(ListUsersRequest {}).await;
                 let reply = self.call("user list", Effect::Reads, call).await?;

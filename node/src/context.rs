@@ -281,6 +281,7 @@ fn http_context(
     let (replication, filler) = (Replication::new(stream.clone()), FallbackFiller(sources.clone()));
     let claims = Claims::new(stream.clone(), Arc::new(replication), Arc::new(filler));
     autoradio_http::Context {
+        library: sources.playout.library().clone(),
         config: Arc::new(config.http()),
         access: autoradio_access::Access::new(access_context(config, &stream, metrics)),
         ingest: Ingest::start(claims.clone()),

@@ -30,6 +30,8 @@ pub struct DiskSpace {
     pub available_bytes: u64,
     /// The space that must be available for the node to accept changes.
     pub needed_bytes: u64,
+    /// The size of the disk.
+    pub total_bytes: u64,
     /// Whether the node refuses changes for lack of space.
     pub full: bool,
 }
@@ -39,7 +41,7 @@ impl DiskSpace {
     /// needed space.
     fn next(self, available_bytes: u64, needed_bytes: u64) -> Self {
         let until = if self.full { needed_bytes.saturating_add(needed_bytes / 4) } else { needed_bytes };
-        Self { available_bytes, needed_bytes, full: available_bytes < until }
+        Self { available_bytes, needed_bytes, full: available_bytes < until, ..self }
     }
 
     /// The time until the next check.
@@ -71,17 +73,15 @@ pub(crate) struct SpaceMonitor {
 impl SpaceMonitor {
     /// Starts monitoring the disk that holds `dir`, on which `reserve_bytes` must stay free.
     pub(crate) fn start(dir: PathBuf, reserve_bytes: u64, critical_task: CriticalTask) -> io::Result<Self> {
-        let first =
-            measure(&dir, reserve_bytes).map(|(available, needed)| DiskSpace::default().next(available, needed))?;
+        let first = measure(&dir, reserve_bytes, DiskSpace::default())?;
         let (sender, now) = watch::channel(first);
         let (end, ended) = sync_channel(0);
         let run = move || {
             while ended.recv_timeout(sender.value().tick()) == Err(RecvTimeoutError::Timeout) {
                 // If measuring fails, keep the last measurement. A failed disk is reported by the Raft log's own
                 // writes.
-                let Ok((available, needed)) = measure(&dir, reserve_bytes) else { continue };
                 let before = sender.value();
-                let next = before.next(available, needed);
+                let Ok(next) = measure(&dir, reserve_bytes, before) else { continue };
                 if next.full != before.full {
                     log_transition(&dir, next);
                 }
@@ -117,15 +117,16 @@ pub(crate) fn available_bytes(space: &rustix::fs::StatVfs) -> u64 {
     space.f_bavail.saturating_mul(space.f_frsize)
 }
 
-/// Returns the available and the needed bytes.
-fn measure(dir: &Path, reserve_bytes: u64) -> io::Result<(u64, u64)> {
+/// Returns the state that follows `before`.
+fn measure(dir: &Path, reserve_bytes: u64, before: DiskSpace) -> io::Result<DiskSpace> {
     let space = rustix::fs::statvfs(dir)?;
     let largest = match std::fs::read_dir(dir.join("snapshots")) {
         Ok(entries) => entries.flatten().filter_map(|entry| entry.metadata().ok()).map(|meta| meta.len()).max(),
         Err(_) => None,
     };
     let snapshots = largest.unwrap_or(0).saturating_mul(SNAPSHOTS);
-    Ok((available_bytes(&space), reserve_bytes.saturating_add(snapshots)))
+    let next = before.next(available_bytes(&space), reserve_bytes.saturating_add(snapshots));
+    Ok(DiskSpace { total_bytes: space.f_blocks.saturating_mul(space.f_frsize), ..next })
 }
 
 #[cfg(test)]
@@ -161,9 +162,9 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         std::fs::create_dir(dir.path().join("snapshots")).unwrap();
         std::fs::write(dir.path().join("snapshots/one.snap"), [0; 1000]).unwrap();
-        let (available, needed) = measure(dir.path(), 50).unwrap();
-        assert!(available > 0);
-        assert_eq!(needed, 2050);
+        let space = measure(dir.path(), 50, DiskSpace::default()).unwrap();
+        assert!(space.available_bytes > 0 && space.total_bytes >= space.available_bytes);
+        assert_eq!(space.needed_bytes, 2050);
         let critical_task = crate::critical_tasks::CriticalTasks::default().register("disk space");
         assert!(SpaceMonitor::start(dir.path().to_owned(), u64::MAX, critical_task).unwrap().now().full);
         assert!(!SpaceMonitor::none().now().full);

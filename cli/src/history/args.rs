@@ -15,7 +15,7 @@ Times are in the cluster's time zone (radioctl cluster set timezone NAME):
 /// The commands that read the history.
 #[derive(Debug, Subcommand)]
 pub(crate) enum HistoryCommand {
-    /// Show listener hours, average, peak, unique listeners and session lengths
+    /// Show listener hours, average, peak, unique listeners, session lengths and episode plays
     #[command(after_help = format!("{TIMES}\n\n\
         Example: radioctl stats --mount /live.mp3 --from 7d\n\
         Example: radioctl stats --from 2026-01 --until 2027-01 --by month -o csv"))]
@@ -36,7 +36,7 @@ pub(crate) struct StatsArgs {
     /// Count only this mount's listeners
     #[arg(long, value_name = "PATH")]
     pub mount: Option<String>,
-    /// Start of the range [default: the last 24 hours, 30 days or 12 months, depending on --by]
+    /// Start of the range [default: the last 60 minutes, 24 hours, 30 days or 12 months, depending on --by]
     #[arg(long, value_name = "TIME", alias = "since", allow_hyphen_values = true)]
     pub from: Option<String>,
     /// End of the range, exclusive [default: now]
@@ -51,6 +51,7 @@ pub(crate) struct StatsArgs {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Grouping {
+    Minute,
     Hour,
     #[default]
     Day,
@@ -58,6 +59,7 @@ pub(crate) enum Grouping {
     Mount,
     Country,
     Player,
+    Episode,
 }
 
 impl Grouping {
@@ -68,7 +70,7 @@ impl Grouping {
 
     /// Whether the rows are periods of time.
     pub(crate) fn is_period(self) -> bool {
-        matches!(self, Self::Hour | Self::Day | Self::Month)
+        matches!(self, Self::Minute | Self::Hour | Self::Day | Self::Month)
     }
 }
 
@@ -79,17 +81,20 @@ impl StatsArgs {
         // The default range starts with a whole period.
         let (from_ms, until_ms) =
             calendar.range(self.from.as_deref(), self.until.as_deref(), |last| match self.by {
+                Grouping::Minute => last.checked_sub(59.minutes())?.with().second(0).subsec_nanosecond(0).build(),
                 Grouping::Hour => last.checked_sub(23.hours())?.with().minute(0).second(0).subsec_nanosecond(0).build(),
                 Grouping::Month => last.first_of_month()?.checked_sub(11.months())?.start_of_day(),
                 _ => last.checked_sub(29.days())?.start_of_day(),
             })?;
         let by = match self.by {
+            Grouping::Minute => Wire::Minute,
             Grouping::Hour => Wire::Hour,
             Grouping::Day => Wire::Day,
             Grouping::Month => Wire::Month,
             Grouping::Mount => Wire::Mount,
             Grouping::Country => Wire::Country,
             Grouping::Player => Wire::Player,
+            Grouping::Episode => Wire::Episode,
         };
         Ok(StatsRequest { mount: self.mount.clone().unwrap_or_default(), from_ms, until_ms, by: by.into() })
     }

@@ -4,10 +4,21 @@ use std::io;
 
 use autoradio_text::sanitize;
 
-use super::views::{Figures, Play, Plays, SessionLengths, Stats};
+use super::{
+    Grouping,
+    views::{Figures, Play, Plays, SessionLengths, Stats},
+};
 
 /// Writes one row per period or group. There is no row for the total, so that a spreadsheet can sum the columns.
 pub(crate) fn stats_csv(stats: &Stats, out: impl io::Write) -> io::Result<()> {
+    if stats.by == Grouping::Episode {
+        let row = |row: &Figures| {
+            let texts = [&row.key, &row.mount, &row.show_id, &row.episode_id].map(|cell| text(cell.as_ref()));
+            texts.into_iter().chain([number(row.episode_plays)]).collect()
+        };
+        let header = "episode mount show_id episode_id plays".split(' ').map(String::from);
+        return write(out, header.collect(), stats.rows.iter().map(row));
+    }
     let length_name = |it: &SessionLengths| match it.until_s {
         Some(until_s) => format!("sessions_{}_to_{until_s}_s", it.from_s),
         None => format!("sessions_from_{}_s", it.from_s),

@@ -78,6 +78,17 @@ pub(crate) struct Figures {
     pub mean_session_s: f64,
     /// The sessions by length, shortest first.
     pub session_lengths: Vec<SessionLengths>,
+    /// The plays of episodes, which no other figure includes. `None` if the grouping does not count them.
+    pub episode_plays: Option<u64>,
+    /// The mount of an episode's row.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mount: Option<String>,
+    /// The show's id in an episode's row.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub show_id: Option<String>,
+    /// The episode's id in an episode's row.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub episode_id: Option<String>,
 }
 
 /// The number of sessions in one range of lengths.
@@ -110,6 +121,10 @@ impl Figures {
             unique_is_estimate: row.unique_is_estimate,
             sessions: row.sessions,
             mean_session_s: seconds(row.mean_session_ms),
+            episode_plays: row.episode_plays,
+            mount: row.mount,
+            show_id: row.show_id,
+            episode_id: row.episode_id,
         }
     }
 }

@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use autoradio_proto::admin::{DeleteHookRequest, HookInfo, ListHooksRequest};
+use autoradio_proto::admin::{DeleteHookRequest, DeliveryInfo, HookInfo, ListHooksRequest, TestHookRequest};
 use autoradio_text::file::{LineError, TextFile};
 use clap::Subcommand;
-use serde_json::{Value, json};
+use serde_json::json;
+use tonic::Status;
 
 use super::{EVENTS, Ops};
 use crate::{
@@ -20,16 +21,28 @@ const URL_INPUT_BYTES_MAX: u64 = 4 << 10;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum HookCommand {
-    /// Add a webhook; the cluster POSTs each matching event to the URL as JSON
+    /// Add a webhook; the cluster POSTs each matching event to the URL as JSON, or fills in its placeholders
     Add {
         /// The type of event to send
         #[arg(value_parser = EVENTS)]
         event: String,
-        /// The URL to POST to. If the URL contains a secret, pass - and write the URL to standard input
+        /// The receiver's URL, which may contain {artist}, {title}, {album}, {song}, {mount}, {dj}, {event}, {reason} and
+        /// {node}. If the URL contains a secret, pass - and write the URL to standard input
         url: String,
+        /// Send only the events of this mount
+        #[arg(long)]
+        mount: Option<String>,
+        /// The HTTP method [default: get if the URL has placeholders, otherwise post]
+        #[arg(long, value_parser = ["get", "post"])]
+        method: Option<String>,
     },
-    /// List the webhooks
+    /// List the webhooks and their last deliveries
     List,
+    /// Send a sample event; exits with code 1 if it cannot be delivered
+    Test {
+        /// The webhook's id, as shown by hook list
+        id: u64,
+    },
     /// Delete a webhook
     Delete {
         /// The webhook's id, as shown by hook list
@@ -40,14 +53,26 @@ pub(crate) enum HookCommand {
 impl Session {
     pub(super) async fn hook(&self, command: &HookCommand) -> Result<Outcome, CliError> {
         let (hook, done) = match command {
-            HookCommand::Add { event, url } => {
-                let url = match url.as_str() {
-                    "-" => url_in(&input::read(Path::new("-"), URL_INPUT_BYTES_MAX)?)
-                        .map_err(|error| CliError::Usage(format!("standard input: {error}")))?,
-                    url => url.to_owned(),
-                };
-                let call = async |mut ops: Ops| ops.add_hook(HookInfo { id: 0, event: event.clone(), url }).await;
-                (self.call("hook add", Effect::Changes, call).await?, "added")
+            HookCommand::Add { event, url, mount, method } => {
+                let (event, url, method) = (event.clone(), read_url(url)?, method.clone().unwrap_or_default());
+                let needs_new_node = mount.is_some() || method == "get" || url.contains("={");
+                let wanted = HookInfo { event, url, method, mount: mount.clone(), ..HookInfo::default() };
+                let call = async |mut ops: Ops| ops.add_hook(wanted).await;
+                let hook = self.call("hook add", Effect::Changes, call).await?;
+                if hook.method.is_empty() && needs_new_node {
+                    return Err(CliError::Usage(format!(
+                        "the node runs an earlier release, and has added hook {} without placeholders, --mount and \
+                         --method; delete the hook, and upgrade the node",
+                        hook.id
+                    )));
+                }
+                (hook, "added")
+            }
+            &HookCommand::Test { id } => {
+                let call = async |mut ops: Ops| ops.test_hook(TestHookRequest { id }).await;
+                let hook = self.call("hook test", Effect::Reads, call).await?;
+                check_delivered("hook test", hook.last_delivery.as_ref())?;
+                (hook, "delivered its test")
             }
             &HookCommand::Delete { id } => {
                 let call = async |mut ops: Ops| ops.delete_hook(DeleteHookRequest { id }).await;
@@ -56,12 +81,27 @@ impl Session {
             HookCommand::List => {
                 let call = async |mut ops: Ops| ops.list_hooks(ListHooksRequest {}).await;
                 let hooks = self.call("hook list", Effect::Reads, call).await?.hooks;
-                let all = || json!({"hooks": hooks.iter().map(hook_json).collect::<Vec<_>>()});
-                return Ok(self.format_outcome(|| render::hooks(&hooks, self.style), all));
+                return Ok(self.format_outcome(|| render::hooks(&hooks, self.style), || json!({"hooks": hooks})));
             }
         };
         let to_text = || sanitize::line(&format!("Hook {} {done}: {} to {}", hook.id, hook.event, hook.url)) + "\n";
-        Ok(self.format_outcome(to_text, || json!({"hook": hook_json(&hook)})))
+        Ok(self.format_outcome(to_text, || json!({"hook": hook})))
+    }
+}
+
+/// Fails if a test could not be delivered.
+pub(super) fn check_delivered(what: &str, delivery: Option<&DeliveryInfo>) -> Result<(), CliError> {
+    let Some(DeliveryInfo { node, error: Some(error), .. }) = delivery else { return Ok(()) };
+    let reason = format!("{node} could not deliver it: {error}; check the address and the credentials");
+    Err(CliError::Rejected { what: what.into(), status: Status::unknown(reason) })
+}
+
+/// The URL that an argument stands for. `-` means standard input.
+pub(super) fn read_url(argument: &str) -> Result<String, CliError> {
+    match argument {
+        "-" => url_in(&input::read(Path::new("-"), URL_INPUT_BYTES_MAX)?)
+            .map_err(|error| CliError::Usage(format!("standard input: {error}"))),
+        url => Ok(url.to_owned()),
     }
 }
 
@@ -71,8 +111,4 @@ fn url_in(bytes: &[u8]) -> Result<String, LineError> {
     let mut lines = file.entries();
     let url = lines.next().map_or(Ok(""), |line| line.check(line.text))?;
     lines.next().map_or_else(|| Ok(url.to_owned()), |extra| Err(extra.error("give only one URL, on one line")))
-}
-
-fn hook_json(hook: &HookInfo) -> Value {
-    json!({"id": hook.id, "event": hook.event, "url": hook.url})
 }

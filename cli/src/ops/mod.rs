@@ -1,5 +1,6 @@
-//! Day-to-day operations: `doctor`, `check`, `apply`, `import`, `events` and `hook`.
+//! Day-to-day operations: `doctor`, `check`, `apply`, `import`, `events`, `alert` and `hook`.
 
+mod alert;
 mod apply;
 mod check;
 mod doctor;
@@ -15,7 +16,7 @@ use autoradio_proto::admin::ops_client::OpsClient;
 use clap::Subcommand;
 
 pub(crate) use self::check::unknown;
-use self::hook::HookCommand;
+use self::{alert::AlertCommand, hook::HookCommand};
 use crate::{
     command::{Connection, Outcome, Session},
     error::CliError,
@@ -80,7 +81,10 @@ pub(crate) enum OpsCommand {
         #[arg(long)]
         mount: Option<String>,
     },
-    /// Manage webhooks, which receive events by HTTP POST
+    /// Get a message by mail or chat when the station is silent or a node is down
+    #[command(subcommand)]
+    Alert(AlertCommand),
+    /// Manage webhooks, which receive events by HTTP
     #[command(subcommand)]
     Hook(HookCommand),
 }
@@ -98,6 +102,8 @@ impl Session {
                 long_session.import(file, mount, except, *dry_run).await
             }
             OpsCommand::Events { only, mount } => self.events(only, mount.as_deref()).await,
+            OpsCommand::Alert(command @ AlertCommand::Test { .. }) => long_session.alert(command).await,
+            OpsCommand::Alert(command) => self.alert(command).await,
             OpsCommand::Hook(command) => self.hook(command).await,
         }
     }

@@ -15,11 +15,7 @@ use crate::sanitize;
 pub(crate) fn new_dj(mount: &MountInfo, dj: &DjInfo, password: &str) -> String {
     let (name, path) = (sanitize::line(&dj.name), sanitize::line(&mount.name));
     let own = MountInfo { username: dj.name.clone(), ..mount.clone() };
-    let reset_hint = format!(
-        "radioctl dj delete {} {}, then create the DJ again",
-        shell::quote(&mount.name),
-        shell::quote(&dj.name)
-    );
+    let reset_hint = format!("radioctl dj reset-password {} {}", shell::quote(&mount.name), shell::quote(&dj.name));
     // SHOUTcast has no username, so the DJ's name goes into the password.
     let encoders = encoder(&own, password, &reset_hint) + &shoutcast(mount, &format!("{}:{password}", dj.name));
     let on = if dj.slots.is_empty() { "" } else { " on" };
@@ -45,7 +41,9 @@ pub(crate) fn djs(mount: &str, djs: &[DjInfo], style: OutputStyle) -> String {
 fn times(dj: &DjInfo) -> String {
     let from = dj.from_ms.map_or_else(String::new, |ms| format!(" from {}", time(ms)));
     let until = dj.until_ms.map_or_else(String::new, |ms| format!(" until {}", time(ms)));
-    let slots = if dj.slots.is_empty() { String::new() } else { format!(" {}", sanitize::line(&dj.slots.join(", "))) };
+    let slots: Vec<_> =
+        dj.slots.iter().cloned().chain(dj.shows.iter().map(|show| format!("show \"{show}\""))).collect();
+    let slots = if slots.is_empty() { String::new() } else { format!(" {}", sanitize::line(&slots.join(", "))) };
     slots + &from + &until
 }
 

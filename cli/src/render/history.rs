@@ -13,7 +13,7 @@ use super::{
 use crate::{
     calendar::Calendar,
     duration,
-    history::{Coverage, Figures, Play, Plays, Report, SessionLengths, Stats, chart},
+    history::{Coverage, Figures, Grouping, Play, Plays, Report, SessionLengths, Stats, chart},
     sanitize,
 };
 
@@ -23,7 +23,12 @@ const BAR_CHARS: f64 = 12.0;
 /// `range` holds the start and the end as local times.
 pub(crate) fn stats(stats: &Stats, [from, until]: &[String; 2], style: OutputStyle) -> String {
     let (mount, zone) = (stats.mount.as_deref().unwrap_or("all mounts"), &stats.coverage.timezone);
-    let mut text = sanitize::line(&format!("Listeners of {mount} from {from} until {until} ({zone})")) + "\n\n";
+    let heading =
+        |what: &str| sanitize::line(&format!("{what} of {mount} from {from} until {until} ({zone})")) + "\n\n";
+    if stats.by == Grouping::Episode {
+        return heading("Episode plays") + &episodes(stats, style);
+    }
+    let mut text = heading("Listeners");
     if let (Some(width), true, [first, .., last]) = (style.width, stats.by.is_period(), &stats.rows[..]) {
         let averages: Vec<f64> = stats.rows.iter().map(|row| row.average_listeners).collect();
         let [first, last] = [first, last].map(|row| sanitize::line(row.key.as_deref().unwrap_or_default()));
@@ -46,7 +51,20 @@ pub(crate) fn stats(stats: &Stats, [from, until]: &[String; 2], style: OutputSty
         text += "\n";
         text += &table(style, &[("SESSION LENGTH", Text), ("SESSIONS", Number), ("SHARE", Number)], rows);
     }
+    if let plays @ Some(1..) = stats.total.episode_plays {
+        text +=
+            &format!("\nEpisode plays, which are not included above: {}. --by episode lists them.\n", number(plays));
+    }
     text
+}
+
+fn episodes(stats: &Stats, style: OutputStyle) -> String {
+    let cells = |row: &Figures, name: &str| {
+        vec![number(row.episode_plays), row.mount.clone().unwrap_or_default(), name.to_owned()]
+    };
+    let rows = stats.rows.iter().map(|row| cells(row, row.key.as_deref().unwrap_or_default()));
+    let columns = [("PLAYS", Number), ("MOUNT", Text), ("EPISODE", Truncated)];
+    table(style, &columns, rows.chain([cells(&stats.total, "total")]).collect())
 }
 
 fn cells(key: &str, row: &Figures) -> Vec<String> {

@@ -22,6 +22,7 @@ mod playlists;
 mod queue;
 mod recordings;
 mod route;
+mod shows;
 mod status;
 mod table;
 mod token;
@@ -43,15 +44,16 @@ pub(crate) use library::{deleted_tracks, deletion_question, track, tracks, uploa
 pub(crate) use listening::{added_bans, bans, deleted_bans, imported_listeners, listeners, new_listener, signed_link};
 pub(crate) use members_and_backups::{expired, left, nodes, recovery, removed, restored, transferred};
 pub(crate) use mount::{created, list, reset, show};
-pub(crate) use ops::{applied, event, findings, hooks};
+pub(crate) use ops::{alerts, applied, event, findings, hooks};
 pub(crate) use playing::{impaired_mounts, playing_sentence};
 pub(crate) use playlists::{playlist, playlists, saved_playlist};
 pub(crate) use queue::{queue, song};
 pub(crate) use recordings::{reassigned, recording_gap, recording_warning, recordings, written_recording};
 pub(crate) use route::route;
+pub(crate) use shows::{broadcasts, show_details, shows};
 pub(crate) use status::status;
 pub(crate) use token::tokens;
-pub(crate) use users::{added, audit, password_reset, users};
+pub(crate) use users::{added, audit, invitation_notes, password_reset, users};
 
 /// Width and colour support of the output.
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,6 +1,6 @@
 //! Text output of `user` and `audit`.
 
-use autoradio_proto::admin::{AuditEntry, UserInfo};
+use autoradio_proto::admin::{AuditEntry, InvitationInfo, UserInfo};
 
 use super::{
     OutputStyle,
@@ -34,6 +34,14 @@ pub(crate) fn password_reset(user: &UserInfo, password: &str) -> String {
         "The old password no longer works. The new one is shown only once; only its hash is stored.\n{}",
         pairs(&rows)
     )
+}
+
+/// The notes that accompany the link of `user invite`.
+pub(crate) fn invitation_notes(invitation: &InvitationInfo, advice: &str, style: OutputStyle) -> String {
+    let InvitationInfo { name, expires_ms } = invitation;
+    let usage =
+        format!("Send this link to {name}, who chooses a password there. It works once, until {}.", time(*expires_ms));
+    advice.lines().chain([usage.as_str()]).map(|line| style.wrap(&sanitize::line(line), 0) + "\n").collect()
 }
 
 /// The table of users, with a note if authentication is disabled.

@@ -100,7 +100,8 @@ impl CoreTasks<'_> {
         self.supervisor.supervise("load sampler", gathering, |(context, loads, own), stop| {
             let context: &Context = context;
             let (raft, leaving, gather) = (context.raft.clone(), context.stop.clone(), move || startup::load(context));
-            Box::pin(membership::refresh_own_load(gather, raft, loads.clone(), own.clone(), leaving, stop))
+            let news = context.http.reporter.ledger.watch_news();
+            Box::pin(membership::refresh_own_load(gather, raft, loads.clone(), own.clone(), news, leaving, stop))
         });
         self.supervisor.supervise(
             "load reporter",

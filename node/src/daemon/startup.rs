@@ -60,6 +60,13 @@ pub(super) async fn start(
     });
     let (raft, view, problems) = (context.raft.clone(), context.view.clone(), context.metrics.stream.problems.clone());
     autoradio_directory::start(autoradio_directory::Context { raft, view, problems }, &context.supervisor);
+    let alerts = autoradio_alerts::Context {
+        data_dir: config.data_dir.clone(),
+        raft: context.raft.clone(),
+        view: context.view.clone(),
+        reporter: http.reporter.clone(),
+    };
+    autoradio_alerts::start(alerts, &context.supervisor);
     autoradio_stream::start(http.claims.context());
     autoradio_sources::start(&context.sources, &http.claims);
     context.data.start();
@@ -67,6 +74,12 @@ pub(super) async fn start(
         let backups = autoradio_admin::run_nightly_backups(context.admin(), context.metrics.stream.problems.clone());
         Box::pin(async move {
             stop.run_until_cancelled(backups).await;
+        })
+    });
+    context.supervisor.supervise("requested removals", context.clone(), |context, stop| {
+        let removals = autoradio_admin::run_removals(context.admin());
+        Box::pin(async move {
+            stop.run_until_cancelled(removals).await;
         })
     });
     context.history.start();

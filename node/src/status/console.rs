@@ -11,7 +11,7 @@ use axum::{
     extract::{Request, State},
     http::Method,
     middleware::{Next, from_fn_with_state},
-    response::{Redirect, Response},
+    response::{IntoResponse, Redirect, Response},
     routing::get,
 };
 
@@ -30,7 +30,10 @@ async fn console_for_browsers(
     next: Next,
 ) -> Response {
     if head.path == CONSOLE_PATH && matches!(*request.method(), Method::GET | Method::HEAD) && wants_console(&head) {
-        return autoradio_console::shell(&autoradio_api::node_urls(&context, &client));
+        return match autoradio_api::login_redirect(&context, &client, &head) {
+            Some(base) => Redirect::temporary(&format!("{base}{CONSOLE_PATH}")).into_response(),
+            None => autoradio_console::shell(&autoradio_api::node_urls(&context, &client)),
+        };
     }
     next.run(request).await
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use autoradio_cluster::trust;
 use autoradio_library::Library;
 use autoradio_machine::{Level, Machine, MountName};
-use autoradio_placement::{Load, MountLoad};
+use autoradio_placement::{DiskLoad, Load, MountLoad};
 use autoradio_recording::Recordings;
 
 use crate::context::Context;
@@ -26,6 +26,8 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
     let mut https = ctx.https.load(ctx.http.https_ports.open());
     https.problems.extend(ctx.http.https_ports.problem());
     let files = [(Recordings::NAME, ctx.recordings.copies()), (Library::NAME, ctx.sources.playout.library().copies())];
+    let (space, deliveries) = (ctx.raft.space(), ctx.http.reporter.ledger.report());
+    let silent = ctx.http.logs.all().into_iter().filter(|live| live.slot().source().is_some_and(|it| it.is_dead_air));
     Load {
         sequence: metrics.next_report(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -45,7 +47,12 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         ready: metrics.life.ready()
             && !ctx.stop.is_cancelled()
             && !ctx.http.logs.is_catching_up(&ctx.view.now(), &ctx.raft.catalog()),
-        disk_full: ctx.raft.space().full,
+        disk_full: space.full,
+        disk: Some(DiskLoad {
+            available_bytes: space.available_bytes,
+            needed_bytes: space.needed_bytes,
+            total_bytes: space.total_bytes,
+        }),
         complaint: complaint(ctx),
         clock_ms: trust::now_ms(),
         cluster_time: Some(ctx.peers.keyring().time().running()),
@@ -73,5 +80,8 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         transcoder: ctx.http.transcoders.load(),
         mounts,
         claims: ctx.raft.claims().own(),
+        dead_air: silent.map(|live| live.name().clone()).collect(),
+        ledger: Some(deliveries.ledger),
+        sending_alerts: deliveries.sending_alerts,
     }
 }

@@ -97,7 +97,7 @@ fn routes(status: StatusPages, metrics_page: &MetricsPage) -> Router {
 
 /// Adds the security and caching headers that a handler has not set itself.
 async fn secure(request: Request, next: Next) -> Response {
-    let is_framed = request.uri().path() == "/player.html";
+    let is_framed = matches!(request.uri().path(), "/player.html" | "/api/schedule.html");
     let mut response = next.run(request).await;
     let headers = response.headers_mut();
     if !is_framed {

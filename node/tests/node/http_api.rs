@@ -4,6 +4,7 @@ mod audio_access;
 mod editing;
 mod live;
 mod roles;
+mod shows;
 
 use std::net::SocketAddr;
 

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use crate::{
-    ACME_CHALLENGE_KEY, Accounts, Ban, Bans, Event, EventKind, HOOKS_KEY, Hook, KeyValue, LinkKey, ListenerAccount,
-    Member, Mount, MountIdentity, MountName, NodeId, Origin, Revision, Settings, Transcoding, dns, identity,
+    ACME_CHALLENGE_KEY, ALERTS_KEY, Accounts, Alert, Ban, Bans, Event, EventKind, HOOKS_KEY, Hook, KeyValue, LinkKey,
+    ListenerAccount, Member, Mount, MountIdentity, MountName, NodeId, Origin, Revision, Settings, Transcoding, dns,
+    identity,
     library::{Library, LibraryKey},
     listening::ListeningKey,
     login::{self, Logins},
@@ -34,6 +35,8 @@ pub struct Catalog {
     pub identities: SharedMap<MountName, Arc<MountIdentity>>,
     /// The configured webhooks.
     pub hooks: Arc<[Hook]>,
+    /// The configured alerts.
+    pub alerts: Arc<[Alert]>,
     /// The node that transcodes each transcoded mount.
     pub transcoders: SharedMap<MountName, Transcoding>,
     /// The cluster-wide settings that have been set.
@@ -114,6 +117,9 @@ impl Catalog {
                 }
                 KeyKind::Setting(None) if event.kv.key == HOOKS_KEY => {
                     self.hooks = put.and_then(|kv| Hook::list_from_json(&kv.value).ok()).unwrap_or_default().into();
+                }
+                KeyKind::Setting(None) if event.kv.key == ALERTS_KEY => {
+                    self.alerts = put.and_then(|kv| Alert::list_from_json(&kv.value).ok()).unwrap_or_default().into();
                 }
                 KeyKind::Job(Some(name)) => {
                     match put.and_then(Transcoding::of) {

@@ -106,7 +106,7 @@ impl Command {
             | Self::MemberLevel { .. }
             | Self::Raise { .. } => Level::FIRST,
             Self::List(_) => Level::FIFTH,
-            Self::Login(_) => Level::SEVENTH,
+            Self::Login(command) => command.level(),
             Self::Reassign(_) | Self::Library(_) => Level::EIGHTH,
             Self::As(asked) => asked.command.level().max(match asked.caller.who {
                 CallerIdentity::Nobody | CallerIdentity::User { .. } | CallerIdentity::Trusted { .. } => Level::FIRST,

@@ -4,13 +4,15 @@ use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::{Level, MountName, mount::is_default};
+
 /// The key of the webhook list. The audit log shows only the value's length, because a webhook's path may be secret.
 pub const HOOKS_KEY: &str = "autoradio/cluster/hooks";
 
 /// Maximum number of webhooks. Each webhook needs queues and connections on every node.
 const HOOKS_MAX: usize = 32;
-/// Maximum length of a webhook's URL. Servers commonly accept this length in a request line.
-const URL_BYTES_MAX: usize = 2_048;
+/// Maximum length of a webhook's or an alert's URL. Servers commonly accept this length in a request line.
+pub(crate) const URL_BYTES_MAX: usize = 2_048;
 
 /// The kinds of event that a webhook can subscribe to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,11 +41,25 @@ pub struct Hook {
     pub id: u64,
     /// The kind of event to send.
     pub event: Topic,
-    /// The URL that receives the POST requests.
+    /// The URL that receives the requests.
     pub url: String,
+    /// Whether the URL has placeholders. Braces in the URL of an older webhook are plain text.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_template: bool,
+    /// Whether the requests use GET instead of POST.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub uses_get: bool,
+    /// Limits the events to those of one mount.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub mount: Option<MountName>,
 }
 
 impl Hook {
+    /// The feature level that the webhook needs. Earlier versions would post every mount's events to the unfilled URL.
+    pub(crate) fn level(&self) -> Level {
+        if self.is_template || self.uses_get || self.mount.is_some() { Level::EIGHTH } else { Level::FIRST }
+    }
+
     /// Serializes a list of webhooks for the store.
     #[must_use]
     pub fn list_to_json(hooks: &[Self]) -> Bytes {

@@ -8,6 +8,7 @@
 //! (`docs/architecture.md`).
 
 mod alarm;
+mod alert;
 mod audio_access;
 mod audit;
 mod auth;
@@ -60,6 +61,7 @@ mod value;
 mod values;
 
 pub use alarm::{Alarm, AlarmKind};
+pub use alert::{ALERTS_KEY, Alert, Channel, Condition};
 pub use audio_access::{Audio, AudioCaller, AudioRefusal, Recording};
 pub use audit::AuditEntry;
 pub use auth::{

@@ -1,9 +1,11 @@
-//! Console sessions, one-time login links and API tokens. They need [`crate::Level::SEVENTH`].
+//! Console sessions, one-time login links and API tokens. They need [`crate::Level::SEVENTH`]. Invitations need
+//! [`crate::Level::EIGHTH`].
 //!
 //! Each record is a key below `autoradio/cluster/logins/`, named by the hash of its secret. Only [`LoginCommand`]
 //! writes these keys. `apply` reads the records to authorize a caller, so their format is frozen.
 
 mod command;
+mod passwords;
 mod revocation;
 
 use std::{fmt, sync::Arc};
@@ -124,6 +126,15 @@ pub struct Link {
     pub expires_ms: u64,
 }
 
+/// The right of a link's holder to choose a user's password, once. A user has at most one invitation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Invitation {
+    /// The user's name.
+    pub user: String,
+    /// The time from which nodes reject the invitation, in milliseconds since 1970.
+    pub expires_ms: u64,
+}
+
 /// An API token. Times are in milliseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiToken {
@@ -158,6 +169,8 @@ pub struct Logins {
     pub links: SharedMap<SecretHash, Arc<Link>>,
     /// The API tokens.
     pub tokens: SharedMap<SecretHash, Arc<ApiToken>>,
+    /// The unused invitations.
+    pub invitations: SharedMap<SecretHash, Arc<Invitation>>,
 }
 
 impl Logins {
@@ -166,7 +179,8 @@ impl Logins {
         let sessions = self.sessions.iter().map(|(hash, session)| (hash, Some(session.expires_ms)));
         let links = self.links.iter().map(|(hash, link)| (hash, Some(link.expires_ms)));
         let tokens = self.tokens.iter().map(|(hash, token)| (hash, token.expires_ms));
-        let all = sessions.chain(links).chain(tokens);
+        let invitations = self.invitations.iter().map(|(hash, invitation)| (hash, Some(invitation.expires_ms)));
+        let all = sessions.chain(links).chain(tokens).chain(invitations);
         all.filter(move |(_, expires_ms)| expires_ms.is_some_and(|end_ms| end_ms <= now_ms)).map(|(hash, _)| hash)
     }
 
@@ -188,6 +202,7 @@ impl Logins {
             Some((RecordKind::Session, hash)) => update(&mut self.sessions, hash, value),
             Some((RecordKind::Link, hash)) => update(&mut self.links, hash, value),
             Some((RecordKind::Token, hash)) => update(&mut self.tokens, hash, value),
+            Some((RecordKind::Invitation, hash)) => update(&mut self.invitations, hash, value),
             None => {}
         }
     }
@@ -206,9 +221,9 @@ pub(crate) fn is_login_key(key: &[u8]) -> bool {
     key.starts_with(PREFIX.as_bytes())
 }
 
-/// Whether a key belongs to an API token.
-pub(crate) fn is_api_token_key(key: &[u8]) -> bool {
-    matches!(RecordKind::parse_key(key), Some((RecordKind::Token, _)))
+/// Whether a key belongs to an API token or an invitation, which a restored cluster keeps.
+pub(crate) fn survives_restore(key: &[u8]) -> bool {
+    matches!(RecordKind::parse_key(key), Some((RecordKind::Token | RecordKind::Invitation, _)))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -216,16 +231,18 @@ pub(crate) enum RecordKind {
     Session,
     Link,
     Token,
+    Invitation,
 }
 
 impl RecordKind {
-    const ALL: [Self; 3] = [Self::Session, Self::Link, Self::Token];
+    const ALL: [Self; 4] = [Self::Session, Self::Link, Self::Token, Self::Invitation];
 
     fn folder(self) -> &'static str {
         match self {
             Self::Session => "sessions",
             Self::Link => "links",
             Self::Token => "tokens",
+            Self::Invitation => "invitations",
         }
     }
 

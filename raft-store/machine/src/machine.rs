@@ -137,7 +137,7 @@ impl Machine {
             Command::Raise { to } => self.raise(*to),
             Command::List(write) => self.write_list(write),
             Command::Library(write) => self.write_library(write),
-            Command::Login(command) => self.execute_login(command),
+            Command::Login(command) => self.execute_login(index, command),
             Command::Reassign(request) => self.reassign(request),
             Command::Auth(change) => {
                 self.auth.change(index, change)?;

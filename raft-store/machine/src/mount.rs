@@ -14,6 +14,8 @@ use crate::{
 /// Maximum length of a mount's title, description, genre and URL, which are sent in HTTP headers.
 const TEXT_BYTES_MAX: usize = 1_024;
 const USERNAME_BYTES_MAX: usize = 64;
+/// Maximum length of a shortcode, as in AzuraCast.
+const SHORTCODE_BYTES_MAX: usize = 100;
 /// Maximum number of DJs per mount. This is enough for a station, and keeps the mount small enough for one value in the
 /// store.
 const DJS_MAX: usize = 200;
@@ -47,7 +49,7 @@ const SIXTH_LEVEL_FIELDS: [&str; 2] = ["record_s", "rewind_s"];
 /// The fields that need [`Level::SEVENTH`].
 const SEVENTH_LEVEL_FIELDS: [&str; 2] = ["cover", "convert_sources"];
 /// The fields that need [`Level::EIGHTH`].
-const EIGHTH_LEVEL_FIELDS: [&str; 4] = ["playlist", "playout_bitrate_kbit_per_s", "public_queue", "shows"];
+const EIGHTH_LEVEL_FIELDS: [&str; 5] = ["playlist", "playout_bitrate_kbit_per_s", "public_queue", "shows", "shortcode"];
 
 /// A mount's stored configuration. Passwords are stored only as hashes (PHC strings).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -185,6 +187,9 @@ pub struct Mount {
     /// Whether the now-playing API shows the next song.
     #[serde(default, skip_serializing_if = "is_default")]
     pub public_queue: bool,
+    /// The station's name in the URLs of the now-playing API. With `None`, it is derived from the mount's path.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shortcode: Option<String>,
     /// The mount's schedule.
     #[serde(default, skip_serializing_if = "is_default")]
     pub shows: Vec<Show>,
@@ -237,7 +242,13 @@ impl Mount {
 
     /// What plays while the mount has no source, in order of preference: its playlists, and then its fallbacks.
     pub fn stand_ins(&self) -> impl Iterator<Item = &Fallback> {
-        (!self.playlist.is_empty()).then_some(&Fallback::Playout).into_iter().chain(&self.fallback)
+        self.has_playout().then_some(&Fallback::Playout).into_iter().chain(&self.fallback)
+    }
+
+    /// Whether playout may have audio for the mount. Any show may get an uploaded file.
+    #[must_use]
+    pub fn has_playout(&self) -> bool {
+        !self.playlist.is_empty() || !self.shows.is_empty()
     }
 
     /// Whether the mount has playlists or fallbacks.
@@ -358,6 +369,10 @@ impl Mount {
         }
         self.check_listener_rules()?;
         self.check_playout()?;
+        self.shortcode.as_deref().map_or(Ok(()), check_shortcode)?;
+        if self.shortcode.is_some() && self.transcode.is_some() {
+            return Err("a transcoding mount has the shortcode of its source mount; set it there".into());
+        }
         check_text("title", self.title.as_deref())?;
         check_text("description", self.description.as_deref())?;
         check_text("genre", self.genre.as_deref())?;
@@ -435,6 +450,20 @@ fn check_time(field: &str, value: Option<u32>, valid: RangeInclusive<u32>, unit_
 pub(crate) fn check_text(field: &str, text: Option<&str>) -> Result<(), InvalidValue> {
     if text.is_some_and(|text| text.len() > TEXT_BYTES_MAX || text.chars().any(char::is_control)) {
         return Err(invalid!("the {field} must be at most {TEXT_BYTES_MAX} bytes without control characters"));
+    }
+    Ok(())
+}
+
+/// A number would be taken for a station's id. Only ASCII is accepted, because Unicode's classes change between builds.
+fn check_shortcode(code: &str) -> Result<(), InvalidValue> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte);
+    if code.len() > SHORTCODE_BYTES_MAX
+        || !code.bytes().all(is_allowed)
+        || !code.bytes().any(|it| it.is_ascii_alphabetic())
+    {
+        return Err(invalid!(
+            "the shortcode must be at most {SHORTCODE_BYTES_MAX} ASCII letters, digits, \"_\", \"-\" and \".\", with at least one letter"
+        ));
     }
     Ok(())
 }

@@ -26,6 +26,8 @@ pub enum Right {
     PrivateAddresses,
     /// The right to set a SHOUTcast stream id, which is unique in the cluster. Requires write access to all mounts.
     StreamId,
+    /// The right to set a shortcode, which is unique in the cluster. Requires write access to all mounts.
+    Shortcode,
     /// The right to create a mount at a path that SHOUTcast players use to reach other mounts. Requires write access to
     /// all mounts.
     SharedPath,
@@ -53,6 +55,7 @@ impl Right {
         let reason = match self {
             Self::PrivateAddresses => "only an owner may let a relay fetch from private addresses".to_owned(),
             Self::StreamId => "only an owner or an operator of all mounts may set a stream id (sid)".to_owned(),
+            Self::Shortcode => "only an owner or an operator of all mounts may set a shortcode".to_owned(),
             Self::SharedPath => {
                 "SHOUTcast players use this path for other mounts; only an owner or an operator of all mounts may use it"
                     .to_owned()
@@ -75,6 +78,7 @@ impl Right {
 struct GuardedSettings {
     relay: Option<GuardedRelay>,
     sid: Option<u32>,
+    shortcode: Option<String>,
     hls_aac: bool,
     fallback: Vec<String>,
     variants: Vec<String>,
@@ -107,6 +111,9 @@ impl GuardedSettings {
         let mut rights = Vec::new();
         if self.private_urls().iter().any(|url| !before.private_urls().contains(url)) {
             rights.push(Right::PrivateAddresses);
+        }
+        if self.shortcode.is_some() && self.shortcode != before.shortcode {
+            rights.push(Right::Shortcode);
         }
         if self.sid.is_some() && self.sid != before.sid {
             rights.push(Right::StreamId);
@@ -215,7 +222,7 @@ impl Machine {
         match right {
             Right::PrivateAddresses | Right::AuthUrl | Right::SourcePort => self.permit(who, Access::Root),
             // `0` is the byte after `/`, so this range covers all mounts.
-            Right::StreamId | Right::SharedPath | Right::ManyFallbacks => {
+            Right::StreamId | Right::Shortcode | Right::SharedPath | Right::ManyFallbacks => {
                 self.permit(who, Access::Write(&key("/"), &key("0")))
             }
             Right::UseMount(other) | Right::PassOnAudio(other) => self.permit(who, Access::Read(&key(other), b"")),

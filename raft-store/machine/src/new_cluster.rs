@@ -16,9 +16,9 @@ const REVISION_BUMP: i64 = 1_000_000_000;
 impl Machine {
     /// Turns this state into that of a new cluster, with `first` as its only member.
     ///
-    /// Mounts, API tokens and clients' keys are kept, with their leases. Members, claims, jobs, alarms, join tokens,
-    /// console sessions and login links are removed, and the old members' ids are barred. All history is compacted, so
-    /// watchers get an error and must read again.
+    /// Mounts, API tokens, invitations and clients' keys are kept, with their leases. Members, claims, jobs, alarms,
+    /// join tokens, console sessions and login links are removed, and the old members' ids are barred. All history is
+    /// compacted, so watchers get an error and must read again.
     #[must_use]
     pub fn into_new_cluster(mut self, cluster_id: ClusterId, first: &Member) -> Self {
         let members: Vec<Member> = member::all(&self.store);
@@ -54,7 +54,7 @@ impl Machine {
         let is_obsolete = |pair: &Pair<'_>| {
             pair.version.lease != 0
                 || self.check_put(pair.key, pair.value, 0).is_err()
-                || (values::check(pair.key, pair.value).is_err() && !login::is_api_token_key(pair.key))
+                || (values::check(pair.key, pair.value).is_err() && !login::survives_restore(pair.key))
         };
         let obsolete: Vec<_> = self.store.newest(span).filter(is_obsolete).map(|pair| pair.key.clone()).collect();
         members.iter().map(Member::key).chain(self.account_keys(&obsolete)).chain(obsolete).collect()

@@ -36,7 +36,7 @@ pub struct Origin {
     /// The DJ who is sending; empty for the mount's own user.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub dj: String,
-    /// When the DJ's weekly slot began, in milliseconds since 1970; `None` for a source without slots.
+    /// When the source's slot or show began, in milliseconds since 1970; `None` for a source that is not scheduled.
     #[serde(default, deserialize_with = "or_default", skip_serializing_if = "Option::is_none")]
     pub slot_start_ms: Option<u64>,
     /// Identifies the source's connection, if the source numbers its frames.
@@ -80,10 +80,27 @@ pub const RELAY_PRIORITY: i32 = FALLBACK_PRIORITY + 1;
 
 impl Origin {
     /// Orders sources: the one with the highest rank is on air. At equal priority, a DJ in a weekly slot outranks a
-    /// source without slots, and a later slot outranks an earlier one.
+    /// source without slots, and a later slot outranks an earlier one. A show's content has priority 0, and yields to
+    /// every DJ in a slot.
     #[must_use]
     pub fn rank(&self) -> (i32, Option<u64>) {
-        (self.priority, self.slot_start_ms)
+        match self.slot_start_ms {
+            Some(start_ms) if self.is_show_content() => Self::show_content_rank(start_ms),
+            start_ms => (self.priority, start_ms),
+        }
+    }
+
+    /// The rank of the content of a show that began at `start_ms`.
+    #[must_use]
+    pub fn show_content_rank(start_ms: u64) -> (i32, Option<u64>) {
+        // Counting in minutes keeps the order of the shows, and puts all of them before the start of any DJ's slot.
+        (0, Some(start_ms / 60_000))
+    }
+
+    /// Whether playout or a relay is playing the content of a show.
+    #[must_use]
+    pub fn is_show_content(&self) -> bool {
+        self.slot_start_ms.is_some() && (self.is_fallback() || self.is_relay())
     }
 
     /// Whether the mount is fetched from another station.

@@ -74,6 +74,8 @@ pub enum Setting {
     ArchiveCredentials,
     /// The station's name on the public page and in the console.
     StationName,
+    /// The colour of the public page and the player.
+    StationColor,
     /// The mount that the player plays when it is given none.
     MainMount,
     /// Whether console logins and API tokens are accepted over plain HTTP from any address.
@@ -114,7 +116,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// Every setting, in display order.
-    pub const ALL: [Self; 34] = [
+    pub const ALL: [Self; 35] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -140,6 +142,7 @@ impl Setting {
         Self::ArchiveRegion,
         Self::ArchiveCredentials,
         Self::StationName,
+        Self::StationColor,
         Self::MainMount,
         Self::InsecureLogins,
         Self::PublicMetrics,
@@ -166,7 +169,8 @@ impl Setting {
             | Self::ArchiveRegion
             | Self::ArchiveCredentials => Level::SIXTH,
             Self::StationName | Self::MainMount | Self::InsecureLogins | Self::PublicMetrics => Level::SEVENTH,
-            Self::Backup
+            Self::StationColor
+            | Self::Backup
             | Self::BackupEndpoint
             | Self::BackupRegion
             | Self::BackupCredentials
@@ -211,6 +215,7 @@ impl Setting {
             Self::ArchiveRegion => "archive-region",
             Self::ArchiveCredentials => "archive-credentials",
             Self::StationName => "station-name",
+            Self::StationColor => "station-color",
             Self::MainMount => "main-mount",
             Self::InsecureLogins => "insecure-logins",
             Self::PublicMetrics => "public-metrics",
@@ -251,6 +256,7 @@ impl Setting {
             Self::ArchiveEndpoint => "URL of the archive's server. Without it, Amazon S3 is used",
             Self::ArchiveRegion => "Region of the archive's bucket",
             Self::ArchiveCredentials => "Access key id and secret key for the archive",
+            Self::StationColor => "Colour of the public page and the player",
             Self::StationName => "Name of the station on the public page and in the console",
             Self::MainMount => "Mount that the public page lists first, and that the player plays by default",
             Self::InsecureLogins => "Accept console logins and API tokens over plain HTTP from any address",
@@ -297,6 +303,7 @@ impl Setting {
             Self::Backup => ("s3 URL or absolute path", format!("{ARCHIVE_BYTES_MAX} bytes")),
             Self::ArchiveEndpoint | Self::BackupEndpoint => ("http or https URL", format!("{WORD_BYTES_MAX} bytes")),
             Self::ArchiveRegion | Self::BackupRegion => ("name", format!("{NAME_BYTES_MAX} bytes")),
+            Self::StationColor => ("colour, such as #4f3fd0", String::new()),
             Self::StationName => ("text", format!("{STATION_NAME_BYTES_MAX} bytes")),
             Self::MainMount => ("mount", String::new()),
             Self::ArchiveCredentials | Self::BackupCredentials => {
@@ -374,6 +381,7 @@ impl Setting {
             Self::Backup => parse::backup(text),
             Self::ArchiveEndpoint | Self::BackupEndpoint => parse::archive_endpoint(text),
             Self::ArchiveRegion | Self::BackupRegion => parse::region(text),
+            Self::StationColor => parse::color(text),
             Self::StationName => parse::station_name(text),
             Self::MainMount => Ok(MountName::parse(text)?.to_string()),
             Self::ArchiveCredentials | Self::BackupCredentials => parse::key_pair(text),

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountIdentity, MountName, Op, PutRequest, Refusal, Setting,
-    TxnRequest, dns, identity,
+    ALERTS_KEY, Alert, Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountIdentity, MountName, Op, PutRequest,
+    Refusal, Setting, TxnRequest, dns, identity,
     library::LibraryKey,
     listening::ListeningKey,
     schema::{self, KeyKind},
@@ -80,6 +80,10 @@ impl Machine {
                 ));
             }
             Some(ListeningKey::LinkKey) => Level::FIFTH,
+            None if put.key == ALERTS_KEY => Level::EIGHTH,
+            None if put.key == HOOKS_KEY => {
+                Hook::list_from_json(&put.value).iter().flatten().map(Hook::level).max().unwrap_or_default()
+            }
             None => setting.map_or(Level::FIRST, Setting::level),
         };
         check(&put.key, &put.value)?;
@@ -109,6 +113,9 @@ pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
     match schema::kind(key)? {
         KeyKind::Mount(_) => {
             Mount::parse_for_write(value, value).map(drop).map_err(|reason| schema::invalid(key, reason))
+        }
+        KeyKind::Setting(_) if key == ALERTS_KEY.as_bytes() => {
+            Alert::list_from_json(value).map(drop).map_err(|reason| schema::invalid(key, reason))
         }
         KeyKind::Setting(_) if key == HOOKS_KEY.as_bytes() => {
             Hook::list_from_json(value).map(drop).map_err(|reason| schema::invalid(key, reason))
@@ -211,6 +218,8 @@ impl Machine {
         let Some(stored) = self.store.get(&put.key).map(|pair| pair.value) else { return Ok(()) };
         if put.key == HOOKS_KEY {
             put.value = keep(stored, put, Hook::list_from_json)?;
+        } else if put.key == ALERTS_KEY {
+            put.value = keep(stored, put, Alert::list_from_json)?;
         } else if let Ok(KeyKind::Mount(_)) = schema::kind(&put.key) {
             put.value = keep(stored, put, Mount::from_json)?;
         }

@@ -4,17 +4,19 @@ mod session;
 
 use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
 use autoradio_machine::{Dj, Mount, MountName, Slot, Takeover};
-use autoradio_placement::ClusterView;
 use autoradio_proto::admin::{DjInfo, EditDjRequest};
-use autoradio_stream::schedule::{self, Access};
+use autoradio_schedule::{Access, DjTimes};
 use autoradio_text::{InvalidValue, invalid, shell};
+use jiff::tz::TimeZone;
 pub use session::{DjSession, DjState};
 use tonic::Status;
 
 use super::{
+    context::Context,
     etag::{ETag, IfMatch},
     mounts,
     settings::check_username,
+    shows,
 };
 
 /// Adds a DJ. Returns the DJ, the updated mount and the generated password.
@@ -37,7 +39,7 @@ pub(super) async fn create(
         mount.check_settings()
     });
     let mount = mount.await?;
-    Ok((describe(&info.name, &dj, false), mount, password))
+    Ok((describe(&mount, &info.name, &dj, false), mount, password))
 }
 
 /// Changes a DJ's priority, dates or slots. Returns the DJ and the updated mount.
@@ -50,14 +52,15 @@ pub(super) async fn edit(
 ) -> Result<(DjInfo, Mount), Status> {
     let slots = parse_slots(&edit.slots)?;
     let mount = mounts::try_change(raft, asker, name, |mount| {
+        let dj = mount.djs.get(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
+        expected.check(&ETag::of_dj(&describe(mount, &edit.name, dj, false)))?;
         let dj = mount.djs.get_mut(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
-        expected.check(&ETag::of_dj(&describe(&edit.name, dj, false)))?;
         apply_edit(dj, edit, &slots).map_err(Status::invalid_argument)
     });
     let mount = mount.await?;
     let dj = mount.djs.get(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
     let is_on_air = raft.catalog().origins.get(name).is_some_and(|claim| claim.origin.dj == edit.name);
-    Ok((describe(&edit.name, dj, is_on_air), mount))
+    Ok((describe(&mount, &edit.name, dj, is_on_air), mount))
 }
 
 fn apply_edit(dj: &mut Dj, edit: &EditDjRequest, slots: &[Slot]) -> Result<(), InvalidValue> {
@@ -82,22 +85,36 @@ fn parse_slots(texts: &[String]) -> Result<Vec<Slot>, Status> {
     Slot::parse_all(texts).map_err(|error| Status::invalid_argument(error.to_string()))
 }
 
-fn describe(name: &str, dj: &Dj, on_air: bool) -> DjInfo {
+fn describe(mount: &Mount, name: &str, dj: &Dj, on_air: bool) -> DjInfo {
+    let Dj { priority, from_ms, until_ms, .. } = *dj;
     let slots = dj.slots.iter().map(Slot::to_string).collect();
-    DjInfo { name: name.to_owned(), priority: dj.priority, from_ms: dj.from_ms, until_ms: dj.until_ms, on_air, slots }
+    let shows = mount.shows.iter().filter(|show| show.has_dj(name)).map(|show| show.name.clone()).collect();
+    DjInfo { name: name.to_owned(), priority, from_ms, until_ms, on_air, slots, shows, may_send: false }
 }
 
 pub(super) fn no_dj(mount: &MountName, dj: &str) -> Status {
     Status::not_found(format!("{mount} has no dj {dj}; list them with: radioctl dj list {}", shell::quote(mount)))
 }
 
-/// Lists the mount's DJs and marks the one who is on air.
-pub(super) fn list(view: &ClusterView, name: &MountName, mount: &Mount) -> Vec<DjInfo> {
-    let on_air = view.catalog.origins.get(name).map(|claim| claim.origin.dj.as_str()).unwrap_or_default();
-    mount.djs.iter().map(|(name, dj)| describe(name, dj, name == on_air)).collect()
+/// Lists the mount's DJs, and marks the one who is on air and those who may be.
+pub(super) async fn list(context: &Context, name: &MountName, mount: &Mount) -> Vec<DjInfo> {
+    let (catalog, now_ms) = (context.raft.catalog(), context.peers.keyring().time().now_ms());
+    // A node that does not know the time zone rejects every DJ who has slots or shows.
+    let zone = shows::time_zone(&context.raft).await.ok();
+    let may_send = |times: DjTimes<'_>| {
+        let zone = if times.is_scheduled() { zone.clone() } else { Some(TimeZone::UTC) };
+        zone.is_some_and(|zone| matches!(times.access(&zone, now_ms), Access::Open { .. }))
+    };
+    let on_air = catalog.origins.get(name).map(|claim| claim.origin.dj.as_str()).unwrap_or_default();
+    let info = |(name, dj): (&String, &Dj)| DjInfo {
+        may_send: DjTimes::of(mount, name).is_some_and(may_send),
+        ..describe(mount, name, dj, name == on_air)
+    };
+    mount.djs.iter().map(info).collect()
 }
 
-/// Deletes a DJ. The node that the DJ is connected to closes the connection when it applies the change.
+/// Deletes a DJ, also from their shows. The node that the DJ is connected to closes the connection when it applies the
+/// change.
 pub(super) async fn delete(
     raft: &RaftHandle,
     asker: &Requester,
@@ -108,7 +125,8 @@ pub(super) async fn delete(
     let deleted = mounts::try_change(raft, asker, name, |mount| {
         // Released versions report a missing DJ as an invalid argument, on which radioctl's exit code depends.
         let removed = mount.djs.remove(dj).ok_or_else(|| Status::invalid_argument(no_dj(name, dj).message()))?;
-        expected.check(&ETag::of_dj(&describe(dj, &removed, false)))
+        mount.shows.iter_mut().for_each(|show| show.djs.retain(|other| other != dj));
+        expected.check(&ETag::of_dj(&describe(mount, dj, &removed, false)))
     });
     deleted.await.map(drop)
 }
@@ -135,12 +153,12 @@ pub(super) async fn take_over(
     user: &str,
 ) -> Result<(), Status> {
     let now_ms = raft.peers().keyring().time().now_ms();
-    let stored = mounts::get(raft, name).await?.0.djs.remove(user).unwrap_or_default();
-    let zone = schedule::time_zone(&stored, &raft.settings().timezone).await;
-    let zone = zone.map_err(|error| Status::unavailable(error.to_string()))?;
+    let stored = mounts::get(raft, name).await?.0;
+    let is_scheduled = DjTimes::of(&stored, user).is_some_and(|times| times.is_scheduled());
+    let zone = if is_scheduled { shows::time_zone(raft).await? } else { TimeZone::UTC };
     let given = mounts::change(raft, asker, name, |mount| {
-        let dj = match mount.djs.get(user) {
-            Some(dj) if matches!(schedule::access(dj, &zone, now_ms), Access::Open { .. }) => user,
+        let dj = match DjTimes::of(mount, user) {
+            Some(times) if matches!(times.access(&zone, now_ms), Access::Open { .. }) => user,
             None if user == mount.username => "",
             _ => {
                 return Err(invalid!(

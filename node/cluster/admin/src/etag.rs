@@ -6,7 +6,7 @@
 use std::fmt;
 
 use autoradio_machine::Revision;
-use autoradio_proto::admin::{DjInfo, MountSettings};
+use autoradio_proto::admin::{DjInfo, MountSettings, ShowSettings};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 use tonic::{Code, Request, Status};
@@ -34,6 +34,12 @@ impl ETag {
     #[must_use]
     pub fn of_dj(dj: &DjInfo) -> Self {
         Self::of(&(&dj.name, dj.priority, dj.from_ms, dj.until_ms, &dj.slots))
+    }
+
+    /// The tag of a show. Cancelling or moving a broadcast does not change it.
+    #[must_use]
+    pub fn of_show(settings: Option<&ShowSettings>) -> Self {
+        Self::of(&settings)
     }
 
     /// The tag of a node.

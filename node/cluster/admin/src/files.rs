@@ -91,7 +91,9 @@ async fn delete_leftovers(raft: &RaftHandle, name: &FileName, old: StoredFile) {
 
 /// Each file that is a cover, with the mount that uses it.
 fn covers(machine: &Machine) -> Vec<(FileName, MountName)> {
-    machine.catalog().mounts.iter().filter_map(|(name, mount)| Some((mount.cover_file()?, name.clone()))).collect()
+    let mounts = machine.catalog().mounts;
+    let covers = mounts.iter().flat_map(|(name, mount)| mount.cover_files().map(|file| (file, name.clone())));
+    covers.collect::<std::collections::BTreeSet<_>>().into_iter().collect()
 }
 
 /// Lists all files with the mounts that use them.
@@ -134,9 +136,14 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &str) -> 
         return Err(Status::failed_precondition(why));
     }
     if let Some((_, mount)) = raft.read(covers).into_iter().find(|(file, _)| *file == name) {
+        let (catalog, quoted) = (raft.catalog(), shell::quote(&mount));
+        let mut shows = catalog.mounts.get(&mount).into_iter().flat_map(|mount| &mount.shows);
+        let (user, command) = match shows.find(|show| show.cover_file().as_ref() == Some(&name)) {
+            Some(show) => (show.name.clone(), format!("show edit {quoted} {}", shell::quote(&show.name))),
+            None => (mount.to_string(), format!("edit-mount {quoted}")),
+        };
         return Err(Status::failed_precondition(format!(
-            "the file is the cover of {mount}; remove the cover first: radioctl edit-mount {} --clear cover",
-            shell::quote(&mount)
+            "the file is the cover of {user}; remove the cover first: radioctl {command} --clear cover"
         )));
     }
     propose(raft, asker, Command::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() })).await?;
@@ -146,20 +153,18 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &str) -> 
 
 /// Rejects a mount whose fallback, intro or cover names a missing file, or a file of the wrong kind.
 pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), String> {
-    let cover = mount.cover_file();
+    let covers: Vec<_> = mount.cover_files().collect();
     if let Some(missing) =
-        mount.all_files().chain(&cover).find(|name| raft.read(|machine| machine.file(name)).is_none())
+        mount.all_files().chain(&covers).find(|name| raft.read(|machine| machine.file(name)).is_none())
     {
         return Err(no_file(missing));
     }
     if let Some(image) = mount.all_files().find(|name| is_image(name)) {
         return Err(format!("{image} is an image; a fallback or an intro must be an audio file or a video file"));
     }
-    match cover {
-        Some(name) if !is_image(&name) => {
-            Err(format!("{name} is not an image; a cover must be a PNG, JPEG or WebP file"))
-        }
-        _ => Ok(()),
+    match covers.iter().find(|name| !is_image(name)) {
+        Some(name) => Err(format!("{name} is not an image; a cover must be a PNG, JPEG or WebP file")),
+        None => Ok(()),
     }
 }
 

@@ -21,6 +21,7 @@ mod listening;
 pub mod logins;
 mod members_and_backups;
 mod mounts;
+mod operations;
 mod ops;
 mod overview;
 mod panel;
@@ -31,6 +32,8 @@ mod replies;
 mod roles;
 mod service;
 mod settings;
+mod shows;
+mod station;
 mod trust;
 mod users;
 
@@ -42,16 +45,18 @@ pub use etag::{ETag, IfMatch};
 pub use library::{ReadTrack, TrackPart};
 pub use listening::upkeep::maintain_listener_access;
 pub use members_and_backups::{NewCluster, Recovery, keep_service};
+pub use operations::Operation;
 pub use ops::authorize_apply;
 pub use panel::panels;
 pub use recordings::download::{DownloadPermit, RecordingDownload};
 pub use service::AdminService;
+pub use station::{DomainCheck, JoinCommand, ParentRecord, Removal, run_removals};
 pub use trust::trust_service;
 pub use users::PeopleService;
 
 use autoradio_proto::admin::{
     APPLY_BYTES_MAX, admin_server::AdminServer, logins_server::LoginsServer, ops_server::OpsServer,
-    people_server::PeopleServer,
+    passwords_server::PasswordsServer, people_server::PeopleServer,
 };
 use tonic::service::Routes;
 
@@ -63,9 +68,12 @@ pub fn services(node: &NodeHandle) -> Routes {
         .add_service(OpsServer::new(admin()).max_decoding_message_size(APPLY_BYTES_MAX))
         .add_service(PeopleServer::new(PeopleService::new(node.clone())))
         .add_service(LoginsServer::new(logins::LoginsService::new(node.clone())))
+        .add_service(ops::alerts_service(node.clone()))
         .add_service(certificates::certificates_service(node.clone()))
+        .add_service(PasswordsServer::new(admin()))
         .add_service(dns::dns_service(node.clone()))
         .add_service(history::history(node.clone()))
         .add_service(library::service(node.clone()))
+        .add_service(shows::service(node.clone()))
         .add_service(recordings::recordings(node.clone()))
 }

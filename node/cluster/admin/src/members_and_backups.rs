@@ -66,7 +66,7 @@ struct KeepService {
     daemon: Arc<dyn Recovery>,
 }
 
-fn check_removal(context: &Context, id: NodeId) -> Result<ClusterView, Status> {
+pub(super) fn check_removal(context: &Context, id: NodeId) -> Result<ClusterView, Status> {
     let view = context.view.with_current_voters(&context.raft);
     membership::check_removal(&view, id).map_err(|refused| Status::failed_precondition(refused.to_string()))?;
     Ok(view)
@@ -94,8 +94,23 @@ async fn release(context: &Context, id: NodeId, discard: bool) -> Result<Vec<Str
     Ok(Box::pin(context.data.release(id, discard)).await?)
 }
 
-/// Drains this node, hands over its data and its leadership, and removes it. The node stops once the other members have
-/// applied the removal. Its sources are then disconnected, and their encoders reconnect to another node.
+/// Removes another node without a hand-over.
+pub(super) async fn remove_at_once(
+    context: &Context,
+    asker: &Requester,
+    id: NodeId,
+    discard: bool,
+) -> Result<RemoveNodeReply, Status> {
+    if id == context.raft.node_id() {
+        let reason = "a node cannot remove itself with this command; use: radioctl node leave";
+        return Err(Status::failed_precondition(reason));
+    }
+    check_removal(context, id)?;
+    let discarded = release(context, id, discard).await?;
+    remove(context, asker, id, discarded).await
+}
+
+/// Drains this node, and then makes it leave.
 async fn leave(
     context: &Context,
     asker: &Requester,
@@ -106,16 +121,29 @@ async fn leave(
     check_removal(context, id)?;
     let drained = MemberUpdate { id, drained: Some(true), ..MemberUpdate::default() };
     raft.propose_as(asker, Command::MemberUpdate(drained)).await.map_err(|error| from_raft(&error))?;
+    let advice = "This node stays drained. Check radioctl status, and run the command again to continue. To give the \
+                  data up, add --discard-data. To stay in the cluster, run radioctl undrain";
+    hand_over_and_remove(context, asker, discard, progress, advice).await
+}
+
+/// Hands over this drained node's data and its leadership, and removes it. The node stops once the other members have
+/// applied the removal. Its sources are then disconnected, and their encoders reconnect to another node. `advice` follows
+/// the error of a failed hand-over.
+pub(super) async fn hand_over_and_remove(
+    context: &Context,
+    asker: &Requester,
+    discard: bool,
+    progress: &Progress,
+    advice: &str,
+) -> Result<RemoveNodeReply, Status> {
+    let (raft, id) = (&context.raft, context.raft.node_id());
     let discarded = if discard {
         release(context, id, true).await?
     } else {
         let handed_over = context.stop.run_until_cancelled(Box::pin(context.data.hand_over(progress))).await;
-        handed_over.ok_or(NoNode::Stopping)?.map_err(|error| {
-            Status::failed_precondition(format!(
-                "{error}. This node stays drained. Check radioctl status, and run the command again to continue. To give \
-                 the data up, add --discard-data. To stay in the cluster, run radioctl undrain"
-            ))
-        })?;
+        handed_over
+            .ok_or(NoNode::Stopping)?
+            .map_err(|error| Status::failed_precondition(format!("{error}. {advice}")))?;
         Vec::new()
     };
     progress.begin("leaving the cluster".into());
@@ -127,7 +155,7 @@ async fn leave(
     remove(context, asker, id, discarded).await
 }
 
-fn find(view: &ClusterView, node: &str) -> Result<NodeId, Status> {
+pub(super) fn find(view: &ClusterView, node: &str) -> Result<NodeId, Status> {
     let mut members = view.catalog.members.values();
     let found = members.find(|member| member.name == node || hex_id(member.id) == node).map(|member| member.id);
     found.ok_or_else(|| Status::not_found(format!("no node {node}; list nodes with: radioctl node list")))
@@ -142,13 +170,7 @@ impl Keep for KeepService {
     async fn remove_node(&self, request: Request<RemoveNodeRequest>) -> Result<Response<RemoveNodeReply>, Status> {
         let (asker, context) = (Requester::of(&request), self.node.context()?);
         let id = find(&context.view.now(), &request.get_ref().node)?;
-        if id == context.raft.node_id() {
-            let reason = "a node cannot remove itself with this command; use: radioctl node leave";
-            return Err(Status::failed_precondition(reason));
-        }
-        check_removal(&context, id)?;
-        let discarded = release(&context, id, request.get_ref().discard_data).await?;
-        Ok(Response::new(remove(&context, &asker, id, discarded).await?))
+        remove_at_once(&context, &asker, id, request.get_ref().discard_data).await.map(Response::new)
     }
 
     async fn leave(&self, request: Request<LeaveRequest>) -> Result<Response<RemoveNodeReply>, Status> {

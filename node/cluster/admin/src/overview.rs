@@ -4,12 +4,7 @@ use autoradio_cluster::caller::Requester;
 use autoradio_proto::admin::{DjInfo, SettingInfo};
 use tonic::Status;
 
-use crate::{
-    cluster_settings, djs,
-    etag::ETag,
-    mounts,
-    service::{AdminService, view_now},
-};
+use crate::{cluster_settings, djs, etag::ETag, mounts, service::AdminService};
 
 impl AdminService {
     /// Lists the DJs of all mounts, each with the name of its mount.
@@ -18,10 +13,10 @@ impl AdminService {
     /// The caller may not view the cluster.
     pub async fn all_djs(&self, caller: &Requester) -> Result<Vec<(String, DjInfo)>, Status> {
         let context = self.for_viewer(caller).await?;
-        let (catalog, view) = (mounts::latest(&context.raft).await, view_now(&context));
+        let catalog = mounts::latest(&context.raft).await;
         let mut all = Vec::new();
-        for (name, mount) in &catalog.mounts {
-            all.extend(djs::list(&view, name, mount).into_iter().map(|dj| (name.to_string(), dj)));
+        for (name, mount) in catalog.mounts.iter().filter(|(_, mount)| !mount.djs.is_empty()) {
+            all.extend(djs::list(&context, name, mount).await.into_iter().map(|dj| (name.to_string(), dj)));
         }
         Ok(all)
     }

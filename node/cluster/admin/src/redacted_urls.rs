@@ -1,6 +1,6 @@
 //! Restores the secrets in a mount's relay and auth URLs when a client sends back the redacted URLs from a reply.
 
-use autoradio_machine::Mount;
+use autoradio_machine::{Mount, Relay};
 use autoradio_proto::admin::MountSettings;
 use autoradio_text::redact;
 
@@ -11,7 +11,7 @@ use autoradio_text::redact;
 pub(super) fn restore(stored: &Mount, settings: &mut MountSettings) -> Result<(), String> {
     restore_auth_url(stored.auth_url.as_deref(), &mut settings.auth_url)?;
     restore_auth_url(stored.auth_remove_url.as_deref(), &mut settings.auth_remove_url)?;
-    restore_relay_urls(stored, settings)
+    settings.relay.as_mut().map_or(Ok(()), |relay| restore_relay_urls(stored.relay.as_ref(), &mut relay.urls))
 }
 
 fn restore_auth_url(stored: Option<&str>, given: &mut Option<String>) -> Result<(), String> {
@@ -27,20 +27,19 @@ fn restore_auth_url(stored: Option<&str>, given: &mut Option<String>) -> Result<
     Ok(())
 }
 
-fn restore_relay_urls(stored: &Mount, settings: &mut MountSettings) -> Result<(), String> {
-    let Some(relay) = &mut settings.relay else { return Ok(()) };
-    let stored = stored.relay.as_ref().map_or(&[][..], |relay| &relay.urls);
+/// Like [`restore`], for the URLs of one relay.
+pub(super) fn restore_relay_urls(stored: Option<&Relay>, urls: &mut Vec<String>) -> Result<(), String> {
+    let stored = stored.map_or(&[][..], |relay| &relay.urls);
     // Match an unchanged list by position. This works even if its URLs differ only in their secrets.
-    if relay.urls.len() == stored.len() && relay.urls.iter().zip(stored).all(|(given, url)| *given == redact::url(url))
-    {
-        relay.urls = stored.to_vec();
+    if urls.len() == stored.len() && urls.iter().zip(stored).all(|(given, url)| *given == redact::url(url)) {
+        *urls = stored.to_vec();
         return Ok(());
     }
-    for given in relay.urls.iter_mut().filter(|given| redact::is_redacted(given) && !stored.contains(given)) {
+    for given in urls.iter_mut().filter(|given| redact::is_redacted(given) && !stored.contains(given)) {
         let matches: Vec<&String> = stored.iter().filter(|url| redact::url(url) == *given).collect();
         let [url] = matches[..] else {
             return Err(format!(
-                "the relay URL {} is redacted and does not match exactly one of this mount's stored URLs: give the complete URL",
+                "the relay URL {} is redacted and does not match exactly one of the stored URLs: give the complete URL",
                 redact::url(given)
             ));
         };
@@ -51,7 +50,6 @@ fn restore_relay_urls(stored: &Mount, settings: &mut MountSettings) -> Result<()
 
 #[cfg(test)]
 mod tests {
-    use autoradio_machine::Relay;
     use autoradio_proto::admin::RelaySettings;
 
     use super::*;

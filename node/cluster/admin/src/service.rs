@@ -43,7 +43,7 @@ impl AdminService {
         Self { node }
     }
 
-    fn context(&self) -> Result<Context, Status> {
+    pub(super) fn context(&self) -> Result<Context, Status> {
         self.node.context()
     }
 
@@ -84,7 +84,7 @@ pub(super) fn parse(name: &str) -> Result<MountName, Status> {
         .map_err(|reason| Status::invalid_argument(format!("{name:?} is not a valid mount name: {reason}")))
 }
 
-fn info(context: &Context, name: &MountName, mount: &Mount) -> MountInfo {
+pub(super) fn info(context: &Context, name: &MountName, mount: &Mount) -> MountInfo {
     let view = view_now(context);
     replies::mount(&view, &LogHolders::of(&view), name, mount)
 }
@@ -146,7 +146,7 @@ impl Admin for AdminService {
 
     async fn edit_mount(&self, request: Request<EditMountRequest>) -> Result<Response<MountInfo>, Status> {
         let (asker, expected) = (Requester::of(&request), IfMatch::of(&request));
-        let EditMountRequest { name, settings, username, clear } = request.into_inner();
+        let EditMountRequest { name, settings, username, clear, dry_run } = request.into_inner();
         let name = parse(&name)?;
         let context = self.for_mount(&asker, &name).await?;
         let settings = settings.unwrap_or_default();
@@ -180,6 +180,12 @@ impl Admin for AdminService {
             }
             Ok(())
         };
+        if dry_run {
+            let mut mount = mounts::get(&context.raft, &name).await?.0;
+            expected.check(&mounts::etag(&mount))?;
+            edit(&mut mount).map_err(Status::invalid_argument)?;
+            return Ok(Response::new(info(&context, &name, &mount)));
+        }
         let before = context.raft.catalog();
         let mount = mounts::try_change(&context.raft, &asker, &name, |mount| {
             expected.check(&mounts::etag(mount))?;
@@ -241,7 +247,7 @@ impl Admin for AdminService {
         let context = self.for_viewer(&Requester::of(&request)).await?;
         let name = parse(&request.into_inner().mount)?;
         let mount = mounts::find(&context.raft, &name).await?;
-        Ok(Response::new(ListDjsReply { djs: djs::list(&view_now(&context), &name, &mount) }))
+        Ok(Response::new(ListDjsReply { djs: djs::list(&context, &name, &mount).await }))
     }
 
     async fn edit_dj(&self, request: Request<EditDjRequest>) -> Result<Response<DjReply>, Status> {

@@ -1,5 +1,5 @@
 //! The Trust service: join tokens and the switch to TLS. It is served only on the admin socket, because a join token
-//! gives full control of the cluster.
+//! gives full control of the cluster. The HTTP API creates tokens for owners through `station`.
 
 use autoradio_cluster::{
     caller::Requester,
@@ -41,32 +41,36 @@ fn failed(error: &TrustError) -> Status {
     Status::internal(error.to_string())
 }
 
+pub(super) async fn create_token(
+    context: &Context,
+    asker: &Requester,
+    request: CreateTokenRequest,
+) -> Result<CreateTokenReply, Status> {
+    let CreateTokenRequest { ttl_ms, learner } = request;
+    let credentials =
+        context.peers.keyring().credentials().filter(|_| context.peers.keyring().tls_mode() == TlsMode::Tls);
+    let credentials = credentials.ok_or_else(|| {
+        let text = "this cluster was created without TLS, so any node can join without a token; to use tokens, first \
+        switch to TLS: radioctl cluster secure";
+        Status::failed_precondition(text)
+    })?;
+    let token = JoinToken::create(credentials.ca()).map_err(|error| failed(&error))?;
+    let now_ms = context.peers.keyring().time().now_ms();
+    let ends_ms = now_ms.saturating_add(if ttl_ms == 0 { TTL_DEFAULT_MS } else { ttl_ms });
+    let (id, verify_key) = (token.id(), token.verify_key());
+    let create = TrustCommand::TokenCreate { id, verify_key, learner, now_ms, ends_ms };
+    context.raft.propose_as(asker, Command::Trust(create)).await.map_err(|error| from_raft(&error))?;
+    tracing::info!(token = %format_args!("{id:016x}"), learner, "created a join token");
+    let made = Token { verify_key, learner, made_ms: now_ms, ends_ms, state: TokenState::Open };
+    Ok(CreateTokenReply { token: token.reveal(), info: Some(info(id, &made, now_ms)), host: context.name.clone() })
+}
+
 #[tonic::async_trait]
 impl Trust for Service {
     async fn create_token(&self, request: Request<CreateTokenRequest>) -> Result<Response<CreateTokenReply>, Status> {
         let context = self.context()?;
         let asker = Requester::of(&request);
-        let CreateTokenRequest { ttl_ms, learner } = request.into_inner();
-        let credentials =
-            context.peers.keyring().credentials().filter(|_| context.peers.keyring().tls_mode() == TlsMode::Tls);
-        let credentials = credentials.ok_or_else(|| {
-            let text = "this cluster was created without TLS, so any node can join without a token; to use tokens, first \
-            switch to TLS: radioctl cluster secure";
-            Status::failed_precondition(text)
-        })?;
-        let token = JoinToken::create(credentials.ca()).map_err(|error| failed(&error))?;
-        let now_ms = context.peers.keyring().time().now_ms();
-        let ends_ms = now_ms.saturating_add(if ttl_ms == 0 { TTL_DEFAULT_MS } else { ttl_ms });
-        let (id, verify_key) = (token.id(), token.verify_key());
-        let create = TrustCommand::TokenCreate { id, verify_key, learner, now_ms, ends_ms };
-        context.raft.propose_as(&asker, Command::Trust(create)).await.map_err(|error| from_raft(&error))?;
-        tracing::info!(token = %format_args!("{id:016x}"), learner, "created a join token");
-        let made = Token { verify_key, learner, made_ms: now_ms, ends_ms, state: TokenState::Open };
-        Ok(Response::new(CreateTokenReply {
-            token: token.reveal(),
-            info: Some(info(id, &made, now_ms)),
-            host: context.name.clone(),
-        }))
+        create_token(&context, &asker, request.into_inner()).await.map(Response::new)
     }
 
     async fn list_tokens(&self, _request: Request<ListTokensRequest>) -> Result<Response<ListTokensReply>, Status> {

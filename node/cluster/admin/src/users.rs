@@ -81,6 +81,41 @@ async fn change(context: &Context, asker: &Requester, command: AuthCommand) -> R
     context.raft.propose_as(asker, Command::Auth(command)).await.map(drop).map_err(|error| from_raft(&error))
 }
 
+/// Adds a user with a generated password, and returns that password.
+pub(super) async fn add(
+    context: &Context,
+    asker: &Requester,
+    name: &str,
+    role: &str,
+    prefix: &str,
+) -> Result<String, Status> {
+    check_name(name)?;
+    let role = Role::parse(role, prefix).map_err(Status::invalid_argument)?;
+    let (password, hash) = password::generate()?;
+    for _ in 0..TRIES {
+        let mut all = vec![AuthCommand::UserAdd { name: name.to_owned(), password_hash: Some(hash.clone()) }];
+        all.extend(context.raft.read(|machine| role.grant_commands(machine, name)));
+        match context.raft.propose_as(asker, Command::Auth(AuthCommand::All(all))).await {
+            Ok(_) => return Ok(password),
+            // Retry, because another client has just created or deleted the role.
+            Err(error)
+                if matches!(
+                    error.refusal(),
+                    Some(Refusal::Auth(AuthRefusal::RoleExists | AuthRefusal::RoleNotFound))
+                ) => {}
+            Err(error) => return Err(from_raft(&error)),
+        }
+    }
+    Err(Status::aborted(format!("conflicting role changes in {TRIES} attempts; try again")))
+}
+
+/// The error for a new password of a user who has none.
+pub(super) fn has_no_password(name: &str) -> Status {
+    Status::failed_precondition(format!(
+        "{name} logs in by certificate only; to set a password, delete the user and add it again"
+    ))
+}
+
 /// Builds the command that enables auth. etcd requires a root user, so a missing root is added without a password.
 fn enable(machine: &Machine) -> AuthCommand {
     let mut commands = Vec::new();
@@ -101,24 +136,8 @@ impl People for PeopleService {
         let asker = Requester::of(&request);
         let AddUserRequest { name, role, prefix } = request.into_inner();
         let context = self.for_owner(&asker).await?;
-        check_name(&name)?;
-        let role = Role::parse(&role, &prefix).map_err(Status::invalid_argument)?;
-        let (password, hash) = password::generate()?;
-        for _ in 0..TRIES {
-            let mut all = vec![AuthCommand::UserAdd { name: name.clone(), password_hash: Some(hash.clone()) }];
-            all.extend(context.raft.read(|machine| role.grant_commands(machine, &name)));
-            match context.raft.propose_as(&asker, Command::Auth(AuthCommand::All(all))).await {
-                Ok(_) => return Ok(Response::new(UserReply { user: user_now(&context, &name), password })),
-                // Retry, because another client has just created or deleted the role.
-                Err(error)
-                    if matches!(
-                        error.refusal(),
-                        Some(Refusal::Auth(AuthRefusal::RoleExists | AuthRefusal::RoleNotFound))
-                    ) => {}
-                Err(error) => return Err(from_raft(&error)),
-            }
-        }
-        Err(Status::aborted(format!("conflicting role changes in {TRIES} attempts; try again")))
+        let password = add(&context, &asker, &name, &role, &prefix).await?;
+        Ok(Response::new(UserReply { user: user_now(&context, &name), password }))
     }
 
     async fn list_users(&self, request: Request<ListUsersRequest>) -> Result<Response<ListUsersReply>, Status> {
@@ -145,9 +164,7 @@ impl People for PeopleService {
         let context = self.for_owner(&asker).await?;
         let user = user_now(&context, &name);
         if user.as_ref().is_some_and(|user| !user.password) {
-            let text =
-                format!("{name} logs in by certificate only; to set a password, delete the user and add it again");
-            return Err(Status::failed_precondition(text));
+            return Err(has_no_password(&name));
         }
         let (password, password_hash) = password::generate()?;
         change(&context, &asker, AuthCommand::UserPassword { name, password_hash }).await?;

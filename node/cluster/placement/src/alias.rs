@@ -97,11 +97,20 @@ fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
     items.next().filter(|_| items.next().is_none())
 }
 
-/// Checks that no other mount has this mount's stream id.
+/// Checks that no other mount has this mount's stream id or shortcode.
 ///
 /// # Errors
 /// Another mount has the id. The message names that mount.
 pub fn check_sid(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
+    if let Some(code) = &mount.shortcode
+        && let Some((other, _)) =
+            catalog.mounts.iter().find(|(other, its)| *other != name && its.shortcode == mount.shortcode)
+    {
+        let quoted = shell::quote(other);
+        return Err(invalid!(
+            "{other} already uses the shortcode {code}; to free it, run radioctl edit-mount {quoted} --clear shortcode"
+        ));
+    }
     let Some(sid) = mount.sid else { return Ok(()) };
     match catalog.mounts.iter().find(|(other, its)| *other != name && its.sid == Some(sid)) {
         Some((other, _)) => Err(invalid!(

@@ -13,7 +13,7 @@ use autoradio_machine::NodeId;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    delegation::Delegation,
+    delegation::{Delegation, check as check_delegation},
     ports::{Probe, Service, probes},
 };
 use crate::{ClusterView, health::health, label::node_label};

@@ -86,6 +86,7 @@ impl Health {
 pub fn health(view: &ClusterView) -> Health {
     let mut health = public_health(view);
     health.problems.extend(crate::zone::problems(view));
+    health.problems.extend(crate::ledger::problems(view));
     // List configuration mistakes without marking the cluster as degraded, because a node ignores the invalid lines and
     // keeps running.
     for id in members_by_name(view) {
@@ -97,8 +98,8 @@ pub fn health(view: &ClusterView) -> Health {
     health
 }
 
-/// Like [`health`], but omits mistakes in the nodes' configuration. Those messages quote paths, variables and values,
-/// which must not be public.
+/// Like [`health`], but omits failed deliveries and mistakes in the nodes' configuration. Those messages quote
+/// addresses, paths, variables and values, which must not be public.
 #[must_use]
 pub fn public_health(view: &ClusterView) -> Health {
     let reachable: BTreeSet<NodeId> =

@@ -31,6 +31,7 @@ pub mod isolation;
 pub mod label;
 pub mod lag;
 pub mod leases;
+pub mod ledger;
 pub mod link;
 pub mod load_change;
 pub mod log_holders;
@@ -58,4 +59,4 @@ mod view;
 pub mod visibility;
 pub mod zone;
 
-pub use view::{ClusterView, Load, LoadReport, MountLoad};
+pub use view::{ClusterView, DiskLoad, Load, LoadReport, MountLoad};

@@ -10,13 +10,13 @@ use autoradio_machine::{MountName, NodeId};
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 
-use crate::{Load, MountLoad, claims::ClaimReport, link::Link, song::Song};
+use crate::{Load, MountLoad, claims::ClaimReport, ledger::Ledger, link::Link, song::Song};
 
 /// The difference between a load report and the previous one.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct LoadChange {
-    /// The complete report, except for its mounts, claims and links.
+    /// The complete report, except for its mounts, claims, links and ledger.
     node: Load,
     /// Mounts that are new or changed.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -30,6 +30,9 @@ pub struct LoadChange {
     /// Links that are new or changed. `None` marks a removed link.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     links: BTreeMap<NodeId, Option<Link>>,
+    /// The whole ledger, if it has changed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ledger: Option<Arc<Ledger>>,
 }
 
 /// The changed fields of a [`MountLoad`], under the same names.
@@ -128,7 +131,14 @@ impl LoadChange {
         Self {
             links: links.map(|node| (*node, after.links.get(node).copied())).collect(),
             claims: claims.map(|name| (name.clone(), after.claims.get(name).cloned())).collect(),
-            node: Load { mounts: BTreeMap::new(), claims: Arc::default(), links: BTreeMap::new(), ..after.clone() },
+            ledger: if_changed(&before.ledger, &after.ledger).flatten(),
+            node: Load {
+                mounts: BTreeMap::new(),
+                claims: Arc::default(),
+                links: BTreeMap::new(),
+                ledger: None,
+                ..after.clone()
+            },
             mounts: after.mounts.iter().filter_map(changed).collect(),
             gone: before.mounts.keys().filter(|name| !after.mounts.contains_key(*name)).cloned().collect(),
         }
@@ -156,7 +166,7 @@ impl LoadChange {
                 None => links.remove(&node),
             };
         }
-        Load { mounts, claims, links, ..self.node }
+        Load { mounts, claims, links, ledger: self.ledger.or_else(|| before.ledger.clone()), ..self.node }
     }
 }
 
@@ -167,6 +177,7 @@ pub fn has_urgent_change(before: &Load, after: &Load) -> bool {
     let state = |load: &Load| (load.ready, load.disk_full, load.starved.is_empty());
     state(before) != state(after)
         || before.claims != after.claims
+        || before.sending_alerts != after.sending_alerts
         || before.icecast != after.icecast
         || before.transcoder.codecs != after.transcoder.codecs
         || !before.unreached.keys().eq(after.unreached.keys())

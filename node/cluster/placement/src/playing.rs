@@ -12,6 +12,7 @@ use crate::{ClusterView, eligibility::is_alive, fallback::DEAD_AIR, label::sorte
 /// time after the mount was claimed, it dates the change to the claim, so that all nodes show the same time.
 const NOTICED_WITHIN_MS: u64 = 5_000;
 const RELAY_FAILED: &str = "all relay URLs failed";
+const SILENT: &str = "the source is silent";
 
 /// The kind of source that supplies a mount's audio. The numbers are the values of the metric `mount_playing`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -85,14 +86,19 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
         .filter(|_| lacks_programme || kind == Kind::Playout)
         .and_then(|_| relay_failure(view, name));
     let rejection = || view.refused(name).filter(|_| lacks_programme);
+    let waiting = logs.of_mount(name).iter().filter(|(_, log)| log.has_waiting_source);
+    let waiting_sources = sorted_labels(view, waiting.map(|(id, _)| *id));
     let reason = match (kind, origin) {
         _ if relay_failure.is_some() => RELAY_FAILED.into(),
         (_, None) if rejection().is_some() => "the last source was rejected".into(),
         (_, None) => why_unclaimed(view, logs, name, mount),
         (Kind::Nothing, Some(origin)) => why_no_frames(view, origin, kind_of(mount, origin).0),
+        // A silent source waits for the mount while it is connected. The claim keeps its reason after the source has left.
+        (Kind::Fallback | Kind::Playout, Some(it)) if covers_silence(it) && !waiting_sources.is_empty() => {
+            SILENT.into()
+        }
+        (Kind::Fallback, Some(origin)) if covers_silence(origin) => "the source disconnected".into(),
         (Kind::Fallback, Some(origin)) if !origin.reason.is_empty() => origin.reason.clone(),
-        // Earlier versions give no reason.
-        (Kind::Fallback | Kind::Playout, Some(origin)) if origin.source == DEAD_AIR => "the source is silent".into(),
         (Kind::Fallback, _) => "no source is sending".into(),
         (Kind::Playout, _) => "the playlists are playing".into(),
         (Kind::Source, _) => "the source is connected".into(),
@@ -112,7 +118,6 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
         (claimed, changed) => claimed.or(changed),
     };
     let is_always_relayed = mount.relay.as_ref().is_some_and(|relay| !relay.on_demand);
-    let waiting = logs.of_mount(name).iter().filter(|(_, log)| log.has_waiting_source);
     Playing {
         kind,
         name: match (kind, origin) {
@@ -127,8 +132,14 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
         reason,
         detail: relay_failure.or_else(rejection).map(|error| redact::urls_in(error)),
         impaired: relay_failure.is_some() || (lacks_programme && (origin.is_some() || is_always_relayed)),
-        waiting_sources: sorted_labels(view, waiting.map(|(id, _)| *id)),
+        waiting_sources,
     }
+}
+
+/// Whether a fallback or playout started because the source was silent. Earlier versions give no reason, and a fallback
+/// that has moved to another node keeps only the reason.
+fn covers_silence(origin: &Origin) -> bool {
+    origin.source == DEAD_AIR || origin.reason == SILENT
 }
 
 /// The fallback that is playing. Of several files, the claim names only the one that played first.

@@ -16,8 +16,8 @@ use crate::{
 
 mod blocked_ports;
 
-pub use blocked_ports::{BlockedPort, find_blocked};
-pub(crate) use blocked_ports::{describe_blocked, is_up};
+pub(crate) use blocked_ports::describe_blocked;
+pub use blocked_ports::{BlockedPort, find_blocked, is_up};
 
 /// If a peer responds to this node's reports but sends no report of its own for this long, it is assumed to be unable
 /// to reach this node. Reports are sent every second. A busy peer that still responds on time may delay one report, but

@@ -61,6 +61,8 @@ pub struct ClusterSettings {
     pub backup: ArchiveSettings,
     /// The station's name; empty if none is set.
     pub station_name: String,
+    /// The colour of the public page, as `#rrggbb`; empty if none is set.
+    pub station_color: String,
     /// The mount that the player plays by default. It may have been deleted or hidden since.
     pub main_mount: Option<MountName>,
     /// Whether console logins and API tokens are accepted over plain HTTP from any address.
@@ -156,6 +158,7 @@ impl ClusterSettings {
                 credentials: KeyPair::parse(either(Setting::BackupCredentials, Setting::ArchiveCredentials)),
             },
             station_name: text(Setting::StationName).to_owned(),
+            station_color: text(Setting::StationColor).to_owned(),
             main_mount: MountName::parse(text(Setting::MainMount)).ok(),
             insecure_logins: text(Setting::InsecureLogins) == "true",
             public_metrics: text(Setting::PublicMetrics) != "false",
@@ -190,6 +193,7 @@ pub const fn default_of(setting: Setting) -> &'static str {
         | Setting::BackupRegion
         | Setting::BackupCredentials
         | Setting::StationName
+        | Setting::StationColor
         | Setting::MainMount => "",
         Setting::ArchiveRegion => "us-east-1",
         Setting::Timezone => "UTC",

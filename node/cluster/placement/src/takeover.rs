@@ -128,6 +128,7 @@ pub fn is_idle_since(answer: HolderResponse, waited_ms: u64) -> bool {
 #[must_use]
 pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     let why = || match present.origin.is_fallback() || present.origin.is_relay() {
+        _ if newcomer.is_show_content() => "a show has begun".to_owned(),
         true => "a source has connected".to_owned(),
         false if newcomer.priority == present.origin.priority => "a DJ's slot has begun".to_owned(),
         false => format!(

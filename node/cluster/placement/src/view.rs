@@ -1,6 +1,9 @@
 //! An immutable snapshot of the cluster, which is the input of every decision.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use autoradio_machine::{Catalog, MountName, NodeId};
 use autoradio_text::Title;
@@ -11,6 +14,7 @@ use crate::{
     history::HistoryLoad,
     https::HttpsLoad,
     lag::LogPosition,
+    ledger::Ledger,
     link::Link,
     playing::ChangeTimes,
     reach::{ConnectFailure, ReachabilityReport},
@@ -64,6 +68,13 @@ impl ClusterView {
         self.loads
             .iter()
             .find_map(|(id, report)| report.load.refused.get(mount).filter(|_| crate::eligibility::is_alive(self, *id)))
+    }
+
+    /// Whether the source that holds the mount's claim has been silent or frozen for longer than the mount allows.
+    #[must_use]
+    pub fn has_silent_source(&self, mount: &MountName) -> bool {
+        let claim = self.catalog.origins.get(mount).filter(|claim| !claim.origin.is_fallback());
+        claim.and_then(|claim| self.loads.get(&claim.origin.node)).is_some_and(|it| it.load.dead_air.contains(mount))
     }
 
     /// The voter sets that must each have a majority.
@@ -144,6 +155,9 @@ pub struct Load {
     pub ready: bool,
     /// Whether the node refuses changes because its disk is full.
     pub disk_full: bool,
+    /// The space on the node's disk. Earlier releases do not report it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disk: Option<DiskLoad>,
     /// A message that describes a problem with the node itself (such as a resource limit or an outdated version) and
     /// how to fix it. Empty if there is no problem.
     pub complaint: String,
@@ -208,6 +222,27 @@ pub struct Load {
     /// The claims that this node holds or has just released.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub claims: Arc<ClaimReports>,
+    /// The mounts whose source on this node has been silent or frozen for longer than the mount allows.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub dead_air: BTreeSet<MountName>,
+    /// The node's copy of the record of deliveries. Earlier releases have none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ledger: Option<Arc<Ledger>>,
+    /// The ids of the alerts for which the node has a message in flight.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub sending_alerts: BTreeSet<u64>,
+}
+
+/// The space on the disk that holds a node's data folder.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct DiskLoad {
+    /// The free space.
+    pub available_bytes: u64,
+    /// The free space below which the node refuses changes.
+    pub needed_bytes: u64,
+    /// The size of the disk.
+    pub total_bytes: u64,
 }
 
 /// A mount's log on one node.

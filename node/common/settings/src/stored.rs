@@ -32,7 +32,7 @@ macro_rules! mount_settings {
         pub(crate) fn read(mount: &Mount) -> MountSettings {
             // Neither struct ends in `..`, so a field without an entry is a compile error. The fields that are named
             // here are not settings.
-            let Mount { $($field,)* username: _, password_hash: _, takeover: _, djs: _, kicked_epoch: _, logins_from: _ } =
+            let Mount { $($field,)* username: _, password_hash: _, takeover: _, djs: _, shows: _, kicked_epoch: _, logins_from: _ } =
                 mount;
             MountSettings { $($field: $field.to_wire()),* }
         }

@@ -65,6 +65,9 @@ mount_settings! {
     playout_bitrate_kbit_per_s: Setting::new("playout-bitrate", Number(Mount::PLAYOUT_KBIT_PER_S), "Bit rate of the playlists in kbit/s")
         .default("128"),
     public_queue: Setting::new("public-queue", Switch, "Show the next song of the playlists in the now-playing API"),
+    shortcode: Setting::new("shortcode", Text("CODE"), "Name of the station in the now-playing API, for apps and widgets that were set up for AzuraCast")
+        .default("derived from the mount's path")
+        .limits("100 ASCII letters, digits, _, - and .; unique in the cluster"),
     fallback: Setting::new(
         "fallback",
         List("MOUNT|file:NAME|silence", Mount::FALLBACKS_MAX),

@@ -25,6 +25,10 @@ pub struct TimedEvent {
 }
 
 impl TimedEvent {
+    pub(crate) fn now(event: Event) -> Self {
+        Self { event, at: Timestamp::now() }
+    }
+
     /// The JSON body that webhooks receive.
     #[must_use]
     pub fn json(&self) -> String {
@@ -53,7 +57,7 @@ impl Events {
 
     pub(super) fn announce(&self, event: Event) {
         // Ignore the result: sending fails only if there is no subscriber.
-        drop(self.0.send(Arc::new(TimedEvent { event, at: Timestamp::now() })));
+        drop(self.0.send(Arc::new(TimedEvent::now(event))));
     }
 }
 

@@ -1,4 +1,4 @@
-//! POST requests for webhooks, listener authentication and directory listings. Each request has its own connection, and
+//! Requests for webhooks, alerts, listener authentication and directory listings. Each request has its own connection, and
 //! redirects are not followed.
 
 use std::{
@@ -11,6 +11,7 @@ use autoradio_icy::response::{ResponseHead, authorization};
 use hyper::{
     Method,
     header::{AUTHORIZATION, CONNECTION, CONTENT_TYPE},
+    http::request::Builder,
 };
 use tokio::{sync::Semaphore, time::timeout};
 use url::Url;
@@ -72,7 +73,7 @@ pub struct Post<'a> {
     pub timeout: Duration,
 }
 
-/// An HTTP client that sends POST requests to URLs that an owner has configured. Cheap to clone.
+/// An HTTP client that sends requests to URLs that an owner has configured. Cheap to clone.
 ///
 /// Private addresses are allowed, because most receivers are on private networks.
 #[derive(Clone, Debug)]
@@ -96,13 +97,31 @@ impl HttpClient {
     /// # Errors
     /// No response arrived.
     pub async fn post(&self, post: &Post<'_>) -> Result<ResponseHead, PostError> {
-        let mut request =
-            request(Method::POST, post.url)?.header(CONTENT_TYPE, post.content_type).header(CONNECTION, "close");
-        if let Some(credentials) = authorization(post.url).as_deref().or(post.authorization) {
+        let request = request(Method::POST, post.url)?.header(CONTENT_TYPE, post.content_type);
+        let credentials = authorization(post.url).or(post.authorization.map(str::to_owned));
+        self.send(request, credentials, post.body, post.timeout).await
+    }
+
+    /// Like [`Self::post`], for a GET request.
+    ///
+    /// # Errors
+    /// No response arrived.
+    pub async fn get(&self, url: &Url, limit: Duration) -> Result<ResponseHead, PostError> {
+        self.send(request(Method::GET, url)?, authorization(url), "", limit).await
+    }
+
+    async fn send(
+        &self,
+        mut request: Builder,
+        credentials: Option<String>,
+        body: &str,
+        limit: Duration,
+    ) -> Result<ResponseHead, PostError> {
+        if let Some(credentials) = credentials {
             request = request.header(AUTHORIZATION, credentials);
         }
-        let response = self.0.send(request.body(post.body.to_owned().into())?);
-        let response = timeout(post.timeout, response).await.map_err(|_| PostError::TimedOut(post.timeout))??;
+        let response = self.0.send(request.header(CONNECTION, "close").body(body.to_owned().into())?);
+        let response = timeout(limit, response).await.map_err(|_| PostError::TimedOut(limit))??;
         Ok(ResponseHead::decode(response.status().as_u16(), response.headers(), |value| {
             String::from_utf8_lossy(value).into()
         }))

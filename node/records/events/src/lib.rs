@@ -11,6 +11,7 @@ pub mod http_client;
 mod metrics;
 mod request_accounting;
 pub mod rules;
+mod shared_ledger;
 mod webhooks;
 
 use std::{
@@ -27,6 +28,8 @@ use std::{
 use self::access_log::AccessLog;
 pub use self::events::{Events, TimedEvent};
 pub use self::request_accounting::RequestRecord;
+pub use self::shared_ledger::{LedgerReport, SharedLedger};
+pub use self::webhooks::test_hook;
 pub use self::{context::Context, metrics::Metrics};
 
 /// Starts announcing events and delivering webhooks. Both run until the node stops.
@@ -42,6 +45,8 @@ pub struct Reporter {
     pub events: Events,
     /// Collects the observations for the listener history and the play log.
     pub history: history::Observer,
+    /// The record of delivered alerts and webhooks.
+    pub ledger: SharedLedger,
     node: String,
     metrics: Arc<Metrics>,
     access_log: OnceLock<AccessLog>,
@@ -56,8 +61,8 @@ impl Reporter {
     /// Creates the reporter for the node named `node`. Client addresses are hashed unless `plain_addresses` is set.
     #[must_use]
     pub fn new(node: String, metrics: Arc<Metrics>, plain_addresses: bool) -> Self {
-        let (events, history, access_log, key, listeners) = Default::default();
-        Self { events, history, node, metrics, access_log, plain_addresses, key, listeners }
+        let (events, history, ledger, access_log, key, listeners) = Default::default();
+        Self { events, history, ledger, node, metrics, access_log, plain_addresses, key, listeners }
     }
 
     /// Starts writing the access log to `path`.

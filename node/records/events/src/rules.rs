@@ -1,6 +1,7 @@
 //! The cluster events that webhooks and `radioctl events` receive. This module does no IO.
 
 mod announcer;
+pub mod hook_url;
 #[cfg(test)]
 mod tests;
 
@@ -25,6 +26,41 @@ pub struct Event {
     pub details: Details,
 }
 
+impl Event {
+    /// The event that a test of a webhook sends.
+    #[must_use]
+    pub fn sample(event: Topic, node: String, mount: Option<String>, title: Option<Title>) -> Self {
+        let details = Details { mount, title, reason: Some(Reason::Test), ..Details::default() };
+        Self { event, id: "test".into(), node, details }
+    }
+}
+
+/// The cause of a source's or a node's event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Reason {
+    /// The source went on air on a mount that had none.
+    Connected,
+    /// One source or show replaces another.
+    Handover,
+    /// The source's audio has returned after silence.
+    Audible,
+    /// The source closed its connection, or was disconnected.
+    Disconnected,
+    /// The source is connected, but has been silent or frozen for longer than the mount allows.
+    Silent,
+    /// The source is connected, but its data stopped and a fallback took over.
+    Stalled,
+    /// The node, or the source's node, cannot be reached.
+    Unreachable,
+    /// The node was shutting down or starting when it last reported.
+    Stopped,
+    /// The mount was deleted.
+    Deleted,
+    /// Somebody tests the webhook.
+    Test,
+}
+
 /// The optional fields of an event.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Details {
@@ -34,6 +70,12 @@ pub struct Details {
     /// The mount's new title.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub title: Option<Title>,
+    /// The new title with its tags, for the placeholders of a URL.
+    #[serde(skip)]
+    pub tagged_title: Option<Title>,
+    /// The cause of the event.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<Reason>,
     /// The address of the source or listener.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,

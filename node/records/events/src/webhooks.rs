@@ -1,4 +1,4 @@
-//! Posts each event that this node announces to the webhooks that subscribe to it.
+//! Sends each event that this node announces to the webhooks that subscribe to it.
 
 use std::{
     collections::BTreeMap,
@@ -6,7 +6,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_machine::Topic;
+use autoradio_cluster::raft::RaftHandle;
+use autoradio_machine::{Hook, Topic};
+use autoradio_placement::{ClusterView, label::node_label, ledger::Delivery};
 use autoradio_runtime::{backoff::Backoff, connection_limits::LogThrottle};
 use autoradio_text::redact;
 use tokio::{
@@ -14,13 +16,12 @@ use tokio::{
     time::sleep,
 };
 use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
-use url::Url;
 
 use crate::{
-    TimedEvent,
+    SharedLedger, TimedEvent,
     context::Context,
     http_client::{HttpClient, Post, PostError, require_success},
-    rules::Event,
+    rules::{Event, hook_url},
 };
 
 /// The number of events that one lane (a delivery queue of a webhook) holds. Further events are dropped and counted.
@@ -34,10 +35,13 @@ const ATTEMPTS_MAX: u32 = 4;
 /// The timeout of one attempt, from the DNS lookup to the response head.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 const BACK_OFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(4));
+/// How often the ledger notes deliveries that end as the previous one did. A webhook may get thousands of events a
+/// second, and each change of the ledger goes to every node.
+const NOTE_INTERVAL_MS: u64 = 60_000;
 
-/// An ordered queue of events for one URL, and the task that posts them.
+/// An ordered queue of events for one URL, each with its webhook's id, and the task that posts them.
 struct Lane {
-    queue: mpsc::Sender<Arc<TimedEvent>>,
+    queue: mpsc::Sender<(u64, Arc<TimedEvent>)>,
     _poster: AbortOnDropHandle<()>,
 }
 
@@ -57,15 +61,15 @@ pub(crate) async fn dispatch(ctx: &Context, stop: CancellationToken) {
         };
         let hooks = ctx.raft.catalog().hooks;
         lanes.retain(|(url, _), lane| !lane.queue.is_closed() && hooks.iter().any(|hook| hook.url == *url));
-        for hook in hooks.iter().filter(|hook| hook.event == announced.event.event) {
+        for hook in hooks.iter().filter(|hook| subscribes(hook, &announced.event)) {
             let lane = lanes.entry((hook.url.clone(), lane_of(&announced.event))).or_insert_with(|| {
                 let (queue, waiting) = mpsc::channel(LANE_CAPACITY);
-                let poster =
-                    ctx.tasks.spawn(post_all(ctx.clone(), client.with_own_lookups(), hook.url.clone(), waiting));
+                let poster = ctx.tasks.spawn(post_all(ctx.clone(), client.with_own_lookups(), waiting));
                 Lane { queue, _poster: AbortOnDropHandle::new(poster) }
             });
-            if lane.queue.try_send(announced.clone()).is_err() {
+            if lane.queue.try_send((hook.id, announced.clone())).is_err() {
                 ctx.metrics.hooks_failed_total.inc();
+                note(ctx, hook.id, Some("the receiver is too slow, so events were dropped".into()));
             }
         }
     }
@@ -80,39 +84,90 @@ fn lane_of(event: &Event) -> u8 {
     }
 }
 
-async fn post_all(ctx: Context, client: HttpClient, url: String, mut waiting: mpsc::Receiver<Arc<TimedEvent>>) {
+fn subscribes(hook: &Hook, event: &Event) -> bool {
+    hook.event == event.event
+        && hook.mount.as_ref().is_none_or(|it| event.details.mount.as_deref() == Some(it.as_str()))
+}
+
+async fn post_all(ctx: Context, client: HttpClient, mut waiting: mpsc::Receiver<(u64, Arc<TimedEvent>)>) {
     let throttle = LogThrottle::default();
-    while let Some(announced) = waiting.recv().await {
-        if !ctx.raft.catalog().hooks.iter().any(|hook| hook.url == url && hook.event == announced.event.event) {
+    while let Some((id, announced)) = waiting.recv().await {
+        let hooks = ctx.raft.catalog().hooks;
+        let Some(hook) = hooks.iter().find(|hook| hook.id == id && subscribes(hook, &announced.event)) else {
             continue;
-        }
+        };
         let began = Instant::now();
-        match post(&client, &url, &announced.json()).await {
+        let result = send_with_retries(&client, hook, &announced).await;
+        match &result {
             Ok(()) => ctx.metrics.hook_delivery.observe(began.elapsed()),
             Err(error) => {
                 ctx.metrics.hooks_failed_total.inc();
                 if throttle.is_due() {
                     // Log only the URL's origin, because its path may be a secret.
-                    let origin = redact::origin(&url);
+                    let origin = redact::origin(&hook.url);
                     tracing::warn!(
                         "cannot deliver an event to the webhook at {origin}: {error}; see radioctl hook list"
                     );
                 }
             }
         }
+        note(&ctx, id, result.err().map(|error| error.to_string()));
     }
 }
 
-async fn post(client: &HttpClient, url: &str, body: &str) -> Result<(), PostError> {
-    let url = Url::parse(url)?;
-    let post =
-        Post { url: &url, content_type: "application/json", body, authorization: None, timeout: RESPONSE_TIMEOUT };
+/// Records a delivery if it is news. A success on this node does not hide a recent failure on another.
+fn note(ctx: &Context, id: u64, error: Option<String>) {
+    let is_news = ctx.reporter.ledger.now().hooks.get(&id).is_none_or(|last| {
+        let has_changed =
+            if last.failures > 0 { error.is_none() && last.node == ctx.raft.node_id() } else { error.is_some() };
+        has_changed || now_ms(&ctx.raft).abs_diff(last.at_ms) >= NOTE_INTERVAL_MS
+    });
+    if is_news {
+        record(&ctx.raft, &ctx.reporter.ledger, id, error);
+    }
+}
+
+fn record(raft: &RaftHandle, ledger: &SharedLedger, id: u64, error: Option<String>) {
+    ledger.update(|ledger| {
+        let delivery = Delivery::after(ledger.hooks.get(&id), raft.node_id(), now_ms(raft), error);
+        ledger.hooks.insert(id, delivery);
+    });
+}
+
+fn now_ms(raft: &RaftHandle) -> u64 {
+    raft.peers().keyring().time().now_ms()
+}
+
+/// Sends a sample event to a webhook once, and records the outcome in the ledger. A title event has the title that is
+/// playing, because a directory publishes it.
+pub async fn test_hook(raft: &RaftHandle, view: &ClusterView, ledger: &SharedLedger, hook: &Hook) {
+    let mount = hook.mount.as_ref().or(view.catalog.origins.keys().chain(view.catalog.mounts.keys()).next());
+    let mount = mount.filter(|_| !matches!(hook.event, Topic::NodeDown | Topic::NodeUp));
+    let playing = || Some(view.log(view.catalog.origins.get(mount?)?.origin.node, mount?)?.title.clone());
+    let title = (hook.event == Topic::Title)
+        .then(|| playing().filter(|title| !title.is_empty()).unwrap_or_else(|| "autoradio - Test".into()));
+    let event = Event::sample(hook.event, node_label(view, view.me), mount.map(ToString::to_string), title);
+    let result = send(&HttpClient::default(), hook, &TimedEvent::now(event)).await;
+    record(raft, ledger, hook.id, result.err().map(|error| error.to_string()));
+}
+
+async fn send_with_retries(client: &HttpClient, hook: &Hook, announced: &TimedEvent) -> Result<(), PostError> {
     let (mut backoff, mut attempts) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), 1);
     loop {
-        match client.post(&post).await.and_then(require_success) {
+        match send(client, hook, announced).await {
             Err(error) if error.is_retryable() && attempts < ATTEMPTS_MAX => attempts += 1,
-            result => return result.map(drop),
+            result => return result,
         }
         sleep(backoff.next_delay()).await;
     }
+}
+
+async fn send(client: &HttpClient, hook: &Hook, announced: &TimedEvent) -> Result<(), PostError> {
+    let (url, body, timeout) = (&hook_url::filled(hook, &announced.event)?, &announced.json(), RESPONSE_TIMEOUT);
+    let response = if hook.uses_get {
+        client.get(url, timeout).await
+    } else {
+        client.post(&Post { url, content_type: "application/json", body, authorization: None, timeout }).await
+    };
+    response.and_then(require_success).map(drop)
 }

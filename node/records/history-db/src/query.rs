@@ -1,5 +1,7 @@
 //! The parameters and results of queries. Times are Unix milliseconds.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -61,6 +63,8 @@ pub enum By {
     Country,
     /// Player families. The key is empty for an unknown player.
     Player,
+    /// Minutes of the local clock, with keys such as `2026-12-27T20:15+01:00`.
+    Minute,
 }
 
 /// Audience figures for one period or group.
@@ -111,6 +115,17 @@ pub struct Stats {
     pub rows: Vec<StatsRow>,
     /// The figures for the whole selection.
     pub total: Figures,
+    /// Whether data was missing.
+    pub coverage: Coverage,
+}
+
+/// The plays of episodes. A listener counts once for each episode and local day.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EpisodePlays {
+    /// By local day, with keys as for [`By::Day`]. Days without plays are missing.
+    pub by_day: BTreeMap<String, u64>,
+    /// By mount and episode.
+    pub by_episode: BTreeMap<(String, String), u64>,
     /// Whether data was missing.
     pub coverage: Coverage,
 }

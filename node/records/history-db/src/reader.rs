@@ -11,8 +11,8 @@ use rusqlite::{Connection, InterruptHandle};
 use crate::{
     encoding,
     error::{Error, Result},
-    queries::{export, plays, reports, rollup, stats},
-    query::{By, Coverage, PlayRow, ReportRequest, ReportSummary, Selection, SourceRow, Stats},
+    queries::{episodes, export, plays, reports, rollup, stats},
+    query::{By, Coverage, EpisodePlays, PlayRow, ReportRequest, ReportSummary, Selection, SourceRow, Stats},
     record::{Batch, MAX_BATCH_RECORDS, MAX_TIME_MS, SealedDay, WriterId, WriterState},
     rules::totals::Grouping,
     tables::{
@@ -117,6 +117,11 @@ impl Reader {
     /// Computes listener statistics. Averages include all of the range, so it should not end in the future.
     pub fn stats(&self, selection: &Selection, by: By, zone: &TimeZone) -> Result<Stats> {
         self.snapshot(|db| stats::stats(db, selection, by, zone))
+    }
+
+    /// Counts the plays of episodes, which no other query includes.
+    pub fn episode_plays(&self, selection: &Selection, zone: &TimeZone) -> Result<EpisodePlays> {
+        self.snapshot(|db| episodes::plays(db, selection, zone))
     }
 
     /// Passes each play that touches the selection to `visit`, oldest first, with the audience of the whole play.

@@ -17,7 +17,7 @@ pub const MAX_TIME_MS: i64 = 221_845_392_000_000;
 /// The player family of search engines, link previews and monitors. They are no audience, and cause no royalties.
 pub(crate) const ROBOT: &str = "Robot";
 
-/// A listener connection, a play or a source connection, as one node observed it.
+/// A listener connection, a play, a source connection or a request for an episode, as one node observed it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// Unique within the writer. Writing the same id again replaces the record.
@@ -42,6 +42,7 @@ impl Record {
             Detail::Connection(c) => vec![&mut c.player, &mut c.country, &mut c.transport],
             Detail::Play(t) => vec![&mut t.text, &mut t.title, &mut t.artist, &mut t.album, &mut t.label, &mut t.isrc],
             Detail::Source(s) | Detail::Show(s, _) => vec![&mut s.dj, &mut s.kind, &mut s.agent],
+            Detail::Episode { episode, .. } => vec![episode],
         };
         for text in texts.into_iter().chain([&mut record.mount]) {
             let end = (0..=MAX_TEXT_BYTES).rev().find(|end| text.is_char_boundary(*end.min(&text.len())));
@@ -62,6 +63,13 @@ pub enum Detail {
     Source(Source),
     /// A DJ on air, with the DJ's id. Nodes write such records from feature level 8 on.
     Show(Source, u64),
+    /// A request for an episode, which lasts 1 ms. Nodes write such records from feature level 8 on.
+    Episode {
+        /// As in [`Connection::listener`].
+        listener: u64,
+        /// The show's id and the episode's id, with a slash between them.
+        episode: String,
+    },
 }
 
 /// A listener's connection to one node. Queries merge consecutive connections into sessions.
@@ -159,7 +167,8 @@ pub struct SealedDay {
     pub start_ms: i64,
     /// The start of the next day.
     pub end_ms: i64,
-    /// The listening time on all mounts. Of two copies of a day, the one with more listening time is more complete.
+    /// The listening time on all mounts, plus 1 ms for each request for an episode. Of two copies of a day, the one
+    /// with more is more complete.
     pub listened_ms: u64,
 }
 

@@ -187,7 +187,7 @@ fn advance<'a>(
                 }
                 previous => {
                     for changed in previous.iter().chain([&record]) {
-                        if matches!(changed.detail, Detail::Connection(_)) {
+                        if matches!(changed.detail, Detail::Connection(_) | Detail::Episode { .. }) {
                             invalidate(changed.start_ms, end_of(changed))?;
                         }
                     }

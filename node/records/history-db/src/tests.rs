@@ -2,6 +2,7 @@
 
 mod audiences;
 mod copies;
+mod episodes;
 mod formats;
 mod interruptions;
 mod model;

@@ -60,11 +60,12 @@ pub(crate) fn step(db: &mut Connection, retention: &Retention, zone: &TimeZone, 
     })
 }
 
-/// Deletes connections of sealed days, and the plays and sources of those days that ended before `plays_ms`.
+/// Deletes the records of listeners in sealed days, and the plays and sources there that ended before `plays_ms`.
 fn delete_records(db: &Connection, plays_ms: i64) -> Result<bool> {
     let sealed_ms = days::expiry(db)?.sessions_ms - LOOKBACK_MS;
     let plays_ms = plays_ms.min(sealed_ms);
-    for (kind, before_ms) in [(Kind::Connection, sealed_ms), (Kind::Play, plays_ms), (Kind::Source, plays_ms)] {
+    let listeners = [Kind::Connection, Kind::Episode].map(|kind| (kind, sealed_ms));
+    for (kind, before_ms) in listeners.into_iter().chain([(Kind::Play, plays_ms), (Kind::Source, plays_ms)]) {
         if records::expire(db, kind, before_ms, DELETE_RECORDS)? > 0 {
             return Ok(true);
         }
@@ -88,7 +89,8 @@ fn delete_totals(db: &Connection, before_ms: i64) -> Result<bool> {
 /// Seals the oldest day that has raw records, if it ended before `before_ms`.
 fn seal_day(db: &Connection, zone: &TimeZone, before_ms: i64) -> Result<bool> {
     let expiry = days::expiry(db)?;
-    let firsts = [Kind::Connection, Kind::Play, Kind::Source].map(|kind| scan::first_ms(db, kind, expiry.sessions_ms));
+    let kinds = [Kind::Connection, Kind::Play, Kind::Source, Kind::Episode];
+    let firsts = kinds.map(|kind| scan::first_ms(db, kind, expiry.sessions_ms));
     let Some(first_ms) = firsts.into_iter().collect::<Result<Vec<_>>>()?.into_iter().flatten().min() else {
         return Ok(false);
     };

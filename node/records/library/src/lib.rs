@@ -79,6 +79,12 @@ impl Library {
         });
     }
 
+    /// The node's handles.
+    #[must_use]
+    pub fn context(&self) -> &Context {
+        &self.0.files.ctx
+    }
+
     /// The interface for hand-overs and backups.
     #[must_use]
     pub fn dataset(&self) -> Arc<dyn Dataset> {

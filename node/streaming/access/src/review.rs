@@ -1,6 +1,6 @@
 //! Applies changed rules and time limits to the listeners that are connected.
 
-use std::{sync::Arc, time::Duration};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use autoradio_cluster::trust::now_ms;
 use autoradio_machine::{Catalog, MountName};
@@ -9,7 +9,7 @@ use autoradio_stream::logs::{Grant, Session};
 use tokio::{task::spawn_blocking, time::sleep};
 
 use crate::{
-    Access, BanIndex, Denial,
+    Access, Applicant, BanIndex, Denial, Pass,
     rules::{Rules, is_open},
 };
 
@@ -140,13 +140,37 @@ impl Access {
         session: &Session,
         now_ms: u64,
     ) -> Result<Option<u64>, (Denial, Option<u64>)> {
-        if self.is_banned(session.ip, &session.user_agent) {
-            return Err((Denial::Banned, None));
-        }
         let without_credentials = Grant { since_ms: session.since_ms, ..Grant::default() };
         let grant = session.grant.as_deref().unwrap_or(&without_credentials);
+        self.check_client(rules, (session.ip, &session.user_agent), grant, now_ms)
+    }
+
+    /// Checks a download that is in flight. No review sees it, because it is no listener of the stream.
+    ///
+    /// # Errors
+    /// The rules no longer admit the client, or its listening time is over.
+    pub fn check_download(&self, applicant: &Applicant<'_>, pass: &Pass) -> Result<(), Denial> {
+        let (catalog, now_ms) = (self.0.ctx.raft.catalog(), now_ms());
+        let rules = Rules::new(&catalog, applicant.mount, self.keys(&catalog).map(|keys| keys.id));
+        let grant = pass.grant().unwrap_or_else(|| Arc::new(Grant { since_ms: now_ms, ..Grant::default() }));
+        match self.check_client(&rules, (applicant.ip(), applicant.user_agent()), &grant, now_ms) {
+            Ok(_) | Err((Denial::NoCountryDatabase, _)) => Ok(()),
+            Err((denial, _)) => Err(denial),
+        }
+    }
+
+    fn check_client(
+        &self,
+        rules: &Rules<'_>,
+        (ip, user_agent): (IpAddr, &str),
+        grant: &Grant,
+        now_ms: u64,
+    ) -> Result<Option<u64>, (Denial, Option<u64>)> {
+        if self.is_banned(ip, user_agent) {
+            return Err((Denial::Banned, None));
+        }
         let ends_ms = rules.check_grant(grant, now_ms).map_err(|denial| (denial, None))?;
-        rules.check_country(|| self.0.countries.of(session.ip)).map_err(|denial| (denial, ends_ms))?;
+        rules.check_country(|| self.0.countries.of(ip)).map_err(|denial| (denial, ends_ms))?;
         Ok(ends_ms)
     }
 }

@@ -20,6 +20,18 @@ const START_RESERVE: Duration = Duration::from_secs(10);
 /// The number of frames from which a segment's format is detected.
 const SAMPLE_FRAMES: usize = 8;
 
+/// How far the first frame of a player may be from the one that is due by the programme's anchor.
+const START_ERROR_MAX: Duration = Duration::from_secs(1);
+
+/// The show during which an entry plays.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ShowPart {
+    /// The start of the show's airtime, in milliseconds since 1970.
+    pub start_ms: u64,
+    /// Whether the entry is the show's own audio. Otherwise it has followed a track that the show let finish.
+    pub is_content: bool,
+}
+
 /// How far a programme has been played. The greater value is the more recent one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Progress {
@@ -66,6 +78,33 @@ impl Deck {
         self.edition.as_ref().map(|edition| &edition.programme)
     }
 
+    /// Moves the position of a programme that has an anchor to the present, unless a player advances it.
+    pub(crate) fn follow_clock(&mut self, now_ms: u64) {
+        if let Some(due) = self.programme().and_then(|it| it.frame_at(now_ms)).filter(|_| self.players == 0) {
+            self.progress.position = self.progress.position.max(due);
+        }
+    }
+
+    /// The show to which a frame belongs.
+    pub(crate) fn show_at(&self, frame: u64) -> Option<ShowPart> {
+        let placement = &self.programme()?.due_at(frame)?.placement;
+        Some(ShowPart { start_ms: placement.show_start_ms?, is_content: placement.content.is_some() })
+    }
+
+    /// The frame at which a player starts. `logged` follows the mount log's last frame, and `due_ms` is the time at
+    /// which that log ends.
+    fn first_frame(&self, logged: Option<u64>, due_ms: u64) -> u64 {
+        let (position, logged) = (self.progress.position, logged.filter(|next| self.frame(*next).is_some()));
+        let Some((programme, due)) = self.programme().and_then(|it| Some((it, it.frame_at(due_ms)?))) else {
+            return logged.unwrap_or(position);
+        };
+        let is_near = |frame: &u64| frame.abs_diff(due) <= programme.format.frames(START_ERROR_MAX);
+        // Playing the start of an entry late is better than losing it.
+        let entry_start = programme.due_at(due).map(|entry| entry.start / programme.format.frame_samples());
+        let first = logged.filter(is_near).or(entry_start.filter(|start| *start < due).filter(is_near)).unwrap_or(due);
+        (first..=position.max(first)).find(|frame| self.frame(*frame).is_some()).unwrap_or(position)
+    }
+
     /// The id and the frames of the segment that has a frame, and the frame itself.
     fn frame(&self, number: u64) -> Option<(u64, &Encoded, &Cut)> {
         let segment = self.programme()?.segment_at(number)?;
@@ -82,7 +121,8 @@ impl Deck {
         let suits =
             |programme: &Programme| self.players > 0 || self.stream_format.is_none_or(|it| it == programme.format);
         let Some(programme) = self.programme().filter(|it| self.is_current && suits(it)) else { return false };
-        [0, self.reserve(programme)].iter().all(|ahead| self.frame(self.progress.position + ahead).is_some())
+        (self.players > 0 || programme.due_at(self.progress.position).is_some())
+            && [0, self.reserve(programme)].iter().all(|ahead| self.frame(self.progress.position + ahead).is_some())
     }
 }
 
@@ -101,8 +141,10 @@ pub struct Player {
     content_type: &'static str,
     format: Format,
     position: u64,
+    /// The position when the player was opened. It may start earlier, to make up for missed audio.
+    opened_at: u64,
     is_on_air: bool,
-    /// The segment and the start of the entry to which the last frame belonged.
+    /// The segment and the start of the title to which the last frame belonged.
     segment: Option<u64>,
     entry_start: Option<u64>,
 }
@@ -123,6 +165,7 @@ impl Player {
             content_type,
             format,
             position,
+            opened_at: position,
             is_on_air: false,
             segment: None,
             entry_start: None,
@@ -141,14 +184,19 @@ impl Player {
         &self.format
     }
 
+    /// The show whose audio is next.
+    #[must_use]
+    pub fn show(&self) -> Option<ShowPart> {
+        self.deck.with(|deck| deck.show_at(self.position.max(self.opened_at)))
+    }
+
     /// Starts to advance the programme. If the mount's log ends with a frame of this programme, which `logged` tells,
-    /// the player continues with the next one.
-    pub fn go_on_air(&mut self, logged: Option<autoradio_media::Progress>) {
+    /// the player continues with the next one. `due_ms` is the time at which the log ends.
+    pub fn go_on_air(&mut self, logged: Option<autoradio_media::Progress>, due_ms: u64) {
         let logged = logged.filter(|logged| logged.sender == self.programme_id).map(|logged| logged.next);
         self.position = self.deck.with(|deck| {
             deck.players += usize::from(!std::mem::replace(&mut self.is_on_air, true));
-            deck.progress.position =
-                logged.filter(|next| deck.frame(*next).is_some()).unwrap_or(deck.progress.position);
+            deck.progress.position = deck.first_frame(logged, due_ms);
             deck.progress.position
         });
     }
@@ -165,15 +213,23 @@ impl Player {
             let mut items = Vec::new();
             for _ in 0..programme.format.frames(wanted).max(1) {
                 let Some((segment, encoded, cut)) = deck.frame(self.position) else { break };
+                let entry = programme.due_at(self.position);
+                if entry.is_none() && self.position >= self.opened_at {
+                    break;
+                }
                 let progress = SenderProgress { sender: programme.id, before: self.position, after: self.position };
                 // The splicer drops a repeated header, and then renumbers the pages that follow it.
                 if self.segment.replace(segment) != Some(segment) {
                     items.extend(encoded.header.clone().map(|header| Item::Frame(header, progress)));
                 }
-                if let Some(entry) = programme.entry_at(self.position) {
-                    let before = self.entry_start.replace(entry.start);
-                    let is_new = before.is_none() || (before != Some(entry.start) && !entry.is_jingle);
-                    items.extend(is_new.then(|| Item::Title(entry.title.clone())));
+                // No title is sent during a pause, because a source may take over before its entry starts.
+                if let Some(entry) =
+                    entry.filter(|entry| entry.start / programme.format.frame_samples() <= self.position)
+                {
+                    let (start, title) = entry.title_at(self.position * programme.format.frame_samples());
+                    let before = self.entry_start.replace(start);
+                    let is_new = before.is_none() || (before != Some(start) && !entry.is_jingle);
+                    items.extend(is_new.then(|| Item::Title(title.clone())));
                 }
                 self.position += 1;
                 items.push(Item::Frame(cut.clone(), SenderProgress { after: self.position, ..progress }));

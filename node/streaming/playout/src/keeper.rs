@@ -17,7 +17,7 @@ use crate::{
     loader::Loader,
     peers::{self, Report},
     render::render,
-    rules::{Inputs, Mix, OutputFormat, Programme, Segment, Situation, keepers, plan, unsupported},
+    rules::{Agenda, Inputs, LEAD, Mix, OutputFormat, Programme, Segment, Situation, keepers, plan, unsupported},
     store::{Store, encode_segment},
     trouble::{Playable, Trouble},
 };
@@ -36,6 +36,9 @@ struct Basis {
     library: Library,
     mount: Arc<Mount>,
     playable: Playable,
+    agenda: Agenda,
+    /// The start of the current show, and whether the programme's anchor must move.
+    timing: (Option<u64>, bool),
     /// The programme's digest, the current segment, the format, and whether playout is on air or interrupted.
     state: (u64, Option<u64>, OutputFormat, bool, bool),
 }
@@ -47,6 +50,7 @@ impl Basis {
             && old.playlists.ptr_eq(&new.playlists)
             && old.queues.ptr_eq(&new.queues)
             && (&self.mount, &self.playable, self.state) == (&other.mount, &other.playable, other.state)
+            && (&self.agenda, self.timing) == (&other.agenda, other.timing)
     }
 }
 
@@ -64,8 +68,13 @@ struct Keeper<'a> {
     basis: Option<Basis>,
     margin: Duration,
     on_air_at: Instant,
+    /// Whether the mount has playlists, or a show that is near has a playlist or a file.
+    is_needed: bool,
     /// Whether the last plan found no track.
     is_empty: bool,
+    /// Why the current show cannot play.
+    show_problem: Option<String>,
+    zone_problem: Option<String>,
 }
 
 /// Runs until the future is dropped.
@@ -93,7 +102,10 @@ pub(crate) async fn run(playout: &Playout, name: &MountName, deck: &Locked<Deck>
         basis: None,
         margin,
         on_air_at,
+        is_needed: false,
         is_empty: false,
+        show_problem: None,
+        zone_problem: None,
     };
     let work = async {
         loop {
@@ -125,6 +137,18 @@ impl Keeper<'_> {
             self.on_air_at = Instant::now();
         }
         let (order, known) = (keepers(&view, self.name), self.playout.report(self.name).edition);
+        let agenda = self.playout.agenda(self.name, &mount, LEAD);
+        self.zone_problem = agenda.as_ref().err().map(ToString::to_string);
+        let agenda = agenda.unwrap_or_default();
+        self.is_needed = !mount.playlist.is_empty() || agenda.has_content();
+        let is_idle = known
+            .as_ref()
+            .is_none_or(|known| known.programme.anchor_ms.is_none() && known.programme.segments.is_empty());
+        if is_idle && mount.playlist.is_empty() && agenda.parts.is_empty() {
+            (self.basis, self.trouble, self.show_problem) = (None, Trouble::default(), None);
+            self.deck.with(|deck| deck.is_current = false);
+            return false;
+        }
         let everyone: Vec<_> = view.catalog.members.keys().copied().filter(|node| is_alive(&view, *node)).collect();
         let mut reports =
             peers::poll(ctx, self.name, if known.is_some() { &order } else { &everyone }, known.as_ref()).await;
@@ -138,11 +162,11 @@ impl Keeper<'_> {
         let result = match self.follow(&reports).await {
             Ok(false) | Err(PlayoutError::Peer(_)) if is_planner && can_encode => {
                 self.deck.with(|deck| deck.is_current = true);
-                self.prepare(mount).await
+                self.prepare(mount, agenda).await
             }
             result => {
                 self.deck.with(|deck| deck.is_current = true);
-                (self.basis, self.is_empty) = (None, false);
+                (self.basis, self.is_empty, self.show_problem) = (None, false, None);
                 result
             }
         };
@@ -160,8 +184,12 @@ impl Keeper<'_> {
         match error {
             PlayoutError::Peer(_) => return false,
             PlayoutError::Track(id, error) => {
-                let path = ctx.raft.with_catalog(|it| it.library.tracks.get(&id).map(|track| track.path().to_owned()));
-                let message = format!("{} is passed over, because {error}", path.unwrap_or_else(|| id.to_string()));
+                let path = ctx.raft.with_catalog(|it| match it.library.tracks.get(&id) {
+                    Some(track) => track.path().to_owned(),
+                    None if it.library.clips().any(|clip| clip.id == id) => "the file of a show".to_owned(),
+                    None => id.to_string(),
+                });
+                let message = format!("{path} is passed over, because {error}");
                 if self.trouble.track_failed(id, message, Instant::now()) {
                     // If the list cannot be read, the failures of further tracks show why.
                     self.trouble.restrict_to(ctx.library.cached_tracks().await.unwrap_or_default(), Instant::now());
@@ -175,8 +203,9 @@ impl Keeper<'_> {
 
     fn problem(&self) -> Option<String> {
         let is_unsupported = self.basis.is_some() && self.playout.stream_format(self.name) == Some(None);
-        match self.trouble.message() {
+        match self.trouble.message().or(self.show_problem.as_deref()).or(self.zone_problem.as_deref()) {
             Some(message) => Some(message.to_owned()),
+            None if !self.is_needed => None,
             None if self.is_empty => Some("its playlists have no tracks; add some with radioctl library add".into()),
             None => (is_unsupported || OutputFormat::for_path(self.name).is_none()).then(|| unsupported(self.name)),
         }
@@ -234,7 +263,10 @@ impl Keeper<'_> {
         let segments = self.loader.read(new, position).await?;
         let (is_new, is_in_time) = self.deck.with(|deck| {
             let old = deck.programme().filter(|old| old.id == new.id);
-            let is_late = old.and_then(|old| new.first_change(old)).is_some_and(|frame| frame < deck.progress.position);
+            // A position that only follows the clock has not been heard.
+            let change =
+                old.filter(|it| it.anchor_ms.is_none() || deck.players > 0).and_then(|it| new.first_change(it));
+            let is_late = change.is_some_and(|frame| frame < deck.progress.position);
             let is_other_epoch = progress.is_some_and(|progress| progress.epoch != deck.progress.epoch);
             match progress {
                 // A player must not lose its timeline. If another node has taken over, the player is about to stop.
@@ -257,7 +289,7 @@ impl Keeper<'_> {
     }
 
     /// Plans the programme, and encodes its first missing segment. Returns whether more work is waiting.
-    async fn prepare(&mut self, mount: Arc<Mount>) -> Result<bool, PlayoutError> {
+    async fn prepare(&mut self, mount: Arc<Mount>, agenda: Agenda) -> Result<bool, PlayoutError> {
         let Report { edition, progress, .. } = self.playout.report(self.name);
         let Some((old, situation)) = self.playout.situation(self.name, edition.as_deref(), progress) else {
             return Ok(false);
@@ -269,6 +301,12 @@ impl Keeper<'_> {
             library: self.playout.0.ctx.raft.with_catalog(|catalog| catalog.library.clone()),
             mount,
             playable: self.trouble.playable(Instant::now()),
+            timing: (
+                agenda.at(situation.due_ms).map(|part| part.period.start),
+                old.anchor_ms
+                    .is_some_and(|anchor_ms| anchor_ms != old.anchor_for(situation.position, situation.due_ms)),
+            ),
+            agenda,
             state: (
                 edition.map_or(0, |it| it.digest),
                 segment,
@@ -282,11 +320,7 @@ impl Keeper<'_> {
             return Ok(false);
         }
         let (basis, mut new, mixes) = self.plan(basis, old.clone(), situation).await?;
-        self.is_empty =
-            new.segments.last().is_none_or(|last| last.start <= situation.position && old.segments.contains(last));
-        if self.is_empty {
-            self.trouble.try_all();
-        }
+        self.note_plan(&basis, (&old, &new), situation);
         self.planned = new.segments.iter().map(|segment| segment.id).collect();
         let mut on_disk = self.keep_segments(&new).await?;
         let is_past = |end: u64| new.id == old.id && end <= situation.position;
@@ -306,13 +340,28 @@ impl Keeper<'_> {
             return Ok(false);
         }
         // A programme that could go on air is not replaced by one that could not.
-        if !is_complete && situation.now.is_none() && new.end() <= new.cut + self.deck.with(|deck| deck.reserve(&new)) {
+        if !is_complete
+            && situation.now.is_none()
+            && new.anchor_ms.is_none()
+            && new.end() <= new.cut + self.deck.with(|deck| deck.reserve(&new))
+        {
             return Ok(true);
         }
         new.edition += 1;
         let is_in_time = self.install(Edition::new(new), None).await?;
         self.margin = if is_in_time { MARGIN.0 } else { (2 * self.margin).min(MARGIN.1) };
         Ok(!is_complete || !is_in_time)
+    }
+
+    /// Records what a plan lacks, for the status.
+    fn note_plan(&mut self, basis: &Basis, (old, new): (&Programme, &Programme), situation: Situation) {
+        let is_dry =
+            new.segments.last().is_none_or(|last| last.start <= situation.position && old.segments.contains(last));
+        if is_dry || new.due_at(new.end()).is_none() {
+            self.trouble.try_all();
+        }
+        self.is_empty = is_dry && !basis.mount.playlist.is_empty();
+        self.show_problem = basis.agenda.at(situation.due_ms).and_then(|it| it.problem(&basis.library, self.name));
     }
 
     /// A large library takes milliseconds to search, so this runs on another thread.
@@ -325,8 +374,8 @@ impl Keeper<'_> {
         let (name, base_url) = (self.name.clone(), self.playout.base_url());
         let work = move || {
             let can_play = &|id| basis.playable.contains(id);
-            let inputs =
-                Inputs { library: &basis.library, name: &name, mount: &basis.mount, can_play, base_url: &base_url };
+            let Basis { library, mount, agenda, .. } = &basis;
+            let inputs = Inputs { library, name: &name, mount, agenda, can_play, base_url: &base_url };
             let new = plan(&old, &inputs, situation);
             let mixes = new.segments.iter().map(|segment| inputs.mix(&new, segment.start..segment.end)).collect();
             (basis, new, mixes)

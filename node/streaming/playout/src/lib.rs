@@ -17,27 +17,29 @@ mod rules;
 mod store;
 mod trouble;
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
 use autoradio_files::Locked;
 use autoradio_library::Library;
-use autoradio_machine::MountName;
+use autoradio_machine::{Mount, MountName};
 use autoradio_media::{EpochKind, Format, MountLog};
+use autoradio_placement::fallback::has_waiting_source;
 use autoradio_runtime::supervisor::Supervisor;
+use autoradio_schedule::{UnknownTimeZone, cached_time_zone};
 use autoradio_stream::{logs::MountLogs, problems::Problems};
-use jiff::{Timestamp, tz::TimeZone};
+use jiff::Timestamp;
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
 use tokio::sync::Semaphore;
 
 use self::{
     deck::{Deck, Edition, Progress},
-    rules::{LocalTime, OutputFormat, Programme, Situation},
+    rules::{Agenda, LocalTime, OutputFormat, Programme, Situation},
 };
 pub use self::{
-    deck::{Item, Player},
+    deck::{Item, Player, ShowPart},
     queue::Queue,
-    rules::{check_mount, request_entry_id},
+    rules::{check_format, check_mount, check_show, request_entry_id},
     store::FOLDER,
 };
 
@@ -139,8 +141,35 @@ impl Playout {
         Player::open(self.deck(mount)?)
     }
 
+    /// The start of the show whose content this node can play now.
+    #[must_use]
+    pub fn show_content(&self, mount: &MountName) -> Option<u64> {
+        let show = self.deck(mount)?.with(|deck| deck.show_at(deck.progress.position).filter(|_| deck.has_audio()))?;
+        show.is_content.then_some(show.start_ms)
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.0.ctx.peers.keyring().time().now_ms()
+    }
+
+    /// The mount's deck, whose position is up to date.
     fn deck(&self, mount: &MountName) -> Option<Arc<Locked<Deck>>> {
-        self.0.decks.with(|decks| decks.get(mount).cloned())
+        let (deck, now_ms) = (self.0.decks.with(|decks| decks.get(mount).cloned())?, self.now_ms());
+        deck.with(|deck| deck.follow_clock(now_ms));
+        Some(deck)
+    }
+
+    /// The shows of the next `horizon`.
+    fn agenda(&self, name: &MountName, mount: &Mount, horizon: Duration) -> Result<Agenda, UnknownTimeZone> {
+        let (ctx, now_ms) = (&self.0.ctx, self.now_ms());
+        let is_waiting = !mount.djs.is_empty() || !mount.shows.is_empty();
+        let is_waiting = is_waiting && has_waiting_source(&ctx.view.now(), name);
+        if mount.shows.is_empty() && !is_waiting {
+            return Ok(Agenda::default());
+        }
+        let zone = cached_time_zone(&ctx.raft.settings().timezone)?;
+        let during = now_ms..now_ms + horizon.as_secs() * 1_000;
+        Ok(Agenda::new(&ctx.raft.catalog(), (name, mount), &zone, &during, is_waiting))
     }
 
     fn is_on_air(&self, mount: &MountName) -> bool {
@@ -170,14 +199,23 @@ impl Playout {
         let (ctx, is_on_air, known) = (&self.0.ctx, self.is_on_air(mount), edition.map(|it| it.programme.clone()));
         let streamed = if is_on_air && known.is_some() { None } else { self.stream_format(mount).flatten() };
         let format = streamed.or(known.as_ref().map(|it| it.format)).or_else(|| OutputFormat::for_path(mount))?;
-        let ms = ctx.peers.keyring().time().now_ms();
+        let ms = self.now_ms();
         let offset_s = || {
             let now = Timestamp::from_millisecond(i64::try_from(ms).ok()?).ok()?;
-            Some(TimeZone::get(&ctx.raft.settings().timezone).ok()?.to_offset(now).seconds())
+            Some(cached_time_zone(&ctx.raft.settings().timezone).ok()?.to_offset(now).seconds())
         };
         let now = is_on_air.then(|| LocalTime { ms, offset_ms: i64::from(offset_s().unwrap_or(0)) * 1_000 });
-        let situation =
-            Situation { format, position: progress.position, now, margin: keeper::MARGIN.0, is_interrupted: false };
+        let is_playing = self.deck(mount).is_some_and(|deck| deck.with(|deck| deck.players > 0));
+        let lead_us = ctx.logs.get(mount).filter(|_| is_playing).and_then(|live| live.playout().lead_us());
+        let due_ms = ms.saturating_add_signed(lead_us.unwrap_or(0) / 1_000);
+        let situation = Situation {
+            format,
+            position: progress.position,
+            now,
+            due_ms,
+            margin: keeper::MARGIN.0,
+            is_interrupted: false,
+        };
         Some((known.unwrap_or_else(|| Arc::new(Programme::new(mount, format))), situation))
     }
 

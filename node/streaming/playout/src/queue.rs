@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::MountName;
+use autoradio_placement::song::TrackPlay;
 use autoradio_proto::admin::{QueueEntry, QueueReply};
 use autoradio_runtime::aligned;
 use autoradio_text::Title;
@@ -12,11 +13,14 @@ use tokio::task::spawn_blocking;
 use crate::{
     Playout,
     peers::{self, Report},
-    rules::{Entry, Inputs, Situation, forecast, keepers},
+    rules::{Agenda, Entry, Inputs, Situation, forecast, keepers},
 };
 
 /// How often the next song of a mount with a public queue is updated.
 const PUBLIC_INTERVAL: Duration = Duration::from_secs(3);
+
+/// The queue includes the shows that start within this time.
+const FORECAST_HORIZON: Duration = Duration::from_secs(3_600);
 
 /// A mount's queue.
 #[derive(Debug, Default)]
@@ -39,15 +43,24 @@ impl Playout {
     pub fn queue<'a>(&'a self, name: &'a MountName) -> BoxFuture<'a, std::io::Result<Queue>> {
         Box::pin(async move {
             let (Report { edition, progress, .. }, catalog) = (self.best_report(name).await, self.0.ctx.raft.catalog());
-            let mount = catalog.mounts.get(name).filter(|mount| !mount.playlist.is_empty()).cloned();
+            let mount = catalog.mounts.get(name).filter(|mount| mount.has_playout()).cloned();
             let Some((mount, (old, situation))) = mount.zip(self.situation(name, edition.as_deref(), progress)) else {
                 return Ok(Queue::default());
             };
+            // The status reports an unknown time zone.
+            let agenda = situation.now.and_then(|_| self.agenda(name, &mount, FORECAST_HORIZON).ok());
+            let agenda: Agenda = agenda.unwrap_or_default();
             let (name, is_on_air, library) = (name.clone(), situation.now.is_some(), catalog.library);
             let situation = Situation { is_interrupted: !is_on_air, ..situation };
             let list = move || {
-                let inputs =
-                    Inputs { library: &library, name: &name, mount: &mount, can_play: &|_| true, base_url: "" };
+                let inputs = Inputs {
+                    library: &library,
+                    name: &name,
+                    mount: &mount,
+                    agenda: &agenda,
+                    can_play: &|_| true,
+                    base_url: "",
+                };
                 let new = forecast(&old, &inputs, situation);
                 let (format, position) = (new.format, if is_on_air { situation.position } else { new.cut });
                 let now = position * format.frame_samples();
@@ -86,6 +99,18 @@ impl Playout {
     #[must_use]
     pub fn next_song(&self, name: &MountName) -> Option<Title> {
         self.0.next_songs.with(|songs| songs.get(name).cloned())
+    }
+
+    /// The length and playlist of the track that this node plays under `title`.
+    #[must_use]
+    pub fn track_play(&self, name: &MountName, title: &Title) -> Option<TrackPlay> {
+        let Report { edition, progress, .. } = self.report(name);
+        let programme = &edition.as_ref()?.programme;
+        let now = progress.position * programme.format.frame_samples();
+        let with_title = programme.entries.iter().filter(|entry| entry.title.text() == title.text());
+        let entry = with_title.min_by_key(|entry| entry.start.abs_diff(now))?;
+        let playlist = entry.playlist.as_ref().map(ToString::to_string).unwrap_or_default();
+        Some(TrackPlay { length_ms: programme.format.ms(entry.length), playlist })
     }
 
     /// Never returns.

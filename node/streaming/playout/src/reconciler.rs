@@ -54,7 +54,7 @@ impl Reconciler {
     /// Returns whether a keeper was stopped for good.
     fn poll(&mut self, playout: &Playout, catalog: &Catalog) -> bool {
         for change in changes(&self.mounts, &catalog.mounts) {
-            match change.new.is_some_and(|mount| !mount.playlist.is_empty()) {
+            match change.new.is_some_and(|mount| mount.has_playout()) {
                 true => self.with_playlists.insert(change.name.clone()),
                 false => self.with_playlists.remove(change.name),
             };

@@ -1,5 +1,6 @@
 //! The decisions of playout. These modules do no IO.
 
+mod agenda;
 mod format;
 mod keepers;
 mod mix;
@@ -9,8 +10,9 @@ mod rotation;
 #[cfg(test)]
 mod tests;
 
-pub use format::check_mount;
+pub(crate) use agenda::{Agenda, LEAD};
 pub(crate) use format::{OutputFormat, unsupported};
+pub use format::{check_format, check_mount, check_show};
 pub(crate) use keepers::keepers;
 pub(crate) use mix::{Clip, Mix};
 pub(crate) use plan::{Inputs, Situation, forecast, plan};

@@ -26,7 +26,9 @@ pub fn day_ms(zone: &TimeZone, date: Date) -> Range<u64> {
     real_time(zone, &(date.into()..add_days(date, 1).into()))
 }
 
-pub(crate) fn add_days(date: Date, days: i64) -> Date {
+/// The date that is `days` later. It stops at the ends of the calendar.
+#[must_use]
+pub fn add_days(date: Date, days: i64) -> Date {
     date.saturating_add(SignedDuration::from_hours(24 * days))
 }
 

@@ -9,17 +9,27 @@ mod dj;
 #[cfg(test)]
 mod tests;
 mod timetable;
+mod typed;
 
 pub use broadcast::{Broadcast, all_broadcasts, broadcast_at, broadcasts};
-pub use calendar::{day_ms, local_time};
+pub use calendar::{add_days, day_ms, local_time};
 pub use dj::{Access, DjTimes, EARLY_MS};
 use jiff::tz::TimeZone;
 pub use timetable::{Airtime, Overlap, on_air, overlaps, timetable};
+pub use typed::{find_broadcast, parse_date, parse_dated_slot};
 
 /// The cluster's time zone is missing from this node's time zone database.
 #[derive(Debug, thiserror::Error)]
 #[error("this node does not know the time zone {0}, which the schedule needs; install the package tzdata there")]
 pub struct UnknownTimeZone(String);
+
+/// Like [`time_zone`], for polls that cannot wait. It reads the disk only when jiff's cache has expired.
+///
+/// # Errors
+/// This node does not know the zone.
+pub fn cached_time_zone(name: &str) -> Result<TimeZone, UnknownTimeZone> {
+    if name == "UTC" { Ok(TimeZone::UTC) } else { TimeZone::get(name).map_err(|_| UnknownTimeZone(name.to_owned())) }
+}
 
 /// Loads a time zone by its IANA name.
 ///

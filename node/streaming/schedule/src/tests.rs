@@ -223,3 +223,26 @@ fn dj_may_send_during_their_slots_and_airtimes() {
     let anna = DjTimes::of(&mount, "anna").unwrap();
     assert_eq!(anna.periods(&berlin(), ms("02-23T00:00"))[0], ms("02-23T17:00")..ms("02-23T20:00"));
 }
+
+#[test]
+fn dates_and_broadcasts_are_read_as_typed() {
+    let today = "2027-01-04".parse().unwrap();
+    let dated = |text| parse_dated_slot(text, today).map(|it| it.map(|(date, slot)| format!("{date} {slot}"))).ok();
+    for text in ["2027-01-05 20:00-22:00", " 2027-1-5, 8-10pm", "2027-01-05T20:00-22:00", "Tomorrow Tue 20-22"] {
+        assert_eq!(dated(text), Some(Some("2027-01-05 Tue 20:00-22:00".into())), "{text}");
+    }
+    assert_eq!(dated("Tue 20-22"), Some(None));
+    for text in ["2027-02-30 20-22", "2027-01-05 Wed 20-22", "2027-01-05", "0027-01-05 20-22", "today 9-5"] {
+        assert_eq!(dated(text), None, "{text}");
+    }
+    assert!(["05.01.2027", "2027-01-05 20:00", "", "é"].iter().all(|text| parse_date(text, today).is_err()));
+
+    let mut news = show("news", "Tue 8:00-8:05;Tue 18:00-18:05;Wed 8:00-8:05", "weekly", "01-01");
+    change(&mut news, "01-06T08:00", moved("01-08", "Fri 09:00-09:05"));
+    let find = |text| find_broadcast(&news, &berlin(), text, today).map(|it| it.regular_start.to_string()).ok();
+    assert_eq!(find("tomorrow 18:00").as_deref(), Some("2027-01-05T18:00:00"));
+    for text in ["2027-01-06", "2027-01-06T08:00", "2027-01-08", "2027-01-08 9:00"] {
+        assert_eq!(find(text).as_deref(), Some("2027-01-06T08:00:00"), "{text}");
+    }
+    assert_eq!(["2027-01-05", "2027-01-07", "2026-12-30", "2027-01-05 25:00"].map(find), [None, None, None, None]);
+}

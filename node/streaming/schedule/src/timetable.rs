@@ -35,6 +35,18 @@ impl Overlap<'_> {
         let (winner, loser) = (&self.winner.period, &self.loser.period);
         winner.start.max(loser.start)..winner.end.min(loser.end)
     }
+
+    /// Why the winner takes precedence.
+    #[must_use]
+    pub fn reason(&self) -> &'static str {
+        match (rank(&self.winner), rank(&self.loser)) {
+            (winner, loser) if winner.0 > loser.0 && self.winner.is_moved() => "it was moved there",
+            (winner, loser) if winner.0 > loser.0 => "it runs less often",
+            (winner, loser) if winner.1 > loser.1 => "it starts later",
+            (winner, loser) if winner.2 > loser.2 => "it is shorter",
+            _ => "the times are equal and its id is higher",
+        }
+    }
 }
 
 /// Of two overlapping broadcasts, the higher one wins: the rarer, then the one that starts later, then the shorter.

@@ -19,7 +19,6 @@ pub mod origin;
 pub mod problems;
 pub mod rejections;
 mod replication;
-pub mod schedule;
 mod show_tracker;
 
 pub use context::Context;

@@ -12,6 +12,7 @@ mod programme;
 mod records;
 mod station;
 mod trace;
+mod week;
 mod world;
 
 use std::{path::PathBuf, rc::Rc};
@@ -41,6 +42,8 @@ pub struct Options {
     pub log_level: String,
     /// Whether the mount plays playlists, instead of sources and fallbacks.
     pub playout: bool,
+    /// Whether to play a compressed week of shows. The seed then decides only the network and the timing.
+    pub shows: bool,
 }
 
 impl Options {
@@ -54,6 +57,7 @@ impl Options {
             episodes: 10,
             log_level: "info".into(),
             playout: false,
+            shows: false,
         }
     }
 }
@@ -146,6 +150,7 @@ pub fn simulate(seed: u64, options: &Options) -> anyhow::Result<Report> {
     let mut rng = fastrand::Rng::with_seed(seed);
     let (machine_rng, world_rng) = (rng.fork(), rng.fork());
     let plan = match options.playout {
+        _ if options.shows => Plan::cluster(&mut rng, 3),
         true => Plan::with_playout(&mut rng, seed, options.episodes),
         false => Plan::new(&mut rng, options.episodes),
     };
@@ -153,7 +158,9 @@ pub fn simulate(seed: u64, options: &Options) -> anyhow::Result<Report> {
     let folder = tempfile::tempdir()?;
     let mut world = World::new(&plan, machines(&plan, &folder, options, machine_rng)?, options, world_rng);
     let reference = options.playout.then(|| undisturbed_programme(&plan, options, &mut rng).map(Rc::new)).transpose();
-    if let Err(error) = reference.and_then(|reference| world.run(reference)) {
+    if let Err(error) =
+        reference.and_then(|reference| if options.shows { world.run_week() } else { world.run(reference) })
+    {
         let at_ms = world.machines.now_ms();
         world
             .findings

@@ -32,6 +32,9 @@ struct Arguments {
     /// Play playlists, and compare every frame with an undisturbed run
     #[arg(long)]
     playout: bool,
+    /// Play a compressed week of shows, and check what listeners hear and the episodes
+    #[arg(long, conflicts_with = "playout")]
+    shows: bool,
 }
 
 #[derive(Default)]
@@ -72,7 +75,7 @@ fn main() -> anyhow::Result<ExitCode> {
     let (arguments, totals, began) = (Arguments::parse(), Totals::default(), Instant::now());
     let mut options = Options::new(std::env::current_exe()?.parent().context("the program has no folder")?);
     options.log_level = arguments.trace.clone().unwrap_or(options.log_level);
-    (options.episodes, options.playout) = (arguments.episodes, arguments.playout);
+    (options.episodes, options.playout, options.shows) = (arguments.episodes, arguments.playout, arguments.shows);
     let cpus = thread::available_parallelism()?.get().min(usize::try_from(arguments.seeds)?);
     thread::scope(|scope| {
         let (arguments, options, totals) = (&arguments, &options, &totals);

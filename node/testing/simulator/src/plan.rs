@@ -123,7 +123,8 @@ fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
 }
 
 impl Plan {
-    fn cluster(rng: &mut Rng, nodes: Host) -> Self {
+    /// A cluster without mounts and faults.
+    pub(crate) fn cluster(rng: &mut Rng, nodes: Host) -> Self {
         let (round_trip_ms, loss_per_mille) = pick(rng, &[(0, 0), (0, 0), (20, 0), (80, 10), (120, 0), (150, 0)]);
         Self { nodes, round_trip_ms, loss_per_mille, mounts: Vec::new(), episodes: Vec::new() }
     }

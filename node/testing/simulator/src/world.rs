@@ -1,6 +1,7 @@
 //! Runs one plan: sets up the station, injects the faults, and collects the findings.
 
 mod playout;
+mod week;
 
 use std::{collections::BTreeSet, fs, rc::Rc};
 
@@ -186,7 +187,7 @@ impl<'a> World<'a> {
 
     fn run_episode(&mut self, mut episode: Episode) -> anyhow::Result<()> {
         if episode.aims_at_playout {
-            episode.aim_at(self.playing_node()?);
+            episode.aim_at(self.playing_node(&self.plan.mounts[0].name)?);
         }
         self.episode = Some((self.machines.now_ms(), episode.clone()));
         self.add_listeners();

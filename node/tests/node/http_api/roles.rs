@@ -32,6 +32,16 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET nodes", Viewer, 200, ""),
     ("GET nodes/{node}", Viewer, 200, ""),
     ("PATCH nodes/{node}", Owner, 200, r#"{"drained": false}"#),
+    ("POST nodes/{node}/removal", Owner, 409, "{}"),
+    ("GET removals", Viewer, 200, ""),
+    ("POST join-commands", Owner, 201, ""),
+    ("GET doctor", Owner, 200, ""),
+    ("GET backup", Viewer, 200, ""),
+    ("POST backup", Owner, 409, ""),
+    ("GET domain", Viewer, 200, ""),
+    ("GET domain/check", Owner, 200, ""),
+    ("GET certificate", Viewer, 200, ""),
+    ("POST certificate/renewal", Owner, 409, "{}"),
     ("GET settings", Viewer, 200, ""),
     ("GET settings/{name}", Viewer, 200, ""),
     ("PUT settings/{name}", Owner, 200, r#"{"value": "Radio {name}"}"#),
@@ -47,8 +57,17 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET mounts/{mount}/djs", Viewer, 200, ""),
     ("POST mounts/{mount}/djs", Operator, 201, r#"{"name": "{name}"}"#),
     ("PATCH mounts/{mount}/djs/{name}", Operator, 200, r#"{"slots": ["Tue 20:00-22:00"]}"#),
+    ("POST mounts/{mount}/djs/{name}/password", Operator, 200, ""),
     ("DELETE mounts/{mount}/djs/{name}", Operator, 204, ""),
     ("GET mounts/{mount}/djs/{name}", Viewer, 404, ""),
+    ("GET shows", Viewer, 200, ""),
+    ("GET mounts/{mount}/shows", Viewer, 200, ""),
+    ("GET mounts/{mount}/broadcasts", Viewer, 200, ""),
+    ("POST mounts/{mount}/shows", Operator, 201, r#"{"name": "{name}", "slots": ["2099-01-06 20:00-22:00"]}"#),
+    ("PATCH mounts/{mount}/shows/{name}", Operator, 200, r#"{"settings": {"description": "Jazz"}}"#),
+    ("PUT mounts/{mount}/shows/{name}/broadcasts/{date}", Operator, 200, r#"{"state": "cancelled"}"#),
+    ("DELETE mounts/{mount}/shows/{name}", Operator, 200, ""),
+    ("GET mounts/{mount}/shows/{name}", Viewer, 404, ""),
     ("GET sources", Viewer, 200, ""),
     ("GET mounts/{mount}/source", Viewer, 404, ""),
     ("DELETE mounts/{mount}/source", Operator, 409, ""),
@@ -84,10 +103,17 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("DELETE mounts/{mount}/queue/{entry}", Operator, 409, ""),
     ("GET hooks", Owner, 200, ""),
     ("POST hooks", Owner, 201, r#"{"event": "node-down", "url": "http://{address}/{name}"}"#),
+    ("POST hooks/{id}/test", Owner, 200, ""),
     ("DELETE hooks/{id}", Owner, 204, ""),
+    ("GET alerts", Owner, 200, ""),
+    ("POST alerts", Owner, 201, r#"{"channel": "json", "url": "http://{address}/{name}"}"#),
+    ("POST alerts/{id}/test", Owner, 200, ""),
+    ("DELETE alerts/{id}", Owner, 204, ""),
     ("GET users", Owner, 200, ""),
     ("POST users", Owner, 201, r#"{"name": "{name}", "role": "viewer"}"#),
     ("POST users/{name}/password", Owner, 200, ""),
+    ("POST invitations", Owner, 201, r#"{"name": "{name}"}"#),
+    ("GET invitations", Owner, 200, ""),
     ("DELETE users/{name}", Owner, 204, ""),
     ("GET auth", Owner, 200, ""),
     ("PUT auth", Owner, 200, r#"{"enabled": {auth}}"#),
@@ -110,6 +136,7 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET dj/live", Dj, 400, ""),
     ("POST session", Nothing, 400, "{}"),
     ("GET session", Login, 200, ""),
+    ("PUT session/password", Login, 400, "{}"),
     ("DELETE session", Login, 204, ""),
 ];
 
@@ -168,7 +195,7 @@ async fn add_music(owner: &Client, caller: &Caller) {
 async fn try_route(caller: &Caller, route: &str, body: &str, id: &str) -> Reply {
     let mount = if route == "DELETE mounts/{mount}" { "dj%2F{name}" } else { "dj%2Flive" };
     let line = route.replace("settings/{name}", "settings/station-name").replace("{mount}", mount);
-    let line = line.replace("{track}", "one.mp3").replace("{entry}", "1");
+    let line = line.replace("{track}", "one.mp3").replace("{entry}", "1").replace("{date}", "2099-01-06");
     let line =
         line.replace("{node}", "n0").replace("{kind}", "ppl").replace("{id}", id).replace("{name}", &caller.name);
     let body = body.replace("{name}", &caller.name).replace("{address}", &caller.client.address.to_string());
@@ -231,6 +258,9 @@ async fn every_route_admits_exactly_its_roles() {
     assert_eq!(document["openapi"], "3.1.0");
     check_references(&document, &document);
     check_table_is_complete(&document);
+    // Without a domain, the checks query no resolver.
+    assert_eq!(owner.send("PUT settings/domain", json!({ "value": "" })).await.expect(200)["value"], "");
+    assert_eq!(owner.call("GET domain").await.expect(200)["domain"], "");
     owner.send("POST mounts", json!({ "name": "/dj/live" })).await.expect(201);
     for (round, is_auth_enabled) in [("auth-off", false), ("auth-on", true)] {
         owner.send("PUT auth", json!({ "enabled": is_auth_enabled })).await.expect(200);

@@ -200,7 +200,7 @@ async fn rewind_serves_the_live_bytes_from_the_recording_under_the_current_rules
     let private = MountSettings { private: Some(true), ..Default::default() };
     let recorded_only = MountSettings { private: Some(false), record_s: Some(3_600), ..Default::default() };
     for (settings, clear, status) in [(private, vec![], " 403 "), (recorded_only, vec!["rewind".into()], " 404 ")] {
-        let request = EditMountRequest { name: "/live".into(), settings: Some(settings), clear, username: None };
+        let request = EditMountRequest { name: "/live".into(), settings: Some(settings), clear, ..Default::default() };
         admin(context).await.edit_mount(request).await.expect("the mount is edited");
         for target in [rewind, &segment] {
             let (head, body) = get(context, target, "b").await;

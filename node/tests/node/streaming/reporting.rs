@@ -38,9 +38,10 @@ async fn each_event_is_posted_once_also_to_a_hook_that_fails_at_first() {
     let (mut cluster, (url, mut posted)) = (Cluster::start(3).await, receiver().await);
     let mut ops = OpsClient::connect(cluster.configs[0].client_urls[0].clone()).await.unwrap();
     for event in ["source-up", "source-down", "listener-in", "listener-out", "node-down"] {
-        ops.add_hook(HookInfo { id: 0, event: event.into(), url: url.clone() }).await.unwrap();
+        ops.add_hook(HookInfo { id: 0, event: event.into(), url: url.clone(), ..HookInfo::default() }).await.unwrap();
     }
-    let refused = ops.add_hook(HookInfo { id: 0, event: "title".into(), url: "file:///a".into() }).await;
+    let refused =
+        ops.add_hook(HookInfo { id: 0, event: "title".into(), url: "file:///a".into(), ..HookInfo::default() }).await;
     assert_eq!(refused.unwrap_err().code(), tonic::Code::InvalidArgument);
     let mut next = async |kind: &str, node: &str| {
         let event = timeout(TIMEOUT, posted.recv()).await.expect(kind).unwrap();

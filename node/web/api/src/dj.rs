@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use autoradio_admin::DjSession;
-use autoradio_proto::admin::RecordedShow;
+use autoradio_proto::admin::{BroadcastInfo, RecordedShow};
 use axum::{
     extract::State,
     http::{HeaderMap, StatusCode},
@@ -31,6 +31,8 @@ pub(crate) fn routes() -> OpenApiRouter<Api> {
 #[derive(Serialize, ToSchema)]
 struct DjStatus {
     mount: String,
+    /// The mount's name for listeners; empty if none is set.
+    stream_name: String,
     name: String,
     /// The time zone of `slots`.
     timezone: String,
@@ -57,6 +59,8 @@ struct DjStatus {
     /// The current and the next periods in which the DJ may send, for about two weeks. Empty if the DJ may always send,
     /// or never again.
     next_slots: Vec<DjPeriod>,
+    /// The current and the next broadcasts of the DJ's shows, including cancelled ones.
+    broadcasts: Vec<BroadcastInfo>,
 }
 
 /// A period in which a DJ may send.
@@ -92,6 +96,7 @@ async fn status(State(api): State<Api>, login: DjLogin) -> Result<Json<DjStatus>
     Ok(Json(DjStatus {
         mount: login.mount.to_string(),
         name: state.info.name,
+        stream_name: state.stream_name,
         timezone: state.timezone,
         now_ms: state.now_ms,
         on_air: state.info.on_air,
@@ -104,6 +109,7 @@ async fn status(State(api): State<Api>, login: DjLogin) -> Result<Json<DjStatus>
         node_url: state.node_url,
         rtmp_urls: state.rtmp_urls,
         slots: state.info.slots,
+        broadcasts: state.broadcasts,
         next_slots: state.periods.into_iter().map(to_json).collect(),
     }))
 }

@@ -2,7 +2,10 @@
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
@@ -19,6 +22,15 @@ use tokio::time::Instant;
 /// the next regular write to the listener, so it needs no extra bandwidth.
 pub(crate) const SHORT_BURST: Duration = Duration::from_secs(1);
 
+/// Downloads share this fraction of the bandwidth that live listeners leave. The rest is for their bursts.
+const DOWNLOADS_DIVISOR: u64 = 2;
+/// Downloads keep this fraction of the limit on a full node, so that they still end.
+const DOWNLOADS_MIN_DIVISOR: u64 = 50;
+/// Downloads take turns of this length.
+const DOWNLOAD_TURN_MS: u64 = 20;
+/// Shorter turns would cost more CPU time than they are worth.
+const DOWNLOAD_TURN_BYTES_MIN: u64 = 16 << 10;
+
 /// This node's `--bwlimit`, and how much of it is in use. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Bandwidth(Arc<Inner>);
@@ -28,6 +40,8 @@ struct Inner {
     limit: Limit,
     started: Instant,
     ledger: Mutex<Ledger>,
+    /// The end of the last download's turn, in microseconds since `started`.
+    downloads_until_us: AtomicU64,
 }
 
 /// Guard for one listener's bandwidth. Dropping it frees the bandwidth.
@@ -42,7 +56,7 @@ impl Bandwidth {
     /// Starts with no bandwidth reserved.
     #[must_use]
     pub fn new(limit: Limit) -> Self {
-        Self(Arc::new(Inner { limit, started: Instant::now(), ledger: Mutex::default() }))
+        Self(Arc::new(Inner { limit, started: Instant::now(), ledger: Mutex::default(), downloads_until_us: 0.into() }))
     }
 
     /// Reserves bandwidth for a listener, even beyond the limit. The returned [`Room`] says whether the listener fits.
@@ -66,6 +80,20 @@ impl Bandwidth {
     /// Counts a client group's request for an HLS segment of this size, which lasts its player for `period_ms`.
     pub(crate) fn count_fetch(&self, mount: &MountName, segment: u64, group: u64, bytes: usize, period_ms: u64) {
         self.ledger().add_fetch(mount, (segment, group), bytes as u64 * 1_000 / period_ms, self.now_ms());
+    }
+
+    /// Books a turn for a download that wants to send `bytes`, so that downloads do not starve live listeners. Returns
+    /// the bytes that it may send, and the time until which it must wait.
+    pub(crate) fn schedule_download(&self, bytes: u64) -> (u64, Option<Instant>) {
+        let Inner { limit, started, downloads_until_us, .. } = &*self.0;
+        let Some(limit) = limit.bytes_per_s().filter(|_| !limit.is_guess) else { return (bytes, None) };
+        let spare = limit.saturating_sub(self.ledger().needed_bytes_per_s());
+        let bytes_per_s = (spare / DOWNLOADS_DIVISOR).max(limit / DOWNLOADS_MIN_DIVISOR);
+        let bytes = bytes.min((bytes_per_s * DOWNLOAD_TURN_MS / 1_000).max(DOWNLOAD_TURN_BYTES_MIN));
+        let now_us = self.now_ms() * 1_000;
+        downloads_until_us.fetch_max(now_us, Relaxed);
+        let turn_us = downloads_until_us.fetch_add(bytes * 1_000_000 / bytes_per_s, Relaxed);
+        (bytes, (turn_us > now_us).then(|| *started + Duration::from_micros(turn_us)))
     }
 
     /// Recomputes the bandwidth that this node needs, and returns it in bytes per second. The total includes the local
@@ -103,5 +131,25 @@ impl Reservation {
 impl Drop for Reservation {
     fn drop(&mut self) {
         self.bandwidth.ledger().remove_listener(&self.mount);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn downloads_share_half_of_what_listeners_leave() {
+        // The time at which 1 MB has been sent with a limit of 1 MB/s.
+        let seconds = |is_guess, listeners| {
+            let bandwidth = Bandwidth::new(Limit { mbit_per_s: 8, is_guess });
+            (0..listeners).for_each(|_| _ = bandwidth.ledger().add_listener(&"/a".parse().unwrap(), 128_000));
+            let mut rest = 1_000_000;
+            while rest > 0 {
+                rest -= bandwidth.schedule_download(rest).0;
+            }
+            bandwidth.schedule_download(1).1.map_or(0, |turn| (turn - Instant::now()).as_secs())
+        };
+        assert_eq!([seconds(true, 0), seconds(false, 0), seconds(false, 30), seconds(false, 100)], [0, 2, 4, 50]);
     }
 }

@@ -7,6 +7,7 @@ use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, v
 use autoradio_events::Reporter;
 use autoradio_icecast::SharedState;
 use autoradio_icy::forwarded::TrustedProxy;
+use autoradio_library::Library;
 use autoradio_runtime::{connection_limits::FairLimiter, open_files::ConnectionLimits, supervisor::Supervisor};
 use autoradio_sources::{Intros, Transcoders};
 use autoradio_stream::{ingest::Ingest, logs::MountLogs, origin::Claims};
@@ -70,6 +71,8 @@ pub struct Context {
     pub hls: HlsListeners,
     /// Reads past HLS segments from the recordings.
     pub rewind: Rewind,
+    /// Holds the audio of episodes.
+    pub library: Library,
     /// Connections that are passed to the next process.
     pub handover: Arc<Handover>,
     /// The transcoders that this node runs.

@@ -65,23 +65,35 @@ type Protocol = Box<dyn FnOnce(Upgraded) -> Pin<Box<dyn Future<Output = ()> + Se
 /// Continues an HTTP/1 connection with another protocol after a 101 response.
 ///
 /// The protocol runs in the connection's task, so it counts against the connection limit and ends when the node stops.
-/// The connection is never evicted. Authenticate the client first, and apply timeouts.
+/// The protocol must apply timeouts.
 #[derive(Clone)]
-pub struct Upgrade(Arc<Mutex<Option<Protocol>>>);
+pub struct Upgrade {
+    protocol: Arc<Mutex<Option<Protocol>>>,
+    pub(crate) is_evictable: bool,
+}
 
 impl Upgrade {
-    /// Creates the extension. `protocol` receives the connection.
+    /// Creates the extension for an authenticated client, whose connection is never evicted. `protocol` receives the
+    /// connection.
     pub fn new<F>(protocol: impl FnOnce(Upgraded) -> F + Send + 'static) -> Self
     where
         F: Future<Output = ()> + Send + 'static,
     {
         let protocol: Protocol = Box::new(|connection| Box::pin(protocol(connection)));
         // Extensions must implement `Clone` and `Sync`, which a `FnOnce` does not.
-        Self(Arc::new(Mutex::new(Some(protocol))))
+        Self { protocol: Arc::new(Mutex::new(Some(protocol))), is_evictable: false }
+    }
+
+    /// Like [`Self::new`], for an anonymous client. The connection can be evicted, and ends when a handover begins.
+    pub fn evictable<F>(protocol: impl FnOnce(Upgraded) -> F + Send + 'static) -> Self
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        Self { is_evictable: true, ..Self::new(protocol) }
     }
 
     pub(crate) async fn run(self, connection: Upgraded) {
-        let protocol = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let protocol = self.protocol.lock().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(protocol) = protocol {
             protocol(connection).await;
         }

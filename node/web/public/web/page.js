@@ -1,19 +1,25 @@
 // Keeps the public page current, and follows its links without interrupting the player.
 // The server renders every state. This script fetches the page again and applies the differences.
 
-const POLL_INTERVAL_MS = 10_000;
+import { EpisodeBar } from "./episodes.js";
+import { localizeTimes } from "./times.js";
+
+const POLL_INTERVAL_MS = 1_000 * Number(document.body.dataset.pollS ?? 10);
 const TIMEOUT_MS = 8_000;
 const MESSAGE_MS = 4_000;
 const DEFAULT_COVER = "/static/public/cover.png";
-const UNREACHABLE = "Cannot reach the station. Retrying…";
+/** The server puts the messages into the page, in the listener's language. */
+const { unreachable: UNREACHABLE = "", copied: COPIED = "", selected: SELECTED = "" } = document.getElementById("status")?.dataset ?? {};
 
 /** @type {Set<string>} */
 const brokenCovers = new Set();
 /** @type {AbortController | null} */
 let pendingRequest = null;
 
-/** @returns {(HTMLElement & { stop(): void }) | null} */
+/** @returns {import("./episodes.js").LivePlayer | null} */
 const player = () => document.querySelector("autoradio-player");
+const episodeElement = document.getElementById("episode");
+const episodeBar = episodeElement && new EpisodeBar(episodeElement, player);
 
 /** Shows a message, which screen readers also announce. @param {string} text */
 function showStatus(text) {
@@ -34,13 +40,7 @@ function showBriefly(text) {
 
 /** Makes the changes that depend on the browser. @param {Document} page */
 function prepare(page) {
-  for (const time of page.querySelectorAll("time")) {
-    const at = new Date(time.dateTime);
-    const isToday = at.toDateString() === new Date().toDateString();
-    /** @type {Intl.DateTimeFormatOptions} */
-    const day = isToday ? {} : { month: "short", day: "numeric" };
-    time.textContent = at.toLocaleString([], { ...day, hour: "numeric", minute: "2-digit" });
-  }
+  localizeTimes(page);
   for (const fallback of page.querySelectorAll("noscript")) fallback.remove();
   for (const button of page.querySelectorAll(".copy button")) button.removeAttribute("hidden");
   for (const image of page.querySelectorAll("img")) {
@@ -62,6 +62,8 @@ function replaceBrokenCover(image) {
  * @param {ChildNode} fresh
  */
 function update(shown, fresh) {
+  // The listener decides which days are unfolded.
+  if (shown instanceof HTMLDetailsElement && fresh instanceof HTMLDetailsElement) fresh.open = shown.open;
   if (shown.isEqualNode(fresh)) return;
   if (!(shown instanceof Element && fresh instanceof Element && shown.tagName === fresh.tagName)) {
     shown.replaceWith(fresh);
@@ -120,8 +122,8 @@ async function navigate(url, isNew) {
   if (title === null) return;
   document.title = title;
   document.querySelector("form")?.reset();
-  const isList = url.hash === "#streams";
-  const heading = document.getElementById(isList ? "streams" : "selected");
+  const isList = ["#streams", "#episodes"].includes(url.hash);
+  const heading = document.getElementById(isList ? url.hash.slice(1) : "selected");
   heading?.focus({ preventScroll: true });
   if (isList) heading?.scrollIntoView();
   else scrollTo(0, 0);
@@ -132,10 +134,10 @@ async function copy(code) {
   getSelection()?.selectAllChildren(code);
   try {
     await navigator.clipboard.writeText(code.textContent ?? "");
-    showBriefly("Copied");
+    showBriefly(COPIED);
   } catch {
     // The clipboard API exists only on HTTPS pages.
-    showBriefly(document.execCommand("copy") ? "Copied" : "The text is selected. Copy it with your browser.");
+    showBriefly(document.execCommand("copy") ? COPIED : SELECTED);
   }
 }
 
@@ -145,9 +147,12 @@ document.addEventListener("click", (event) => {
   if (code) void copy(code);
   const link = event.target.closest("a");
   const hasModifier = event.ctrlKey || event.metaKey || event.shiftKey || event.altKey;
-  if (link?.origin === location.origin && link.pathname === "/" && !hasModifier) {
+  if (link?.matches(".listen") && episodeBar && !hasModifier) {
     event.preventDefault();
-    // A link to the list keeps the stream that is playing. The heading's link returns to the main stream.
+    episodeBar.play(link);
+  } else if (link?.origin === location.origin && link.pathname === "/" && !hasModifier) {
+    event.preventDefault();
+    // A link to a list keeps the stream that is playing. The heading's link returns to the main stream.
     const url = new URL(link.href);
     void navigate(url.hash ? withCurrentMount(url) : url, true);
   }

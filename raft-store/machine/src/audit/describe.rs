@@ -34,6 +34,7 @@ impl Machine {
             Command::As(attributed) => match &attributed.command {
                 Command::Auth(command) => auth_changes(&self.auth, command),
                 Command::Trust(command) => trust_change(command).into_iter().collect(),
+                Command::Login(command) => logins::command_change(command).into_iter().collect(),
                 Command::Alarm { alarm, active } => vec![alarm_change(*alarm, *active)],
                 Command::Reassign(request) => vec![reassignment_change(request)],
                 _ => Vec::new(),

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use super::{AuthRefusal, CallerIdentity, Credentials, User};
 use crate::{
     Command, DeleteRequest, LeaseId, Machine, Op, PutRequest, Refusal, Rules, TxnRequest,
-    login::{SecretHash, Subject},
+    login::{LoginCommand, SecretHash, Subject},
     ranges::{cover, cover_keys},
     span::Span,
 };
@@ -28,7 +28,7 @@ pub enum Access<'a> {
     LeaseChange(LeaseId),
     /// List all leases.
     AllLeases,
-    /// Read a user's roles. Allowed for that user and for root.
+    /// Read a user's roles, or choose their password. Allowed for that user and for root.
     User(&'a str),
     /// Read a role's permissions. Allowed for users with that role and for root.
     Role(&'a str),
@@ -197,6 +197,7 @@ impl Machine {
                 None => self.check_root(who),
             },
             Command::Library(write) => self.permit_library(who, write.mount()),
+            Command::Login(LoginCommand::ChoosePassword { user, .. }) => self.permit(who, Access::User(user)),
             // All other commands, including future ones, require root.
             _ => self.check_root(who),
         }

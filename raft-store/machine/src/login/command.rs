@@ -3,8 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ApiToken, Link, RecordKind, SecretHash, Session, Subject, revocation};
-use crate::{AuthRefusal, Machine, Refusal, Response, quota::VERSION_BYTES, values};
+use super::{ApiToken, Invitation, Link, RecordKind, SecretHash, Session, Subject, revocation};
+use crate::{AuthRefusal, Level, LogIndex, Machine, Refusal, Response, quota::VERSION_BYTES, values};
 
 /// Maximum number of sessions, which take a few megabytes. A further login ends the oldest session.
 pub const SESSIONS_MAX: usize = 5_000;
@@ -21,7 +21,7 @@ pub const REMOVALS_MAX: usize = 1_000;
 /// An upper bound for the size of a record with its key, for the quota.
 const RECORD_BYTES: u64 = 2_048;
 
-/// The credential that a node verified before it proposed a session.
+/// The credential that a node verified before it proposed a session or a new password.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Proof {
     /// A password matched the stored password hash that has this hash. The login fails if the password has changed
@@ -59,9 +59,36 @@ pub enum LoginCommand {
     },
     /// Remove records of any kind. Unknown hashes are ignored.
     Remove(Vec<SecretHash>),
+    /// Store an invitation in place of the user's earlier one.
+    Invite {
+        /// The hash of the invitation's secret.
+        hash: SecretHash,
+        /// The new invitation.
+        invitation: Invitation,
+    },
+    /// Store the password that a user has chosen, and end their sessions, links and invitation. Fails with
+    /// [`AuthRefusal::Failed`] if the proof is no longer valid.
+    ChoosePassword {
+        /// The user's name.
+        user: String,
+        /// The hash of the new password.
+        password_hash: String,
+        /// The user's current password, or the link of their invitation.
+        proof: Proof,
+    },
 }
 
 impl LoginCommand {
+    /// The lowest level at which the command may be proposed.
+    pub(crate) fn level(&self) -> Level {
+        match self {
+            Self::StartSession { .. } | Self::CreateLink { .. } | Self::CreateToken { .. } | Self::Remove(_) => {
+                Level::SEVENTH
+            }
+            Self::Invite { .. } | Self::ChoosePassword { .. } => Level::EIGHTH,
+        }
+    }
+
     /// The maximum number of bytes that the command can add to the store.
     pub(crate) fn cost(&self) -> u64 {
         if matches!(self, Self::Remove(_)) { 0 } else { VERSION_BYTES + RECORD_BYTES }
@@ -69,7 +96,7 @@ impl LoginCommand {
 }
 
 impl Machine {
-    pub(crate) fn execute_login(&mut self, command: &LoginCommand) -> Result<Response, Refusal> {
+    pub(crate) fn execute_login(&mut self, index: LogIndex, command: &LoginCommand) -> Result<Response, Refusal> {
         match command {
             LoginCommand::StartSession { hash, session, proof } => {
                 self.redeem(proof, session)?;
@@ -99,6 +126,10 @@ impl Machine {
                     self.store.delete(&key);
                 }
             }
+            LoginCommand::Invite { hash, invitation } => self.invite(hash, invitation)?,
+            LoginCommand::ChoosePassword { user, password_hash, proof } => {
+                self.choose_password(index, user, password_hash, proof)?;
+            }
         }
         Ok(Response::Done)
     }
@@ -118,7 +149,7 @@ impl Machine {
         if is_valid { Ok(()) } else { Err(AuthRefusal::Failed) }
     }
 
-    fn password_hash_of(&self, subject: &Subject) -> Option<String> {
+    pub(super) fn password_hash_of(&self, subject: &Subject) -> Option<String> {
         match subject {
             Subject::User(name) => self.auth_user(name)?.password_hash.clone(),
             Subject::Dj { mount, name } => {

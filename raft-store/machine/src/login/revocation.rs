@@ -31,12 +31,13 @@ pub(super) fn dj_password_hashes(mount: &[u8]) -> BTreeMap<String, String> {
 }
 
 impl Machine {
-    /// Ends the sessions and links of each user whom an applied command deleted or gave a new password.
+    /// Ends the sessions, links and invitation of each user whom an applied command deleted or gave a new password.
     pub(crate) fn end_user_sessions(&mut self, command: &AuthCommand) {
         match command {
             AuthCommand::All(commands) => commands.iter().for_each(|command| self.end_user_sessions(command)),
             AuthCommand::UserDelete { name } | AuthCommand::UserPassword { name, .. } => {
                 self.end_sessions(|subject| subject.user() == Some(name.as_str()));
+                self.end_invitation(name);
             }
             _ => {}
         }

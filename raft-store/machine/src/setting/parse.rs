@@ -95,6 +95,16 @@ pub(super) fn station_name(text: &str) -> Result<String, String> {
     is_valid.then(|| text.to_owned()).ok_or_else(|| format!("give one line of at most {STATION_NAME_BYTES_MAX} bytes"))
 }
 
+/// Accepts `#rgb` and `#rrggbb`. The `#` is optional, because it starts a comment in a shell.
+pub(super) fn color(text: &str) -> Result<String, String> {
+    let digits = text.strip_prefix('#').unwrap_or(text).to_ascii_lowercase();
+    match (digits.bytes().all(|digit| digit.is_ascii_hexdigit()), digits.len()) {
+        (true, 6) => Ok(format!("#{digits}")),
+        (true, 3) => Ok(['#'].into_iter().chain(digits.chars().flat_map(|digit| [digit; 2])).collect()),
+        _ => Err("give a colour as 3 or 6 hexadecimal digits, such as #4f3fd0".into()),
+    }
+}
+
 /// Sorts a list of ports and removes duplicates.
 pub(super) fn ports(text: &str) -> Result<String, String> {
     let ports: Result<BTreeSet<NonZeroU16>, _> = text.split(',').map(|port| port.trim().parse()).collect();

@@ -223,6 +223,48 @@ fn restored_cluster_keeps_api_tokens_but_no_sessions_or_links() {
     assert!(is_valid(&run, "token") && !is_valid(&run, "session") && run.machine.logins().links.is_empty());
 }
 
+fn invite(secret: &str, user: &str) -> Command {
+    let invitation = Invitation { user: user.into(), expires_ms: 5_000 };
+    Command::Login(LoginCommand::Invite { hash: hash(secret), invitation })
+}
+
+fn choose(user: &str, proof: Proof) -> Command {
+    Command::Login(LoginCommand::ChoosePassword { user: user.into(), password_hash: "$argon2id$new".into(), proof })
+}
+
+#[test]
+fn only_the_newest_invitation_sets_a_password_and_only_once() {
+    let (mut run, failed) = (station(), Refusal::from(AuthRefusal::Failed));
+    assert!(matches!(refusal(&mut run, invite("early", "anna")), Refusal::LevelTooLow { .. }));
+    run.raise(Level::EIGHTH);
+    assert_eq!(refusal(&mut run, invite("stranger", "eve")), AuthRefusal::UserNotFound.into());
+    for command in [Command::Auth(add_user("bert")), invite("old", "anna"), as_root(invite("new", "anna"))] {
+        run.ok(command);
+    }
+    run.machine = run.machine.into_new_cluster(8, &member(9, "host9"));
+    run.ok(anna_logs_in("session", 1_000));
+    assert_eq!(run.machine.logins().expired(5_000).collect::<Vec<_>>(), [&hash("new")]);
+    assert_eq!(refusal(&mut run, choose("anna", Proof::Link(hash("old")))), failed);
+    assert_eq!(refusal(&mut run, choose("bert", Proof::Link(hash("new")))), failed);
+    run.ok(as_root(choose("anna", Proof::Link(hash("new")))));
+    assert!(!is_valid(&run, "session"));
+    assert_eq!(refusal(&mut run, choose("anna", Proof::Link(hash("new")))), failed);
+    let actions: Vec<_> =
+        run.machine.audit().take(2).map(|entry| format!("{} {}", entry.action, entry.target)).collect();
+    assert_eq!(actions, ["user's password changed anna", "user invited anna"]);
+}
+
+#[test]
+fn outdated_password_and_invitation_of_a_deleted_user_prove_nothing() {
+    let (mut run, failed) = (station(), Refusal::from(AuthRefusal::Failed));
+    run.raise(Level::EIGHTH);
+    run.ok(choose("anna", Proof::Password(hash("$argon2id$user"))));
+    assert_eq!(refusal(&mut run, choose("anna", Proof::Password(hash("$argon2id$user")))), failed);
+    run.ok(invite("link", "anna"));
+    run.ok(Command::Auth(AuthCommand::All(vec![AuthCommand::UserDelete { name: "anna".into() }, add_user("anna")])));
+    assert_eq!(refusal(&mut run, choose("anna", Proof::Link(hash("link")))), failed);
+}
+
 /// Like the samples in `replicas.rs`: if this snapshot changes, replicas diverge during an upgrade.
 #[test]
 fn every_version_stores_and_audits_logins_the_same() {

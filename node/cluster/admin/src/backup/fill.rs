@@ -4,8 +4,8 @@
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_files::data::Transferred;
 use autoradio_machine::{
-    Command, HOOKS_KEY, LINK_KEY, ListWrite, Machine, MountName, Op, PutRequest, RangeRequest, Reassignment, Setting,
-    TxnRequest, dns,
+    ALERTS_KEY, Command, HOOKS_KEY, LINK_KEY, ListWrite, Machine, MountName, Op, PutRequest, RangeRequest,
+    Reassignment, Setting, TxnRequest, dns,
 };
 use autoradio_proto::admin::PutFileRequest;
 use bytes::Bytes;
@@ -46,8 +46,12 @@ pub(super) async fn run(context: &Context, asker: &Requester, saved: Machine) ->
         .dns_records
         .keys()
         .map(|name| (format!("the DNS name {name}"), format!("{}{name}", dns::PREFIX).into()));
-    let others =
-        [("the webhooks", HOOKS_KEY), ("the link secret", LINK_KEY), ("the history's key", HISTORY_SECRET_KEY)];
+    let others = [
+        ("the alerts", ALERTS_KEY),
+        ("the webhooks", HOOKS_KEY),
+        ("the link secret", LINK_KEY),
+        ("the history's key", HISTORY_SECRET_KEY),
+    ];
     let keys: Vec<_> = settings.chain(records).chain(others.map(|(what, key)| (what.into(), key.into()))).collect();
     for (what, key) in keys {
         note(what, copy_key(raft, asker, &saved, key).await);

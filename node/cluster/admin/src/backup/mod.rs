@@ -24,7 +24,10 @@ use tonic::{Status, Streaming};
 
 use self::client_folder::ClientFolder;
 pub use self::nightly::run_nightly_backups;
-pub(crate) use self::restore::{create_cluster, parse_store};
+pub(crate) use self::{
+    nightly::writer,
+    restore::{create_cluster, parse_store},
+};
 use crate::{
     NoNode, NodeHandle, Recovery,
     progress::{self, Messages},

@@ -1,5 +1,4 @@
-//! Writes the backup that the cluster setting `backup` asks for. The reachable member with the lowest id does so, which
-//! keeps a folder's backup on one machine.
+//! Writes the backup that the cluster setting `backup` asks for: every night, and when an owner requests one.
 
 use std::time::Duration;
 
@@ -7,14 +6,18 @@ use autoradio_files::{
     DataError, LocalFolder, Notice, ObjectStore,
     data::{LastBackup, Progress},
 };
-use autoradio_placement::{eligibility::is_alive, settings::ArchiveSettings};
+use autoradio_machine::NodeId;
+use autoradio_placement::{ClusterView, eligibility::is_alive, settings::ArchiveSettings};
 use autoradio_runtime::{aligned, backoff::Backoff, object_folder::ObjectFolder};
 use autoradio_stream::problems::Problems;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use super::{S3, open_bucket, write};
-use crate::Context;
+use crate::{
+    Context,
+    operations::{self, Kind, Operation},
+};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// The first and the longest pause after a failure.
@@ -29,6 +32,12 @@ fn is_due(last: Option<&LastBackup>, place: &str, now_ms: u64) -> bool {
     last.is_none_or(|last| last.place != place || night(last.time_ms) != night(now_ms))
 }
 
+/// The node that writes backups: the reachable member with the lowest id, which keeps a folder's backup on one machine.
+pub(crate) fn writer(view: &ClusterView) -> NodeId {
+    let earlier = view.catalog.members.keys().copied().filter(|node| *node < view.me && is_alive(view, *node));
+    earlier.min().unwrap_or(view.me)
+}
+
 /// Runs until it is dropped.
 pub fn run_nightly_backups(context: Context, problems: Problems) -> BoxFuture<'static, ()> {
     Box::pin(async move {
@@ -37,9 +46,11 @@ pub fn run_nightly_backups(context: Context, problems: Problems) -> BoxFuture<'s
         loop {
             aligned::sleep(POLL_INTERVAL).await;
             let (view, settings) = (context.view.now(), context.raft.settings().backup.clone());
-            let is_first = || view.catalog.members.keys().all(|node| *node >= view.me || !is_alive(&view, *node));
+            let requested = operations::read(&context.raft, Kind::Backup).map(|(operation, _)| operation);
+            let requested = requested.filter(|operation| operation.is_waiting_for(view.me));
             let (last, now_ms) = (|| LastBackup::read(&context.raft, true), context.peers.keyring().time().now_ms());
-            if settings.url.is_empty() || !is_first() || !is_due(last().as_ref(), &settings.url, now_ms) {
+            let is_needed = || writer(&view) == view.me && is_due(last().as_ref(), &settings.url, now_ms);
+            if requested.is_none() && (settings.url.is_empty() || !is_needed()) {
                 failure.set(&problems, None);
                 backoff.reset();
                 failed = None;
@@ -47,10 +58,13 @@ pub fn run_nightly_backups(context: Context, problems: Problems) -> BoxFuture<'s
             }
             let is_waiting =
                 failed.as_ref().is_some_and(|(tried, until)| *tried == settings && Instant::now() < *until);
-            if is_waiting || !view.quorum || !context.life.ready() {
+            if (is_waiting && requested.is_none()) || !view.quorum || !context.life.ready() {
                 continue;
             }
-            let error = back_up(&context, &settings).await.err();
+            let error = match &requested {
+                Some(operation) => back_up_on_request(&context, &settings, operation).await,
+                None => back_up(&context, &settings, &Progress::default()).await.err(),
+            };
             failure
                 .set(&problems, error.map(|error| format!("the nightly backup to {} failed: {error}", settings.url)));
             // A backup that could not be noted waits too.
@@ -59,14 +73,26 @@ pub fn run_nightly_backups(context: Context, problems: Problems) -> BoxFuture<'s
     })
 }
 
-async fn back_up(context: &Context, settings: &ArchiveSettings) -> Result<(), DataError> {
+/// Runs a requested backup, and returns its error.
+async fn back_up_on_request(context: &Context, settings: &ArchiveSettings, operation: &Operation) -> Option<DataError> {
+    let (raft, progress) = (&context.raft, Progress::default());
+    let work = Box::pin(back_up(context, settings, &progress));
+    let error = operations::with_reports(raft, Kind::Backup, operation, &progress, work).await.err();
+    operations::end(raft, Kind::Backup, operation, error.as_ref().map(ToString::to_string)).await;
+    error
+}
+
+async fn back_up(context: &Context, settings: &ArchiveSettings, progress: &Progress) -> Result<(), DataError> {
+    if settings.url.is_empty() {
+        return Err(DataError::Blocked("the place for backups was removed before the backup began".into()));
+    }
     let store: Box<dyn ObjectStore> = if settings.url.starts_with(S3) {
         Box::new(open_bucket(settings).await?)
     } else {
         Box::new(LocalFolder(ObjectFolder(settings.url.clone().into())))
     };
     let options = write::Options { verify: false, is_nightly: true };
-    let result = write::run(context, &*store, &settings.url, options, &Progress::default()).await?;
+    let result = write::run(context, &*store, &settings.url, options, progress).await?;
     let bytes: u64 = result.data.iter().map(|data| data.bytes).sum();
     tracing::info!(place = settings.url, bytes, notes = ?result.notes, "wrote the nightly backup");
     result.problems.into_iter().next().map_or(Ok(()), |problem| Err(DataError::Blocked(problem)))

@@ -4,11 +4,9 @@ use std::{net::IpAddr, ops::Range};
 
 use autoradio_machine::MountName;
 use autoradio_placement::log_holders::LogHolders;
-use autoradio_proto::admin::{DjInfo, RecordedShow};
-use autoradio_stream::{
-    ingest::{Credentials, IngestError},
-    schedule::{self, Access},
-};
+use autoradio_proto::admin::{BroadcastInfo, DjInfo, RecordedShow};
+use autoradio_schedule::{Access, DjTimes};
+use autoradio_stream::ingest::{Credentials, IngestError};
 use autoradio_text::Title;
 use tonic::Status;
 
@@ -20,6 +18,7 @@ use crate::{
     },
     replies,
     service::view_now,
+    shows::Schedule,
 };
 
 /// A DJ's view of their mount.
@@ -27,6 +26,8 @@ use crate::{
 pub struct DjState {
     /// The DJ's account, and whether they are on air.
     pub info: DjInfo,
+    /// The mount's name for listeners; empty if none is set.
+    pub stream_name: String,
     /// The time zone of the DJ's slots.
     pub timezone: String,
     /// The time on this node, in milliseconds since 1970.
@@ -50,6 +51,8 @@ pub struct DjState {
     /// The current and the next periods in which the DJ may send; empty if there is no restriction. A period without
     /// an end lasts until `u64::MAX`.
     pub periods: Vec<Range<u64>>,
+    /// The current and the next broadcasts of the DJ's shows.
+    pub broadcasts: Vec<BroadcastInfo>,
 }
 
 /// Acts for a DJ whose session the caller has verified. Every call works without a majority.
@@ -76,16 +79,17 @@ impl DjSession {
     pub async fn state(&self) -> Result<DjState, Status> {
         let (view, now_ms) = (view_now(&self.context), self.context.peers.keyring().time().now_ms());
         let mount = view.catalog.mounts.get(&self.mount).ok_or_else(deleted)?;
-        let dj = mount.djs.get(&self.name).ok_or_else(deleted)?;
-        let zone = schedule::time_zone(dj, &view.settings.timezone).await;
+        let times = DjTimes::of(mount, &self.name).ok_or_else(deleted)?;
+        let zone = times.time_zone(&view.settings.timezone).await;
         let zone = zone.map_err(|error| Status::unavailable(error.to_string()))?;
-        let access = schedule::access(dj, &zone, now_ms);
-        let mut periods = schedule::periods(dj, &zone, now_ms);
+        let access = times.access(&zone, now_ms);
+        let mut periods = times.periods(&zone, now_ms);
         periods.retain(|period| period.start > now_ms || period.end < u64::MAX);
         let playing = replies::mount(&view, &LogHolders::of(&view), &self.mount, mount);
         let is_on_air = playing.dj == self.name;
         Ok(DjState {
-            info: super::describe(&self.name, dj, is_on_air),
+            info: super::describe(mount, &self.name, times.dj, is_on_air),
+            stream_name: mount.title.clone().unwrap_or_default(),
             timezone: view.settings.timezone.clone(),
             now_ms,
             may_send: matches!(access, Access::Open { .. }),
@@ -97,6 +101,7 @@ impl DjSession {
             node_url: playing.node_url,
             rtmp_urls: playing.rtmp_urls,
             periods,
+            broadcasts: Schedule { view: &view, name: &self.mount, mount, zone: &zone, now_ms }.of_dj(&self.name),
         })
     }
 

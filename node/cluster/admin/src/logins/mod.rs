@@ -1,4 +1,4 @@
-//! Logins to the console and the HTTP API: sessions, tickets, one-time links and API tokens.
+//! Logins to the console and the HTTP API: sessions, tickets, one-time links, invitations and API tokens.
 //!
 //! Read [`Login`] first. The HTTP layer passes secrets to the functions here and gets a [`Login`], whose requester it
 //! hands to the services. [`LoginsService`] issues links and API tokens.
@@ -6,6 +6,8 @@
 mod authenticate;
 mod console_url;
 mod identity;
+mod passwords;
+mod passwords_service;
 mod secret;
 mod service;
 mod sessions;
@@ -14,6 +16,7 @@ mod upkeep;
 
 pub use authenticate::{authenticate_bearer, authenticate_cookie, authenticate_ticket};
 pub use identity::{Login, LoginKind};
+pub use passwords::{accept_invitation, change_password};
 pub use service::LoginsService;
 pub use sessions::{SESSION_LIFETIME, log_in_with_link, log_in_with_password, log_out};
 pub use ticket::TICKET_LIFETIME;

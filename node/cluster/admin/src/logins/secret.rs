@@ -1,4 +1,4 @@
-//! The secrets of sessions, links and API tokens.
+//! The secrets of sessions, links, invitations and API tokens.
 
 use std::fmt;
 
@@ -15,6 +15,7 @@ pub(super) enum SecretKind {
     Session,
     Link,
     ApiToken,
+    Invitation,
 }
 
 impl SecretKind {
@@ -23,6 +24,7 @@ impl SecretKind {
             Self::Session => "ars_",
             Self::Link => "arl_",
             Self::ApiToken => "art_",
+            Self::Invitation => "ari_",
         }
     }
 }

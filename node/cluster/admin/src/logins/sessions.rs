@@ -84,7 +84,12 @@ pub async fn log_in_with_link(raft: &RaftHandle, secret: &str, from: IpAddr) -> 
 }
 
 /// Stores a new session. Returns `None` if the proof is no longer valid when the command is applied.
-async fn start(raft: &RaftHandle, subject: Subject, proof: Proof, from: IpAddr) -> Result<Option<Login>, Status> {
+pub(super) async fn start(
+    raft: &RaftHandle,
+    subject: Subject,
+    proof: Proof,
+    from: IpAddr,
+) -> Result<Option<Login>, Status> {
     let (secret, created_ms) = (Secret::generate(SecretKind::Session)?, now_ms(raft));
     let expires_ms = end_ms(created_ms, SESSION_LIFETIME);
     let session = Session { subject, created_ms, expires_ms, ticket_key: TicketKey(random_text()?) };

@@ -171,7 +171,7 @@ fn check(view: &ClusterView, shared_sids: &BTreeSet<u32>, name: &MountName, moun
     hls::check(&view.catalog, name, mount)?;
     fallback::check(view, name, mount)?;
     autoradio_playout::check_mount(&view.catalog, name, mount)?;
-    if mount.sid.is_some_and(|sid| shared_sids.contains(&sid)) {
+    if mount.shortcode.is_some() || mount.sid.is_some_and(|sid| shared_sids.contains(&sid)) {
         alias::check_sid(&view.catalog, name, mount)?;
     }
     relay::check_relay(&view.catalog, mount).map_err(|error| error.to_string())?;

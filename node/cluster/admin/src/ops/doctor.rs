@@ -1,32 +1,27 @@
 //! Collects the input of [`diagnose`] from all nodes and from public DNS, concurrently.
 
-use std::{net::IpAddr, time::Duration};
+use std::time::Duration;
 
 use autoradio_cluster::trust::now_ms;
-use autoradio_dns::lookup;
 use autoradio_machine::NodeId;
 use autoradio_placement::{
     ClusterView,
-    doctor::{Delegation, Diagnostics, DiagnosticsResult, Finding, check_authentication, diagnose},
+    doctor::{Diagnostics, DiagnosticsResult, check_authentication, diagnose},
     eligibility::is_alive,
     label::node_label,
 };
 use autoradio_proto::{
-    admin::{DoctorReply, FindingInfo, LinkInfo},
+    admin::{DoctorReply, LinkInfo},
     peer::ExamineRequest,
 };
-use autoradio_runtime::input;
 use futures_util::future::join_all;
-use tokio::{task::spawn_blocking, time::timeout};
+use tokio::time::timeout;
 use tonic::{Code, Status};
 
-use crate::{context::Context, settings::word};
+use crate::{context::Context, station::domain};
 
 /// Timeout for one node's report. The node's own probes take at most five seconds.
 const EXAMINE_TIMEOUT: Duration = Duration::from_secs(8);
-/// Timeout for the delegation lookup. It allows for unresponsive name servers.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(20);
-const RESOLV_CONF: &str = "/etc/resolv.conf";
 
 /// Runs all checks. `resolver` is an IP address, or empty to use the system's resolvers.
 pub(super) async fn run(context: &Context, resolver: &str) -> Result<DoctorReply, Status> {
@@ -35,20 +30,10 @@ pub(super) async fn run(context: &Context, resolver: &str) -> Result<DoctorReply
         resolver.map_err(|_| Status::invalid_argument("the resolver must be an IP address, such as 192.0.2.53"))?;
     let view = context.view.now();
     let nodes = join_all(view.catalog.members.keys().map(|node| examine_node(context, *node)));
-    let outside = async {
-        let found = timeout(LOOKUP_TIMEOUT, delegation(resolver, view.settings.domain()?)).await;
-        Some(found.unwrap_or_else(|_| Err("timed out".into())))
-    };
-    let (nodes, outside) = tokio::join!(nodes, outside);
+    let (nodes, outside) = tokio::join!(nodes, domain::look_up(&view, resolver));
     let mut findings = diagnose(&view, &nodes.into_iter().collect(), outside.as_ref());
     findings.push(check_authentication(context.raft.read(|machine| machine.auth_enabled())));
-    let info = |Finding { topic, severity, text, fix: cure }| FindingInfo {
-        topic: topic.into(),
-        severity: word(&severity),
-        text,
-        cure,
-    };
-    Ok(DoctorReply { findings: findings.into_iter().map(info).collect(), links: links(&view) })
+    Ok(DoctorReply { findings: findings.into_iter().map(domain::finding_info).collect(), links: links(&view) })
 }
 
 /// Every measured link between reachable nodes.
@@ -89,25 +74,4 @@ async fn request_examination(context: &Context, node: NodeId) -> Result<Diagnost
         client.examine(ExamineRequest {}).await.map_err(why)?.into_inner()
     };
     serde_json::from_str(&reply.json).map_err(|error| format!("invalid response: {error}"))
-}
-
-async fn delegation(resolver: Option<IpAddr>, domain: &str) -> Result<Delegation, String> {
-    let resolvers: Vec<IpAddr> = match resolver {
-        Some(resolver) => vec![resolver],
-        None => {
-            let read = spawn_blocking(|| input::read_text(RESOLV_CONF, input::SYSTEM_FILE_BYTES_MAX)).await;
-            let text =
-                read.unwrap_or_else(|error| Err(error.into())).map_err(|error| format!("{RESOLV_CONF}: {error}"))?;
-            let named = |line: &str| line.strip_prefix("nameserver")?.split_whitespace().next()?.parse().ok();
-            text.lines().filter_map(named).collect()
-        }
-    };
-    let mut why = format!("{RESOLV_CONF} lists no name server");
-    for resolver in resolvers {
-        match lookup::delegation(resolver, domain).await {
-            Ok(found) => return Ok(found),
-            Err(error) => why = error.to_string(),
-        }
-    }
-    Err(why)
 }

@@ -1,60 +1,71 @@
-//! Adds and deletes webhooks.
+//! Adds, tests and deletes webhooks.
 
-use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_machine::{HOOKS_KEY, Hook, Op, PutRequest, TxnRequest};
+use autoradio_cluster::caller::Requester;
+use autoradio_events::rules::hook_url;
+use autoradio_machine::{Catalog, HOOKS_KEY, Hook, Topic};
 use autoradio_proto::admin::HookInfo;
-use autoradio_text::redact;
 use tonic::Status;
-use url::Url;
 
+use super::receivers::{delivery_info, edit_list, existing_mount, unused_id};
 use crate::{
-    mounts::{ATTEMPTS_MAX, current, transact, unchanged_since},
+    context::Context,
+    mounts::latest,
+    service::view_now,
     settings::{parse_variant, word},
 };
 
 /// Describes a webhook without the secrets in its URL.
-pub(super) fn info(hook: &Hook) -> HookInfo {
-    HookInfo { id: hook.id, event: word(&hook.event), url: redact::bare_url(&hook.url) }
+pub(super) fn info(context: &Context, hook: &Hook) -> HookInfo {
+    HookInfo {
+        id: hook.id,
+        event: word(&hook.event),
+        url: hook_url::shown(&hook.url),
+        method: if hook.uses_get { "get" } else { "post" }.into(),
+        mount: hook.mount.as_ref().map(ToString::to_string),
+        last_delivery: context.http.reporter.ledger.now().hooks.get(&hook.id).map(|it| delivery_info(context, it)),
+    }
 }
 
-pub(super) async fn add(raft: &RaftHandle, asker: &Requester, wanted: &HookInfo) -> Result<HookInfo, Status> {
+pub(super) async fn add(context: &Context, asker: &Requester, wanted: &HookInfo) -> Result<HookInfo, Status> {
     let event = parse_variant(&wanted.event).map_err(Status::invalid_argument)?;
-    let no_url = |error| Status::invalid_argument(format!("{error}; write the URL as https://example.org/hook"));
-    let url = Url::parse(&wanted.url).map_err(no_url)?.to_string();
-    let add = |hooks: &mut Vec<Hook>, id| {
-        if let Some(same) = hooks.iter().find(|hook| hook.event == event && hook.url == url) {
+    let (url, is_template) = hook_url::parse(&wanted.url).map_err(Status::invalid_argument)?;
+    let uses_get = match wanted.method.as_str() {
+        "" => is_template,
+        "get" => true,
+        "post" => false,
+        _ => return Err(Status::invalid_argument("the method must be get or post")),
+    };
+    if wanted.mount.is_some() && matches!(event, Topic::NodeDown | Topic::NodeUp) {
+        return Err(Status::invalid_argument("the events of nodes belong to no mount; leave the mount out"));
+    }
+    let add = |catalog: &Catalog| {
+        let mount = wanted.mount.as_ref().map(|name| existing_mount(catalog, name)).transpose()?;
+        if let Some(same) = catalog.hooks.iter().find(|it| it.event == event && it.url == url && it.mount == mount) {
             return Err(Status::already_exists(format!("hook {} already has this event and URL", same.id)));
         }
-        let hook = Hook { id, event, url: url.clone() };
-        hooks.push(hook.clone());
-        Ok(hook)
+        let id = unused_id(catalog, catalog.hooks.iter().map(|hook| hook.id));
+        let hook = Hook { id, event, url: url.clone(), is_template, uses_get, mount };
+        Ok((Hook::list_to_json(&[&catalog.hooks, std::slice::from_ref(&hook)].concat()), hook))
     };
-    change(raft, asker, add).await
+    Ok(info(context, &edit_list(&context.raft, asker, HOOKS_KEY, add).await?))
 }
 
-pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, id: u64) -> Result<HookInfo, Status> {
-    let delete = |hooks: &mut Vec<Hook>, _| match hooks.iter().position(|hook| hook.id == id) {
-        Some(at) => Ok(hooks.remove(at)),
-        None => Err(Status::not_found(format!("no hook {id}; list hooks with: radioctl hook list"))),
-    };
-    change(raft, asker, delete).await
+pub(super) async fn test(context: &Context, id: u64) -> Result<HookInfo, Status> {
+    let hook = find(&latest(&context.raft).await, id)?;
+    Box::pin(autoradio_events::test_hook(&context.raft, &view_now(context), &context.http.reporter.ledger, &hook))
+        .await;
+    Ok(info(context, &hook))
 }
 
-/// Edits the webhook list with compare-and-swap. `change` receives the list and an unused id (the store revision).
-async fn change(
-    raft: &RaftHandle,
-    asker: &Requester,
-    change: impl Fn(&mut Vec<Hook>, u64) -> Result<Hook, Status>,
-) -> Result<HookInfo, Status> {
-    for _ in 0..ATTEMPTS_MAX {
-        let catalog = current(raft).await?;
-        let mut hooks = catalog.hooks.to_vec();
-        let changed = change(&mut hooks, catalog.revision.unsigned_abs())?;
-        let put = PutRequest { key: HOOKS_KEY.into(), value: Hook::list_to_json(&hooks), ..PutRequest::default() };
-        let compare = vec![unchanged_since(HOOKS_KEY.into(), catalog.revision)];
-        if transact(raft, asker, TxnRequest { compare, success: vec![Op::Put(put)], failure: vec![] }).await? {
-            return Ok(info(&changed));
-        }
-    }
-    Err(Status::aborted("another client changed the hooks at the same time; try again"))
+pub(super) async fn delete(context: &Context, asker: &Requester, id: u64) -> Result<HookInfo, Status> {
+    let delete = |catalog: &Catalog| {
+        let others: Vec<_> = catalog.hooks.iter().filter(|hook| hook.id != id).cloned().collect();
+        Ok((Hook::list_to_json(&others), find(catalog, id)?))
+    };
+    Ok(info(context, &edit_list(&context.raft, asker, HOOKS_KEY, delete).await?))
+}
+
+fn find(catalog: &Catalog, id: u64) -> Result<Hook, Status> {
+    let hook = catalog.hooks.iter().find(|hook| hook.id == id).cloned();
+    hook.ok_or_else(|| Status::not_found(format!("no hook {id}; list hooks with: radioctl hook list")))
 }

@@ -1,19 +1,22 @@
 //! The calls of the Ops service.
 
+mod alerts;
 mod apply;
 mod difference;
 mod doctor;
 mod early_check;
 mod events;
 mod hooks;
+mod receivers;
 
 use autoradio_cluster::caller::Requester;
 use autoradio_proto::admin::{
     ApplyMountsReply, ApplyMountsRequest, DeleteHookRequest, DoctorReply, DoctorRequest, EventsRequest, HookInfo,
-    ListHooksReply, ListHooksRequest, ops_server::Ops,
+    ListHooksReply, ListHooksRequest, TestHookRequest, ops_server::Ops,
 };
 use tonic::{Request, Response, Status};
 
+pub(crate) use self::alerts::alerts_service;
 pub use self::early_check::authorize_apply;
 use super::service::AdminService;
 
@@ -33,17 +36,22 @@ impl Ops for AdminService {
 
     async fn add_hook(&self, request: Request<HookInfo>) -> Result<Response<HookInfo>, Status> {
         let asker = Requester::of(&request);
-        hooks::add(&self.for_owner(&asker).await?.raft, &asker, request.get_ref()).await.map(Response::new)
+        hooks::add(&self.for_owner(&asker).await?, &asker, request.get_ref()).await.map(Response::new)
     }
 
     async fn list_hooks(&self, request: Request<ListHooksRequest>) -> Result<Response<ListHooksReply>, Status> {
-        let catalog = self.for_owner(&Requester::of(&request)).await?.raft.catalog();
-        Ok(Response::new(ListHooksReply { hooks: catalog.hooks.iter().map(hooks::info).collect() }))
+        let context = self.for_owner(&Requester::of(&request)).await?;
+        let hooks = context.raft.catalog().hooks.iter().map(|hook| hooks::info(&context, hook)).collect();
+        Ok(Response::new(ListHooksReply { hooks }))
     }
 
     async fn delete_hook(&self, request: Request<DeleteHookRequest>) -> Result<Response<HookInfo>, Status> {
         let asker = Requester::of(&request);
-        hooks::delete(&self.for_owner(&asker).await?.raft, &asker, request.get_ref().id).await.map(Response::new)
+        hooks::delete(&self.for_owner(&asker).await?, &asker, request.get_ref().id).await.map(Response::new)
+    }
+
+    async fn test_hook(&self, request: Request<TestHookRequest>) -> Result<Response<HookInfo>, Status> {
+        hooks::test(&self.for_owner(&Requester::of(&request)).await?, request.get_ref().id).await.map(Response::new)
     }
 
     async fn apply_mounts(&self, request: Request<ApplyMountsRequest>) -> Result<Response<ApplyMountsReply>, Status> {

@@ -38,13 +38,14 @@ const RETRY: (Duration, Duration) = (Duration::from_millis(100), Duration::from_
 
 /// Samples this node's load once a second and publishes it to `loads` and `sender`, until `stop` is cancelled.
 ///
-/// A sample is also taken immediately when the node's claims change. The same happens when `leaving` is signalled, so
-/// that other nodes stop redirecting listeners here. `gather` must return increasing sequence numbers.
+/// A sample is also taken immediately when the node's claims or `news` change. The same happens when `leaving` is
+/// signalled, so that other nodes stop redirecting listeners here. `gather` must return increasing sequence numbers.
 pub async fn refresh_own_load(
     gather: impl Fn() -> Load,
     raft: RaftHandle,
     loads: Loads,
     sender: watch::Sender<Arc<OwnLoad>>,
+    mut news: watch::Receiver<()>,
     leaving: CancellationToken,
     stop: CancellationToken,
 ) {
@@ -57,6 +58,7 @@ pub async fn refresh_own_load(
             () = stop.cancelled() => return,
             () = leaving.cancelled(), if !reported_leaving => reported_leaving = true,
             _ = tick.tick() => {}
+            Ok(()) = news.changed() => {}
             Ok(()) = claims.changed() => tokio::time::sleep_until(gathered + REPORT_INTERVAL_MIN).await,
         }
         claims.mark_unchanged();

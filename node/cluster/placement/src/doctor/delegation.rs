@@ -27,7 +27,9 @@ pub struct Delegation {
     pub resolved: BTreeSet<IpAddr>,
 }
 
-pub(super) fn check(view: &ClusterView, found: Option<&Result<Delegation, String>>) -> Vec<Finding> {
+/// Compares public DNS with the cluster's name servers. `found` is `None` if the cluster has no domain.
+#[must_use]
+pub fn check(view: &ClusterView, found: Option<&Result<Delegation, String>>) -> Vec<Finding> {
     let domain = &view.settings.domain;
     let found = match found {
         Some(Ok(found)) => found,

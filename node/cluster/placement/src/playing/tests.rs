@@ -106,6 +106,19 @@ fn waiting_sources_are_listed_and_a_djs_login_is_not_public() {
 }
 
 #[test]
+fn silence_is_the_reason_only_while_the_source_is_connected() {
+    for (source, reason) in [(DEAD_AIR, SILENT), (DEAD_AIR, ""), ("fallback", SILENT)] {
+        let mut it = on_air();
+        fallback(&mut it, reason);
+        origin(&mut it).source = source.into();
+        it.log("/a", 2, 7, 9).has_waiting_source = true;
+        assert_eq!(of(&it).reason, SILENT);
+        it.log("/a", 2, 7, 9).has_waiting_source = false;
+        assert_eq!(of(&it).reason, "the source disconnected");
+    }
+}
+
+#[test]
 fn time_counts_from_the_last_change_of_programme() {
     let (mut it, mut tracker) = (on_air(), ChangeTracker::default());
     let mut since = |it: &mut Example, now_ms| {

@@ -31,7 +31,8 @@ fn is_settled(view: &ClusterView, node: NodeId) -> bool {
 }
 
 /// Whether there is any evidence that a node is running: a peer reaches it, or it sends reports or responses.
-pub(crate) fn is_up(view: &ClusterView, node: NodeId) -> bool {
+#[must_use]
+pub fn is_up(view: &ClusterView, node: NodeId) -> bool {
     let reaches = |id: NodeId| id != node && is_settled(view, id) && port_state(view, id, node) == PortState::Open;
     let is_reached = || view.reachability.keys().any(|id| reaches(*id));
     is_alive(view, node) || fresh_report(view, node).is_some() || is_reached()

@@ -21,6 +21,7 @@ pub(super) enum Details {
     Listening { client: Client, way: Way, bytes: u64 },
     Play(Box<Play>),
     Source(Box<Source>),
+    Episode(Box<(Client, String)>),
 }
 
 #[derive(Clone, Debug)]
@@ -144,14 +145,21 @@ impl Ledger {
 }
 
 impl Entry {
+    fn client(&self) -> Option<&Client> {
+        match &self.details {
+            Details::Listening { client, .. } => Some(client),
+            Details::Episode(request) => Some(&request.0),
+            Details::Play(_) | Details::Source(_) => None,
+        }
+    }
+
     fn is_listening(&self) -> bool {
-        matches!(self.details, Details::Listening { .. })
+        self.client().is_some()
     }
 
     /// Whether the part may be recorded, given that it has lasted `length_ms`.
     fn is_admitted(&self, allowances: &mut Allowances, length_ms: u64, now_ms: u64) -> bool {
-        let Details::Listening { client, .. } = &self.details else { return true };
-        allowances.admit(client.ip, length_ms, now_ms)
+        self.client().is_none_or(|client| allowances.admit(client.ip, length_ms, now_ms))
     }
 
     /// Removes the time before `from_ms`, and that time's share of the bytes.

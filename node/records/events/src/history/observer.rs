@@ -10,7 +10,7 @@ use std::{
     time::Instant,
 };
 
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, UniqueId};
 use autoradio_runtime::connection_limits::LogThrottle;
 use jiff::Timestamp;
 
@@ -164,6 +164,15 @@ impl Observer {
         self.open(mount, start_ms, Details::Source(Box::new(source)))
     }
 
+    /// Records that a listener has requested an episode.
+    pub fn episode_played(&self, mount: &MountName, client: Client, show: UniqueId, episode_id: &str) {
+        let (now_ms, details) = (self.now_ms(), Details::Episode(Box::new((client, format!("{show}/{episode_id}")))));
+        self.with(|ledger| {
+            let number = ledger.open(mount.clone(), now_ms.saturating_sub(1), details, now_ms);
+            ledger.close(number, now_ms, 0, now_ms);
+        });
+    }
+
     fn open(&self, mount: &MountName, start_ms: u64, details: Details) -> PartGuard {
         let number = self.with(|ledger| {
             // The caller may have read `start_ms` before the clock jumped back.
@@ -183,6 +192,9 @@ fn anonymize(
         Details::Listening { client, way, bytes } => {
             let (identity, bytes_per_s) = (identify?.identity(&client)?, identify?.bytes_per_s(&mount));
             Subject::Listening(Listening { identity, way, bytes, bytes_per_s })
+        }
+        Details::Episode(request) => {
+            Subject::Episode { listener: identify?.identity(&request.0)?.listener, episode: request.1 }
         }
         Details::Play(play) => Subject::Play(*play),
         Details::Source(source) => Subject::Source(*source),

@@ -47,6 +47,13 @@ pub enum Subject {
     Play(Play),
     /// A source was on air.
     Source(Source),
+    /// A listener requested an episode.
+    Episode {
+        /// As in [`Identity::listener`].
+        listener: u64,
+        /// The show's id and the episode's id, with a slash between them.
+        episode: String,
+    },
 }
 
 /// The details of a listener's part.

@@ -8,10 +8,16 @@
 use std::collections::BTreeMap;
 
 use autoradio_machine::{Claim, MountName, NodeId, Origin, SharedMap, Topic, hex_id};
-use autoradio_placement::{ClusterView, eligibility::is_alive, label::node_label, seeded_hash::mix};
+use autoradio_placement::{
+    ClusterView,
+    eligibility::is_alive,
+    fallback::{DEAD_AIR, has_waiting_source},
+    label::node_label,
+    seeded_hash::mix,
+};
 use autoradio_text::Title;
 
-use super::{Details, Event};
+use super::{Details, Event, Reason};
 
 /// How long a node must fail [`is_alive`] before it is announced as down. The delay prevents false alarms after this
 /// process was paused: all other nodes then look unreachable until their next reports arrive a second later.
@@ -19,6 +25,9 @@ const CONFIRM_MS: u64 = 2_000;
 /// How long a node may need to detect an event. A node rebuilds its view at least twice a second, so a load report sent
 /// this long after an event shows that its sender has detected the event too.
 const SEEN_MS: u64 = 500;
+/// How long a silent source must be audible to count as on air again. A source that leaves stops being reported as
+/// silent a moment before its claim ends.
+const AUDIBLE_MS: u64 = 2_000;
 /// How many of a mount's ended claims are remembered. Only a claim from before a partition can return, and few others
 /// end during one.
 const ENDED_CLAIMS_MAX: usize = 16;
@@ -47,6 +56,8 @@ pub struct Announcer {
     /// How often each of a mount's newest claims has ended, by epoch. A claim expires while its node is cut off, and
     /// returns with the same epoch.
     endings: BTreeMap<MountName, BTreeMap<u64, u32>>,
+    /// The epoch of each claim whose source is silent, and when that was last seen. Such a source counts as off air.
+    silent: BTreeMap<MountName, (u64, u64)>,
     titles: BTreeMap<MountName, Title>,
     nodes: BTreeMap<NodeId, Presence>,
     /// Events that another node is expected to announce. Each event stays here for at most three seconds. By then the
@@ -73,7 +84,7 @@ impl Announcer {
         let mut events: Vec<Event> = orphans.map(|it| it.event).collect();
         self.delegated.retain(|it| last_seen_ms(it.to) < it.at_ms + SEEN_MS);
         events.extend(self.nodes(view, now_ms));
-        events.extend(self.sources(view));
+        events.extend(self.sources(view, now_ms));
         let to = view.catalog.members.keys().copied().find(|id| is_ready(view, *id)).unwrap_or(view.me);
         let mut own = Vec::new();
         for event in events {
@@ -90,8 +101,24 @@ impl Announcer {
         own
     }
 
-    fn sources(&mut self, view: &ClusterView) -> Vec<Event> {
+    /// Updates the silent sources, and returns the mounts whose source has become audible.
+    fn track_silence(&mut self, view: &ClusterView, now_ms: u64) -> Vec<MountName> {
+        let origins = &view.catalog.origins;
+        let reported = view.loads.values().flat_map(|report| &report.load.dead_air);
+        for mount in reported.filter(|mount| view.has_silent_source(mount)) {
+            self.silent.extend(origins.get(mount).map(|claim| (mount.clone(), (claim.epoch, now_ms))));
+        }
+        self.silent.retain(|mount, (epoch, _)| origins.get(mount).is_some_and(|claim| claim.epoch == *epoch));
+        let is_audible = |(_, (_, seen_ms)): &(MountName, (u64, u64))| now_ms >= seen_ms + AUDIBLE_MS;
+        let (audible, silent): (BTreeMap<_, _>, _) = std::mem::take(&mut self.silent).into_iter().partition(is_audible);
+        self.silent = silent;
+        audible.into_keys().collect()
+    }
+
+    fn sources(&mut self, view: &ClusterView, now_ms: u64) -> Vec<Event> {
+        let audible = self.track_silence(view, now_ms);
         let mut now = view.catalog.origins.clone();
+        self.silent.keys().for_each(|mount| drop(now.remove(mount)));
         let before = self.origins.take().unwrap_or_else(|| now.clone());
         // Emit no events for a source that claims its mount again after an upgrade or a lost lease, because that source
         // never went off air.
@@ -107,7 +134,14 @@ impl Announcer {
         for (topic, these, others) in [(Topic::SourceDown, &before, &now), (Topic::SourceUp, &now, &before)] {
             for (mount, claim) in these.iter().filter(|(_, claim)| !claim.origin.is_fallback()) {
                 if others.get(mount).is_none_or(|other| other.epoch != claim.epoch) {
-                    events.push(source_event(view, topic, mount, claim, self.source_id(topic, mount, claim)));
+                    let reason = match topic {
+                        Topic::SourceDown => why_down(view, mount, claim),
+                        _ if audible.contains(mount) => Reason::Audible,
+                        _ if before.get(mount).is_some_and(is_programme) => Reason::Handover,
+                        _ => Reason::Connected,
+                    };
+                    let id = self.source_id(topic, mount, claim);
+                    events.push(source_event(view, (topic, reason), mount, claim, id));
                 }
             }
         }
@@ -147,8 +181,12 @@ impl Announcer {
             }
             self.titles.insert(mount.clone(), log.title.clone());
             if claim.origin.node == view.me {
-                let details =
-                    Details { mount: Some(mount.to_string()), title: Some(log.title.clone()), ..Details::default() };
+                let details = Details {
+                    mount: Some(mount.to_string()),
+                    title: Some(log.title.clone()),
+                    tagged_title: Some(log.song.title.clone()).filter(|song| song.text() == log.title.text()),
+                    ..Details::default()
+                };
                 let id = format!("{}-{}-{}", log.epoch, log.seq, digest(mount));
                 events.push(Event { event: Topic::Title, id, node: node_label(view, view.me), details });
             }
@@ -160,18 +198,21 @@ impl Announcer {
         self.nodes.retain(|id, _| view.catalog.members.contains_key(id));
         let mut events = Vec::new();
         for (&node, report) in view.loads.iter().filter(|(id, _)| view.catalog.members.contains_key(*id)) {
-            let details = Details { majority: Some(view.quorum), ..Details::default() };
-            let event = |event, id| Event { event, id, node: node_label(view, node), details };
+            let event = |event, id, reason| {
+                let details = Details { majority: Some(view.quorum), reason, ..Details::default() };
+                Event { event, id, node: node_label(view, node), details }
+            };
             let next = match (self.nodes.remove(&node), is_alive(view, node)) {
                 (Some(Presence::Down(id)), true) => {
-                    events.push(event(Topic::NodeUp, id));
+                    events.push(event(Topic::NodeUp, id, None));
                     Presence::Up
                 }
                 (_, true) => Presence::Up,
                 (None | Some(Presence::Up), false) => Presence::UnreachableSince(now_ms),
                 (Some(Presence::UnreachableSince(since_ms)), false) if now_ms >= since_ms + CONFIRM_MS => {
                     let id = format!("{}-{}", hex_id(node), report.load.clock_ms);
-                    events.push(event(Topic::NodeDown, id.clone()));
+                    let reason = if report.load.ready { Reason::Unreachable } else { Reason::Stopped };
+                    events.push(event(Topic::NodeDown, id.clone(), Some(reason)));
                     Presence::Down(id)
                 }
                 (Some(same), false) => same,
@@ -191,10 +232,36 @@ fn digest(mount: &MountName) -> String {
     format!("{:016x}", mount.as_str().bytes().fold(0, |hash, byte| mix(hash ^ u64::from(byte))))
 }
 
-fn source_event(view: &ClusterView, event: Topic, mount: &MountName, claim: &Claim, id: String) -> Event {
+/// Whether a claim is a source's or a show's, as opposed to one that fills a gap.
+fn is_programme(claim: &Claim) -> bool {
+    !claim.origin.is_fallback() || claim.origin.slot_start_ms.is_some()
+}
+
+/// The reason why the source of `ended` is off air.
+fn why_down(view: &ClusterView, mount: &MountName, ended: &Claim) -> Reason {
+    match view.catalog.origins.get(mount) {
+        _ if !view.catalog.mounts.contains_key(mount) => Reason::Deleted,
+        Some(next) if next.origin.source == DEAD_AIR || view.has_silent_source(mount) => Reason::Silent,
+        _ if !is_alive(view, ended.origin.node) => Reason::Unreachable,
+        Some(next) if is_programme(next) => Reason::Handover,
+        Some(next) if next.origin.reason.contains("stalled") => Reason::Stalled,
+        Some(next) if next.origin.reason.contains("unreachable") => Reason::Unreachable,
+        None if has_waiting_source(view, mount) => Reason::Handover,
+        _ => Reason::Disconnected,
+    }
+}
+
+fn source_event(
+    view: &ClusterView,
+    (event, reason): (Topic, Reason),
+    mount: &MountName,
+    claim: &Claim,
+    id: String,
+) -> Event {
     let origin = &claim.origin;
     let details = Details {
         mount: Some(mount.to_string()),
+        reason: Some(reason),
         address: Some(origin.source.clone()),
         user_agent: Some(origin.user_agent.clone()),
         dj: Some(origin.dj.clone()).filter(|dj| !dj.is_empty()),

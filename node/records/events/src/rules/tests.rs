@@ -133,3 +133,28 @@ fn claim_that_returns_gets_a_new_id_and_a_renewed_claim_keeps_its_id() {
         assert!(starts.insert(start), "{starts:?}");
     }
 }
+
+#[test]
+fn reason_tells_a_handover_from_an_outage_and_silence_counts_as_off_air() {
+    let (mut example, mut announcer, mut now_ms) = (Example::nodes(2), Announcer::default(), 0);
+    let mut poll = |example: &Example| -> Vec<_> {
+        now_ms += 1_500;
+        announcer.poll(&example.view(), now_ms).iter().map(|it| (it.event, it.details.reason.unwrap())).collect()
+    };
+    poll(&example);
+    claim(&mut example, "/a", 7);
+    assert_eq!(poll(&example), [(SourceUp, Reason::Connected)]);
+    example.on_air("/a", 2, 8, 1, &[2]);
+    assert_eq!(poll(&example), [(SourceDown, Reason::Handover), (SourceUp, Reason::Handover)]);
+    example.load(2).dead_air.insert(name("/a"));
+    assert_eq!([poll(&example), poll(&example)], [vec![(SourceDown, Reason::Silent)], vec![]]);
+    example.load(2).dead_air.clear();
+    assert_eq!([poll(&example), poll(&example)], [vec![], vec![(SourceUp, Reason::Audible)]]);
+    example.view.catalog.origins.clear();
+    assert_eq!(poll(&example), [(SourceDown, Reason::Disconnected)]);
+    example.on_air("/a", 2, 9, 1, &[2]);
+    poll(&example);
+    example.report(2).age_ms = 10_000;
+    example.view.catalog.origins.clear();
+    assert_eq!(poll(&example), [(SourceDown, Reason::Unreachable)]);
+}

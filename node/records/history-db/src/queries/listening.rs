@@ -29,7 +29,7 @@ type Mounts = BTreeMap<String, Countries>;
 /// Returns the listening time of each mount that had listeners.
 pub(super) fn by_mount(db: &Connection, selection: &Selection, zone: &TimeZone) -> Result<Mounts> {
     let (mut mounts, mut outcome) = (Mounts::new(), Ok(()));
-    stats::each_period(db, selection, (&[BY_COUNTRY, BY_PLAYER], false), zone, |period| {
+    stats::each_period(db, selection, (&[BY_COUNTRY, BY_PLAYER], None), zone, |period| {
         if outcome.is_ok() {
             let day = Selection { mount: selection.mount.clone(), from_ms: period.from_ms, until_ms: period.until_ms };
             outcome = add_day(db, &day, &period.groups, &mut mounts);

@@ -170,7 +170,7 @@ impl Report<'_> {
     fn countries(&self, selection: &Selection) -> Result<Vec<String>> {
         let mut countries = BTreeSet::new();
         let grouping = Grouping { per_mount: selection.mount.is_some(), dimension: Dimension::Country };
-        stats::each_period(self.db, selection, (&[grouping], false), self.zone, |period| {
+        stats::each_period(self.db, selection, (&[grouping], None), self.zone, |period| {
             countries.extend(period.groups.into_iter().map(|group| group.value));
         })?;
         Ok(countries.into_iter().collect())

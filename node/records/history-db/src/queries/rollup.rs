@@ -1,5 +1,7 @@
 //! Computes totals from raw connections, and compares them with the totals of other nodes.
 
+use std::collections::BTreeMap;
+
 use rusqlite::Connection;
 
 use crate::{
@@ -9,7 +11,7 @@ use crate::{
     rules::{
         names::Names,
         sessions::{LOOKAHEAD_MS, LOOKBACK_MS, Merger, Sink},
-        totals::{Dimension, Group, Grouping, Tally},
+        totals::{Dimension, Group, Grouping, Tally, Totals},
     },
     tables::{
         days::{self, MAX_DAY_MS, State},
@@ -35,6 +37,9 @@ pub(crate) fn periods(
     groupings: &[Grouping],
     mount: Option<&str>,
 ) -> Result<Vec<Vec<Group>>> {
+    if groupings == [Grouping::EPISODES] {
+        return bounds.windows(2).map(|range| episodes(db, range[0], range[1], mount)).collect();
+    }
     let [from_ms, .., until_ms] = bounds else { return Ok(Vec::new()) };
     let mount = mount.map(str::to_owned);
     let range = Selection { mount, from_ms: from_ms - LOOKBACK_MS, until_ms: until_ms + LOOKAHEAD_MS };
@@ -43,9 +48,23 @@ pub(crate) fn periods(
     Ok(tally.finish(&names))
 }
 
-/// Returns the groups of one period, for all mounts.
+/// Returns one group for each episode that was requested in a period.
+fn episodes(db: &Connection, from_ms: i64, until_ms: i64, mount: Option<&str>) -> Result<Vec<Group>> {
+    let (range, mut found) = (Selection { mount: mount.map(str::to_owned), from_ms, until_ms }, BTreeMap::new());
+    scan::episodes(db, &range, |mount, episode, listener| {
+        let totals: &mut Totals = found.entry((mount, episode)).or_default();
+        totals.listened_ms += 1;
+        totals.listeners.insert(listener);
+    })?;
+    let group = |((mount, value), totals)| Group { dimension: Dimension::Episode, mount, value, totals };
+    Ok(found.into_iter().map(group).collect())
+}
+
+/// Returns the groups of one period for all mounts: those of `groupings`, and those of the episodes.
 pub(crate) fn period(db: &Connection, from_ms: i64, until_ms: i64, groupings: &[Grouping]) -> Result<Vec<Group>> {
-    Ok(periods(db, &[from_ms, until_ms], groupings, None)?.pop().unwrap_or_default())
+    let mut groups = periods(db, &[from_ms, until_ms], groupings, None)?.pop().unwrap_or_default();
+    groups.extend(episodes(db, from_ms, until_ms, None)?);
+    Ok(groups)
 }
 
 /// Like [`has_more`], unless this node's totals for that time have expired.

@@ -10,7 +10,7 @@ use crate::{
     error::{Error, Result},
     query::{By, Coverage, MAX_STATS_ROWS, Selection, Stats, StatsRow},
     rules::{
-        calendar::{self, DAY_MS, HOUR_MS},
+        calendar::{self, DAY_MS, HOUR_MS, MINUTE_MS},
         totals::{Dimension, Group, Grouping, Totals},
     },
     tables::{
@@ -20,7 +20,7 @@ use crate::{
     },
 };
 
-/// The totals of an hour or a day, or of the part of it that lies in the selection.
+/// The totals of a minute, an hour or a day, or of the part of it that lies in the selection.
 pub(crate) struct Period {
     pub label: String,
     pub from_ms: i64,
@@ -28,11 +28,11 @@ pub(crate) struct Period {
     pub groups: Vec<Group>,
 }
 
-/// Passes the totals of each day, or of each hour, to `visit` in order of time.
+/// Passes the totals of each day, or of each hour or minute of `step_ms`, to `visit` in order of time.
 pub(crate) fn each_period(
     db: &Connection,
     selection: &Selection,
-    (groupings, hourly): (&[Grouping], bool),
+    (groupings, step_ms): (&[Grouping], Option<i64>),
     zone: &TimeZone,
     mut visit: impl FnMut(Period),
 ) -> Result<Coverage> {
@@ -40,14 +40,15 @@ pub(crate) fn each_period(
     let totals_ms = days::expiry(db)?.totals_ms;
     let mut expired_before_ms = (selection.from_ms < totals_ms).then_some(totals_ms);
     // Days before the first connection have no cached totals, and a range may start decades earlier.
-    let first_ms = scan::first_ms(db, Kind::Connection, selection.from_ms)?.unwrap_or(i64::MAX);
+    let kind = if groupings == [Grouping::EPISODES] { Kind::Episode } else { Kind::Connection };
+    let first_ms = scan::first_ms(db, kind, selection.from_ms)?.unwrap_or(i64::MAX);
     for day in days::covering(db, selection.from_ms, selection.until_ms, zone)? {
         let (from_ms, until_ms) = (day.start_ms.max(selection.from_ms), day.end_ms.min(selection.until_ms));
-        let whole = (from_ms, until_ms) == (day.start_ms, day.end_ms) && !hourly;
+        let whole = (from_ms, until_ms) == (day.start_ms, day.end_ms) && step_ms.is_none();
         if day.state == State::Sealed && !whole {
             expired_before_ms = expired_before_ms.max(Some(day.end_ms));
             // A sealed day cannot be split. It counts for the range that contains its middle.
-            if hourly || !(from_ms..until_ms).contains(&day.start_ms.midpoint(day.end_ms)) {
+            if step_ms.is_some() || !(from_ms..until_ms).contains(&day.start_ms.midpoint(day.end_ms)) {
                 continue;
             }
         }
@@ -56,7 +57,7 @@ pub(crate) fn each_period(
             visit(Period { label: day.date, from_ms: day.start_ms, until_ms: day.end_ms, groups });
             continue;
         }
-        let (labels, bounds) = divide(&day, from_ms, until_ms, hourly.then_some(zone))?;
+        let (labels, bounds) = divide(&day, from_ms, until_ms, step_ms, zone)?;
         let is_empty = day.state == State::Expired || until_ms <= first_ms;
         let computed = if is_empty { Vec::new() } else { rollup::periods(db, &bounds, groupings, mount)? };
         let mut computed = computed.into_iter();
@@ -68,11 +69,17 @@ pub(crate) fn each_period(
 }
 
 /// Returns the labels and bounds of the periods in a part of a day.
-fn divide(day: &Day, from_ms: i64, until_ms: i64, hours_of: Option<&TimeZone>) -> Result<(Vec<String>, Vec<i64>)> {
-    let Some(zone) = hours_of else { return Ok((vec![day.date.clone()], vec![from_ms, until_ms])) };
+fn divide(
+    day: &Day,
+    from_ms: i64,
+    until_ms: i64,
+    step_ms: Option<i64>,
+    zone: &TimeZone,
+) -> Result<(Vec<String>, Vec<i64>)> {
+    let Some(step_ms) = step_ms else { return Ok((vec![day.date.clone()], vec![from_ms, until_ms])) };
     let (mut labels, mut bounds, mut time_ms) = (Vec::new(), vec![from_ms], from_ms);
     while time_ms < until_ms {
-        let (label, end_ms) = calendar::hour_at(time_ms, zone)?;
+        let (label, end_ms) = calendar::period_at(time_ms, step_ms, zone)?;
         time_ms = end_ms.min(until_ms);
         labels.push(label);
         bounds.push(time_ms);
@@ -103,6 +110,7 @@ impl Sum {
 
 fn check_rows(selection: &Selection, by: By) -> Result<()> {
     let (row_ms, unit) = match by {
+        By::Minute => (MINUTE_MS, "minutes"),
         By::Hour => (HOUR_MS, "hours"),
         By::Day => (DAY_MS, "days"),
         _ => return Ok(()),
@@ -120,7 +128,7 @@ pub(crate) fn stats(db: &Connection, selection: &Selection, by: By, zone: &TimeZ
     check_rows(selection, by)?;
     let overall = Grouping { per_mount: selection.mount.is_some(), dimension: Dimension::All };
     let detail = match by {
-        By::Hour | By::Day | By::Month => None,
+        By::Minute | By::Hour | By::Day | By::Month => None,
         By::Mount => Some(Grouping { per_mount: true, ..overall }),
         By::Country => Some(Grouping { dimension: Dimension::Country, ..overall }),
         By::Player => Some(Grouping { dimension: Dimension::Player, ..overall }),
@@ -132,7 +140,12 @@ pub(crate) fn stats(db: &Connection, selection: &Selection, by: By, zone: &TimeZ
     let (mut rows, mut total) = (Vec::new(), Sum::default());
     let mut current: Option<(String, Sum)> = None;
     let mut groups: BTreeMap<String, Totals> = BTreeMap::new();
-    let coverage = each_period(db, selection, (&groupings, by == By::Hour), zone, |period| {
+    let step_ms = match by {
+        By::Minute => Some(MINUTE_MS),
+        By::Hour => Some(HOUR_MS),
+        _ => None,
+    };
+    let coverage = each_period(db, selection, (&groupings, step_ms), zone, |period| {
         let all = period.groups.iter().find(|group| is_in(overall, group)).map(|group| &group.totals);
         if let Some(detail) = detail {
             for group in period.groups.iter().filter(|group| is_in(detail, group)) {

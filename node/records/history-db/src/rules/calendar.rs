@@ -40,12 +40,13 @@ pub(crate) fn day_at(time_ms: i64, zone: &TimeZone) -> Result<(Date, i64, i64)> 
     }
 }
 
-/// Returns the label and the end of the local hour that contains a time.
-pub(crate) fn hour_at(time_ms: i64, zone: &TimeZone) -> Result<(String, i64)> {
+/// Returns the label and the end of the local hour or minute that contains a time. `step_ms` is its length.
+pub(crate) fn period_at(time_ms: i64, step_ms: i64, zone: &TimeZone) -> Result<(String, i64)> {
     let time = Timestamp::from_millisecond(time_ms)?;
     let local_ms = time_ms + i64::from(zone.to_offset(time).seconds()) * 1000;
-    let end_ms = time_ms - local_ms.rem_euclid(HOUR_MS) + HOUR_MS;
-    let label = time.to_zoned_datetime(zone.clone()).strftime("%Y-%m-%dT%H:00%:z").to_string();
+    let end_ms = time_ms - local_ms.rem_euclid(step_ms) + step_ms;
+    let format = if step_ms < HOUR_MS { "%Y-%m-%dT%H:%M%:z" } else { "%Y-%m-%dT%H:00%:z" };
+    let label = time.to_zoned_datetime(zone.clone()).strftime(format).to_string();
     Ok((label, end_ms))
 }
 

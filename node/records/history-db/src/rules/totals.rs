@@ -21,6 +21,8 @@ pub(crate) enum Dimension {
     All = 0,
     Country = 1,
     Player = 2,
+    /// The listeners of an episode. No other dimension includes them.
+    Episode = 3,
 }
 
 /// One way of grouping listeners.
@@ -31,7 +33,10 @@ pub(crate) struct Grouping {
 }
 
 impl Grouping {
-    /// Daily totals hold every grouping, because peaks cannot be derived from the peaks of smaller groups.
+    pub(crate) const EPISODES: Self = Self { per_mount: true, dimension: Dimension::Episode };
+
+    /// The groupings of live listeners. Daily totals hold them all, because peaks cannot be derived from the peaks
+    /// of smaller groups.
     pub(crate) fn all() -> Vec<Self> {
         let both = |dimension| [false, true].map(|per_mount| Self { per_mount, dimension });
         [Dimension::All, Dimension::Country, Dimension::Player].into_iter().flat_map(both).collect()
@@ -44,16 +49,17 @@ pub(crate) struct Group {
     pub dimension: Dimension,
     /// Empty for all mounts.
     pub mount: String,
-    /// The country or the player family.
+    /// The country, the player family or the episode.
     pub value: String,
     pub totals: Totals,
 }
 
 impl Group {
-    /// The listening time of all listeners, given the groups of one period.
+    /// The length of all records of listeners and episodes, given the groups of one period.
     pub(crate) fn overall_ms(groups: &[Self]) -> u64 {
-        let overall = groups.iter().find(|group| group.dimension == Dimension::All && group.mount.is_empty());
-        overall.map_or(0, |group| group.totals.listened_ms)
+        let counts =
+            |it: &&Self| it.dimension == Dimension::Episode || (it.dimension == Dimension::All && it.mount.is_empty());
+        groups.iter().filter(counts).map(|group| group.totals.listened_ms).fold(0, u64::saturating_add)
     }
 }
 
@@ -133,7 +139,7 @@ impl<'a> Tally<'a> {
     fn update(&mut self, period: usize, span: &Span, change: impl Fn(&mut Counter)) {
         for grouping in self.groupings {
             let value = match grouping.dimension {
-                Dimension::All => None,
+                Dimension::All | Dimension::Episode => None,
                 Dimension::Country => Some(span.country),
                 Dimension::Player => Some(span.player),
             };

@@ -14,6 +14,7 @@ pub(crate) enum Kind {
     Connection = 0,
     Play = 1,
     Source = 2,
+    Episode = 3,
 }
 
 /// The exclusive upper bounds of the length classes from 1 on. Within a class, the records that reach into a time
@@ -21,7 +22,7 @@ pub(crate) enum Kind {
 pub(crate) const CLASS_BOUNDS_MS: [i64; 5] = [1 << 22, 1 << 25, 1 << 28, 1 << 32, 1 << 62];
 const COLUMNS: usize = 24;
 /// The first column of each kind's own fields.
-const FIRST_COLUMN: [usize; 3] = [9, 15, 21];
+const FIRST_COLUMN: [usize; 4] = [9, 15, 21, 9];
 
 /// Inserts or replaces a record, which must be [bounded](Record::bounded).
 pub(crate) fn put(db: &Connection, writer: WriterId, seq: u64, record: &Record) -> Result<()> {
@@ -36,6 +37,10 @@ pub(crate) fn put(db: &Connection, writer: WriterId, seq: u64, record: &Record) 
         }
         Detail::Play(t) => (Kind::Play, vec![&t.text, &t.title, &t.artist, &t.album, &t.label, &t.isrc]),
         Detail::Source(s) | Detail::Show(s, _) => (Kind::Source, vec![&s.dj, &s.kind, &s.agent]),
+        Detail::Episode { listener, episode } => {
+            numbers = [*listener as i64, 0];
+            (Kind::Episode, vec![&numbers[0], &Null, &Null, &Null, &Null, &Null, episode])
+        }
     };
     let head = [writer as i64, record.id as i64, seq as i64, kind as i64, class, crc.into()];
     let mut values: Vec<&dyn ToSql> = Vec::with_capacity(COLUMNS);
@@ -84,6 +89,7 @@ fn from_row(row: &Row<'_>) -> Result<(u64, Record)> {
             Some(id) => Detail::Show(source(row, FIRST_COLUMN[2])?, id),
             None => Detail::Source(source(row, FIRST_COLUMN[2])?),
         },
+        3 => Detail::Episode { listener: unsigned(9)?, episode: row.get(FIRST_COLUMN[1])? },
         kind => return Err(Error::Damaged(format!("a record has the unknown kind {kind}"))),
     };
     let record = Record { id: unsigned(1)?, mount: row.get(6)?, start_ms: row.get(7)?, end_ms: row.get(8)?, detail };

@@ -24,20 +24,21 @@ const OWN: usize = 6;
 #[derive(Clone, Copy)]
 pub(crate) enum Only {
     All = 0,
-    Robots = 3,
+    Robots = 4,
     /// The connections that received earlier audio.
-    Delayed = 4,
+    Delayed = 5,
 }
 
 /// One statement per kind, and one per further variant of [`Only`]. SQLite merges the sorted index ranges of the length
 /// classes, so it needs no sorting.
-static STATEMENTS: LazyLock<[String; 5]> = LazyLock::new(|| {
+static STATEMENTS: LazyLock<[String; 6]> = LazyLock::new(|| {
     let connection = "listener, bytes, bytes_per_second, player, country, transport";
     let is_robot = format!("AND player = '{ROBOT}'");
     let own = [
         (connection, ""),
         ("text, title, artist, album, label, isrc", ""),
         ("dj, source_kind, agent, listener", ""),
+        ("listener, text", ""),
         (connection, is_robot.as_str()),
         (connection, "AND instr(transport, '-')"),
     ];
@@ -123,6 +124,14 @@ pub(crate) fn connections(
             delay_ms,
         };
         visit(span, names).map(ControlFlow::Continue)
+    })
+}
+
+/// Passes the mount, the episode and the listener of each request for an episode to `visit`.
+pub(crate) fn episodes(db: &Connection, range: &Selection, mut visit: impl FnMut(String, String, u64)) -> Result<()> {
+    each(db, (Kind::Episode, Kind::Episode as usize), range, |row| {
+        visit(row.get(5)?, row.get(OWN + 1)?, row.get::<_, i64>(OWN)? as u64);
+        Ok(ControlFlow::Continue(()))
     })
 }
 

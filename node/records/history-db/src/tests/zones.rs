@@ -49,6 +49,14 @@ fn repeated_hour_has_two_rows_and_skipped_hour_has_none() {
 }
 
 #[test]
+fn minutes_have_local_labels() {
+    let node = Node::with([listen(1, T0 + 30 * SECOND, MINUTE)]);
+    let stats = node.reader.stats(&range(T0, T0 + 2 * MINUTE), By::Minute, &zone(KATHMANDU)).unwrap();
+    assert_eq!(listened(&stats), [("2026-12-01T05:45+05:45", 30 * SECOND), ("2026-12-01T05:46+05:45", 30 * SECOND)]);
+    assert!(node.reader.stats(&range(T0, T0 + 7 * DAY), By::Minute, &UTC).is_err());
+}
+
+#[test]
 fn months_begin_at_local_midnight() {
     let berlin = zone(BERLIN);
     assert_eq!(month_range(2026, 10, &berlin).unwrap(), (time("2026-09-30T22:00Z"), time("2026-10-31T23:00Z")));

@@ -49,7 +49,7 @@ pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
             }
             warnings.extend(gaps::warnings(&context, reader, query.selection())?);
             let found = HistoryCoverage { node: copy.node, warnings, timezone: settings.timezone.clone() };
-            results::run(reader, &query, found, &zone, &sink)
+            results::run(reader, &query, found, (&zone, &context.raft.catalog()), &sink)
         };
         tokio::select! {
             result = database.read_generation(generation, QUERY_TIMEOUT, work) => result,

@@ -1,6 +1,7 @@
 //! Runs a query on the best copy of the history. Results are streams of encoded messages, so that a node forwards
 //! them without knowing their type.
 
+mod episodes;
 mod execute;
 mod request;
 mod results;

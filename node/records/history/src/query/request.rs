@@ -13,6 +13,7 @@ use prost::Message;
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Query {
     Stats(Selection, By),
+    Episodes(Selection),
     Plays(Selection),
     Report(ReportRequest),
     Sources(Selection),
@@ -43,7 +44,10 @@ impl Query {
         match query.kind() {
             Kind::Stats => {
                 let request: StatsRequest = decode(query)?;
+                let selection = selection(&request.mount, request.from_ms, request.until_ms, now_ms);
                 let by = match Grouping::try_from(request.by).map_err(|_| unknown("grouping"))? {
+                    Grouping::Episode => return selection.map(Self::Episodes),
+                    Grouping::Minute => By::Minute,
                     Grouping::Hour => By::Hour,
                     Grouping::Day => By::Day,
                     Grouping::Month => By::Month,
@@ -51,7 +55,7 @@ impl Query {
                     Grouping::Country => By::Country,
                     Grouping::Player => By::Player,
                 };
-                Ok(Self::Stats(selection(&request.mount, request.from_ms, request.until_ms, now_ms)?, by))
+                Ok(Self::Stats(selection?, by))
             }
             Kind::Plays => {
                 let request: PlaysRequest = decode(query)?;
@@ -68,7 +72,10 @@ impl Query {
 
     pub(super) fn selection(&self) -> &Selection {
         match self {
-            Self::Stats(selection, _) | Self::Plays(selection) | Self::Sources(selection) => selection,
+            Self::Stats(selection, _)
+            | Self::Episodes(selection)
+            | Self::Plays(selection)
+            | Self::Sources(selection) => selection,
             Self::Report(request) => &request.selection,
         }
     }

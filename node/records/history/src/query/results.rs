@@ -8,6 +8,7 @@ use std::{
 use autoradio_history_db::{
     self as db, By, Figures, LENGTH_BOUNDS_S, PlayRow, Reader, ReportRequest, Selection, SourceRow,
 };
+use autoradio_machine::Catalog;
 use autoradio_proto::{
     admin::{
         HistoryCoverage, IncompletePlay, PlayInfo, PlaysReply, RoyaltyReportReply, SessionLengthCount, StatsReply,
@@ -17,7 +18,7 @@ use autoradio_proto::{
 };
 use jiff::tz::TimeZone;
 
-use super::{request::Query, sink::Sink};
+use super::{episodes, request::Query, sink::Sink};
 use crate::{
     rules::coverage,
     storage::{LOSS_LOG, SWITCHED_OFF},
@@ -35,7 +36,7 @@ pub(super) fn run(
     reader: &Reader,
     query: &Query,
     mut found: HistoryCoverage,
-    zone: &TimeZone,
+    (zone, catalog): (&TimeZone, &Catalog),
     sink: &Sink,
 ) -> db::Result<()> {
     let selection = query.selection();
@@ -55,6 +56,7 @@ pub(super) fn run(
     }
     match query {
         Query::Stats(selection, by) => stats(reader, selection, *by, found, zone, sink),
+        Query::Episodes(selection) => episode_stats(reader, selection, found, (zone, catalog), sink),
         Query::Plays(selection) => plays(reader, selection, found, sink),
         Query::Report(request) => report(reader, request, found, zone, sink),
         Query::Sources(selection) => sources(reader, selection, found.warnings, sink),
@@ -81,6 +83,7 @@ fn stats_row(key: String, from_ms: i64, until_ms: i64, figures: &Figures) -> Sta
         sessions: figures.sessions,
         mean_session_ms: (figures.mean_session_s * 1_000.0).round() as u64,
         session_lengths: lengths.collect(),
+        ..StatsRow::default()
     }
 }
 
@@ -92,16 +95,38 @@ fn stats(
     zone: &TimeZone,
     sink: &Sink,
 ) -> db::Result<()> {
-    let stats = reader.stats(selection, by, zone)?;
+    let (stats, plays) = (reader.stats(selection, by, zone)?, reader.episode_plays(selection, zone)?);
     found.warnings.extend(stats.coverage.expired_before_ms.map(|before_ms| coverage::expired(before_ms, zone)));
+    let whole = |figures| stats_row(String::new(), selection.from_ms, selection.until_ms, figures);
+    let rows = stats.rows.into_iter().map(|row| stats_row(row.key, row.from_ms, row.until_ms, &row.figures));
+    let (mut rows, empty) = (rows.collect(), Figures::default());
+    episodes::add_to(&mut rows, by, &plays, &whole(&empty));
+    send_stats(found, rows, StatsRow { episode_plays: Some(plays.by_day.values().sum()), ..whole(&stats.total) }, sink)
+}
+
+fn episode_stats(
+    reader: &Reader,
+    selection: &Selection,
+    mut found: HistoryCoverage,
+    (zone, catalog): (&TimeZone, &Catalog),
+    sink: &Sink,
+) -> db::Result<()> {
+    let plays = reader.episode_plays(selection, zone)?;
+    found.warnings.extend(plays.coverage.expired_before_ms.map(|before_ms| coverage::expired(before_ms, zone)));
+    let (from_ms, until_ms) = (unsigned(selection.from_ms), unsigned(selection.until_ms));
+    let total = StatsRow { from_ms, until_ms, episode_plays: Some(plays.by_day.values().sum()), ..StatsRow::default() };
+    send_stats(found, episodes::rows(&plays, catalog, &total), total, sink)
+}
+
+fn send_stats(found: HistoryCoverage, rows: Vec<StatsRow>, total: StatsRow, sink: &Sink) -> db::Result<()> {
     let mut reply = StatsReply { coverage: Some(found), ..StatsReply::default() };
-    for row in stats.rows {
-        reply.rows.push(stats_row(row.key, row.from_ms, row.until_ms, &row.figures));
+    for row in rows {
+        reply.rows.push(row);
         if reply.rows.len() == ROWS_PER_MESSAGE {
             sink.send(&mem::take(&mut reply))?;
         }
     }
-    reply.total = Some(stats_row(String::new(), selection.from_ms, selection.until_ms, &stats.total));
+    reply.total = Some(total);
     Ok(sink.send(&reply)?)
 }
 

@@ -22,6 +22,7 @@ pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Rec
             country: listening.identity.country.into_iter().flatten().map(char::from).collect(),
             transport: listening.way.as_str().into(),
         }),
+        Subject::Episode { listener, episode } => Detail::Episode { listener, episode },
         Subject::Play(play) => Detail::Play(Track {
             title: if play.title.is_empty() { play.text.clone() } else { play.title },
             text: play.text,

@@ -210,6 +210,30 @@ pub const ROUTES: &[RouteEntry] = {
         public(Subtree("/api/nowplaying/{station}"), Web, "The same for one mount."),
         public(Subtree("/api/nowplaying_static/{file}"), Web, "The same for one mount, at AzuraCast's static URL."),
         public(Exact("/api/live/nowplaying/sse"), Web, "Now-playing updates as server-sent events."),
+        public(Exact("/api/live/nowplaying/websocket"), Web, "Now-playing updates through a WebSocket."),
+        public(Exact("/api/stations"), Web, "All public stations, in AzuraCast's format."),
+        public(
+            Subtree("/api/station/{station}"),
+            Web,
+            "One station. `/nowplaying` adds its songs, and `/schedule` lists its shows.",
+        ),
+        public(Exact("/api/time"), Web, "The cluster's time, in AzuraCast's format."),
+        public(Exact("/api/status"), Web, "AzuraCast's check that the server is online."),
+        public(
+            Exact("/api/schedule.html"),
+            Web,
+            "The week's shows, for embedding in a frame. `mount=/PATH` selects the mount.",
+        ),
+        public(
+            Exact("/api/schedule.ics"),
+            Web,
+            "The shows as an iCalendar subscription. `mount=/PATH` selects the mount.",
+        ),
+        public(
+            Exact("/api/schedule.json"),
+            Web,
+            "The current and the next show, for the web player. `mount=/PATH` selects the mount.",
+        ),
         public(Subtree("/api/cover/{mount}"), Web, "The cover image of a public mount."),
         public(Subtree("/api/covers/{file}"), Web, "The cover of a track in the library."),
         public(

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{Catalog, Mount, MountName};
+use autoradio_machine::{Catalog, Mount, MountName, library::PlaylistName, show::Show};
 use autoradio_text::{InvalidValue, invalid, shell};
 use serde::{Deserialize, Serialize};
 
@@ -143,18 +143,41 @@ pub fn check_mount(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result
     for (at, entry) in mount.playlist.iter().enumerate() {
         if mount.playlist[..at].iter().any(|earlier| earlier.name == entry.name) {
             return Err(invalid!("the playlist {0} is listed twice; give it a weight, such as {0}:2", entry.name));
-        } else if OutputFormat::for_path(name).is_none() {
-            return Err(unsupported(name).into());
         } else if let Some(transcode) = &mount.transcode {
             return Err(invalid!("{name} is a transcoding mount; give the playlists to {}", transcode.source));
-        } else if catalog.library.playlist_for(&entry.name, name).is_none() {
-            return Err(invalid!(
-                "there is no playlist {} that is shared or belongs to {name}; see radioctl playlist list, or run: \
-                 radioctl playlist create {}",
-                entry.name,
-                shell::quote(entry.name.as_str())
-            ));
         }
+        check_playlist(catalog, name, &entry.name)?;
     }
     Ok(())
+}
+
+/// Checks that playout can produce the format that a mount's path suggests.
+///
+/// # Errors
+/// The reason, with the command that fixes it.
+pub fn check_format(name: &MountName) -> Result<(), InvalidValue> {
+    OutputFormat::for_path(name).map(drop).ok_or_else(|| unsupported(name).into())
+}
+
+/// Checks that playout can play a show's playlist or repeat on its mount.
+///
+/// # Errors
+/// The reason, with the command that fixes it.
+pub fn check_show(catalog: &Catalog, name: &MountName, show: &Show) -> Result<(), InvalidValue> {
+    match show.playlist() {
+        Some(playlist) => check_playlist(catalog, name, playlist),
+        None if show.repeat_of().is_some() => check_format(name),
+        None => Ok(()),
+    }
+}
+
+fn check_playlist(catalog: &Catalog, name: &MountName, playlist: &PlaylistName) -> Result<(), InvalidValue> {
+    check_format(name)?;
+    catalog.library.playlist_for(playlist, name).map(drop).ok_or_else(|| {
+        invalid!(
+            "there is no playlist {playlist} that is shared or belongs to {name}; see radioctl playlist list, or run: \
+             radioctl playlist create {}",
+            shell::quote(playlist.as_str())
+        )
+    })
 }

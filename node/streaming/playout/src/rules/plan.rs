@@ -3,16 +3,20 @@
 //! Planning again with the same inputs gives the same segments. Any change, such as an edited playlist or a skip, is
 //! therefore applied by planning again and encoding the segments that are new.
 
-use std::time::Duration;
+mod shows;
+
+use std::{collections::BTreeSet, time::Duration};
 
 use autoradio_machine::{
     Mount, MountName,
-    library::{Library, Playlist, QueueEdits, TrackId},
+    library::{Chapter, Library, Playlist, PlaylistName, QueueEdits, TrackId},
 };
+use autoradio_text::Title;
 
+use self::shows::{Opening, Wanted, file_entry_id};
 use super::{
-    Entry, LocalTime, Mix, OutputFormat, Programme, Segment,
-    rotation::{List, Pick, Requests},
+    Agenda, Entry, LocalTime, Mix, OutputFormat, Programme, Segment,
+    rotation::{List, Pick, Requests, Rotation},
 };
 
 const DEFAULT_KBIT_PER_S: u32 = 128;
@@ -31,6 +35,8 @@ const BEHIND: Duration = Duration::from_secs(20);
 const SEGMENT_MIN: Duration = Duration::from_secs(4);
 /// The range of the length at which a long track is split. A segment is loaded into memory as a whole.
 const SPLIT: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(300));
+/// The length of a segment after the last entry.
+const SILENCE: Duration = Duration::from_secs(30);
 const SKIP_FADE: Duration = Duration::from_secs(1);
 /// An interrupted track starts again if less than this was played of it.
 const REPLAY_MAX: Duration = Duration::from_secs(5);
@@ -42,6 +48,7 @@ pub(crate) struct Inputs<'a> {
     pub library: &'a Library,
     pub name: &'a MountName,
     pub mount: &'a Mount,
+    pub agenda: &'a Agenda,
     /// Whether this node can read a track.
     pub can_play: &'a dyn Fn(TrackId) -> bool,
     /// The part of a cover's URL before its path.
@@ -62,6 +69,8 @@ pub(crate) struct Situation {
     pub position: u64,
     /// The time at which that frame plays. `None` while playout is off air.
     pub now: Option<LocalTime>,
+    /// The time at which that frame is due by the mount's playout clock, or the present while playout is off air.
+    pub due_ms: u64,
     /// While playout is on air, no audio within this time may change, because encoding takes time.
     pub margin: Duration,
     /// Whether playout has been off air for so long that it should return with a new track.
@@ -73,6 +82,7 @@ struct Planner<'a> {
     inputs: &'a Inputs<'a>,
     situation: Situation,
     lists: Vec<List<'a>>,
+    show_lists: Vec<List<'a>>,
     requests: Requests<'a>,
     edits: QueueEdits,
 }
@@ -102,21 +112,35 @@ pub(crate) fn forecast(old: &Programme, inputs: &Inputs<'_>, situation: Situatio
 impl<'a> Planner<'a> {
     /// Starts with the part of `old` that can no longer change.
     fn new(old: &Programme, inputs: &'a Inputs<'a>, situation: Situation) -> Self {
-        let Inputs { library, name, mount, can_play, .. } = *inputs;
-        let list = |entry: &'a autoradio_machine::library::WeightedPlaylist| {
-            let playlist = library.playlist_for(&entry.name, name)?;
+        let Inputs { library, name, mount, agenda, can_play, .. } = *inputs;
+        let list = |list: &'a PlaylistName, weight| {
+            let playlist = library.playlist_for(list, name)?;
             let members = library.members(playlist).into_iter().filter(|(id, _)| can_play(*id)).collect();
-            Some(List { name: &entry.name, playlist, weight: entry.weight, members })
+            Some(List { name: list, playlist, weight, members })
         };
         let edits = library.queues.get(name).map(|edits| QueueEdits::clone(edits)).unwrap_or_default();
-        let requests = edits.requests.iter().filter(|request| can_play(request.track));
+        let (is_on_air, has_content) =
+            (situation.now.is_some(), old.entries.iter().any(|it| it.placement.content.is_some()));
+        let is_shortened = old.entries.iter().any(|entry| entry.placement.full_length.is_some());
+        let is_anchored =
+            if is_on_air { !agenda.is_empty() || has_content || is_shortened } else { agenda.has_content() };
+        // Nobody would hear a request while the programme follows the clock off air.
+        let requests = edits.requests.iter().filter(|request| can_play(request.track) && (is_on_air || !is_anchored));
         let requests =
             requests.filter_map(|it| Some((it.number, (it.track, library.track_for(it.track, Some(name))?))));
-        let (lists, requests) = (mount.playlist.iter().filter_map(list).collect(), requests.collect());
-        let mut planner = Self { programme: old.clone(), inputs, situation, lists, requests, edits };
-        if situation.format != old.format || situation.is_interrupted || situation.position > old.end() {
+        let (lists, requests) =
+            (mount.playlist.iter().filter_map(|it| list(&it.name, it.weight)).collect(), requests.collect());
+        let of_shows: BTreeSet<_> = agenda.parts.iter().filter_map(|part| part.playlist.as_ref()).collect();
+        let show_lists = of_shows.into_iter().filter_map(|name| list(name, 1)).collect();
+        let mut planner = Self { programme: old.clone(), inputs, situation, lists, show_lists, requests, edits };
+        let is_interrupted = !is_anchored && (situation.is_interrupted || has_content);
+        let is_fresh = situation.format != old.format || is_interrupted || situation.position > old.end();
+        if is_fresh {
             planner.start_afresh();
-        } else {
+        }
+        let anchor_ms = planner.programme.anchor_for(planner.situation.position, situation.due_ms);
+        planner.programme.anchor_ms = is_anchored.then_some(anchor_ms);
+        if !is_fresh {
             planner.forget_the_past();
             planner.release_the_future();
         }
@@ -166,13 +190,16 @@ impl<'a> Planner<'a> {
             let fade_start = cut * size + post_roll;
             if fade_start + fade <= entry.ending() {
                 (entry.length, entry.fade_out, entry.is_cut) = (fade_start + fade - entry.start, fade, true);
-                entry.overlap_max = entry.overlap_max.min(fade);
+                (entry.overlap_max, entry.placement.full_length) = (entry.overlap_max.min(fade), None);
                 programme.entries.truncate(index + 1);
                 programme.segments.retain(|segment| segment.start < cut);
                 programme.segments.iter_mut().for_each(|segment| segment.end = segment.end.min(cut));
                 programme.cut = cut.min(end);
                 return;
             }
+        }
+        if programme.anchor_ms.is_some() {
+            self.follow_agenda(fixed * size + post_roll);
         }
     }
 
@@ -184,44 +211,93 @@ impl<'a> Planner<'a> {
         let end = loop {
             match self.programme.entries.iter().map(last_frame).find(|end| *end >= start + format.frames(SEGMENT_MIN)) {
                 Some(end) => break end,
-                None => self.add_entry()?,
+                None if self.add_entry().is_some() => {}
+                // Silence keeps the timeline going, so that the last entry plays to its end.
+                None => break self.programme.anchor_ms.map(|_| start + format.frames(SILENCE))?,
             }
         };
-        let split =
-            (4 * start.saturating_sub(self.programme.cut)).clamp(format.frames(SPLIT.0), format.frames(SPLIT.1));
+        let split = self.split(start);
         let end = if end - start > split + split / 2 { start + split } else { end };
         let id = self.inputs.mix(&self.programme, start..end).id();
         self.programme.segments.push(Segment { id, start, end });
         Some(())
     }
 
+    /// The length at which a segment that begins at `start` is split.
+    fn split(&self, start: u64) -> u64 {
+        let (programme, format) = (&self.programme, self.programme.format);
+        // A file is decoded from its beginning for each segment, so short segments could not catch up with the clock.
+        let late = programme.due_at(start).filter(|it| it.placement.content.is_some()).map_or(0, |it| it.offset);
+        let wanted = (4 * start.saturating_sub(programme.cut)).max(late / format.frame_samples() / 8);
+        wanted.clamp(format.frames(SPLIT.0), format.frames(SPLIT.1))
+    }
+
     fn add_entry(&mut self) -> Option<()> {
-        let Self { programme, situation, .. } = self;
-        let (format, size, last) = (programme.format, programme.format.frame_samples(), programme.entries.last());
-        let (mut after, end) =
-            last.map_or((programme.base.clone(), programme.end() * size), |it| (it.after.clone(), it.end()));
-        after.forget_deleted(self.inputs.library, &self.lists);
-        let wait_ms = format.ms(end.saturating_sub(situation.position * size));
-        let time = situation.now.map(|now| LocalTime { ms: now.ms + wait_ms, ..now });
-        let Pick { entry_id, id, track, list } = after.next(&self.lists, (&self.requests, &self.edits), time)?;
+        let (programme, format) = (&self.programme, self.programme.format);
+        let (last, end) = (programme.entries.last(), programme.end() * format.frame_samples());
+        let encoded = programme.segments.last().map_or(end, |_| end + format.post_roll_samples());
+        // Segments reach beyond the last entry's ending only if they were filled with silence.
+        let is_padded = last.is_none_or(|last| last.ending() < encoded);
+        let openings = self.openings(last.map_or(0, Entry::end).max(if is_padded { encoded } else { 0 }));
+        let with_overlap = |it: Opening<'a>| Opening { may_overlap: it.may_overlap && !is_padded, ..it };
+        let mut entry = openings.into_iter().find_map(|opening| self.entry(with_overlap(opening)))?;
+        self.fit(&mut entry, 0);
+        let may_fade = |last: &&mut Entry| !last.is_cut && last.placement.full_length.is_none() && !is_padded;
+        if let Some(last) = self.programme.entries.last_mut().filter(may_fade) {
+            last.fade_out = entry.fade_in;
+        }
+        self.programme.entries.push(entry);
+        Some(())
+    }
+
+    fn pick<'b>(&'b self, opening: &Opening<'a>, after: &mut Rotation) -> Option<Pick<'b>> {
+        let (format, situation) = (self.programme.format, self.situation);
+        match opening.wanted {
+            Some(Wanted::File(_, file, _)) => {
+                Some(Pick { entry_id: file_entry_id(file), id: file.clip.id, track: &file.clip.track, list: None })
+            }
+            Some(Wanted::Playlist(name)) => {
+                after.next(std::slice::from_ref(self.show_list(name)?), (&Requests::new(), &self.edits), None)
+            }
+            None => {
+                after.forget_deleted(self.inputs.library, &self.lists);
+                let wait_ms = format.ms(opening.start.saturating_sub(situation.position * format.frame_samples()));
+                let time = situation.now.map(|now| LocalTime { ms: now.ms + wait_ms, ..now });
+                after.next(&self.lists, (&self.requests, &self.edits), time)
+            }
+        }
+    }
+
+    fn entry(&self, opening: Opening<'a>) -> Option<Entry> {
+        let (format, last) = (self.programme.format, self.programme.entries.last());
+        let mut after = last.map_or(&self.programme.base, |last| &last.after).clone();
+        let Pick { entry_id, id, track, list } = self.pick(&opening, &mut after)?;
+        let Opening { start, may_overlap, wanted, mut placement } = opening;
         // A request follows the rules of the mount's first playlist of songs.
         let songs = || self.lists.iter().find(|list| list.playlist.jingle.is_none());
-        let default = Playlist::default();
-        let playlist = list.or_else(songs).map_or(&default, |list| list.playlist);
-        let [offset, stop] =
-            [track.levels.start_us, track.levels.end_us].map(|us| format.samples(Duration::from_micros(us)));
-        let length = stop.saturating_sub(offset).max(size);
-        let overlap_max = format.samples(Duration::from_millis(playlist.crossfade_ms().into())).min(length / 2);
-        let overlap = last.map_or(0, |last| last.overlap_max.min(overlap_max));
-        let cover = autoradio_library::cover_path(id, track);
-        let title = match playlist.jingle {
+        let (default, for_files) = (Playlist::default(), Playlist { crossfade_ms: Some(0), ..Playlist::default() });
+        let mut playlist = list.or_else(songs).map_or(&default, |list| list.playlist);
+        let (mut range_us, cover) =
+            ([track.levels.start_us, track.levels.end_us], autoradio_library::cover_path(id, track));
+        let mut title = match playlist.jingle {
             Some(_) => last.map(|last| last.title.clone()).unwrap_or_default(),
             None if cover.is_empty() => track.tags.to_title(""),
             None => track.tags.to_title(&format!("{}{cover}", self.inputs.base_url)),
         };
+        if let Some(Wanted::File(part, file, passed_ms)) = wanted {
+            // A show's file keeps its silences, so that it follows the clock.
+            (playlist, range_us) = (&for_files, [passed_ms * 1_000, track.levels.length_us]);
+            title = if track.tags.title.is_empty() { Title::new(&part.name, "") } else { track.tags.to_title("") };
+            let place = |it: &Chapter| (format.samples(Duration::from_millis(it.start_ms)), Title::new(&it.title, ""));
+            placement.chapters = file.chapters.iter().map(place).collect();
+        }
+        let [offset, stop] = range_us.map(|us| format.samples(Duration::from_micros(us)));
+        let length = stop.saturating_sub(offset).max(format.frame_samples());
+        let overlap_max = format.samples(Duration::from_millis(playlist.crossfade_ms().into())).min(length / 2);
+        let overlap = last.filter(|_| may_overlap).map_or(0, |last| last.overlap_max.min(overlap_max));
         let gain_max_cdb = GAIN_MAX_CDB.min(format.ceiling_cdb() + LIMITING_MAX_CDB - track.levels.peak_cdb);
         let gain_cdb = track.levels.loudness_cdb.map_or(0, |loudness| (TARGET_CDB - loudness).min(gain_max_cdb));
-        let entry = Entry {
+        Some(Entry {
             id: entry_id,
             track: id,
             added_ms: track.added_ms,
@@ -229,7 +305,7 @@ impl<'a> Planner<'a> {
             playlist: list.map(|list| list.name.clone()),
             is_jingle: playlist.jingle.is_some(),
             title,
-            start: end - overlap,
+            start: start - overlap,
             length,
             offset,
             fade_in: overlap,
@@ -240,11 +316,7 @@ impl<'a> Planner<'a> {
             peak_cdb: track.levels.peak_cdb,
             changes_format: track.levels.changes_format,
             after,
-        };
-        if let Some(last) = programme.entries.last_mut().filter(|last| !last.is_cut) {
-            last.fade_out = overlap;
-        }
-        programme.entries.push(entry);
-        Some(())
+            placement,
+        })
     }
 }

@@ -1,7 +1,9 @@
 //! A mount's programme: which track plays when, and which segments are encoded.
 //!
-//! Everything lies on one timeline, which stands still while playout is off air. Entries are placed in samples, and
-//! segments in frames.
+//! Everything lies on one timeline, which stands still while playout is off air, unless it has an anchor. Entries are
+//! placed in samples, and segments in frames.
+
+use std::time::Duration;
 
 use autoradio_machine::{
     MountName,
@@ -12,6 +14,40 @@ use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 
 use super::{OutputFormat, rotation::Rotation};
+
+/// The anchor moves if the time at which the programme plays differs from it by more than this.
+const DRIFT_MAX_MS: u64 = 400;
+
+/// The audio of a show.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Content {
+    Playlist(PlaylistName),
+    File(TrackId),
+}
+
+/// An entry's relation to the schedule. It is empty if the entry was planned without an anchor.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Placement {
+    /// The time for which the entry was chosen. It stays the same when the anchor moves.
+    pub planned_ms: Option<u64>,
+    /// The samples of silence before the entry, during which playout stays on air.
+    pub pause: u64,
+    /// The start of the entry's show, if the entry is its content or the show has `finish_track`.
+    pub show_start_ms: Option<u64>,
+    pub content: Option<Content>,
+    /// The entry's own length, if it fades out early for the schedule.
+    pub full_length: Option<u64>,
+    /// The titles within a repeat, each with its first sample in the file.
+    pub chapters: Vec<(u64, Title)>,
+}
+
+impl Placement {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
 
 /// One play of a track.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,6 +80,8 @@ pub(crate) struct Entry {
     pub changes_format: bool,
     /// The rotation after this entry was chosen.
     pub after: Rotation,
+    #[serde(default, skip_serializing_if = "Placement::is_empty")]
+    pub placement: Placement,
 }
 
 impl Entry {
@@ -57,7 +95,15 @@ impl Entry {
 
     /// The first sample that can depend on the next entry.
     pub(super) fn ending(&self) -> u64 {
-        self.end() - if self.is_cut { self.fade_out } else { self.overlap_max }
+        self.end() - if self.is_cut || self.placement.full_length.is_some() { self.fade_out } else { self.overlap_max }
+    }
+
+    /// The title at a sample of the timeline, and a number that differs for each title of each entry.
+    pub(crate) fn title_at(&self, sample: u64) -> (u64, &Title) {
+        let in_file = self.offset + sample.saturating_sub(self.start);
+        let chapter = self.placement.chapters.iter().rfind(|(first, _)| *first <= in_file);
+        chapter
+            .map_or((self.start, &self.title), |(first, title)| (self.start + first.saturating_sub(self.offset), title))
     }
 }
 
@@ -85,12 +131,53 @@ pub(crate) struct Programme {
     pub entries: Vec<Entry>,
     /// Consecutive segments, all of which are on this node's disk.
     pub segments: Vec<Segment>,
+    /// The time of the timeline's first sample, in milliseconds since 1970. It is set while shows are near. The
+    /// timeline then follows the clock even while playout is off air, and may have silence between its entries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub anchor_ms: Option<u64>,
 }
 
 impl Programme {
     pub(crate) fn new(mount: &MountName, format: OutputFormat) -> Self {
         let id = hash(&format!("{mount} {}", format.encoder_options(0)));
-        Self { id, format, edition: 0, cut: 0, base: Rotation::default(), entries: Vec::new(), segments: Vec::new() }
+        let (base, entries, segments) = Default::default();
+        Self { id, format, edition: 0, cut: 0, base, entries, segments, anchor_ms: None }
+    }
+
+    /// The time of a sample. It is rounded up, so that the sample of a cue is not before that cue.
+    pub(crate) fn time_ms(&self, sample: u64) -> Option<u64> {
+        Some(self.anchor_ms? + self.format.ms(sample) + 1)
+    }
+
+    pub(crate) fn sample_at(&self, time_ms: u64) -> Option<u64> {
+        Some(self.format.samples(Duration::from_millis(time_ms.saturating_sub(self.anchor_ms?))))
+    }
+
+    pub(crate) fn frame_at(&self, time_ms: u64) -> Option<u64> {
+        Some(self.sample_at(time_ms)? / self.format.frame_samples())
+    }
+
+    /// The anchor with which the frame `position` plays at about `time_ms`. Small errors leave the anchor as it is,
+    /// because moving it changes segments.
+    pub(crate) fn anchor_for(&self, position: u64, time_ms: u64) -> u64 {
+        let exact_ms = time_ms.saturating_sub(self.format.ms(position * self.format.frame_samples()));
+        self.anchor_ms.filter(|anchor_ms| anchor_ms.abs_diff(exact_ms) <= DRIFT_MAX_MS).unwrap_or(exact_ms)
+    }
+
+    /// Ends the segments so that none of them depends on this sample or a later one.
+    pub(super) fn end_before(&mut self, sample: u64) {
+        let cut = sample.saturating_sub(self.format.post_roll_samples()) / self.format.frame_samples();
+        if cut < self.end() {
+            self.segments.retain(|segment| segment.start < cut);
+            self.segments.iter_mut().for_each(|segment| segment.end = segment.end.min(cut));
+            self.cut = cut;
+        }
+    }
+
+    /// The last entry to which a frame belongs, counting its pause. `None` in the silence between shows.
+    pub(crate) fn due_at(&self, frame: u64) -> Option<&Entry> {
+        let size = self.format.frame_samples();
+        self.entries.iter().rfind(|it| (it.start - it.placement.pause) / size <= frame && frame * size < it.end())
     }
 
     /// The frame after the last segment.
@@ -100,11 +187,6 @@ impl Programme {
 
     pub(crate) fn segment_at(&self, frame: u64) -> Option<&Segment> {
         self.segments.iter().find(|segment| (segment.start..segment.end).contains(&frame))
-    }
-
-    /// The last entry that begins in this frame or before it.
-    pub(crate) fn entry_at(&self, frame: u64) -> Option<&Entry> {
-        self.entries.iter().rfind(|entry| entry.start / self.format.frame_samples() <= frame)
     }
 
     /// The first frame for which `old` has other audio. `None` if this programme only continues `old`.

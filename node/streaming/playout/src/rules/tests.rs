@@ -1,5 +1,7 @@
 //! Plans programmes for generated libraries.
 
+mod shows;
+
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use autoradio_machine::{
@@ -14,6 +16,8 @@ use crate::{
 };
 
 const HOUR_MS: u64 = 3_600_000;
+/// The time at which a station starts.
+const START_MS: u64 = 100 * HOUR_MS;
 
 /// A mount that plays in virtual time.
 #[derive(Clone)]
@@ -21,6 +25,7 @@ struct Station {
     library: Library,
     name: MountName,
     mount: Mount,
+    agenda: Agenda,
     broken: BTreeSet<u64>,
     programme: Programme,
     position: u64,
@@ -32,8 +37,8 @@ impl Station {
     fn new(path: &str) -> Self {
         let name = MountName::parse(path).unwrap();
         let programme = Programme::new(&name, OutputFormat::for_path(&name).unwrap());
-        let (library, mount, broken, played) = Default::default();
-        Self { library, name, mount, broken, programme, position: 0, played }
+        let (library, mount, agenda, broken, played) = Default::default();
+        Self { library, name, mount, agenda, broken, programme, position: 0, played }
     }
 
     /// Adds the tracks `ids` to a folder. Their artists repeat after `artists` tracks.
@@ -75,10 +80,24 @@ impl Station {
 
     fn plan_with(&mut self, change: impl FnOnce(&mut Situation)) {
         let (format, can_play) = (self.programme.format, &|id: TrackId| !self.broken.contains(&id.0));
-        let inputs = Inputs { library: &self.library, name: &self.name, mount: &self.mount, can_play, base_url: "" };
-        let now = Some(LocalTime { ms: 100 * HOUR_MS + self.ms(self.position), offset_ms: 30 * 60_000 });
-        let mut situation =
-            Situation { format, position: self.position, now, margin: Duration::from_secs(3), is_interrupted: false };
+        let inputs = Inputs {
+            library: &self.library,
+            name: &self.name,
+            mount: &self.mount,
+            agenda: &self.agenda,
+            can_play,
+            base_url: "",
+        };
+        let due_ms = START_MS + self.ms(self.position);
+        let now = Some(LocalTime { ms: due_ms, offset_ms: 30 * 60_000 });
+        let mut situation = Situation {
+            format,
+            position: self.position,
+            now,
+            due_ms,
+            margin: Duration::from_secs(3),
+            is_interrupted: false,
+        };
         change(&mut situation);
         let new = plan(&self.programme, &inputs, situation);
         if situation.now.is_some() {
@@ -86,7 +105,8 @@ impl Station {
             assert!(change >= self.position + format.frames(situation.margin), "audio changed too late");
         }
         assert!(new.segments.windows(2).all(|two| two[0].end == two[1].start && two[0].start < two[0].end));
-        assert!(new.entries.windows(2).all(|two| two[1].start + two[1].fade_in == two[0].end()), "a gap");
+        let is_joined = |two: &[Entry]| two[1].start + two[1].fade_in == two[0].end() + two[1].placement.pause;
+        assert!(self.mount.playlist.is_empty() || new.entries.windows(2).all(is_joined), "a gap");
         self.programme = new;
     }
 

@@ -48,7 +48,7 @@ impl Candidates {
             } else {
                 self.with_fallback.remove(change.name);
             }
-            if change.new.is_some_and(|mount| !mount.playlist.is_empty()) {
+            if change.new.is_some_and(|mount| mount.has_playout()) {
                 self.with_playlists.insert(change.name.clone());
             } else {
                 self.with_playlists.remove(change.name);

@@ -8,7 +8,7 @@ use autoradio_media::{
     playout::{TOLERANCE_US, duration},
 };
 use autoradio_placement::fallback::has_audio_for;
-use autoradio_playout::{Item, Player};
+use autoradio_playout::{Item, Player, ShowPart};
 use autoradio_runtime::aligned;
 use autoradio_stream::{logs::LiveMount, origin::SenderProgress};
 use autoradio_text::Title;
@@ -110,6 +110,11 @@ impl Choice {
 }
 
 impl Feed {
+    /// The show whose audio is next, if the feed is playout.
+    pub(super) fn show(&self) -> Option<ShowPart> {
+        if let Self::Playout(player) = self { player.show() } else { None }
+    }
+
     /// Sets the position at which the feed starts. `deficit` is the amount of audio that listeners have missed. If the
     /// log's last frame came from this fallback, the feed resumes after that frame. Otherwise a fallback mount starts
     /// `deficit` before its newest frame. Returns the part of the deficit that the feed cannot fill.

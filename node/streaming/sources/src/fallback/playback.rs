@@ -2,17 +2,18 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_machine::{FALLBACK_PRIORITY, Fallback, Mount, MountName, Origin};
+use autoradio_machine::{Claim, FALLBACK_PRIORITY, Fallback, Mount, MountName, Origin};
 use autoradio_media::playout::{LeadTrend, TOLERANCE_US, duration, is_timed, micros};
 use autoradio_placement::{
     deadline::REVIEW_INTERVAL,
     fallback::{DEAD_AIR, has_audio_for},
 };
+use autoradio_playout::ShowPart;
 use autoradio_runtime::backoff::jittered;
 use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_stream::{
     logs::{LiveMount, SourceControl, SourceHandle},
-    origin::{ClaimError, ClaimStatus, Claims, Urgency, Writer, claim, release, take_slot},
+    origin::{ClaimError, ClaimStatus, Claims, HeldClaim, Urgency, Writer, claim_if, release, seize, take_slot},
 };
 use tokio::{
     sync::mpsc,
@@ -35,7 +36,8 @@ const SKIPPED_RETRY_AFTER: Duration = Duration::from_secs(60);
 enum EndReason {
     /// A source has connected, or the mount was deleted.
     Source,
-    /// The fallback ran out of audio, or a better one is available. The mount is still claimed, with this epoch.
+    /// The fallback ran out of audio, a better one is available, or a show needs another claim. The mount is still
+    /// claimed, with this epoch.
     Fallback(u64),
 }
 
@@ -45,6 +47,21 @@ enum EndReason {
 pub(super) struct Outage {
     pub(super) since_ms: Option<u64>,
     pub(super) reason: String,
+}
+
+/// How a fallback gets its claim.
+enum Takeover {
+    /// It has displaced a working source, and has the claim already.
+    Done(HeldClaim),
+    /// It replaces the claim of this node's previous fallback, which has this epoch.
+    From(u64),
+    Vacant,
+}
+
+/// The `slot_start_ms` and `since_ms` of playout's claim during a show. The first gives the show's content its rank.
+/// The second tells a waiting DJ that the track from before the show has ended.
+fn show_times(show: Option<ShowPart>, since_ms: Option<u64>) -> (Option<u64>, Option<u64>) {
+    (show.filter(|show| show.is_content).map(|show| show.start_ms), since_ms.max(show.map(|show| show.start_ms)))
 }
 
 /// The fallback that is playing.
@@ -62,7 +79,7 @@ pub(super) async fn play_fallbacks(
     ctx: &Context,
     claims: &Claims,
     name: &MountName,
-    (cause, outage): (Cause, Outage),
+    (cause, mut outage): (Cause, Outage),
     stop: CancellationToken,
 ) {
     let live = ctx.logs.open(name, &ctx.raft.catalog());
@@ -85,13 +102,8 @@ pub(super) async fn play_fallbacks(
         if !claims.can_claim() || has_recovered {
             return;
         }
-        let (titles, _) = mpsc::channel(1);
-        let control = SourceControl::new(FALLBACK_PRIORITY, titles, stop.child_token());
-        let Some(handle) =
-            take_slot(&live, &control, || live.slot().displace(|source| Some(source.epoch) == displaced)).await
-        else {
-            return;
-        };
+        let slot_start_ms;
+        (slot_start_ms, outage.since_ms) = show_times(choice.feed.show(), outage.since_ms);
         let origin = Origin {
             node: ctx.raft.node_id(),
             content_type: choice.content_type.clone(),
@@ -99,13 +111,27 @@ pub(super) async fn play_fallbacks(
             user_agent: choice.fallback.to_string(),
             priority: FALLBACK_PRIORITY,
             since_ms: outage.since_ms,
+            slot_start_ms,
             reason: outage.reason.clone(),
             ..Origin::default()
         };
+        let control = SourceControl::new(origin.rank().0, mpsc::channel(1).0, stop.child_token());
+        let slot = match (cause, held) {
+            // A working source is not replaced by audio that some of its listeners cannot decode.
+            (Cause::ShowBegan, None) if !origin.is_show_content() || !choice.is_compatible => None,
+            (Cause::ShowBegan, None) => seize(claims, &live, (&origin, &control), Urgency::Normal)
+                .await
+                .inspect_err(|error| tracing::debug!(mount = %name, "cannot claim the mount for its show: {error}"))
+                .map_or(None, |(handle, held)| Some((handle, Takeover::Done(held)))),
+            _ => take_slot(&live, &control, || live.slot().displace(|source| Some(source.epoch) == displaced))
+                .await
+                .map(|handle| (handle, held.map_or(Takeover::Vacant, Takeover::From))),
+        };
+        let Some((handle, takeover)) = slot else { return };
         let skipped: Vec<_> = available.into_iter().take_while(|other| *other != choice.fallback).collect();
         let late = skipped.iter().filter(|other| lacks_copy(ctx, other)).cloned().collect();
         let playing = CurrentFallback { fallback: choice.fallback.clone(), skipped, late, since: Instant::now() };
-        match play(ctx, claims, &live, (handle, control), (origin, playing), choice).await {
+        match play(ctx, claims, &live, (handle, control, takeover), (origin, playing), choice).await {
             EndReason::Fallback(epoch) if !stop.is_cancelled() => held = Some(epoch),
             _ => return,
         }
@@ -117,20 +143,12 @@ async fn play(
     ctx: &Context,
     claims: &Claims,
     live: &Arc<LiveMount>,
-    (handle, control): (SourceHandle, SourceControl),
+    (handle, control, takeover): (SourceHandle, SourceControl, Takeover),
     (origin, playing): (Origin, CurrentFallback),
     mut choice: Choice,
 ) -> EndReason {
     let begun = async {
-        let held = claim(claims, live, &origin, Urgency::BuffersLow).await?;
-        match origin.is_playout() {
-            true => {
-                tracing::info!(mount = %live.name(), epoch = held.epoch, reason = origin.reason, "playing the playlists")
-            }
-            false => {
-                tracing::info!(mount = %live.name(), epoch = held.epoch, reason = origin.reason, "no source: the fallback {} is heard", playing.fallback)
-            }
-        }
+        let held = takeover.claim(claims, live, &origin).await?;
         let mut writer = Writer::start(claims, live, handle, origin.clone(), held).await;
         begin(ctx, live, &mut writer, &mut choice).await;
         Ok::<_, ClaimError>(writer)
@@ -163,6 +181,11 @@ async fn play(
                     player.note_aired(writer.epoch(), ctx.peers.keyring().time().now_ms());
                 }
                 write(&mut writer, items);
+                if show_times(choice.feed.show(), origin.since_ms) != (origin.slot_start_ms, origin.since_ms)
+                    || (!origin.is_playout() && ctx.playout.show_content(live.name()).is_some() && playing.is_over(ctx, live))
+                {
+                    break EndReason::Fallback(writer.epoch());
+                }
                 if !is_timed {
                     live.playout().set_lead_us(0);
                 } else if trend.record(live.playout().now(), live.playout().lead_us().unwrap_or(0)).is_some() {
@@ -191,6 +214,23 @@ async fn play(
     over
 }
 
+impl Takeover {
+    async fn claim(self, claims: &Claims, live: &Arc<LiveMount>, origin: &Origin) -> Result<HeldClaim, ClaimError> {
+        let may_replace = |present: &Claim| !matches!(self, Self::From(epoch) if epoch != present.epoch);
+        let held = match self {
+            Self::Done(held) => held,
+            Self::From(_) | Self::Vacant => claim_if(claims, live, origin, Urgency::BuffersLow, may_replace).await?,
+        };
+        let (mount, epoch, reason) = (live.name(), held.epoch, &origin.reason);
+        match origin.is_playout() {
+            true if origin.is_show_content() => tracing::info!(%mount, epoch, "playing a show"),
+            true => tracing::info!(%mount, epoch, reason, "playing the playlists"),
+            false => tracing::info!(%mount, epoch, reason, "no source: the fallback {} is heard", origin.user_agent),
+        }
+        Ok(held)
+    }
+}
+
 /// Starts the fallback's epoch in the log, and positions the feed so that it fills the gap since the last frame.
 async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mut Choice) {
     let settings = ctx.raft.catalog().mounts.get(live.name()).cloned();
@@ -205,7 +245,9 @@ async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mu
     writer.begin(&choice.content_type, false);
     writer.handle().set_codec(choice.format.describe());
     if let Feed::Playout(player) = &mut choice.feed {
-        player.go_on_air(live.with_log(|log| log.newest_progress()));
+        let lead_ms = live.playout().lead_us().unwrap_or(0) / 1_000;
+        let due_ms = ctx.peers.keyring().time().now_ms().saturating_add_signed(lead_ms);
+        player.go_on_air(live.with_log(|log| log.newest_progress()), due_ms);
     }
     let missing = choice.feed.seek(live, live.playout().deficit().unwrap_or_default()).await;
     if missing > duration(TOLERANCE_US) && matches!(choice.feed, Feed::Mount(_)) {

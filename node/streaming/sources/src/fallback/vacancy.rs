@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::Context;
-use autoradio_machine::{Catalog, Mount, MountName, NodeId};
+use autoradio_machine::{Catalog, Mount, MountName, NodeId, Origin};
 use autoradio_media::{MountLog, playout::PlayerBuffer};
 use autoradio_placement::{ClusterView, deadline::Deadline, eligibility::can_supply, fallback};
 use autoradio_stream::logs::LiveMount;
@@ -11,6 +11,9 @@ use autoradio_stream::logs::LiveMount;
 /// How long `radioctl send` may take to send its first frames before the fallback starts. The sender first resends the
 /// audio that listeners missed, which takes several round trips if it is on another continent.
 const NEW_SENDER_TIME: Duration = Duration::from_millis(1_500);
+
+/// For this long after its start, a show does not wait for the mount's last source to return.
+const SHOW_START_MS: u64 = 3_000;
 
 /// Why a mount needs its fallback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +28,8 @@ pub(super) enum Cause {
     Unreachable(NodeId),
     /// The node that played the fallback has stopped, or may have died.
     FallbackEnded(Option<NodeId>),
+    /// A show's content outranks the source.
+    ShowBegan,
 }
 
 impl Cause {
@@ -36,6 +41,7 @@ impl Cause {
             Self::Stalled => "the source stalled",
             Self::DeadAir => "the source is silent",
             Self::Unreachable(_) => "the source's node is unreachable",
+            Self::ShowBegan => "a show has begun",
             Self::FallbackEnded(_) => return None,
         })
     }
@@ -65,7 +71,7 @@ impl Cause {
                 let latest = buffer.stall_limit().saturating_sub(deadline.dead_holder_time());
                 latest.min(2 * deadline.dead_holder_time()) + buffer.frame
             }
-            Self::FallbackEnded(None) | Self::DeadAir => Duration::ZERO,
+            Self::FallbackEnded(None) | Self::DeadAir | Self::ShowBegan => Duration::ZERO,
         }
     }
 }
@@ -88,6 +94,13 @@ impl Vacancy {
         catalog: &Catalog,
         (name, mount): (&MountName, &Mount),
     ) -> Option<Self> {
+        let show_start_ms = (!mount.shows.is_empty()).then(|| ctx.playout.show_content(name)).flatten();
+        if let Some((start_ms, claim)) = show_start_ms.zip(catalog.origins.get(name))
+            && !claim.origin.is_fallback()
+            && claim.origin.rank() < Origin::show_content_rank(start_ms)
+        {
+            return Some(Self { cause: Cause::ShowBegan, deficit: None, limit: Duration::ZERO });
+        }
         let live = ctx.logs.get(name);
         let source = live.as_ref().and_then(|live| live.slot().source());
         // The clock of a log that lags behind the origin matters only if listeners wait for it and no frames arrive.
@@ -131,7 +144,9 @@ impl Vacancy {
                 })?
             }
         };
+        let is_starting = show_start_ms.is_some_and(|ms| ctx.peers.keyring().time().now_ms() < ms + SHOW_START_MS);
         let after = mount.fallback_after_ms.map(|ms| Duration::from_millis(ms.into()));
+        let after = if is_starting { Some(Duration::ZERO) } else { after };
         Some(Self {
             cause,
             deficit: deficit.or(source.map(|source| source.idle)),

@@ -6,7 +6,7 @@ use autoradio_machine::{Origin, RELAY_PRIORITY};
 use autoradio_media::{Container, playout::SourceKind};
 use autoradio_stream::{
     Context,
-    logs::SourceControl,
+    logs::{SourceControl, SourceState},
     origin::{Body, ClaimError, EndReason, Login, Pump, Urgency, seize},
 };
 use bytes::BytesMut;
@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 use super::{
     error::FetchError,
     fetch::{Fetch, Station},
-    pull::{HEALTHY_AFTER, NextStep, OpenStream, Puller, relay_of},
+    pull::{HEALTHY_AFTER, NextStep, OpenStream, Puller},
 };
 
 /// The minimum idle time before an HLS stream counts as stalled, because segments can be late.
@@ -37,11 +37,11 @@ impl Puller<'_> {
     pub(super) async fn copy_stream(&mut self, (at, fetch): OpenStream) -> NextStep {
         let Fetch { station, mut bytes, titles, title_sender: told, mut failure, copy_task: _copying } = fetch;
         let ctx = self.ctx().clone();
-        let control = SourceControl::new(RELAY_PRIORITY, told, self.stop.child_token());
-        let origin = origin_of(&ctx, &station);
+        let control = SourceControl::new(self.job.rank().0, told, self.stop.child_token());
+        let origin = Origin { slot_start_ms: self.job.start_ms(), ..origin_of(&ctx, &station) };
         // If a fallback is playing, let it continue until new frames arrive, because a stalled station sends its old
         // audio to each new connection.
-        let is_covered = self.is_fallback_playing();
+        let is_covered = self.is_covered();
         let on_air = match is_covered {
             true => None,
             false => match seize(self.claims, &self.live, (&origin, &control), Urgency::Normal).await {
@@ -122,10 +122,10 @@ impl Puller<'_> {
                 self.show_failure(None);
             }
             let catalog = self.ctx().raft.catalog();
-            if relay_of(&catalog, self.name).as_ref() != Some(&self.relay) {
+            if !self.is_configured(&catalog) {
                 return NextStep::Stop;
             }
-            if !self.relay.on_demand || self.has_listeners() {
+            if !self.job.relay.on_demand || self.has_listeners() {
                 last_listener = Instant::now();
             } else if last_listener.elapsed() >= NO_LISTENER_TIMEOUT {
                 tracing::info!(mount = %self.name, "stopping the on-demand relay: no listeners");
@@ -158,20 +158,20 @@ impl Puller<'_> {
 
     /// Whether the relay is on air and receives audio.
     fn is_playing(&self) -> bool {
-        self.live
-            .slot()
-            .source()
-            .is_some_and(|source| source.priority == RELAY_PRIORITY && source.idle < HLS_STALL_TIMEOUT)
+        self.own_source().is_some_and(|source| source.idle < HLS_STALL_TIMEOUT)
+    }
+
+    /// The state of the relay's source, if it is on air.
+    fn own_source(&self) -> Option<SourceState> {
+        // A show's relay shares its priority with encoders, so only the claim tells them apart.
+        let has_claim = || self.ctx().raft.catalog().origins.get(self.name).is_some_and(|it| self.job.owns(&it.origin));
+        let source = self.live.slot().source().filter(|source| source.priority == self.job.rank().0);
+        source.filter(|_| self.job.show.is_none() || has_claim())
     }
 
     /// Whether the stream has been idle for longer than is normal for its kind.
     fn is_stalled(&self, station: &Station) -> bool {
-        let idle = self
-            .live
-            .slot()
-            .source()
-            .filter(|source| source.priority == RELAY_PRIORITY)
-            .map_or(Duration::ZERO, |source| source.idle);
+        let idle = self.own_source().map_or(Duration::ZERO, |source| source.idle);
         let is_flac = || self.live.slot().codec().contains("flac");
         idle >= self.stall_timeout
             && (!station.is_segmented || idle >= HLS_STALL_TIMEOUT)

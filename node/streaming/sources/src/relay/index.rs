@@ -1,11 +1,12 @@
-//! Selects the relays that may have to be fetched. On-demand relays without listeners are left out. This module does no
-//! IO.
+//! Selects the relays that may have to be fetched. On-demand relays without listeners are left out.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_machine::{Catalog, MountName};
 use autoradio_placement::ClusterView;
 use autoradio_stream::mount_index::{Mounts, changes};
+
+use super::job::Job;
 
 /// The mounts that are relays.
 #[derive(Default)]
@@ -13,6 +14,10 @@ pub(super) struct Relays {
     mounts: Mounts,
     permanent: BTreeSet<MountName>,
     on_demand: BTreeSet<MountName>,
+    /// The mounts that have a show with a relay, each with the jobs of its shows.
+    with_shows: BTreeMap<MountName, Vec<Job>>,
+    /// The second and the revision for which those jobs were computed. Shows begin and end on whole seconds.
+    computed: (u64, i64),
 }
 
 impl Relays {
@@ -20,6 +25,11 @@ impl Relays {
         for change in changes(&self.mounts, mounts) {
             self.permanent.remove(change.name);
             self.on_demand.remove(change.name);
+            if change.new.is_some_and(|mount| mount.shows.iter().any(|show| show.relay().is_some())) {
+                self.with_shows.entry(change.name.clone()).or_default();
+            } else {
+                self.with_shows.remove(change.name);
+            }
             if let Some(relay) = change.new.and_then(|mount| mount.relay.as_ref()) {
                 let kind = if relay.on_demand { &mut self.on_demand } else { &mut self.permanent };
                 kind.insert(change.name.clone());
@@ -29,7 +39,22 @@ impl Relays {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.permanent.is_empty() && self.on_demand.is_empty()
+        self.permanent.is_empty() && self.on_demand.is_empty() && self.with_shows.is_empty()
+    }
+
+    /// The relays of the shows that are on now or soon.
+    pub(super) fn of_shows(&mut self, catalog: &Catalog, zone: &str, now_ms: u64) -> Vec<(MountName, Job)> {
+        let state = (now_ms / 1_000, catalog.revision);
+        if !self.with_shows.is_empty() && std::mem::replace(&mut self.computed, state) != state {
+            for (name, jobs) in &mut self.with_shows {
+                *jobs = catalog
+                    .mounts
+                    .get(name)
+                    .map(|mount| Job::of_shows(catalog, (name, mount), zone, now_ms))
+                    .unwrap_or_default();
+            }
+        }
+        self.with_shows.iter().flat_map(|(name, jobs)| jobs.iter().map(|job| (name.clone(), job.clone()))).collect()
     }
 
     /// The relays to check: all permanent relays, and the on-demand relays that have a claim or a listener on any node.

@@ -1,7 +1,7 @@
 //! Relays: mounts that one node fetches from another station, using the first URL that works.
 //!
 //! From the top down:
-//! - `reconciler` decides which node fetches a mount.
+//! - `index` and `job` list the relays of mounts and shows, and `reconciler` decides which node fetches each.
 //! - `pull`, `connection` and `takeover` write the stream to the mount's log.
 //! - `choice` picks one of the URLs, and `fetch` follows it to the audio.
 //! - `audio` reads streams and files, and `hls` reads HLS streams. Both write to a `sink`.
@@ -22,6 +22,7 @@ mod fetch_tests;
 mod hls;
 mod icy_adapter;
 mod index;
+mod job;
 #[cfg(test)]
 mod mock;
 #[cfg(test)]

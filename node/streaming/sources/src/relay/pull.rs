@@ -2,18 +2,23 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_machine::{Catalog, MountName, Origin, Relay};
+use autoradio_machine::{Catalog, MountName, Origin};
 use autoradio_placement::deadline::REVIEW_INTERVAL;
 use autoradio_runtime::backoff::{Backoff, jittered};
 use autoradio_stream::{
     Context,
     logs::LiveMount,
     origin::{Claims, release},
+    problems::{Problem, Scope},
 };
-use tokio::time::{Instant, sleep};
+use autoradio_text::{redact, sanitize};
+use tokio::{
+    sync::watch,
+    time::{Instant, sleep},
+};
 use tokio_util::sync::CancellationToken;
 
-use super::{choice::first_of, client::Client, fetch::Fetch, hls::StartAt};
+use super::{choice::first_of, client::Client, fetch::Fetch, hls::StartAt, job::Job};
 use crate::relay::rules::{check_destination, has_remote_listeners};
 
 /// The first and the longest delay before the URLs are retried.
@@ -28,6 +33,9 @@ const STALL_TIMEOUT: (Duration, Duration) = (Duration::from_secs(2), Duration::f
 /// If the mount had audio within this time, the upstream HLS playlist may still list the next segments, so the relay
 /// can resume without a gap.
 const RECENT: Duration = Duration::from_secs(30);
+
+/// The longest reason in the status, because it is sent to every node each second.
+const REASON_CHARS_MAX: usize = 400;
 
 /// The index of a URL, and its open stream.
 pub(super) type OpenStream = (usize, Fetch);
@@ -47,7 +55,9 @@ pub(super) struct Puller<'a> {
     pub(super) claims: &'a Claims,
     pub(super) name: &'a MountName,
     pub(super) live: Arc<LiveMount>,
-    pub(super) relay: Relay,
+    pub(super) job: Job,
+    /// Holds the failure of a show's relay.
+    problem: watch::Sender<Option<Problem>>,
     pub(super) client: Client,
     pub(super) stop: CancellationToken,
     /// The epoch of this node's claim, if it holds one.
@@ -62,11 +72,10 @@ pub(super) struct Puller<'a> {
 }
 
 /// Relays the mount until another source takes over or the relay is no longer needed.
-pub(super) async fn pull(claims: &Claims, name: &MountName, stop: CancellationToken) {
+pub(super) async fn pull(claims: &Claims, name: &MountName, job: Job, stop: CancellationToken) {
     let ctx = claims.context();
     let catalog = ctx.raft.catalog();
-    let Some(relay) = relay_of(&catalog, name) else { return };
-    let (raft, allow_private) = (ctx.raft.clone(), relay.allow_private);
+    let (raft, allow_private) = (ctx.raft.clone(), job.relay.allow_private);
     let address_filter =
         move |host: &str, ip| if allow_private { Ok(()) } else { check_destination(&raft.catalog(), host, ip) };
     let (raft, mount) = (ctx.raft.clone(), name.clone());
@@ -76,7 +85,8 @@ pub(super) async fn pull(claims: &Claims, name: &MountName, stop: CancellationTo
         name,
         live: ctx.logs.open(name, &catalog),
         client: Client::new(address_filter).with_charset(charset),
-        relay,
+        job,
+        problem: watch::Sender::default(),
         stop: stop.clone(),
         claimed: None,
         failed_url: None,
@@ -98,10 +108,6 @@ pub(super) async fn pull(claims: &Claims, name: &MountName, stop: CancellationTo
     if began.elapsed() < REVIEW_INTERVAL {
         let _stopped = stop.run_until_cancelled(sleep(jittered(REVIEW_INTERVAL))).await;
     }
-}
-
-pub(super) fn relay_of(catalog: &Catalog, name: &MountName) -> Option<Relay> {
-    catalog.mounts.get(name)?.relay.clone()
 }
 
 impl Puller<'_> {
@@ -173,22 +179,37 @@ impl Puller<'_> {
 
     /// Sets or clears the reason that `radioctl status` shows for this relay.
     pub(super) fn show_failure(&self, reason: Option<&str>) {
-        self.ctx().logs.shows().set_relay_failure(self.name, &self.relay, reason);
+        let (ctx, mount) = (self.ctx(), self.name);
+        let Some((show, _)) = &self.job.show else {
+            return ctx.logs.shows().set_relay_failure(mount, &self.job.relay, reason);
+        };
+        self.problem.send_replace(reason.map(|reason| {
+            let reason: String = sanitize::line(&redact::urls_in(reason)).chars().take(REASON_CHARS_MAX).collect();
+            let text = format!("the relay of the show {show:?} on {mount} has failed: {reason}");
+            ctx.metrics.problems.show(Scope::Mount(mount.clone()), &text)
+        }));
+    }
+
+    /// Whether the mount still has this relay. The reconciler stops the relay of a show.
+    pub(super) fn is_configured(&self, catalog: &Catalog) -> bool {
+        self.job.show.is_some()
+            || catalog.mounts.get(self.name).is_some_and(|it| it.relay.as_ref() == Some(&self.job.relay))
     }
 
     /// Whether this node should still relay the mount.
     fn is_wanted(&self) -> bool {
         let (ctx, catalog) = (self.ctx(), self.ctx().raft.catalog());
         let claim = catalog.origins.get(self.name);
-        let is_own = |origin: &Origin| origin.is_relay() && origin.node == ctx.raft.node_id();
-        let is_free = claim.is_none_or(|claim| claim.origin.is_fallback() || is_own(&claim.origin));
-        let is_same = relay_of(&catalog, self.name).as_ref() == Some(&self.relay) && self.live.is_in(&catalog);
-        is_free && is_same && (!self.relay.on_demand || self.has_listeners())
+        let is_own = |origin: &Origin| self.job.owns(origin) && origin.node == ctx.raft.node_id();
+        let is_free = claim.is_none_or(|claim| self.is_covered() || is_own(&claim.origin));
+        let is_same = self.is_configured(&catalog) && self.live.is_in(&catalog);
+        is_free && is_same && (!self.job.relay.on_demand || self.has_listeners())
     }
 
-    /// Whether the mount's fallback is playing.
-    pub(super) fn is_fallback_playing(&self) -> bool {
-        self.ctx().raft.catalog().origins.get(self.name).is_some_and(|claim| claim.origin.is_fallback())
+    /// Whether a new connection starts off air, because a fallback or a show has the mount.
+    pub(super) fn is_covered(&self) -> bool {
+        let (catalog, now_ms) = (self.ctx().raft.catalog(), self.ctx().peers.keyring().time().now_ms());
+        self.job.is_covered(catalog.origins.get(self.name).map(|claim| &*claim.origin), now_ms)
     }
 
     /// Whether the mount has a listener on any node, including one that is waiting for audio.
@@ -198,15 +219,15 @@ impl Puller<'_> {
 
     /// The indexes of the URLs, in the order in which to try them.
     pub(super) fn url_order(&self) -> Vec<usize> {
-        let mut order: Vec<usize> = (0..self.relay.urls.len()).collect();
+        let mut order: Vec<usize> = (0..self.job.relay.urls.len()).collect();
         order.sort_by_key(|at| Some(*at) == self.failed_url);
         order
     }
 
     pub(super) async fn find(&self, order: Vec<usize>) -> Result<OpenStream, String> {
-        let urls = order.into_iter().filter_map(|at| Some((at, self.relay.urls.get(at)?.clone())));
+        let urls = order.into_iter().filter_map(|at| Some((at, self.job.relay.urls.get(at)?.clone())));
         let start = match self.live.idle_for() {
-            _ if self.is_fallback_playing() => StartAt::NewSegment,
+            _ if self.is_covered() => StartAt::NewSegment,
             Some(silent) if silent < RECENT => StartAt::Overlap,
             _ => StartAt::Usual,
         };

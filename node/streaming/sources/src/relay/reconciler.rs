@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use autoradio_machine::{Catalog, MountName, NodeId, Origin, Relay};
+use autoradio_machine::{Catalog, MountName, NodeId, Origin};
 use autoradio_placement::{
     ClusterView,
     deadline::CHECK_INTERVAL,
     eligibility::is_alive,
-    fallback::{DEAD_AIR, is_received},
+    fallback::{DEAD_AIR, has_waiting_source, is_received},
 };
 use autoradio_stream::{Context, logs::LiveMount, origin::Claims};
 use tokio::{
@@ -16,16 +16,19 @@ use tokio::{
 };
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::{index::Relays, pull::pull};
+use super::{index::Relays, job::Job, pull::pull};
 use crate::relay::rules::{TURN_DELAY, has_remote_listeners, turn};
 
 /// The relaying node is probed when no frame has arrived for this long plus half the last frame's duration. Frames
 /// normally arrive several times a second, but Ogg pages can be longer.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(750);
 
+/// A mount, and the start of the show if the job belongs to one.
+type JobKey = (MountName, Option<u64>);
+
 /// A relay that runs on this node.
 struct RelayTask {
-    relay: Relay,
+    job: Job,
     task: JoinHandle<()>,
     _stop: DropGuard,
 }
@@ -45,7 +48,8 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
     let mut tick = interval(CHECK_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut relays = Relays::default();
-    let (mut vacant_since, mut running) = (BTreeMap::new(), BTreeMap::new());
+    let mut vacant_since: BTreeMap<JobKey, Duration> = BTreeMap::new();
+    let mut running: BTreeMap<JobKey, RelayTask> = BTreeMap::new();
     loop {
         tokio::select! {
             _ = tick.tick(), if !relays.is_empty() => {}
@@ -54,42 +58,65 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
         }
         let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
         relays.update(&catalog.mounts);
-        let relay_of = |name: &MountName| catalog.mounts.get(name)?.relay.as_ref();
-        running.retain(|name, running: &mut RelayTask| {
-            !running.task.is_finished() && relay_of(name) == Some(&running.relay)
+        let now_ms = ctx.peers.keyring().time().now_ms();
+        let own_job = |name: &MountName| Some(Job { relay: catalog.mounts.get(name)?.relay.clone()?, show: None });
+        let mut due = relays.of_shows(&catalog, &ctx.raft.settings().timezone, now_ms);
+        running.retain(|(name, _), RelayTask { job, task, .. }| {
+            let is_due = || due.iter().any(|(other, due)| other == name && due == job);
+            !task.is_finished() && if job.show.is_some() { is_due() } else { own_job(name).as_ref() == Some(job) }
         });
-        let due = relays.due(&view, &catalog, &ctx.logs.with_listeners());
-        vacant_since.retain(|name, _| due.contains(name));
-        for name in &due {
-            let Some(relay) = relay_of(name).filter(|_| !running.contains_key(name)) else { continue };
-            let gone = match holder(ctx, &view, &catalog, name) {
-                Holder::Alive => {
-                    vacant_since.remove(name);
-                    continue;
-                }
-                Holder::Suspect(node) => Some(node),
-                Holder::Vacant => None,
-            };
+        let own = relays.due(&view, &catalog, &ctx.logs.with_listeners());
+        due.extend(own.into_iter().filter_map(|name| own_job(&name).map(|job| (name, job))));
+        let waited = std::mem::take(&mut vacant_since);
+        for (name, job) in due {
+            let key = (name.clone(), job.start_ms());
+            if running.contains_key(&key) {
+                vacant_since.extend(waited.get(&key).map(|since| (key, *since)));
+                continue;
+            }
+            let Some(turn) = own_turn(ctx, &view, &catalog, (&name, &job), now_ms) else { continue };
             let now = ctx.logs.clock().now();
-            let vacant = now.saturating_sub(*vacant_since.entry(name.clone()).or_insert(now));
-            let turn = match relay.on_demand {
-                false => turn(&view, name, gone),
-                // A node with a waiting listener starts at once, before the other nodes learn of that listener.
-                true if ctx.logs.has_listeners(name) => Some(0),
-                true if has_remote_listeners(&view, name) => turn(&view, name, gone),
-                true => None,
-            };
-            if turn.is_some_and(|turn| vacant >= TURN_DELAY * turn) {
-                running.insert(name.clone(), begin(claims, name, relay, stop.child_token()));
+            let since = *vacant_since.entry(key.clone()).or_insert(*waited.get(&key).unwrap_or(&now));
+            if turn.is_some_and(|turn| now.saturating_sub(since) >= TURN_DELAY * turn) {
+                running.insert(key, begin(claims, name, job, stop.child_token()));
             }
         }
     }
 }
 
-fn begin(claims: &Claims, name: &MountName, relay: &Relay, stop: CancellationToken) -> RelayTask {
-    let own = (claims.clone(), name.clone(), stop.clone());
-    let task = claims.context().tasks.spawn(async move { pull(&own.0, &own.1, own.2).await });
-    RelayTask { relay: relay.clone(), task, _stop: stop.drop_guard() }
+/// This node's place among those that may start a job, if it has one. Returns `None` unless the job needs a node.
+fn own_turn(
+    ctx: &Context,
+    view: &ClusterView,
+    catalog: &Catalog,
+    (name, job): (&MountName, &Job),
+    now_ms: u64,
+) -> Option<Option<u32>> {
+    let origin = catalog.origins.get(name).map(|claim| &*claim.origin);
+    if job.must_wait(origin, now_ms) {
+        // One waiting connection is enough. No claim tells the other nodes of it, so only the first node connects.
+        let is_needed = job.show.is_some() || !(job.relay.on_demand || has_waiting_source(view, name));
+        return (is_needed && turn(view, name, None) == Some(0)).then_some(Some(0));
+    }
+    let gone = match holder(ctx, view, catalog, name) {
+        _ if job.show.is_some() && !origin.is_some_and(|origin| job.owns(origin)) => None,
+        Holder::Alive => return None,
+        Holder::Suspect(node) => Some(node),
+        Holder::Vacant => None,
+    };
+    Some(match job.relay.on_demand && job.show.is_none() {
+        false => turn(view, name, gone),
+        // A node with a waiting listener starts at once, before the other nodes learn of that listener.
+        true if ctx.logs.has_listeners(name) => Some(0),
+        true if has_remote_listeners(view, name) => turn(view, name, gone),
+        true => None,
+    })
+}
+
+fn begin(claims: &Claims, name: MountName, job: Job, stop: CancellationToken) -> RelayTask {
+    let own = (claims.clone(), job.clone(), stop.clone());
+    let task = claims.context().tasks.spawn(async move { pull(&own.0, &name, own.1, own.2).await });
+    RelayTask { job, task, _stop: stop.drop_guard() }
 }
 
 fn holder(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName) -> Holder {

@@ -29,10 +29,12 @@ impl Puller<'_> {
     async fn take_over(&self, catalog: &Catalog) -> Option<Option<u64>> {
         let me = self.ctx().raft.node_id();
         let holder = catalog.origins.get(self.name).map(|claim| claim.origin.clone());
-        let Some(holder) = holder.filter(|holder| !holder.is_fallback() && holder.node != me) else {
+        let Some(holder) = holder.filter(|holder| !self.is_covered() && !holder.is_fallback() && holder.node != me)
+        else {
             return Some(None);
         };
-        let origin = Origin { node: me, priority: RELAY_PRIORITY, ..Origin::clone(&holder) };
+        let origin =
+            Origin { node: me, priority: RELAY_PRIORITY, slot_start_ms: self.job.start_ms(), ..Origin::clone(&holder) };
         match claim(self.claims, &self.live, &origin, Urgency::Normal).await {
             Ok(held) => Some(Some(held.epoch)),
             Err(error) => {

@@ -10,6 +10,7 @@ use autoradio_placement::{
     takeover::{HolderResponse, SOURCE_STALLED_MS, has_moved, is_same_sender, may_return},
 };
 use autoradio_runtime::connection_limits::ConnectionPermit;
+use autoradio_schedule::Access;
 use autoradio_text::sanitize;
 use tokio::time::timeout;
 
@@ -21,7 +22,6 @@ use super::{
 use crate::{
     logs::{LiveMount, SourceControl},
     origin::{ClaimError, Login, Urgency, seize},
-    schedule::Access,
 };
 
 /// A sender's connection counts as working if it has delivered data this recently.

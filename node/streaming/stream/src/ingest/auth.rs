@@ -4,13 +4,13 @@ use std::net::IpAddr;
 
 use autoradio_cluster::password;
 use autoradio_machine::{Mount, MountName, Origin, TRANSCODER_PRIORITY};
+use autoradio_schedule::{Access, DjTimes};
 
 use super::{
     Credentials, Ingest, IngestError, OutsideSlot,
     logins::{Reading, readings, unnamed_djs},
     password_rehash::Rehash,
 };
-use crate::schedule::{self, Access};
 
 /// The maximum number of DJs whose hashes are checked when a title update has a password but no name. A check takes
 /// only microseconds, but any client can trigger the checks.
@@ -144,12 +144,12 @@ impl Ingest {
     /// Applies the schedule and the priority of an authenticated account.
     async fn identity(&self, mount: &Mount, named: Option<&str>) -> Result<Identity, IngestError> {
         let (account, now_ms) = (named.unwrap_or_default(), self.context().peers.keyring().time().now_ms());
-        let (priority, access) = match mount.djs.get(account) {
-            Some(dj) => {
-                let zone = schedule::time_zone(dj, &self.context().raft.settings().timezone).await?;
-                match schedule::access(dj, &zone, now_ms) {
-                    Access::Closed => return Err(OutsideSlot::new(account, dj, zone, now_ms).into()),
-                    access => (dj.priority, access),
+        let (priority, access) = match DjTimes::of(mount, account) {
+            Some(times) => {
+                let zone = times.time_zone(&self.context().raft.settings().timezone).await?;
+                match times.access(&zone, now_ms) {
+                    Access::Closed => return Err(OutsideSlot::new(account, times, zone, now_ms).into()),
+                    access => (times.dj.priority, access),
                 }
             }
             None => (0, UNRESTRICTED),

@@ -4,13 +4,10 @@ use std::fmt;
 
 use autoradio_cluster::password;
 use autoradio_icy::sender_messages::OUTSIDE_SLOT;
-use autoradio_machine::Dj;
+use autoradio_schedule::{DjTimes, EARLY_MS, UnknownTimeZone};
 use jiff::{Timestamp, tz::TimeZone};
 
-use crate::{
-    origin::{ClaimError, StoreError},
-    schedule::{self, EARLY_MS, UnknownTimeZone},
-};
+use crate::origin::{ClaimError, StoreError};
 
 /// Why a source or a title was rejected. Each protocol maps this to its own response.
 ///
@@ -68,16 +65,17 @@ pub struct OutsideSlot {
     dj: String,
     from_ms: Option<u64>,
     until_ms: Option<u64>,
-    /// The cluster's time zone, if the times are those of the DJ's next weekly slot.
+    /// The cluster's time zone, if the times are those of the DJ's next slot or show.
     weekly: Option<TimeZone>,
 }
 
 impl OutsideSlot {
-    pub(super) fn new(name: &str, dj: &Dj, zone: TimeZone, now_ms: u64) -> Self {
-        let next = schedule::periods(dj, &zone, now_ms).into_iter().next().filter(|_| !dj.slots.is_empty());
+    pub(super) fn new(name: &str, times: DjTimes<'_>, zone: TimeZone, now_ms: u64) -> Self {
+        let next = times.periods(&zone, now_ms).into_iter().next().filter(|_| times.is_scheduled());
         let (from_ms, until_ms, weekly) = match next {
             Some(next) => (Some(next.start), Some(next.end).filter(|end| *end < u64::MAX), Some(zone)),
-            None => (dj.from_ms, dj.until_ms, None),
+            None if times.is_scheduled() && times.dj.until_ms.is_none_or(|end| end > now_ms) => (None, None, None),
+            None => (times.dj.from_ms, times.dj.until_ms, None),
         };
         Self { dj: name.into(), from_ms, until_ms, weekly }
     }
@@ -85,6 +83,9 @@ impl OutsideSlot {
 
 impl fmt::Display for OutsideSlot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if (self.from_ms, self.until_ms) == (None, None) {
+            return write!(f, "{OUTSIDE_SLOT}: {} has no upcoming slot or show", self.dj);
+        }
         write!(f, "{OUTSIDE_SLOT}: {} may send", self.dj)?;
         for (word, ms) in [("from", self.from_ms), ("until", self.until_ms)] {
             let Some(ms) = ms else { continue };
@@ -111,12 +112,16 @@ impl From<ClaimError> for IngestError {
 
 #[cfg(test)]
 mod tests {
+    use autoradio_machine::{Dj, Mount};
+
     use super::*;
 
     #[test]
     fn time_slot_is_named_in_utc() {
         let slot = |from_ms, until_ms| {
-            OutsideSlot::new("anna", &Dj { from_ms, until_ms, ..Dj::default() }, TimeZone::UTC, 0).to_string()
+            let djs = [("anna".to_owned(), Dj { from_ms, until_ms, ..Dj::default() })].into_iter().collect();
+            let mount = Mount { djs, ..Mount::default() };
+            OutsideSlot::new("anna", DjTimes::of(&mount, "anna").unwrap(), TimeZone::UTC, 0).to_string()
         };
         assert_eq!(slot(None, Some(60_000)), "outside the DJ's time slot: anna may send until 1970-01-01 00:01:00 UTC");
         assert!(slot(Some(0), Some(u64::MAX)).contains("from 1970-01-01 00:00:00 UTC until 9999-"));

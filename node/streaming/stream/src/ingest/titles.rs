@@ -8,12 +8,13 @@ use autoradio_media::Container;
 use autoradio_placement::deadline::RETRY_BACKOFF;
 use autoradio_proto::peer::SetTitleRequest;
 use autoradio_runtime::backoff::Backoff;
+use autoradio_schedule::{DjTimes, EARLY_MS};
 use autoradio_text::Title;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{Credentials, Ingest, IngestError};
-use crate::{Context, logs::TITLE_LEAD_MAX, schedule::EARLY_MS};
+use crate::{Context, logs::TITLE_LEAD_MAX};
 
 /// How long the origin may take to set a title.
 const ORIGIN_TIMEOUT: Duration = Duration::from_secs(2);
@@ -105,11 +106,12 @@ impl Ingest {
     }
 }
 
-/// A DJ with weekly slots may connect early, and possibly to another node than the one that receives the title.
+/// A DJ with slots or shows may connect early, and possibly to another node than the one that receives the title.
 fn source_timeout(ctx: &Context, mount: &MountName, dj: Option<&str>) -> Duration {
     let catalog = ctx.raft.catalog();
-    let has_slots = dj.and_then(|dj| catalog.mounts.get(mount)?.djs.get(dj)).is_some_and(|dj| !dj.slots.is_empty());
-    TITLE_LEAD_MAX + Duration::from_millis(if has_slots { EARLY_MS } else { 0 })
+    let is_scheduled =
+        dj.and_then(|dj| DjTimes::of(catalog.mounts.get(mount)?, dj)).is_some_and(|it| it.is_scheduled());
+    TITLE_LEAD_MAX + Duration::from_millis(if is_scheduled { EARLY_MS } else { 0 })
 }
 
 /// Whether the DJ's source is on air, or `None` if the mount has no claim. If `dj` is `None`, checks for any source

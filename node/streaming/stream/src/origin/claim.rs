@@ -116,6 +116,21 @@ pub async fn claim(
     origin: &Origin,
     urgency: Urgency,
 ) -> Result<HeldClaim, ClaimError> {
+    claim_if(claims, live, origin, urgency, |_| true).await
+}
+
+/// Like [`claim`], but replaces only a claim that `may_replace` accepts. At the start of a show, several sources on one
+/// node claim the mount at once, and the winner may not have the source slot yet.
+///
+/// # Errors
+/// Another source holds the mount, or the claim cannot be recorded.
+pub async fn claim_if(
+    claims: &Claims,
+    live: &Arc<LiveMount>,
+    origin: &Origin,
+    urgency: Urgency,
+    may_replace: impl Fn(&Claim) -> bool,
+) -> Result<HeldClaim, ClaimError> {
     let (raft, mount) = (&claims.context().raft, live.name());
     for _ in 0..CLAIM_ATTEMPTS {
         if raft.has_majority() {
@@ -125,6 +140,9 @@ pub async fn claim(
         // expired.
         let stored = raft.claims().stored().origins.get(mount).map_or(0, |claim| claim.epoch);
         let present = raft.catalog().origins.get(mount).cloned();
+        if present.as_ref().is_some_and(|present| !may_replace(present)) {
+            break;
+        }
         match decision(claims, live, present.as_ref(), (origin, urgency)).await {
             Decision::Free => {}
             Decision::TakeOver { why, .. } => tracing::info!(%mount, "taking the mount over: {why}"),

@@ -21,11 +21,11 @@ mod video_check;
 mod writer;
 
 pub use body::Body;
-pub use claim::{Claims, HeldClaim, Urgency, claim, release};
+pub use claim::{Claims, HeldClaim, Urgency, claim, claim_if, release};
 pub use epochs::highest_epoch;
 pub use error::{BodyError, ClaimError, ReclaimError};
 pub use gap_filler::GapFiller;
-pub use pump::{EndReason, Login, Pump, SavedPump, source_timeout};
+pub use pump::{EndReason, FINISH_TRACK_MAX_MS, Login, Pump, SavedPump, source_timeout};
 pub use source_slot::{seize, take_slot};
 pub use stored_claim::StoreError;
 pub use sweep::sweep;

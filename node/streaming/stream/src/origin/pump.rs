@@ -50,6 +50,7 @@ use numbering::Numbering;
 use output::Output;
 use read_interval::next_read;
 pub use saved::SavedPump;
+pub use schedule::FINISH_TRACK_MAX_MS;
 use schedule::Schedule;
 use standby::Standby;
 

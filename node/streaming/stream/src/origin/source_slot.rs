@@ -2,14 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_machine::Origin;
+use autoradio_machine::{Claim, Origin};
 use autoradio_placement::{
     deadline::CHECK_INTERVAL,
     takeover::{URGENT_IDLE_MS, has_moved, may_be_reconnect, stalled_ms},
 };
 use tokio::time::{sleep, timeout};
 
-use super::{ClaimError, Claims, HeldClaim, Urgency, claim, release};
+use super::{ClaimError, Claims, HeldClaim, Urgency, claim, claim_if, release};
 use crate::{
     context::Context,
     logs::{LiveMount, SourceControl, SourceHandle},
@@ -38,7 +38,8 @@ pub async fn seize(
         let handle = free_slot(ctx, live, (origin, control), urgency).await.ok_or(ClaimError::MountInUse)?;
         return Ok((handle, claim(claims, live, origin, urgency).await?));
     }
-    let held = claim(claims, live, origin, urgency).await?;
+    let may_replace = |present: &Claim| present.origin.rank() <= origin.rank() || has_moved(&present.origin, origin);
+    let held = claim_if(claims, live, origin, urgency, may_replace).await?;
     let handle = take_slot(live, control, || {
         live.slot().displace(|present| present.epoch < held.epoch && present.priority <= control.priority)
     })

@@ -21,7 +21,7 @@ use self::{
 };
 use crate::trace::Trace;
 
-/// The true time at the start of every simulation: 2027-01-05 20:30 UTC.
+/// The true time at the start of a simulation, unless it sets another: 2027-01-05 20:30 UTC.
 pub(crate) const START_WALL_MS: u64 = 1_799_181_000_000;
 
 /// All hosts and their processes.
@@ -34,6 +34,8 @@ pub(crate) struct Machines {
     pub(crate) exited: BTreeMap<String, ExitStatus>,
     /// How far each wrong wall clock is ahead.
     pub(crate) clock_errors_ms: BTreeMap<Host, i64>,
+    /// The true time at the start.
+    pub(crate) start_wall_ms: u64,
     descriptors: Descriptors,
     /// The folder for the processes' files.
     pub(crate) folder: PathBuf,
@@ -45,7 +47,18 @@ impl Machines {
     pub(crate) fn new(links: Links, folder: PathBuf, shim: PathBuf, mut rng: fastrand::Rng) -> anyhow::Result<Self> {
         let (processes, exited, clock_errors_ms, trace) = Default::default();
         let (tcp, descriptors) = (Tcp::new(links, rng.fork()), Descriptors::new()?);
-        Ok(Self { tcp, trace, processes, exited, clock_errors_ms, descriptors, folder, shim, rng })
+        Ok(Self {
+            tcp,
+            trace,
+            processes,
+            exited,
+            clock_errors_ms,
+            start_wall_ms: START_WALL_MS,
+            descriptors,
+            folder,
+            shim,
+            rng,
+        })
     }
 
     pub(crate) fn now_ms(&self) -> u64 {
@@ -95,7 +108,7 @@ impl Machines {
                 continue;
             }
             let error_ms = self.clock_errors_ms.get(&host).copied().unwrap_or(0);
-            let times_ms = (now_ms, (START_WALL_MS + now_ms).saturating_add_signed(error_ms));
+            let times_ms = (now_ms, (self.start_wall_ms + now_ms).saturating_add_signed(error_ms));
             let status = process.run(times_ms, |request| self.descriptors.handle(&mut self.tcp, host, request))?;
             self.trace.add_log(now_ms, name, &process.read_log()?);
             self.exited.extend(status.map(|status| (name.clone(), status)));

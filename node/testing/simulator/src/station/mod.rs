@@ -2,6 +2,7 @@
 
 pub(crate) mod listener;
 pub(crate) mod nodes;
+pub(crate) mod recorder;
 pub(crate) mod source;
 
 /// Splits an HTTP response into its head and its body, once the head is complete.

@@ -15,7 +15,7 @@ use crate::{
 
 const SONGS: usize = 6;
 /// A low rate keeps the uploads short.
-const RATE_HZ: u32 = 8_000;
+pub(super) const RATE_HZ: u32 = 8_000;
 
 /// A mono WAV file with a tone between two silences. Noise makes every encoded frame unique.
 fn track(rng: &mut Rng, seconds: std::ops::Range<u32>) -> Vec<u8> {
@@ -26,6 +26,11 @@ fn track(rng: &mut Rng, seconds: std::ops::Range<u32>) -> Vec<u8> {
         samples.push((level * (tone + rng.f64() / 5.0 - 0.1)) as i16);
     }
     samples.resize(samples.len() + rng.usize(..RATE_HZ as usize), 0);
+    wav(samples)
+}
+
+/// A mono WAV file.
+pub(super) fn wav(samples: Vec<i16>) -> Vec<u8> {
     let (bytes, text) = (2 * samples.len() as u32, |text: &[u8; 4]| u32::from_le_bytes(*text));
     // PCM with one channel, and samples of two bytes and 16 bits.
     let format = [text(b"fmt "), 16, 1 | 1 << 16, RATE_HZ, 2 * RATE_HZ, 2 | 16 << 16];
@@ -59,9 +64,11 @@ impl World<'_> {
         Ok(self.listeners.pop().context("the undisturbed run has no listener")?.received)
     }
 
-    pub(super) fn playing_node(&mut self) -> anyhow::Result<Host> {
+    pub(super) fn playing_node(&mut self, mount: &str) -> anyhow::Result<Host> {
         let listed = self.radioctl_json(&["list-mounts"])?;
-        let is_origin = |node: &Host| listed["mounts"][0]["origin"] == nodes::name(*node);
+        let mut mounts = listed["mounts"].as_array().into_iter().flatten();
+        let origin = &mounts.find(|listed| listed["name"] == mount).context("the mount is not listed")?["origin"];
+        let is_origin = |node: &Host| *origin == nodes::name(*node);
         (1..=self.plan.nodes).find(is_origin).context("no node plays the mount")
     }
 }

@@ -1,5 +1,6 @@
 //! System tests with real encoders, players and node failures. `scripts/test` runs them as root.
 
+mod alerts;
 mod chaos;
 mod clients;
 mod cluster;

@@ -6,6 +6,7 @@
 mod cookie;
 mod cors;
 mod extract;
+mod https;
 mod rules;
 mod session;
 mod throttle;
@@ -13,5 +14,7 @@ mod throttle;
 pub(crate) use cors::cors;
 pub use extract::require_login;
 pub(crate) use extract::{DjLogin, Login};
+pub(crate) use https::https_base;
+pub use https::login_redirect;
 pub use session::node_urls;
 pub(crate) use session::{SecuritySchemes, routes};

@@ -19,7 +19,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use serde::{Deserialize, Serialize};
-use tonic::Code;
+use tonic::{Code, Status};
 use utoipa::{
     Modify, ToSchema,
     openapi::{
@@ -57,7 +57,7 @@ struct Session {
     station_name: String,
 }
 
-/// Either `username` and `password`, or `link`, or `ticket`.
+/// Either `username` and `password`, or `invitation` and the chosen `password`, or `link`, or `ticket`.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct LoginRequest {
@@ -70,6 +70,16 @@ struct LoginRequest {
     link: Option<String>,
     /// The ticket of an existing session.
     ticket: Option<String>,
+    /// The secret in an invitation's link.
+    invitation: Option<String>,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct PasswordChange {
+    current_password: String,
+    /// At least 12 characters.
+    password: String,
 }
 
 #[derive(Clone, Default)]
@@ -82,7 +92,10 @@ impl SharedThrottle {
 }
 
 pub(crate) fn routes() -> OpenApiRouter<Api> {
-    OpenApiRouter::default().routes(routes!(show, log_in, log_out)).layer(Extension(SharedThrottle::default()))
+    OpenApiRouter::default()
+        .routes(routes!(show, log_in, log_out))
+        .routes(routes!(change_password))
+        .layer(Extension(SharedThrottle::default()))
 }
 
 /// Show the caller's session or token
@@ -114,25 +127,85 @@ async fn log_in(
     connection.require_encryption(&api.context)?;
     connection.require_same_origin()?;
     let (raft, from) = (&api.context.raft, connection.client.address.ip());
-    // Links and tickets are not throttled. They cannot be guessed, and an owner needs them while passwords are.
+    // Secrets are not throttled. They cannot be guessed, and an owner needs them while passwords are.
     let login = match body?.0 {
-        LoginRequest { username: Some(name), password: Some(password), mount, link: None, ticket: None } => {
-            check_password(&api, &throttle, (&name, &password, mount.as_deref()), from).await?
+        LoginRequest {
+            username: Some(name),
+            password: Some(password),
+            mount,
+            link: None,
+            ticket: None,
+            invitation: None,
+        } => {
+            require_majority_for_login(&api).await?;
+            let attempt = logins::log_in_with_password(raft, &name, &password, mount.as_deref(), from);
+            throttled(&throttle, &name, from, attempt).await?
         }
-        LoginRequest { username: None, password: None, mount: None, link: Some(link), ticket: None } => {
+        LoginRequest {
+            username: None,
+            password: Some(password),
+            mount: None,
+            link: None,
+            ticket: None,
+            invitation: Some(secret),
+        } => {
+            require_majority_for_login(&api).await?;
+            logins::accept_invitation(raft, &secret, &password, from).await?
+        }
+        LoginRequest {
+            username: None,
+            password: None,
+            mount: None,
+            link: Some(link),
+            ticket: None,
+            invitation: None,
+        } => {
             require_majority_for_login(&api).await?;
             logins::log_in_with_link(raft, &link, from).await?
         }
-        LoginRequest { username: None, password: None, mount: None, link: None, ticket: Some(ticket) } => {
-            logins::authenticate_ticket(raft, &ticket, from).await?
+        LoginRequest {
+            username: None,
+            password: None,
+            mount: None,
+            link: None,
+            ticket: Some(ticket),
+            invitation: None,
+        } => logins::authenticate_ticket(raft, &ticket, from).await?,
+        _ => {
+            return Err(Problem::invalid(
+                "send either username and password, or invitation and password, or link, or ticket",
+            ));
         }
-        _ => return Err(Problem::invalid("send either username and password, or link, or ticket")),
     };
+    with_cookie(&api, &connection, &login)
+}
+
+/// Change your own password
+///
+/// Ends all sessions of the user, and starts a new one. Wrong passwords are throttled with status 429.
+#[utoipa::path(put, path = "/session/password", tag = "session", request_body = PasswordChange,
+    responses((status = 200, description = "The new session", body = Session)))]
+async fn change_password(
+    State(api): State<Api>,
+    Extension(throttle): Extension<SharedThrottle>,
+    parts: Parts,
+    body: Result<Json<PasswordChange>, Problem>,
+) -> Result<Response, Problem> {
+    let connection = Connection::of(&parts)?;
+    let (login, from) = (connection.authenticate(&api.context).await?, connection.client.address.ip());
+    let PasswordChange { current_password, password } = body?.0;
+    api.require_majority().await?;
+    let attempt = logins::change_password(&api.context.raft, &login, &current_password, &password, from);
+    with_cookie(&api, &connection, &throttled(&throttle, &login.name, from, attempt).await?)
+}
+
+/// The response that describes a new session, and sets its cookie.
+fn with_cookie(api: &Api, connection: &Connection<'_>, login: &Login) -> Result<Response, Problem> {
     let (secret, expires_ms) =
         login.secret().zip(login.expires_ms).ok_or_else(|| Problem::internal("the login has no session"))?;
     let max_age_s = expires_ms.saturating_sub(api.now_ms()) / 1_000;
     let cookie = cookie::write(connection.client, connection.head, secret, max_age_s);
-    Ok(([(SET_COOKIE, cookie)], describe(&api.context, connection.client, &login)?).into_response())
+    Ok(([(SET_COOKIE, cookie)], describe(&api.context, connection.client, login)?).into_response())
 }
 
 async fn require_majority_for_login(api: &Api) -> Result<(), Problem> {
@@ -148,13 +221,13 @@ fn no_majority(detail: &str) -> Problem {
     Problem::new(StatusCode::SERVICE_UNAVAILABLE, detail).with_code("no_majority")
 }
 
-async fn check_password(
-    api: &Api,
+/// Runs `check`, which verifies a password of `name`, unless too many wrong ones were tried.
+async fn throttled(
     throttle: &SharedThrottle,
-    (name, password, mount): (&str, &str, Option<&str>),
+    name: &str,
     from: IpAddr,
+    check: impl Future<Output = Result<Login, Status>>,
 ) -> Result<Login, Problem> {
-    require_majority_for_login(api).await?;
     let attempt = throttle.lock().admit(name, from, Instant::now()).map_err(|wait| {
         let wait_s = wait.as_secs() + 1;
         let detail = format!(
@@ -162,8 +235,8 @@ async fn check_password(
         );
         Problem::new(StatusCode::TOO_MANY_REQUESTS, detail).with_code("throttled").retry_after(wait_s)
     })?;
-    let login = logins::log_in_with_password(&api.context.raft, name, password, mount, from).await;
-    if login.as_ref().is_err_and(|status| status.code() == Code::Unauthenticated) {
+    let login = check.await;
+    if login.as_ref().is_err_and(|status| matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied)) {
         // The name is not logged, because people type their password into that field by mistake.
         tracing::info!(%from, "console login rejected: wrong name or password");
     } else {

@@ -101,9 +101,9 @@ struct Node {
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
-struct NodePath {
+pub(super) struct NodePath {
     /// The node's name or id.
-    node: String,
+    pub(super) node: String,
 }
 
 #[derive(Deserialize, ToSchema)]

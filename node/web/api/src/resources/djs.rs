@@ -2,7 +2,8 @@
 
 use autoradio_admin::ETag;
 use autoradio_proto::admin::{
-    CreateDjRequest, DeleteDjRequest, DjInfo, EditDjRequest, ListDjsRequest, admin_server::Admin,
+    CreateDjRequest, DeleteDjRequest, DjInfo, EditDjRequest, ListDjsRequest, ResetDjPasswordRequest,
+    admin_server::Admin, passwords_server::Passwords,
 };
 use axum::{extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
@@ -19,11 +20,11 @@ use crate::{
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
-    OpenApiRouter::default().routes(routes!(list_all_djs)).routes(routes!(list_djs, create_dj)).routes(routes!(
-        get_mount_dj,
-        edit_dj,
-        delete_dj
-    ))
+    OpenApiRouter::default()
+        .routes(routes!(list_all_djs))
+        .routes(routes!(list_djs, create_dj))
+        .routes(routes!(get_mount_dj, edit_dj, delete_dj))
+        .routes(routes!(reset_dj_password))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -132,7 +133,7 @@ async fn create_dj(
     Json(new): Json<NewDj>,
 ) -> Result<Created<DjWithPassword>, Problem> {
     let NewDj { name, priority, from_ms, until_ms, slots } = new;
-    let dj = DjInfo { name, priority: priority.unwrap_or_default(), from_ms, until_ms, slots, on_air: false };
+    let dj = DjInfo { name, priority: priority.unwrap_or_default(), from_ms, until_ms, slots, ..DjInfo::default() };
     let reply =
         api.admin.create_dj(login.request(CreateDjRequest { mount: mount.name(), dj: Some(dj) })).await?.into_inner();
     Ok(created(DjWithPassword { dj: Dj::new(mount.name(), reply.dj.unwrap_or_default()), password: reply.password }))
@@ -174,6 +175,24 @@ async fn edit_dj(
     let request = EditDjRequest { mount: mount.name(), name: dj.name, priority, from_ms, until_ms, slots, clear };
     let reply = api.admin.edit_dj(editor.request(request)).await?.into_inner();
     Ok(Dj::new(mount.name(), reply.dj.unwrap_or_default()).with_etag())
+}
+
+/// Generate a new password for a DJ
+///
+/// Their console sessions end, and an encoder that used the old password is disconnected.
+#[utoipa::path(
+    post, path = "/mounts/{mount}/djs/{name}/password", tag = "djs", params(MountPath, NamePath),
+    responses((status = 200, description = "The DJ and their password", body = DjWithPassword))
+)]
+async fn reset_dj_password(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Path(mount): Path<MountPath>,
+    Path(dj): Path<NamePath>,
+) -> Result<Json<DjWithPassword>, Problem> {
+    let request = ResetDjPasswordRequest { mount: mount.name(), name: dj.name };
+    let reply = api.admin.reset_dj_password(login.request(request)).await?.into_inner();
+    Ok(Json(DjWithPassword { dj: Dj::new(mount.name(), reply.dj.unwrap_or_default()), password: reply.password }))
 }
 
 /// Delete a DJ

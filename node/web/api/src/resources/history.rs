@@ -44,12 +44,14 @@ impl TimeRange {
 #[derive(Clone, Copy, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 enum StatsGrouping {
+    Minute,
     Hour,
     Day,
     Month,
     Mount,
     Country,
     Player,
+    Episode,
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -74,12 +76,14 @@ async fn get_stats(
     Query(query): Query<StatsQuery>,
 ) -> Result<Json<StatsReply>, Problem> {
     let by = match query.by.unwrap_or(StatsGrouping::Hour) {
+        StatsGrouping::Minute => Grouping::Minute,
         StatsGrouping::Hour => Grouping::Hour,
         StatsGrouping::Day => Grouping::Day,
         StatsGrouping::Month => Grouping::Month,
         StatsGrouping::Mount => Grouping::Mount,
         StatsGrouping::Country => Grouping::Country,
         StatsGrouping::Player => Grouping::Player,
+        StatsGrouping::Episode => Grouping::Episode,
     };
     let (from_ms, until_ms) = range.resolve(api.now_ms());
     let request = StatsRequest { mount: query.mount.unwrap_or_default(), from_ms, until_ms, by: by.into() };

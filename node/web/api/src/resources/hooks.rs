@@ -1,6 +1,6 @@
 //! Webhooks.
 
-use autoradio_proto::admin::{DeleteHookRequest, HookInfo, ListHooksRequest, ops_server::Ops};
+use autoradio_proto::admin::{DeleteHookRequest, HookInfo, ListHooksRequest, TestHookRequest, ops_server::Ops};
 use axum::{extract::State, http::StatusCode};
 use serde::Deserialize;
 use utoipa::ToSchema;
@@ -16,7 +16,10 @@ use crate::{
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
-    OpenApiRouter::default().routes(routes!(list_hooks, create_hook)).routes(routes!(delete_hook))
+    OpenApiRouter::default()
+        .routes(routes!(list_hooks, create_hook))
+        .routes(routes!(delete_hook))
+        .routes(routes!(test_hook))
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -25,8 +28,14 @@ struct NewHook {
     /// `source-up`, `source-down`, `title`, `listener-in`, `listener-out`, `node-down` or `node-up`.
     #[schema(example = "title")]
     event: String,
+    /// It may have the placeholders `{artist}`, `{title}`, `{album}`, `{song}`, `{mount}`, `{dj}`, `{event}`, `{reason}`
+    /// and `{node}`.
     #[schema(example = "https://example.org/hook")]
     url: String,
+    /// `get` or `post`. Default: `get` if the URL has placeholders.
+    method: Option<String>,
+    /// Limits the events to those of one mount.
+    mount: Option<String>,
 }
 
 /// List the webhooks
@@ -47,9 +56,15 @@ async fn create_hook(
     Writer(login): Writer,
     Json(new): Json<NewHook>,
 ) -> Result<Created<HookInfo>, Problem> {
-    Ok(created(
-        api.admin.add_hook(login.request(HookInfo { id: 0, event: new.event, url: new.url })).await?.into_inner(),
-    ))
+    let NewHook { event, url, method, mount } = new;
+    let wanted = HookInfo { event, url, method: method.unwrap_or_default(), mount, ..HookInfo::default() };
+    Ok(created(api.admin.add_hook(login.request(wanted)).await?.into_inner()))
+}
+
+/// Send a sample event
+#[utoipa::path(post, path = "/hooks/{id}/test", tag = "events", params(IdPath), responses((status = 200, description = "The webhook; `last_delivery` has the outcome", body = HookInfo)))]
+async fn test_hook(State(api): State<Api>, login: Login, Path(hook): Path<IdPath>) -> Result<Json<HookInfo>, Problem> {
+    Ok(Json(api.admin.test_hook(login.request(TestHookRequest { id: hook.id })).await?.into_inner()))
 }
 
 /// Delete a webhook

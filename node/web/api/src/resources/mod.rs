@@ -1,15 +1,19 @@
 //! The routes for users and API tokens, one module for each kind of resource.
 
 mod accounts;
+mod alerts;
 mod api_tokens;
+mod backups;
 mod bans;
 mod change;
 mod cluster;
 mod djs;
+mod domain;
 mod events;
 mod files;
 mod history;
 mod hooks;
+mod invitations;
 mod listeners;
 mod mount_list;
 mod mount_settings;
@@ -20,7 +24,9 @@ mod playlists;
 mod queue;
 mod recordings;
 mod reports;
+mod servers;
 mod settings;
+mod shows;
 mod sources;
 mod track_audio;
 mod tracks;
@@ -33,14 +39,18 @@ use crate::web::Api;
 pub(crate) fn routes() -> OpenApiRouter<Api> {
     let all = [
         accounts::routes(),
+        alerts::routes(),
         api_tokens::routes(),
+        backups::routes(),
         bans::routes(),
         cluster::routes(),
         djs::routes(),
+        domain::routes(),
         events::routes(),
         files::routes(),
         history::routes(),
         hooks::routes(),
+        invitations::routes(),
         listeners::routes(),
         mount_list::routes(),
         mount_settings::routes(),
@@ -50,7 +60,9 @@ pub(crate) fn routes() -> OpenApiRouter<Api> {
         queue::routes(),
         recordings::routes(),
         reports::routes(),
+        servers::routes(),
         settings::routes(),
+        shows::routes(),
         sources::routes(),
         track_audio::routes(),
         tracks::routes(),

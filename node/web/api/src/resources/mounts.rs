@@ -7,7 +7,7 @@ use autoradio_proto::admin::{
 };
 use axum::{extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     auth::Login,
-    web::{Api, Json, Path, Problem, durations},
+    web::{Api, Json, Path, Problem, Query, durations},
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
@@ -51,6 +51,13 @@ struct MountChange {
     /// The settings to reset to their defaults, by their `name` in `/mount-settings`.
     #[serde(default)]
     clear: Vec<String>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct ChangeQuery {
+    /// Checks the settings, and stores nothing.
+    dry_run: Option<bool>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -102,18 +109,19 @@ async fn get_mount(
 
 /// Change a mount
 #[utoipa::path(
-    patch, path = "/mounts/{mount}", tag = "mounts", params(MountPath), request_body = MountChange,
+    patch, path = "/mounts/{mount}", tag = "mounts", params(MountPath, ChangeQuery), request_body = MountChange,
     responses((status = 200, description = "The mount", body = MountInfo, headers(("ETag" = String))))
 )]
 async fn edit_mount(
     State(api): State<Api>,
     editor: Editor,
     Path(mount): Path<MountPath>,
+    Query(query): Query<ChangeQuery>,
     Json(change): Json<MountChange>,
 ) -> Result<Tagged<MountInfo>, Problem> {
     let MountChange { username, settings, clear } = change;
-    let request =
-        EditMountRequest { name: mount.name(), settings: durations::mount_settings(settings)?, username, clear };
+    let (settings, dry_run) = (durations::mount_settings(settings)?, query.dry_run.unwrap_or_default());
+    let request = EditMountRequest { name: mount.name(), settings, username, clear, dry_run };
     Ok(with_etag(api.admin.edit_mount(editor.request(request)).await?.into_inner()))
 }
 

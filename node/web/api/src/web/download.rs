@@ -2,6 +2,7 @@
 
 use std::{fs::File, io, ops::Range, os::unix::fs::FileExt, sync::Arc, time::Duration};
 
+use autoradio_http::requested_range;
 use axum::{
     body::Body,
     http::{HeaderMap, StatusCode, header},
@@ -83,19 +84,6 @@ pub(crate) struct TemporaryFile {
     pub(crate) name: String,
     pub(crate) content_type: &'static str,
     pub(crate) is_attachment: bool,
-}
-
-/// Parses a `Range` header. An empty range cannot be satisfied. `None` means that the header is ignored, which
-/// RFC 9110 allows for several ranges and for invalid ones.
-fn requested_range(header: &str, bytes: u64) -> Option<Range<u64>> {
-    match header.strip_prefix("bytes=")?.trim().split_once('-')? {
-        ("", suffix) => Some(bytes.saturating_sub(suffix.parse().ok()?)..bytes),
-        (first, "") => Some(first.parse().ok()?..bytes),
-        (first, last) => {
-            let (first, last): (u64, u64) = (first.parse().ok()?, last.parse().ok()?);
-            (first <= last).then(|| first..last.saturating_add(1).min(bytes))
-        }
-    }
 }
 
 fn disposition(name: &str, is_attachment: bool) -> String {
@@ -184,19 +172,6 @@ pub(crate) mod tests {
 
     /// Keeps the tests that use `SPACE_MIB` apart.
     pub(crate) static SPACE: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
-
-    #[test]
-    fn ranges_are_clamped_to_the_file() {
-        for (header, expected) in [("0-", 0..10), ("2-4", 2..5), ("8-99", 8..10), ("-3", 7..10), ("-99", 0..10)] {
-            assert_eq!(requested_range(&format!("bytes={header}"), 10), Some(expected), "{header}");
-        }
-        for unsatisfiable in ["bytes=10-", "bytes=11-12", "bytes=-0"] {
-            assert!(requested_range(unsatisfiable, 10).unwrap().is_empty(), "{unsatisfiable}");
-        }
-        for ignored in ["bytes=4-2", "bytes=0-1,3-4", "bytes=-", "lines=0-1", ""] {
-            assert_eq!(requested_range(ignored, 10), None, "{ignored}");
-        }
-    }
 
     #[test]
     fn file_name_cannot_leave_its_quotes() {

@@ -282,7 +282,7 @@ mod tests {
             match subject {
                 Subject::Play(play) => plays.push((play.text, start_ms, end_ms)),
                 Subject::Source(source) => sessions.push((source.dj, start_ms, end_ms)),
-                Subject::Listening(_) => {}
+                Subject::Listening(_) | Subject::Episode { .. } => {}
             }
         }
         (plays, sessions)

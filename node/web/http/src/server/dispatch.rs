@@ -18,7 +18,7 @@ use super::{
     request::{HandlerFuture, Request},
     retired_output,
     short_responses::has_no_body,
-    source,
+    shows, source,
     state::ServerState,
 };
 
@@ -106,6 +106,7 @@ pub(crate) fn start_handler(
             }
             Box::pin(async move { request.refuse(&RefusalReason::Other(status, reason)).await })
         }
+        Route::Show => Box::pin(shows::serve(state, request)),
         Route::Http | Route::Web => start_page(state, request, raw_head, prepared),
         Route::Playlist { .. } | Route::Hls(..) => unreachable!("playlists and HLS are answered before this point"),
     }

@@ -6,7 +6,7 @@
 //! The modules form layers, from the top:
 //!
 //! 1. `accept`, `tls_detection`, `tls`, `http2` and `connection` read requests, and `dispatch` calls their handlers.
-//! 2. The handlers: `source`, `metadata`, `plain_stream`, `numbered_stream`, `hls`, `playlist` and others.
+//! 2. The handlers: `source`, `metadata`, `plain_stream`, `numbered_stream`, `hls`, `shows`, `playlist` and others.
 //! 3. `state` and `request`, the two arguments of a handler.
 //! 4. `listener`, `pages` and `transport`, which write responses and do not depend on any handler.
 
@@ -41,6 +41,7 @@ mod rtmp_source;
 mod sender;
 mod short_responses;
 mod shoutcast_source;
+mod shows;
 mod socket;
 mod socket_buffers;
 mod source;
@@ -55,7 +56,7 @@ use autoradio_icecast::Inlets;
 use autoradio_runtime::date;
 use tokio::net::TcpListener;
 
-use crate::{context::Context, handover::HandoverState, redirect};
+use crate::{context::Context, downloads::Downloads, handover::HandoverState, redirect};
 pub(crate) use error::ConnectionError;
 
 /// The listening sockets that the daemon has bound.
@@ -81,8 +82,9 @@ pub fn start(
     if let Some(inlets) = &inlets {
         icecast_bans::start(context, inlets.icecast().clone());
     }
-    let front = state::ServerState::new(context, pages, redirect::Redirects::new(inlets));
     let limiter = accept::connection_limiter(&context.config.connection_limits);
+    let downloads = Downloads::new(context, limiter.clone());
+    let front = state::ServerState::new(context, pages, redirect::Redirects::new(inlets), downloads);
     let sockets = extra_ports::SavedSockets { sockets: saved.listening.drain(..).collect(), revision: saved.revision };
     resume::resume(&front, &limiter, saved);
     https_port::start(&front, &limiter);

@@ -4,14 +4,17 @@
 //! need no epoll call.
 
 use std::{
+    fs::File,
     io::{self, IoSlice, Read},
     net::Shutdown,
+    ops::Range,
     os::fd::{AsFd, BorrowedFd},
     pin::Pin,
     task::{Context, Poll},
 };
 
 use autoradio_runtime::memory_file::MemoryFile;
+use rustix::fs::sendfile;
 use socket2::SockRef;
 use tokio::{
     io::{AsyncRead, AsyncWrite, Interest, ReadBuf},
@@ -61,10 +64,28 @@ impl Socket {
 
     /// Sends a whole file.
     pub(crate) async fn send_file(&mut self, file: &MemoryFile) -> io::Result<()> {
-        let mut sent = self.fd().and_then(|socket| unless_blocked(file.send(socket, 0))).unwrap_or(Ok(0))?;
-        while sent < file.as_ref().len() {
+        self.send_all(file.as_ref().len(), |socket, sent| file.send(socket, sent)).await
+    }
+
+    /// Sends a part of a file, without a copy.
+    pub(crate) async fn send_range(&mut self, file: &File, range: Range<u64>) -> io::Result<()> {
+        let bytes = usize::try_from(range.end - range.start).map_err(io::Error::other)?;
+        self.send_all(bytes, |socket, sent| {
+            Ok(sendfile(socket, file, Some(&mut (range.start + sent as u64)), bytes - sent)?)
+        })
+        .await
+    }
+
+    /// Calls `send` with the number of bytes sent so far, until that is `bytes`.
+    async fn send_all(
+        &mut self,
+        bytes: usize,
+        send: impl Fn(BorrowedFd<'_>, usize) -> io::Result<usize>,
+    ) -> io::Result<()> {
+        let mut sent = self.fd().and_then(|socket| unless_blocked(send(socket, 0))).unwrap_or(Ok(0))?;
+        while sent < bytes {
             let stream = self.registered()?;
-            match stream.async_io(Interest::WRITABLE, || file.send(stream.as_fd(), sent)).await? {
+            match stream.async_io(Interest::WRITABLE, || send(stream.as_fd(), sent)).await? {
                 0 => return Err(io::ErrorKind::WriteZero.into()),
                 count => sent += count,
             }

@@ -9,6 +9,7 @@ use autoradio_runtime::connection_limits::LogThrottle;
 use super::{listener::Delivery, pages::Pages};
 use crate::{
     context::Context,
+    downloads::Downloads,
     redirect::{Redirects, recent::RecentRedirects},
 };
 
@@ -22,18 +23,20 @@ struct Inner {
     context: Context,
     pages: Pages,
     delivery: Delivery,
+    downloads: Downloads,
     limit_warning: LogThrottle,
     redirects: Redirects,
     recent_redirects: Mutex<RecentRedirects>,
 }
 
 impl ServerState {
-    pub(crate) fn new(context: &Context, pages: axum::Router, redirects: Redirects) -> Self {
+    pub(crate) fn new(context: &Context, pages: axum::Router, redirects: Redirects, downloads: Downloads) -> Self {
         Self {
             inner: Arc::new(Inner {
                 context: context.clone(),
                 pages: Pages::new(context, pages),
                 delivery: Delivery::start(context),
+                downloads,
                 limit_warning: LogThrottle::default(),
                 redirects,
                 recent_redirects: Mutex::default(),
@@ -57,6 +60,10 @@ impl ServerState {
     /// The loops and tasks that write to listeners.
     pub(crate) fn delivery(&self) -> &Delivery {
         &self.inner.delivery
+    }
+
+    pub(crate) fn downloads(&self) -> &Downloads {
+        &self.inner.downloads
     }
 
     /// Returns the cluster view, adjusted for listeners that were redirected to other nodes but do not appear in those

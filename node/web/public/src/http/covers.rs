@@ -12,7 +12,7 @@ use axum::{
 use bytes::Bytes;
 use tokio::task::spawn_blocking;
 
-use super::{Site, error, redirect};
+use super::{Site, error, redirect, unknown_mount};
 use crate::rules::cover::{Cover, DEFAULT_PATH, track_of};
 
 /// A replaced cover appears within a minute.
@@ -20,9 +20,7 @@ const CACHE_CONTROL: &str = "public, max-age=60";
 
 pub(super) async fn serve(State(site): State<Arc<Site>>, Path(mount): Path<String>, headers: HeaderMap) -> Response {
     let snapshot = site.snapshot();
-    let Some((_, mount)) = snapshot.stations.with_mount(&mount) else {
-        return error(StatusCode::NOT_FOUND, "There is no such public mount. /api/nowplaying lists all of them.");
-    };
+    let Some((_, mount)) = snapshot.stations.with_mount(&mount) else { return unknown_mount() };
     let name = match Cover::of_mount(&snapshot.view.catalog, mount) {
         Cover::File(_, name) => name,
         other => return redirect(other.url("")),

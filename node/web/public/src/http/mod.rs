@@ -5,7 +5,10 @@ mod events;
 mod now_playing;
 mod page;
 mod player;
+mod schedule;
 mod site;
+mod subscription;
+mod websocket;
 
 use std::sync::Arc;
 
@@ -23,14 +26,28 @@ pub use player::player_script;
 use serde_json::json;
 pub(crate) use site::Site;
 
+const UNKNOWN_STATION: &str = "There is no such public station. /api/nowplaying lists all ids and shortcodes.";
+
 pub(crate) fn router(site: Arc<Site>) -> Router {
     Router::new()
         .route("/api/nowplaying", get(now_playing::all))
         .route("/api/nowplaying/", get(now_playing::all))
         .route("/api/nowplaying/{station}", get(now_playing::one))
         .route("/api/nowplaying/{station}/art", get(now_playing::art))
+        .route("/api/nowplaying/{station}/art/{file}", get(now_playing::art))
         .route("/api/nowplaying_static/{file}", get(now_playing::static_file))
         .route("/api/live/nowplaying/sse", get(events::subscribe))
+        .route("/api/live/nowplaying/websocket", get(websocket::connect))
+        .route("/api/stations", get(now_playing::stations))
+        .route("/api/station/{station}", get(now_playing::station))
+        .route("/api/station/{station}/nowplaying", get(now_playing::one))
+        .route("/api/station/{station}/schedule", get(schedule::azuracast))
+        .route("/api/station/{station}/{*other}", get(unsupported))
+        .route("/api/time", get(now_playing::time))
+        .route("/api/status", get(now_playing::status))
+        .route("/api/schedule.html", get(schedule::frame))
+        .route("/api/schedule.ics", get(schedule::icalendar))
+        .route("/api/schedule.json", get(schedule::for_player))
         .route("/api/cover/{*mount}", get(covers::serve))
         .route("/api/covers/{file}", get(covers::serve_track))
         .route("/static/public/{file}", get(page::asset))
@@ -59,7 +76,15 @@ fn error(status: StatusCode, message: &str) -> Response {
 
 /// A hidden or protected mount gets the same response as one that does not exist.
 fn unknown_station() -> Response {
-    error(StatusCode::NOT_FOUND, "There is no such public station. /api/nowplaying lists all ids and shortcodes.")
+    error(StatusCode::NOT_FOUND, UNKNOWN_STATION)
+}
+
+fn unknown_mount() -> Response {
+    error(StatusCode::NOT_FOUND, "There is no such public mount. /api/nowplaying lists all of them.")
+}
+
+async fn unsupported() -> Response {
+    error(StatusCode::NOT_FOUND, "Of AzuraCast's routes for a station, this server has only nowplaying and schedule.")
 }
 
 /// Uses 302, because the oldest clients follow no other redirect.

@@ -11,20 +11,22 @@ use base64::Engine;
 use sha2::{Digest, Sha256};
 
 use super::Site;
-use crate::rules::cover::Cover;
+use crate::rules::{cover::Cover, language::player_words};
 
 const FRAME: &str = include_str!("../../web/player/frame.html");
 /// The start of the player's element in [`FRAME`]. The default attributes are inserted after it.
 const FRAME_PLAYER: &str = "<autoradio-player";
-/// The player script. It is wrapped in a block, so that it adds no global names to the embedding page.
-const PLAYER: &str = concat!(
-    "\"use strict\";\n{\n",
+const PLAYER_CODE: &str = concat!(
     include_str!("../../web/player/numbered.js"),
     include_str!("../../web/player/video.js"),
     include_str!("../../web/player/sound.js"),
+    include_str!("../../web/player/language.js"),
+    include_str!("../../web/player/shows.js"),
     include_str!("../../web/player/element.js"),
-    "}\n"
 );
+/// The player script. It is wrapped in a block, so that it adds no global names to the embedding page.
+static PLAYER: LazyLock<String> =
+    LazyLock::new(|| format!("\"use strict\";\n{{\nconst WORDS = {};\n{PLAYER_CODE}}}\n", player_words()));
 
 /// The iframe page's content security policy. It allows only the page's own script and style, and the player, which
 /// connects to other nodes and loads cover images.
@@ -47,11 +49,7 @@ fn hash_of(page: &str, element: &str) -> String {
 /// listed.
 pub(crate) fn player_frame(site: &Site, head: &RequestHead) -> Response {
     let (snapshot, mut element) = (site.snapshot(), FRAME_PLAYER.to_owned());
-    let station = match head.parameter("mount").filter(|mount| !mount.is_empty()) {
-        Some(requested) => snapshot.stations.with_mount(requested),
-        None => snapshot.stations.main(),
-    };
-    if let Some((_, mount)) = station {
+    if let Some((_, mount)) = snapshot.stations.requested(head) {
         element += &format!(" mount=\"{}\"", escaped(mount.as_str()));
         let cover = Cover::of_mount(&snapshot.view.catalog, mount);
         if cover != Cover::Default {
@@ -64,5 +62,8 @@ pub(crate) fn player_frame(site: &Site, head: &RequestHead) -> Response {
 
 /// Serves the player script.
 pub async fn player_script() -> impl IntoResponse {
-    ([(header::CONTENT_TYPE, "text/javascript; charset=utf-8"), (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")], PLAYER)
+    (
+        [(header::CONTENT_TYPE, "text/javascript; charset=utf-8"), (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*")],
+        PLAYER.as_str(),
+    )
 }

@@ -10,13 +10,17 @@ use autoradio_http::pages::PageCache;
 use autoradio_placement::ClusterView;
 use autoradio_placement::song::Song;
 use bytes::Bytes;
+use jiff::tz::TimeZone;
 
 use crate::{
     Context,
     rules::{
-        azuracast::{NowPlaying, Rendering},
+        azuracast::{self, NowPlaying, Rendering},
         broadcast::Broadcast,
-        directory::Query,
+        color::Color,
+        language::Language,
+        query::Query,
+        schedule::{DAY_MS, Schedule},
         stations::{Station, Stations},
     },
     songs::Songs,
@@ -62,6 +66,14 @@ impl<K: Ord> BodyCache<K> {
             bodies.insert(key, body);
         });
     }
+
+    pub(super) fn get_or_insert(&self, key: K, render: impl FnOnce() -> String) -> Bytes {
+        self.get(&key).unwrap_or_else(|| {
+            let body = Bytes::from(render());
+            self.insert(key, body.clone());
+            body
+        })
+    }
 }
 
 /// JSON that can be completed for any host name.
@@ -94,6 +106,14 @@ pub(super) struct AllStations {
     pub(super) bodies: BodyCache<String>,
 }
 
+/// The schedules that clients have requested. They last until a mount, the time zone or the day changes.
+#[derive(Debug, Default)]
+pub(super) struct Schedules {
+    by_station: Mutex<BTreeMap<u32, Arc<Schedule>>>,
+    /// By the station's id and name.
+    pub(super) calendars: BodyCache<(u32, String)>,
+}
+
 /// The cluster at one moment, and everything that has been rendered from it.
 pub(crate) struct Snapshot {
     taken: Instant,
@@ -105,6 +125,9 @@ pub(crate) struct Snapshot {
     json_by_id: Mutex<BTreeMap<u32, Arc<StationJson>>>,
     /// The public page, by base URL and query.
     pub(super) pages: BodyCache<(String, Query)>,
+    /// The schedule's page for frames, by base URL, station and language.
+    pub(super) schedule_pages: BodyCache<(String, Option<u32>, Language)>,
+    pub(super) schedules: Arc<Schedules>,
 }
 
 impl Snapshot {
@@ -114,7 +137,29 @@ impl Snapshot {
         broadcast
     }
 
-    fn rendering(&self) -> Rendering<'_> {
+    /// The cluster's time zone, unless this node lacks it.
+    pub(super) fn zone(&self) -> Option<TimeZone> {
+        match self.view.settings.timezone.as_str() {
+            "UTC" => Some(TimeZone::UTC),
+            name => TimeZone::get(name).ok(),
+        }
+    }
+
+    /// Returns `None` if this node lacks the time zone, because all times would be wrong.
+    pub(super) fn schedule(&self, station: &Station) -> Option<Arc<Schedule>> {
+        locked(&self.schedules.by_station, |cached| cached.get(&station.id).cloned()).or_else(|| {
+            let mount = self.view.catalog.mounts.get(&station.source)?.clone();
+            let schedule = Arc::new(Schedule::of(mount, self.zone()?, self.now_ms));
+            locked(&self.schedules.by_station, |cached| cached.insert(station.id, schedule.clone()));
+            Some(schedule)
+        })
+    }
+
+    pub(super) fn color(&self) -> Option<Color> {
+        Color::parse(&self.view.settings.station_color)
+    }
+
+    pub(super) fn rendering(&self) -> Rendering<'_> {
         Rendering { base: BASE, timezone: &self.view.settings.timezone, now_ms: self.now_ms }
     }
 
@@ -132,9 +177,16 @@ impl Snapshot {
     }
 
     /// With a thousand stations, this takes too long for a runtime thread.
-    pub(super) fn all_stations(&self) -> serde_json::Result<AllStations> {
+    pub(super) fn all_now_playing(&self) -> serde_json::Result<AllStations> {
         let broadcasts: Vec<_> = self.stations.all().iter().map(|station| self.broadcast(station)).collect();
         let all: Vec<_> = broadcasts.iter().map(|broadcast| NowPlaying::of(broadcast, self.rendering())).collect();
+        Ok(AllStations { template: Template::of(&all)?, bodies: BodyCache::default() })
+    }
+
+    /// Like [`Self::all_now_playing`], without the songs.
+    pub(super) fn all_stations(&self) -> serde_json::Result<AllStations> {
+        let broadcasts: Vec<_> = self.stations.all().iter().map(|station| self.broadcast(station)).collect();
+        let all: Vec<_> = broadcasts.iter().map(|it| azuracast::Station::of(it, self.rendering())).collect();
         Ok(AllStations { template: Template::of(&all)?, bodies: BodyCache::default() })
     }
 }
@@ -144,6 +196,7 @@ pub(crate) struct Site {
     pub(super) context: Context,
     pub(crate) songs: Songs,
     snapshot: Mutex<Option<Arc<Snapshot>>>,
+    pub(super) all_now_playing: PageCache<Arc<serde_json::Result<AllStations>>>,
     pub(super) all_stations: PageCache<Arc<serde_json::Result<AllStations>>>,
     /// Uploaded covers, by content id.
     pub(super) covers: BodyCache<u64>,
@@ -155,6 +208,7 @@ impl Site {
             context,
             songs,
             snapshot: Mutex::default(),
+            all_now_playing: PageCache::default(),
             all_stations: PageCache::default(),
             covers: BodyCache::default(),
         }
@@ -173,6 +227,10 @@ impl Site {
             let unchanged = slot.take().filter(|old| {
                 old.view.catalog.mounts.ptr_eq(&catalog.mounts) && old.view.settings.main_mount == *main_mount
             });
+            let same_times = unchanged.as_ref().filter(|old| {
+                old.view.settings.timezone == view.settings.timezone && old.now_ms / DAY_MS == now_ms / DAY_MS
+            });
+            let schedules = same_times.map_or_else(Arc::default, |old| old.schedules.clone());
             let stations = unchanged
                 .map_or_else(|| Arc::new(Stations::of(catalog, main_mount.as_ref())), |old| old.stations.clone());
             let snapshot = Snapshot {
@@ -184,6 +242,8 @@ impl Site {
                 playout: self.context.playout.clone(),
                 json_by_id: Mutex::default(),
                 pages: BodyCache::default(),
+                schedule_pages: BodyCache::default(),
+                schedules,
             };
             slot.insert(Arc::new(snapshot)).clone()
         })

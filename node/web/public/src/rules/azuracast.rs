@@ -6,9 +6,11 @@
 use autoradio_placement::song::Song;
 use md5::{Digest, Md5};
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use super::{
     broadcast::{Broadcast, Stream},
+    schedule::timestamp,
     stations::derived_id,
 };
 
@@ -34,14 +36,14 @@ pub(crate) struct NowPlaying<'a> {
     listeners: Listeners,
     live: Live<'a>,
     now_playing: CurrentPlay<'a>,
-    playing_next: Option<Play<'a>>,
+    playing_next: Option<QueuedPlay<'a>>,
     song_history: Vec<Play<'a>>,
     is_online: bool,
     cache: (),
 }
 
 #[derive(Debug, Serialize)]
-struct Station<'a> {
+pub(crate) struct Station<'a> {
     id: u32,
     name: &'a str,
     shortcode: &'a str,
@@ -100,11 +102,18 @@ struct CurrentPlay<'a> {
 }
 
 #[derive(Debug, Serialize)]
+struct QueuedPlay<'a> {
+    #[serde(flatten)]
+    play: Play<'a>,
+    cued_at: u64,
+}
+
+#[derive(Debug, Serialize)]
 struct Play<'a> {
     sh_id: u64,
     played_at: u64,
     duration: u64,
-    playlist: &'static str,
+    playlist: &'a str,
     streamer: &'a str,
     is_request: bool,
     song: Track<'a>,
@@ -128,7 +137,9 @@ impl<'a> NowPlaying<'a> {
     pub(crate) fn of(broadcast: &'a Broadcast<'_>, rendering: Rendering<'a>) -> Self {
         let play =
             |song: Option<&'a Song>, duration_ms| Play::of(song, duration_ms, broadcast.art(song).url(rendering.base));
-        let (current, live) = (play(broadcast.current.as_ref(), 0), broadcast.live.as_ref());
+        let track = broadcast.current.as_ref().and_then(|song| song.track.as_ref());
+        let (current, live) =
+            (play(broadcast.current.as_ref(), track.map_or(0, |track| track.length_ms)), broadcast.live.as_ref());
         let elapsed =
             if current.played_at == 0 { 0 } else { (rendering.now_ms / 1_000).saturating_sub(current.played_at) };
         Self {
@@ -140,8 +151,8 @@ impl<'a> NowPlaying<'a> {
                 broadcast_start: live.and_then(|live| live.since_ms).map(|since_ms| since_ms / 1_000),
                 art: (),
             },
-            now_playing: CurrentPlay { play: current, elapsed, remaining: 0 },
-            playing_next: broadcast.next.as_ref().map(|song| play(Some(song), 0)),
+            now_playing: CurrentPlay { remaining: current.duration.saturating_sub(elapsed), play: current, elapsed },
+            playing_next: broadcast.next.as_ref().map(|song| QueuedPlay { play: play(Some(song), 0), cued_at: 0 }),
             song_history: broadcast.history.iter().map(|it| play(Some(&it.song), it.duration_ms)).collect(),
             is_online: broadcast.current.is_some(),
             cache: (),
@@ -150,7 +161,7 @@ impl<'a> NowPlaying<'a> {
 }
 
 impl<'a> Station<'a> {
-    fn of(broadcast: &'a Broadcast<'_>, Rendering { base, timezone, .. }: Rendering<'a>) -> Self {
+    pub(crate) fn of(broadcast: &'a Broadcast<'_>, Rendering { base, timezone, .. }: Rendering<'a>) -> Self {
         let default = broadcast.stream(&broadcast.station.default_mount);
         let hls_url = default.hls_url(base).or_else(|| broadcast.streams().find_map(|stream| stream.hls_url(base)));
         Self {
@@ -210,7 +221,7 @@ impl<'a> Play<'a> {
             sh_id: played_at,
             played_at,
             duration: duration_ms.saturating_add(500) / 1_000,
-            playlist: "",
+            playlist: song.and_then(|song| song.track.as_ref()).map_or("", |track| track.playlist.as_str()),
             streamer: song.map_or("", |song| song.streamer.as_str()),
             is_request: false,
             song: Track {
@@ -227,4 +238,22 @@ impl<'a> Play<'a> {
             },
         }
     }
+}
+
+/// The content of the static text file: the current song, or the station's name if the source sends no title.
+pub(crate) fn song_text(broadcast: &Broadcast<'_>) -> String {
+    let text = broadcast.current.as_ref().map_or(OFFLINE_TEXT, |song| song.title.text());
+    if text.is_empty() { broadcast.source.name.clone() } else { text.to_owned() }
+}
+
+/// The response to `/api/time`.
+pub(crate) fn time(now_ms: u64) -> Value {
+    let format = |pattern: &str| timestamp(now_ms).strftime(pattern).to_string();
+    json!({
+        "timestamp": now_ms / 1_000,
+        "utc_datetime": format("%Y-%m-%d %H:%M:%S"),
+        "utc_date": format("%B %-d, %Y"),
+        "utc_time": format("%-I:%M%P"),
+        "utc_json": format!("{}.{:03}000Z", format("%Y-%m-%dT%H:%M:%S"), now_ms % 1_000),
+    })
 }

@@ -1,7 +1,7 @@
 //! Chooses the picture for a song or a mount.
 
 use autoradio_icy::target::percent_encode;
-use autoradio_machine::{Catalog, FileName, MountName, library::TrackId};
+use autoradio_machine::{Catalog, FileName, MountName, library::TrackId, show::Show};
 use autoradio_text::Title;
 use url::Url;
 
@@ -17,8 +17,8 @@ pub(crate) enum Cover {
     Remote(String),
     /// An uploaded file, and the listed mount whose setting names it.
     File(MountName, FileName),
-    /// The path of a track's cover.
-    Track(String),
+    /// The path of a track's or a show's cover.
+    Path(String),
     Default,
 }
 
@@ -32,10 +32,16 @@ impl Cover {
         configured.unwrap_or(Self::Default)
     }
 
+    /// The own cover of a show of `mount`.
+    pub(crate) fn of_show(mount: &MountName, show: &Show) -> Option<Self> {
+        let uploaded = autoradio_podcast::cover_path(mount, show).map(Self::Path);
+        uploaded.or_else(|| web_url(show.cover.as_deref()?).map(|url| Self::Remote(url.into())))
+    }
+
     /// The picture that the source sent with a title. `StreamUrl` is often a web page, so its ending decides.
     pub(crate) fn of_title(title: &Title) -> Option<Self> {
         if title.url().strip_prefix("/api/covers/").and_then(track_of).is_some() {
-            return Some(Self::Track(title.url().into()));
+            return Some(Self::Path(title.url().into()));
         }
         let is_image = |part: &str| {
             part.rsplit_once('.')
@@ -52,7 +58,7 @@ impl Cover {
             Self::File(mount, _) => {
                 format!("{base}/api/cover/{}", percent_encode(mount.as_str().trim_start_matches('/'), b"-._~"))
             }
-            Self::Track(path) => format!("{base}{path}"),
+            Self::Path(path) => format!("{base}{path}"),
             Self::Default => format!("{base}{DEFAULT_PATH}"),
         }
     }

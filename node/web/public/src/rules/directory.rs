@@ -1,12 +1,13 @@
 //! The list of stations on the public page, with its search and its pages.
 
-use autoradio_icy::head::{RequestHead, first_chars};
 use autoradio_machine::{Catalog, MountName};
 use maud::{Markup, html};
 
 use super::{
-    broadcast::{Broadcast, detail, query_value},
-    markup::{badge, picture},
+    broadcast::{Broadcast, detail},
+    language::fill,
+    markup::{Paging, badge, picture},
+    query::{PARAMETER_CHARS_MAX, Query},
     stations::Station,
 };
 
@@ -14,39 +15,6 @@ use super::{
 pub(crate) const STATIONS_PER_PAGE: usize = 24;
 /// The search field appears with more stations than this.
 const STATIONS_WITHOUT_SEARCH_MAX: usize = 8;
-/// Longer parameters are truncated. No mount has a longer name.
-const PARAMETER_CHARS_MAX: usize = 256;
-
-/// The page's query parameters.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Query {
-    /// `mount`: the mount to show at the top.
-    pub(crate) mount: Option<String>,
-    /// `q`: words that a listed station must contain.
-    pub(crate) search: String,
-    /// `page`, counted from 1.
-    pub(crate) page: usize,
-}
-
-impl Query {
-    pub(crate) fn of(head: &RequestHead) -> Self {
-        let text = |name| head.parameter(name).map(|text| first_chars(text.trim(), PARAMETER_CHARS_MAX).to_owned());
-        Self {
-            mount: text("mount").filter(|mount| !mount.is_empty()),
-            search: text("q").unwrap_or_default(),
-            page: text("page").and_then(|page| page.parse().ok()).unwrap_or(1),
-        }
-    }
-
-    fn url(&self, mount: Option<&str>, page: usize) -> String {
-        let parameters = [
-            mount.map(|mount| format!("mount={}", query_value(mount))),
-            (!self.search.is_empty()).then(|| format!("q={}", query_value(&self.search))),
-            (page > 1).then(|| format!("page={page}")),
-        ];
-        format!("/?{}", parameters.into_iter().flatten().collect::<Vec<_>>().join("&"))
-    }
-}
 
 /// One page of the stations that match the search.
 #[derive(Debug)]
@@ -55,12 +23,11 @@ pub(crate) struct Directory<'a> {
     selected: Option<u32>,
     stations: usize,
     matches: usize,
-    page: usize,
-    pages: usize,
+    paging: Paging,
 }
 
 impl<'a> Directory<'a> {
-    /// `selected` is the id of the station at the top of the page. A page number out of range shows the nearest page.
+    /// `selected` is the id of the station at the top of the page.
     pub(crate) fn of(
         catalog: &Catalog,
         stations: &'a [Station],
@@ -75,10 +42,9 @@ impl<'a> Directory<'a> {
             words.iter().all(|word| text.contains(word))
         };
         let found: Vec<_> = stations.iter().filter(|it| words.is_empty() || it.mounts.iter().any(is_match)).collect();
-        let pages = found.len().div_ceil(STATIONS_PER_PAGE).max(1);
-        let page = query.page.clamp(1, pages);
-        let shown = found.iter().copied().skip((page - 1) * STATIONS_PER_PAGE).take(STATIONS_PER_PAGE).map(broadcast);
-        Self { shown: shown.collect(), selected, stations: stations.len(), matches: found.len(), page, pages }
+        let paging = Paging::of(found.len(), STATIONS_PER_PAGE, query.page);
+        let shown = found.iter().copied().skip(paging.skipped).take(STATIONS_PER_PAGE).map(broadcast);
+        Self { shown: shown.collect(), selected, stations: stations.len(), matches: found.len(), paging }
     }
 
     pub(crate) fn is_shown(&self) -> bool {
@@ -86,41 +52,33 @@ impl<'a> Directory<'a> {
     }
 
     pub(crate) fn render(&self, query: &Query) -> Markup {
-        let mount = query.mount.as_deref();
+        let (mount, words) = (query.mount.as_deref(), query.language.words());
+        let matches = match self.matches {
+            0 => &words.matches_none,
+            1 => &words.matches_one,
+            _ => &words.matches_many,
+        };
         html! {
             section.directory aria-labelledby="streams" {
                 div.heading {
-                    h2 id="streams" tabindex="-1" { "All streams" }
+                    h2 id="streams" tabindex="-1" { (words.all_streams) }
                     @if self.stations > STATIONS_WITHOUT_SEARCH_MAX || !query.search.is_empty() {
                         form role="search" action="/#streams" {
-                            input type="search" name="q" value=(query.search) aria-label="Search streams"
-                                placeholder="Name or genre" maxlength=(PARAMETER_CHARS_MAX);
-                            button { "Search" }
+                            input type="search" name="q" value=(query.search) aria-label=(words.search_streams)
+                                placeholder=(words.search_hint) maxlength=(PARAMETER_CHARS_MAX);
+                            button { (words.search) }
                             @if let Some(mount) = mount { input type="hidden" name="mount" value=(mount); }
+                            @if query.has_language { input type="hidden" name="lang" value=(query.language.code()); }
                         }
                     }
                 }
                 p.muted id="matches" {
                     @if !query.search.is_empty() {
-                        @match self.matches {
-                            0 => { "No stream matches “" (query.search) "”. Try fewer words." }
-                            1 => { "1 stream matches “" (query.search) "”." }
-                            count => { (count) " streams match “" (query.search) "”." }
-                        }
+                        (fill(matches, &[("count", &self.matches), ("search", &query.search)]))
                     }
                 }
                 ul.cards { @for broadcast in &self.shown { (self.card(broadcast, query)) } }
-                @if self.pages > 1 {
-                    nav.row aria-label="Pages of streams" {
-                        @if self.page > 1 {
-                            a.chip rel="prev" href={ (query.url(mount, self.page - 1)) "#streams" } { "Previous" }
-                        }
-                        span.muted { "Page " (self.page) " of " (self.pages) }
-                        @if self.page < self.pages {
-                            a.chip rel="next" href={ (query.url(mount, self.page + 1)) "#streams" } { "Next" }
-                        }
-                    }
-                }
+                (self.paging.render(&words.pages_of_streams, words, |page| Query { page, ..query.clone() }.url() + "#streams"))
             }
         }
     }
@@ -128,7 +86,8 @@ impl<'a> Directory<'a> {
     fn card(&self, broadcast: &Broadcast<'_>, query: &Query) -> Markup {
         let (station, source) = (broadcast.station, &broadcast.source);
         let song = broadcast.current.as_ref().map(|song| song.title.text()).filter(|text| !text.is_empty());
-        let url = query.url(Some(station.default_mount.as_str()), self.page);
+        let selected = query.only(Some(station.default_mount.as_str()));
+        let url = Query { search: query.search.clone(), page: self.paging.page, ..selected }.url();
         html! {
             li.card {
                 (picture(&source.cover, "thumb"))
@@ -137,7 +96,10 @@ impl<'a> Directory<'a> {
                         a href=(url) aria-current=[(self.selected == Some(station.id)).then_some("true")] { (source.name) }
                     }
                     @if !source.description.is_empty() { p.muted dir="auto" { (source.description) } }
-                    p.state { (badge(broadcast)) @if let Some(song) = song { span.song dir="auto" { (song) } } }
+                    p.state {
+                        (badge(broadcast, query.language.words()))
+                        @if let Some(song) = song { span.song dir="auto" { (song) } }
+                    }
                 }
             }
         }

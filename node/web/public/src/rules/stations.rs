@@ -2,8 +2,9 @@
 //!
 //! A station is a mount together with the mounts that are transcoded from it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use autoradio_icy::head::RequestHead;
 use autoradio_machine::{Catalog, MountName};
 use autoradio_placement::{
     label::compare_names,
@@ -71,6 +72,8 @@ impl Stations {
         let mut groups: Vec<_> = groups(catalog).into_iter().collect();
         // If two stations want the same id or shortcode, the older one keeps it.
         groups.sort_by_key(|(source, _)| created(catalog, source));
+        let chosen = |source: &MountName| catalog.mounts.get(source).and_then(|mount| mount.shortcode.clone());
+        let reserved: BTreeSet<String> = groups.iter().filter_map(|(source, _)| chosen(source)).collect();
         let (mut stations, mut owners) = (Vec::new(), BTreeMap::new());
         for (source, mounts) in groups {
             let sid = catalog.mounts.get(source).and_then(|mount| mount.sid);
@@ -79,8 +82,11 @@ impl Stations {
             // No plain shortcode has two underscores in a row. This one stays valid if the older station is deleted.
             let (plain, unique) =
                 (plain_shortcode(source), format!("{}__{}", plain_shortcode(source), derived_id(source)));
-            let shortcode = if owners.contains_key(&plain) { unique.clone() } else { plain };
-            for key in [id.to_string(), shortcode.clone(), unique] {
+            let derived = if owners.contains_key(&plain) || reserved.contains(&plain) { unique.clone() } else { plain };
+            let shortcode = chosen(source).filter(|code| !owners.contains_key(code)).unwrap_or_else(|| derived.clone());
+            // The derived shortcodes keep working beside a chosen one.
+            let aliases = [derived, unique].into_iter().filter(|code| !reserved.contains(code));
+            for key in [id.to_string(), shortcode.clone()].into_iter().chain(aliases) {
                 owners.entry(key).or_insert(id);
             }
             let default_mount = main_mount.filter(|main| mounts.contains(main)).unwrap_or(source).clone();
@@ -112,6 +118,13 @@ impl Stations {
     /// The station with this id or shortcode.
     pub(crate) fn get(&self, key: &str) -> Option<&Station> {
         self.stations.get(*self.by_key.get(key)?)
+    }
+
+    /// The listed mount that the parameter `mount` names, and its station. Without the parameter, it is the main mount.
+    pub(crate) fn requested(&self, head: &RequestHead) -> Option<(&Station, &MountName)> {
+        head.parameter("mount")
+            .filter(|name| !name.is_empty())
+            .map_or_else(|| self.main(), |name| self.with_mount(name))
     }
 
     /// The listed mount with this name, whose first slash is optional, and its station.

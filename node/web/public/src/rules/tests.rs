@@ -3,16 +3,17 @@ use std::sync::Arc;
 use autoradio_machine::{Codec, Transcode};
 use autoradio_placement::{
     example::{Example, name},
-    song::Song,
+    song::{Song, TrackPlay},
 };
 use autoradio_text::Title;
 use serde_json::{Value, json};
 
 use super::{
-    azuracast::{NowPlaying, Rendering},
+    azuracast::{self, NowPlaying, Rendering},
     broadcast::Broadcast,
     cover::Cover,
-    directory::{Directory, Query, STATIONS_PER_PAGE},
+    directory::{Directory, STATIONS_PER_PAGE},
+    query::Query,
     song_list::{SONGS_SHOWN, SongList},
     stations::{Stations, derived_id},
 };
@@ -98,6 +99,40 @@ fn ids_and_shortcodes_do_not_depend_on_newer_mounts() {
     }
     let younger = &after.with_mount("dj-live.mp3").unwrap().0.shortcode;
     assert!(stations(&cluster(&["/dj-live.mp3"]), None).get(younger).is_some(), "{younger} outlives the older station");
+}
+
+#[test]
+fn chosen_shortcode_takes_precedence_and_the_derived_one_keeps_working() {
+    let mut cluster = cluster(&["/jazz", "/live.mp3", "/late.mp3"]);
+    for mount in ["/live.mp3", "/late.mp3"] {
+        cluster.mount(mount).shortcode = Some("jazz".into());
+    }
+    let stations = stations(&cluster, None);
+    assert_eq!(["jazz", "live_mp3"].map(|code| stations.get(code).unwrap().source.as_str()), ["/live.mp3"; 2]);
+    assert_eq!(stations.get("live_mp3").unwrap().shortcode, "jazz");
+    for station in stations.all() {
+        assert_eq!(stations.get(&station.shortcode), Some(station));
+    }
+}
+
+#[test]
+fn song_of_the_library_has_its_length_and_playlist() {
+    let mut cluster = cluster(&["/live.mp3"]);
+    cluster.on_air("/live.mp3", 2, 7, 9, &[2]);
+    let track = Some(TrackPlay { length_ms: 179_600, playlist: "Night".into() }.into());
+    cluster.log("/live.mp3", 2, 7, 9).song = Song { started_ms: 100_000, title: "A".into(), track, ..Song::default() };
+    let play = &now_playing(&cluster, &SongList::default())["now_playing"];
+    let fields = ["duration", "elapsed", "remaining", "playlist"].map(|field| &play[field]);
+    assert_eq!(json!(fields), json!([180, 30, 150, "Night"]));
+}
+
+#[test]
+fn time_has_azuracasts_shape() {
+    let expected = json!({
+        "timestamp": 1_799_179_407, "utc_datetime": "2027-01-05 20:03:27", "utc_date": "January 5, 2027",
+        "utc_time": "8:03pm", "utc_json": "2027-01-05T20:03:27.045000Z",
+    });
+    assert_eq!(azuracast::time(1_799_179_407_045), expected);
 }
 
 #[test]
@@ -230,7 +265,7 @@ fn a_thousand_stations_are_paged_and_searchable() {
     cluster.mount("/s777.mp3").genre = Some("Späte Musik".into());
     let stations = stations(&cluster, None);
     let render = |search: &str, page| {
-        let query = Query { mount: None, search: search.into(), page };
+        let query = Query { search: search.into(), page, ..Query::default() };
         let broadcast = |station| Broadcast::of(&cluster.view, station, &SongList::default());
         Directory::of(&cluster.view.catalog, stations.all(), (&query, None), broadcast).render(&query).into_string()
     };

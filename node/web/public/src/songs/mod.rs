@@ -84,8 +84,16 @@ impl Songs {
             let title = self.context.logs.get(mount).and_then(|live| live.with_log(|log| log.title()));
             if let Some(title) = title.filter(|title| !title.text().is_empty()) {
                 let streamer = streamer(origin);
-                load.song =
+                let mut song =
                     self.with_lists(|lists| list_of(lists, &catalog, mount).record_title(&title, &streamer, now_ms));
+                if song.track.is_none()
+                    && origin.is_playout()
+                    && let Some(track) = self.context.playout.track_play(mount, &title)
+                {
+                    (song.track, song.revision) = (Some(track.into()), song.revision.saturating_add(1));
+                    self.with_lists(|lists| list_of(lists, &catalog, mount).record_song(&song, now_ms));
+                }
+                load.song = song;
             }
         }
     }

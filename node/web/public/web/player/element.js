@@ -3,9 +3,6 @@
 const SERVER = new URL(document.currentScript?.src || location.href).origin;
 // How often the title is asked for, where it does not come with the sound.
 const TITLE_EVERY_MS = 15000;
-const WORDS = { play: "Play", stop: "Stop", volume: "Volume", live: "Live", connecting: "Connecting…", off: "Off air", denied: "No access",
-  video: "Live video", fullscreen: "Full screen", "no-picture": "This browser cannot show the picture. Open the stream in a player such as VLC.",
-  unsupported: "This browser cannot play the stream's format. Open it in a player such as VLC." };
 const STYLE = `
 :host { display: block; container-type: inline-size; }
 :host([hidden]), [hidden] { display: none !important; }
@@ -14,16 +11,16 @@ const STYLE = `
 .frame:fullscreen video { flex: 1; }
 video { width: 100%; min-height: 0; aspect-ratio: 16 / 9; background: #000; border-radius: var(--autoradio-radius, .5em) var(--autoradio-radius, .5em) 0 0; }
 video:not([hidden]) + .box { border-top-left-radius: 0; border-top-right-radius: 0; }
-.box { display: flex; align-items: center; gap: .75em; padding: .6em; color: var(--autoradio-color, #1c1c1a);
+.box { display: flex; flex-wrap: wrap; align-items: center; gap: .3em .75em; padding: .6em; color: var(--autoradio-color, #1c1c1a);
   background: var(--autoradio-background, #fff); border: var(--autoradio-border, 1px solid #c8c8c0); border-radius: var(--autoradio-radius, .5em); }
 button { flex: none; width: 3em; height: 3em; font: inherit; border: 0; border-radius: 50%; cursor: pointer; display: grid; place-items: center;
-  background: var(--autoradio-accent, #14713c); color: var(--autoradio-on-accent, #fff); }
+  background: var(--autoradio-accent, var(--station-color, #14713c)); color: var(--autoradio-on-accent, #fff); }
 button::before { content: ""; width: 1.1em; height: 1.1em; background: currentColor; forced-color-adjust: none; clip-path: polygon(15% 0, 100% 50%, 15% 100%); }
 button.stop::before { clip-path: none; }
 button.fullscreen { width: 2.75em; height: 2.75em; background: none; color: inherit; }
 button.fullscreen::before { box-sizing: border-box; background: none; border: .15em solid;
   clip-path: polygon(evenodd, 0 0, 35% 0, 35% 100%, 0 100%, 0 65%, 100% 65%, 100% 100%, 65% 100%, 65% 0, 100% 0, 100% 35%, 0 35%); }
-:focus-visible { outline: 3px solid var(--autoradio-accent, #14713c); outline-offset: 2px; }
+:focus-visible { outline: 3px solid var(--autoradio-accent, var(--station-color, #14713c)); outline-offset: 2px; }
 img { flex: none; width: 3em; height: 3em; object-fit: cover; border-radius: calc(var(--autoradio-radius, .5em) / 2); }
 .text { flex: 1; min-width: 0; }
 .text > div { overflow: hidden; text-overflow: ellipsis; white-space: nowrap; }
@@ -31,11 +28,16 @@ img { flex: none; width: 3em; height: 3em; object-fit: cover; border-radius: cal
 .name { font-weight: 600; }
 .state { font-size: .8em; margin-inline-start: .6em; }
 .state.live::before { content: ""; display: inline-block; width: .6em; height: .6em; margin-inline-end: .35em; border-radius: 50%; background: var(--autoradio-live, #d22); }
-input { width: 6em; accent-color: var(--autoradio-accent, #14713c); }
+.shows { flex: 0 0 100%; min-width: 0; display: flex; gap: 1em; font-size: .8em; line-height: 1.3; white-space: nowrap; }
+.shows span { overflow: hidden; text-overflow: ellipsis; }
+.shows span:empty { display: none; }
+.show-now { font-weight: 600; }
+.schedule { margin-inline-start: auto; color: inherit; }
+input { width: 6em; accent-color: var(--autoradio-accent, var(--station-color, #14713c)); }
 @container (max-width: 24em) { input { width: 3.5em; } }`;
 
 class Player extends HTMLElement {
-  static observedAttributes = ["mount", "name", "cover", "video"];
+  static observedAttributes = ["mount", "name", "cover", "video", "lang"];
   // The element that plays, for pages that want its events.
   audio = document.createElement("audio");
   // It plays video mounts. Audio keeps its own element, because phones pause a <video> when the screen locks.
@@ -48,6 +50,7 @@ class Player extends HTMLElement {
   #coming = null;
   #now = {};
   #timer = 0;
+  #shows = new Shows(() => this.#draw());
 
   constructor() {
     super();
@@ -81,6 +84,9 @@ class Player extends HTMLElement {
     add(box, "input", "volume", { type: "range", min: 0, max: 100, step: 5, value: 100,
       oninput: event => { this.audio.volume = this.video.volume = event.target.value / 100; } });
     add(box, "button", "fullscreen", { type: "button", hidden: true, onclick: () => this.#toggleFullscreen() });
+    const shows = add(box, "div", "shows", { hidden: true });
+    for (const name of ["show-now", "show-next"]) add(shows, "span", name, { dir: "auto" });
+    add(shows, "a", "schedule", { target: "_blank", rel: "noopener" });
     frame.onfullscreenchange = () => this.#draw();
     box.setAttribute("role", "group");
     root.append(this.audio);
@@ -94,11 +100,14 @@ class Player extends HTMLElement {
 
   connectedCallback() {
     this.#timer = setInterval(() => this.#ask(), TITLE_EVERY_MS);
+    this.#followShows();
     this.#draw();
   }
 
   disconnectedCallback() {
     clearInterval(this.#timer);
+    this.#timer = 0;
+    this.#followShows();
     this.stop();
   }
 
@@ -106,6 +115,7 @@ class Player extends HTMLElement {
     if (name === "mount" && before !== value) {
       this.#now = {};
       this.#ask();
+      this.#followShows();
       if (this.#playing) this.play();
     }
     this.#draw();
@@ -149,6 +159,38 @@ class Player extends HTMLElement {
     this.#draw();
   }
 
+  /** The label with this key, in the listener's language. @param {string} key */
+  word(key) {
+    return this.getAttribute("label-" + key) ?? WORDS[this.#language()][key];
+  }
+
+  #language() {
+    return chooseLanguage(Object.keys(WORDS), this.getAttribute("lang"));
+  }
+
+  /** @param {"json" | "html"} format */
+  #scheduleUrl(format) {
+    return `${SERVER}/api/schedule.${format}?mount=${this.#path()}`;
+  }
+
+  #followShows() {
+    this.#shows.follow(this.#timer && this.getAttribute("mount") ? this.#scheduleUrl("json") : null);
+  }
+
+  /** @param {(part: HTMLElement, text: string) => void} write */
+  #drawShows(write) {
+    const { frame, shows, schedule } = this.#parts, { now, next, color } = this.#shows.reply ?? {}, language = this.#language();
+    frame.lang = language;
+    frame.style.setProperty("--station-color", color ?? "");
+    shows.hidden = !now && !next;
+    if (shows.hidden) return;
+    write(this.#parts["show-now"], now ? `${this.word("now")}: ${now.name}` : "");
+    // The browser's own formats apply, unless the page chooses the language.
+    write(this.#parts["show-next"], this.#shows.nextText(this.hasAttribute("lang") ? [language] : []));
+    write(schedule, this.word("schedule"));
+    schedule.href = `${this.#scheduleUrl("html")}${this.hasAttribute("lang") ? "&lang=" + language : ""}`;
+  }
+
   #expectsVideo() {
     return this.#now.hasVideo ?? this.hasAttribute("video");
   }
@@ -190,7 +232,7 @@ class Player extends HTMLElement {
   #draw() {
     const { box, button, cover, fullscreen, message, name, state, title, volume } = this.#parts, now = this.#now;
     while (this.#coming?.[0]?.atS <= this.#media.currentTime) Object.assign(now, this.#coming.shift());
-    const word = key => this.getAttribute("label-" + key) ?? WORDS[key];
+    const word = key => this.word(key);
     // What is written again is read out again.
     const write = (part, text) => part.textContent !== text && (part.textContent = text, true);
     const is = this.#playing ? (this.#isHeard() ? "live" : now.isOnAir === false ? "off" : "connecting") : now.isDenied ? "denied" : { true: "live", false: "off" }[now.isOnAir];
@@ -215,6 +257,7 @@ class Player extends HTMLElement {
     if (!picture) { cover.hidden = true; cover.removeAttribute("src"); } else if (cover.getAttribute("src") !== picture) cover.src = picture;
     if (!picture || !hasVideo) this.video.removeAttribute("poster"); else if (this.video.getAttribute("poster") !== picture) this.video.poster = picture;
     write(title, String(now.title ?? ""));
+    this.#drawShows(write);
     if (this.#playing && navigator.mediaSession && navigator.mediaSession.metadata?.title !== title.textContent) {
       navigator.mediaSession.metadata = new MediaMetadata({ title: title.textContent, artist: name.textContent, artwork: picture ? [{ src: picture }] : [] });
     }

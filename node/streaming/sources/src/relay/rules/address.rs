@@ -70,14 +70,14 @@ pub fn check_destination(catalog: &Catalog, host: &str, ip: IpAddr) -> Result<()
     check_host(catalog, host)
 }
 
-/// Checks a relay's URLs as far as possible without a DNS lookup, and rejects forbidden ones. Resolved addresses are
+/// Checks the URLs of a mount's relays as far as possible without a DNS lookup, and rejects forbidden ones. Resolved addresses are
 /// checked when the relay connects.
 ///
 /// # Errors
 /// A URL is invalid or forbidden.
 pub fn check_relay(catalog: &Catalog, mount: &Mount) -> Result<(), AddressError> {
-    let Some(relay) = mount.relay.as_ref().filter(|relay| !relay.allow_private) else { return Ok(()) };
-    relay.urls.iter().try_for_each(|url| {
+    let relays = mount.relay.iter().chain(mount.shows.iter().filter_map(|show| show.relay()));
+    relays.filter(|relay| !relay.allow_private).flat_map(|relay| &relay.urls).try_for_each(|url| {
         let shown = || redact::url(url);
         let parsed = Url::parse(url).map_err(|error| AddressError::InvalidUrl(shown(), error))?;
         match parsed.host() {

@@ -11,15 +11,13 @@ use autoradio_placement::{
     takeover::{has_moved, may_return},
 };
 use autoradio_runtime::watched::WatchReceiverExt;
+use autoradio_schedule::{Access, DjTimes};
 use autoradio_text::Title;
 use tokio::{io::AsyncRead, sync::mpsc, time::sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::{EndReason, Login, Pump, Standby, read_interval::read_at};
-use crate::{
-    origin::{Body, ClaimError, ClaimStatus, ReclaimError, Urgency, Writer, release, seize},
-    schedule::Access,
-};
+use crate::origin::{Body, ClaimError, ClaimStatus, ReclaimError, Urgency, Writer, release, seize};
 
 /// A source counts as sending while its mount's audio is behind real time by less than this duration plus one frame.
 const SENDING_DEFICIT: Duration = Duration::from_secs(1);
@@ -195,11 +193,15 @@ impl Pump {
 
     /// Checks the schedule. A DJ whose slot has ended, and whose next slot starts soon, goes off air and waits for it.
     async fn check_schedule(&mut self, catalog: &Catalog) {
-        let Some(dj) = catalog.mounts.get(self.live.name()).and_then(|mount| mount.djs.get(&self.origin.dj)) else {
-            return;
-        };
+        if self.origin.is_show_content() {
+            let was_early = self.schedule.is_early();
+            let now_ms = self.schedule.check_relay(self.claims.context(), &self.origin);
+            self.origin.since_ms = if was_early { Some(now_ms) } else { self.origin.since_ms };
+        }
+        let Some(mount) = catalog.mounts.get(self.live.name()) else { return };
+        let Some(times @ DjTimes { dj, .. }) = DjTimes::of(mount, &self.origin.dj) else { return };
         let (was_early, on_air) = (self.schedule.is_early(), self.is_on_air().then_some(&self.origin));
-        let now_ms = self.schedule.check(self.claims.context(), self.live.name(), dj, on_air).await;
+        let now_ms = self.schedule.check(self.claims.context(), (self.live.name(), mount), times, on_air).await;
         if self.is_on_air() && self.schedule.is_early() {
             self.step_aside("the DJ's slot has ended, and their next slot starts soon");
             release(self.ctx(), self.live.name().clone(), self.epoch());
@@ -280,13 +282,18 @@ impl Pump {
     }
 
     /// Whether this is a relay that is off air because another source (not a fallback) holds the mount. Such a relay
-    /// can disconnect and reconnect later.
+    /// can disconnect and reconnect later. A show's relay disconnects only if another node plays it, and the mount's
+    /// own relay stays connected during a show's content.
     fn is_needless_relay(&self, catalog: &Catalog) -> bool {
         let is_own = |origin: &Origin| origin.is_relay() && origin.node == self.origin.node;
         let holder = catalog.origins.get(self.live.name()).map(|claim| &claim.origin);
+        let replaces_it = |holder: &Origin| match self.origin.is_show_content() {
+            true => holder.is_relay() && holder.rank() == self.origin.rank(),
+            false => !holder.is_fallback() && !holder.is_show_content(),
+        };
         self.origin.is_relay()
             && !self.is_on_air()
-            && holder.is_some_and(|holder| !holder.is_fallback() && !is_own(holder))
+            && holder.is_some_and(|holder| replaces_it(holder) && !is_own(holder))
     }
 
     /// Puts the waiting source on air if it has new frames. In addition, either the mount must be available to this
@@ -305,11 +312,12 @@ impl Pump {
         }
         let (ctx, name) = (self.claims.context(), self.live.name());
         let (present, mount) = (catalog.origins.get(name), catalog.mounts.get(name));
-        let yields = if let (None, Some(mount)) = (present, mount) {
-            self.schedule.yields(ctx, name, mount, &self.origin).await
-        } else {
-            present.is_some_and(|claim| self.will_be_contested(claim))
-        };
+        let holder = present.map(|claim| &*claim.origin);
+        let is_free = holder.is_none_or(|holder| holder.is_fallback() && holder.rank() < self.origin.rank());
+        let yields = match mount.filter(|_| is_free) {
+            Some(mount) => self.schedule.yields(ctx, (name, mount), &self.origin, holder).await,
+            None => false,
+        } || present.is_some_and(|claim| self.will_be_contested(claim));
         let view = ctx.view.now();
         // A source that sends dead air may take an unclaimed mount, but never replaces other audio.
         if self.health.is_dead_air() && present.is_some() {

@@ -1,63 +1,115 @@
-//! Applies a DJ's dates and weekly slots to their connected source.
+//! Applies the schedule to a connected source: a DJ's dates, slots and shows, and the start of a show's relay.
 
-use autoradio_machine::{Dj, Mount, MountName, Origin};
+use std::sync::Arc;
+
+use autoradio_machine::{Mount, MountName, Origin};
+use autoradio_schedule::{Access, DjTimes, on_air};
 use jiff::tz::TimeZone;
 
-use crate::{
-    Context,
-    schedule::{self, Access},
-};
+use crate::Context;
+
+/// The longest time that a show waits for playout to finish its track.
+pub const FINISH_TRACK_MAX_MS: u64 = 600_000;
+/// The time around a show's start in which its content claims the mount, as the milliseconds before and after it.
+const CONTENT_START_MS: (u64, u64) = (300, 1_000);
 
 /// The result of the latest check of a source's schedule.
 pub(super) struct Schedule {
     access: Access,
     /// The name of the time zone that was loaded last, and the zone if this node knows it.
     zone: Option<(String, Option<TimeZone>)>,
+    /// The last access that was computed, with its mount and its second. Slots and shows begin and end on whole
+    /// seconds, and a pump checks its schedule after every read.
+    computed: Option<(Arc<Mount>, u64, Access)>,
 }
 
 impl Schedule {
     pub(super) fn new() -> Self {
-        Self { access: Access::Open { slot_start_ms: None }, zone: None }
+        Self { access: Access::Open { slot_start_ms: None }, zone: None, computed: None }
     }
 
     pub(super) fn access(&self) -> &Access {
         &self.access
     }
 
-    /// Whether the source is waiting for its DJ's slot.
+    /// Whether the source is waiting for its slot or show.
     pub(super) fn is_early(&self) -> bool {
         self.access == Access::Early
     }
 
-    /// Updates the access, and returns the time of the check. `on_air` is the source's claim, if it has one.
-    pub(super) async fn check(&mut self, ctx: &Context, name: &MountName, dj: &Dj, on_air: Option<&Origin>) -> u64 {
-        let time = ctx.peers.keyring().time();
-        let is_time_known = time.is_settled() || (dj.slots.is_empty() && dj.until_ms.is_none());
+    /// Updates the access, and returns the time of the check. `claimed` is the source's claim, if it has one.
+    pub(super) async fn check(
+        &mut self,
+        ctx: &Context,
+        (name, mount): (&MountName, &Arc<Mount>),
+        times: DjTimes<'_>,
+        claimed: Option<&Origin>,
+    ) -> u64 {
+        let (time, until_ms) = (ctx.peers.keyring().time(), times.dj.until_ms);
+        let is_time_known = time.is_settled() || (!times.is_scheduled() && until_ms.is_none());
         let now_ms = time.now_ms();
-        self.access = match self.time_zone(ctx, name, dj).await.filter(|_| is_time_known) {
-            Some(zone) => schedule::access(dj, &zone, now_ms),
-            None if is_time_known && dj.until_ms.is_some_and(|until_ms| until_ms <= now_ms) => Access::Closed,
+        self.access = match self.time_zone(ctx, name, times.is_scheduled()).await.filter(|_| is_time_known) {
+            Some(zone) => self.compute(mount, times, &zone, now_ms),
+            None if is_time_known && until_ms.is_some_and(|until_ms| until_ms <= now_ms) => Access::Closed,
             // Without the time or its zone, the slot is unknown. Neither start nor end a show.
-            None => on_air.map_or(Access::Early, |origin| Access::Open { slot_start_ms: origin.slot_start_ms }),
+            None => claimed.map_or(Access::Early, |origin| Access::Open { slot_start_ms: origin.slot_start_ms }),
         };
         now_ms
     }
 
-    /// Whether another DJ's slot is starting. This source would otherwise be on air for an instant between two shows.
-    pub(super) async fn yields(&mut self, ctx: &Context, name: &MountName, mount: &Mount, origin: &Origin) -> bool {
-        let Some(scheduled) = mount.djs.values().find(|dj| !dj.slots.is_empty()) else { return false };
-        let Some(zone) = self.time_zone(ctx, name, scheduled).await else { return false };
-        let now_ms = ctx.peers.keyring().time().now_ms();
-        mount.djs.values().any(|dj| schedule::is_about_to_outrank(dj, origin.rank(), &zone, now_ms))
+    /// Like [`Self::check`], for the relay of a show. The relay's owner stops it when the show ends.
+    pub(super) fn check_relay(&mut self, ctx: &Context, origin: &Origin) -> u64 {
+        let (now_ms, slot_start_ms) = (ctx.peers.keyring().time().now_ms(), origin.slot_start_ms);
+        if self.is_early() || self.access.slot_start_ms().is_none() {
+            self.access = if Some(now_ms) < slot_start_ms { Access::Early } else { Access::Open { slot_start_ms } };
+        }
+        now_ms
     }
 
-    async fn time_zone(&mut self, ctx: &Context, mount: &MountName, dj: &Dj) -> Option<TimeZone> {
-        if dj.slots.is_empty() {
+    fn compute(&mut self, mount: &Arc<Mount>, times: DjTimes<'_>, zone: &TimeZone, now_ms: u64) -> Access {
+        let second = now_ms / 1_000;
+        match &self.computed {
+            Some((known, at, access)) if times.is_scheduled() && Arc::ptr_eq(known, mount) && *at == second => *access,
+            _ => self.computed.insert((mount.clone(), second, times.access(zone, now_ms))).2,
+        }
+    }
+
+    /// Whether a source leaves a mount that has no other source alone for now. `fallback` is the mount's claim.
+    ///
+    /// That is so while a DJ's slot or a show's content is starting, because the source would be on air for an instant
+    /// between two shows. A scheduled source also lets playout finish its track if the show allows that.
+    pub(super) async fn yields(
+        &mut self,
+        ctx: &Context,
+        (name, mount): (&MountName, &Mount),
+        origin: &Origin,
+        fallback: Option<&Origin>,
+    ) -> bool {
+        if mount.shows.is_empty() && !DjTimes::all(mount).any(|times| times.is_scheduled()) {
+            return false;
+        }
+        let Some(zone) = self.time_zone(ctx, name, true).await else { return false };
+        let now_ms = ctx.peers.keyring().time().now_ms();
+        let yields_to_show = on_air(mount, &zone, now_ms + CONTENT_START_MS.0).is_some_and(|airtime| {
+            let (show, start_ms) = (airtime.broadcast.show, airtime.period.start);
+            let is_starting = show.content.is_some() && now_ms < start_ms + CONTENT_START_MS.1;
+            // Playout renews its claim, with a new `since_ms`, when the track has ended.
+            let is_finishing = show.finish_track
+                && now_ms < start_ms + FINISH_TRACK_MAX_MS
+                && fallback.is_some_and(|holder| holder.is_playout() && holder.since_ms < Some(start_ms));
+            (is_starting && origin.rank() < Origin::show_content_rank(start_ms))
+                || (is_finishing && origin.slot_start_ms.is_some())
+        });
+        yields_to_show || DjTimes::all(mount).any(|times| times.is_about_to_outrank(origin.rank(), &zone, now_ms))
+    }
+
+    async fn time_zone(&mut self, ctx: &Context, mount: &MountName, is_needed: bool) -> Option<TimeZone> {
+        if !is_needed {
             return Some(TimeZone::UTC);
         }
         let name = ctx.raft.settings().timezone.clone();
         if self.zone.as_ref().is_none_or(|(loaded, _)| *loaded != name) {
-            let zone = schedule::time_zone(dj, &name).await;
+            let zone = autoradio_schedule::time_zone(&name).await;
             let zone = zone.inspect_err(|error| tracing::warn!(%mount, "{error}")).ok();
             self.zone = Some((name, zone));
         }

@@ -39,7 +39,7 @@ fn has_source(ctx: &Context, mount: &MountName) -> bool {
 pub(crate) async fn is_on_air(ctx: &Context, mount: &MountName, settings: &Mount, hold: Duration) -> bool {
     let has_audio = || {
         (has_source(ctx, mount) && !is_stalled(ctx, mount, settings))
-            || settings.has_stand_in()
+            || !(settings.playlist.is_empty() && settings.fallback.is_empty())
             // A relay counts as on air, because it starts on demand or is about to start.
             || settings.relay.is_some()
             || ctx.logs.get(mount).and_then(|live| live.idle_for()).is_some_and(|silent| silent < hold)

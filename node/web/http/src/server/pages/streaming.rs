@@ -27,6 +27,7 @@ use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, join, split},
     time::timeout,
 };
+use tokio_util::sync::CancellationToken;
 
 use super::{
     PROGRESS_TIMEOUT, PageResponse, Pages,
@@ -89,7 +90,7 @@ impl Pages {
         mut prepared: Option<Box<PageResponse>>,
     ) -> Result<(), ConnectionError> {
         if let Some(response) = prepared.take_if(|response| response.status() == StatusCode::SWITCHING_PROTOCOLS) {
-            return upgrade(request, *response).await;
+            return upgrade(request, *response, &self.handover).await;
         }
         let PageRequest { mut stream, mut raw_head, rest, client, head, permit, visit } = request;
         let is_endless = prepared.as_deref().is_some_and(is_event_stream);
@@ -191,18 +192,26 @@ fn is_event_stream(response: &PageResponse) -> bool {
 }
 
 /// Sends a 101 response and runs the protocol in its [`Upgrade`] extension.
-async fn upgrade(request: PageRequest, response: PageResponse) -> Result<(), ConnectionError> {
+async fn upgrade(
+    request: PageRequest,
+    response: PageResponse,
+    handover: &CancellationToken,
+) -> Result<(), ConnectionError> {
     let PageRequest { mut stream, rest, permit, mut visit, .. } = request;
     let (mut parts, _) = response.into_parts();
     let protocol = parts.extensions.remove::<Upgrade>().filter(|_| !matches!(stream, Transport::Http2(_)));
     let protocol = protocol.ok_or_else(|| io::Error::other("this connection cannot be upgraded"))?;
-    if permit.pin() {
+    let is_evictable = protocol.is_evictable;
+    if is_evictable || permit.pin() {
         let head = messages::response_head(&parts, "Upgrade").to_bytes();
         visit.record_response(parts.status.as_u16(), head.len() as u64);
         write_keep_alive(&mut stream, &head).await?;
         let (from, to) = split(stream);
         let stream = Box::new(join(Cursor::new(rest.freeze()).chain(from), to));
-        protocol.run(Upgraded { stream, permit }).await;
+        tokio::select! {
+            () = protocol.run(Upgraded { stream, permit }) => {}
+            () = handover.cancelled(), if is_evictable => {}
+        }
     }
     Ok(())
 }

@@ -1,0 +1,203 @@
+//! The `show` commands.
+
+mod settings;
+
+use autoradio_proto::admin::{
+    ChangeBroadcastRequest, DeleteShowRequest, ListBroadcastsRequest, ListShowsReply, ListShowsRequest, PutShowReply,
+    PutShowRequest, ShowSettings, change_broadcast_request::Change, shows_client::ShowsClient,
+};
+use clap::{Args, Subcommand};
+use serde_json::json;
+use tonic::Status;
+
+use self::settings::{Clearable, SettingsArgs};
+use crate::{
+    args::Output,
+    command::{Connection, Outcome, Session},
+    error::{CliError, Effect},
+    history::notify,
+    render, sanitize,
+};
+
+type Shows = ShowsClient<Connection>;
+
+/// Subcommands of `show`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum ShowCommand {
+    /// Add a show to a mount's schedule
+    #[command(mut_arg("slots", |slots| slots.required(true)))]
+    Create {
+        /// The mount
+        mount: String,
+        /// The show's public name
+        name: String,
+        #[command(flatten)]
+        settings: SettingsArgs,
+    },
+    /// Change a show; omitted settings keep their values
+    Edit {
+        #[command(flatten)]
+        show: ShowName,
+        /// A new public name
+        #[arg(long, value_name = "NAME")]
+        name: Option<String>,
+        #[command(flatten)]
+        settings: SettingsArgs,
+        /// Reset a setting; can be repeated
+        #[arg(long, value_name = "SETTING", value_delimiter = ',')]
+        clear: Vec<Clearable>,
+    },
+    /// List the shows and their next broadcasts
+    List {
+        /// The mount [default: all mounts]
+        mount: Option<String>,
+    },
+    /// Print a show's settings, its cancelled and moved dates, and its podcast feed
+    Info(ShowName),
+    /// List a mount's broadcasts by day
+    Week {
+        /// The mount
+        mount: String,
+        /// The first day, such as 2027-01-04 [default: today]
+        #[arg(long, value_name = "DATE")]
+        from: Option<String>,
+        /// The number of days, up to 92
+        #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u32).range(1..))]
+        days: u32,
+    },
+    /// Cancel one broadcast
+    Cancel(BroadcastName),
+    /// Move one broadcast to another time
+    Move {
+        #[command(flatten)]
+        broadcast: BroadcastName,
+        /// The new date and times, such as "2027-01-06 18:00-20:00"
+        to: String,
+    },
+    /// Return a cancelled or moved broadcast to its regular time
+    Restore(BroadcastName),
+    /// Delete a show
+    Delete {
+        #[command(flatten)]
+        show: ShowName,
+        /// Delete the show even if it has episodes or uploaded files, which are deleted with it
+        #[arg(long)]
+        delete_episodes: bool,
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+    },
+}
+
+/// The arguments that name a show.
+#[derive(Debug, Args)]
+pub(crate) struct ShowName {
+    /// The mount
+    pub(crate) mount: String,
+    /// The show's name or id
+    pub(crate) show: String,
+}
+
+/// The arguments that name a broadcast.
+#[derive(Debug, Args)]
+pub(crate) struct BroadcastName {
+    #[command(flatten)]
+    show: ShowName,
+    /// The broadcast's date, such as 2027-01-05; add its time if the show has several on that day
+    date: String,
+}
+
+impl Session {
+    pub(crate) async fn shows(&self, command: &ShowCommand) -> Result<Outcome, CliError> {
+        match command {
+            ShowCommand::Create { mount, name, settings } => {
+                let settings = Some(settings.to_wire(Some(name)));
+                let request = PutShowRequest { mount: mount.clone(), settings, ..PutShowRequest::default() };
+                self.put_show(format!("show create {mount} {name}"), request).await
+            }
+            ShowCommand::Edit { show: ShowName { mount, show }, name, settings, clear } => {
+                let settings = settings.to_wire(name.as_ref());
+                if show.is_empty() || clear.is_empty() && settings == ShowSettings::default() {
+                    return Err(CliError::Usage("nothing to change: give a show, and a setting such as --slot".into()));
+                }
+                let clear = clear.iter().map(|setting| setting.field().into()).collect();
+                let request =
+                    PutShowRequest { mount: mount.clone(), show: show.clone(), settings: Some(settings), clear };
+                self.put_show(format!("show edit {mount} {show}"), request).await
+            }
+            ShowCommand::List { mount } => {
+                let ListShowsReply { shows, timezone } = self.list_shows("show list", mount.as_deref()).await?;
+                let to_json = || json!({"shows": shows, "timezone": timezone});
+                Ok(self.format_outcome(|| render::shows(&shows, &timezone, self.style), to_json))
+            }
+            ShowCommand::Info(name) => self.show_info(name).await,
+            ShowCommand::Week { mount, from, days } => {
+                let request =
+                    ListBroadcastsRequest { mount: mount.clone(), from: from.clone().unwrap_or_default(), days: *days };
+                let call = async |mut shows: Shows| shows.list_broadcasts(request).await;
+                let reply = self.call(&format!("show week {mount}"), Effect::Reads, call).await?;
+                let to_json = || json!({"broadcasts": reply.broadcasts, "timezone": reply.timezone});
+                Ok(self.format_outcome(|| render::broadcasts(&reply.broadcasts, &reply.timezone, self.style), to_json))
+            }
+            ShowCommand::Cancel(broadcast) => self.change_broadcast("cancel", broadcast, Change::Cancel(true)).await,
+            ShowCommand::Move { broadcast, to } => {
+                self.change_broadcast("move", broadcast, Change::MoveTo(to.clone())).await
+            }
+            ShowCommand::Restore(broadcast) => self.change_broadcast("restore", broadcast, Change::Restore(true)).await,
+            ShowCommand::Delete { show: ShowName { mount, show }, delete_episodes, .. } => {
+                let request =
+                    DeleteShowRequest { mount: mount.clone(), show: show.clone(), delete_episodes: *delete_episodes };
+                let call = async |mut shows: Shows| shows.delete_show(request).await;
+                let reply = self.call(&format!("show delete {mount} {show}"), Effect::Changes, call).await?;
+                self.warn(&reply.warnings)?;
+                let to_json = || json!({"deleted": show, "warnings": reply.warnings});
+                Ok(self.format_outcome(|| format!("Deleted the show {}.\n", sanitize::line(show)), to_json))
+            }
+        }
+    }
+
+    async fn list_shows(&self, what: &str, mount: Option<&str>) -> Result<ListShowsReply, CliError> {
+        let request = ListShowsRequest { mount: mount.unwrap_or_default().into() };
+        self.call(what, Effect::Reads, async |mut shows: Shows| shows.list_shows(request).await).await
+    }
+
+    async fn show_info(&self, ShowName { mount, show }: &ShowName) -> Result<Outcome, CliError> {
+        let (what, wanted) = (format!("show info {mount} {show}"), show.trim().to_lowercase());
+        let mut shows = self.list_shows(&what, Some(mount)).await?.shows.into_iter();
+        let is_named = |settings: &ShowSettings| settings.name().to_lowercase() == wanted;
+        let Some(show) = shows.find(|show| show.id == wanted || show.settings.as_ref().is_some_and(is_named)) else {
+            return Err(CliError::Rejected { what, status: Status::not_found("no such show; see radioctl show list") });
+        };
+        Ok(self.format_outcome(|| render::show_details(&show), || json!({"show": show})))
+    }
+
+    async fn put_show(&self, what: String, request: PutShowRequest) -> Result<Outcome, CliError> {
+        let reply = self.call(&what, Effect::Changes, async |mut shows: Shows| shows.put_show(request).await).await?;
+        self.saved_show(what, reply)
+    }
+
+    async fn change_broadcast(&self, verb: &str, name: &BroadcastName, change: Change) -> Result<Outcome, CliError> {
+        let BroadcastName { show: ShowName { mount, show }, date } = name;
+        let what = format!("show {verb} {mount} {show} {date}");
+        let (mount, show, broadcast) = (mount.clone(), show.clone(), date.clone());
+        let request = ChangeBroadcastRequest { mount, show, broadcast, change: Some(change) };
+        let call = async |mut shows: Shows| shows.change_broadcast(request).await;
+        let reply = self.call(&what, Effect::Changes, call).await?;
+        self.saved_show(what, reply)
+    }
+
+    fn saved_show(&self, what: String, PutShowReply { show, warnings }: PutShowReply) -> Result<Outcome, CliError> {
+        let show = show.ok_or(CliError::Incomplete { what, lacks: "the show" })?;
+        self.warn(&warnings)?;
+        Ok(self.format_outcome(|| render::show_details(&show), || json!({"show": show, "warnings": warnings})))
+    }
+
+    /// Prints warnings to standard error, unless they are part of the JSON output.
+    pub(crate) fn warn(&self, warnings: &[String]) -> Result<(), CliError> {
+        if self.output == Output::Json {
+            return Ok(());
+        }
+        notify(&warnings.iter().map(|text| format!("Warning: {}\n", sanitize::line(text))).collect::<String>())
+            .map(drop)
+    }
+}

@@ -1,0 +1,103 @@
+//! The `Passwords` service: `radioctl user invite`, `user set-password` and `dj reset-password`.
+
+use std::time::Duration;
+
+use autoradio_cluster::{caller::Requester, password};
+use autoradio_machine::{
+    Access, AuthRefusal, Command, Level, Machine, Refusal,
+    login::{Invitation, LoginCommand, Proof, SecretHash},
+};
+use autoradio_proto::admin::{
+    DjReply, InvitationInfo, InviteUserReply, InviteUserRequest, ListInvitationsReply, ListInvitationsRequest,
+    ResetDjPasswordRequest, SetUserPasswordReply, SetUserPasswordRequest, passwords_server::Passwords,
+};
+use tonic::{Request, Response, Status};
+
+use super::{
+    console_url::{self, ConsoleUrl},
+    end_ms, now_ms, passwords,
+    secret::{Secret, SecretKind},
+};
+use crate::{
+    djs,
+    error::{from_raft, from_refusal},
+    mounts,
+    service::{self, AdminService, view_now},
+    users,
+};
+
+/// How long an invitation is valid. A volunteer may read their mail only once a week.
+const INVITATION_LIFETIME: Duration = Duration::from_secs(7 * 86_400);
+
+/// The stored hash of a user's password.
+fn password_hash(machine: &Machine, name: &str) -> Result<String, Status> {
+    let user = machine.auth_user(name).ok_or_else(|| from_refusal(&Refusal::Auth(AuthRefusal::UserNotFound)))?;
+    user.password_hash.clone().ok_or_else(|| users::has_no_password(name))
+}
+
+#[tonic::async_trait]
+impl Passwords for AdminService {
+    async fn invite_user(&self, request: Request<InviteUserRequest>) -> Result<Response<InviteUserReply>, Status> {
+        let (caller, InviteUserRequest { name, role, prefix }) = (Requester::of(&request), request.into_inner());
+        let context = self.for_owner(&caller).await?;
+        mounts::current(&context.raft).await?;
+        let supported = context.raft.read(|machine| machine.require_level(Level::EIGHTH));
+        supported.map_err(|refusal| Status::failed_precondition(refusal.to_string()))?;
+        let ConsoleUrl { base, advice } = console_url::choose(&view_now(&context), &context.http.config.http_listen)?;
+        if role.is_empty() && prefix.is_empty() {
+            context.raft.read(|machine| password_hash(machine, &name))?;
+        } else {
+            // Nobody learns the generated password, so the link is the only way in.
+            users::add(&context, &caller, &name, &role, &prefix).await?;
+        }
+        let secret = Secret::generate(SecretKind::Invitation)?;
+        let expires_ms = end_ms(now_ms(&context.raft), INVITATION_LIFETIME);
+        let invitation = Invitation { user: name.clone(), expires_ms };
+        let command = Command::Login(LoginCommand::Invite { hash: secret.hash(), invitation });
+        context.raft.propose_as(&caller, command).await.map_err(|error| from_raft(&error))?;
+        let user: String = url::form_urlencoded::byte_serialize(name.as_bytes()).collect();
+        let url = format!("{base}/admin/#invitation={}&user={user}", secret.as_str());
+        Ok(Response::new(InviteUserReply { invitation: Some(InvitationInfo { name, expires_ms }), url, advice }))
+    }
+
+    async fn list_invitations(
+        &self,
+        request: Request<ListInvitationsRequest>,
+    ) -> Result<Response<ListInvitationsReply>, Status> {
+        let context = self.for_owner(&Requester::of(&request)).await?;
+        let (catalog, now_ms) = (mounts::latest(&context.raft).await, now_ms(&context.raft));
+        let open = catalog.logins.invitations.values().filter(|it| now_ms < it.expires_ms);
+        let invitations = open.map(|it| InvitationInfo { name: it.user.clone(), expires_ms: it.expires_ms }).collect();
+        Ok(Response::new(ListInvitationsReply { invitations }))
+    }
+
+    async fn set_user_password(
+        &self,
+        request: Request<SetUserPasswordRequest>,
+    ) -> Result<Response<SetUserPasswordReply>, Status> {
+        let (caller, SetUserPasswordRequest { name, password }) = (Requester::of(&request), request.into_inner());
+        let raft = self.context()?.raft;
+        mounts::current(&raft).await?;
+        let read = |machine: &Machine, who: &_| {
+            machine.permit(who, Access::User(&name)).map(|()| password_hash(machine, &name))
+        };
+        let current = raft.read_as(&caller, read).await.map_err(|refusal| from_refusal(&refusal))??;
+        let proof = Proof::Password(SecretHash::of(&current));
+        passwords::choose(&raft, &caller, &name, &password, proof).await?.ok_or_else(passwords::changed_meanwhile)?;
+        Ok(Response::new(SetUserPasswordReply {}))
+    }
+
+    async fn reset_dj_password(&self, request: Request<ResetDjPasswordRequest>) -> Result<Response<DjReply>, Status> {
+        let (caller, ResetDjPasswordRequest { mount, name: dj }) = (Requester::of(&request), request.into_inner());
+        let name = service::parse(&mount)?;
+        let context = self.for_mount(&caller, &name).await?;
+        let (password, hash) = password::generate()?;
+        let mount = mounts::try_change(&context.raft, &caller, &name, |mount| {
+            mount.djs.get_mut(&dj).ok_or_else(|| djs::no_dj(&name, &dj))?.password_hash.clone_from(&hash);
+            Ok(())
+        });
+        let mount = mount.await?;
+        let dj = djs::list(&context, &name, &mount).await.into_iter().find(|it| it.name == dj);
+        Ok(Response::new(DjReply { dj, password, mount: Some(service::info(&context, &name, &mount)) }))
+    }
+}

@@ -1,0 +1,162 @@
+//! Builds one episode from the recording and the history.
+
+use std::{fs::File, ops::Range, path::Path, time::Duration};
+
+use autoradio_library::LibraryError;
+use autoradio_machine::{
+    Audio, AudioCaller, Catalog, MountName, Recording, UniqueId,
+    library::{Episode, EpisodeSource, LibraryWrite},
+};
+use autoradio_proto::admin::{PlaysRequest, get_recording_reply::Item};
+use autoradio_recording::{Filter, RecordingError};
+use autoradio_recording_file::Download;
+use futures_util::TryStreamExt;
+use tokio::time::timeout;
+use tonic::Status;
+
+use crate::{
+    Context,
+    convert::{self, blocking},
+    editor::store_episode_audio,
+    index,
+    rules::{chapters::Positions, pending::Pending},
+};
+
+/// Less audio than this is the end of the previous show, or the start of the next one.
+const PRESENT_MS_MIN: u64 = 3_000;
+/// A song that began this long before the broadcast can still be its first chapter.
+const SONG_MS_MAX: u64 = 30 * 60_000;
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(120);
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BuildError {
+    #[error(transparent)]
+    Library(#[from] LibraryError),
+    #[error(transparent)]
+    Recording(#[from] RecordingError),
+    #[error("its recording is incomplete, and {0}")]
+    Incomplete(String),
+    #[error("the play log cannot be read: {}", .0.message())]
+    History(#[from] Status),
+}
+
+/// What the history knows about a broadcast.
+#[derive(Default)]
+struct Logged {
+    plays: Vec<(Range<u64>, String)>,
+    had_dj: bool,
+}
+
+/// Whether an episode may hold the audio of the mount's fallbacks and playlists. It must not hold a protected mount's
+/// audio, because it outlasts the rules, and its DJ may hear it.
+fn may_keep_fallbacks(catalog: &Catalog, mount: &MountName) -> bool {
+    let caller = AudioCaller::Dj { name: "", show: UniqueId::NONE };
+    [Audio::Fallbacks(mount), Audio::PastFallbacks(mount)]
+        .into_iter()
+        .all(|it| catalog.permit_audio(caller, it).is_ok())
+}
+
+/// Builds and stores an episode, unless nothing was recorded. With `is_overdue`, it does without the data of nodes that
+/// cannot be reached.
+pub(crate) async fn build(context: &Context, pending: &Pending, is_overdue: bool) -> Result<(), BuildError> {
+    let (Pending { mount, show, key, .. }, ctx) = (pending, context.library.context());
+    let catalog = ctx.raft.catalog();
+    let with_fallbacks = may_keep_fallbacks(&catalog, mount);
+    let filter = |it: Recording| catalog.owns(mount, it) && (with_fallbacks || !it.is_fallback);
+    let (recorded_ms, warning) = recorded(context, pending, &filter).await;
+    match warning {
+        Some(warning) if pending.lacks_much(recorded_ms) && (!is_overdue || recorded_ms == 0) => {
+            return Err(BuildError::Incomplete(warning));
+        }
+        _ if recorded_ms < PRESENT_MS_MIN => return Ok(()),
+        _ => {}
+    }
+    let logged = timeout(HISTORY_TIMEOUT, logged(context, pending)).await;
+    let logged = match logged.unwrap_or_else(|_| Err(Status::deadline_exceeded("the request timed out"))) {
+        Err(status) if is_overdue => {
+            tracing::warn!(%mount, error = status.message(), "an episode gets no chapters without the play log");
+            Logged::default()
+        }
+        logged => logged?,
+    };
+    let is_fallback = match &show.content {
+        _ if logged.had_dj || catalog.upload(mount, show.id, key.regular_start).is_some() => false,
+        None => !show.djs.is_empty(),
+        Some(_) if show.relay().is_some() => {
+            recorded(context, pending, &|it| filter(it) && !it.is_fallback).await.0 < PRESENT_MS_MIN
+        }
+        Some(_) => false,
+    };
+    let folder = context.library.work_folder().await.map_err(LibraryError::from)?;
+    let (file, positions) = download(context, pending, &filter, &folder).await?;
+    let (untrimmed, format, _) = store_episode_audio(&context.library, file, (mount, show), key).await?;
+    let episode = Episode {
+        aired_ms: pending.aired_ms(),
+        available_ms: ctx.guard.time().now_ms,
+        is_withdrawn: is_fallback,
+        source: if is_fallback { EpisodeSource::Fallback } else { EpisodeSource::Broadcast },
+        format,
+        untrimmed,
+        untrimmed_chapters: positions.chapters(logged.plays),
+        ..Episode::default()
+    };
+    // If another node or an upload came first, this audio stays discarded.
+    let add = |catalog: &Catalog, write: LibraryWrite| {
+        let is_new = catalog.episode(mount, show.id, key.regular_start).is_none();
+        Ok(if is_new { write.episode(*key, None, Some(&episode), 0) } else { write })
+    };
+    index::write(&ctx.raft, (None, None), add).await?;
+    tracing::info!(%mount, show = show.name, episode = key.episode_id(), "built an episode");
+    Ok(())
+}
+
+/// How much of the broadcast is recorded, and why there may be more.
+async fn recorded(context: &Context, pending: &Pending, filter: Filter<'_>) -> (u64, Option<String>) {
+    let Range { start, end } = pending.aired_ms();
+    let mut listed = context.recordings.list(&pending.mount, (start, end), filter).await;
+    (listed.spans.iter().map(|span| pending.overlap_ms(&(span.from_ms..span.until_ms))).sum(), listed.warnings.pop())
+}
+
+async fn logged(context: &Context, pending: &Pending) -> Result<Logged, Status> {
+    let (Range { start, end }, mut plays) = (pending.aired_ms(), Vec::new());
+    let request =
+        PlaysRequest { mount: pending.mount.to_string(), from_ms: start.saturating_sub(SONG_MS_MAX), until_ms: end };
+    let mut replies = context.history.plays(request).await?;
+    while let Some(reply) = replies.try_next().await? {
+        plays.extend(reply.plays.into_iter().map(|it| (it.start_ms..it.start_ms + it.length_ms, it.text)));
+    }
+    let sessions = context.history.source_sessions(&pending.mount, start, end).await?.sessions;
+    let own = sessions.iter().filter(|session| pending.show.has_dj(&session.dj));
+    let dj_ms: u64 = own.map(|session| pending.overlap_ms(&(session.start_ms..session.end_ms))).sum();
+    Ok(Logged { plays, had_dj: dj_ms >= PRESENT_MS_MIN })
+}
+
+/// Joins the recordings of all parts in one file.
+async fn download(
+    context: &Context,
+    pending: &Pending,
+    filter: Filter<'_>,
+    folder: &Path,
+) -> Result<(File, Positions), BuildError> {
+    let (aired_ms, spool) = (pending.aired_ms(), folder.to_owned());
+    let (mut file, mut positions) =
+        (blocking(move || Download::in_folder(aired_ms, &spool)).await?, Positions::default());
+    for part in &pending.parts {
+        let mut replies = match context.recordings.download(pending.mount.clone(), (part.start, part.end), filter).await
+        {
+            Err(RecordingError::NotFound { .. }) => continue,
+            replies => replies?,
+        };
+        while let Some(reply) = replies.next_reply().await? {
+            match reply.item {
+                Some(Item::Start(start)) => file.start(&start.content_type),
+                Some(Item::Frames(batch)) => {
+                    positions.push(batch.time_ms, batch.frames.iter().map(|it| u64::from(it.duration_us)).sum());
+                    file = blocking(move || file.push(batch).map(|()| file)).await?;
+                }
+                Some(Item::Gap(_) | Item::Warning(_)) | None => {}
+            }
+        }
+    }
+    Ok((convert::finish(file, folder).await?.0, positions))
+}

@@ -1,0 +1,7 @@
+//! The decisions about episodes. These modules do no IO.
+
+pub(crate) mod chapters;
+pub(crate) mod expiry;
+pub(crate) mod pending;
+#[cfg(test)]
+mod tests;

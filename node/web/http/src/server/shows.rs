@@ -1,0 +1,157 @@
+//! Serves `/api/shows/…`: a show's feed and cover, and its episodes' audio and chapters.
+//!
+//! Each response closes its connection, so that a player's next request can fail over to another node.
+
+mod audio;
+mod file_head;
+mod send;
+
+use autoradio_access::{Applicant, Pass};
+use autoradio_icy::response_heads::RefusalReason;
+use autoradio_machine::{Catalog, library::PublicEpisode};
+use autoradio_media::sniff::image_type;
+use autoradio_podcast::{self as podcast, Address, CHAPTERS_TYPE, FEED_TYPE, Feed, File};
+use tokio::io::AsyncWriteExt;
+
+use self::file_head::FileHead;
+use super::{
+    ConnectionError,
+    listener_admission::{applicant, join_session},
+    request::Request,
+    short_responses::write_last,
+    state::ServerState,
+};
+use crate::{byte_range::Selection, context::Context, show_cover};
+
+/// A request that the mount's access rules have admitted.
+struct Admitted<'a> {
+    state: &'a ServerState,
+    feed: Feed<'a>,
+    pass: Pass,
+}
+
+/// The same response for everything that is not public, so that it reveals nothing.
+fn not_found() -> RefusalReason {
+    RefusalReason::Other(404, "this show has no such file; an episode may have expired or been withdrawn".into())
+}
+
+fn now_ms(ctx: &Context) -> u64 {
+    ctx.peers.keyring().time().now_ms()
+}
+
+/// Serves one request.
+pub(crate) async fn serve(state: ServerState, request: Request) -> Result<(), ConnectionError> {
+    let ctx = state.context();
+    let Some(address) = Address::parse(&request.head.path) else { return request.refuse(&not_found()).await };
+    let pass = match admit(ctx, &request, &address).await {
+        Ok(pass) => pass,
+        Err(reason) => return request.refuse(&reason).await,
+    };
+    let catalog = ctx.raft.catalog();
+    let Some(feed) = feed_of(ctx, &catalog, &address) else { return request.refuse(&not_found()).await };
+    let admitted = Admitted { state: &state, feed, pass };
+    match &address.file {
+        File::Feed => admitted.send_feed(request).await,
+        File::Cover => admitted.send_cover(request).await,
+        File::Chapters(id) => match episode_of(&feed, id) {
+            Some(PublicEpisode { episode, .. }) => {
+                admitted.send_document(request, CHAPTERS_TYPE, &podcast::chapters(&episode)).await
+            }
+            None => request.refuse(&not_found()).await,
+        },
+        File::Audio { episode, version } => match episode_of(&feed, episode) {
+            Some(episode) => audio::serve(&admitted, request, &episode, *version).await,
+            None => request.refuse(&not_found()).await,
+        },
+    }
+}
+
+/// An unknown show is rejected first. Its id cannot be guessed, so the response does not reveal a hidden mount.
+async fn admit(ctx: &Context, request: &Request, address: &Address) -> Result<Pass, RefusalReason> {
+    let settings = ctx.raft.with_catalog(|catalog| catalog.mounts.get(&address.mount).cloned());
+    let settings = settings.filter(|mount| mount.show(address.show).is_some()).ok_or_else(not_found)?;
+    Ok(join_session(ctx, request, &applicant(request, &address.mount, &settings)).await?)
+}
+
+fn feed_of<'a>(ctx: &Context, catalog: &'a Catalog, address: &'a Address) -> Option<Feed<'a>> {
+    let show = catalog.mounts.get(&address.mount)?.show(address.show)?;
+    Some(Feed { catalog, mount: &address.mount, show, now_ms: now_ms(ctx) })
+}
+
+fn episode_of(feed: &Feed<'_>, id: &str) -> Option<PublicEpisode> {
+    feed.catalog.public_episode(feed.mount, feed.show, id, feed.now_ms)
+}
+
+impl Admitted<'_> {
+    fn applicant<'a>(&'a self, request: &'a Request) -> Applicant<'a> {
+        applicant(request, self.feed.mount, &self.feed.catalog.mounts[self.feed.mount])
+    }
+
+    /// The head of a file without ranges.
+    fn head(&self, request: &Request, content_type: &'static str, version: &str, bytes: u64) -> FileHead {
+        let is_protected = self.state.context().access.is_protected(&self.applicant(request));
+        FileHead {
+            content_type,
+            etag: format!("\"{version}\""),
+            bytes,
+            has_ranges: false,
+            // A proxy in front of the node may be checking the credentials.
+            max_age_s: (!is_protected && request.head.header("authorization").is_none())
+                .then_some(file_head::DOCUMENT_MAX_AGE_S),
+            is_unlisted: self.feed.is_unlisted(),
+        }
+    }
+
+    async fn send_document(
+        &self,
+        request: Request,
+        content_type: &'static str,
+        text: &str,
+    ) -> Result<(), ConnectionError> {
+        let head = self.head(&request, content_type, &podcast::version_of(text), text.len() as u64);
+        let (response, selection) = head.response_to(&request.head);
+        let has_body = selection == Selection::Whole && request.head.method != "HEAD";
+        request.respond_with_body(&response, if has_body { text.as_bytes() } else { &[] }).await
+    }
+
+    async fn send_feed(&self, request: Request) -> Result<(), ConnectionError> {
+        let (ctx, client) = (self.state.context(), &request.client);
+        let base = client.base_url().unwrap_or_else(|| {
+            format!("{}://{}", client.scheme(), ctx.raft.settings().domain().unwrap_or("localhost"))
+        });
+        let query = ctx.access.credentials_query(&self.applicant(&request));
+        let cover = show_cover::find(&ctx.raft, &self.feed).map(|(file, _)| file.content);
+        match self.feed.to_xml(&base, &query, cover) {
+            Some(xml) => self.send_document(request, FEED_TYPE, &xml).await,
+            None => request.refuse(&not_found()).await,
+        }
+    }
+
+    /// Sends one chunk at a time, so that a slow client holds little memory.
+    async fn send_cover(&self, mut request: Request) -> Result<(), ConnectionError> {
+        let found = show_cover::find(&self.state.context().raft, &self.feed);
+        let Some((file, mut chunks)) = found.map(|(file, chunks)| (file, chunks.into_iter())) else {
+            return request.refuse(&not_found()).await;
+        };
+        let Some(first) = chunks.next() else { return request.refuse(&not_found()).await };
+        let mut data = match show_cover::load(first).await {
+            Ok(data) => data,
+            Err(error) => return request.refuse(&send::unreadable(&error)).await,
+        };
+        let Some(content_type) = image_type(&data) else { return request.refuse(&not_found()).await };
+        let head = self.head(&request, content_type, &format!("{:x}", file.content), file.bytes as u64);
+        let (response, selection) = head.response_to(&request.head);
+        if selection != Selection::Whole || request.head.method == "HEAD" {
+            return request.respond(&response).await;
+        }
+        send::start(&mut request, &response).await?;
+        loop {
+            send::unless_stalled(request.stream.write_all(&data)).await?;
+            request.visit.record_sent(data.len() as u64);
+            let Some(next) = chunks.next() else { break };
+            data = show_cover::load(next).await?;
+        }
+        let may_send_more = request.may_send_more();
+        write_last(&mut request.stream, &[], &[], may_send_more).await
+    }
+}
