@@ -17,8 +17,16 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 const SHELL: &str = "index.html";
 const PRELOADS_MARKER: &str = "<!-- module preloads -->\n";
 /// The path prefixes of the modules that the first page needs. Without preloads, each level of imports costs a round trip.
-const PRELOADED: [&str; 5] =
-    ["lib/", "shell/", "pages/overview.js", "pages/parts/listener-chart.js", "pages/parts/mount-table.js"];
+const PRELOADED: [&str; 8] = [
+    "advice/",
+    "lib/",
+    "shell/",
+    "pages/overview.js",
+    "pages/overview/",
+    "pages/parts/listener-chart.js",
+    "pages/parts/mount-table.js",
+    "pages/servers/wording.js",
+];
 
 fn main() -> Result<()> {
     println!("cargo::rerun-if-changed=web");

@@ -94,13 +94,18 @@ class ClusterTest(unittest.TestCase):
     NODES = 1
 
     @classmethod
-    def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(temporary(ConsoleCluster, cls.NODES))
+    def start_cluster(cls) -> Cluster:
+        cluster = cls.enterClassContext(temporary(ConsoleCluster, cls.NODES))
         try:
-            cls.cluster.form_without_tls()
+            cluster.form_without_tls()
         except AssertionError as error:
-            error.add_note(cls.cluster.log_tails())
+            error.add_note(cluster.log_tails())
             raise
+        return cluster
+
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.start_cluster()
 
     def run(self, result):
         failures = len(result.failures) + len(result.errors)

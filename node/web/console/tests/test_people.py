@@ -1,6 +1,9 @@
 """The console's pages for users, API tokens, the audit log, settings and webhooks."""
 
+import json
+
 import support
+from cluster import CommandFailed
 from playwright.sync_api import expect
 
 
@@ -49,6 +52,63 @@ class People(support.BrowserTest):
         expect(owner.get_by_text("No users yet")).to_be_visible()
         viewer.reload()
         expect(viewer.get_by_role("button", name="Log in")).to_be_visible()
+
+    def logs_in(self, name: str, password: str) -> bool:
+        login = json.dumps({"username": name, "password": password}).encode()
+        return self.cluster.request("/api/v1/session", method="POST", headers=support.JSON, body=login)[0] == 200
+
+    def test_invited_user_chooses_and_changes_their_password(self) -> None:
+        name, first, second = "<b>ida&+", "tulip lantern gravel", "orbit pepper ladder"
+        owner = self.open("people")
+        owner.get_by_role("button", name="Invite a person").click()
+        submit(owner, "Create link", {"User name": name})
+        self.addCleanup(self.cluster.radioctl, "user", "delete", name)
+        link = take_secret(owner, "Invitation link")
+        expect(owner.get_by_role("row").filter(has_text=name)).to_contain_text("Invited")
+
+        def choose(password: str) -> None:
+            page.get_by_label("New password").fill(password)
+            page.get_by_label("Repeat the password").fill(password)
+            page.get_by_role("button", name="Save and log in").click()
+
+        page = self.new_page()
+        page.goto(link)
+        expect(page.get_by_label("User name")).to_have_value(name)
+        self.assertNotIn("invitation", page.url)
+        choose("a" * 12)
+        expect(page.get_by_role("alert")).to_contain_text("too easy to guess")
+        self.assert_accessible(page)
+        choose(first)
+
+        page.get_by_role("button", name="Change password").click()
+        new = {"New password": second, "Repeat the password": second}
+        submit(page, "Change password", {"Current password": "wrong", **new})
+        expect(page.get_by_role("dialog")).to_contain_text("current password is wrong")
+        submit(page, "Change password", {"Current password": first})
+        expect(page.get_by_text("Changed your password")).to_be_visible()
+        self.assertEqual([self.logs_in(name, first), self.logs_in(name, second)], [False, True])
+
+        page.goto(link)
+        choose(first)
+        expect(page.get_by_role("alert")).to_contain_text("already used")
+
+    def test_radioctl_invites_sets_passwords_and_resets_a_dj(self) -> None:
+        cluster, password = self.cluster, "tulip lantern gravel"
+        link = cluster.radioctl("user", "invite", "olga", "--role", "viewer")
+        self.addCleanup(cluster.radioctl, "user", "delete", "olga")
+        secret = link.split("#invitation=")[1].split("&")[0]
+        cluster.radioctl("user", "set-password", "olga", "--password-from", "-", stdin=password)
+        self.assertTrue(self.logs_in("olga", password))
+        late = json.dumps({"invitation": secret, "password": "orbit pepper ladder"}).encode()
+        self.assertEqual(cluster.request("/api/v1/session", method="POST", headers=support.JSON, body=late)[0], 401)
+        with self.assertRaisesRegex(CommandFailed, "at least 12 characters"):
+            cluster.radioctl("user", "set-password", "olga", "--password-from", "-", stdin="short")
+
+        cluster.create_mount("/djs.mp3")
+        old = cluster.radioctl_json("dj", "create", "/djs.mp3", "ben", "--priority", "7")["dj"]
+        new = cluster.radioctl_json("dj", "reset-password", "/djs.mp3", "ben", "--yes")["dj"]
+        self.assertEqual([self.logs_in("ben", old["password"]), self.logs_in("ben", new["password"])], [False, True])
+        self.assertEqual(new["priority"], 7)
 
     def test_token_works_until_it_is_revoked_and_is_audited(self):
         page = self.open("people/tokens")

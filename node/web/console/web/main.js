@@ -10,7 +10,7 @@ import { banner } from "./shell/banner.js";
 import { announceMove, moveIfIdle, takeSecret } from "./shell/handover.js";
 import { confirmLeaving } from "./shell/holds.js";
 import { layout } from "./shell/layout.js";
-import { loginPage, refusalPage } from "./shell/login.js";
+import { invitationPage, loginPage, refusalPage, takeInvitation } from "./shell/login.js";
 import { startRouter } from "./shell/router.js";
 import { applyTheme } from "./shell/theme.js";
 
@@ -27,7 +27,7 @@ function showLogin(page) {
   clearToasts();
   fill(app, page);
   document.title = "Log in · autoradio";
-  app.querySelector("input")?.focus();
+  /** @type {HTMLElement | null} */ (app.querySelector("input:not([readonly])"))?.focus();
 }
 
 function showConsole() {
@@ -52,8 +52,17 @@ async function logOut() {
   endSession();
 }
 
+/** @param {{secret: string, user: string}} invitation */
+async function showInvitation(invitation) {
+  // Nobody must type a password on a connection on which the node refuses logins.
+  const error = await api.get("session").then(() => undefined, failure => failure);
+  showLogin(error instanceof ApiError && error.status === 403 ? refusalPage(errorText(error)) : invitationPage(invitation));
+}
+
 /** Logs in with the secret in the address, or else with the cookie. */
 async function start() {
+  const invitation = takeInvitation();
+  if (invitation) return showInvitation(invitation);
   const secret = takeSecret();
   let message;
   if (secret) {
@@ -80,7 +89,7 @@ sessionEvents.addEventListener("change", () => {
 connectionEvents.addEventListener("change", moveIfIdle);
 // A link that is pasted into a tab with the console changes only the fragment, and does not load the page.
 addEventListener("hashchange", event => {
-  if (!/^#(link|ticket)=/.test(location.hash)) return;
+  if (!/^#(link|ticket|invitation)=/.test(location.hash)) return;
   event.stopImmediatePropagation();
   location.reload();
 });

@@ -2,35 +2,22 @@
 
 import { api, errorText } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
-import { formatBitrate, formatBytes, formatDuration, formatNumber, plural } from "../lib/format.js";
+import { formatBitrate, formatDuration, formatNumber, plural } from "../lib/format.js";
 import { mountHref } from "../lib/page.js";
+import { isOwner } from "../lib/session.js";
 import { awaitStatus, clusterStatus, onStatus, statusFailure } from "../lib/status.js";
 import { table } from "../lib/table.js";
 import { announce } from "../lib/toast.js";
-import { badge, card, meter, notice, pageHeader, stat } from "../lib/ui.js";
+import { badge, card, linkButton, meter, notice, pageHeader, stat } from "../lib/ui.js";
+import { checklist } from "./overview/checklist.js";
 import { listenerChart } from "./parts/listener-chart.js";
 import { MOUNTS_REFRESH_MS, mountTable, newMountButton } from "./parts/mount-table.js";
+import { backupText, copiesText, dataName, faultTolerance, isUnreachable, roleText, stateBadge } from "./servers/wording.js";
 
 /** Further problems are behind a disclosure, so that they do not push the rest off the screen. */
 const PROBLEMS_SHOWN = 4;
 /** One failed source can impair a thousand mounts. The table of mounts lists them all. */
 const IMPAIRED_MOUNTS_NAMED = 20;
-
-/** @param {Api.NodeInfo} node */
-const isUnreachable = node => node.state === "silent";
-
-/**
- * Whether the cluster can lose a node, and what to do if it cannot.
- * @param {Api.ClusterStatus} status
- * @returns {{tone: string, value: string, hint: string}}
- */
-function faultTolerance({ quorum, can_lose, voters, voters_spare }) {
-  if (!quorum) return { tone: "bad", value: "No majority", hint: "Changes must wait" };
-  if (can_lose > 0) return { tone: "ok", value: `Can lose ${plural(can_lose, "node")}`, hint: `${voters} voting nodes` };
-  if (voters_spare > 0) return { tone: "warn", value: "No spare node", hint: "Some data has no second copy yet" };
-  const hint = ["Join two more nodes to survive a failure", "Streams would continue, but changes need a third node"][voters - 1];
-  return { tone: "warn", value: "No spare node", hint: hint ?? "Bring back the missing nodes" };
-}
 
 /** @param {Api.ClusterStatus} status */
 function figures(status) {
@@ -58,14 +45,6 @@ function nodeLoad(node) {
   ];
 }
 
-/** @param {Api.DataInfo} data */
-function copiesText({ copies, wanted_copies, lacking_bytes, repair_s }) {
-  if (copies === null) return "Counting the copies";
-  if (copies >= wanted_copies) return copies === 1 ? "1 copy" : `${copies} copies`;
-  const amount = lacking_bytes ? ` for ${formatBytes(lacking_bytes)}` : "";
-  return `${copies} of ${wanted_copies} copies${amount}${repair_s === null ? "" : `, repaired in about ${formatDuration(1000 * repair_s)}`}`;
-}
-
 /**
  * The copies of the history and the recordings, and the last backup.
  * @param {Api.ClusterStatus} status
@@ -74,8 +53,8 @@ function storedData({ data, last_backup }) {
   /** @param {string} label @param {string} text */
   const line = (label, text) => h("p", { class: "small" }, h("strong", {}, `${label}: `), text);
   return [
-    ...data.map(kind => line(kind.name.charAt(0).toUpperCase() + kind.name.slice(1), copiesText(kind))),
-    line("Last backup", last_backup ? `${formatDuration(1000 * last_backup.age_s)} ago, to ${last_backup.place}` : "None"),
+    ...data.map(kind => line(dataName(kind), copiesText(kind))),
+    line("Last backup", backupText(last_backup)),
   ];
 }
 
@@ -85,8 +64,8 @@ function nodeTable() {
     pageSize: 6,
     key: (/** @type {Api.NodeInfo} */ node) => node.id,
     columns: [
-      { label: "Node", sort: node => node.name, cell: node => [h("strong", {}, node.name), h("div", { class: "muted small" }, node.role)] },
-      { label: "State", cell: node => (isUnreachable(node) ? badge("Unreachable", "bad") : node.state === "drained" ? badge("Drained", "info") : badge("Up", "ok")) },
+      { label: "Node", sort: node => node.name, cell: node => [h("strong", {}, node.name), h("div", { class: "muted small" }, roleText(node))] },
+      { label: "State", cell: stateBadge },
       { label: "Load", cell: nodeLoad },
       { label: "Listeners", numeric: true, sort: node => node.listeners, cell: node => !isUnreachable(node) && formatNumber(node.listeners) },
     ],
@@ -130,16 +109,18 @@ function problemCard() {
 /** @param {import("../lib/page.js").Page} page */
 export default async function render(page) {
   const { signal } = page;
-  const [stats, health, stored] = [h("div", { class: "stats" }), h("span"), h("div")];
+  const [stats, health, stored] = [h("div", { class: "stats" }), h("span"), h("div", { class: "overview-stored" })];
   const [mounts, nodes, problems, chart] = [mountTable(10), nodeTable(), problemCard(), listenerChart(page)];
   /** @type {[Api.MountRow[], unknown]} */
   let [rows] = await Promise.all([api.all("mounts", { signal }), awaitStatus(signal)]);
   if (!clusterStatus()) throw new Error(errorText(statusFailure()));
+  const setup = isOwner() ? await checklist(page) : null;
 
   let previousHealth = clusterStatus()?.health;
   const draw = () => {
     const status = clusterStatus();
     if (!status) return;
+    setup?.update(status, rows);
     patch(stats, figures(status));
     patch(health, status.health === "healthy" ? badge("Healthy", "ok") : status.quorum ? badge("Degraded", "warn") : badge("No majority", "bad"));
     nodes.update(status.nodes.toSorted((a, b) => Number(isUnreachable(b)) - Number(isUnreachable(a))));
@@ -159,8 +140,9 @@ export default async function render(page) {
   });
   page.root.append(
     pageHeader("Overview", { actions: newMountButton() }),
+    ...(setup ? [setup.element] : []),
     stats,
     problems.element,
     card("Mounts", mounts.element),
-    h("div", { class: "columns level" }, chart, card({ title: "Nodes", actions: health }, nodes.element, stored)));
+    h("div", { class: "columns level" }, chart, card({ title: "Nodes", actions: [health, linkButton("Manage", "#/servers", { small: true, ariaLabel: "Manage the servers" })] }, nodes.element, stored)));
 }

@@ -41,7 +41,7 @@ function majorityNotice() {
   const needed = Math.floor(status.voters / 2) + 1;
   const unreachable = status.nodes.filter(node => node.state === "silent").map(node => node.name);
   return notice("warn", h("strong", {}, "Changes must wait: the cluster has no majority. "),
-    `A change needs ${needed} of the ${status.voters} voting nodes. `,
+    `A change needs ${needed} of the ${status.voters} nodes that confirm changes. `,
     unreachable.length > 0 && `Start or reconnect ${unreachable.join(", ")}. `,
     "Streams stay on air, and you can still read every page.");
 }

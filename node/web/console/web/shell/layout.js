@@ -5,6 +5,7 @@ import { timeZone } from "../lib/format.js";
 import { icon } from "../lib/icons.js";
 import { isDj, session, sessionEvents } from "../lib/session.js";
 import { button } from "../lib/ui.js";
+import { changePassword } from "./passwords.js";
 import { ROUTES } from "./routes.js";
 import { themeButton } from "./theme.js";
 
@@ -47,6 +48,8 @@ export function layout({ banner, logOut, signal }) {
   const nav = h("nav", { "aria-label": "Main" });
   const logOutButton = button("Log out", logOut, { icon: "logout" });
   logOutButton.className = "nav-item";
+  const passwordButton = button("Change password", changePassword, { icon: "key" });
+  passwordButton.className = "nav-item";
   const toggle = h("button", { type: "button", class: "button quiet menu-toggle", "aria-controls": "menu" }, icon("menu"), "Menu");
   /** @param {boolean} isOpen */
   const setMenuOpen = isOpen => toggle.setAttribute("aria-expanded", String(isOpen));
@@ -59,7 +62,7 @@ export function layout({ banner, logOut, signal }) {
     toggle,
     h("div", { id: "menu" }, nav, h("div", { class: "sidebar-footer" },
       h("a", { href: "/", target: "_blank", class: "nav-item" }, icon("link"), "Public page"),
-      themeButton(), logOutButton, h("p", { class: "user" }, user, role, zone))));
+      themeButton(), session().kind === "user" && passwordButton, logOutButton, h("p", { class: "user" }, user, role, zone))));
   sidebar.addEventListener("keydown", event => {
     if (event.key !== "Escape" || !isMenuOpen()) return;
     setMenuOpen(false);

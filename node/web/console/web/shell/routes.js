@@ -16,7 +16,7 @@ const isStaff = () => !isDj();
 
 /** The first route that a user may open is their home page. @type {Route[]} */
 export const ROUTES = [
-  { name: "overview", module: "overview", isAllowed: isStaff, menu: { label: "Overview", icon: "overview", group: "Station" } },
+  { name: "overview", module: "overview", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Overview", icon: "overview", group: "Station" } },
   { name: "mounts", module: "mounts", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Mounts", icon: "radio", group: "Station" } },
   { name: "new-mount", module: "new-mount", isAllowed: canCreateMounts, parent: "mounts" },
   { name: "music", module: "music", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Music", icon: "music", group: "Station" } },
@@ -24,7 +24,9 @@ export const ROUTES = [
   { name: "statistics", module: "statistics", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Statistics", icon: "chart", group: "Station" } },
   { name: "recordings", module: "recordings", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Recordings", icon: "disc", group: "Station" } },
   { name: "files", module: "files", isAllowed: isStaff, menu: { label: "Files", icon: "file", group: "Station" } },
+  { name: "servers", module: "servers", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Servers", icon: "server", group: "Administration" } },
   { name: "bans", module: "bans", isAllowed: isOwner, menu: { label: "Bans", icon: "ban", group: "Administration" } },
+  { name: "domain", module: "domain", isAllowed: isOwner, hasStylesheet: true, menu: { label: "Domain", icon: "link", group: "Administration" } },
   { name: "people", module: "people", isAllowed: isOwner, hasStylesheet: true, menu: { label: "People", icon: "users", group: "Administration" } },
   { name: "settings", module: "settings", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Settings", icon: "settings", group: "Administration" } },
   { name: "dj", module: "dj", isAllowed: isDj, hasStylesheet: true, menu: { label: "My show", icon: "mic", group: "DJ" } },

@@ -11,7 +11,7 @@ const systemIsDark = matchMedia("(prefers-color-scheme: dark)");
  * @template T
  * @param {(storage: Storage) => T} action
  */
-function withStorage(action) {
+export function withStorage(action) {
   try {
     return action(localStorage);
   } catch (error) {

@@ -1,19 +1,21 @@
 // The users, and whether port 2379 requires a login.
 
-import { api, apiPath, errorText } from "../../lib/api.js";
+import { api, apiPath } from "../../lib/api.js";
 import { confirmDialog, formDialog, showDialog } from "../../lib/dialog.js";
 import { h, patch } from "../../lib/dom.js";
-import { field, input } from "../../lib/form.js";
-import { session, setSession } from "../../lib/session.js";
+import { formatDate } from "../../lib/format.js";
+import { session } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { toast } from "../../lib/toast.js";
 import { badge, button, card, copyField, emptyState } from "../../lib/ui.js";
+import { changePassword } from "../../shell/passwords.js";
+import { createOwnAccount, inviteAgain, inviteUser, nameField } from "./invitations.js";
 import { roleBadges, roleFields } from "./roles.js";
 
 /** @typedef {() => Promise<void>} Refresh */
+/** @typedef {Api.UserInfo & {invitation: Api.InvitationInfo | undefined}} User */
 
 const REFRESH_MS = 10_000;
-
 
 /** @param {string} name */
 const isMe = name => session().kind === "user" && session().name === name;
@@ -32,22 +34,21 @@ function showPassword(title, { user, password }) {
 async function addUser(refresh) {
   /** @type {Api.UserWithPassword | undefined} */
   const added = await formDialog({ title: "Add a user", submit: "Add user", onSubmit: ({ name, role, prefix }) => api.post("users", { name, role, prefix }) },
-    field("User name", input("name", { required: true, maxlength: 64, spellcheck: "false" }), { hint: "No spaces or colons. The password is generated." }),
-    roleFields());
+    h("p", { class: "muted" }, "The password is generated, which suits a program. Invite a person instead, so that they choose their own."),
+    nameField(), roleFields());
   if (added) await Promise.all([showPassword("User added", added), refresh()]);
 }
 
-/** @param {string} name */
-async function resetPassword(name) {
-  const isOwn = isMe(name);
-  const text = `The old password will stop working, and ${isOwn ? "your other sessions" : "their sessions"} will end.`;
+/**
+ * @param {string} name
+ * @param {Refresh} refresh
+ */
+async function resetPassword(name, refresh) {
+  const text = "Their password and any invitation will stop working at once, and their sessions will end. You get a generated password.";
   const onSubmit = () => api.post(apiPath("users", name, "password"));
   /** @type {Api.UserWithPassword | undefined} */
   const reset = await formDialog({ title: `Reset the password of ${name}?`, submit: "Reset password", danger: true, onSubmit }, h("p", {}, text));
-  if (!reset) return;
-  // The reset ended this session too. Without a new one, the login page would replace the dialog with the password.
-  if (isOwn) await api.post("session", { username: name, password: reset.password }).then(setSession, error => toast(errorText(error), "bad"));
-  await showPassword("Password reset", reset);
+  if (reset) await Promise.all([showPassword("Password reset", reset), refresh()]);
 }
 
 /**
@@ -56,7 +57,7 @@ async function resetPassword(name) {
  */
 async function deleteUser(name, refresh) {
   const text = isMe(name)
-    ? "This is your own account, so you will be logged out. To get back in, run radioctl console on a node."
+    ? "This is your own account, so you will be logged out. To get back in, you will need an invitation from another owner, or a shell on a server."
     : "They will be logged out everywhere. API tokens that they created keep working.";
   if (!await confirmDialog({ title: `Delete ${name}?`, text, confirm: "Delete user", action: () => api.delete(apiPath("users", name)) })) return;
   toast(`Deleted ${name}.`);
@@ -76,23 +77,33 @@ async function setAuth(enabled, refresh) {
   if (await formDialog(options, h("p", {}, text))) await refresh();
 }
 
+/** @param {User} user */
+function loginText({ password, invitation }) {
+  if (invitation) return [badge("Invited", "info"), h("div", { class: "muted small" }, `until ${formatDate(invitation.expires_ms)}`)];
+  return password ? "Password" : "Certificate only";
+}
+
 /** @param {Refresh} refresh */
 function usersTable(refresh) {
-  /** @type {import("../../lib/table.js").Column<Api.UserInfo>[]} */
+  /** @type {import("../../lib/table.js").Column<User>[]} */
   const columns = [
     { label: "Name", wide: true, sort: user => user.name, cell: user => [h("strong", {}, user.name), isMe(user.name) && h("span", { class: "muted" }, " (you)")] },
     { label: "Role", sort: user => user.roles.join(), cell: user => roleBadges(user.roles, user.prefixes) },
-    { label: "Login", cell: user => user.password ? "Password" : "Certificate only" },
+    { label: "Login", cell: loginText },
     {
       label: "Actions", actions: true,
       cell: ({ name, password }) => h("div", { class: "row" },
-        password && button("Reset password", () => resetPassword(name), { small: true, icon: "key", ariaLabel: `Reset password of ${name}` }),
+        password && (isMe(name) ? button("Change password", changePassword, { small: true, icon: "key" }) : [
+          button("New link", () => inviteAgain(name, refresh), { small: true, icon: "link", ariaLabel: `New link for ${name}` }),
+          button("Reset password", () => resetPassword(name, refresh), { small: true, icon: "key", ariaLabel: `Reset password of ${name}` }),
+        ]),
         button("Delete", () => deleteUser(name, refresh), { small: true, kind: "danger", icon: "trash", ariaLabel: `Delete ${name}` })),
     },
   ];
   const empty = emptyState({
     icon: "users", title: "No users yet",
-    text: "Add an owner for yourself, so that you can log in with a password instead of a link from radioctl console.",
+    text: "Your login link worked only once. With an account, you can log in again at any time.",
+    action: button("Create your account", createOwnAccount),
   });
   return table({ label: "Users", columns, key: user => user.name, search: user => [user.name, ...user.roles, ...user.prefixes].join(" "), empty });
 }
@@ -102,8 +113,9 @@ export async function usersTab({ signal, every }) {
   const users = usersTable(refresh);
   const auth = h("div", { class: "people-auth" });
   async function refresh() {
-    const [rows, { enabled }] = await Promise.all([api.all("users", { signal }), api.get("auth", { signal })]);
-    users.update(rows);
+    const [rows, invitations, { enabled }] = await Promise.all([api.all("users", { signal }), api.all("invitations", { signal }), api.get("auth", { signal })]);
+    const invited = new Map(invitations.map(invitation => [invitation.name, invitation]));
+    users.update(rows.map(user => ({ ...user, invitation: invited.get(user.name) })));
     patch(auth,
       enabled ? badge("Login required", "ok") : badge("No login required", "warn"),
       h("span", {}, enabled ? "The roles above also apply on this port." : "Anyone who can reach this port has full access."),
@@ -111,7 +123,7 @@ export async function usersTab({ signal, every }) {
   }
   await refresh();
   every(REFRESH_MS, refresh);
-  const add = button("Add user", () => addUser(refresh), { kind: "primary", icon: "plus" });
+  const add = [button("Add user", () => addUser(refresh)), button("Invite a person", () => inviteUser(refresh), { kind: "primary", icon: "plus" })];
   return [
     card({ title: "Users", description: "DJs need no user. They log in with the name and password that they stream with.", actions: add }, users.element),
     card({ title: "Port 2379", description: "etcdctl and radioctl --server use this port. The console and the HTTP API always require a login." }, auth),

@@ -13,6 +13,8 @@ import { groupsOf } from "./sections.js";
 
 const REFRESH_MS = 10_000;
 const PRECONDITION_FAILED = 412;
+/** The colour that the picker shows while none is set. */
+const FIRST_COLOR = "#4f3fd0";
 
 /** Consequences that are easy to overlook. */
 const WARNINGS = new Map([
@@ -48,6 +50,7 @@ async function suggestionsFor({ name }) {
  */
 async function valueField(setting, label) {
   if (setting.kind === "boolean") return field(label, select("value", [["true", "On"], ["false", "Off"]], setting.value));
+  if (setting.name === "station-color") return field(label, input("value", { type: "color", value: setting.value || FIRST_COLOR }));
   const list = h("datalist", { id: uniqueId() }, (await suggestionsFor(setting)).map(value => h("option", { value })));
   // An empty secret is not accepted, because saving the untouched field would delete the stored one.
   const control = setting.secret

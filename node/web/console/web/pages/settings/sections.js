@@ -8,12 +8,12 @@ export const SECTIONS = [
   {
     path: "station", label: "Station",
     groups: [
-      { title: "Station", labels: { "station-name": "Station name", "main-mount": "Main mount", timezone: "Time zone", directory: "Stream directory" } },
+      { title: "Station", labels: { "station-name": "Station name", "station-color": "Colour", "main-mount": "Main mount", timezone: "Time zone", directory: "Stream directory" } },
       { title: "Access", labels: { "public-metrics": "Public metrics", "insecure-logins": "Logins without HTTPS" } },
     ],
   },
   {
-    path: "domain", label: "Domain and HTTPS",
+    path: "domain", label: "DNS and HTTPS",
     groups: [
       {
         title: "Domain",

@@ -1,0 +1,60 @@
+// Describes nodes and copies in plain words, for the overview and the Servers page.
+
+import { h } from "../../lib/dom.js";
+import { formatBytes, formatDuration, plural } from "../../lib/format.js";
+import { badge } from "../../lib/ui.js";
+
+const ROLES = new Map([["leader", "Coordinates changes"], ["voter", "Confirms changes"], ["learner", "Streams only"], ["joining", "Joining"]]);
+
+/** @param {Api.NodeInfo} node */
+export const isUnreachable = node => node.state === "silent";
+
+/** @param {Api.NodeInfo} node */
+export const roleText = node => ROLES.get(node.role) ?? node.role;
+
+/** @param {Api.NodeInfo} node */
+export function stateBadge(node) {
+  if (isUnreachable(node)) return badge("Unreachable", "bad");
+  return node.state === "drained" ? badge("Drained", "info") : badge("Up", "ok");
+}
+
+/**
+ * Whether the cluster can lose a server, and what to do if it cannot.
+ * @param {Api.ClusterStatus} status
+ * @returns {{tone: "ok" | "warn" | "bad", value: string, hint: string}}
+ */
+export function faultTolerance({ quorum, can_lose, voters, voters_spare }) {
+  if (!quorum) return { tone: "bad", value: "No majority", hint: "Changes must wait" };
+  if (can_lose > 0) return { tone: "ok", value: `Can lose ${plural(can_lose, "node")}`, hint: "Streams and changes would continue" };
+  if (voters_spare > 0) return { tone: "warn", value: "No spare node", hint: "Some data has no second copy yet" };
+  const hint = ["Add two more servers to survive a failure", "Streams would continue, but changes need a third server"][voters - 1];
+  return { tone: "warn", value: "No spare node", hint: hint ?? "Bring back the missing servers" };
+}
+
+/** @param {Api.DataInfo} data */
+export const dataName = ({ name }) => name.charAt(0).toUpperCase() + name.slice(1);
+
+/** @param {Api.DataInfo} data */
+export function copiesText({ copies, wanted_copies, lacking_bytes, repair_s }) {
+  if (copies === null) return "Counting the copies";
+  if (copies >= wanted_copies) return copies === 1 ? "Stored on 1 server" : `Stored on at least ${copies} servers`;
+  const part = lacking_bytes ? formatBytes(lacking_bytes) : "A part";
+  const state = copies === 0 ? "is on no reachable server" : `is stored on only ${copies} of ${wanted_copies} servers`;
+  return `${part} ${state}${repair_s === null ? "" : `. Copying takes about ${formatDuration(1000 * repair_s)} more`}`;
+}
+
+/** @param {Api.BackupInfo | null} backup */
+export const backupText = backup => (backup ? `${formatDuration(1000 * backup.age_s)} ago, to ${backup.place}` : "None");
+
+/**
+ * The step of a running backup or removal, with a bar.
+ * @param {Api.OperationState} operation
+ * @param {string} label
+ */
+export function progressOf({ step, percent }, label) {
+  const text = step ? step.charAt(0).toUpperCase() + step.slice(1) : "Starting";
+  return [
+    h("div", { class: "small" }, percent === null ? text : `${text}: ${percent} %`),
+    h("progress", { class: "servers-progress", max: 100, value: percent, "aria-label": label }),
+  ];
+}
