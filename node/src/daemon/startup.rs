@@ -70,6 +70,17 @@ pub(super) async fn start(
     autoradio_stream::start(http.claims.context());
     autoradio_sources::start(&context.sources, &http.claims);
     context.data.start();
+    start_admin_jobs(context);
+    context.history.start();
+    context.recordings.start();
+    context.sources.playout.library().start();
+    context.sources.playout.start();
+    context.public.start();
+    Ok(())
+}
+
+/// Starts the jobs that need the whole administration API.
+fn start_admin_jobs(context: &Context) {
     context.supervisor.supervise("nightly backup", context.clone(), |context, stop| {
         let backups = autoradio_admin::run_nightly_backups(context.admin(), context.metrics.stream.problems.clone());
         Box::pin(async move {
@@ -82,12 +93,6 @@ pub(super) async fn start(
             stop.run_until_cancelled(removals).await;
         })
     });
-    context.history.start();
-    context.recordings.start();
-    context.sources.playout.library().start();
-    context.sources.playout.start();
-    context.public.start();
-    Ok(())
 }
 
 fn icecast_context(context: &Context) -> autoradio_icecast::Context {
