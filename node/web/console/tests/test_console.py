@@ -67,6 +67,7 @@ class ConsoleTest(support.BrowserTest):
         subprocess.run(tone.split(), cwd=self.cluster.folder, check=True)
         self.addCleanup(self.cluster.stop, self.cluster.spawn("copied", "sh", "-c", command))
         page.get_by_role("link", name="Listen to it").click()
+        expect(page.get_by_role("heading", level=1)).to_have_text(MARKUP)
 
         login = base64.b64encode(re.search("icecast://(.*?)@", command)[1].encode()).decode()
         update = urlencode({"mode": "updinfo", "mount": mount, "song": f"Song {MARKUP}"})
@@ -90,7 +91,7 @@ class ConsoleTest(support.BrowserTest):
         page.get_by_role("link", name="Overview").click()
         row = page.get_by_role("row").filter(has_text=mount)
         expect(row).to_contain_text("On air")
-        expect(row.get_by_role("cell").first).to_contain_text(MARKUP)
+        expect(row.get_by_role("link")).to_have_text(MARKUP)
         expect(row).to_contain_text(f"Song {MARKUP}")
         self.assert_accessible(page)
 
@@ -98,10 +99,20 @@ class ConsoleTest(support.BrowserTest):
         self.cluster.create_mount("/edit.mp3", "--hold", "45s", "--genre", "Pop")
         page = self.mount_page("/edit.mp3", "settings", color_scheme="dark")
         page.get_by_label("Description").fill(MARKUP)
-        page.get_by_label("Hold").fill("")
+        expect(page.locator(".field:visible")).to_have_count(8)
+        for section in ("Silence and outages", "Listener limits", "Advanced"):
+            page.locator("summary", has_text=section).click()
+        page.get_by_label("Hold").fill("2 years")
+        page.get_by_label("Maximum listeners").fill("many")
         page.get_by_label("Burst").fill("soon")
+        page.locator("summary", has_text="Advanced").click()
         press(page, "Save settings")
-        expect(page.get_by_role("alert")).to_contain_text("Burst must be a duration")
+        mistakes = ["Maximum listeners must be a whole number", "Burst must be a duration", "Hold must be a duration"]
+        expect(page.get_by_role("alert").get_by_role("listitem")).to_contain_text(mistakes)
+        self.assertNotIn(MARKUP, self.shown_mount("/edit.mp3"))
+        self.assert_accessible(page)
+        page.get_by_label("Hold").fill("")
+        page.get_by_label("Maximum listeners").fill("")
         page.get_by_label("Burst").fill("2.5s")
 
         self.cluster.radioctl("edit-mount", "/edit.mp3", "--genre", "Jazz")
@@ -141,10 +152,19 @@ class ConsoleTest(support.BrowserTest):
         press(page.get_by_role("dialog"), "Add DJ")
         press(page.get_by_role("dialog", name="Settings for anna"), "Done")
         expect(page.get_by_role("row").filter(has_text="anna")).to_contain_text("Tue 20:00-22:00")
+        self.cluster.radioctl("dj", "create", "/phone.mp3", "ben")
+        self.cluster.radioctl("dj", "create", "/phone.mp3", "cleo", "--from", "2100-01-01")
+        expect(page.get_by_role("row").filter(has_text="cleo")).not_to_contain_text("Put on air")
+        expect(page.get_by_role("button", name="Put on air: ben")).to_be_visible()
+        press(page, "Reset password of ben")
+        press(page.get_by_role("dialog"), "Reset password")
+        press(page.get_by_role("dialog", name="Settings for ben"), "Done")
         self.assert_accessible(page)
 
         open_tab(page, "Share")
         expect(page.get_by_role("group", name="Embed code")).to_contain_text('<autoradio-player mount="/phone.mp3">')
+        expect(page.get_by_role("group", name="For sites that allow no scripts")).to_contain_text("max-width: 100%")
+        expect(page.get_by_role("region", name="Links for members")).to_contain_text("make the mount private")
         self.assert_accessible(page)
 
         eventually("the fallback plays", lambda: "is heard by listeners" in self.shown_mount("/phone.mp3"))
@@ -165,6 +185,21 @@ class ConsoleTest(support.BrowserTest):
             page.get_by_role("link", name=link).click()
             expect(page.get_by_role("table", name=link)).to_contain_text(text)
             self.assert_accessible(page)
+
+    def test_transcoded_mount_follows_its_extension_and_picks_from_lists(self):
+        self.cluster.create_mount("/master.flac", "--title", "Master")
+        page = self.owner_page()
+        page.goto(f"{self.cluster.url()}/admin/#/new-mount")
+        page.get_by_label("Path").fill("/mobile.aac")
+        page.get_by_label("The audio comes from").select_option("transcode")
+        expect(page.get_by_label("Codec")).to_have_value("aac")
+        page.get_by_label("Mount to transcode").select_option(label="Master (/master.flac)")
+        page.get_by_label("Codec").select_option("opus")
+        page.get_by_label("Path").fill("/mobile.ogg")
+        press(page, "Create mount")
+        open_tab(page, "Settings")
+        expect(page.get_by_role("region", name="Transcoding").get_by_label("Codec")).to_have_value("opus")
+        expect(page.get_by_label("Mount to transcode")).to_have_value("/master.flac")
 
     def test_roles_see_only_their_controls(self):
         for mount in ("/dj/own.mp3", "/other.mp3"):

@@ -54,6 +54,7 @@ class DjTest(support.BrowserTest):
 
         # Only audio that comes after silence can be from the new connection.
         page.get_by_role("button", name="Mute").click()
+        expect(page.locator(".dj-status")).to_contain_text("your microphone is muted")
         support.eventually("the mount is silent", lambda: peak(stream.read(SECOND_BYTES)) < AUDIBLE / 10)
         with page.expect_websocket(lambda socket: self.cluster.address(1) not in socket.url):
             self.cluster.kill(1)

@@ -1,6 +1,7 @@
 // The client for /api/v1/. Paths are relative to that prefix. The namespace `Api` is in ../../api.d.ts.
 
-import { credentialsFor, failOver, isReachable, nodeBase, nodeSignal, whileTransferring } from "./connection.js";
+import { reviveAdvice } from "../advice/rewrite.js";
+import { credentialsFor, failOver, isHomeNode, isReachable, nodeBase, nodeSignal, whileTransferring } from "./connection.js";
 import { h } from "./dom.js";
 
 /** Longer than a node waits for a majority, so that the node's own explanation arrives first. */
@@ -111,7 +112,7 @@ function url(path, query = {}) {
 async function toError(response) {
   const isJson = response.headers.get("Content-Type")?.includes("json");
   /** @type {Partial<Api.Problem>} */
-  const problem = isJson ? await response.json() : {};
+  const problem = isJson ? JSON.parse(await response.text(), reviveAdvice) : {};
   const fallback = `The server responded with status ${response.status}. Try again in a moment.`;
   return new ApiError(response.status, problem.detail || problem.title || fallback);
 }
@@ -179,7 +180,7 @@ const transfer = (method, path, options, read) =>
  */
 async function readJson(response) {
   const text = await response.text();
-  return /** @type {never} */ (text ? JSON.parse(text) : null);
+  return /** @type {never} */ (text ? JSON.parse(text, reviveAdvice) : null);
 }
 
 /** @type {Call<"GET">} */
@@ -236,4 +237,10 @@ export const api = {
     exchange("GET", path, options, async response => ({ data: await readJson(response), etag: response.headers.get("ETag") })),
   /** @type {<Path extends Paths<"GET">>(path: Path, options?: OptionsOf<"GET", Path>) => Promise<Blob>} */
   blob: (path, options = {}) => transfer("GET", path, options, response => response.blob()),
+  /**
+   * A URL for a media element. After a failover, such an element cannot send the login, so the file is fetched whole.
+   * @type {<Path extends Paths<"GET">>(path: Path, options?: OptionsOf<"GET", Path>) => Promise<string>}
+   */
+  mediaUrl: async (path, options = {}) =>
+    (isHomeNode() ? url(path, options.query) : URL.createObjectURL(await transfer("GET", path, options, response => response.blob()))),
 };

@@ -35,15 +35,15 @@ function open(title, content) {
 /**
  * Resolves to the result of `onSubmit` (true if it returns nothing), or to undefined if the user cancels.
  * @template T
- * @param {{title: string, submit: string, onSubmit: (values: import("./form.js").Values, form: HTMLFormElement) => T, danger?: boolean}} options
+ * @param {{title: string, submit: string, onSubmit: (values: import("./form.js").Values, form: HTMLFormElement) => T, danger?: boolean, dismiss?: string}} options
  * @param {Child[]} children
  * @returns {Promise<Outcome<Awaited<T>> | undefined>}
  */
-export async function formDialog({ title, submit, onSubmit, danger }, ...children) {
+export async function formDialog({ title, submit, onSubmit, danger, dismiss = "Cancel" }, ...children) {
   /** @type {Promise<unknown>} */
   let outcome = Promise.resolve();
   await open(title, close => {
-    const cancel = button("Cancel", close);
+    const cancel = button(dismiss, close);
     // Enter must not confirm a destructive action by accident.
     cancel.autofocus = Boolean(danger);
     const element = form({
@@ -77,6 +77,24 @@ export async function confirmDialog({ title, text, confirm, action }) {
  */
 export function showDialog(title, ...children) {
   return open(title, close => h("div", { class: "stack" }, ...children, h("div", { class: "row" }, button("Done", close, { kind: "primary" }))));
+}
+
+/**
+ * Offers actions, and runs the chosen one after the dialog has closed.
+ * @param {string} title
+ * @param {({label: string, run: () => unknown, kind?: import("./ui.js").ButtonOptions["kind"]} | false)[]} actions
+ * @param {Child[]} children
+ */
+export async function actionDialog(title, actions, ...children) {
+  /** @type {() => unknown} */
+  let chosen = () => {};
+  await open(title, close => h("div", { class: "stack" }, ...children, h("div", { class: "row" },
+    actions.map(action => action && button(action.label, () => {
+      chosen = action.run;
+      close();
+    }, { kind: action.kind })),
+    button("Close", close, { kind: "quiet" }))));
+  await chosen();
 }
 
 export function closeDialogs() {

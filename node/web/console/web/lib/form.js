@@ -8,6 +8,17 @@ import { notice, whileBusy } from "./ui.js";
 /** @typedef {import("./dom.js").Attributes} Attributes */
 /** @typedef {Record<string, string>} Values A checkbox is "on" or absent. */
 
+/** @typedef {{control: Element | null, message: string}} Mistake The message names its field. */
+
+/** The mistakes in a form. The form lists them, and shows each at its field. */
+export class InvalidFields extends Error {
+  /** @param {Mistake[]} mistakes */
+  constructor(...mistakes) {
+    super(mistakes.map(mistake => mistake.message).join(" "));
+    this.mistakes = mistakes;
+  }
+}
+
 /**
  * @param {HTMLElement} control
  * @param {Child} hint
@@ -69,6 +80,80 @@ export function checkbox(name, label, { checked, hint } = {}) {
 }
 
 /**
+ * Checkboxes for choosing any number of values. `read` keeps the order in which they were written and chosen.
+ * @param {string} label
+ * @param {readonly (readonly string[])[]} choices Pairs of a value and its label.
+ * @param {{hint?: Child, none?: string}} [options] `none` is shown if there are no choices.
+ */
+export function checkboxList(label, choices, { hint, none } = {}) {
+  /** @type {string[]} */
+  let chosen = [];
+  const list = h("div", { class: "checkbox-list" });
+  const element = h("fieldset", { class: "field" }, h("legend", {}, label), list);
+  element.append(hintFor(element, hint) ?? "");
+  /** @param {readonly string[]} choice */
+  const item = ([value, text]) => {
+    const box = checkbox("", text, { checked: chosen.includes(value) });
+    box.addEventListener("change", () => { chosen = [...chosen.filter(other => other !== value), ...(box.matches(":has(:checked)") ? [value] : [])]; });
+    return box;
+  };
+  /** @param {string[] | null | undefined} values */
+  const write = values => {
+    chosen = values ?? [];
+    const unlisted = chosen.filter(value => !choices.some(choice => choice[0] === value)).map(value => [value, value]);
+    const items = [...unlisted, ...choices].map(item);
+    fill(list, items.length > 0 ? items : h("p", { class: "muted" }, none));
+  };
+  write([]);
+  return { element, read: () => chosen, write };
+}
+
+/**
+ * Shows a group of fields, or hides it and has the form ignore it.
+ * @param {HTMLFieldSetElement} group
+ * @param {boolean} isShown
+ */
+export function showFields(group, isShown) {
+  group.hidden = group.disabled = !isShown;
+}
+
+/**
+ * Every control that breaks one of its own constraints. The browser would report only the first.
+ * @param {HTMLFormElement} element
+ * @returns {Mistake[]}
+ */
+function brokenConstraints(element) {
+  const controls = /** @type {NodeListOf<HTMLInputElement>} */ (element.querySelectorAll(":is(input, select, textarea):invalid"));
+  return [...controls].map(control => {
+    const [label, { customError, valueMissing }] = [control.labels?.[0]?.textContent ?? control.ariaLabel, control.validity];
+    if (customError) return { control, message: control.validationMessage };
+    return { control, message: valueMissing ? `${label} is required.` : `${label}: ${control.validationMessage}` };
+  });
+}
+
+/**
+ * Marks the fields, unfolds them, and moves the focus to the first. Removes the earlier marks.
+ * @param {HTMLFormElement} element
+ * @param {Mistake[]} mistakes
+ */
+function markFields(element, mistakes) {
+  for (const old of element.querySelectorAll(".field-error")) old.remove();
+  for (const control of element.querySelectorAll("[aria-invalid]")) control.removeAttribute("aria-invalid");
+  for (const { control, message } of mistakes) {
+    control?.setAttribute("aria-invalid", "true");
+    (control?.closest("fieldset.field") ?? control?.closest(".field"))?.append(h("p", { class: "field-error" }, message));
+    control?.closest("details")?.setAttribute("open", "");
+  }
+  /** @type {HTMLElement | null} */ (element.querySelector("[aria-invalid]"))?.focus();
+}
+
+/** @param {unknown} error */
+function errorNotice(error) {
+  if (!(error instanceof InvalidFields) || error.mistakes.length < 2) return notice("bad", errorText(error));
+  return notice("bad", h("strong", {}, `Correct these ${error.mistakes.length} fields:`), h("ul", { tabindex: 0 }, error.mistakes.map(({ message }) => h("li", {}, message))));
+}
+
+/**
  * @param {HTMLFormElement} element
  * @returns {Values}
  */
@@ -92,7 +177,7 @@ export function formValues(element) {
 export function form({ submit, onSubmit, actions, danger, guard = true }, ...children) {
   const errors = h("div", { class: "form-error", role: "alert" });
   const submitButton = h("button", { type: "submit", class: danger ? "button danger solid" : "button primary" }, submit);
-  const element = h("form", { class: "form" }, ...children,
+  const element = h("form", { class: "form", novalidate: true }, ...children,
     h("div", { class: "form-footer" }, errors, h("div", { class: "row" }, submitButton, actions)));
   /** @param {boolean} isUnsaved */
   const markUnsaved = isUnsaved => element.toggleAttribute("data-unsaved", guard && isUnsaved);
@@ -100,17 +185,22 @@ export function form({ submit, onSubmit, actions, danger, guard = true }, ...chi
   element.addEventListener("reset", () => {
     markUnsaved(false);
     fill(errors);
+    markFields(element, []);
   });
   element.addEventListener("submit", event => {
     event.preventDefault();
     whileBusy(submitButton, async () => {
       fill(errors);
+      markFields(element, []);
+      const mistakes = brokenConstraints(element);
+      if (mistakes.length > 0) throw new InvalidFields(...mistakes);
       await onSubmit(formValues(element), element);
       markUnsaved(false);
     }).catch(error => {
       if (isAbort(error)) return;
-      fill(errors, notice("bad", errorText(error)));
+      fill(errors, errorNotice(error));
       errors.scrollIntoView({ block: "nearest" });
+      if (error instanceof InvalidFields) markFields(element, error.mistakes);
     });
   });
   return element;

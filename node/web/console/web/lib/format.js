@@ -5,6 +5,8 @@ import { session } from "./session.js";
 const WEEKDAYS = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 const DAY_MS = 86_400_000;
+/** @type {[string, number][]} */
+const UNITS_MS = [["d", DAY_MS], ["h", 3_600_000], ["m", 60_000], ["s", 1000], ["ms", 1]];
 
 /** Formatters are slow to create. @type {Map<number, Intl.NumberFormat>} */
 const numberFormats = new Map();
@@ -58,6 +60,15 @@ export function formatDuration(ms) {
   if (first < 0) return "0 s";
   const parts = ["d", "h", "min", "s"].map((unit, index) => (amounts[index] ? `${amounts[index]} ${unit}` : ""));
   return parts.slice(first, first + 2).join(" ").trim();
+}
+
+/**
+ * An exact duration in one unit, as a user would type it, such as "90s".
+ * @param {number} ms
+ */
+export function durationText(ms) {
+  const [unit, unitMs] = UNITS_MS.find(([, size]) => ms >= size && ms % size === 0) ?? ["s", 1000];
+  return `${ms / unitMs}${unit}`;
 }
 
 /** @param {string} zone */

@@ -5,14 +5,20 @@ import { canCreateMounts } from "./session.js";
 import { card, emptyState, linkButton } from "./ui.js";
 
 /**
- * @param {{name: string}[]} mounts
+ * A mount as a choice of a list: its path, and a label with the stream's name.
+ * @param {{name: string, stream_name?: string}} mount
+ */
+export const mountChoice = ({ name, stream_name }) => [name, stream_name ? `${stream_name} (${name})` : name];
+
+/**
+ * @param {{name: string, stream_name?: string}[]} mounts
  * @param {string} selected May name a deleted mount, whose history and recordings remain.
  * @param {(mount: string) => unknown} onChange
  * @param {string} [all] The label of a first choice, whose value is the empty string.
  */
 export function mountPicker(mounts, selected, onChange, all) {
-  const names = [...new Set([...mounts.map(mount => mount.name), selected])].filter(Boolean);
-  const control = select("mount", all ? [["", all], ...names] : names, selected);
+  const choices = [...mounts, ...(selected && !mounts.some(mount => mount.name === selected) ? [{ name: selected }] : [])].map(mountChoice);
+  const control = select("mount", all ? [["", all], ...choices] : choices, selected);
   control.addEventListener("change", () => onChange(control.value));
   return field("Mount", control);
 }

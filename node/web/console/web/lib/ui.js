@@ -36,6 +36,17 @@ export function card(heading, ...children) {
     ...children);
 }
 
+/**
+ * A section that is closed until the user opens it.
+ * @param {{title: string, summary?: Child, open?: boolean}} heading
+ * @param {Child[]} children
+ */
+export function fold({ title, summary, open }, ...children) {
+  return h("details", { class: "fold", open },
+    h("summary", {}, icon("right"), h("strong", {}, title), " ", h("span", { class: "muted small" }, summary)),
+    h("div", { class: "form" }, ...children));
+}
+
 /** @param {ButtonOptions} options */
 function buttonAttributes({ kind, small, ariaLabel }) {
   return { class: ["button", kind, small && "small"].filter(Boolean).join(" "), "aria-label": ariaLabel };

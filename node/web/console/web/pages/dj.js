@@ -1,4 +1,4 @@
-// The only page of a DJ: their state, the controls to go on air, their slots and their recordings.
+// The only page of a DJ: their state, the controls to go on air, their slots, shows, episodes and recordings.
 
 import { api, errorText } from "../lib/api.js";
 import { failOver } from "../lib/connection.js";
@@ -10,6 +10,7 @@ import { announce, toast } from "../lib/toast.js";
 import { button, card, pageHeader, stat } from "../lib/ui.js";
 import { Broadcast } from "./dj/broadcast.js";
 import { recordings } from "./dj/recordings.js";
+import { ownShows } from "./dj/shows.js";
 import { nextSlotStat, slotList } from "./dj/slots.js";
 import { studio } from "./dj/studio.js";
 import { encoderSettings } from "./parts/encoder-settings.js";
@@ -21,8 +22,9 @@ const REFRESH_MS = 2000;
  * @param {Api.DjStatus} status
  * @param {Broadcast} broadcast
  */
-function describeState(status, { state }) {
-  if (state === "on_air") return ["On air", "From this browser"];
+function describeState(status, { state, silence }) {
+  if (state === "on_air") return ["On air", silence ? `From this browser, but ${silence}` : "From this browser"];
+  if (state === "waiting" && status.may_send && silence) return ["Silent", `Listeners do not hear you, because ${silence}`];
   if (state === "connecting") return ["Connecting", "Listeners do not hear you yet"];
   if (state === "reconnecting") return ["Reconnecting", "Listeners do not hear you now"];
   if (state === "waiting") return ["Waiting", status.may_send ? "Until the mount is free for you" : "You go on air when your slot starts"];
@@ -70,7 +72,7 @@ export default async function render(page) {
   let status = await api.get("dj", { signal: page.signal });
   const broadcast = new Broadcast();
   const [figures, playing, slots] = [h("div", { class: "stats dj-status" }), h("div"), h("div", { class: "stack" })];
-  const shows = recordings(page);
+  const [recorded, shows] = [recordings(page), ownShows(page, refresh)];
   let shownState = "";
 
   function update() {
@@ -81,6 +83,7 @@ export default async function render(page) {
       nextSlotStat(status));
     patch(playing, status.title && h("p", {}, h("span", { class: "muted" }, "Now playing: "), h("strong", {}, status.title)));
     patch(slots, slotList(status));
+    shows.update(status);
     if (shownState && state !== shownState) announce(`${state}. ${explanation}.`);
     shownState = state;
   }
@@ -88,7 +91,7 @@ export default async function render(page) {
     const wasOnAir = status.on_air;
     status = await api.get("dj", { signal: page.signal });
     update();
-    if (wasOnAir && !status.on_air) await shows.refresh();
+    if (wasOnAir && !status.on_air) await recorded.refresh();
   }
 
   update();
@@ -96,19 +99,20 @@ export default async function render(page) {
     // The polled status still shows the broadcast that has just ended.
     if (broadcast.state === "off" && shownState === "On air") {
       status = { ...status, on_air: false, title: "" };
-      shows.refresh();
+      recorded.refresh();
     }
     update();
   });
   page.every(REFRESH_MS, refresh);
   page.root.append(
     pageHeader(status.name, {
-      description: `DJ on ${status.mount}`,
+      description: `DJ on ${status.stream_name || status.mount}`,
       actions: button("Encoder settings", () => showEncoderSettings(status), { icon: "settings" }),
     }),
     figures,
     h("div", { class: "dj-layout" },
       studio(page, broadcast),
       h("div", { class: "stack" }, card("Song title", playing, titleForm(broadcast, refresh)), card("Your slots", slots))),
-    shows.element);
+    ...shows.elements,
+    recorded.element);
 }

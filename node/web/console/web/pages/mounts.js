@@ -1,7 +1,7 @@
 // The list of mounts at #/mounts, and one mount at #/mounts/NAME/TAB.
 
 import { ApiError, api, mountPath } from "../lib/api.js";
-import { h, patch } from "../lib/dom.js";
+import { h, patch, setText } from "../lib/dom.js";
 import { mountHref } from "../lib/page.js";
 import { canEdit } from "../lib/session.js";
 import { card, emptyState, linkButton, notice, pageHeader, tabs } from "../lib/ui.js";
@@ -9,7 +9,7 @@ import { djsTab } from "./mounts/djs.js";
 import { encoderTab } from "./mounts/encoder.js";
 import { fallbackTab } from "./mounts/fallback.js";
 import { listenersTab } from "./mounts/listeners.js";
-import { needsEncoder } from "./mounts/mount.js";
+import { needsEncoder, streamName } from "./mounts/mount.js";
 import { nowTab } from "./mounts/now.js";
 import { playlistsTab } from "./mounts/playlists.js";
 import { settingsTab } from "./mounts/settings.js";
@@ -82,15 +82,18 @@ async function renderMount(page, name) {
   const shown = TABS.filter(tab => tab.isShown?.(view.mount) ?? true);
   const current = shown.find(tab => tab.name === page.params[1]) ?? shown[0];
   const description = h("span", { class: "row" });
-  view.watch(({ playing, settings }) =>
-    patch(description, stateBadge(playing.kind, playing.impaired), settings.title && h("span", { class: "mounts-name" }, settings.title)));
+  const header = pageHeader(name, { description });
+  view.watch(mount => {
+    setText(/** @type {HTMLElement} */ (header.querySelector("h1")), streamName(mount));
+    patch(description, stateBadge(mount.playing.kind, mount.playing.impaired), streamName(mount) !== name && h("span", { class: "mounts-name" }, name));
+  });
   const warnings = h("div", { class: "notices" });
   view.watch(mount => {
     warnings.hidden = !mount.warnings?.length;
     patch(warnings, mount.warnings?.map(text => notice("warn", text)));
   });
   page.root.append(
-    pageHeader(name, { description }),
+    header,
     warnings,
     tabs("Mount", shown.map(tab => ({ label: tab.label, href: mountHref(name, tab.name), current: tab === current }))),
     ...await current.render(view));

@@ -21,6 +21,7 @@ export const ROUTES = [
   { name: "new-mount", module: "new-mount", isAllowed: canCreateMounts, parent: "mounts" },
   { name: "music", module: "music", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Music", icon: "music", group: "Station" } },
   { name: "schedule", module: "schedule", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Schedule", icon: "calendar", group: "Station" } },
+  { name: "episodes", module: "episodes", isAllowed: isStaff, menu: { label: "Episodes", icon: "headphones", group: "Station" } },
   { name: "statistics", module: "statistics", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Statistics", icon: "chart", group: "Station" } },
   { name: "recordings", module: "recordings", isAllowed: isStaff, hasStylesheet: true, menu: { label: "Recordings", icon: "disc", group: "Station" } },
   { name: "files", module: "files", isAllowed: isStaff, menu: { label: "Files", icon: "file", group: "Station" } },

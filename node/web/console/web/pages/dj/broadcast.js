@@ -27,17 +27,29 @@ export function recordingFormat() {
   return "MediaRecorder" in window ? FORMATS.find(format => MediaRecorder.isTypeSupported(format)) : undefined;
 }
 
-/** One show. Fires `change` when `state`, `problem` or `isCongested` changes. */
+/** One show. Fires `change` when `state`, `problem`, `silence` or `isCongested` changes. */
 export class Broadcast extends EventTarget {
   /** @type {State} */
   state = "off";
   /** Why the last connection ended, or "". */
   problem = "";
   isCongested = false;
+  #silence = "";
   #stopped = new AbortController();
   #hasStarted = false;
   #failures = 0;
   #otherNodesTried = 0;
+
+  /** Why the input has no sound, such as "your microphone is muted", or "". */
+  get silence() {
+    return this.#silence;
+  }
+
+  set silence(silence) {
+    if (silence === this.#silence) return;
+    this.#silence = silence;
+    this.dispatchEvent(new Event("change"));
+  }
 
   /**
    * Resolves when the show has ended.

@@ -7,27 +7,29 @@ const FLOOR_DB = -60;
 const FALL_DB_PER_STEP = 1.2;
 /** The advice describes the loudest moment of this period, so that it does not change with every word. */
 const ADVICE_STEPS = 3000 / INTERVAL_MS;
+const SILENT_DB = -50;
 const SCALE_DB = [-60, -48, -36, -24, -12, 0];
 
 /** @param {number} peakDb */
 function adviceFor(peakDb) {
   if (peakDb > -1) return "Too loud. Turn the input down, or move away from the microphone.";
   if (peakDb > -24) return "The level is good.";
-  if (peakDb > -50) return "Quiet. Turn the input up, or move closer to the microphone.";
+  if (peakDb > SILENT_DB) return "Quiet. Turn the input up, or move closer to the microphone.";
   return "No sound is arriving.";
 }
 
 /**
  * @param {() => number | string} read Returns the peak in dBFS, or the reason why there is none.
+ * @param {(isSilent: boolean) => void} report Called at each step, with whether the last seconds had no sound.
  * @param {AbortSignal} signal
  */
-export function levelMeter(read, signal) {
+export function levelMeter(read, report, signal) {
   const cover = h("span");
   const bar = h("div", { class: "dj-meter", role: "meter", "aria-label": "Input level", "aria-valuemin": FLOOR_DB, "aria-valuemax": 0 }, cover);
   const advice = h("p", { class: "muted small" });
   /** @type {number[]} */
   let recent = [];
-  let shownDb = FLOOR_DB;
+  let [shownDb, quietSteps] = [FLOOR_DB, 0];
   const step = () => {
     const reading = read();
     const peakDb = typeof reading === "number" ? Math.min(0, Math.max(FLOOR_DB, reading)) : FLOOR_DB;
@@ -38,6 +40,8 @@ export function levelMeter(read, signal) {
     bar.setAttribute("aria-valuenow", String(loudestDb));
     bar.setAttribute("aria-valuetext", `${loudestDb} dB`);
     setText(advice, typeof reading === "number" ? adviceFor(loudestDb) : reading);
+    quietSteps = typeof reading === "number" && peakDb <= SILENT_DB ? quietSteps + 1 : 0;
+    report(quietSteps >= ADVICE_STEPS);
   };
   step();
   const timer = setInterval(step, INTERVAL_MS);

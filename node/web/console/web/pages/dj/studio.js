@@ -24,11 +24,12 @@ function obstacle() {
  * @param {Broadcast} broadcast
  * @param {Microphone | undefined} microphone
  */
-function warnings({ state, problem, isCongested }, microphone) {
+function warnings({ state, problem, isCongested, silence }, microphone) {
   const reason = errorText(problem);
   return [
     problem && state === "off" && notice("bad", h("strong", {}, "You are not on air. "), reason),
     state === "reconnecting" && notice("warn", h("strong", {}, "Reconnecting. "), `${reason} Keep this page open.`),
+    state === "waiting" && silence && notice("warn", h("strong", {}, "You are sending silence. "), "Other audio keeps playing until there is sound from you."),
     isCongested && notice("warn", "Your internet connection is too slow, so listeners may hear gaps. Stop other uploads."),
     microphone?.isLost && notice("bad", "The microphone was disconnected. Connect it again, or choose another."),
   ];
@@ -74,7 +75,9 @@ export function studio({ signal, hold }, broadcast) {
 
   const showDevices = async () => {
     const inputs = await listInputs();
-    if (inputs.length) fill(devices, [...select("device", inputs, microphone?.deviceId).options]);
+    if (inputs.length === 0) return;
+    fill(devices, [...select("device", inputs).options]);
+    devices.selectedIndex = Math.max(0, inputs.findIndex(([id]) => id === microphone?.deviceId));
   };
   const open = async () => {
     if (!microphone) (microphone = new Microphone()).addEventListener("change", update);
@@ -108,6 +111,10 @@ export function studio({ signal, hold }, broadcast) {
     if (!microphone?.isOpen) return "Test your microphone before you go on air. Nobody hears the test.";
     return microphone.isMuted ? "The microphone is muted." : microphone.peakDb();
   };
+  /** @param {boolean} isSilent */
+  const reportSilence = isSilent => {
+    broadcast.silence = microphone?.isMuted ? "your microphone is muted" : isSilent ? "your microphone picks up no sound" : "";
+  };
 
   update();
   settings.addEventListener("change", reopen);
@@ -120,5 +127,5 @@ export function studio({ signal, hold }, broadcast) {
     microphone?.close();
   });
   return card({ title: TITLE, description: "Wear headphones, and keep this page open during your show." },
-    alerts, levelMeter(readLevel, signal), h("div", { class: "row dj-controls" }, toggle, test), settings);
+    alerts, levelMeter(readLevel, reportSilence, signal), h("div", { class: "row dj-controls" }, toggle, test), settings);
 }

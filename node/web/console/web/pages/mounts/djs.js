@@ -1,22 +1,20 @@
 // The tab "DJs": the people who may send to the mount with a password of their own.
 
 import { api, mountPath } from "../../lib/api.js";
-import { confirmDialog, formDialog, showDialog } from "../../lib/dialog.js";
+import { confirmDialog, formDialog } from "../../lib/dialog.js";
 import { h } from "../../lib/dom.js";
 import { field, input, textarea } from "../../lib/form.js";
 import { formatDateTime, formatDuration, fromLocalInput, timeZone, toLocalInput } from "../../lib/format.js";
 import { canEdit } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { toast } from "../../lib/toast.js";
-import { badge, button, card, emptyState, linkButton, notice } from "../../lib/ui.js";
-import { encoderSettings } from "../parts/encoder-settings.js";
+import { badge, button, card, emptyState, linkButton } from "../../lib/ui.js";
+import { DJ_PRIORITY, showDjPassword } from "../parts/new-dj.js";
 
 /** @typedef {import("./mount.js").Mount} Mount */
 /** @typedef {import("../../lib/form.js").Values} Values */
 
 const REFRESH_MS = 5000;
-/** A new DJ takes over from the mount's own encoder, which has priority 0. */
-const PRIORITY_DEFAULT = 10;
 
 /** @param {number | null | undefined} ms */
 const timeValue = ms => (ms ? toLocalInput(ms) : "");
@@ -25,10 +23,10 @@ const timeValue = ms => (ms ? toLocalInput(ms) : "");
 function djFields(dj) {
   return [
     field("Weekly slots (optional)", textarea("slots", { value: dj?.slots.join("\n"), rows: 2, placeholder: "Tue 20:00-22:00" }),
-      { hint: `One per line, in ${timeZone()}. Without slots, the DJ may go on air at any time.` }),
-    field("Priority", input("priority", { type: "number", min: -100, max: 100, required: true, value: dj?.priority ?? PRIORITY_DEFAULT }),
+      { hint: `One per line, in ${timeZone()}. Without slots or shows, the DJ may go on air at any time.` }),
+    field("Priority", input("priority", { type: "number", min: -100, max: 100, required: true, value: dj?.priority ?? DJ_PRIORITY }),
       { hint: "The source with the highest priority is on air. The mount's own encoder has 0." }),
-    h("div", { class: "mounts-pair" },
+    h("div", { class: "pair" },
       field("Valid from (optional)", input("from", { type: "datetime-local", value: timeValue(dj?.from_ms) })),
       field("Valid until (optional)", input("until", { type: "datetime-local", value: timeValue(dj?.until_ms) }))),
   ];
@@ -50,11 +48,18 @@ async function add(mount) {
   /** @param {Values} values */
   const onSubmit = values => api.post(mountPath(mount.name, "djs"), { name: values.name.trim(), ...djBody(values) });
   const reply = await formDialog({ title: "Add a DJ", submit: "Add DJ", onSubmit }, field("Name", input("name", { required: true })), djFields());
-  if (!reply) return;
-  await showDialog(`Settings for ${reply.dj.name}`,
-    notice("warn", h("strong", {}, "Pass the password on now. "),
-      "It is shown only once. With it, the DJ can also log in to this console and go on air from the browser."),
-    encoderSettings(mount, reply.dj.name, reply.password).element);
+  if (reply) await showDjPassword(mount, reply);
+}
+
+/**
+ * @param {Mount} mount
+ * @param {string} name
+ */
+async function resetPassword(mount, name) {
+  const onSubmit = () => api.post(mountPath(mount.name, "djs", name, "password"));
+  const reply = await formDialog({ title: `Reset the password of ${name}?`, submit: "Reset password", danger: true, onSubmit },
+    h("p", {}, "The old password stops working. The DJ is logged out, and disconnected if they are on air. Their slots, shows and recordings stay."));
+  if (reply) await showDjPassword(mount, reply);
 }
 
 /**
@@ -92,9 +97,9 @@ async function remove(mount, name) {
 }
 
 /** @param {Api.Dj} dj */
-function times({ slots, from_ms, until_ms }) {
+function times({ slots, shows, from_ms, until_ms }) {
   const period = [from_ms && `from ${formatDateTime(from_ms)}`, until_ms && `until ${formatDateTime(until_ms)}`].filter(Boolean).join(" ");
-  return [h("div", {}, slots.join(", ") || "Any time"), period && h("div", { class: "muted small" }, period)];
+  return [h("div", {}, [shows.length > 0 && `During ${shows.join(", ")}`, slots.join(", ")].filter(Boolean).join("; ") || "Any time"), period && h("div", { class: "muted small" }, period)];
 }
 
 /** @param {import("./mount.js").MountView} view */
@@ -104,9 +109,10 @@ export async function djsTab(view) {
   /** @type {import("../../lib/table.js").Column<Api.Dj>} */
   const actions = {
     label: "Actions", actions: true,
-    cell: ({ name }) => h("div", { class: "row" },
-      button("Put on air", () => takeOver(mount, name).then(refresh), { small: true, ariaLabel: `Put on air: ${name}` }),
+    cell: ({ name, may_send, on_air }) => h("div", { class: "row" },
+      may_send && !on_air && button("Put on air", () => takeOver(mount, name).then(refresh), { small: true, ariaLabel: `Put on air: ${name}` }),
       button("Edit", () => edit(mount, name).then(refresh), { small: true, ariaLabel: `Edit ${name}` }),
+      button("Reset password", () => resetPassword(view.mount, name), { small: true, ariaLabel: `Reset password of ${name}` }),
       button("Delete", () => remove(mount, name).then(refresh), { small: true, kind: "danger", ariaLabel: `Delete ${name}` })),
   };
   /** @type {{element: HTMLElement, update: (rows: Api.Dj[]) => void}} */
@@ -132,7 +138,7 @@ export async function djsTab(view) {
     title: "DJs",
     description: "Each DJ has a password for their encoder and for the console.",
     actions: [
-      linkButton("Week view", `#/schedule?${new URLSearchParams({ mount })}`, { icon: "calendar" }),
+      linkButton("Schedule", `#/schedule?${new URLSearchParams({ mount })}`, { icon: "calendar" }),
       canEdit(mount) && button("Add DJ", () => add(view.mount).then(refresh), { kind: "primary", icon: "plus" }),
     ],
   }, djs.element)];

@@ -9,11 +9,12 @@ import { canEdit } from "../../lib/session.js";
 import { button, card, notice } from "../../lib/ui.js";
 import { encoderSettings, passwordNotice } from "../parts/encoder-settings.js";
 import { handOverPassword, takePassword } from "../parts/new-passwords.js";
+import { streamName } from "./mount.js";
 
 /** @param {import("./mount.js").MountView} view */
 async function replacePassword({ page, mount }) {
   const reply = await formDialog(
-    { title: `Replace the password of ${mount.name}?`, submit: "Replace password", danger: true, onSubmit: () => api.post(mountPath(mount.name, "password")) },
+    { title: `Replace the password of ${streamName(mount)}?`, submit: "Replace password", danger: true, onSubmit: () => api.post(mountPath(mount.name, "password")) },
     h("p", {}, "The old password stops working, and an encoder that uses it is disconnected. DJs keep their own passwords."));
   if (!reply) return;
   handOverPassword(mount.name, reply.password);

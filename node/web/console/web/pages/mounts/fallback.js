@@ -4,6 +4,7 @@ import { ApiError, api, mountPath } from "../../lib/api.js";
 import { formDialog } from "../../lib/dialog.js";
 import { h } from "../../lib/dom.js";
 import { field, select } from "../../lib/form.js";
+import { mountChoice } from "../../lib/mount-picker.js";
 import { canEdit, isOwner } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { toast } from "../../lib/toast.js";
@@ -56,7 +57,8 @@ async function choose(view) {
   const entries = [...files.filter(file => !isPicture(file.name)).map(file => `file:${file.name}`), ...mounts.map(mount => mount.name), SILENCE]
     .filter(entry => entry !== view.mount.name && !view.mount.settings.fallback.includes(entry));
   if (entries.length === 0) throw new Error("Every file and mount is already in the list. Upload a file first.");
-  const choice = select("entry", entries.map(entry => [entry, entry === SILENCE ? nameOf(entry) : `${kindOf(entry)}: ${nameOf(entry)}`]));
+  const labels = Object.fromEntries(mounts.map(mountChoice));
+  const choice = select("entry", entries.map(entry => [entry, entry === SILENCE ? nameOf(entry) : `${kindOf(entry)}: ${labels[entry] ?? nameOf(entry)}`]));
   await formDialog({ title: "Add a fallback", submit: "Add fallback", onSubmit: ({ entry }) => add(view, entry) },
     field("Play", choice, { hint: "A mount must have the same format as this one. Files are converted." }));
 }

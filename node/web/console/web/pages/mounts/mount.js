@@ -15,3 +15,11 @@
 export function needsEncoder({ settings }) {
   return !settings.relay && !settings.transcode;
 }
+
+/**
+ * The name that listeners see, or the path if the stream has no name.
+ * @param {Mount} mount
+ */
+export function streamName({ name, settings }) {
+  return settings.title || name;
+}

@@ -12,7 +12,7 @@ import { button, card, emptyState, facts, linkButton, notice } from "../../lib/u
 import { hasVideo } from "../parts/ffmpeg.js";
 import { listenerChart } from "../parts/listener-chart.js";
 import { sourceText } from "../parts/mount-table.js";
-import { needsEncoder } from "./mount.js";
+import { needsEncoder, streamName } from "./mount.js";
 
 /** @typedef {import("./mount.js").Mount} Mount */
 /** @typedef {import("./mount.js").MountView} MountView */
@@ -29,7 +29,7 @@ async function player(view) {
   const { name, settings } = view.mount;
   const element = /** @type {HTMLElement & {audio: HTMLAudioElement, video: HTMLVideoElement, play: () => void}} */ (document.createElement("autoradio-player"));
   element.setAttribute("mount", name);
-  element.setAttribute("name", settings.title || name);
+  element.setAttribute("name", streamName(view.mount));
   element.setAttribute("query", "intro=0");
   // The player reads the public status, which leaves out hidden mounts. The page's own badge shows the state instead.
   element.setAttribute("label-off", "");
@@ -60,9 +60,8 @@ function sourceFacts({ name, playing, title, listeners, codec, bitrate_bits_per_
     ["Playing for", playing.for_s !== null && (playing.for_s < 60 ? "less than a minute" : formatDuration(60_000 * Math.floor(playing.for_s / 60)))],
     ["Format", codec && codec + bitrate],
     ["Encoder", hasEncoder(playing) && [source, user_agent].filter(Boolean).join(" · ")],
-    ["Node", origin],
-    ["Copies at", followers.join(", ")],
-    ["Standby at", playing.waiting_sources.join(", ")],
+    ["Server", origin && [origin, followers.length > 0 && h("div", { class: "muted small" }, `Also received by ${followers.join(", ")}, in case ${origin} fails`)]],
+    ["Waiting", playing.waiting_sources.length > 0 && `A source that is not on air is connected to ${playing.waiting_sources.join(", ")}`],
   ]);
 }
 
@@ -89,7 +88,7 @@ function kickButton(view) {
   const { name } = view.mount;
   return button("Disconnect source", async () => {
     const text = "Listeners hear the standby source, the playlists or the fallback, if the mount has any. The encoder can reconnect until its password is changed.";
-    if (!await confirmDialog({ title: `Disconnect the source of ${name}?`, text, confirm: "Disconnect", action: () => api.delete(mountPath(name, "source")) })) return;
+    if (!await confirmDialog({ title: `Disconnect the source of ${streamName(view.mount)}?`, text, confirm: "Disconnect", action: () => api.delete(mountPath(name, "source")) })) return;
     toast("Disconnected the source.");
     await view.refresh();
   }, { kind: "danger", small: true });

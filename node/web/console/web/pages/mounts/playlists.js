@@ -10,6 +10,7 @@ import { table } from "../../lib/table.js";
 import { button, card, emptyState, linkButton } from "../../lib/ui.js";
 import { canManage, jingleText, parseEntry, playlistHref, playlistKind, setWeight, weightField } from "../parts/mount-playlists.js";
 import { isUsable } from "../parts/tracks.js";
+import { streamName } from "./mount.js";
 import { queueCard } from "./queue.js";
 
 /** @typedef {import("./mount.js").MountView} MountView */
@@ -44,7 +45,7 @@ async function add(view, playlists) {
 function rowActions(view, { name, weight, info }) {
   const reweigh = () => formDialog({ title: `Weight of ${name}`, submit: "Save", onSubmit: values => change(view, name, values.weight) }, weightField(weight));
   const remove = () => confirmDialog({
-    title: `Take ${name} off ${view.mount.name}?`, confirm: "Remove", action: () => change(view, name, 0),
+    title: `Take ${name} off ${streamName(view.mount)}?`, confirm: "Remove", action: () => change(view, name, 0),
     text: view.mount.settings.playlist.length > 1 ? "The other playlists continue." : "It is the mount's last playlist, so the music stops.",
   });
   // The attribute makes the table replace these buttons when the weight changes.

@@ -1,8 +1,12 @@
 // Builds a form field from the API's description of a mount setting.
 
 import { h } from "../../lib/dom.js";
-import { checkbox, field, input, select, textarea } from "../../lib/form.js";
+import { InvalidFields, checkbox, checkboxList, field, input, select, textarea } from "../../lib/form.js";
+import { durationText } from "../../lib/format.js";
+import { mountChoice } from "../../lib/mount-picker.js";
 import { isOwner } from "../../lib/session.js";
+import { coverField } from "../parts/cover-field.js";
+import { isPicture } from "../parts/upload.js";
 
 /**
  * @typedef {Pick<Api.MountSetting, "name" | "field" | "kind" | "help"> & Partial<Api.MountSetting>} Setting
@@ -10,54 +14,35 @@ import { isOwner } from "../../lib/session.js";
 /**
  * @typedef {object} Editor
  * @property {HTMLElement} element
- * @property {() => any} read Returns null for "not set". Throws an `InvalidField`.
+ * @property {() => any} read Returns null for "not set". Throws `InvalidFields`.
  * @property {(value: any) => void} write
  */
+/** @typedef {{files: Api.FileInfo[], mounts: Api.MountRow[]}} Lists The stored files and the other mounts. */
 
+/** The maximum of a number that has no limit of its own. */
+const U32_MAX = 2 ** 32 - 1;
 /** Settings that are not listed are labelled with their name. @type {Record<string, string>} */
 const LABELS = {
   "title": "Stream name", "url": "Website", "public": "List in the directory", "max-listeners": "Maximum listeners", "sid": "SHOUTcast stream id",
+  "shortcode": "AzuraCast shortcode",
   "hls-aac": "AAC for HLS", "variants": "HLS variants", "shoutcast": "Accept SHOUTcast sources", "shoutcast-port": "SHOUTcast port",
   "auth-url": "Auth URL", "auth-remove-url": "Auth URL for leaving", "auth-timelimit-header": "Auth time limit header", "chain": "Chained Ogg",
   "max-listen-time": "Maximum listening time", "record": "Keep recordings for", "relay": "Relay URLs", "source": "Mount to transcode",
-  "bitrate": "Bit rate", "samplerate": "Sample rate", "username": "User name", "allow-private": "Allow private addresses", "fallback": "Fallbacks",
-  "playlist": "Playlists", "playout-bitrate": "Playout bit rate", "public-queue": "Publish the next song",
+  "bitrate": "Bit rate", "samplerate": "Sample rate", "username": "User name", "allow-private": "Allow private addresses",
+  "playout-bitrate": "Playout bit rate", "public-queue": "Publish the next song", "hidden": "Keep it off the public page", "private": "Members only",
 };
-/** Replaces the API's help where that names radioctl commands. @type {Record<string, string>} */
+/** Replaces the API's help where that is written for radioctl. @type {Record<string, string>} */
 const HELP = {
-  "cover": "Picture for the public page and for songs without a cover. Enter a URL, or file:NAME for a picture on the Files page",
-  "intro": "Audio that each new listener hears first, for at most 60 s. Enter file:NAME for a file on the Files page",
-  "fallback": "Mounts, file:NAME or silence, in order of preference. The Fallback tab edits the same list",
-  "playlist": "NAME or NAME:WEIGHT. The Playlists tab edits the same list",
-  "private": "Require a signed link to listen. The Share tab creates such links",
+  "cover": "Picture for the public page and for songs without a cover",
+  "intro": "Audio that each new listener hears first, for at most 60 s. Upload it on the Files page",
+  "hidden": "Anybody who knows its URL can still listen",
+  "private": "Listeners need a signed link that expires. The Share tab creates such links",
   "require-account": "Require a listener account to listen. The Listeners tab manages the accounts",
 };
-/** @type {[string, number][]} */
-const UNITS_MS = [["d", 86_400_000], ["h", 3_600_000], ["m", 60_000], ["s", 1000], ["ms", 1]];
-
-export class InvalidField extends Error {
-  /**
-   * @param {string} message
-   * @param {HTMLElement | null} control
-   */
-  constructor(message, control) {
-    super(message);
-    this.control = control;
-  }
-}
 
 /** @param {Setting} setting */
 export function labelOf({ name }) {
   return LABELS[name] ?? name[0].toUpperCase() + name.slice(1).replaceAll("-", " ");
-}
-
-/**
- * An exact duration in one unit, such as "90s".
- * @param {number} ms
- */
-function durationText(ms) {
-  const [unit, unitMs] = UNITS_MS.find(([, size]) => ms >= size && ms % size === 0) ?? ["s", 1000];
-  return `${ms / unitMs}${unit}`;
 }
 
 /** @param {Setting} setting */
@@ -88,18 +73,34 @@ function parse({ kind, placeholder }, text) {
   return kind === "number" || kind === "integer" ? Number(text) : text;
 }
 
-/** @param {Setting} setting */
-function controlFor({ name, kind, min, max, choices = [] }) {
+/**
+ * Why a typed number is invalid, or "". The API would reject it without naming the setting.
+ * @param {Setting} setting
+ * @param {unknown} value
+ */
+function numberProblem({ kind, min, max }, value) {
+  if (typeof value !== "number" || (Number.isInteger(value) && value >= (min ?? -Infinity) && value <= (max ?? Infinity))) return "";
+  if (kind === "integer") return "must be a whole number.";
+  return max === U32_MAX && !(value > max) ? `must be a whole number of at least ${min}.` : `must be a whole number from ${min} to ${max}.`;
+}
+
+/**
+ * @param {Setting} setting
+ * @param {Lists} lists
+ */
+function controlFor({ name, kind, choices = [] }, { files, mounts }) {
+  if (name === "intro") return select(name, [["", "None"], ...files.filter(file => !isPicture(file.name)).map(file => [`file:${file.name}`, file.name])]);
+  if (name === "source") return select(name, [["", "None"], ...mounts.map(mountChoice)]);
   if (kind === "optional_bool") return select(name, [["", "Default"], ["true", "Yes"], ["false", "No"]]);
   if (kind === "choice") return select(name, [["", "Not set"], ...choices]);
   if (kind === "list") return textarea(name, { rows: 2, spellcheck: "false" });
-  return input(name, kind === "number" || kind === "integer" ? { type: "number", min, max } : {});
+  return input(name, { inputmode: kind === "number" && "numeric" });
 }
 
 /** @param {Setting} setting */
 function hintFor(setting) {
   const { name, help, kind, limits } = setting;
-  const format = { list: "One per line", duration_ms: "Such as 30s or 2m", duration_s: "Such as 1h or 7d" }[kind];
+  const format = { list: name !== "variants" && "One per line", duration_ms: "Such as 30s or 2m", duration_s: "Such as 1h or 7d" }[kind];
   const defaultShowsFormat = /^\d/.test(setting.default ?? "");
   const sentences = [HELP[name] ?? help, !defaultShowsFormat && format, setting.default && `Default: ${setting.default}`, isOwnerOnly(setting) && "Only an owner may set it"];
   return `${sentences.filter(Boolean).join(". ").replaceAll("`", "")}.${kind === "number" && limits ? ` Limits: ${limits}.` : ""}`;
@@ -108,47 +109,85 @@ function hintFor(setting) {
 /** @param {Setting} setting */
 const isOwnerOnly = ({ limits }) => !isOwner() && Boolean(limits?.includes("only an owner"));
 
+/** @param {Editor} editor */
+export const controlOf = ({ element }) => element.querySelector("input, select, textarea");
+
 /**
- * @param {Setting} setting
+ * Reads every editor. An invalid one has the value undefined, and adds its mistakes.
+ * @param {Editor[]} editors
+ */
+export function readAll(editors) {
+  /** @type {import("../../lib/form.js").Mistake[]} */
+  const mistakes = [];
+  const values = editors.map(editor => {
+    try {
+      return editor.read();
+    } catch (error) {
+      if (!(error instanceof InvalidFields)) throw error;
+      mistakes.push(...error.mistakes);
+      return undefined;
+    }
+  });
+  return { values, mistakes };
+}
+
+/**
+ * @param {Setting[]} members
+ * @param {Lists} lists
  * @returns {Editor}
  */
-function groupEditor(setting) {
-  const members = (setting.members ?? []).map(member => ({ member, editor: editorFor(member) }));
-  const element = h("div", { class: "fields" }, members.map(({ editor }) => editor.element));
+function groupEditor(members, lists) {
+  const editors = members.map(member => editorFor(member, lists));
   return {
-    element,
-    write: value => members.forEach(({ member, editor }) => editor.write(value?.[member.field])),
+    element: h("div", { class: "fields" }, editors.map(editor => editor.element)),
+    write: value => editors.forEach((editor, index) => editor.write(value?.[members[index].field])),
     read() {
-      const values = members.map(({ member, editor }) => /** @type {const} */ ([member, editor.read()]));
+      const { values, mistakes } = readAll(editors);
       // Switches alone, such as "on demand" without a relay, mean nothing.
-      if (values.every(([, value]) => value === null || typeof value === "boolean")) return null;
-      const missing = values.findIndex(([member, value]) => member.required && value === null);
-      if (missing >= 0) throw new InvalidField(`${labelOf(members[missing].member)} is required.`, members[missing].editor.element.querySelector("[name]"));
-      return Object.fromEntries(values.filter(([, value]) => value !== null).map(([member, value]) => [member.field, value]));
+      if (values.every(value => value === null || typeof value === "boolean")) return null;
+      members.forEach((member, index) => {
+        if (member.required && values[index] === null) mistakes.push({ control: controlOf(editors[index]), message: `${labelOf(member)} is required.` });
+      });
+      if (mistakes.length > 0) throw new InvalidFields(...mistakes);
+      return Object.fromEntries(members.map((member, index) => [member.field, values[index]]).filter(([, value]) => value !== null));
     },
   };
 }
 
 /**
  * @param {Setting} setting
+ * @param {Lists} lists
  * @returns {Editor}
  */
-export function editorFor(setting) {
-  if (setting.kind === "group") return groupEditor(setting);
+export function editorFor(setting, lists) {
+  if (setting.kind === "group") return groupEditor(setting.members ?? [], lists);
+  const [label, hint] = [labelOf(setting), hintFor(setting)];
+  if (setting.name === "cover") return coverField(lists.files, hint);
+  if (setting.name === "variants") {
+    const list = checkboxList(label, lists.mounts.map(mountChoice), { hint, none: "There is no other mount." });
+    return { ...list, read: () => (list.read().length > 0 ? list.read() : null) };
+  }
   if (setting.kind === "switch") {
-    const element = checkbox(setting.name, labelOf(setting), { hint: hintFor(setting) });
+    const element = checkbox(setting.name, label, { hint });
     const box = /** @type {HTMLInputElement} */ (element.querySelector("input"));
     box.disabled = isOwnerOnly(setting);
     return { element, read: () => box.checked, write: value => { box.checked = Boolean(value); } };
   }
-  const control = controlFor(setting);
+  const control = controlFor(setting, lists);
   control.disabled = isOwnerOnly(setting);
   return {
-    element: field(labelOf(setting), control, { hint: hintFor(setting) }),
+    element: field(label, control, { hint }),
     read() {
       const value = control.value.trim() ? parse(setting, control.value.trim()) : null;
+      const problem = numberProblem(setting, value);
+      if (problem) throw new InvalidFields({ control, message: `${label} ${problem}` });
       return Array.isArray(value) && value.length === 0 ? null : value;
     },
-    write: value => { control.value = valueText(setting, value); },
+    write(value) {
+      const text = valueText(setting, value);
+      // Somebody else may have chosen a file or a mount that is newer than the list.
+      if (control instanceof HTMLSelectElement && ![...control.options].some(option => option.value === text)) control.add(new Option(text, text));
+      control.value = text;
+    },
   };
 }

@@ -1,29 +1,35 @@
-// The tab "Settings": a form with every setting that the API describes, and deleting the mount.
+// The tab "Settings": a form with the settings that the API describes, and deleting the mount.
 
-import { ApiError, api, mountPath } from "../../lib/api.js";
+import { ApiError, api, errorText, mountPath } from "../../lib/api.js";
 import { formDialog } from "../../lib/dialog.js";
-import { h } from "../../lib/dom.js";
-import { field, form, input } from "../../lib/form.js";
+import { h, setText } from "../../lib/dom.js";
+import { InvalidFields, field, form, input } from "../../lib/form.js";
 import { navigate } from "../../lib/page.js";
 import { canEdit } from "../../lib/session.js";
 import { toast } from "../../lib/toast.js";
-import { button, card, notice } from "../../lib/ui.js";
-import { InvalidField, editorFor, labelOf, valueText } from "./setting-fields.js";
+import { button, card, fold, notice } from "../../lib/ui.js";
+import { streamName } from "./mount.js";
+import { controlOf, editorFor, labelOf, readAll, valueText } from "./setting-fields.js";
 
 /** @typedef {import("./mount.js").Mount} Mount */
 /** @typedef {import("./mount.js").MountView} MountView */
 /** @typedef {import("./setting-fields.js").Setting} Setting */
+/** @typedef {{setting: Setting, editor: import("./setting-fields.js").Editor, value: any}} Edit */
 
 /** The user name is no setting in the API, but the form treats it as one. @type {Setting} */
 const USERNAME = { name: "username", field: "username", kind: "text", help: "User name of the mount's own encoder" };
-/** A setting that no section names appears under "Advanced". */
+/** These settings have tabs of their own. */
+const ON_OTHER_TABS = ["playlist", "fallback"];
+/** The settings that most stations need. */
+const BASIC = ["title", "description", "genre", "url", "cover", "record", "hidden", "private"];
+/** The folded sections. A setting that none of them names appears under "Advanced". */
 const SECTIONS = Object.entries({
-  "Presentation": ["title", "description", "genre", "url", "cover", "intro", "hidden", "public"],
+  "Intro and directory": ["intro", "public"],
   "Source": ["username", "source-timeout", "charset", "convert-sources", "shoutcast", "shoutcast-port"],
-  "Playlists": ["playlist", "playout-bitrate", "public-queue"],
-  "Fallback": ["fallback", "fallback-after", "silence-after", "hold"],
-  "Recording and HLS": ["record", "rewind", "variants", "hls-aac"],
-  "Access": ["max-listeners", "max-listen-time", "allow-countries", "deny-countries", "private", "require-account"],
+  "Playout": ["playout-bitrate", "public-queue"],
+  "Silence and outages": ["fallback-after", "silence-after", "hold"],
+  "HLS": ["rewind", "variants", "hls-aac"],
+  "Listener limits": ["max-listeners", "max-listen-time", "allow-countries", "deny-countries", "require-account"],
   "Authentication by URL": ["auth-url", "auth-remove-url", "auth-header", "auth-timelimit-header", "auth-forward-headers", "auth-header-prefix"],
   "Relay": ["relay"],
   "Transcoding": ["transcode"],
@@ -47,21 +53,70 @@ function describe(setting, value) {
   return `${labelOf(setting)} is now ${text ? `“${text}”` : "not set"}`;
 }
 
+/** @param {Edit[]} edits */
+function requestFor(edits) {
+  /** @type {{username?: string, settings: Record<string, unknown>, clear: string[]}} */
+  const body = { settings: {}, clear: [] };
+  for (const { setting, value } of edits) {
+    if (setting === USERNAME) body.username = value;
+    else if (value === null) body.clear.push(setting.name);
+    else body.settings[setting.field] = value;
+  }
+  return body;
+}
+
+/**
+ * @param {Edit} edit
+ * @param {ApiError} error Its message may start with the setting's name.
+ */
+function mistakeAt({ setting, editor }, error) {
+  const name = [setting.name, setting.field].find(it => [" ", ":"].some(next => error.message.startsWith(it + next)));
+  const message = labelOf(setting) + (name ? error.message.slice(name.length) : `: ${error.message}`);
+  return { control: controlOf(editor), message: errorText(message) };
+}
+
+/**
+ * Finds every edit that the API rejects. The API names only the first, so dry runs add one edit at a time.
+ * @param {string} mount
+ * @param {Edit[]} edits
+ */
+async function rejections(mount, edits) {
+  /** @type {Edit[]} */
+  const accepted = [];
+  for (;;) {
+    const [before, mistakes] = [accepted.length, []];
+    for (const edit of edits.filter(it => !accepted.includes(it))) {
+      try {
+        await api.patch(mountPath(mount), requestFor([...accepted, edit]), { query: { dry_run: true } });
+        accepted.push(edit);
+      } catch (error) {
+        if (!(error instanceof ApiError && error.status === 400)) throw error;
+        mistakes.push(mistakeAt(edit, error));
+      }
+    }
+    // An edit may be valid only together with a later one.
+    if (accepted.length === before) return mistakes;
+  }
+}
+
 /** The settings' fields, and the version of the mount that they were loaded from. */
 class Draft {
   #view;
   #base;
   #etag;
+  #lists;
 
   /**
    * @param {MountView} view
    * @param {Setting[]} settings
+   * @param {import("./setting-fields.js").Lists} lists
    */
-  constructor(view, settings) {
+  constructor(view, settings, lists) {
+    this.#lists = lists;
     this.#view = view;
     this.#base = view.mount;
     this.#etag = view.etag;
-    this.fields = settings.map(setting => ({ setting, editor: editorFor(setting), loaded: /** @type {unknown} */ (null) }));
+    this.fields = settings.map(setting => ({ setting, editor: editorFor(setting, lists), loaded: /** @type {unknown} */ (null) }));
     this.#rebase([]);
   }
 
@@ -73,7 +128,7 @@ class Draft {
     this.#base = this.#view.mount;
     this.#etag = this.#view.etag;
     for (const entry of this.fields) {
-      const editor = kept.includes(entry.setting) ? editorFor(entry.setting) : entry.editor;
+      const editor = kept.includes(entry.setting) ? editorFor(entry.setting, this.#lists) : entry.editor;
       editor.write(storedValue(this.#base, entry.setting));
       entry.loaded = editor.read();
     }
@@ -83,22 +138,13 @@ class Draft {
     this.#rebase([]);
   }
 
-  #edits() {
-    return this.fields.map(entry => ({ ...entry, value: entry.editor.read() })).filter(({ value, loaded }) => !isSame(value, loaded));
-  }
-
-  #request() {
-    /** @type {{username?: string, settings: Record<string, unknown>, clear: string[]}} */
-    const body = { settings: {}, clear: [] };
-    for (const { setting, editor, value } of this.#edits()) {
-      if (value === null && !setting.clearable) {
-        throw new InvalidField(`${labelOf(setting)} cannot be removed from a mount. Enter a value.`, editor.element.querySelector("[name]"));
-      }
-      if (setting === USERNAME) body.username = value;
-      else if (value === null) body.clear.push(setting.name);
-      else body.settings[setting.field] = value;
-    }
-    return body;
+  /** The edited settings, and the mistakes that are known without a request. */
+  #read() {
+    const { values, mistakes } = readAll(this.fields.map(entry => entry.editor));
+    const changed = this.fields.map((entry, index) => ({ ...entry, value: values[index] })).filter(({ value, loaded }) => value !== undefined && !isSame(value, loaded));
+    const emptied = changed.filter(({ setting, value }) => value === null && !setting.clearable);
+    mistakes.push(...emptied.map(({ setting, editor }) => ({ control: controlOf(editor), message: `${labelOf(setting)} cannot be removed from a mount. Enter a value.` })));
+    return { edits: changed.filter(edit => !emptied.includes(edit)), mistakes };
   }
 
   /** Loads the newer mount, keeps the user's edits, and throws if the user must review the other changes first. */
@@ -106,7 +152,7 @@ class Draft {
     await this.#view.refresh();
     const { mount } = this.#view;
     const theirs = this.fields.map(entry => entry.setting).filter(setting => !isSame(storedValue(mount, setting), storedValue(this.#base, setting)));
-    const mine = this.#edits().map(edit => edit.setting);
+    const mine = this.#read().edits.map(edit => edit.setting);
     this.#rebase(mine);
     if (theirs.length === 0) return;
     const changes = theirs.map(setting => describe(setting, storedValue(mount, setting))).join("; ");
@@ -115,26 +161,27 @@ class Draft {
       + (replaced ? `Saving again replaces their value of ${replaced} with yours.` : "Save again to add them."));
   }
 
-  /**
-   * Ties an error that starts with a setting's name to that setting's field.
-   * @param {unknown} error
-   */
-  #atField(error) {
-    const message = error instanceof ApiError ? error.message : "";
-    const entry = this.fields.find(({ setting }) => message.startsWith(`${setting.name} must be `));
-    if (!entry) return error;
-    return new InvalidField(labelOf(entry.setting) + message.slice(entry.setting.name.length), entry.editor.element.querySelector("[name]"));
+  async #send() {
+    const [{ edits, mistakes }, { name }] = [this.#read(), this.#base];
+    if (mistakes.length > 0) throw new InvalidFields(...mistakes, ...await rejections(name, edits));
+    try {
+      await api.patch(mountPath(name), requestFor(edits), { etag: this.#etag });
+    } catch (error) {
+      /** @type {import("../../lib/form.js").Mistake[]} */
+      const found = error instanceof ApiError && error.status === 400 ? await rejections(name, edits) : [];
+      throw found.length > 0 ? new InvalidFields(...found) : error;
+    }
   }
 
   async save() {
-    const send = () => api.patch(mountPath(this.#base.name), this.#request(), { etag: this.#etag });
-    if (this.#edits().length === 0) return toast("Nothing has changed.", "info");
+    const { edits, mistakes } = this.#read();
+    if (edits.length + mistakes.length === 0) return toast("Nothing has changed.", "info");
     try {
-      await send();
+      await this.#send();
     } catch (error) {
-      if (!(error instanceof ApiError && error.status === 412)) throw this.#atField(error);
+      if (!(error instanceof ApiError && error.status === 412)) throw error;
       await this.#merge();
-      await send();
+      await this.#send();
     }
     await this.#view.refresh();
     this.#rebase([]);
@@ -142,31 +189,51 @@ class Draft {
   }
 }
 
-/** @param {Draft} draft */
-function sections({ fields }) {
-  const named = SECTIONS.flatMap(([, names]) => names);
-  const others = fields.map(entry => entry.setting.name).filter(name => !named.includes(name));
-  return [...SECTIONS, /** @type {const} */ (["Advanced", others])].map(([title, names]) => {
-    const entries = names.flatMap(name => fields.filter(entry => entry.setting.name === name));
-    const [first] = entries;
-    if (first?.setting.kind === "group" && entries.length === 1) return card({ title, description: `${first.setting.help}.` }, first.editor.element);
-    return first && card(title, h("div", { class: "fields" }, entries.map(entry => entry.editor.element)));
+/**
+ * The basic settings, a relay's or a transcoder's own group, and the rest in folds.
+ * @param {Draft} draft
+ * @param {MountView} view
+ */
+function sections({ fields }, view) {
+  /** @param {string[]} names */
+  const named = names => names.flatMap(name => fields.filter(entry => entry.setting.name === name));
+  /** @param {typeof fields} entries */
+  const content = entries => (entries[0].setting.kind === "group"
+    ? [h("p", { class: "muted" }, `${entries[0].setting.help}.`), entries[0].editor.element]
+    : h("div", { class: "fields" }, entries.map(entry => entry.editor.element)));
+  const listed = [...BASIC, ...SECTIONS.flatMap(([, names]) => names)];
+  const others = { title: "Advanced", entries: fields.filter(entry => !listed.includes(entry.setting.name)) };
+  const all = [...SECTIONS.map(([title, names]) => ({ title, entries: named(names) })), others].filter(({ entries }) => entries.length > 0);
+  const own = all.filter(({ entries: [{ setting }] }) => setting.kind === "group" && storedValue(view.mount, setting));
+  const folds = all.filter(section => !own.includes(section)).map(({ title, entries }) => {
+    const summary = h("span");
+    view.watch(mount => {
+      const set = entries.filter(({ setting }) => setting !== USERNAME && !["", "false"].includes(valueText(setting, storedValue(mount, setting))));
+      setText(summary, set.length > 0 ? `Set: ${set.map(({ setting }) => labelOf(setting)).join(", ")}` : "");
+    });
+    return fold({ title, summary }, content(entries));
   });
+  return [
+    card("Basics", content(named(BASIC))),
+    own.map(({ title, entries }) => card(title, content(entries))),
+    card({ title: "More settings", description: "Most stations can leave these as they are." }, h("div", {}, folds)),
+  ];
 }
 
 /**
  * @param {Mount} mount
  * @param {HTMLFormElement} settingsForm
  */
-async function deleteMount({ name }, settingsForm) {
+async function deleteMount(mount, settingsForm) {
+  const { name } = mount;
   /** @param {import("../../lib/form.js").Values} values */
   const onSubmit = async ({ path }) => {
     if (path.trim() !== name) throw new Error(`Type ${name} to confirm.`);
     await api.delete(mountPath(name));
   };
-  const isDeleted = await formDialog({ title: `Delete ${name}?`, submit: "Delete mount", danger: true, onSubmit },
-    h("p", {}, "Its source and listeners are disconnected, and its settings and DJs are deleted. This cannot be undone."),
-    field("Type the mount's path to confirm", input("path", { required: true, spellcheck: "false" })));
+  const isDeleted = await formDialog({ title: `Delete ${streamName(mount)}?`, submit: "Delete mount", danger: true, onSubmit },
+    h("p", {}, "Its source and listeners are disconnected, and its settings, DJs, shows and episodes are deleted. This cannot be undone."),
+    field("Type the mount's path to confirm", input("path", { required: true, spellcheck: "false" }), { hint: `The path is ${name}` }));
   if (!isDeleted) return;
   settingsForm.reset();
   toast(`Deleted ${name}.`);
@@ -175,20 +242,19 @@ async function deleteMount({ name }, settingsForm) {
 
 /** @param {MountView} view */
 export async function settingsTab(view) {
-  const draft = new Draft(view, [USERNAME, ...await api.all("mount-settings", { signal: view.page.signal })]);
+  const { signal } = view.page;
+  const [settings, files, mounts] = await Promise.all([api.all("mount-settings", { signal }), api.all("files", { signal }), api.all("mounts", { signal })]);
+  const shown = [USERNAME, ...settings.filter(setting => !ON_OTHER_TABS.includes(setting.name))];
+  const draft = new Draft(view, shown, { files, mounts: mounts.filter(mount => mount.name !== view.mount.name) });
   if (!canEdit(view.mount.name)) {
-    return [notice("info", "Your role can read these settings, but not change them."), h("fieldset", { class: "stack", disabled: true }, sections(draft))];
+    return [notice("info", "Your role can read these settings, but not change them."), h("fieldset", { class: "stack", disabled: true }, sections(draft, view))];
   }
-  const onSubmit = () => draft.save().catch(error => {
-    if (error instanceof InvalidField) error.control?.focus();
-    throw error;
-  });
   const discard = button("Discard", () => {
     element.reset();
     draft.discard();
   });
   /** @type {HTMLFormElement} */
-  const element = form({ submit: "Save settings", onSubmit, actions: discard }, sections(draft));
+  const element = form({ submit: "Save settings", onSubmit: () => draft.save(), actions: discard }, sections(draft, view));
   element.classList.add("mounts-settings");
   const actions = button("Delete mount", () => deleteMount(view.mount, element), { kind: "danger", icon: "trash" });
   return [element, card({ title: "Delete this mount", description: "Its stream ends at once, for every listener.", actions })];

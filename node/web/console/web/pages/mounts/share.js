@@ -1,37 +1,30 @@
-// The tab "Share": links for listeners, and the code that embeds the player.
+// The tab "Share": links for listeners, and the code that embeds the player and the schedule.
 
 import { api, mountPath } from "../../lib/api.js";
+import { confirmDialog } from "../../lib/dialog.js";
 import { fill, h } from "../../lib/dom.js";
 import { field, form, select } from "../../lib/form.js";
 import { formatDateTime } from "../../lib/format.js";
 import { urlPath } from "../../lib/page.js";
 import { canEdit } from "../../lib/session.js";
-import { awaitStatus, clusterStatus } from "../../lib/status.js";
-import { card, copyField, notice } from "../../lib/ui.js";
+import { awaitStatus } from "../../lib/status.js";
+import { button, card, copyField, notice } from "../../lib/ui.js";
 import { hasVideo } from "../parts/ffmpeg.js";
+import { publicOrigin } from "../parts/public-origin.js";
+import { streamName } from "./mount.js";
 
 /** @typedef {import("./mount.js").Mount} Mount */
 
 const VALID_S = [["3600", "1 hour"], ["86400", "1 day"], ["604800", "1 week"], ["2592000", "30 days"]];
 
 /**
- * The origin for listeners. It uses HTTPS if the console does, because HTTPS sites cannot embed a plain player.
- * @param {Mount} mount
- */
-function publicOrigin(mount) {
-  if (location.protocol !== "https:") return new URL(mount.listen_urls[0] ?? location.href).origin;
-  const url = new URL(location.origin);
-  const domain = clusterStatus()?.domain;
-  // A single node's name would stop working when that node dies.
-  if (domain && url.hostname.endsWith(`.${domain}`)) url.hostname = domain;
-  return url.origin;
-}
-
-/**
  * Quotes an attribute's value for the HTML that the user copies.
  * @param {string} text
  */
 const attribute = text => `"${text.replace(/[&<>"]/g, character => `&#${character.charCodeAt(0)};`)}"`;
+
+/** A frame shrinks to the width of a phone. @type {(url: string, title: string, size: string) => string} */
+const frame = (url, title, size) => `<iframe src=${attribute(url)} title=${attribute(title)} ${size} style="border: 0; max-width: 100%"></iframe>`;
 
 /**
  * @param {Mount} mount
@@ -41,23 +34,47 @@ function cards(mount, query) {
   const origin = publicOrigin(mount);
   const link = (/** @type {string} */ suffix) => `${origin}${urlPath(mount.name)}${suffix}${query && `?${query}`}`;
   const isVideo = hasVideo(mount);
-  const size = isVideo ? 'width="640" height="432" allowfullscreen style="border: 0; max-width: 100%"' : 'width="400" height="72" style="border: 0"';
+  const size = isVideo ? 'width="640" height="456" allowfullscreen' : 'width="400" height="96"';
   const playerUrl = `${origin}/player.html?mount=${urlPath(mount.name)}${isVideo ? "&video=1" : ""}${query && `&${query}`}`;
   const script = `<script src=${attribute(`${origin}/static/player.js`)}></script>\n`
     + `<autoradio-player mount=${attribute(mount.name)}${isVideo ? " video" : ""}${query && ` query=${attribute(query)}`}></autoradio-player>`;
-  const frame = `<iframe src=${attribute(playerUrl)} title=${attribute(mount.settings.title || "Radio")} ${size}></iframe>`;
   return [
     card({ title: "Links", description: "For apps, smart speakers and directories." },
       copyField("Stream", link("")), copyField("Playlist (M3U)", link(".m3u")), copyField("HLS", link(".m3u8")), copyField("Player page", playerUrl)),
     card({ title: "Embed the player", description: "Paste one of these into your website. The player switches nodes by itself." },
-      copyField("Embed code", script, { multiline: true }), copyField("For sites that allow no scripts", frame, { multiline: true })),
+      copyField("Embed code", script, { multiline: true }), copyField("For sites that allow no scripts", frame(playerUrl, mount.settings.title || "Radio", size), { multiline: true })),
   ];
 }
 
+/** @param {Mount} mount */
+function scheduleCard(mount) {
+  const { hidden, private: isPrivate, require_account, auth_url, title, transcode } = mount.settings;
+  if (transcode) return null;
+  if (hidden || isPrivate || require_account || auth_url) return card("Schedule", h("p", { class: "muted" }, "The shows of hidden and private mounts stay private, so this mount has no public schedule."));
+  const url = (/** @type {string} */ type) => `${publicOrigin(mount)}/api/schedule.${type}?${new URLSearchParams({ mount: mount.name })}`;
+  return card({ title: "Schedule", description: "The week's shows, in each listener's time zone." },
+    copyField("Calendar (iCalendar)", url("ics")),
+    copyField("Schedule for your website", frame(url("html"), title ? `Schedule of ${title}` : "Schedule", 'width="640" height="480"'), { multiline: true }));
+}
+
 /** @param {import("./mount.js").MountView} view */
-export async function shareTab({ mount, page }) {
+function membersCard({ mount, page }) {
+  const makePrivate = async () => {
+    const text = "The links and players on this page stop working for new listeners, and the mount leaves the public page. To undo this, turn off “Members only” on the Settings tab.";
+    const action = () => api.patch(mountPath(mount.name), { settings: { private: true } });
+    if (await confirmDialog({ title: `Make ${streamName(mount)} private?`, text, confirm: "Make private", action })) await page.reload();
+  };
+  return card({ title: "Links for members", description: "For a stream that not everybody should hear." },
+    h("p", {}, "To admit only members or subscribers, make the mount private. Listeners then need a signed link, which you create on this tab. "
+      + "Each link expires after the time that you choose."),
+    canEdit(mount.name) && h("div", {}, button("Make this mount private", makePrivate, { icon: "key" })));
+}
+
+/** @param {import("./mount.js").MountView} view */
+export async function shareTab(view) {
+  const { mount, page } = view;
   await awaitStatus(page.signal);
-  if (!mount.settings.private) return [h("div", { class: "columns level" }, cards(mount, ""))];
+  if (!mount.settings.private) return [h("div", { class: "columns level" }, cards(mount, ""), scheduleCard(mount), membersCard(view))];
   if (!canEdit(mount.name)) return [notice("info", "This mount is private. Ask an operator for a signed link.")];
   const [expiry, links] = [h("div", { "aria-live": "polite" }), h("div", { class: "columns level" })];
   /** @param {import("../../lib/form.js").Values} values */

@@ -1,19 +1,16 @@
 // Uploads files to the library, and shows the progress.
 
-import { ApiError, api, errorText } from "../../lib/api.js";
+import { api, errorText } from "../../lib/api.js";
 import { fill, h, setText } from "../../lib/dom.js";
-import { formatBytes, formatNumber, plural } from "../../lib/format.js";
+import { formatNumber, plural } from "../../lib/format.js";
 import { button, notice } from "../../lib/ui.js";
+import { sendInChunks } from "../parts/chunked-upload.js";
 
 /** @typedef {{file: File, path: string}} Found `path` starts with the chosen folder, if there is one. */
 /** @typedef {Found & {mount: string}} Upload */
 
-const CHUNK_BYTES = 1 << 20;
 /** One file is sent while the node measures another. */
 const PARALLEL_FILES = 2;
-const RETRY_DELAY_MS = 3000;
-/** No response, a timeout, a proxy without a node, or no majority. */
-const TEMPORARY_STATUSES = [0, 408, 502, 503, 504];
 const AUDIO_NAME = /\.(mp[234]|aac|m4[ab]|og[ga]|opus|flac|webm|wav|aif[fc]?|mk[av]|ts)$/i;
 
 /**
@@ -21,32 +18,6 @@ const AUDIO_NAME = /\.(mp[234]|aac|m4[ab]|og[ga]|opus|flac|webm|wav|aif[fc]?|mk[
  * @param {Found} found
  */
 const isWanted = ({ file, path }) => !path.includes("/") || (!path.includes("/.") && AUDIO_NAME.test(file.name));
-
-/**
- * Sends the parts of a file that the node lacks. Repeating a request is safe, so it waits out a failover.
- * @param {Upload} upload
- * @param {AbortSignal} signal
- * @param {(text: string, sentBytes?: number) => void} report
- */
-async function send({ file, path, mount }, signal, report) {
-  if (file.size === 0) throw new Error("The file is empty.");
-  // Browsers cannot hash a large file.
-  const query = { mount, path, bytes: file.size, key: `${path} ${file.size} ${file.lastModified}` };
-  for (let offset = 0, bytes = 0; ;) {
-    // Reading first tells a file that has vanished from a network failure.
-    const chunk = new Blob([await file.slice(offset, offset + bytes).arrayBuffer()]);
-    try {
-      const reply = await api.post("tracks", chunk, { query: { ...query, offset }, signal });
-      if (reply.track) return reply;
-      [offset, bytes] = [reply.offset, reply.state === "receiving" ? CHUNK_BYTES : 0];
-      report(bytes ? `${formatBytes(offset)} of ${formatBytes(file.size)}` : "Measuring the loudness…", offset);
-    } catch (error) {
-      if (!(error instanceof ApiError && TEMPORARY_STATUSES.includes(error.status))) throw error;
-      report(`Waiting to continue. ${error.status ? errorText(error) : "The server did not respond."}`);
-      await new Promise(resolve => setTimeout(resolve, RETRY_DELAY_MS));
-    }
-  }
-}
 
 export class Uploads {
   /** @type {Upload[]} */
@@ -114,7 +85,8 @@ export class Uploads {
     /** @type {(tone: "warn" | "bad", text: string) => void} */
     const showProblem = (tone, text) => this.#problems.append(notice(tone, h("strong", {}, upload.path), h("p", {}, text)));
     try {
-      const reply = await send(upload, signal, (text, sentBytes = bar.value) => {
+      const { mount, path } = upload;
+      const reply = await sendInChunks(upload, (chunk, query) => api.post("tracks", chunk, { query: { ...query, mount, path }, signal }), (text, sentBytes = bar.value) => {
         setText(state, text);
         bar.value = sentBytes;
       });

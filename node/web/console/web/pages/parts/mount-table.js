@@ -59,7 +59,7 @@ export function mountTable(pageSize) {
     key: (/** @type {Api.MountRow} */ row) => row.name,
     search: row => `${row.name} ${row.stream_name} ${row.title} ${row.playing_name}`,
     columns: [
-      { label: "Mount", sort: row => row.name, cell: row => twoLines(h("a", { href: mountHref(row.name) }, row.name), row.stream_name) },
+      { label: "Mount", sort: row => row.stream_name || row.name, cell: row => twoLines(h("a", { href: mountHref(row.name) }, row.stream_name || row.name), row.stream_name && row.name) },
       { label: "State", sort: rank, cell: row => stateBadge(row.playing, row.impaired) },
       {
         label: "Now playing", wide: true,

@@ -8,6 +8,7 @@ import { formatBytes } from "../../lib/format.js";
 
 /** The node enforces this limit. Checking it here saves an upload that would fail. */
 const FILE_BYTES_MAX = 64 << 20;
+export const MEDIA_TYPES = "audio/*,.mp3,.aac,.m4a,.ogg,.opus,.flac,.webm,.wav,.aiff,.mp4,.mkv,.ts";
 
 /** @param {string} name */
 export const filePath = name => apiPath("files", name);
@@ -21,8 +22,7 @@ export const isPicture = name => /\.(png|jpe?g|webp)$/i.test(name);
  * @returns {Promise<Api.FileInfo | undefined>}
  */
 export function uploadDialog(title, { pictures }) {
-  const media = "audio/*,.mp3,.aac,.m4a,.ogg,.opus,.flac,.webm,.wav,.aiff,.mp4,.mkv,.ts";
-  const chooser = input("file", { type: "file", required: true, accept: pictures ? `${media},.png,.jpg,.jpeg,.webp` : media });
+  const chooser = input("file", { type: "file", required: true, accept: pictures ? `${MEDIA_TYPES},.png,.jpg,.jpeg,.webp` : MEDIA_TYPES });
   const nameInput = input("name", { required: true });
   const progress = h("div", { class: "muted", "aria-live": "polite" });
   // A stored file's name has no commas, because commas separate fallbacks.

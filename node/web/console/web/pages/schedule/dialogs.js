@@ -1,18 +1,15 @@
-// The dialogs that add, change and remove a slot. Each resolves to whether it changed the schedule.
+// The dialogs that add, change and remove a DJ's slot. Each resolves to whether it changed the schedule.
 
 import { api, mountPath } from "../../lib/api.js";
-import { formDialog, showDialog } from "../../lib/dialog.js";
+import { formDialog } from "../../lib/dialog.js";
 import { h } from "../../lib/dom.js";
 import { checkbox, field, input, select } from "../../lib/form.js";
-import { timeZone } from "../../lib/format.js";
 import { toast } from "../../lib/toast.js";
-import { encoderSettings, passwordNotice } from "../parts/encoder-settings.js";
-import { DAYS, clockOf, formatSlot, parseSlot } from "./slots.js";
+import { DJ_PRIORITY, showDjPassword } from "../parts/new-dj.js";
+import { DAYS, formatSlot, parseSlot } from "./slots.js";
+import { groupFields, newGroup, timeFields, zoneHint } from "./time-fields.js";
 
 const DAY_CHOICES = DAYS.map((name, day) => [String(day), name]);
-const NEW_SLOT_HOURS = 2;
-/** The same as on the mount's page. A DJ with a lower priority than others would stay off air in their own slot. */
-const NEW_DJ_PRIORITY = 10;
 
 /**
  * Changes a DJ's slots as they are stored now, so that other people's changes to other slots survive.
@@ -27,19 +24,6 @@ async function changeSlots(mount, name, change) {
 }
 
 /**
- * @param {string} start
- * @param {string} end
- */
-function timeFields(start, end) {
-  return [
-    h("div", { class: "schedule-pair" },
-      field("Start", input("start", { type: "time", value: start, required: true })),
-      field("End", input("end", { type: "time", value: end.replace("24:00", "00:00"), required: true }))),
-    h("p", { class: "hint" }, `Times are in ${timeZone()}. A slot may run past midnight.`),
-  ];
-}
-
-/**
  * Chooses one of the DJs, or names a new one.
  * @param {Api.Dj[]} djs
  * @param {string | undefined} selected
@@ -51,7 +35,7 @@ function djFields(djs, selected) {
   const firstSlot = h("p", { class: "hint" }, "This DJ can send at any time so far. With a slot, they can send only in their slots.");
   const showFields = () => {
     nameField.hidden = name.disabled = choice.value !== "";
-    firstSlot.hidden = djs.find(dj => dj.name === choice.value)?.slots.length !== 0;
+    firstSlot.hidden = !djs.some(dj => dj.name === choice.value && dj.slots.length + dj.shows.length === 0);
   };
   choice.addEventListener("change", showFields);
   showFields();
@@ -64,23 +48,20 @@ function djFields(djs, selected) {
  * @param {{day: number, hour: number, dj?: string}} preset
  */
 export async function addSlot(mount, djs, { day, hour, dj }) {
+  const times = groupFields(newGroup(day, hour));
   /** @param {import("../../lib/form.js").Values} values */
   async function onSubmit(values) {
-    const days = [...DAYS.keys()].filter(index => values[`day${index}`]);
-    if (days.length === 0) throw new Error("Choose at least one day.");
-    const slots = days.map(index => formatSlot({ day: index, start: values.start, end: values.end, endDay: null }));
+    const slots = times.read();
     if (values.dj) return changeSlots(mount, values.dj, stored => [...stored, ...slots]);
     // Read the mount first, so that nothing can fail between creating the password and showing it.
     const mountInfo = await api.get(mountPath(mount));
-    return { mountInfo, ...await api.post(mountPath(mount, "djs"), { name: values.name.trim(), priority: NEW_DJ_PRIORITY, slots }) };
+    return { mountInfo, ...await api.post(mountPath(mount, "djs"), { name: values.name.trim(), priority: DJ_PRIORITY, slots }) };
   }
   const result = await formDialog({ title: "Add slot", submit: "Add slot", onSubmit },
-    djFields(djs, dj),
-    h("fieldset", {}, h("legend", {}, "Days"),
-      h("div", { class: "schedule-days" }, DAYS.map((name, index) => checkbox(`day${index}`, name, { checked: index === day })))),
-    timeFields(clockOf(hour * 60), clockOf((hour + NEW_SLOT_HOURS) % 24 * 60)));
+    h("p", { class: "muted" }, "A slot lets a DJ go on air. Unlike a show, it has no public name and no episodes."),
+    djFields(djs, dj), times.element, zoneHint());
   if (typeof result === "object") {
-    await showDialog(`Settings for ${result.dj.name}`, passwordNotice(), encoderSettings(result.mountInfo, result.dj.name, result.password).element);
+    await showDjPassword(result.mountInfo, result);
   } else if (result) {
     toast("Slot added.");
   }
@@ -105,11 +86,11 @@ export async function editSlot(dj, text) {
     });
     return remove ? "Slot removed." : "Slot saved.";
   }
-  const hint = isLast && `This is the only slot of ${dj.name}. Without it, they can send at any time. To prevent that, delete the DJ.`;
+  const hint = isLast && dj.shows.length === 0 && `This is the only slot of ${dj.name}. Without it, they can send at any time. To prevent that, delete the DJ.`;
   const times = h("fieldset", { class: "form" },
     field("Day", select("day", DAY_CHOICES, String(slot.day))),
     slot.endDay !== null && field("Last day", select("endDay", DAY_CHOICES, String(slot.endDay))),
-    timeFields(slot.start, slot.end));
+    timeFields(slot).element, zoneHint());
   const remove = checkbox("remove", "Remove this slot", { hint });
   remove.addEventListener("change", () => { times.disabled = remove.matches(":has(:checked)"); });
   const message = await formDialog({ title: `Slot of ${dj.name}`, submit: "Save", onSubmit }, times, remove);

@@ -1,13 +1,23 @@
 // The week grid. On a phone, the stylesheet turns it into a list per day.
 
-import { h, patch } from "../../lib/dom.js";
-import { zonedParts } from "../../lib/format.js";
-import { DAYS, DAY_MINUTES, blocksByDay, clockOf } from "./slots.js";
+import { h, patch, setText } from "../../lib/dom.js";
+import { addDays, formatDay, fromLocalInput, toLocalInput, zonedParts } from "../../lib/format.js";
+import { DAYS, DAY_MINUTES, clockOf, inLanes } from "./slots.js";
 
-/** @typedef {{add: (day: number, hour: number) => unknown, edit: (dj: string, slot: string) => unknown}} Actions */
+/**
+ * A broadcast or a DJ's slot.
+ * @typedef {object} Entry
+ * @property {string} key Identifies it across updates.
+ * @property {string} name
+ * @property {string} kind A class: "slot", or the state of a broadcast.
+ * @property {string} note
+ * @property {number} colour
+ * @property {import("./slots.js").Block[]} blocks
+ * @property {(() => unknown) | null} open
+ */
 
 const HOUR_LABELS = Array.from({ length: 12 }, (_, index) => clockOf(index * 120));
-/** The golden angle keeps the colours of any number of DJs apart. */
+/** The golden angle keeps any number of colours apart. */
 const HUE_STEP = 137.5;
 
 /**
@@ -21,43 +31,49 @@ function withProperties(element, values) {
 }
 
 /**
- * @param {import("./slots.js").Block} block
- * @param {number} colour
- * @param {Actions | null} actions
+ * @param {import("./slots.js").Block & {entry: Entry, lane: number, lanes: number}} block
+ * @param {(key: string) => unknown} open
  */
-function blockItem({ dj, slot, day, start, end, lane, lanes }, colour, actions) {
+function blockItem({ entry, day, start, end, lane, lanes }, open) {
   const times = `${clockOf(start)}–${clockOf(end)}`;
-  const content = [h("strong", {}, dj.name), " ", h("span", {}, times)];
-  const attributes = { class: "schedule-slot", title: `${dj.name}, ${slot}` };
-  const item = h("li", {}, actions
-    ? h("button", { ...attributes, type: "button", "aria-label": `${dj.name} ${times}, ${DAYS[day]}`, onclick: () => actions.edit(dj.name, slot) }, content)
+  const content = [h("strong", {}, entry.name), " ", h("span", {}, times), entry.note && [" ", h("em", {}, entry.note)]];
+  const label = [`${entry.name} ${times}`, entry.note, DAYS[day]].filter(Boolean).join(", ");
+  const attributes = { class: `schedule-slot ${entry.kind}`, title: label, "data-key": entry.key };
+  const item = h("li", {}, entry.open
+    ? h("button", { ...attributes, type: "button", "aria-label": label, onclick: () => open(entry.key) }, content)
     : h("div", attributes, content));
-  return withProperties(item, { start: start / DAY_MINUTES, length: (end - start) / DAY_MINUTES, lane, lanes, hue: (165 + colour * HUE_STEP) % 360 });
+  return withProperties(item, { start: start / DAY_MINUTES, length: (end - start) / DAY_MINUTES, lane, lanes, hue: (165 + entry.colour * HUE_STEP) % 360 });
 }
 
 /**
- * @param {Actions | null} actions Null if the user may not change the schedule.
- * @returns {{element: HTMLElement, update: (djs: Api.Dj[]) => void}}
+ * @param {((date: string, hour: number) => unknown) | null} add Called for a click on free time.
+ * @returns {{element: HTMLElement, update: (monday: string, entries: Entry[]) => void}}
  */
-export function weekGrid(actions) {
-  const lists = DAYS.map((name, day) => {
-    const list = h("ul", { "aria-label": name });
+export function weekGrid(add) {
+  let shown = { monday: "", entries: /** @type {Entry[]} */ ([]) };
+  /** A button outlasts updates, so it looks its entry up. @param {string} key */
+  const open = key => shown.entries.find(entry => entry.key === key)?.open?.();
+  const days = DAYS.map((name, day) => {
+    const [heading, list] = [h("h3"), h("ul", { "aria-label": name })];
     list.addEventListener("click", event => {
-      if (event.target === list) actions?.add(day, Math.min(23, Math.floor(24 * event.offsetY / list.clientHeight)));
+      if (event.target === list) add?.(addDays(shown.monday, day), Math.min(23, Math.floor(24 * event.offsetY / list.clientHeight)));
     });
-    return list;
+    return { heading, list, column: h("div", { class: "schedule-day" }, heading, list) };
   });
-  const columns = DAYS.map((name, day) => h("div", { class: "schedule-day" }, h("h2", {}, name), lists[day]));
-  const element = h("div", { class: actions ? "schedule-week editable" : "schedule-week" },
-    h("div", { class: "schedule-hours", "aria-hidden": true }, HOUR_LABELS.map(label => h("span", {}, label))), columns);
+  const element = h("div", { class: add ? "schedule-week editable" : "schedule-week" },
+    h("div", { class: "schedule-hours", "aria-hidden": true }, HOUR_LABELS.map(label => h("span", {}, label))), days.map(day => day.column));
 
-  /** @param {Api.Dj[]} djs */
-  function update(djs) {
-    const { weekday, hour, minute } = zonedParts(Date.now());
+  /** @type {(monday: string, entries: Entry[]) => void} */
+  function update(monday, entries) {
+    shown = { monday, entries };
+    const { hour, minute } = zonedParts(Date.now());
     withProperties(element, { now: (hour * 60 + minute) / DAY_MINUTES });
-    blocksByDay(djs).forEach((blocks, day) => {
-      columns[day].classList.toggle("today", day === weekday);
-      patch(lists[day], blocks.map(block => blockItem(block, djs.indexOf(block.dj), actions)));
+    const blocks = entries.flatMap(entry => entry.blocks.map(block => ({ ...block, entry })));
+    days.forEach(({ heading, list, column }, day) => {
+      const date = addDays(monday, day);
+      setText(heading, `${DAYS[day].slice(0, 3)} ${formatDay(fromLocalInput(date))}`);
+      column.classList.toggle("today", toLocalInput(Date.now()).startsWith(date));
+      patch(list, inLanes(blocks.filter(block => block.day === day)).map(block => blockItem(block, open)));
     });
   }
   return { element, update };

@@ -16,8 +16,9 @@ import { button, notice } from "../../lib/ui.js";
  */
 /** @typedef {{mount: string, fromMs: number, untilMs: number, signal: AbortSignal}} Selection */
 
-const HOUR_MS = 3_600_000;
-const PERIODS = [["1", "Last 24 hours"], ["7", "Last 7 days"], ["30", "Last 30 days"], ["365", "Last 365 days"], ["custom", "Choose days…"]];
+const MINUTE_MS = 60_000;
+const HOUR_MS = 60 * MINUTE_MS;
+const PERIODS = [["hour", "Last hour"], ["1", "Last 24 hours"], ["7", "Last 7 days"], ["30", "Last 30 days"], ["365", "Last 365 days"], ["custom", "Choose days…"]];
 
 /**
  * @param {string} period
@@ -26,6 +27,7 @@ const PERIODS = [["1", "Last 24 hours"], ["7", "Last 7 days"], ["30", "Last 30 d
  */
 function range(period, first, last) {
   const now = Date.now();
+  if (period === "hour") return { fromMs: (Math.floor(now / MINUTE_MS) - 59) * MINUTE_MS, untilMs: now };
   if (period === "1") return { fromMs: (Math.floor(now / HOUR_MS) - 23) * HOUR_MS, untilMs: now };
   if (period !== "custom") return { fromMs: fromLocalInput(addDays(toLocalInput(now).slice(0, 10), 1 - Number(period))), untilMs: now };
   if (!(fromLocalInput(first) >= 0 && fromLocalInput(first) <= fromLocalInput(last))) throw new Error("Choose a first day and a last day, in that order.");
@@ -46,7 +48,7 @@ export function incomplete(coverage) {
  */
 export async function filtered({ mounts, query, remember, signal }, { mount, all }, load) {
   const today = toLocalInput(Date.now()).slice(0, 10);
-  const period = select("period", PERIODS, query.get("period"));
+  const period = select("period", PERIODS, query.get("period") ?? "1");
   const first = input("first", { type: "date", max: today, value: query.get("first") ?? addDays(today, -6) });
   const last = input("last", { type: "date", max: today, value: query.get("last") ?? today });
   const days = [field("First day", first), field("Last day", last)];

@@ -3,7 +3,7 @@
 import { api } from "../../lib/api.js";
 import { barList, timeChart } from "../../lib/chart.js";
 import { h } from "../../lib/dom.js";
-import { formatDate, formatDateTime, formatDuration, formatNumber } from "../../lib/format.js";
+import { formatDate, formatDateTime, formatDuration, formatNumber, plural } from "../../lib/format.js";
 import { table } from "../../lib/table.js";
 import { card, emptyState, linkButton, stat } from "../../lib/ui.js";
 import { filtered, incomplete } from "./filters.js";
@@ -39,7 +39,7 @@ function shares(title, rows, name = key => key) {
 /** @param {Api.StatsRow[]} rows */
 function countryShares(rows) {
   if (rows.some(row => row.key)) return shares("Countries", rows, code => (/^[A-Z]{2}$/.test(code) ? countries.of(code) : code));
-  return card("Countries", h("p", { class: "muted" }, "No listener's country is known. To record countries, set the cluster setting ", h("code", {}, "country-database"), "."));
+  return card("Countries", h("p", { class: "muted" }, "No listener's country is known. To record countries, choose a country database under ", h("a", { href: "#/settings" }, "Settings"), "."));
 }
 
 /** @param {Api.StatsRow["session_lengths"]} lengths */
@@ -53,13 +53,13 @@ function sessionLengths(lengths) {
 
 /**
  * @param {Api.StatsRow[]} rows
- * @param {"hour" | "day"} by
+ * @param {"minute" | "hour" | "day"} by
  */
 function figures(rows, by) {
   const list = table({
     label: `Listeners by ${by}`, key: (/** @type {Api.StatsRow} */ row) => row.from_ms, pageSize: 12,
     columns: [
-      { label: by === "hour" ? "Hour" : "Day", cell: row => (by === "hour" ? formatDateTime : formatDate)(row.from_ms), sort: row => row.from_ms },
+      { label: by[0].toUpperCase() + by.slice(1), cell: row => (by === "day" ? formatDate : formatDateTime)(row.from_ms), sort: row => row.from_ms },
       { label: "Hours", numeric: true, cell: hours, sort: row => row.listened_ms },
       { label: "Average", numeric: true, cell: row => formatNumber(row.average_listeners, 1), sort: row => row.average_listeners },
       { label: "Peak", numeric: true, cell: peak, sort: row => row.peak_listeners ?? 0 },
@@ -71,15 +71,31 @@ function figures(rows, by) {
   return card(`By ${by}`, list.element);
 }
 
+/** @param {Api.StatsReply} reply By episode. */
+function episodePlays({ rows, total }) {
+  const list = table({
+    label: "Episode plays", key: (/** @type {Api.StatsRow} */ row) => `${row.mount} ${row.show_id} ${row.episode_id}`, pageSize: 10, search: row => row.key,
+    columns: [
+      { label: "Episode", wide: true, cell: row => row.key, sort: row => row.key },
+      { label: "Mount", cell: row => row.mount },
+      { label: "Plays", numeric: true, cell: row => formatNumber(row.episode_plays ?? 0), sort: row => row.episode_plays ?? 0 },
+    ],
+  });
+  list.update(rows);
+  const description = `${plural(total?.episode_plays ?? 0, "play")}, which the figures for live listening leave out. A listener counts once per episode and day.`;
+  return card({ title: "Episode plays", description }, list.element);
+}
+
 /** @param {import("./filters.js").Selection} selection */
 async function load({ mount, fromMs, untilMs, signal }) {
-  const by = untilMs - fromMs <= BY_HOUR_MAX_MS ? "hour" : "day";
+  const by = untilMs - fromMs <= HOUR_MS ? "minute" : untilMs - fromMs <= BY_HOUR_MAX_MS ? "hour" : "day";
   /** @param {Api.Operations["GET stats"]["query"]["by"]} grouping */
   const stats = grouping => api.get("stats", { signal, query: { mount: mount || null, from_ms: fromMs, until_ms: untilMs, by: grouping } });
   const { rows, total, coverage } = await stats(by);
+  const episodes = total?.episode_plays ? episodePlays(await stats("episode")) : null;
   if (!total || (total.listened_ms === 0 && total.sessions === 0)) {
     const text = "Choose a longer period, or share the public page. New listeners appear here within a minute.";
-    return [incomplete(coverage), card(null, emptyState({ icon: "chart", title: "No listeners in this period", text, action: linkButton("Open the public page", "/") }))];
+    return [incomplete(coverage), card(null, emptyState({ icon: "chart", title: "No live listeners in this period", text, action: linkButton("Open the public page", "/") })), episodes];
   }
   const players = await stats("player");
   const places = await stats("country");
@@ -101,6 +117,7 @@ async function load({ mount, fromMs, untilMs, signal }) {
     card("Listeners", chart.element),
     h("div", { class: "columns statistics-shares" },
       mounts && shares("Mounts", mounts.rows), shares("Players", players.rows), countryShares(places.rows), sessionLengths(total.session_lengths)),
+    episodes,
     figures(rows, by),
   ];
 }

@@ -1,0 +1,170 @@
+"""Shows and episodes: the pages Schedule and Episodes, and a DJ's own page."""
+
+import datetime
+import json
+import subprocess
+
+import support
+from playwright.sync_api import Locator, Page, expect
+from support import MARKUP, eventually
+
+
+def press(scope: Page | Locator, name: str) -> None:
+    scope.get_by_role("button", name=name, exact=True).click()
+
+
+def unfold(dialog: Locator, title: str) -> None:
+    dialog.locator("summary", has_text=title).click()
+
+
+def upload(dialog: Locator, name: str, seconds: int) -> None:
+    file = {"name": name, "mimeType": "audio/wav", "buffer": support.noise_wav(seconds)}
+    dialog.get_by_label("File", exact=True).set_input_files(file)
+    press(dialog, "Upload")
+
+
+def date_in(days: int) -> datetime.date:
+    """The test cluster's time zone is UTC."""
+    return datetime.datetime.now(datetime.UTC).date() + datetime.timedelta(days)
+
+
+class ShowsTest(support.BrowserTest):
+    def open(self, route: str) -> Page:
+        page = self.owner_page()
+        page.goto(f"{self.cluster.url()}/admin/#/{route}")
+        return page
+
+    def call(self, path: str, method: str = "GET", body: bytes | None = None) -> dict:
+        headers = self.cluster.log_in() | support.JSON
+        status, _, reply = self.cluster.request(f"/api/v1/{path}", 1, method, headers, body)
+        self.assertLess(status, 300, reply)
+        return json.loads(reply)
+
+    def settings(self, mount: str) -> dict[str, dict]:
+        return {show["settings"]["name"]: show["settings"] for show in self.call(f"mounts{mount}/shows")["items"]}
+
+    def test_show_is_created_overlapped_moved_cancelled_and_deleted(self) -> None:
+        self.cluster.create_mount("/week.mp3")
+        monday = date_in(14) - datetime.timedelta(date_in(14).weekday())
+        page = self.open(f"schedule?mount=/week.mp3&week={monday}")
+        dialog, tuesday = page.get_by_role("dialog").last, page.get_by_role("list", name="Tuesday")
+        cover = self.cluster.folder / "cover.png"
+        subprocess.run([*"ffmpeg -v error -f lavfi -i color=s=64x64 -frames:v 1".split(), cover], check=True)
+
+        press(page, "New show")
+        dialog.get_by_role("checkbox", checked=True).click()
+        press(dialog, "Create show")
+        mistakes = ["Name is required.", "Choose at least one day."]
+        expect(dialog.get_by_role("alert").get_by_role("listitem")).to_have_text(mistakes)
+        dialog.get_by_label("Name").fill(MARKUP)
+        dialog.get_by_label("Tuesday").check()
+        press(dialog, "Add a DJ")
+        dialog.get_by_label("Login name").fill("anna")
+        press(dialog, "Add DJ")
+        press(page, "Done")
+        unfold(dialog, "Description and cover")
+        dialog.locator("input[type=file]").set_input_files(cover)
+        expect(dialog.get_by_label("Cover")).to_have_value("file:cover.png")
+        unfold(dialog, "Listen again and podcast")
+        dialog.get_by_label("Podcast feed").check()
+        dialog.get_by_label("Episodes expire after").fill("7")
+        self.assert_accessible(page)
+        press(dialog, "Create show")
+        expect(tuesday).to_have_text(f"{MARKUP} 20:00–22:00")
+        wanted = {"slots": ["Tue 20:00-22:00"], "djs": ["anna"], "cover": "file:cover.png", "expire_s": 7 * 86_400}
+        self.assertLessEqual(wanted.items(), self.settings("/week.mp3")[MARKUP].items())
+
+        press(page, "New show")
+        dialog.get_by_label("Name").fill("Special")
+        dialog.get_by_label("Runs").select_option("once")
+        dialog.get_by_label("Date", exact=True).fill(str(monday + datetime.timedelta(1)))
+        dialog.get_by_label("What plays").select_option("repeat_of")
+        press(dialog, "Create show")
+        expect(page.get_by_role("status").filter(has_text="Saved, with a warning")).to_contain_text("Special")
+        expect(page.get_by_text("Special takes some or all of this time")).to_be_visible()
+        self.assert_accessible(page)
+
+        tuesday.get_by_role("button", name="Overlap").click()
+        press(dialog, "Move this date")
+        dialog.get_by_label("Date").fill(str(monday + datetime.timedelta(2)))
+        dialog.get_by_label("End").fill("01:00")
+        press(dialog, "Move")
+        page.get_by_role("list", name="Thursday").get_by_role("button", name="00:00–01:00, Moved").click()
+        press(dialog, "Restore this date")
+        tuesday.get_by_role("button", name="Overlap").click()
+        press(dialog, "Cancel this date")
+        press(dialog, "Cancel the broadcast")
+        expect(tuesday).to_contain_text("Cancelled")
+        press(page, "Next week")
+        expect(tuesday).to_have_text(f"{MARKUP} 20:00–22:00")
+
+        before = self.settings("/week.mp3")["Special"]
+        press(page, "Edit Special")
+        dialog.get_by_label("What plays").select_option("relay_urls")
+        dialog.get_by_label("URLs to relay").fill("https://partner.example/live")
+        press(dialog, "Save")
+        expect(page.get_by_role("table", name="Shows")).to_contain_text("Relay of https://partner.example/live")
+        relay = {"repeat_of": None, "relay_urls": ["https://partner.example/live"], "relay_allow_private": False}
+        self.assertEqual(self.settings("/week.mp3")["Special"], before | relay)
+        press(page, "Delete Special")
+        press(dialog, "Delete show")
+        expect(page.get_by_role("button", name="Edit Special")).to_have_count(0)
+
+        page.get_by_role("link", name=f"Episodes of {MARKUP}").click()
+        expect(page.get_by_role("group", name="Feed of")).to_contain_text("/feed.xml")
+        expect(page.get_by_role("region", name="Publishing")).to_contain_text("64")
+        self.assert_accessible(page)
+
+    def test_dj_uploads_in_advance_and_edits_an_episode_that_the_owner_publishes(self) -> None:
+        self.cluster.create_mount("/talk.mp3")
+        password = self.cluster.radioctl_json("dj", "create", "/talk.mp3", "ben")["dj"]["password"]
+        show = {"name": "Talk", "slots": [f"{date_in(-3):%a} 20:00-21:00"], "from": str(date_in(-3)), "djs": ["ben"]}
+        self.call("mounts/talk.mp3/shows", "POST", json.dumps(show).encode())
+        audio = self.cluster.folder / "past.wav"
+        audio.write_bytes(support.noise_wav(6))
+        self.cluster.radioctl("episode", "replace", "/talk.mp3", "Talk", str(date_in(-3)), str(audio))
+
+        page = self.new_page(support.PHONE)
+        page.goto(self.cluster.url() + "/admin/")
+        page.get_by_label("User name").fill("ben")
+        page.get_by_label("Password", exact=True).fill(password)
+        press(page, "Log in")
+        dialog, episodes = page.get_by_role("dialog"), page.get_by_role("table", name="Episodes")
+        page.get_by_role("button", name="Upload file: Talk").first.click()
+        upload(dialog, "<b>next.wav", 2)
+        press(dialog, "Done")
+        expect(page.get_by_role("table", name="Your broadcasts")).to_contain_text("<b>next.wav (2 s)")
+
+        episodes.get_by_role("button", name="Edit").click()
+        dialog.get_by_label("Title").fill(MARKUP)
+        press(dialog, "Save")
+        press(episodes, f"Trim: {MARKUP}")
+        dialog.get_by_label("Start", exact=True).fill("0:02")
+        dialog.get_by_label("End", exact=True).fill("0:01")
+        press(dialog, "Save")
+        expect(dialog.get_by_role("alert").last).to_contain_text("The end must be after the start.")
+        self.assert_accessible(page)
+        dialog.get_by_label("End", exact=True).fill("0:05")
+        press(dialog, "Save")
+        expect(episodes).to_contain_text("3 sTrimmed")
+        press(episodes, f"Play: {MARKUP}")
+        eventually("the episode plays", lambda: dialog.locator("audio").evaluate("it => it.played.length"))
+        press(dialog, "Done")
+        self.assert_accessible(page)
+        self.assertLessEqual(page.evaluate("document.documentElement.scrollWidth"), support.PHONE["width"])
+
+        page = self.open("episodes?mount=/talk.mp3")
+        dialog, episodes = page.get_by_role("dialog"), page.get_by_role("table", name="Episodes")
+        expect(episodes).to_contain_text("Not published")
+        press(page, "Change the publishing of Talk")
+        expect(dialog).to_contain_text("Check your licence")
+        dialog.get_by_label("Listen again").check()
+        press(dialog, "Save")
+        expect(episodes).to_contain_text("Public")
+        press(episodes, f"Replace audio: {MARKUP}")
+        upload(dialog, "edited.wav", 4)
+        expect(episodes.get_by_role("cell", name="4 s")).to_be_visible()
+        press(episodes, f"Withdraw: {MARKUP}")
+        press(dialog, "Withdraw")
+        expect(episodes).to_contain_text("Withdrawn")
+        self.assert_accessible(page)

@@ -1,0 +1,97 @@
+// The episodes of a mount's shows, and how they are published.
+
+import { api, errorText, mountPath } from "../lib/api.js";
+import { formDialog, showDialog } from "../lib/dialog.js";
+import { h, patch } from "../lib/dom.js";
+import { field, formValues, select } from "../lib/form.js";
+import { formatDuration } from "../lib/format.js";
+import { mountPicker, noMounts } from "../lib/mount-picker.js";
+import { navigate } from "../lib/page.js";
+import { canEdit } from "../lib/session.js";
+import { awaitStatus } from "../lib/status.js";
+import { toast } from "../lib/toast.js";
+import { button, card, copyField, emptyState, linkButton, notice, pageHeader } from "../lib/ui.js";
+import { EPISODES_PAGE, episodeTable } from "./episodes/list.js";
+import { publicOrigin } from "./parts/public-origin.js";
+import { publishingFields, publishingText } from "./schedule/publishing.js";
+import { loadShows, saveShow } from "./schedule/shows.js";
+
+/** @typedef {import("./schedule/shows.js").Show} Show */
+
+const REFRESH_MS = 10_000;
+const EMPTY_TEXT = "Each broadcast of a published or repeated show becomes an episode soon after it ends.";
+
+/** @param {Show} show */
+async function editPublishing(show) {
+  const { elements, read } = publishingFields(show.settings);
+  /** @param {import("../lib/form.js").Values} values */
+  const onSubmit = values => saveShow(show, before, read(values));
+  const dialog = formDialog({ title: `Publish ${show.settings.name}`, submit: "Save", onSubmit }, elements);
+  const before = read(formValues(/** @type {HTMLFormElement} */ (elements[0].closest("form"))));
+  const reply = await dialog;
+  if (reply?.warnings.length) await showDialog("Saved, with a warning", reply.warnings.map(text => notice("warn", errorText(text))));
+  else if (reply) toast(`Saved ${show.settings.name}.`);
+}
+
+/**
+ * @param {Show} show
+ * @param {Api.MountInfo} mount
+ * @param {(id: string) => unknown} edit
+ */
+function publishingRow({ id, settings, feed_path, feed_problems }, mount, edit) {
+  const expiry = (settings.listen_again || settings.podcast) && `, for ${formatDuration(1000 * (settings.expire_s ?? 0))} after each broadcast`;
+  const scheduleHref = `#/schedule?${new URLSearchParams({ mount: mount.name })}`;
+  return h("li", { "data-show": id },
+    h("div", { class: "card-header" },
+      h("div", {}, h("h3", {}, settings.name), h("p", { class: "muted" }, publishingText(settings), expiry)),
+      canEdit(mount.name) && button("Change", () => edit(id), { small: true, ariaLabel: `Change the publishing of ${settings.name}` })),
+    feed_path && copyField(`Feed of ${settings.name}`, publicOrigin(mount) + feed_path),
+    feed_problems.length > 0 && notice("warn", h("strong", {}, "Podcast directories would reject this feed."),
+      feed_problems.map(text => h("p", {}, errorText(text))),
+      h("p", {}, "The show's description and cover are on the ", h("a", { href: scheduleHref }, "Schedule page"), ".")));
+}
+
+/** @param {import("../lib/page.js").Page} page */
+export default async function render(page) {
+  const { signal, query } = page;
+  const [mounts, first] = await Promise.all([api.all("mounts", { signal }), api.get("shows", { query: { limit: 1 }, signal }), awaitStatus(signal)]);
+  const name = query.get("mount") ?? first.items[0]?.mount ?? mounts[0]?.name;
+  const header = pageHeader("Episodes", { description: "Past broadcasts, for listening again and as podcasts." });
+  if (!name) return page.root.append(header, noMounts("Episodes come from the shows of a mount."));
+  let shows = await loadShows(name, signal);
+  const toolbar = h("div", { class: "toolbar" }, mountPicker(mounts, name, mount => navigate(`#/episodes?${new URLSearchParams({ mount })}`)));
+  page.root.append(header, toolbar);
+  if (shows.length === 0) {
+    const action = linkButton("Open the schedule", `#/schedule?${new URLSearchParams({ mount: name })}`, { kind: "primary" });
+    return page.root.append(card(null, emptyState({ icon: "headphones", title: "No shows yet", text: EMPTY_TEXT, action })));
+  }
+
+  const mount = await api.get(mountPath(name), { signal });
+  const chosen = select("show", [["", "All shows"], ...shows.map(show => [show.id, show.settings.name])], query.get("show"));
+  const publishing = h("ul", { class: "divided" });
+  const episodes = episodeTable({ mayEdit: canEdit(name), refresh, emptyText: EMPTY_TEXT });
+  /** @param {string} id */
+  const edit = async id => {
+    const show = shows.find(it => it.id === id);
+    if (show) await editPublishing(show).then(refresh);
+  };
+  async function refresh() {
+    shows = await loadShows(name, signal);
+    // Somebody may have deleted the chosen show.
+    if (!shows.some(show => show.id === chosen.value)) chosen.value = "";
+    const show = chosen.value;
+    const items = await api.all("episodes", { query: { mount: name, show: show || null, limit: EPISODES_PAGE }, signal });
+    if (show !== chosen.value) return;
+    episodes.update(items);
+    patch(publishing, shows.filter(it => !show || it.id === show).map(it => publishingRow(it, mount, edit)));
+  }
+  chosen.addEventListener("change", () => {
+    page.setQuery({ mount: name, show: chosen.value || null });
+    refresh().catch(() => page.reload());
+  });
+  await refresh();
+  page.every(REFRESH_MS, refresh);
+  toolbar.append(field("Show", chosen));
+  page.root.append(card(null, episodes.element),
+    card({ title: "Publishing", description: "It is off until you turn it on for a show, because streaming licences do not cover podcasts." }, publishing));
+}
