@@ -11,7 +11,9 @@ use crate::{
     cluster_settings::ClusterCommand,
     dj::{DjCommand, SourceCommand},
     dns::DnsCommand,
-    duration, exit,
+    duration,
+    episode::EpisodeCommand,
+    exit,
     files::FileCommand,
     full_backup::BucketOptions,
     library::LibraryCommand,
@@ -191,6 +193,9 @@ pub(crate) enum Command {
     /// Manage the schedule: shows with DJs, playlists, relays and repeats
     #[command(subcommand, after_help = "To see a mount's settings, run radioctl show-mount.")]
     Show(ShowCommand),
+    /// Manage the episodes of shows, and upload files for coming broadcasts
+    #[command(subcommand)]
+    Episode(EpisodeCommand),
     /// Manage DJs, who stream to a mount with their own passwords
     Dj {
         #[command(subcommand)]

@@ -67,6 +67,7 @@ impl Session {
             Command::Playlist(command) => self.playlist(command).await,
             Command::Queue(args) => self.queue(args).await,
             Command::Show(command) => self.shows(command).await,
+            Command::Episode(command) => self.episode(command).await,
             Command::Dj { command } => self.dj(command).await,
             Command::Source { command } => self.source(command).await,
             Command::Listener { command } => self.listener(command).await,
@@ -300,6 +301,7 @@ macro_rules! rpc_clients {
 rpc_clients!(
     admin_client::AdminClient,
     alerts_client::AlertsClient,
+    episodes_client::EpisodesClient,
     library_client::LibraryClient,
     logins_client::LoginsClient,
     ops_client::OpsClient,

@@ -175,6 +175,7 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Playlist(PlaylistCommand::List | PlaylistCommand::Show { .. })
         | Command::Queue(_)
         | Command::Show(_)
+        | Command::Episode(_)
         | Command::ListMounts
         | Command::ShowMount { .. }
         | Command::EditMount { .. }

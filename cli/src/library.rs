@@ -15,7 +15,10 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tonic::Status;
 
-pub(crate) use self::walk::library_path;
+pub(crate) use self::{
+    upload::transfer::{CHUNK_TIMEOUT, Chunk, Destination, Transfer, TransferError},
+    walk::library_path,
+};
 use crate::{
     command::{Connection, Outcome, Session},
     confirm,

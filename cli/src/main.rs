@@ -17,6 +17,7 @@ mod dj;
 mod dns;
 mod drain;
 mod duration;
+mod episode;
 mod error;
 mod exit;
 mod files;

@@ -1,18 +1,18 @@
 //! `library add`: uploads several files at a time, and sums up the results.
 
-mod transfer;
+pub(super) mod transfer;
 
 use std::{
     cell::{Cell, RefCell},
     collections::BTreeSet,
     path::PathBuf,
-    time::Duration,
 };
 
+use autoradio_proto::admin::UploadTrackRequest;
 use indicatif::ProgressBar;
 use tokio::time::Instant;
 
-use self::transfer::{Transfer, TransferError};
+use self::transfer::{CHUNK_TIMEOUT, Transfer, TransferError};
 use super::{
     Library,
     walk::{self, LocalFile},
@@ -26,9 +26,6 @@ use crate::{
     json, progress, render, sanitize,
     upload_summary::{FileNote, UploadSummary},
 };
-
-/// The minimum timeout of a call. It lets three chunks share an uplink of 0.5 Mbit/s.
-const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The state that the concurrent transfers share.
 struct Upload<'a> {
@@ -84,7 +81,10 @@ impl Upload<'_> {
                 progress::bytes(&self.bar, done, self.total_bytes);
             };
             show_progress(0);
-            let transfer = Transfer { session: &self.session, library: &mut library, mount: self.mount, file };
+            let destination =
+                UploadTrackRequest { mount: self.mount.into(), path: file.path.clone(), ..Default::default() };
+            let (session, bytes) = (&self.session, file.bytes);
+            let transfer = Transfer { session, client: &mut library, destination, file: &file.file, bytes };
             match transfer.run(&show_progress).await {
                 Ok(reply) => {
                     let mut summary = self.summary.borrow_mut();

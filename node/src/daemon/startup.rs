@@ -74,6 +74,11 @@ pub(super) async fn start(
     context.history.start();
     context.recordings.start();
     context.sources.playout.library().start();
+    autoradio_episodes::start(&autoradio_episodes::Context {
+        library: context.sources.playout.library().clone(),
+        recordings: context.recordings.clone(),
+        history: context.history.clone(),
+    });
     context.sources.playout.start();
     context.public.start();
     Ok(())

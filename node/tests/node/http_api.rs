@@ -2,6 +2,7 @@
 
 mod audio_access;
 mod editing;
+mod episodes;
 mod live;
 mod roles;
 mod shows;

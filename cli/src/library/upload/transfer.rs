@@ -2,6 +2,7 @@
 
 use std::{
     io::{self, SeekFrom},
+    path::Path,
     time::Duration,
 };
 
@@ -13,20 +14,21 @@ use tokio::{
     io::{AsyncReadExt, AsyncSeekExt},
     time::{Instant, sleep},
 };
-use tonic::{Code, Status};
+use tonic::{Code, Response, Status};
 
 use crate::{
     command::{RpcClient, Session},
     error::{CliError, Effect},
-    library::{Library, walk::LocalFile},
+    library::Library,
 };
 
-const WHAT: &str = "library add";
+/// The minimum timeout of a call. It lets three chunks share an uplink of 0.5 Mbit/s.
+pub(crate) const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pauses before each retry of a file. Together they outlast an election or a node's restart.
 const RETRY_PAUSES_S: [u64; 5] = [1, 2, 4, 8, 15];
 
 #[derive(Debug)]
-pub(super) enum TransferError {
+pub(crate) enum TransferError {
     /// Only this file is affected.
     File(String),
     /// The other files would fail too.
@@ -53,29 +55,70 @@ impl From<CliError> for TransferError {
     }
 }
 
-pub(super) struct Transfer<'a> {
-    pub(super) session: &'a Session,
-    /// Replaced by a new connection before each retry.
-    pub(super) library: &'a mut Library,
-    pub(super) mount: &'a str,
-    pub(super) file: &'a LocalFile,
+/// The fields that every call of an upload has.
+#[derive(Clone)]
+pub(crate) struct Chunk {
+    pub(crate) bytes: u64,
+    pub(crate) key: String,
+    pub(crate) offset: u64,
+    pub(crate) data: Bytes,
 }
 
-impl Transfer<'_> {
+/// The other fields of an upload's request, and the call that sends it.
+pub(crate) trait Destination {
+    type Client: RpcClient;
+    type Reply;
+
+    /// The command, for error messages.
+    fn command(&self) -> String;
+    async fn send(&self, client: &mut Self::Client, chunk: Chunk) -> Result<Response<Self::Reply>, Status>;
+    /// The reply's `state` and `offset`.
+    fn progress(reply: &Self::Reply) -> (&str, u64);
+}
+
+impl Destination for UploadTrackRequest {
+    type Client = Library;
+    type Reply = UploadTrackReply;
+
+    fn command(&self) -> String {
+        "library add".into()
+    }
+
+    async fn send(&self, client: &mut Library, chunk: Chunk) -> Result<Response<Self::Reply>, Status> {
+        let Chunk { bytes, key, offset, data } = chunk;
+        client.upload_track(Self { bytes, key, offset, data, ..self.clone() }).await
+    }
+
+    fn progress(reply: &Self::Reply) -> (&str, u64) {
+        (&reply.state, reply.offset)
+    }
+}
+
+pub(crate) struct Transfer<'a, D: Destination> {
+    pub(crate) session: &'a Session,
+    /// Replaced by a new connection before each retry.
+    pub(crate) client: &'a mut D::Client,
+    pub(crate) destination: D,
+    pub(crate) file: &'a Path,
+    pub(crate) bytes: u64,
+}
+
+impl<D: Destination> Transfer<'_, D> {
     /// Returns the node's final reply. Calls `show_progress` with the number of bytes that the node has.
-    pub(super) async fn run(mut self, show_progress: &impl Fn(u64)) -> Result<UploadTrackReply, TransferError> {
-        let LocalFile { file, path, bytes } = self.file;
-        let mut file = File::open(file).await?;
-        let (mount, key) = (self.mount.into(), sha256(&mut file, *bytes).await?);
-        let first = UploadTrackRequest { mount, path: path.clone(), bytes: *bytes, key, offset: 0, data: Bytes::new() };
-        let (mut request, mut pauses_s, mut is_retry) = (first.clone(), RETRY_PAUSES_S.into_iter(), false);
+    pub(crate) async fn run(mut self, show_progress: &impl Fn(u64)) -> Result<D::Reply, TransferError> {
+        let (mut file, bytes) = (File::open(self.file).await?, self.bytes);
+        let first = Chunk { bytes, key: sha256(&mut file, bytes).await?, offset: 0, data: Bytes::new() };
+        let (mut chunk, mut pauses_s, mut is_retry) = (first.clone(), RETRY_PAUSES_S.into_iter(), false);
         loop {
-            request = match self.send(request, std::mem::take(&mut is_retry)).await {
-                Ok(reply) if matches!(reply.state.as_str(), "added" | "duplicate") => return Ok(reply),
-                Ok(UploadTrackReply { state, offset, .. }) => {
-                    let offset = if state == "measuring" { *bytes } else { offset.min(*bytes) };
+            chunk = match self.send(chunk, std::mem::take(&mut is_retry)).await {
+                Ok(reply) => {
+                    let offset = match D::progress(&reply) {
+                        ("added" | "duplicate", _) => return Ok(reply),
+                        ("measuring", _) => bytes,
+                        (_, offset) => offset.min(bytes),
+                    };
                     show_progress(offset);
-                    UploadTrackRequest { offset, data: read_chunk(&mut file, offset, *bytes).await?, ..first.clone() }
+                    Chunk { offset, data: read_chunk(&mut file, offset, bytes).await?, ..first.clone() }
                 }
                 Err(error) => {
                     let pause_s = pauses_s.next().filter(|_| is_transient(&error)).ok_or(error)?;
@@ -87,18 +130,20 @@ impl Transfer<'_> {
         }
     }
 
-    async fn send(&mut self, request: UploadTrackRequest, reconnect: bool) -> Result<UploadTrackReply, CliError> {
-        let deadline = Instant::now() + self.session.timeout;
+    async fn send(&mut self, chunk: Chunk, reconnect: bool) -> Result<D::Reply, CliError> {
+        let (deadline, what) = (Instant::now() + self.session.timeout, self.destination.command());
         if reconnect {
-            *self.library = Library::on(self.session.connect(deadline).await?);
+            *self.client = D::Client::on(self.session.connect(deadline).await?);
         }
-        let (offset, is_opening) = (request.offset, request.offset == 0 && request.data.is_empty());
+        let (offset, is_opening) = (chunk.offset, chunk.offset == 0 && chunk.data.is_empty());
         // Repeating an upload is as safe as repeating a read.
-        let reply = self.library.upload_track(request);
-        let reply = self.session.await_response(WHAT, Effect::Reads, deadline, reply).await?;
-        if reply.state == "receiving" && reply.offset == offset && !is_opening {
-            let status = Status::aborted("the node does not accept the data; try again");
-            return Err(CliError::Rejected { what: WHAT.into(), status });
+        let reply = self.destination.send(self.client, chunk);
+        let reply = self.session.await_response(&what, Effect::Reads, deadline, reply).await?;
+        if D::progress(&reply) == ("receiving", offset) && !is_opening {
+            return Err(CliError::Rejected {
+                what,
+                status: Status::aborted("the node does not accept the data; try again"),
+            });
         }
         Ok(reply)
     }
@@ -157,7 +202,7 @@ mod tests {
             (Code::PermissionDenied, false, false),
             (Code::ResourceExhausted, false, false),
         ] {
-            let error = CliError::Rejected { what: WHAT.into(), status: Status::new(code, "") };
+            let error = CliError::Rejected { what: String::new(), status: Status::new(code, "") };
             assert_eq!((is_transient(&error), matches!(error.into(), TransferError::File(_))), (is_retried, continues));
         }
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use autoradio_episodes::expired_count;
 use autoradio_files::{layout::timestamp, rules::deletion::DELAY_MS};
 use autoradio_machine::{Catalog, MountName, Setting};
 use autoradio_placement::settings::ClusterSettings;
@@ -101,5 +102,12 @@ pub(crate) async fn expired(context: &Context) -> Vec<String> {
         expired.extend(history(context, setting, (0, now_ms), deadline).await);
     }
     expired.extend(recordings(context, context.recordings.mounts(), now_ms, deadline).await);
+    match crate::shows::time_zone(&context.raft).await.map(|zone| expired_count(&context.raft.catalog(), &zone, now_ms))
+    {
+        Ok(0) => {}
+        Ok(1) => expired.push("1 episode or uploaded file".into()),
+        Ok(count) => expired.push(format!("{count} episodes and uploaded files")),
+        Err(_) => expired.push("any expired episodes".into()),
+    }
     expired
 }

@@ -11,6 +11,7 @@ mod connected_listeners;
 mod context;
 mod djs;
 mod dns;
+mod episodes;
 mod error;
 mod etag;
 mod expiry;
@@ -41,6 +42,7 @@ pub use backup::run_nightly_backups;
 pub use connected_listeners::ConnectedListener;
 pub use context::{Context, NoNode, NodeHandle};
 pub use djs::{DjSession, DjState};
+pub use episodes::DjCaller;
 pub use etag::{ETag, IfMatch};
 pub use library::{ReadTrack, TrackPart};
 pub use listening::upkeep::maintain_listener_access;
@@ -75,5 +77,6 @@ pub fn services(node: &NodeHandle) -> Routes {
         .add_service(history::history(node.clone()))
         .add_service(library::service(node.clone()))
         .add_service(shows::service(node.clone()))
+        .add_service(episodes::service(node.clone()))
         .add_service(recordings::recordings(node.clone()))
 }

@@ -45,7 +45,7 @@ pub(crate) async fn run(context: &Context) {
             let progress = known.entry(pending.key).or_insert_with(new);
             let (view, waited) = (ctx.view.now(), progress.first_seen.elapsed());
             let before = nodes_before(&pending.mount, view.catalog.members.keys().copied(), view.me);
-            let turn = before.into_iter().filter(|node| is_alive(&view, *node)).map(|_| TURN).sum();
+            let turn: Duration = before.into_iter().filter(|node| is_alive(&view, *node)).map(|_| TURN).sum();
             if waited < turn || progress.next_attempt.is_none_or(|at| at > now) {
                 continue;
             }

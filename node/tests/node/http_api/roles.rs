@@ -66,6 +66,15 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("POST mounts/{mount}/shows", Operator, 201, r#"{"name": "{name}", "slots": ["2099-01-06 20:00-22:00"]}"#),
     ("PATCH mounts/{mount}/shows/{name}", Operator, 200, r#"{"settings": {"description": "Jazz"}}"#),
     ("PUT mounts/{mount}/shows/{name}/broadcasts/{date}", Operator, 200, r#"{"state": "cancelled"}"#),
+    ("GET episodes", Viewer, 200, ""),
+    ("GET mounts/{mount}/shows/{name}/episodes/{episode}", Viewer, 404, ""),
+    ("PATCH mounts/{mount}/shows/{name}/episodes/{episode}", Operator, 404, "{}"),
+    ("GET mounts/{mount}/shows/{name}/episodes/{episode}/audio", Operator, 404, ""),
+    ("POST mounts/{mount}/shows/{name}/episodes/{episode}/audio?name=a&bytes=9&key=a", Operator, 409, ""),
+    ("GET uploads", Viewer, 200, ""),
+    ("POST mounts/{mount}/shows/{name}/broadcasts/{date}/upload?name=a&bytes=9&key=a", Operator, 409, ""),
+    ("GET mounts/{mount}/shows/{name}/broadcasts/{date}/upload", Operator, 404, ""),
+    ("DELETE mounts/{mount}/shows/{name}/broadcasts/{date}/upload", Operator, 404, ""),
     ("DELETE mounts/{mount}/shows/{name}", Operator, 200, ""),
     ("GET mounts/{mount}/shows/{name}", Viewer, 404, ""),
     ("GET sources", Viewer, 200, ""),
@@ -131,6 +140,15 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET events?types=status", Viewer, 200, ""),
     ("GET dj", Dj, 200, ""),
     ("PUT dj/title", Dj, 204, r#"{"title": "A song"}"#),
+    ("GET dj/episodes", Dj, 200, ""),
+    ("GET dj/shows/{name}/episodes/{episode}", Dj, 403, ""),
+    ("PATCH dj/shows/{name}/episodes/{episode}", Dj, 403, "{}"),
+    ("GET dj/shows/{name}/episodes/{episode}/audio", Dj, 403, ""),
+    ("POST dj/shows/{name}/episodes/{episode}/audio?name=a&bytes=9&key=a", Dj, 403, ""),
+    ("GET dj/uploads", Dj, 200, ""),
+    ("POST dj/shows/{name}/broadcasts/{date}/upload?name=a&bytes=9&key=a", Dj, 403, ""),
+    ("GET dj/shows/{name}/broadcasts/{date}/upload", Dj, 403, ""),
+    ("DELETE dj/shows/{name}/broadcasts/{date}/upload", Dj, 403, ""),
     ("GET dj/recordings", Dj, 200, ""),
     ("GET dj/recordings/audio?from_ms=1&until_ms=2", Dj, 403, ""),
     ("GET dj/live", Dj, 400, ""),
@@ -195,6 +213,7 @@ async fn add_music(owner: &Client, caller: &Caller) {
 async fn try_route(caller: &Caller, route: &str, body: &str, id: &str) -> Reply {
     let mount = if route == "DELETE mounts/{mount}" { "dj%2F{name}" } else { "dj%2Flive" };
     let line = route.replace("settings/{name}", "settings/station-name").replace("{mount}", mount);
+    let line = line.replace("{episode}", "20990106-2000");
     let line = line.replace("{track}", "one.mp3").replace("{entry}", "1").replace("{date}", "2099-01-06");
     let line =
         line.replace("{node}", "n0").replace("{kind}", "ppl").replace("{id}", id).replace("{name}", &caller.name);

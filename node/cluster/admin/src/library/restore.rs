@@ -1,4 +1,4 @@
-//! Adds the tracks and playlists of a backup that a running cluster lacks.
+//! Adds the tracks, playlists, episodes and uploads of a backup that a running cluster lacks.
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
@@ -11,8 +11,10 @@ use crate::{error::from_raft, mounts};
 
 /// With the longest paths and tags, this many tracks still fit into one log entry.
 const TRACKS_PER_WRITE: usize = 50;
+/// The same for episodes with the longest chapters.
+const EPISODES_PER_WRITE: usize = 6;
 
-/// Returns the numbers of tracks and of playlists that were added.
+/// Returns the numbers of tracks and of playlists that were added. The audio of an episode or an upload counts as a track.
 pub(crate) async fn restore(raft: &RaftHandle, asker: &Requester, saved: &Library) -> Result<(usize, usize), Status> {
     let running = mounts::current(raft).await?;
     let (start, own) = (|| LibraryWrite::new(None, running.revision), &running.library);
@@ -33,5 +35,13 @@ pub(crate) async fn restore(raft: &RaftHandle, asker: &Requester, saved: &Librar
     for (name, playlist) in &playlists {
         propose(start().playlist(name, Some(playlist))).await?;
     }
-    Ok((tracks.len(), playlists.len()))
+    let episodes: Vec<_> = saved.episodes.iter().filter(|(key, _)| !own.episodes.contains_key(*key)).collect();
+    for batch in episodes.chunks(EPISODES_PER_WRITE) {
+        propose(batch.iter().fold(start(), |write, (key, it)| write.episode(**key, None, Some(it), 0))).await?;
+    }
+    let uploads: Vec<_> = saved.uploads.iter().filter(|(key, _)| !own.uploads.contains_key(*key)).collect();
+    for batch in uploads.chunks(TRACKS_PER_WRITE) {
+        propose(batch.iter().fold(start(), |write, (key, it)| write.upload(**key, None, Some(it), 0))).await?;
+    }
+    Ok((tracks.len() + episodes.len() + uploads.len(), playlists.len()))
 }

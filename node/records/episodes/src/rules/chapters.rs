@@ -32,7 +32,9 @@ impl Positions {
         let chapter = |(period, title): (Range<u64>, String)| {
             let start_ms = self.position_ms(period.start);
             let mut title = title.replace(char::is_control, " ").trim().to_owned();
-            title.truncate(title.floor_char_boundary(Episode::TITLE_BYTES_MAX));
+            while title.len() > Episode::TITLE_BYTES_MAX {
+                title.pop();
+            }
             let is_audible = self.position_ms(period.end) >= start_ms + CHAPTER_MS_MIN && !title.is_empty();
             is_audible.then_some(Chapter { start_ms: if start_ms < CHAPTER_MS_MIN { 0 } else { start_ms }, title })
         };

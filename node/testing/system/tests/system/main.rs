@@ -7,6 +7,7 @@ mod cluster;
 mod demo;
 mod disks;
 mod encoders;
+mod episodes;
 mod failover;
 mod fallback_formats;
 mod fuzz;

@@ -9,6 +9,7 @@ mod change;
 mod cluster;
 mod djs;
 mod domain;
+mod episodes;
 mod events;
 mod files;
 mod history;
@@ -46,6 +47,7 @@ pub(crate) fn routes() -> OpenApiRouter<Api> {
         cluster::routes(),
         djs::routes(),
         domain::routes(),
+        episodes::routes(),
         events::routes(),
         files::routes(),
         history::routes(),

@@ -6,6 +6,7 @@ use autoradio_admin::ReadTrack;
 use axum::{body::Body, extract::State, http::HeaderMap, response::Response};
 use bytes::Bytes;
 use futures_util::{Stream, stream};
+use tonic::Status;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::tracks::{TrackPath, find};
@@ -44,22 +45,35 @@ async fn download_track(
         FileHead { bytes: track.bytes, version: &track.id, name, content_type: media_type(name), is_attachment: false };
     // The first read precedes the response, so that a missing permission or missing audio gets its own status.
     let offset = head.range(Some(&headers)).filter(|range| !range.is_empty()).map_or(0, |range| range.start);
-    let first = api.admin.read_track(login.request(ReadTrack { track: track.id.clone(), offset })).await?.data;
-    Ok(head.respond(Some(&headers), |range| Body::from_stream(parts(api, login, track.id.clone(), range, first))))
-}
-
-/// Reads one part at a time, starting with `first`. The stream breaks off when the login or the permission ends.
-fn parts(api: Api, login: Login, id: String, range: Range<u64>, first: Bytes) -> impl Stream<Item = io::Result<Bytes>> {
-    let end = range.end;
-    stream::try_unfold((range.start, Some(first)), move |(offset, ready)| {
+    let id = track.id.clone();
+    let read = move |offset| {
         let (api, is_logged_in) = (api.clone(), login.is_current());
         let request = login.request(ReadTrack { track: id.clone(), offset });
         async move {
+            if !is_logged_in {
+                return Err(Status::unauthenticated("the login has ended"));
+            }
+            Ok(api.admin.read_track(request).await?.data)
+        }
+    };
+    let first = read(offset).await?;
+    Ok(head.respond(Some(&headers), |range| Body::from_stream(parts(range, first, read))))
+}
+
+/// Reads one part at a time, starting with `first`. The stream breaks off when `read` fails.
+pub(super) fn parts<F: Future<Output = Result<Bytes, Status>>>(
+    range: Range<u64>,
+    first: Bytes,
+    read: impl Fn(u64) -> F,
+) -> impl Stream<Item = io::Result<Bytes>> {
+    let end = range.end;
+    stream::try_unfold((range.start, Some(first)), move |(offset, ready)| {
+        let part = read(offset);
+        async move {
             let mut data = match ready {
                 _ if offset >= end => return Ok(None),
-                _ if !is_logged_in => return Err(io::ErrorKind::PermissionDenied.into()),
                 Some(data) => data,
-                None => api.admin.read_track(request).await.map_err(io::Error::other)?.data,
+                None => part.await.map_err(io::Error::other)?,
             };
             if data.is_empty() {
                 return Err(io::ErrorKind::UnexpectedEof.into());
@@ -72,7 +86,7 @@ fn parts(api: Api, login: Login, id: String, range: Range<u64>, first: Bytes) ->
 }
 
 /// Always an audio type, because users choose the name and the content, and a browser must not run either as a page.
-fn media_type(name: &str) -> &'static str {
+pub(super) fn media_type(name: &str) -> &'static str {
     match name.rsplit('.').next().unwrap_or_default().to_ascii_lowercase().as_str() {
         "aac" => "audio/aac",
         "m4a" | "mp4" => "audio/mp4",

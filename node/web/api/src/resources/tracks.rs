@@ -21,7 +21,7 @@ use crate::{
 };
 
 /// Long enough for a whole chunk at 32 kbit/s.
-const CHUNK_TIMEOUT: Duration = Duration::from_secs(300);
+pub(super) const CHUNK_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
     OpenApiRouter::default().routes(routes!(list_tracks, upload_track)).routes(routes!(delete_tracks)).routes(routes!(
