@@ -124,6 +124,16 @@ pub(crate) async fn forget(raft: &RaftHandle, kind: Kind, revision: Revision) {
     write_if_unchanged(raft, kind, revision, Op::Delete(delete)).await;
 }
 
+/// Deletes the removal of a node that is back in service, so that a later drain does not resume it.
+pub(crate) async fn cancel_removal(raft: &RaftHandle, node: NodeId) -> Result<(), Status> {
+    let kind = Kind::Removal(node);
+    if read(raft, kind).is_none() {
+        return Ok(());
+    }
+    let delete = Command::Delete(DeleteRequest { key: kind.key(), ..DeleteRequest::default() });
+    raft.propose(delete).await.map(drop).map_err(|error| from_raft(&error))
+}
+
 /// Changes the stored form of `operation`. Does nothing if it was deleted or replaced.
 async fn update(raft: &RaftHandle, kind: Kind, operation: &Operation, change: impl FnOnce(Operation) -> Operation) {
     let is_same = |(it, _): &Stored| (it.node, it.requested_ms) == (operation.node, operation.requested_ms);

@@ -232,6 +232,9 @@ impl Admin for AdminService {
         }
         let update = MemberUpdate { id, drained: Some(request.drained), ..MemberUpdate::default() };
         context.raft.propose_as(&asker, Command::MemberUpdate(update)).await.map_err(|error| from_raft(&error))?;
+        if !request.drained {
+            crate::operations::cancel_removal(&context.raft, id).await?;
+        }
         Ok(Response::new(SetDrainedReply {}))
     }
 

@@ -12,13 +12,15 @@ ROOT = Path(__file__).resolve().parents[4]
 TERMINAL_ONLY = re.compile(r"^node/(src|testing|streaming/(send|demo|icy)|cluster/(core|etcd))/|tests?\b|client_folder")
 EXAMPLES = {
     "no mount /a; list mounts with: radioctl list-mounts": "no mount /a; list mounts on the Mounts page",
-    "remove the intro first: radioctl edit-mount '/a b' --clear intro": "remove the intro first: use the Settings tab of /a b",
+    "remove the intro first: radioctl edit-mount '/a b' --clear intro": (
+        "remove the intro first: use the Settings tab of /a b"
+    ),
     "radioctl cluster set domain radio.example.org": "Set domain on the Domain page",
     "Use them:\nradioctl dns add a.test A 192.0.2.1\nradioctl cluster set nameservers a.test,b.test": (
         "Use them:\nradioctl dns add a.test A 192.0.2.1\nSet nameservers to a.test,b.test on the Settings page"
     ),
-    "check radioctl status for unreachable nodes, and try again": "check the Overview page for unreachable nodes, and try again",
-    'no track "radioctl status" is available; see radioctl library list': 'no track "radioctl status" is available; see the Music page',
+    "check radioctl status for unreachable nodes": "check the Overview page for unreachable nodes",
+    'no track "radioctl status"; see radioctl library list': 'no track "radioctl status"; see the Music page',
     "run radioctl cluster secure": "run radioctl cluster secure",
 }
 
@@ -30,7 +32,8 @@ def messages_with_commands() -> list[str]:
         if not TERMINAL_ONLY.search(str(file.relative_to(ROOT))):
             code = re.sub(r"^\s*//.*|'\\?\"'", "", file.read_text().split("#[cfg(test)]\nmod tests {")[0], flags=re.M)
             literals = [text for text in re.findall(r'"((?:[^"\\]|\\.)*)"', code, re.S) if "radioctl " in text]
-            messages += [re.sub(r"{[^}]*}", "x", re.sub(r"\\\n\s*", "", text).replace("\\n", "\n")) for text in literals]
+            texts = [re.sub(r"\\\n\s*", "", text).replace("\\n", "\n") for text in literals]
+            messages += [re.sub(r"{[^}]*}", "x", text) for text in texts]
     return messages
 
 
@@ -40,7 +43,8 @@ class Advice(support.BrowserTest):
         expect(page.get_by_role("heading", name="Overview")).to_be_visible()
 
         def rewrite(texts: list[str]) -> list[str]:
-            return page.evaluate("all => import('/static/console/advice/rewrite.js').then(it => all.map(it.forConsole))", texts)
+            script = "all => import('/static/console/advice/rewrite.js').then(it => all.map(it.forConsole))"
+            return list(page.evaluate(script, texts))
 
         self.assertEqual(rewrite(list(EXAMPLES)), list(EXAMPLES.values()))
 
@@ -49,7 +53,7 @@ class Advice(support.BrowserTest):
             ".then(it => Object.fromEntries([...it.PLACES].map(([name, place]) => [name, place !== null])))"
         )
         reference = (ROOT / "docs/reference/radioctl.md").read_text()
-        commands = re.findall(r"^#+ `?radioctl ([a-z -]+)", reference, re.M)
+        commands = re.findall(r"^##+ `?([a-z][a-z -]+)", reference, re.M)
         self.assertGreater(len(commands), 50)
         unplaced = [name for name in commands if name not in has_page and name.split()[0] not in has_page]
         self.assertEqual(unplaced, [], "add these commands to web/advice/commands.js")
@@ -62,7 +66,7 @@ class Advice(support.BrowserTest):
                     self.assertRegex(rest, "--raw|--resolver", message)
 
         # An error that passes through the console's client, and the same error for a script.
-        page.goto(f"{self.cluster.url()}/admin/#/mounts/missing.mp3")
-        expect(page.get_by_text("list mounts on the Mounts page")).to_be_visible()
+        request = "import('/static/console/lib/api.js').then(it => it.api.get('mounts/missing.mp3')).catch(String)"
+        self.assertIn("list mounts on the Mounts page", page.evaluate(request))
         _, _, body = self.cluster.request("/api/v1/mounts/missing.mp3", headers=self.cluster.log_in())
         self.assertIn("radioctl list-mounts", json.loads(body)["detail"])

@@ -67,7 +67,9 @@ class Setup(support.BrowserTest):
         expect(page.get_by_text("0 of 7 steps are done")).to_be_visible()
         self.inspect("checklist")
         press(page, "Create account")
-        submit(page, "Create account", {"User name": "olga", "New password": PASSWORD, "Repeat the password": PASSWORD})
+        submit(page, "Create account", {"User name": "olga", "New password": "a" * 12, "Repeat the password": "a" * 12})
+        expect(page.get_by_role("dialog")).to_contain_text("too easy to guess")
+        submit(page, "Create account", {"New password": PASSWORD, "Repeat the password": PASSWORD})
         expect(page.get_by_text("1 of 7 steps are done")).to_be_visible()
 
         self.put_music_on_air()

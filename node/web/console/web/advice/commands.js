@@ -6,7 +6,11 @@ const DOMAIN = "the Domain page";
 /** @typedef {string | ((words: string[]) => string) | null} Place A function gets the command's arguments. Null: only radioctl can do it. */
 
 /** @type {(name: string) => (words: string[]) => string} */
-const mountTab = name => words => `the ${name} tab of ${words.find(word => /^'?\//.test(word) && word !== "/PATH")?.replace(/^'|'$/g, "") ?? "the mount"}`;
+const mountTab = name => words => {
+  // The path after an option is another mount.
+  const path = words.slice(0, 2).find((word, index) => /^'?\/(?!PATH$)/.test(word) && !words[index - 1]?.startsWith("-"));
+  return `the ${name} tab of ${path?.replace(/^'|'$/g, "") ?? "the mount"}`;
+};
 
 /** @param {string[]} words */
 function mountSetting(words) {
@@ -62,6 +66,9 @@ export const PHRASES = [
   [/check with radioctl whether/, "check whether"],
   [/put KEY_ID:SECRET into a file and run: (radioctl cluster set \S+) - < FILE/, "run $1"],
   [/run radioctl node leave on (.+?)\. To give it up, use radioctl node remove --discard-data/, "start $1 and remove it then. To give it up, select “Give up data that has no other copy”"],
+  [/switch it on with: /, "run "],
+  [/^Run radioctl auth enable\. (.*): see radioctl user add/, "Choose “Require a login” on the People page. $1"],
+  [/radioctl playlist list, or run: /, ""],
   [/radioctl listener add turns this on/, "Adding an account turns this on"],
   [/radioctl status shows the copies/, "The Servers page shows the copies"],
   [/; run radioctl doctor$/, "; create the records that the Domain page lists"],

@@ -6,7 +6,13 @@ import { formatDateTime } from "../../lib/format.js";
 import { table } from "../../lib/table.js";
 import { button, card, emptyState } from "../../lib/ui.js";
 
-const HOOKS_KEY = "autoradio/cluster/hooks";
+/** The log describes these changes only as stored keys. Webhooks and alerts have URLs that may be secret. */
+const STORED_KEYS = [
+  { prefix: "autoradio/cluster/hooks", text: "Webhooks changed" },
+  { prefix: "autoradio/cluster/alerts", text: "Alerts changed" },
+  { prefix: "autoradio/jobs/operations/backup", text: "Backup started" },
+  { prefix: "autoradio/jobs/operations/removal/", text: "Removal of a server started" },
+];
 
 /**
  * @param {string} label
@@ -18,8 +24,8 @@ function value(label, text) {
 
 /** @param {Api.AuditEntry} entry */
 function change(entry) {
-  // The log describes the webhooks only as a stored key, because their URLs may be secret.
-  if (entry.target === HOOKS_KEY) return h("strong", {}, "Webhooks changed");
+  const stored = STORED_KEYS.find(({ prefix }) => entry.target.startsWith(prefix));
+  if (stored) return h("strong", {}, stored.text);
   const action = entry.action.charAt(0).toUpperCase() + entry.action.slice(1);
   const summary = [h("strong", {}, action), entry.target && ` ${entry.target}`];
   if (!entry.old && !entry.new) return summary;

@@ -1,6 +1,6 @@
 // Inviting people, and the first owner's own account.
 
-import { api } from "../../lib/api.js";
+import { ApiError, api, apiPath } from "../../lib/api.js";
 import { formDialog, showDialog } from "../../lib/dialog.js";
 import { h } from "../../lib/dom.js";
 import { field, input } from "../../lib/form.js";
@@ -10,6 +10,8 @@ import { toast } from "../../lib/toast.js";
 import { copyField, notice } from "../../lib/ui.js";
 import { chosenPassword, newPasswordFields } from "../../shell/passwords.js";
 import { roleFields } from "./roles.js";
+
+const BAD_REQUEST = 400;
 
 /** @param {string} [autocomplete] */
 export function nameField(autocomplete = "off") {
@@ -45,16 +47,16 @@ export async function inviteAgain(name, refresh) {
 
 /** Adds an owner, and logs in as that owner. */
 export async function createOwnAccount() {
-  /** A rejected password leaves the invitation open for the next attempt. @type {Map<string, string>} */
-  const secrets = new Map();
   /** @param {import("../../lib/form.js").Values} values */
   const onSubmit = async values => {
     const [{ name }, password] = [values, chosenPassword(values)];
-    if (!secrets.has(name)) {
-      const { url } = await api.post("invitations", { name, role: "owner" });
-      secrets.set(name, new URLSearchParams(new URL(url).hash.slice(1)).get("invitation") ?? "");
-    }
-    return api.post("session", { invitation: secrets.get(name), password });
+    const { url } = await api.post("invitations", { name, role: "owner" });
+    const invitation = new URLSearchParams(new URL(url).hash.slice(1)).get("invitation");
+    return api.post("session", { invitation, password }).catch(async error => {
+      // A rejected password must not leave an owner whom nobody can log in as.
+      if (error instanceof ApiError && error.status === BAD_REQUEST) await api.delete(apiPath("users", name));
+      throw error;
+    });
   };
   const own = await formDialog({ title: "Create your account", submit: "Create account", onSubmit }, nameField("username"), newPasswordFields());
   if (!own) return;

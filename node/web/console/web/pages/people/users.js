@@ -79,7 +79,7 @@ async function setAuth(enabled, refresh) {
 
 /** @param {User} user */
 function loginText({ password, invitation }) {
-  if (invitation) return [badge("Invited", "info"), h("div", { class: "muted small" }, `until ${formatDate(invitation.expires_ms)}`)];
+  if (invitation) return [badge("Invited", "info"), h("div", { class: "muted small nowrap" }, `until ${formatDate(invitation.expires_ms)}`)];
   return password ? "Password" : "Certificate only";
 }
 

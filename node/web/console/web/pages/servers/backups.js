@@ -88,7 +88,7 @@ export async function backupsTab({ signal, every }) {
     patch(state, runState(run, last));
     patch(actions, place && [control("Change the place", choose), control("Back up now", () => api.post("backup"), "primary")]);
     patch(details, place
-      ? facts([["Place", place], ["Schedule", "Every night at 02:00 UTC"], ["Last complete backup", backupText(last)]])
+      ? facts([["Place", place], ["Schedule", "Every night at 02:00 UTC"], ["Last backup", backupText(last)]])
       : emptyState({
         icon: "download", title: "No nightly backup", action: control("Choose a place", choose, "primary"),
         text: last ? `The last backup was made ${backupText(last)}.` : "If all servers fail, the station's settings, music and recordings are lost.",

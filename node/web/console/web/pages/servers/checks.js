@@ -9,9 +9,9 @@ import { button, card, notice } from "../../lib/ui.js";
 export const CHECK_TIMEOUT_MS = 30_000;
 
 /** @param {Api.FindingInfo} finding */
-export function findingNotice({ severity, text, cure }) {
+export function findingNotice({ topic, severity, text, cure }) {
   const tone = severity === "ok" ? "ok" : severity === "note" ? "info" : "warn";
-  return notice(tone, h("p", {}, text), cure.split("\n").map(line => line && h("p", { class: "small" }, line)));
+  return notice(tone, h("p", {}, h("strong", {}, `${topic.charAt(0).toUpperCase()}${topic.slice(1)}: `), text), cure.split("\n").map(line => line && h("p", { class: "small" }, line)));
 }
 
 /** @param {Api.FindingInfo[]} findings */
@@ -36,5 +36,6 @@ export function checksTab({ signal }) {
     }
   }, { icon: "refresh" });
   run.click();
-  return [card({ title: "Checks", description: "Each server checks its clock, its disk, its limits and the other servers' ports.", actions: run }, content)];
+  const description = "Each server checks its clock, its disk, its limits and the other servers' ports. A voter is a server that confirms changes.";
+  return [card({ title: "Checks", description, actions: run }, content)];
 }

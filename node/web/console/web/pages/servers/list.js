@@ -69,11 +69,10 @@ function notices(status) {
 }
 
 function explanation() {
-  return card("How the servers share the work", facts([
-    ["Streams", "Every server takes encoders and listeners. One working server keeps the station on air."],
-    ["Changes", "Up to five servers confirm each change, and more than half of them must be reachable. Some messages call them voters. With three servers, one may fail."],
-    ["Further servers", "They only stream, and step in when a confirming server stays away. Some messages call them learners."],
-  ]));
+  return card("How the servers share the work",
+    h("p", {}, "Every server takes encoders and listeners. One working server keeps the station on air."),
+    h("p", {}, "Up to five servers confirm each change, and more than half of them must be reachable. Some messages call them ", h("em", {}, "voters"), "."),
+    h("p", {}, "The others only stream, and step in when a voter stays away. Some messages call them ", h("em", {}, "learners"), "."));
 }
 
 /** @param {import("../../lib/page.js").Page} page */

@@ -40,7 +40,7 @@ export function copiesText({ copies, wanted_copies, lacking_bytes, repair_s }) {
   if (copies >= wanted_copies) return copies === 1 ? "Stored on 1 server" : `Stored on at least ${copies} servers`;
   const part = lacking_bytes ? formatBytes(lacking_bytes) : "A part";
   const state = copies === 0 ? "is on no reachable server" : `is stored on only ${copies} of ${wanted_copies} servers`;
-  return `${part} ${state}${repair_s === null ? "" : `. Copying takes about ${formatDuration(1000 * repair_s)} more`}`;
+  return `${part} ${state}${repair_s ? `. Copying takes about ${formatDuration(1000 * repair_s)} more` : ""}`;
 }
 
 /** @param {Api.BackupInfo | null} backup */
