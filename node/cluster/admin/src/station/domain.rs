@@ -138,7 +138,9 @@ mod tests {
                 "radio.test NS host1.radio.test Some(true)",
                 "radio.test NS host2.radio.test Some(false)",
                 "host1.radio.test A 192.0.2.1 Some(false)",
+                "host1.radio.test AAAA 2001:db8::1 Some(false)",
                 "host2.radio.test A 192.0.2.2 Some(false)",
+                "host2.radio.test AAAA 2001:db8::2 Some(false)",
             ]
         );
         assert!(parent_records(&view, None).iter().all(|record| record.is_found.is_none()));
