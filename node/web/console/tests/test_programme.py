@@ -88,6 +88,10 @@ class ProgrammeTest(support.BrowserTest):
         page.goto(f"{self.cluster.url()}/admin/#/statistics/plays?mount=/show.mp3")
         expect(page.get_by_role("table", name="Plays")).to_contain_text(support.MARKUP)
 
+        with page.expect_response(re.compile("/stats.*by=minute")) as minutes:
+            page.goto(f"{self.cluster.url()}/admin/#/statistics?period=hour")
+        self.assertEqual({row["until_ms"] - row["from_ms"] for row in minutes.value.json()["rows"][:58]}, {60_000})
+
         page.goto(f"{self.cluster.url()}/admin/#/recordings?mount=/show.mp3")
         page.get_by_role("button", name=re.compile("Play ben")).first.click()
         support.eventually("the recording plays", lambda: page.locator("audio").evaluate("it => it.played.length"))

@@ -45,7 +45,7 @@ class ShowsTest(support.BrowserTest):
 
     def test_show_is_created_overlapped_moved_cancelled_and_deleted(self) -> None:
         self.cluster.create_mount("/week.mp3")
-        monday = date_in(14) - datetime.timedelta(date_in(14).weekday())
+        monday = (later := date_in(14)) - datetime.timedelta(later.weekday())
         page = self.open(f"schedule?mount=/week.mp3&week={monday}")
         dialog, tuesday = page.get_by_role("dialog").last, page.get_by_role("list", name="Tuesday")
         cover = self.cluster.folder / "cover.png"
@@ -118,11 +118,12 @@ class ShowsTest(support.BrowserTest):
     def test_dj_uploads_in_advance_and_edits_an_episode_that_the_owner_publishes(self) -> None:
         self.cluster.create_mount("/talk.mp3")
         password = self.cluster.radioctl_json("dj", "create", "/talk.mp3", "ben")["dj"]["password"]
-        show = {"name": "Talk", "slots": [f"{date_in(-3):%a} 20:00-21:00"], "from": str(date_in(-3)), "djs": ["ben"]}
+        past = date_in(-3)
+        show = {"name": "Talk", "slots": [f"{past:%a} 20:00-21:00"], "from": str(past), "djs": ["ben"]}
         self.call("mounts/talk.mp3/shows", "POST", json.dumps(show).encode())
         audio = self.cluster.folder / "past.wav"
         audio.write_bytes(support.noise_wav(6))
-        self.cluster.radioctl("episode", "replace", "/talk.mp3", "Talk", str(date_in(-3)), str(audio))
+        self.cluster.radioctl("episode", "replace", "/talk.mp3", "Talk", str(past), str(audio))
 
         page = self.new_page(support.PHONE)
         page.goto(self.cluster.url() + "/admin/")
@@ -160,6 +161,7 @@ class ShowsTest(support.BrowserTest):
         expect(dialog).to_contain_text("Check your licence")
         dialog.get_by_label("Listen again").check()
         press(dialog, "Save")
+        press(page.get_by_role("dialog", name="Saved, with a warning"), "Done")
         expect(episodes).to_contain_text("Public")
         press(episodes, f"Replace audio: {MARKUP}")
         upload(dialog, "edited.wav", 4)

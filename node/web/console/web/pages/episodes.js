@@ -4,7 +4,7 @@ import { api, errorText, mountPath } from "../lib/api.js";
 import { formDialog, showDialog } from "../lib/dialog.js";
 import { h, patch } from "../lib/dom.js";
 import { field, formValues, select } from "../lib/form.js";
-import { formatDuration } from "../lib/format.js";
+import { formatDuration, plural } from "../lib/format.js";
 import { mountPicker, noMounts } from "../lib/mount-picker.js";
 import { navigate } from "../lib/page.js";
 import { canEdit } from "../lib/session.js";
@@ -19,6 +19,7 @@ import { loadShows, saveShow } from "./schedule/shows.js";
 /** @typedef {import("./schedule/shows.js").Show} Show */
 
 const REFRESH_MS = 10_000;
+const DAY_S = 86_400;
 const EMPTY_TEXT = "Each broadcast of a published or repeated show becomes an episode soon after it ends.";
 
 /** @param {Show} show */
@@ -39,7 +40,9 @@ async function editPublishing(show) {
  * @param {(id: string) => unknown} edit
  */
 function publishingRow({ id, settings, feed_path, feed_problems }, mount, edit) {
-  const expiry = (settings.listen_again || settings.podcast) && `, for ${formatDuration(1000 * (settings.expire_s ?? 0))} after each broadcast`;
+  const expireS = settings.expire_s ?? 0;
+  const period = expireS % DAY_S === 0 ? plural(expireS / DAY_S, "day") : formatDuration(1000 * expireS);
+  const expiry = (settings.listen_again || settings.podcast) && `, for ${period} after each broadcast`;
   const scheduleHref = `#/schedule?${new URLSearchParams({ mount: mount.name })}`;
   return h("li", { "data-show": id },
     h("div", { class: "card-header" },

@@ -66,10 +66,10 @@ export async function uploadAudio(path, { title, text, done }) {
       setText(state, "");
     }
   };
-  const stop = h("div", {}, bar, state);
+  const status = h("div", {}, bar, state);
   const dialog = formDialog({ title, submit: "Upload", onSubmit }, h("p", {}, text),
-    field("File", chooser, { hint: "MP3, AAC, M4A, Ogg, FLAC, WAV or AIFF. If the upload is interrupted, choose the same file again, and it resumes." }), stop);
-  stop.closest("dialog")?.addEventListener("close", () => closed.abort());
+    field("File", chooser, { hint: "MP3, AAC, M4A, Ogg, FLAC, WAV or AIFF. If the upload is interrupted, choose the same file again, and it resumes." }), status);
+  status.closest("dialog")?.addEventListener("close", () => closed.abort());
   const reply = await dialog;
   if (reply?.warning) await showDialog(done, notice("warn", errorText(reply.warning)));
   else if (reply) toast(`${done}.`);

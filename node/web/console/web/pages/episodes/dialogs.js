@@ -8,8 +8,8 @@ import { toast } from "../../lib/toast.js";
 import { button } from "../../lib/ui.js";
 import { audioPath, audioPlayer, episodePath, uploadAudio } from "./audio.js";
 
-/** A trim stores new audio, which takes a few seconds per hour. */
-const TRIM_TIMEOUT_MS = 10 * 60_000;
+/** A trim stores new audio, which takes about 10 s per hour. The node responds after 55 s at the latest. */
+const TRIM_TIMEOUT_MS = 70_000;
 
 /**
  * A position such as "2:05" or "1:02:05.5".
@@ -83,7 +83,7 @@ export async function trimEpisode(episode) {
 
 /** @param {Api.EpisodeInfo} episode */
 export function replaceAudio(episode) {
-  const text = "Listeners get this file instead, for example a version without music. The episode's present audio is deleted.";
+  const text = "Listeners get this file instead, for example a version without music. The episode's present audio is deleted. This cannot be undone.";
   return uploadAudio(audioPath(episode), { title: `Replace the audio of ${episode.title}`, text, done: "The audio is replaced" });
 }
 

@@ -1,7 +1,7 @@
 // The table of episodes, for staff and for DJs.
 
 import { h } from "../../lib/dom.js";
-import { formatDateTime, formatDuration } from "../../lib/format.js";
+import { formatDate, formatDateTime, formatDuration } from "../../lib/format.js";
 import { table } from "../../lib/table.js";
 import { badge, button, emptyState } from "../../lib/ui.js";
 import { editEpisode, playEpisode, replaceAudio, restore, trimEpisode, withdraw } from "./dialogs.js";
@@ -21,8 +21,8 @@ const detail = text => text && h("div", { class: "muted small" }, text);
 /** @param {Api.EpisodeInfo} episode */
 function stateCell({ state, expires_ms, kept_until_ms }) {
   const [label, tone] = STATES[state] ?? [state, "neutral"];
-  const until = state === "public" ? `Until ${formatDateTime(expires_ms)}` : kept_until_ms !== null && `Kept until ${formatDateTime(kept_until_ms)}`;
-  return [badge(label, tone), detail(until)];
+  const [words, untilMs] = state === "public" ? ["Until", expires_ms] : ["Kept until", kept_until_ms];
+  return [badge(label, tone), untilMs !== null && detail([`${words} `, h("span", { class: "nowrap", title: formatDateTime(untilMs) }, formatDate(untilMs))])];
 }
 
 /**

@@ -84,7 +84,8 @@ async function rejections(mount, edits) {
   /** @type {Edit[]} */
   const accepted = [];
   for (;;) {
-    const [before, mistakes] = [accepted.length, []];
+    const before = accepted.length;
+    const mistakes = [];
     for (const edit of edits.filter(it => !accepted.includes(it))) {
       try {
         await api.patch(mountPath(mount), requestFor([...accepted, edit]), { query: { dry_run: true } });
@@ -167,7 +168,6 @@ class Draft {
     try {
       await api.patch(mountPath(name), requestFor(edits), { etag: this.#etag });
     } catch (error) {
-      /** @type {import("../../lib/form.js").Mistake[]} */
       const found = error instanceof ApiError && error.status === 400 ? await rejections(name, edits) : [];
       throw found.length > 0 ? new InvalidFields(...found) : error;
     }

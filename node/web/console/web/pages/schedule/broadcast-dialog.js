@@ -13,7 +13,7 @@ import { datedFields, zoneHint } from "./time-fields.js";
 
 /**
  * @param {Api.BroadcastInfo} broadcast
- * @param {Api.BroadcastChange} body
+ * @param {{state: "regular" | "cancelled" | "moved", to?: string}} body
  */
 async function change({ mount, show_id, regular_start }, body) {
   const { warnings } = await api.put(mountPath(mount, "shows", show_id, "broadcasts", regular_start), body);
