@@ -62,12 +62,15 @@ fn question(command: &Command) -> Option<Question> {
     let (what, text, yes) = match command {
         Command::DeleteMount { name, yes } => {
             let name = sanitize::line(name);
-            let text = format!("Delete {name} with its password and settings, and disconnect its source?");
+            let text =
+                format!("Delete {name} with its password, settings, shows and episodes, and disconnect its source?");
             (format!("delete-mount {name}"), text, yes)
         }
-        Command::Ops(OpsCommand::Apply { prune: true, dry_run: false, yes, .. }) => {
-            ("apply --prune".into(), "Delete all mounts that are not in the file (--dry-run lists them)?".into(), yes)
-        }
+        Command::Ops(OpsCommand::Apply { prune: true, dry_run: false, yes, .. }) => (
+            "apply --prune".into(),
+            "Delete all mounts that are not in the file (--dry-run lists them), with their shows and episodes?".into(),
+            yes,
+        ),
         Command::ResetPassword { name, yes } => {
             let name = sanitize::line(name);
             let text = format!("Reset the password of {name}? Encoders cannot reconnect with the old password.");
@@ -100,7 +103,9 @@ fn question(command: &Command) -> Option<Question> {
             let (mount, name) = (sanitize::line(mount), sanitize::line(name));
             (
                 format!("dj delete {mount} {name}"),
-                format!("Delete the DJ {name} from {mount} and disconnect them?"),
+                format!(
+                    "Delete the DJ {name} from {mount} and disconnect them? Files that they uploaded for shows still play."
+                ),
                 yes,
             )
         }

@@ -102,7 +102,10 @@ fn when(settings: &ShowSettings) -> String {
     match settings.runs() {
         "weekly" => format!("{slots}{until}"),
         "every-second-week" => format!("{slots}, every second week from {from}{until}"),
-        "once" => format!("{slots}, once from {from}"),
+        "once" if settings.slots.len() == 1 && slots.starts_with(&local(from, "%a")) => {
+            slots.replacen(' ', &format!(" {from} "), 1) + ", once"
+        }
+        "once" => format!("{slots}, once in the week from {from}"),
         nth => format!("{nth} {slots} of each month{until}"),
     }
 }

@@ -26,7 +26,7 @@ fn is_image(name: &FileName) -> bool {
 fn check_content(name: &FileName, start: &[u8], bytes: usize) -> Result<(), String> {
     match (is_image(name), image_type(start)) {
         (true, Some(_)) if bytes > COVER_BYTES_MAX => Err(format!(
-            "the image is larger than the limit of {} MiB; scale it down to about 1,000 by 1,000 pixels",
+            "the image is larger than the limit of {} MiB; save it as a JPEG of 1,400 by 1,400 pixels",
             COVER_BYTES_MAX >> 20
         )),
         (true, Some(_)) => Ok(()),

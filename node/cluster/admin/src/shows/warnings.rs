@@ -2,6 +2,7 @@
 
 use autoradio_machine::{Mount, show::Show};
 use autoradio_schedule::{self as schedule, DjTimes, Overlap};
+use jiff::civil::DateTime;
 
 use super::{Schedule, edit::next_broadcast};
 
@@ -26,6 +27,7 @@ pub(super) fn after_change(schedule: &Schedule<'_>, before: Option<&Show>, after
     }
     if let Some(before) = before {
         warnings.extend(lost_changes(schedule, before, show));
+        warnings.extend(unused_uploads(schedule, before, show));
     }
     let has_content = |show: &Show| !show.djs.is_empty() || show.content.is_some();
     if !has_content(show) && before.is_none_or(has_content) {
@@ -98,13 +100,29 @@ fn with_slots(schedule: &Schedule<'_>, show: &Show) -> Vec<String> {
     mount.djs.keys().filter_map(describe).collect()
 }
 
+/// Names the uploaded files whose broadcasts new times have removed.
+fn unused_uploads(schedule: &Schedule<'_>, before: &Show, after: &Show) -> Option<String> {
+    let uploads = schedule.view.catalog.uploads(schedule.name, after.id);
+    let dates = removed_dates(schedule, [before, after], uploads.iter().map(|(key, _)| key.regular_start))?;
+    Some(format!("the show's times have changed, so the files that were uploaded for {dates} will not play"))
+}
+
 /// Names the future exceptions that new times have removed.
 fn lost_changes(schedule: &Schedule<'_>, before: &Show, after: &Show) -> Option<String> {
+    let dates = removed_dates(schedule, [before, after], before.times.changes.keys().copied())?;
+    Some(format!("the show's times have changed, so it is no longer cancelled or moved on {dates}"))
+}
+
+/// The dates of those regular starts that had a future broadcast before the change, and have none after it.
+fn removed_dates(
+    schedule: &Schedule<'_>,
+    [before, after]: [&Show; 2],
+    starts: impl Iterator<Item = DateTime>,
+) -> Option<String> {
     let is_future =
         |start| schedule::broadcast_at(before, schedule.zone, start).is_some_and(|it| it.period.end > schedule.now_ms);
     let is_gone = |start| schedule::broadcast_at(after, schedule.zone, start).is_none();
-    let lost = before.times.changes.keys().filter(|start| is_future(**start) && is_gone(**start));
+    let lost = starts.filter(|start| is_future(*start) && is_gone(*start));
     let dates: Vec<_> = lost.map(|start| start.date().to_string()).collect();
-    let dates = (!dates.is_empty()).then(|| dates.join(", "))?;
-    Some(format!("the show's times have changed, so it is no longer cancelled or moved on {dates}"))
+    (!dates.is_empty()).then(|| dates.join(", "))
 }
