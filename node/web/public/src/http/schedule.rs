@@ -73,8 +73,10 @@ pub(super) async fn icalendar(State(site): State<Arc<Site>>, Extension(head): Ex
 /// A mount that is not listed has no shows. It gets no error, because its player still needs the colour.
 pub(super) async fn for_player(State(site): State<Arc<Site>>, Extension(head): Extension<RequestHead>) -> Response {
     let snapshot = site.snapshot();
-    let schedule = snapshot.stations.requested(&head).and_then(|(station, _)| snapshot.schedule(station));
-    Json(PlayerShows::of(schedule.as_deref(), snapshot.color(), site.context.now_ms())).into_response()
+    let requested = snapshot.stations.requested(&head);
+    let schedule = requested.and_then(|(station, _)| snapshot.schedule(station));
+    let name = requested.map(|(_, mount)| name_of(&snapshot.view.catalog, mount));
+    Json(PlayerShows::of(name, schedule.as_deref(), snapshot.color(), site.context.now_ms())).into_response()
 }
 
 pub(super) async fn azuracast(

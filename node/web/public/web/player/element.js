@@ -236,7 +236,7 @@ class Player extends HTMLElement {
     // What is written again is read out again.
     const write = (part, text) => part.textContent !== text && (part.textContent = text, true);
     const is = this.#playing ? (this.#isHeard() ? "live" : now.isOnAir === false ? "off" : "connecting") : now.isDenied ? "denied" : { true: "live", false: "off" }[now.isOnAir];
-    write(name, this.getAttribute("name") ?? now.name ?? this.getAttribute("mount") ?? "");
+    write(name, this.getAttribute("name") ?? now.name ?? this.#shows.reply?.name ?? this.getAttribute("mount") ?? "");
     write(state, is ? word(is) : "");
     state.classList.toggle("live", is === "live");
     button.classList.toggle("stop", Boolean(this.#playing));

@@ -1,7 +1,14 @@
-// Follows a mount's current and next show, and the station's colour.
+// Follows a mount's current and next show, and the station's name and colour.
 
 /** @typedef {{ name: string, start_ms: number, end_ms: number }} ScheduledShow */
-/** @typedef {{ now: ScheduledShow | null, next: ScheduledShow | null, color: string | null, refresh_ms: number }} ShowsReply */
+/**
+ * @typedef {object} ShowsReply
+ * @property {string | null} name
+ * @property {ScheduledShow | null} now
+ * @property {ScheduledShow | null} next
+ * @property {string | null} color
+ * @property {number} refresh_ms
+ */
 
 const SHOWS_RETRY_MS = 15_000;
 /** Spreads the requests of all listeners at the start of a show. */

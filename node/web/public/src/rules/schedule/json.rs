@@ -109,6 +109,8 @@ pub(crate) fn rows<'a>(schedule: &'a Schedule, selection: &Selection) -> Vec<Row
 /// The response to `/api/schedule.json`.
 #[derive(Debug, Serialize)]
 pub(crate) struct PlayerShows<'a> {
+    /// The stream's name. Icecast's status, which the player also reads, omits a mount that is off air.
+    name: Option<String>,
     now: Option<PlayerShow<'a>>,
     next: Option<PlayerShow<'a>>,
     /// The station's colour, dark enough for white symbols.
@@ -125,11 +127,12 @@ struct PlayerShow<'a> {
 }
 
 impl<'a> PlayerShows<'a> {
-    pub(crate) fn of(schedule: Option<&'a Schedule>, color: Option<Color>, now_ms: u64) -> Self {
+    pub(crate) fn of(name: Option<String>, schedule: Option<&'a Schedule>, color: Option<Color>, now_ms: u64) -> Self {
         let (now, next) = schedule.map_or((None, None), |schedule| schedule.now_and_next(now_ms));
         let change_ms = now.as_ref().map(|now| now.period.end).or(next.as_ref().map(|next| next.period.start));
         let show = |it: Entry<'a>| PlayerShow { name: &it.show.name, start_ms: it.period.start, end_ms: it.period.end };
         Self {
+            name,
             now: now.map(show),
             next: next.map(show),
             color: color.map(|color| color.on_light().to_string()),

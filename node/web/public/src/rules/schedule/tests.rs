@@ -76,7 +76,7 @@ fn parameters_select_the_rows() {
 fn player_asks_again_when_the_show_changes() {
     let schedule = schedule("");
     let at = |utc| {
-        let shows = json!(PlayerShows::of(Some(&schedule), None, ms(utc)));
+        let shows = json!(PlayerShows::of(None, Some(&schedule), None, ms(utc)));
         json!([shows["now"]["name"], shows["next"]["name"], shows["refresh_ms"]])
     };
     assert_eq!(at("03-23T18:59:50"), json!([null, "Jazz", 10_000]));
