@@ -29,7 +29,7 @@ class MusicTest(support.BrowserTest):
         self.cluster.create_mount("/night.mp3")
         page = self.owner_page()
         dialog = page.get_by_role("dialog")
-        page.get_by_role("link", name="Music").click()
+        page.get_by_role("link", name="Music", exact=True).click()
         expect(page.get_by_text("No music yet")).to_be_visible()
 
         # The second chunk of the large file is lost, so its upload must resume.

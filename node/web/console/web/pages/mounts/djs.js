@@ -91,7 +91,7 @@ async function takeOver(mount, name) {
  * @param {string} name
  */
 async function remove(mount, name) {
-  const text = "The DJ's password stops working, and they are disconnected if they are on air.";
+  const text = "The DJ's password stops working, and they are disconnected if they are on air. Files that they uploaded for shows still play.";
   const action = () => api.delete(mountPath(mount, "djs", name));
   if (await confirmDialog({ title: `Delete ${name}?`, text, confirm: "Delete DJ", action })) toast(`Deleted ${name}.`);
 }
