@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable, Sequence
 
 import dns
+import episodes
 import external
 import files
 import growth
@@ -150,6 +151,10 @@ def make_parser() -> argparse.ArgumentParser:
     option("--mounts", type=int, default=2, help="of 128 kbit/s")
     option("--warm-up", type=float, default=30, help="seconds before each measurement")
     option("--tracks", type=int, default=50_000, help="of the part `library`")
+
+    summary = "CPU and memory for downloads of episodes, beside nginx, and the cost of a seek; one minute"
+    option = benchmark(episodes.episodes, summary, 2, "nginx openssl ffmpeg")
+    option("--minutes", type=int, default=60, help="of the long episode, at 320 kbit/s")
 
     summary = "CPU and memory for HLS viewers, beside MediaMTX and nginx-rtmp; five minutes"
     option = benchmark(video.video, summary, 60, "ffmpeg nginx libnginx-mod-rtmp")

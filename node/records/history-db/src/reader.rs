@@ -110,7 +110,8 @@ impl Reader {
             let time_ms = start_ms.clamp(0, MAX_TIME_MS);
             let day = days::stored(db, time_ms, time_ms + 1)?.pop();
             let day = day.filter(|day| day.start_ms == start_ms && day.state == State::Sealed);
-            day.map(|day| encoding::encode(&(&day, days::groups(db, &day, &Grouping::all(), None)?))).transpose()
+            let groupings = [Grouping::all(), vec![Grouping::EPISODES]].concat();
+            day.map(|day| encoding::encode(&(&day, days::groups(db, &day, &groupings, None)?))).transpose()
         })
     }
 

@@ -22,6 +22,8 @@ pub const FEED_TYPE: &str = "application/rss+xml; charset=utf-8";
 pub const CHAPTERS_TYPE: &str = "application/json+chapters";
 /// A feed lists the newest episodes up to this number. It is built for each request, and apps poll it.
 pub(crate) const EPISODES_MAX: usize = 500;
+/// A longer description of the show is not repeated in the episodes that have none.
+const REPEATED_BYTES_MAX: usize = 300;
 const START: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<rss version=\"2.0\" \
     xmlns:itunes=\"http://www.itunes.com/dtds/podcast-1.0.dtd\" \
     xmlns:podcast=\"https://podcastindex.org/namespace/1.0\" xmlns:atom=\"http://www.w3.org/2005/Atom\">\n<channel>\n";
@@ -121,14 +123,15 @@ impl<'a> Feed<'a> {
         let (Self { mount, show, .. }, episode, clip) = (*self, &public.episode, public.episode.clip());
         xml.0 += "<item>\n";
         xml.text("title", &public.title);
-        let description = if episode.description.is_empty() { &show.description } else { &episode.description };
+        let inherits = episode.description.is_empty() && show.description.len() <= REPEATED_BYTES_MAX;
+        let description = if inherits { &show.description } else { &episode.description };
         xml.text("description", &as_description(description));
         xml.0 += &format!("<guid isPermaLink=\"false\">{}-{}</guid>\n", show.id, escaped(&public.id));
         xml.text("pubDate", &rfc2822(episode.aired_ms.start).unwrap_or_default());
         let (audio, bytes) = (url(&audio_path(mount, show, public)), clip.track.bytes.to_string());
         xml.empty("enclosure", &[("url", &audio), ("length", &bytes), ("type", episode.format.content_type())]);
         xml.text("itunes:duration", &((clip.length_ms() + 500) / 1_000).to_string());
-        if !episode.chapters().is_empty() {
+        if !episode.untrimmed_chapters.is_empty() {
             let chapters = url(&chapters_path(mount, show, public));
             xml.empty("podcast:chapters", &[("url", &chapters), ("type", CHAPTERS_TYPE)]);
         }
@@ -160,7 +163,8 @@ fn as_description(text: &str) -> String {
     if !has_entity && !text.contains('<') {
         return text.to_owned();
     }
-    let html = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    // gPodder's parser garbles named entities that are close to each other.
+    let html = text.replace('&', "&#38;").replace('<', "&#60;").replace('>', "&#62;");
     format!("<p>{}</p>", html.replace('\n', "<br>"))
 }
 

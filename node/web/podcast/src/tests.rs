@@ -84,7 +84,7 @@ fn feed_keeps_text_as_text_and_repeats_the_credentials() {
     for expected in [
         "<title>R&amp;B &lt;live&gt;</title>",
         "<description>One\nTwo &amp; three</description>",
-        "<description>&lt;p&gt;&amp;lt;script&amp;gt;&amp;amp;amp;&lt;/p&gt;</description>",
+        "<description>&lt;p&gt;&amp;#60;script&amp;#62;&amp;#38;amp;&lt;/p&gt;</description>",
         "<itunes:category text=\"Kids &amp; Family\"/>",
         "<itunes:block>Yes</itunes:block>",
         "<pubDate>Tue, 05 Jan 2027 20:00:00 GMT</pubDate>",

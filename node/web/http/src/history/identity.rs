@@ -57,11 +57,11 @@ async fn keep_current(ctx: &Context, anonymizer: &Anonymizer) {
     let mut problem = None;
     loop {
         ctx.reporter.history.set_clock(ctx.peers.keyring().time().now_ms());
-        // The secret is created with the first stream, so a cluster that serves only the etcd API gets no extra key.
-        // Any node may create it, because the leader may run a release without history.
+        // The secret is created with the first stream or episode, so a cluster that serves only the etcd API gets no
+        // extra key. Any node may create it, because the leader may run a release without history.
         let is_missing = !anonymizer.load_secret()
             && ctx.raft.settings().history
-            && ctx.raft.with_catalog(|catalog| !catalog.origins.is_empty());
+            && ctx.raft.with_catalog(|catalog| !(catalog.origins.is_empty() && catalog.library.episodes.is_empty()));
         match if is_missing { anonymizer.create_secret().await } else { Ok(()) } {
             Ok(()) => problem = None,
             Err(error) => {

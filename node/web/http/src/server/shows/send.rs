@@ -13,6 +13,7 @@ use std::{
 use autoradio_icy::response_heads::{RefusalReason, Response};
 use autoradio_library::Span;
 use rustix::io::{Errno, ReadWriteFlags, preadv2};
+use socket2::SockRef;
 use tokio::{io::AsyncWriteExt, task::spawn_blocking};
 
 use crate::server::{
@@ -48,8 +49,11 @@ pub(super) async fn start(request: &mut Request, response: &Response) -> Result<
 /// Prepares a connection for a fast download, and for a player that reads in bursts.
 pub(super) fn tune(stream: &Transport) -> io::Result<()> {
     let Some(socket) = stream.socket() else { return Ok(()) };
+    let is_plain = matches!(stream, Transport::Plain(_));
+    // Otherwise each part would end in a short packet. Closing the connection sends the rest.
+    SockRef::from(&socket).set_tcp_cork(is_plain)?;
     // The unsent bytes of a plain connection refer to the page cache, so they need no memory of their own.
-    socket_buffers::fit_writes(socket, if matches!(stream, Transport::Plain(_)) { usize::MAX } else { BUFFER_BYTES })?;
+    socket_buffers::fit_writes(socket, if is_plain { usize::MAX } else { BUFFER_BYTES })?;
     liveness::allow_pauses(socket)
 }
 
