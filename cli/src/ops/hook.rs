@@ -55,7 +55,7 @@ impl Session {
         let (hook, done) = match command {
             HookCommand::Add { event, url, mount, method } => {
                 let (event, url, method) = (event.clone(), read_url(url)?, method.clone().unwrap_or_default());
-                let needs_new_node = mount.is_some() || method == "get" || url.contains("={");
+                let needs_new_node = mount.is_some() || method == "get" || has_placeholder(&url);
                 let wanted = HookInfo { event, url, method, mount: mount.clone(), ..HookInfo::default() };
                 let call = async |mut ops: Ops| ops.add_hook(wanted).await;
                 let hook = self.call("hook add", Effect::Changes, call).await?;
@@ -87,6 +87,10 @@ impl Session {
         let to_text = || sanitize::line(&format!("Hook {} {done}: {} to {}", hook.id, hook.event, hook.url)) + "\n";
         Ok(self.format_outcome(to_text, || json!({"hook": hook})))
     }
+}
+
+fn has_placeholder(url: &str) -> bool {
+    url.split('{').skip(1).any(|rest| rest.starts_with(|c: char| c.is_ascii_lowercase()))
 }
 
 /// Fails if a test could not be delivered.

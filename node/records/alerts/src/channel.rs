@@ -53,7 +53,7 @@ pub fn prepare(mut alert: Alert) -> Result<Alert, InvalidValue> {
 
 fn example_url(channel: Channel) -> &'static str {
     match channel {
-        Channel::Mail => "smtp://USER:PASSWORD@mail.example.org:587",
+        Channel::Mail => "smtp://HOST:PORT, with USER:PASSWORD@ before the host and / ? # in a password as %2F %3F %23",
         Channel::Ntfy => "https://ntfy.sh/TOPIC",
         Channel::Telegram => "https://api.telegram.org/botTOKEN/sendMessage",
         _ => "https://example.org/PATH",

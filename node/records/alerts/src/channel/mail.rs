@@ -39,8 +39,7 @@ impl Server {
     fn of(url: &Url) -> Result<Self, InvalidValue> {
         let host = url.host_str().map(|host| host.trim_matches(['[', ']'])).filter(|_| matches!(url.path(), "" | "/"));
         let host = host.filter(|host| !host.is_empty() && url.fragment().is_none());
-        let host =
-            host.ok_or("write the URL as smtp://USER:PASSWORD@HOST:PORT, with / ? # in the password as %2F %3F %23")?;
+        let host = host.ok_or("the URL must end after the host or port; write / ? # in a password as %2F %3F %23")?;
         let is_local = host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
         let encryption = match (url.scheme(), url.query()) {
             ("smtps", None) => Encryption::Implicit,

@@ -44,7 +44,8 @@ pub(super) fn observe(facts: &Facts<'_>, findings: &mut Findings) {
         let presence = if is_up(view, id) || member.drained || member.name.is_empty() {
             clear_if(load(view, id).is_some_and(|load| load.ready))
         } else {
-            holds(name(), format!("{} cannot reach it", node_label(view, view.me)))
+            let doubt = if view.quorum { "" } else { ", but has no majority and may itself be cut off" };
+            holds(name(), format!("{} cannot reach it{doubt}", node_label(view, view.me)))
         };
         findings.set(Condition::NodeDown, &hex_id(id), presence);
         findings.set(

@@ -2,10 +2,11 @@
 
 use std::{
     fs,
+    ops::Range,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, Job, OwnCa, TIMEOUT, Tone, record_time, wait_until};
+use autoradio_system::{Cluster, Encoding, Host, Job, OwnCa, RawSource, TIMEOUT, Tone, record_time, wait_until};
 use serde_json::{Value, json};
 
 const DELAY: Duration = Duration::from_secs(15);
@@ -63,7 +64,8 @@ fn now() -> Duration {
 }
 
 /// Waits for the messages with these states and conditions, which must be the next ones, and must arrive in time.
-fn expect(cluster: &Cluster, seen: &mut usize, due: Duration, expected: &[&str]) -> Vec<Value> {
+/// Their delay ends at some moment within `due`.
+fn expect(cluster: &Cluster, seen: &mut usize, due: Range<Duration>, expected: &[&str]) -> Vec<Value> {
     let new = wait_for(cluster, "/json", *seen + expected.len()).split_off(*seen);
     let name = |request: &Value| format!("{} {}", text(&request["body"]["state"]), text(&request["body"]["condition"]));
     let mut names: Vec<_> = new.iter().map(name).collect();
@@ -71,12 +73,20 @@ fn expect(cluster: &Cluster, seen: &mut usize, due: Duration, expected: &[&str])
     assert_eq!(names, expected, "{new:#?}");
     for request in &new {
         let arrived = Duration::from_millis(request["time_ms"].as_u64().expect("a time"));
-        let late = arrived.checked_sub(due).unwrap_or_else(|| panic!("{request} came {:?} early", due - arrived));
+        assert!(arrived >= due.start, "{request} came before its delay had passed");
+        let late = arrived.saturating_sub(due.end);
         record_time(&format!("alert after its delay: {}", name(request)), late, LATENESS_MAX);
         assert!(late <= LATENESS_MAX, "{request} came {late:?} after its delay");
     }
     *seen += new.len();
     new
+}
+
+/// Waits until node `n` lists this many incidents for each alert.
+fn wait_for_incidents(cluster: &Cluster, n: usize, count: usize) {
+    let has_count = |alert: &Value| alert["incidents"].as_array().is_some_and(|all| all.len() == count);
+    let is_listed = || cluster.json(n, &["alert", "list"])["alerts"].as_array()?.iter().all(has_count).then_some(());
+    wait_until(&format!("host{n} lists {count} incidents"), TIMEOUT, is_listed);
 }
 
 fn wait_on_air(cluster: &Cluster) {
@@ -86,7 +96,7 @@ fn wait_on_air(cluster: &Cluster) {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn rolling_restart_dead_air_and_a_death_send_exactly_their_messages() {
+fn dead_air_a_death_and_a_rolling_restart_send_exactly_their_messages() {
     let ((mut cluster, _receiver), mut seen) = (start(2), 0);
     let mount = cluster.create_mount(1, "/live.mp3");
     let _ = cluster.radioctl_ok(1, &["edit-mount", "/live.mp3", "--silence-after", "2s"]);
@@ -95,43 +105,46 @@ fn rolling_restart_dead_air_and_a_death_send_exactly_their_messages() {
         ["--delay", &format!("{DELAY:?}"), "--on", "dead-air,fallback,missed-show,node-down,no-majority,one-copy"];
     add(&cluster, "alert", &[&["json", &http_url("/json")], &options[..]].concat());
     add(&cluster, "alert", &[&["mail", &mail_url("SECRET%2F1"), "--to", "owner@example.org"], &options[..]].concat());
-    let encoder = FfmpegLoop::start(&cluster.testbed, Encoding::Mp3, &mount, &[Host::Node(1), Host::Node(2)]);
-    wait_on_air(&cluster);
-    for n in 1..=2 {
-        assert_eq!(cluster.terminate(n), 0);
-        cluster.restart(n);
-        cluster.wait_healthy(n);
-    }
-    wait_on_air(&cluster);
+    let file = Encoding::Mp3.make_file(&cluster.testbed.folder("audio"), 10);
+    fs::write(&file, fs::read(&file).expect("the audio").repeat(30)).expect("five minutes of audio");
 
-    // The encoder's silence replaces its audio, so the mount has dead air from the moment at which it is dropped.
-    let began = now();
-    drop(encoder);
+    let started = now();
     let silence = Tone::of(&cluster.testbed, Encoding::Mp3, &mount, &Host::Node(2).ip(), "anullsrc=r=48000");
-    let message = &expect(&cluster, &mut seen, began + DELAY, &["firing dead-air"])[0]["body"];
+    cluster.wait_log(2, "has been silent");
+    let message = &expect(&cluster, &mut seen, started + DELAY..now() + DELAY, &["firing dead-air"])[0]["body"];
     assert!(text(&message["text"]).contains("Listeners of /live.mp3 hear silence.\nCheck the encoder"), "{message}");
-    assert!(cluster.radioctl_ok(2, &["alert", "list"]).contains("Dead air on /live.mp3, since"));
     let (dead, survivor) = if message["node"] == "host1" { (1, 2) } else { (2, 1) };
+    wait_for_incidents(&cluster, survivor, 1);
     silence.end();
-    let _tone = Tone::start(&cluster.testbed, Encoding::Mp3, &mount, Host::Node(survivor), 400);
+    let (started, hosts) = (now(), [survivor, dead].map(Host::Node));
+    let _source = RawSource::start(&cluster.testbed, Encoding::Mp3.mime(), &file, &mount, &hosts);
     wait_on_air(&cluster);
-    expect(&cluster, &mut seen, now(), &["resolved dead-air"]);
+    expect(&cluster, &mut seen, started..now(), &["resolved dead-air"]);
+    wait_for_incidents(&cluster, survivor, 0);
 
     // The node that has sent the messages so far loses its power.
-    let has_no_incident = |alert: &Value| alert["incidents"] == json!([]);
-    let is_known =
-        || cluster.json(survivor, &["alert", "list"])["alerts"].as_array()?.iter().all(has_no_incident).then_some(());
-    wait_until("the other node knows of the recovery", TIMEOUT, is_known);
-    let began = now();
+    let started = now();
     cluster.testbed.script(&["unplug", &dead.to_string()]);
     cluster.kill(dead);
-    expect(&cluster, &mut seen, began + DELAY, &["firing no-majority", "firing node-down", "firing one-copy"]);
-    wait_for(&cluster, "mail", seen);
+    let firing = ["firing no-majority", "firing node-down", "firing one-copy"];
+    expect(&cluster, &mut seen, started + DELAY..now() + DELAY, &firing);
+    wait_for_incidents(&cluster, survivor, 3);
+    let started = now();
     cluster.testbed.script(&["heal", &dead.to_string()]);
     cluster.restart(dead);
     cluster.wait_healthy(dead);
-    expect(&cluster, &mut seen, now(), &["resolved no-majority", "resolved node-down", "resolved one-copy"]);
+    expect(&cluster, &mut seen, started..now(), &["resolved no-majority", "resolved node-down", "resolved one-copy"]);
+    wait_for_incidents(&cluster, survivor, 0);
 
+    for n in [survivor, dead] {
+        assert_eq!(cluster.terminate(n), 0);
+        cluster.restart(n);
+        cluster.wait_healthy(n);
+        wait_on_air(&cluster);
+    }
+    // A new heartbeat starts when a restarted node may send, so any message about the restarts has come before it.
+    add(&cluster, "alert", &["heartbeat", &http_url("/beat")]);
+    wait_for(&cluster, "/beat", 1);
     let mails = wait_for(&cluster, "mail", seen);
     let sorted = |requests: Vec<Value>, pointer: &str| {
         let mut titles: Vec<_> = requests.iter().map(|it| it.pointer(pointer).map(Value::to_string)).collect();
