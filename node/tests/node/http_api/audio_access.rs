@@ -2,12 +2,13 @@
 
 mod completeness;
 mod lifetime;
+mod show;
 mod station;
 
 use autoradio_proto::{
     admin::{
-        CreateLinkRequest, EditMountRequest, GetRecordingRequest, MountSettings, admin_client::AdminClient,
-        recordings_client::RecordingsClient,
+        CreateLinkRequest, EditMountRequest, GetRecordingRequest, MountSettings, ReadShowAudioRequest,
+        admin_client::AdminClient, episodes_client::EpisodesClient, recordings_client::RecordingsClient,
     },
     etcd::etcdserverpb::{PutRequest, RangeRequest, kv_client::KvClient},
 };
@@ -63,10 +64,12 @@ enum Try {
     RpcFallback,
     RpcLink,
     RpcDownload,
+    RpcEpisode,
     EtcdFallback,
     EtcdFiles,
 }
 
+const SHOW_FILE: &str = "/api/shows/{mount}/{show}/{file}";
 const DOWNLOAD: &str = "GET mounts/{api-mount}/recordings/audio?{range}";
 
 /// Each way with its route, as `completeness.rs` names it, and the callers who may use it.
@@ -84,6 +87,18 @@ const WAYS: &[(&str, Who, Try)] = &[
     ("/{mount}.hls/rewind.m3u8", Listeners, Try::Listen("{mount}.hls/rewind.m3u8", "")),
     ("/{mount}.hls/{number}.mp3", Listeners, Try::Listen("{mount}.hls/{segment}", "")),
     ("/{mount}.hls/{checksum}.mp4", Listeners, Try::Listen("{mount}.hls/1.mp4", "")),
+    // A transcoded mount has no shows, so the ways to a show's audio always lead to the private mount.
+    (SHOW_FILE, Listeners, Try::Listen("{show-folder}/feed.xml", "")),
+    (SHOW_FILE, Listeners, Try::Listen("{show-folder}/{episode}.json", "")),
+    (SHOW_FILE, Listeners, Try::Listen("{show-folder}/{episode}-{version}.mp3", "")),
+    ("GET mounts/{mount}/shows/{name}/episodes/{episode}/audio", Operators,
+        Try::Api("GET mounts/members%2Flive/shows/Night/episodes/{past}/audio", "")),
+    ("GET mounts/{mount}/shows/{name}/broadcasts/{date}/upload", Operators,
+        Try::Api("GET mounts/members%2Flive/shows/Night/broadcasts/{future}/upload", "")),
+    ("GET dj/shows/{name}/episodes/{episode}/audio", OwnDj, Try::Api("GET dj/shows/Night/episodes/{past}/audio", "")),
+    ("GET dj/shows/{name}/broadcasts/{date}/upload", OwnDj,
+        Try::Api("GET dj/shows/Night/broadcasts/{future}/upload", "")),
+    ("Episodes/ReadShowAudio", ClientPort, Try::RpcEpisode),
     ("the local Icecast", Nobody, Try::LocalIcecast),
     ("/admin/moveclients", Nobody, Try::BeMoved),
     ("/admin/fallbacks", PanelUsers, Try::PanelFallback),
@@ -141,7 +156,9 @@ async fn try_http(station: &Station, caller: &Caller, way: Try, target: &str) ->
         }
         Try::Api(line, body) => {
             let (line, body) = (station.fill(line, target), body.replace("{mount}", target));
-            is_granted(caller.api.raw(&line, &[super::JSON], body.into()).await.status, &line)
+            let status = caller.api.raw(&line, &[super::JSON], body.into()).await.status;
+            // A DJ cannot see the shows of others.
+            !(status == 404 && line.starts_with("GET dj/shows/")) && is_granted(status, &line)
         }
         _ => try_rpc(station, caller, way, target).await,
     }
@@ -161,6 +178,11 @@ async fn try_rpc(station: &Station, caller: &Caller, way: Try, target: &str) -> 
         Try::RpcDownload => {
             let request = GetRecordingRequest { mount: target.into(), from_ms: 0, until_ms: 0 };
             is_rpc_granted(RecordingsClient::new(station.channel()).get(caller.rpc(request)).await)
+        }
+        Try::RpcEpisode => {
+            let [mount, show, broadcast, audio] = [PRIVATE, "Night", "latest", "episode"].map(String::from);
+            let request = ReadShowAudioRequest { mount, show, broadcast, audio, offset: 0 };
+            is_rpc_granted(EpisodesClient::new(station.channel()).read_show_audio(caller.rpc(request)).await)
         }
         Try::EtcdFallback => {
             let name = OWN.parse::<autoradio_machine::MountName>().expect("the name is valid");
@@ -191,7 +213,8 @@ async fn reset(station: &Station) {
 }
 
 async fn cross_ways_with_callers(is_auth_on: bool) {
-    let station = Station::start(is_auth_on).await;
+    let mut station = Station::start(is_auth_on).await;
+    show::add(&mut station).await;
     let callers = station.callers().await;
     let cells = || {
         let callers = &callers;

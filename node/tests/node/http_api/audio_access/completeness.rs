@@ -17,6 +17,14 @@ const WITHOUT_AUDIO: &[&str] = &[
     "/api/nowplaying/{station}",
     "/api/nowplaying_static/{file}",
     "/api/live/nowplaying/sse",
+    "/api/live/nowplaying/websocket",
+    "/api/stations",
+    "/api/station/{station}",
+    "/api/time",
+    "/api/status",
+    "/api/schedule.html",
+    "/api/schedule.ics",
+    "/api/schedule.json",
     "/api/cover/{mount}",
     "/api/covers/{file}",
     "/static/public/{file}",
@@ -33,7 +41,7 @@ const WITHOUT_AUDIO: &[&str] = &[
 /// The match is exhaustive, so that a new handler does not compile until it is classified.
 fn may_serve_audio(handler: Handler) -> bool {
     match handler {
-        Handler::Listen | Handler::Numbered | Handler::Hls | Handler::Alias | Handler::Web => true,
+        Handler::Listen | Handler::Numbered | Handler::Hls | Handler::Show | Handler::Alias | Handler::Web => true,
         Handler::Source
         | Handler::Playlist(_)
         | Handler::Metadata

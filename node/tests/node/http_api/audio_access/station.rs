@@ -81,6 +81,8 @@ pub(super) struct Station {
     dj_password: String,
     /// The values of `{segment}` for the private mount and its copy, and of `{show}`.
     recorded: [String; 3],
+    /// Further placeholders, with their values.
+    pub(super) placeholders: Vec<(&'static str, String)>,
     encoders: JoinSet<()>,
 }
 
@@ -93,8 +95,9 @@ impl Station {
     pub(super) async fn start(is_auth_on: bool) -> Self {
         let cluster = Cluster::start(1).await;
         let (owner, encoders) = (Client::owner(cluster.context(0)).await, JoinSet::new());
-        let (own_password, dj_password, recorded) = Default::default();
-        let mut station = Self { cluster, owner, is_auth_on, own_password, dj_password, recorded, encoders };
+        let (own_password, dj_password, recorded, placeholders) = Default::default();
+        let mut station =
+            Self { cluster, owner, is_auth_on, own_password, dj_password, recorded, placeholders, encoders };
         let transcode = json!({ "source": PRIVATE, "codec": "mp3" });
         station.create(PRIVATE, json!({ "private": true, "record_s": 3600, "rewind_s": 3600, "sid": 1 })).await;
         let copy = json!({ "transcode": transcode, "record_s": 3600, "rewind_s": 3600, "sid": 2 });
@@ -239,7 +242,10 @@ impl Station {
             ("{show}", self.recorded[2].clone()),
             ("{range}", format!("from_ms={}&until_ms={now_ms}", now_ms - 3_600_000)),
         ];
-        values.iter().fold(template.to_owned(), |text, (name, value)| text.replace(name, value))
+        values
+            .iter()
+            .chain(&self.placeholders)
+            .fold(template.to_owned(), |text, (name, value)| text.replace(name, value))
     }
 
     /// Sends a request. Returns the connection after the response's head, and the status.

@@ -6,22 +6,28 @@ mod audio;
 mod file_head;
 mod send;
 
+use std::{io, time::Duration};
+
 use autoradio_access::{Applicant, Pass};
 use autoradio_icy::response_heads::RefusalReason;
 use autoradio_machine::{Catalog, library::PublicEpisode};
 use autoradio_media::sniff::image_type;
 use autoradio_podcast::{self as podcast, Address, CHAPTERS_TYPE, FEED_TYPE, Feed, File};
-use tokio::io::AsyncWriteExt;
+use tokio::{io::AsyncWriteExt, sync::Semaphore, task::spawn_blocking};
 
 use self::file_head::FileHead;
 use super::{
     ConnectionError,
     listener_admission::{applicant, join_session},
     request::Request,
-    short_responses::write_last,
+    short_responses::{with_timeout, write_last},
     state::ServerState,
 };
 use crate::{byte_range::Selection, context::Context, show_cover};
+
+/// Feeds are built one at a time and outside the runtime's threads, so that polling apps cannot delay the streams.
+static FEED_BUILDS: Semaphore = Semaphore::const_new(1);
+const FEED_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A request that the mount's access rules have admitted.
 struct Admitted<'a> {
@@ -33,6 +39,10 @@ struct Admitted<'a> {
 /// The same response for everything that is not public, so that it reveals nothing.
 fn not_found() -> RefusalReason {
     RefusalReason::Other(404, "this show has no such file; an episode may have expired or been withdrawn".into())
+}
+
+fn with_version(text: String) -> (String, String) {
+    (podcast::version_of(&text), text)
 }
 
 fn now_ms(ctx: &Context) -> u64 {
@@ -55,7 +65,7 @@ pub(crate) async fn serve(state: ServerState, request: Request) -> Result<(), Co
         File::Cover => admitted.send_cover(request).await,
         File::Chapters(id) => match episode_of(&feed, id) {
             Some(PublicEpisode { episode, .. }) => {
-                admitted.send_document(request, CHAPTERS_TYPE, &podcast::chapters(&episode)).await
+                admitted.send_document(request, CHAPTERS_TYPE, with_version(podcast::chapters(&episode))).await
             }
             None => request.refuse(&not_found()).await,
         },
@@ -104,14 +114,20 @@ impl Admitted<'_> {
 
     async fn send_document(
         &self,
-        request: Request,
+        mut request: Request,
         content_type: &'static str,
-        text: &str,
+        (version, text): (String, String),
     ) -> Result<(), ConnectionError> {
-        let head = self.head(&request, content_type, &podcast::version_of(text), text.len() as u64);
+        let head = self.head(&request, content_type, &version, text.len() as u64);
         let (response, selection) = head.response_to(&request.head);
-        let has_body = selection == Selection::Whole && request.head.method != "HEAD";
-        request.respond_with_body(&response, if has_body { text.as_bytes() } else { &[] }).await
+        if selection != Selection::Whole || request.head.method == "HEAD" {
+            return request.respond(&response).await;
+        }
+        send::start(&mut request, &response).await?;
+        send::unless_stalled(request.stream.write_all(text.as_bytes())).await?;
+        request.visit.record_sent(text.len() as u64);
+        let may_send_more = request.may_send_more();
+        write_last(&mut request.stream, &[], &[], may_send_more).await
     }
 
     async fn send_feed(&self, request: Request) -> Result<(), ConnectionError> {
@@ -121,8 +137,18 @@ impl Admitted<'_> {
         });
         let query = ctx.access.credentials_query(&self.applicant(&request));
         let cover = show_cover::find(&ctx.raft, &self.feed).map(|(file, _)| file.content);
-        match self.feed.to_xml(&base, &query, cover) {
-            Some(xml) => self.send_document(request, FEED_TYPE, &xml).await,
+        let Feed { catalog, mount, show, now_ms } = self.feed;
+        let (catalog, mount, show) = (catalog.clone(), mount.clone(), show.clone());
+        let build = async {
+            let permit = FEED_BUILDS.acquire().await.map_err(io::Error::other)?;
+            let built = spawn_blocking(move || {
+                let (feed, _permit) = (Feed { catalog: &catalog, mount: &mount, show: &show, now_ms }, permit);
+                feed.to_xml(&base, &query, cover).map(with_version)
+            });
+            built.await.map_err(io::Error::other)
+        };
+        match with_timeout(FEED_TIMEOUT, "building the feed", build).await?? {
+            Some(xml) => self.send_document(request, FEED_TYPE, xml).await,
             None => request.refuse(&not_found()).await,
         }
     }
