@@ -42,7 +42,7 @@ pub struct Options {
     pub log_level: String,
     /// Whether the mount plays playlists, instead of sources and fallbacks.
     pub playout: bool,
-    /// Whether to play a compressed week of shows. The seed then decides only the network and the timing.
+    /// Whether to play a compressed week of shows. The seed then decides its mounts and the network.
     pub shows: bool,
 }
 
@@ -158,8 +158,8 @@ pub fn simulate(seed: u64, options: &Options) -> anyhow::Result<Report> {
     let folder = tempfile::tempdir()?;
     let mut world = World::new(&plan, machines(&plan, &folder, options, machine_rng)?, options, world_rng);
     let reference = options.playout.then(|| undisturbed_programme(&plan, options, &mut rng).map(Rc::new)).transpose();
-    if let Err(error) =
-        reference.and_then(|reference| if options.shows { world.run_week() } else { world.run(reference) })
+    if let Err(error) = reference
+        .and_then(|reference| if options.shows { world.run_week(week::mounts(seed)) } else { world.run(reference) })
     {
         let at_ms = world.machines.now_ms();
         world

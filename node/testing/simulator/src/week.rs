@@ -26,6 +26,11 @@ pub(crate) const QUIET: &str = "/quiet.mp3";
 pub(crate) const PARTNER: &str = "/partner.mp3";
 pub(crate) const OTHER: &str = "/other.mp3";
 
+/// The mounts of a seed. Even seeds play the shows that compete with an encoder or a relay, which takes four minutes.
+pub(crate) fn mounts(seed: u64) -> &'static [&'static str] {
+    if seed.is_multiple_of(2) { &[AUTOMATED, AFFILIATE, QUIET, PARTNER, OTHER] } else { &[RADIO, PARTNER] }
+}
+
 /// A show starts within this time.
 const TOLERANCE_MS: u64 = 1_000;
 /// The longest run of blocks that may be something else: the joint of two tracks.
@@ -43,7 +48,7 @@ pub(crate) const FILES: [(&str, &[(u32, u32)]); 6] = [
 pub(crate) const UPLOAD: &str = "upload.wav";
 const MUSIC: &[Sound] = &[Tone(300), Tone(400)];
 
-/// Each show's mount, name, times and options. Every show is published, so that it gets an episode.
+/// Each show's mount, name, times and options.
 pub(crate) const SHOWS: [(&str, &str, &str, &str); 16] = [
     (RADIO, "Live", "01:53-01:54", "--dj=dj-a"),
     (RADIO, "Jazz", "01:54-01:55", "--playlist=jazz --runs=every-second-week"),
@@ -68,7 +73,7 @@ pub(crate) const SKIPPED: &str = "Skipped";
 /// Each encoder's letter and mount, whether it is a DJ, and the seconds in which it is connected.
 pub(crate) const ENCODERS: [(char, &str, bool, Range<u64>); 7] = [
     ('Q', OTHER, false, 20..130),
-    ('P', PARTNER, false, 20..250),
+    ('P', PARTNER, false, 15..250),
     ('E', AUTOMATED, false, 20..270),
     ('A', RADIO, true, 45..120),
     ('B', RADIO, true, 0..0),
@@ -88,6 +93,13 @@ pub(crate) enum Event {
     /// Kills all nodes but the first.
     LoseMajority,
     StartDeadNodes,
+}
+
+impl Event {
+    /// The mount that the event concerns.
+    pub(crate) fn mount(self) -> &'static str {
+        if let Self::Listen(mount) | Self::StopListening(mount) = self { mount } else { RADIO }
+    }
 }
 
 /// The events, by their second.

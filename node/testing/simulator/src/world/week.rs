@@ -2,18 +2,18 @@
 
 use std::{f64::consts::TAU, fs};
 
-use anyhow::{Context, ensure};
+use anyhow::Context;
 
 use super::{START_MS, World, playout};
 use crate::{
     machine::links::Host,
     plan::{Fallback, MountPlan, SourcePlan},
     station::{
-        nodes,
+        nodes::{self, Nodes},
         recorder::{FORMAT, Recorder},
         source::{self, Source, WRITE_INTERVAL_MS},
     },
-    week::{self, AFFILIATE, AUTOMATED, DATE, ENCODERS, EVENTS, Event, OTHER, PARTNER, QUIET, RADIO, SHOWS},
+    week::{self, AFFILIATE, DATE, ENCODERS, EVENTS, Event, PARTNER, RADIO, SHOWS},
 };
 
 /// The time after the last show by which its episode must exist.
@@ -31,16 +31,16 @@ fn tones(parts: &[(u32, u32)]) -> Vec<u8> {
 }
 
 impl World<'_> {
-    pub(crate) fn run_week(&mut self) -> anyhow::Result<()> {
+    pub(crate) fn run_week(&mut self, mounts: &[&str]) -> anyhow::Result<()> {
         self.machines.start_wall_ms = week::START_WALL_MS;
         for node in 1..=self.plan.nodes {
             self.nodes.start(&mut self.machines, node)?;
         }
         self.run_until(START_MS)?;
-        self.create_stations()?;
-        self.create_shows()?;
+        self.create_stations(mounts)?;
+        self.create_shows(mounts)?;
         let mut recorders = Vec::new();
-        for (second, event) in EVENTS {
+        for (second, event) in EVENTS.into_iter().filter(|(_, event)| mounts.contains(&event.mount())) {
             self.listen_until(second * 1_000, &mut recorders)?;
             self.apply(event, &mut recorders)?;
         }
@@ -51,13 +51,13 @@ impl World<'_> {
                 self.report(at_ms, format!("{text} ({})", recorder.name));
             }
         }
-        self.check_episodes()
+        if mounts.contains(&RADIO) { self.check_episodes() } else { Ok(()) }
     }
 
     /// Creates the mounts and their encoders.
-    fn create_stations(&mut self) -> anyhow::Result<()> {
+    fn create_stations(&mut self, mounts: &[&str]) -> anyhow::Result<()> {
         self.radioctl(&["cluster", "set", "timezone", week::TIME_ZONE])?;
-        for mount in [RADIO, AUTOMATED, AFFILIATE, QUIET, PARTNER, OTHER] {
+        for mount in mounts.iter().copied() {
             let created = self.radioctl_json(&["create-mount", mount])?;
             for (letter, _, is_dj, seconds) in ENCODERS.into_iter().filter(|encoder| encoder.1 == mount) {
                 let slot_end_minute = is_dj.then_some(seconds.end.div_ceil(60));
@@ -81,11 +81,10 @@ impl World<'_> {
                 self.sources.push(Source::new(&mount, &plan, password, connect_at_ms));
             }
         }
-        let partner = format!("--relay=http://127.0.9.1/_stream{PARTNER}");
-        self.radioctl(&["edit-mount", AFFILIATE, &partner, "--relay-allow-private"]).map(drop)
+        Ok(())
     }
 
-    fn create_shows(&mut self) -> anyhow::Result<()> {
+    fn create_shows(&mut self, mounts: &[&str]) -> anyhow::Result<()> {
         for (path, parts) in week::FILES {
             let path = self.machines.folder.join(path);
             path.parent().map_or(Ok(()), fs::create_dir_all)?;
@@ -93,17 +92,23 @@ impl World<'_> {
         }
         for name in ["music", "jazz", "night"] {
             self.radioctl(&["library", "add", name])?;
-            self.radioctl(&["playlist", "create", name, "--folder", name, "--crossfade=0s"])?;
+            self.radioctl(&["playlist", "create", name, "--folder", name, "--crossfade=off"])?;
         }
-        for (mount, name, times, options) in SHOWS {
+        for (mount, name, times, options) in SHOWS.into_iter().filter(|show| mounts.contains(&show.0)) {
             let slot = format!("--slot=Sun {times}");
-            let arguments = ["show", "create", mount, name, &slot, "--listen-again"];
-            self.radioctl(&Vec::from_iter(arguments.into_iter().chain(options.split_whitespace())))?;
+            let arguments = ["show", "create", mount, name, &slot];
+            // A published show gets episodes.
+            let options = options.split_whitespace().chain((mount == RADIO).then_some("--listen-again"));
+            self.radioctl(&Vec::from_iter(arguments.into_iter().chain(options)))?;
             if name == "Uploaded" {
-                self.radioctl(&["show", "upload", mount, name, DATE, week::UPLOAD])?;
+                self.radioctl(&["episode", "upload", mount, name, DATE, week::UPLOAD])?;
             }
         }
-        self.radioctl(&["edit-mount", RADIO, "--playlist=music"]).map(drop)
+        if mounts.contains(&RADIO) {
+            return self.radioctl(&["edit-mount", RADIO, "--playlist=music"]).map(drop);
+        }
+        let partner = format!("--relay=http://127.0.9.1/_stream{PARTNER}");
+        self.radioctl(&["edit-mount", AFFILIATE, &partner, "--allow-private"]).map(drop)
     }
 
     fn listen_until(&mut self, until_ms: u64, recorders: &mut [Recorder]) -> anyhow::Result<()> {
@@ -138,8 +143,12 @@ impl World<'_> {
                 recorders.iter_mut().filter(|it| it.mount == mount).for_each(|it| it.disconnect(&mut self.machines));
             }
             Event::Status(text) => {
-                let status = String::from_utf8(self.radioctl(&["status"])?)?;
-                ensure!(status.contains(text), "the status lacks {text}: {status}");
+                // The exit code depends on the mounts' health, so only the output counts.
+                let output = self.radioctl(&["status"]).or_else(|_| Nodes::radioctl_output(&self.machines))?;
+                let status = String::from_utf8(output)?;
+                if !status.contains(text) {
+                    self.report(self.machines.now_ms(), format!("the status lacks {text}: {status}"));
+                }
             }
             Event::CutPowerOfPlayingNode => {
                 let node = self.playing_node(RADIO)?;
