@@ -43,7 +43,7 @@ impl Candidates {
                 self.with_files.remove(change.name);
                 self.with_rendition.remove(change.name);
             }
-            if change.new.is_some_and(|mount| mount.has_stand_in()) {
+            if change.new.is_some_and(|mount| mount.stand_ins().next().is_some()) {
                 self.with_fallback.insert(change.name.clone());
             } else {
                 self.with_fallback.remove(change.name);

@@ -90,7 +90,7 @@ impl Reconciler {
         }
         self.running.retain(|_, stand_in| !stand_in.task.is_finished());
         for name in self.candidates.poll(catalog, logs.iter().map(|live| live.name())) {
-            let mount = catalog.mounts.get(&name).filter(|mount| mount.has_stand_in());
+            let mount = catalog.mounts.get(&name).filter(|mount| mount.stand_ins().next().is_some());
             let Some(mount) = mount else {
                 self.mounts.remove(&name);
                 self.running.remove(&name);

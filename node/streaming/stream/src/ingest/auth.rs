@@ -11,6 +11,7 @@ use super::{
     logins::{Reading, readings, unnamed_djs},
     password_rehash::Rehash,
 };
+use crate::origin::dj_priority;
 
 /// The maximum number of DJs whose hashes are checked when a title update has a password but no name. A check takes
 /// only microseconds, but any client can trigger the checks.
@@ -149,7 +150,7 @@ impl Ingest {
                 let zone = times.time_zone(&self.context().raft.settings().timezone).await?;
                 match times.access(&zone, now_ms) {
                     Access::Closed => return Err(OutsideSlot::new(account, times, zone, now_ms).into()),
-                    access => (times.dj.priority, access),
+                    access => (dj_priority(mount, account, times.dj), access),
                 }
             }
             None => (0, UNRESTRICTED),

@@ -25,6 +25,7 @@ pub use claim::{Claims, HeldClaim, Urgency, claim, claim_if, release};
 pub use epochs::highest_epoch;
 pub use error::{BodyError, ClaimError, ReclaimError};
 pub use gap_filler::GapFiller;
+pub(crate) use pump::dj_priority;
 pub use pump::{EndReason, FINISH_TRACK_MAX_MS, Login, Pump, SavedPump, source_timeout};
 pub use source_slot::{seize, take_slot};
 pub use stored_claim::StoreError;

@@ -52,6 +52,7 @@ use read_interval::next_read;
 pub use saved::SavedPump;
 pub use schedule::FINISH_TRACK_MAX_MS;
 use schedule::Schedule;
+pub(crate) use schedule::dj_priority;
 use standby::Standby;
 
 /// The maximum number of consecutive reads before the pump handles other events. Over TLS each read returns one record.

@@ -16,7 +16,7 @@ use autoradio_text::Title;
 use tokio::{io::AsyncRead, sync::mpsc, time::sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::{EndReason, Login, Pump, Standby, read_interval::read_at};
+use super::{EndReason, Login, Pump, Standby, dj_priority, read_interval::read_at};
 use crate::origin::{Body, ClaimError, ClaimStatus, ReclaimError, Urgency, Writer, release, seize};
 
 /// A source counts as sending while its mount's audio is behind real time by less than this duration plus one frame.
@@ -213,7 +213,8 @@ impl Pump {
         if !self.is_on_air() {
             self.origin.slot_start_ms = self.schedule.access().slot_start_ms();
             if Dj::PRIORITIES.contains(&self.origin.priority) {
-                (self.origin.priority, self.control.priority) = (dj.priority, dj.priority);
+                let priority = dj_priority(mount, &self.origin.dj, dj);
+                (self.origin.priority, self.control.priority) = (priority, priority);
             }
         }
     }

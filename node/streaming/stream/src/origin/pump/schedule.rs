@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_machine::{Mount, MountName, Origin};
+use autoradio_machine::{Dj, Mount, MountName, Origin};
 use autoradio_schedule::{Access, DjTimes, on_air};
 use jiff::tz::TimeZone;
 
@@ -12,6 +12,12 @@ use crate::Context;
 pub const FINISH_TRACK_MAX_MS: u64 = 600_000;
 /// The time around a show's start in which its content claims the mount, as the milliseconds before and after it.
 const CONTENT_START_MS: (u64, u64) = (300, 1_000);
+
+/// The priority of a DJ's source. For the DJ of a show it is at least 0, because the show's content would otherwise
+/// outrank them.
+pub(crate) fn dj_priority(mount: &Mount, name: &str, dj: &Dj) -> i32 {
+    if mount.shows.iter().any(|show| show.has_dj(name)) { dj.priority.max(0) } else { dj.priority }
+}
 
 /// The result of the latest check of a source's schedule.
 pub(super) struct Schedule {
@@ -114,5 +120,20 @@ impl Schedule {
             self.zone = Some((name, zone));
         }
         self.zone.as_ref().and_then(|(_, zone)| zone.clone())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_machine::show::Show;
+
+    use super::*;
+
+    #[test]
+    fn dj_of_a_show_outranks_its_content_whatever_their_priority() {
+        let mount = Mount { shows: vec![Show { djs: vec!["anna".into()], ..Show::default() }], ..Mount::default() };
+        let (dj, start_ms) = (Dj { priority: -5, ..Dj::default() }, 1_800_000_000_000);
+        assert!((dj_priority(&mount, "anna", &dj), Some(start_ms)) > Origin::show_content_rank(start_ms));
+        assert_eq!(dj_priority(&mount, "ben", &dj), -5);
     }
 }
