@@ -56,7 +56,7 @@ pub(crate) fn episode(it: &EpisodeInfo) -> String {
         other => other.into(),
     };
     let source = match it.source.as_str() {
-        "fallback" => "what played instead, because the DJ or the relay was missing",
+        "fallback" => "what played instead, because the show's own audio was missing",
         "replacement" => "an uploaded file",
         _ => "the broadcast",
     };

@@ -57,17 +57,16 @@ fn may_keep_fallbacks(catalog: &Catalog, mount: &MountName) -> bool {
 }
 
 /// Builds and stores an episode, unless nothing was recorded. With `is_overdue`, it does without the data of nodes that
-/// cannot be reached.
+/// cannot be reached, and withdraws an episode that lacks much of it.
 pub(crate) async fn build(context: &Context, pending: &Pending, is_overdue: bool) -> Result<(), BuildError> {
     let (Pending { mount, show, key, .. }, ctx) = (pending, context.library.context());
     let catalog = ctx.raft.catalog();
     let with_fallbacks = may_keep_fallbacks(&catalog, mount);
     let filter = |it: Recording| catalog.owns(mount, it) && (with_fallbacks || !it.is_fallback);
     let (recorded_ms, warning) = recorded(context, pending, &filter).await;
-    match warning {
-        Some(warning) if pending.lacks_much(recorded_ms) && (!is_overdue || recorded_ms == 0) => {
-            return Err(BuildError::Incomplete(warning));
-        }
+    let lack = warning.filter(|_| pending.lacks_much(recorded_ms));
+    match &lack {
+        Some(warning) if !is_overdue || recorded_ms == 0 => return Err(BuildError::Incomplete(warning.clone())),
         _ if recorded_ms < PRESENT_MS_MIN => return Ok(()),
         _ => {}
     }
@@ -79,21 +78,15 @@ pub(crate) async fn build(context: &Context, pending: &Pending, is_overdue: bool
         }
         logged => logged?,
     };
-    let is_fallback = match &show.content {
-        _ if logged.had_dj || catalog.upload(mount, show.id, key.regular_start).is_some() => false,
-        None => !show.djs.is_empty(),
-        Some(_) if show.relay().is_some() => {
-            recorded(context, pending, &|it| filter(it) && !it.is_fallback).await.0 < PRESENT_MS_MIN
-        }
-        Some(_) => false,
-    };
+    let live_ms = recorded(context, pending, &|it| filter(it) && !it.is_fallback).await.0;
+    let is_fallback = !logged.had_dj && !pending.had_content(&catalog, live_ms >= PRESENT_MS_MIN);
     let folder = context.library.work_folder().await.map_err(LibraryError::from)?;
     let (file, positions) = download(context, pending, &filter, &folder).await?;
     let (untrimmed, format, _) = store_episode_audio(&context.library, file, (mount, show), key).await?;
     let episode = Episode {
         aired_ms: pending.aired_ms(),
         available_ms: ctx.guard.time().now_ms,
-        is_withdrawn: is_fallback,
+        is_withdrawn: is_fallback || lack.is_some(),
         source: if is_fallback { EpisodeSource::Fallback } else { EpisodeSource::Broadcast },
         format,
         untrimmed,

@@ -28,6 +28,7 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(1_800);
 /// This node's progress with one broadcast.
 struct Progress {
     first_seen: Instant,
+    first_attempt: Option<Instant>,
     /// `None` once the build has succeeded. The broadcast stays pending if nothing was recorded.
     next_attempt: Option<Instant>,
     notice: Notice,
@@ -41,7 +42,12 @@ pub(crate) async fn run(context: &Context) {
         known.retain(|key, _| all.iter().any(|pending| pending.key == *key));
         for pending in all {
             let now = Instant::now();
-            let new = || Progress { first_seen: now, next_attempt: Some(now), notice: Notice::default() };
+            let new = || Progress {
+                first_seen: now,
+                first_attempt: None,
+                next_attempt: Some(now),
+                notice: Notice::default(),
+            };
             let progress = known.entry(pending.key).or_insert_with(new);
             let (view, waited) = (ctx.view.now(), progress.first_seen.elapsed());
             let before = nodes_before(&pending.mount, view.catalog.members.keys().copied(), view.me);
@@ -57,8 +63,9 @@ pub(crate) async fn run(context: &Context) {
             if ctx.raft.with_catalog(|catalog| catalog.episode(mount, show.id, key.regular_start).is_some()) {
                 continue;
             }
-            let failure = build(context, &pending, waited >= TURN).await.err();
-            let delay = waited.clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
+            let tried = progress.first_attempt.get_or_insert(now).elapsed();
+            let failure = build(context, &pending, tried >= TURN).await.err();
+            let delay = tried.clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
             progress.next_attempt = failure.as_ref().map(|_| Instant::now() + delay);
             let text = |error| {
                 let start = key.regular_start.strftime("%Y-%m-%d %H:%M");

@@ -33,7 +33,7 @@ fn assert_lasts(episode: &Value, expected_ms: u64) {
 async fn dj_manages_the_episodes_and_uploads_of_their_own_show() {
     let cluster = Cluster::start(1).await;
     let owner = Client::owner(cluster.context(0)).await;
-    let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
+    let today = TimeZone::UTC.to_datetime(Timestamp::now()).date();
     let (past, future) = ((today - 2.days()).to_string(), (today + 2.days()).to_string());
     owner.send("POST mounts", json!({"name": "/a.mp3"})).await.expect(201);
     let anna = owner.send("POST mounts/a.mp3/djs", json!({"name": "anna"})).await.expect(201);

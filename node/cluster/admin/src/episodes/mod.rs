@@ -5,7 +5,7 @@ mod target;
 
 use autoradio_episodes::{Edit, Editor};
 use autoradio_library::{LibraryError, Receiver, Upload, UploadState, retention::keep_ms};
-use autoradio_machine::library::Track;
+use autoradio_machine::{Dj, library::Track};
 use autoradio_proto::admin::{
     DeleteUploadRequest, EditEpisodeRequest, EpisodeEdit, EpisodeInfo, ListEpisodesReply, ListEpisodesRequest,
     ListUploadsReply, ListUploadsRequest, ReadShowAudioReply, ReadShowAudioRequest, UploadInfo, UploadShowAudioReply,
@@ -61,6 +61,13 @@ fn broadcast_receiver(target: Target<'_>, editor: Editor, name: String) -> Resul
         let reason = "the broadcast has ended; choose a later one, or replace the audio of its episode";
         return Err(Status::failed_precondition(reason));
     }
+    let is_outside =
+        |dj: &Dj| dj.from_ms.is_some_and(|ms| period.start < ms) || dj.until_ms.is_some_and(|ms| period.end > ms);
+    if target.dj().is_some_and(is_outside) {
+        return Err(Status::permission_denied(
+            "the broadcast is outside your time as a DJ; ask an operator to extend it",
+        ));
+    }
     editor.check_room(&target.scope.catalog).map_err(Status::resource_exhausted)?;
     Ok(Box::new(move |file| editor.upload(file, name, period.end - period.start)))
 }
@@ -104,6 +111,7 @@ async fn upload(mut scope: Scope, request: UploadShowAudioRequest) -> Result<Upl
     };
     scope.refresh();
     let target = scope.find(&mount, &show)?;
+    target.log(if is_episode { "replaced the audio of an episode" } else { "uploaded a file" }, start);
     let episode = is_episode.then(|| target.episode(start).map(|it| describe::episode(target, it))).transpose()?;
     let upload = (!is_episode).then(|| target.upload(start).map(|it| describe::upload(target, it))).transpose()?;
     Ok(UploadShowAudioReply { warning, episode, upload, ..reply("added", bytes) })
@@ -118,6 +126,12 @@ async fn edit(mut scope: Scope, request: EditEpisodeRequest) -> Result<EpisodeIn
     editor(&scope, target, start).edit(&edit).await.map_err(|error| from_library(&error))?;
     scope.refresh();
     let target = scope.find(&request.mount, &show)?;
+    let action = match withdrawn {
+        Some(true) => "withdrew an episode",
+        Some(false) => "restored an episode",
+        None => "edited an episode",
+    };
+    target.log(action, start);
     Ok(describe::episode(target, target.episode(start)?))
 }
 
@@ -203,6 +217,7 @@ impl Episodes for AdminService {
         let start = target.regular_start(&request.broadcast, &target.upload_starts())?;
         let deleted = describe::upload(target, target.upload(start)?);
         editor(&scope, target, start).delete_upload().await.map_err(|error| from_library(&error))?;
+        target.log("deleted an uploaded file", start);
         Ok(Response::new(deleted))
     }
 }

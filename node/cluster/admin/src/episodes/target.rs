@@ -2,7 +2,7 @@
 
 use autoradio_cluster::caller::Requester;
 use autoradio_machine::{
-    Audio, AudioCaller, Catalog, Mount, MountName,
+    Audio, AudioCaller, Catalog, Dj, Mount, MountName,
     library::{BroadcastKey, Clip, Episode},
     show::Show,
 };
@@ -133,11 +133,27 @@ impl Scope {
             });
             permitted.await.map_err(|refusal| from_refusal(&refusal))?;
         }
-        self.find(mount, show)
+        let target = self.find(mount, show)?;
+        if target.dj().is_some_and(|dj| dj.until_ms.is_some_and(|until_ms| until_ms <= self.now_ms)) {
+            return Err(Status::permission_denied("your time as a DJ has ended; ask an operator to extend it"));
+        }
+        Ok(target)
     }
 }
 
 impl<'a> Target<'a> {
+    /// The caller's account, if they are a DJ.
+    pub(super) fn dj(&self) -> Option<&'a Dj> {
+        if let Caller::Dj(dj) = &self.scope.caller { self.mount.djs.get(&dj.name) } else { None }
+    }
+
+    /// Logs a DJ's change. The audit log has only those of users.
+    pub(super) fn log(&self, action: &str, start: DateTime) {
+        if let Caller::Dj(DjCaller { mount, name }) = &self.scope.caller {
+            tracing::info!(%mount, show = self.show.name, %start, dj = name, "a DJ {action}");
+        }
+    }
+
     /// The regular starts of the episodes, newest first.
     pub(super) fn episode_starts(&self) -> Vec<DateTime> {
         self.scope.catalog.episodes(self.name, self.show.id).iter().map(|(key, _)| key.regular_start).collect()

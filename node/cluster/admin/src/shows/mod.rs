@@ -93,6 +93,7 @@ async fn change_show(
     let before = (!show.is_empty()).then(|| find(&name, &stored, show).cloned()).transpose()?;
     let new_id = UniqueId(getrandom::u64().map_err(|error| Status::internal(error.to_string()))?);
     let id = before.as_ref().map_or(new_id, |show| show.id);
+    let earlier = context.raft.catalog();
     let changed = mounts::try_change(&context.raft, asker, &name, |mount| {
         if before.is_none() {
             mount.shows.push(Show { id, ..Show::default() });
@@ -109,6 +110,7 @@ async fn change_show(
         PutShowReply { show: show.map(|show| schedule.show(show)), warnings }
     });
     let mut reply = reply.await?;
+    reply.warnings.extend(crate::expiry::after_episodes(context, &earlier).await);
     if let Some(info) = &mut reply.show {
         add_feed_problems(context, &view_now(context), info).await?;
     }

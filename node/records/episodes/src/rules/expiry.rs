@@ -34,10 +34,10 @@ pub(crate) struct Expired {
     pub uploads: Vec<BroadcastKey>,
 }
 
-fn entries<'a, T: Clone>(
-    map: &'a SharedMap<BroadcastKey, T>,
+fn entries<T: Clone>(
+    map: &SharedMap<BroadcastKey, T>,
     (show, mount): (UniqueId, UniqueId),
-) -> impl Iterator<Item = (&'a BroadcastKey, &'a T)> {
+) -> impl Iterator<Item = (&BroadcastKey, &T)> {
     let key = |regular_start| BroadcastKey { show, regular_start, mount };
     map.range(key(DateTime::MIN)..=key(DateTime::MAX)).filter(move |(key, _)| key.mount == mount)
 }

@@ -96,6 +96,23 @@ fn episodes_need_a_reason_to_record_and_a_known_schedule() {
 }
 
 #[test]
+fn rotation_is_not_taken_for_the_content_of_a_show() {
+    let with = |content| Show { content, ..show(2, "Tue 20:00-21:00") };
+    let had_content = |mut show: Show, had_source, prepare: fn(&mut Catalog)| {
+        show.publishing.podcast = true;
+        let mut catalog = station(None, &[show]);
+        prepare(&mut catalog);
+        pending(&catalog, &TimeZone::UTC, ms("05T22:00"))[0].had_content(&catalog, had_source)
+    };
+    assert!(!had_content(with(None), false, |_| {}) && had_content(with(None), true, |_| {}));
+    assert!(had_content(with(None), false, |it| _ = it.library.uploads.insert(key(2, "05T20:00"), Arc::default())));
+    assert!(!had_content(Show { djs: vec!["anna".into()], ..with(None) }, true, |_| {}));
+    assert!(!had_content(with(Some(Content::Playlist("missing".parse().unwrap()))), true, |_| {}));
+    let again = || repeat(2, "Tue 20:00-21:00", 1);
+    assert!(!had_content(again(), true, |_| {}) && had_content(again(), false, |it| add(it, 1, "05T18:00")));
+}
+
+#[test]
 fn repeat_does_not_switch_to_an_episode_that_appears_meanwhile() {
     let mut catalog = station(None, &[show(1, "Tue 18:00-19:00")]);
     let repeated = |catalog: &Catalog, start| catalog.repeated(&name(), UniqueId(1), ms(start)).map(|it| it.0);
