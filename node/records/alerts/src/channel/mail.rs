@@ -17,7 +17,7 @@ use tokio::{task::spawn_blocking, time::timeout};
 use url::Url;
 
 use super::{SendError, TIMEOUT};
-use crate::rules::Message;
+use crate::rules::{Message, Phase};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Encryption {
@@ -55,13 +55,15 @@ impl Server {
     }
 
     /// Blocks while it loads the system's CA certificates.
-    fn transport(self) -> Result<AsyncSmtpTransport<Tokio1Executor>, lettre::transport::smtp::Error> {
+    fn transport(self, phase: Phase) -> Result<AsyncSmtpTransport<Tokio1Executor>, lettre::transport::smtp::Error> {
         let tls = match self.encryption {
             Encryption::Implicit => Tls::Wrapper(TlsParameters::new(self.host.clone())?),
             Encryption::StartTls => Tls::Required(TlsParameters::new(self.host.clone())?),
             Encryption::None => Tls::None,
         };
         let builder = AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(self.host).port(self.port).tls(tls);
+        // A deleted mailbox must not keep a message from the other recipients. A test fails, to reveal that address.
+        let builder = builder.allow_partial_recipients(phase != Phase::Test);
         Ok(if self.user.is_empty() { builder } else { builder.credentials(Credentials::new(self.user, self.password)) }
             .build())
     }
@@ -96,7 +98,8 @@ pub(super) async fn send(alert: &Alert, url: &Url, message: &Message) -> Result<
         text => SendError::Mail(text.replace(&password, HIDDEN)),
     };
     let submit = async {
-        let transport = spawn_blocking(|| server.transport()).await.map_err(|error| failed(&error))?;
+        let phase = message.phase;
+        let transport = spawn_blocking(move || server.transport(phase)).await.map_err(|error| failed(&error))?;
         transport.map_err(|error| failed(&error))?.send(mail).await.map(drop).map_err(|error| failed(&error))
     };
     timeout(TIMEOUT, submit).await.map_err(|_| SendError::Mail(format!("no response within {TIMEOUT:?}")))?

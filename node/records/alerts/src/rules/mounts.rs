@@ -64,6 +64,8 @@ struct Observed<'a> {
     playing: Playing,
     sound: Sound,
     airtime: Option<Airtime<'a>>,
+    /// Whether a show or a DJ's slot is running.
+    is_booked: bool,
     /// The mount itself, and those that are transcoded from it.
     affected: Vec<MountName>,
 }
@@ -86,8 +88,14 @@ pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory, findings: &mut Fin
     for (name, mount) in mounts {
         let now = playing(view, &logs, name, mount);
         let airtime = facts.zone.and_then(|zone| on_air(mount, zone, facts.now_ms));
+        let is_in_slot = |times: DjTimes<'_>| {
+            let zone = facts.zone.filter(|_| !times.dj.slots.is_empty());
+            zone.is_some_and(|zone| times.access(zone, facts.now_ms).slot_start_ms().is_some())
+        };
+        let is_booked = airtime.is_some() || DjTimes::all(mount).any(is_in_slot);
         let affected = [name.clone()].into_iter().chain(outputs.remove(name).unwrap_or_default()).collect();
-        let observed = Observed { name, mount, sound: sound(view, name, &now), playing: now, airtime, affected };
+        let observed =
+            Observed { name, mount, sound: sound(view, name, &now), playing: now, airtime, is_booked, affected };
         observed.remember(facts, memory);
         let is_input_off = || {
             let input = input_of(name).and_then(|input| Some(playing(view, &logs, input, mounts.get(input)?)));
@@ -107,23 +115,37 @@ pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory, findings: &mut Fin
 
 impl Observed<'_> {
     fn remember(&self, facts: &Facts<'_>, memory: &mut Memory) {
-        if self.airtime.is_none() && matches!(self.playing.kind, Kind::Nothing | Kind::Fallback) {
+        let is_playing = !matches!(self.playing.kind, Kind::Nothing | Kind::Fallback);
+        // The view also knows of audio that ended before there was an alert, and so before the memory began.
+        let has_played = !memory.aired.contains_key(self.name)
+            && self.playing.kind == Kind::Nothing
+            && self.playing.since_ms.is_some()
+            && !self.has_schedule();
+        if !(is_playing || has_played || self.is_booked) {
             return;
         }
         let dj = self.playing.dj.as_ref().and_then(|dj| DjTimes::of(self.mount, dj));
         let is_scheduled = self.airtime.is_some() || dj.is_some_and(|dj| dj.is_scheduled());
         let new = Aired { created: facts.view.catalog.created(self.name), ..Aired::default() };
         let aired = memory.aired.entry(self.name.clone()).or_insert(new);
-        *(if is_scheduled { &mut aired.scheduled_hour } else { &mut aired.unscheduled_hour }) = facts.now_ms / HOUR_MS;
+        if is_playing || has_played {
+            let hour = if is_scheduled { &mut aired.scheduled_hour } else { &mut aired.unscheduled_hour };
+            *hour = facts.now_ms / HOUR_MS;
+        }
+    }
+
+    fn has_schedule(&self) -> bool {
+        !self.mount.shows.is_empty() || self.mount.djs.values().any(|dj| !dj.slots.is_empty())
     }
 
     /// Whether the mount should have a programme now. `None` if it has never had one.
     fn is_expected(&self, memory: &Memory) -> Option<bool> {
         let is_relayed = self.mount.relay.is_some();
-        if self.airtime.is_some() || is_relayed || !self.mount.playlist.is_empty() {
+        if self.is_booked || is_relayed || !self.mount.playlist.is_empty() {
             return Some(true);
         }
-        memory.aired.get(self.name).map(|aired| aired.unscheduled_hour + SCHEDULED_AFTER_HOURS > aired.scheduled_hour)
+        let aired = memory.aired.get(self.name)?;
+        Some(aired.unscheduled_hour > aired.scheduled_hour.saturating_sub(SCHEDULED_AFTER_HOURS))
     }
 
     /// The states of dead air and of the fallback.
@@ -134,10 +156,9 @@ impl Observed<'_> {
             let what = if self.sound == Sound::Nothing { "no data" } else { "only silence" };
             return (holds(format!("the source is connected, but sends {what}")), State::Unknown);
         }
-        let has_schedule = !self.mount.shows.is_empty() || DjTimes::all(self.mount).any(|dj| dj.is_scheduled());
         let gap = || match self.is_expected(memory) {
             Some(false) => State::Clear,
-            None if self.sound == Sound::Nothing || has_schedule => State::Unknown,
+            None if self.sound == Sound::Nothing || self.has_schedule() => State::Unknown,
             Some(true) | None => holds(match &self.playing.detail {
                 Some(detail) => format!("{} ({detail})", self.playing.reason),
                 None => self.playing.reason.clone(),

@@ -104,7 +104,12 @@ fn dead_air_a_death_and_a_rolling_restart_send_exactly_their_messages() {
     let options =
         ["--delay", &format!("{DELAY:?}"), "--on", "dead-air,fallback,missed-show,node-down,no-majority,one-copy"];
     add(&cluster, "alert", &[&["json", &http_url("/json")], &options[..]].concat());
-    add(&cluster, "alert", &[&["mail", &mail_url("SECRET%2F1"), "--to", "owner@example.org"], &options[..]].concat());
+    add(
+        &cluster,
+        "alert",
+        &[&["mail", &mail_url("SECRET%2F1"), "--to", "gone@example.org", "--to", "owner@example.org"], &options[..]]
+            .concat(),
+    );
     let file = Encoding::Mp3.make_file(&cluster.testbed.folder("audio"), 10);
     fs::write(&file, fs::read(&file).expect("the audio").repeat(30)).expect("five minutes of audio");
 

@@ -160,3 +160,35 @@ fn drained_node_may_be_down_and_a_removed_node_is_not_back() {
     cluster.example.view.catalog.members.remove(&3);
     assert_eq!(cluster.run(60), ["Resolved: host3 has been removed"]);
 }
+
+#[test]
+fn silence_is_dead_air_during_a_djs_slot_and_not_outside_it() {
+    let mut cluster = Simulation::new(1);
+    let slots = Slot::parse_all(&["Tue 20:01-20:03".into()]).unwrap();
+    cluster.example.mount("/a").djs.insert("ada".into(), Dj { slots, ..Dj::default() });
+    cluster.disconnect();
+    cluster.nodes.get_mut(&1).unwrap().monitor.memory = Memory::default();
+    assert_eq!(cluster.run(64), NONE);
+    assert_eq!(cluster.run(100), [DEAD_AIR]);
+    assert_eq!(cluster.run(100), [DEAD_AIR_ENDED]);
+}
+
+#[test]
+fn dead_air_that_began_before_the_alert_was_added_is_reported() {
+    let mut cluster = Simulation::new(1);
+    cluster.disconnect();
+    cluster.nodes.get_mut(&1).unwrap().monitor.memory = Memory::default();
+    cluster.example.load(1).playing_changed_ms = Arc::new([(name("/a"), START_MS)].into());
+    assert_eq!(cluster.run(12), [DEAD_AIR]);
+}
+
+#[test]
+fn shows_without_audio_do_not_end_dead_air() {
+    let mut cluster = Simulation::new(1);
+    cluster.alert().conditions = vec![Condition::DeadAir];
+    cluster.add_show();
+    cluster.disconnect();
+    assert_eq!(cluster.run(12), [DEAD_AIR]);
+    cluster.now_ms += 7 * 86_400_000;
+    assert_eq!(cluster.run(300), NONE);
+}

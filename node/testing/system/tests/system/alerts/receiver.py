@@ -1,6 +1,7 @@
 """Receives alerts by HTTP on port 8099 and by mail on port 2587: receiver.py ADDRESS CERTIFICATE KEY.
 
-Prints each as a line of JSON. Mail needs STARTTLS and a login. HTTP paths that contain "broken" get status 400.
+Prints each as a line of JSON. Mail needs STARTTLS and a login, and the mailbox "gone" is rejected.
+HTTP paths that contain "broken" get status 400.
 """
 
 import json
@@ -35,6 +36,12 @@ class HttpHandler(BaseHTTPRequestHandler):
 
 
 class MailHandler:
+    async def handle_RCPT(self, _server: SMTP, _session: Session, envelope: Envelope, to: str, _options: object) -> str:
+        if to.startswith("gone@"):
+            return "550 no such mailbox"
+        envelope.rcpt_tos.append(to)
+        return "250 OK"
+
     async def handle_DATA(self, _server: SMTP, _session: Session, envelope: Envelope) -> str:
         mail = message_from_bytes(envelope.original_content, policy=policy.default)
         report(path="mail", to=envelope.rcpt_tos, headers=dict(mail.items()), body=mail.get_content())
