@@ -163,7 +163,7 @@ pub(crate) enum Command {
         #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = mount_settings::clearable())]
         clear: Vec<String>,
     },
-    /// Delete a mount and disconnect its source
+    /// Delete a mount with its shows and episodes, and disconnect its source
     DeleteMount {
         /// The mount's path
         name: String,
@@ -285,7 +285,7 @@ pub(crate) enum Command {
         #[command(flatten)]
         bucket: BucketOptions,
     },
-    /// Delete expired recordings and history now, instead of 24 hours after a shorter retention time or a jump of the clock
+    /// Delete expired recordings, episodes and history now, instead of 24 hours after a shorter retention time or a jump of the clock
     DeleteExpired {
         /// Delete the data; without this option, the command only lists it
         #[arg(long)]

@@ -43,11 +43,20 @@ pub fn run_nightly_backups(context: Context, problems: Problems) -> BoxFuture<'s
     Box::pin(async move {
         let (mut failure, mut backoff) = (Notice::default(), Backoff::new(RETRY_DELAY.0, RETRY_DELAY.1));
         let mut failed = None::<(ArchiveSettings, Instant)>;
+        // The time and the error of the last request that this node has run.
+        let mut finished = None::<(u64, Option<String>)>;
         loop {
             aligned::sleep(POLL_INTERVAL).await;
             let (view, settings) = (context.view.now(), context.raft.settings().backup.clone());
             let requested = operations::read(&context.raft, Kind::Backup).map(|(operation, _)| operation);
             let requested = requested.filter(|operation| operation.is_waiting_for(view.me));
+            if let Some((operation, (requested_ms, error))) = requested.as_ref().zip(finished.as_ref())
+                && operation.requested_ms == *requested_ms
+            {
+                // Only its outcome could not be stored.
+                operations::end(&context.raft, Kind::Backup, operation, error.clone()).await;
+                continue;
+            }
             let (last, now_ms) = (|| LastBackup::read(&context.raft, true), context.peers.keyring().time().now_ms());
             let is_needed = || writer(&view) == view.me && is_due(last().as_ref(), &settings.url, now_ms);
             if requested.is_none() && (settings.url.is_empty() || !is_needed()) {
@@ -65,6 +74,7 @@ pub fn run_nightly_backups(context: Context, problems: Problems) -> BoxFuture<'s
                 Some(operation) => back_up_on_request(&context, &settings, operation).await,
                 None => back_up(&context, &settings, &Progress::default()).await.err(),
             };
+            finished = requested.map(|operation| (operation.requested_ms, error.as_ref().map(ToString::to_string)));
             failure
                 .set(&problems, error.map(|error| format!("the nightly backup to {} failed: {error}", settings.url)));
             // A backup that could not be noted waits too.

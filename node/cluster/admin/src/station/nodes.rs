@@ -72,6 +72,7 @@ impl AdminService {
     }
 
     /// Removes a node by name or id. A reachable node first hands over its data. Undraining it cancels that.
+    /// For such a node, `discard_data` applies only after a hand-over has failed.
     ///
     /// # Errors
     /// The caller is not an owner, the majority would be lost, or data would be lost without `discard_data`.
@@ -85,6 +86,9 @@ impl AdminService {
         }
         check_removal(&context, id)?;
         operations::check_supported(&context.raft)?;
+        // The caller may have agreed to a loss while the node was unreachable. It can now try to hand over its data.
+        let has_failed = operations::read(&context.raft, Kind::Removal(id)).is_some_and(|(it, _)| it.error.is_some());
+        let discard_data = discard_data && has_failed;
         // The leader deletes the removal of a node that is in service, so the node is drained first.
         let drain = Command::MemberUpdate(MemberUpdate { id, drained: Some(true), ..MemberUpdate::default() });
         context.raft.propose_as(caller, drain).await.map_err(|error| from_raft(&error))?;

@@ -54,6 +54,8 @@ impl Show {
     pub(super) async fn serve(self, connection: Upgraded) {
         let (permit, limit) = (connection.permit(), Some(MESSAGE_BYTES_MAX));
         let config = WebSocketConfig::default().max_message_size(limit).max_frame_size(limit);
+        // Without this limit, pongs pile up for a client that sends pings and does not read.
+        let config = config.max_write_buffer_size(MESSAGE_BYTES_MAX);
         let socket = WebSocketStream::from_raw_socket(connection, Role::Server, Some(config)).await;
         let (mut outgoing, mut incoming) = socket.split();
         let credentials = Credentials::Session { dj: self.login.name.clone() };
