@@ -18,7 +18,8 @@ ATTACH_METER = """(player) => {
 }"""
 # Collects the WebSocket's messages, and finally its close code, in `received`.
 SUBSCRIBE = """(station) => {
-  const socket = new WebSocket(`ws://${location.host}/api/live/nowplaying/websocket`), list = (window.received = []);
+  const socket = new WebSocket(`ws://${location.host}/api/live/nowplaying/websocket`), list = [];
+  Object.assign(window, { socket, received: list });
   socket.onopen = () => socket.send(JSON.stringify({ subs: { [`station:${station}`]: { recover: true } } }));
   socket.onmessage = ({ data }) => list.push(JSON.parse(data));
   socket.onclose = ({ code }) => list.push(code);
@@ -153,6 +154,8 @@ class ScheduleTest(support.BrowserTest):
         songs = "received.map((it) => it.pub?.data.np.now_playing.song.text)"
         support.eventually("the WebSocket has the new song", lambda: "Ann - One" in page.evaluate(songs))
         self.assertEqual(cluster.get(1, "/api/nowplaying_static/harbour.txt"), "Ann - One")
+        page.evaluate("() => { for (let count = 0; count < 100; count++) socket.send('{}'); }")
+        support.eventually("a client that sends too much is closed", lambda: 1006 in page.evaluate("received"))
         page.evaluate(SUBSCRIBE, "hidden_mp3")
         self.assertEqual(support.eventually("the WebSocket closes", lambda: page.evaluate("received")), [1008])
 

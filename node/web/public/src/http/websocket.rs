@@ -12,7 +12,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures_util::{SinkExt, StreamExt, TryStreamExt, future::ready, stream::SplitSink};
-use tokio::time::{error::Elapsed, timeout};
+use tokio::time::{Instant, error::Elapsed, timeout};
 use tokio_tungstenite::{
     WebSocketStream,
     tungstenite::{
@@ -30,6 +30,9 @@ const MESSAGE_BYTES_MAX: usize = 8_192;
 const READ_BUFFER_BYTES: usize = 512;
 /// How long a client may take to subscribe, or to accept a message.
 const TIMEOUT: Duration = Duration::from_secs(15);
+/// The most messages from a client within [`TIMEOUT`], including pings. The library queues a pong for each ping, even
+/// if the client reads nothing.
+const MESSAGES_MAX: u32 = 32;
 
 type Outgoing = SplitSink<WebSocketStream<Upgraded>, Message>;
 
@@ -37,6 +40,8 @@ type Outgoing = SplitSink<WebSocketStream<Upgraded>, Message>;
 enum SocketError {
     #[error("the client timed out")]
     TimedOut(#[from] Elapsed),
+    #[error("the client sent too many messages")]
+    TooManyMessages,
     #[error(transparent)]
     Protocol(#[from] tungstenite::Error),
     #[error(transparent)]
@@ -76,7 +81,15 @@ async fn serve(
         WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES).max_message_size(limit).max_frame_size(limit);
     let (mut outgoing, incoming) =
         WebSocketStream::from_raw_socket(connection, Role::Server, Some(config)).await.split();
+    let (mut counted_since, mut count) = (Instant::now(), 0);
     // Reading also answers pings and the closing handshake.
+    let incoming = incoming.map(move |message| {
+        if counted_since.elapsed() >= TIMEOUT {
+            (counted_since, count) = (Instant::now(), 0);
+        }
+        count += 1;
+        if count > MESSAGES_MAX { Err(SocketError::TooManyMessages) } else { message.map_err(SocketError::from) }
+    });
     let mut incoming = incoming.try_filter(|message| ready(message.is_text() || message.is_binary()));
     let request = match request {
         Some(request) => request,
@@ -88,7 +101,7 @@ async fn serve(
     match Subscription::new(site, base, &request) {
         Ok(subscription) => tokio::select! {
             sent = publish(subscription, &mut outgoing, &permit) => sent,
-            read = incoming.try_for_each(|_| ready(Ok(()))) => Ok(read?),
+            read = incoming.try_for_each(|_| ready(Ok(()))) => read,
         },
         Err(refusal) => close(&mut outgoing, CloseCode::Policy, &refusal.to_string()).await,
     }
