@@ -65,7 +65,8 @@ fn broadcast_with_the_death_of_its_origin_gives_one_episode() {
         cluster.radioctl(1, &["episode", "info", MOUNT, "Jazz", "latest"]).0.eq(&0).then_some(())
     });
     let backup = cluster.testbed.folder("backup").display().to_string();
-    let _ = cluster.radioctl_ok(1, &["backup", "--to", &backup]);
+    let is_complete = || (cluster.radioctl(1, &["backup", "--to", &backup]).0 == 0).then_some(());
+    wait_until("the restarted node reaches all data", TIMEOUT, is_complete);
     let _ = cluster.radioctl_ok(1, &["delete-mount", MOUNT, "--yes"]);
     assert!(episodes(&cluster, 1).is_empty());
     let _ = cluster.radioctl_ok(1, &["restore", "--from", &backup]);
