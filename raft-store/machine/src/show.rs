@@ -176,3 +176,30 @@ impl Mount {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Level;
+
+    /// Stored shows must stay readable, so this text may only gain fields.
+    const STORED: &str = concat!(
+        r#"[{"id":"1","name":"Jazz","description":"Two\nlines","cover":"file:a.png","#,
+        r#""times":{"slots":["Tue 20:00-22:00"],"runs":"every-second-week","from":"2027-01-05","until":"2027-12-31","#,
+        r#""changes":{"2027-01-19T20:00:00":"cancelled","#,
+        r#""2027-02-02T20:00:00":{"moved":{"date":"2027-02-03","slot":"Wed 18:00-20:00"}}},"set_ms":7},"#,
+        r#""content":{"playlist":"jazz"},"finish_track":true,"publishing":{"listen_again":true,"podcast":true,"#,
+        r#""expire_s":60,"author":"Radio","language":"pt-br","category":"Music","explicit":true}},"#,
+        r#"{"id":"2","name":"Again","times":{"slots":["Sun 10:00-12:00"],"runs":"third","#,
+        r#""from":"2027-01-05","set_ms":0},"content":{"repeat_of":"1"}}]"#,
+    );
+
+    #[test]
+    fn stored_shows_round_trip_and_need_the_eighth_level() {
+        let mut mount = Mount { shows: serde_json::from_str(STORED).unwrap(), ..Mount::default() };
+        assert_eq!(serde_json::to_string(&mount.shows).unwrap(), STORED);
+        assert_eq!((mount.check_shows(), mount.level()), (Ok(()), Level::EIGHTH));
+        mount.shows.remove(0);
+        assert!(mount.check_shows().is_err(), "the repeated show is missing");
+    }
+}
