@@ -33,6 +33,8 @@ pub struct Edit {
     pub description: Option<String>,
     /// Withdraws or restores the episode.
     pub is_withdrawn: Option<bool>,
+    /// Whether a DJ makes the change, and not an operator.
+    pub is_by_dj: bool,
     /// The start within the untrimmed audio.
     pub trim_start_ms: Option<u64>,
     /// The end within the untrimmed audio. 0 stands for its end.
@@ -63,7 +65,12 @@ impl Edit {
     fn describe(&self, old: &Episode, now_ms: u64) -> Result<Episode, InvalidValue> {
         let text = |new: &Option<String>, old: &String| new.as_ref().unwrap_or(old).trim().replace("\r\n", "\n");
         let is_withdrawn = self.is_withdrawn.unwrap_or(old.is_withdrawn);
+        if self.is_by_dj && old.is_withdrawn_by_operator && !is_withdrawn {
+            return Err("an operator has withdrawn this episode; ask them to restore it".into());
+        }
+        let is_operator_withdrawing = !self.is_by_dj && self.is_withdrawn == Some(true);
         let episode = Episode {
+            is_withdrawn_by_operator: is_withdrawn && (old.is_withdrawn_by_operator || is_operator_withdrawing),
             title: text(&self.title, &old.title),
             description: text(&self.description, &old.description),
             is_withdrawn,
@@ -109,8 +116,8 @@ fn warnings(damage: &str, other: Option<String>) -> String {
 pub struct Editor {
     /// Stores the audio.
     pub library: Library,
-    /// The operator, for the audit log. `None` for a DJ, who has no rights in the store.
-    pub requester: Option<Requester>,
+    /// The operator or the DJ, for the audit log.
+    pub requester: Requester,
     /// The show's mount.
     pub mount: MountName,
     /// The show.
@@ -147,7 +154,7 @@ impl Editor {
             }
             Ok(build(catalog, write, ctx.guard.time().now_ms)?)
         };
-        index::write(&ctx.raft, (self.requester.as_ref(), Some(&self.mount)), build).await
+        index::write(&ctx.raft, (Some(&self.requester), Some(&self.mount)), build).await
     }
 
     /// Changes the episode. Nothing changes if any part of the edit fails.

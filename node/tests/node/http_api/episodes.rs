@@ -75,6 +75,10 @@ async fn dj_manages_the_episodes_and_uploads_of_their_own_show() {
         ["version", "title", "state"].map(|it| text(&undone[it])),
         [text(&whole["version"]), "<Winter>", "withdrawn"]
     );
+    dj.send(&edit, json!({"withdrawn": false})).await.expect(200);
+    owner.send(&edit.replace("dj/", "mounts/a.mp3/"), json!({"withdrawn": true})).await.expect(200);
+    dj.send(&edit, json!({"withdrawn": false})).await.expect(400);
+    assert!(owner.call("GET audit").await.expect(200).to_string().contains("DJ anna of"));
     assert_eq!(owner.call("GET tracks").await.expect(200)["total"], 0, "the library does not list the audio");
 
     owner.call("DELETE mounts/a.mp3/shows/Jazz").await.expect(409);

@@ -160,6 +160,9 @@ pub struct Episode {
     /// A withdrawn episode is neither public nor repeated.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_withdrawn: bool,
+    /// Whether an operator withdrew it. A DJ cannot undo that.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_withdrawn_by_operator: bool,
     /// The origin of `untrimmed`.
     pub source: EpisodeSource,
     /// The format of all its clips.

@@ -111,7 +111,6 @@ async fn upload(mut scope: Scope, request: UploadShowAudioRequest) -> Result<Upl
     };
     scope.refresh();
     let target = scope.find(&mount, &show)?;
-    target.log(if is_episode { "replaced the audio of an episode" } else { "uploaded a file" }, start);
     let episode = is_episode.then(|| target.episode(start).map(|it| describe::episode(target, it))).transpose()?;
     let upload = (!is_episode).then(|| target.upload(start).map(|it| describe::upload(target, it))).transpose()?;
     Ok(UploadShowAudioReply { warning, episode, upload, ..reply("added", bytes) })
@@ -122,16 +121,11 @@ async fn edit(mut scope: Scope, request: EditEpisodeRequest) -> Result<EpisodeIn
     let (show, start) = (target.show.id.to_string(), target.regular_start(&request.episode, &target.episode_starts())?);
     target.episode(start)?;
     let EpisodeEdit { title, description, withdrawn, trim_start_ms, trim_end_ms } = request.edit.unwrap_or_default();
-    let edit = Edit { title, description, is_withdrawn: withdrawn, trim_start_ms, trim_end_ms };
+    let is_by_dj = target.dj().is_some();
+    let edit = Edit { title, description, is_withdrawn: withdrawn, is_by_dj, trim_start_ms, trim_end_ms };
     editor(&scope, target, start).edit(&edit).await.map_err(|error| from_library(&error))?;
     scope.refresh();
     let target = scope.find(&request.mount, &show)?;
-    let action = match withdrawn {
-        Some(true) => "withdrew an episode",
-        Some(false) => "restored an episode",
-        None => "edited an episode",
-    };
-    target.log(action, start);
     Ok(describe::episode(target, target.episode(start)?))
 }
 
@@ -217,7 +211,6 @@ impl Episodes for AdminService {
         let start = target.regular_start(&request.broadcast, &target.upload_starts())?;
         let deleted = describe::upload(target, target.upload(start)?);
         editor(&scope, target, start).delete_upload().await.map_err(|error| from_library(&error))?;
-        target.log("deleted an uploaded file", start);
         Ok(Response::new(deleted))
     }
 }

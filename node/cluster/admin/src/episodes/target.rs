@@ -80,8 +80,12 @@ impl Scope {
         self.context.raft.settings().timezone.clone()
     }
 
-    pub(super) fn requester(&self) -> Option<Requester> {
-        if let Caller::Account(asker) = &self.caller { Some(asker.clone()) } else { None }
+    /// The caller as the store sees them. A DJ has no rights there, so [`Self::permitted`] alone checks their changes.
+    pub(super) fn requester(&self) -> Requester {
+        match &self.caller {
+            Caller::Account(asker) => asker.clone(),
+            Caller::Dj(DjCaller { mount, name }) => Requester::trusted(format!("DJ {name} of {mount}"), "HTTP API"),
+        }
     }
 
     /// A DJ sees only their own shows.
@@ -145,13 +149,6 @@ impl<'a> Target<'a> {
     /// The caller's account, if they are a DJ.
     pub(super) fn dj(&self) -> Option<&'a Dj> {
         if let Caller::Dj(dj) = &self.scope.caller { self.mount.djs.get(&dj.name) } else { None }
-    }
-
-    /// Logs a DJ's change. The audit log has only those of users.
-    pub(super) fn log(&self, action: &str, start: DateTime) {
-        if let Caller::Dj(DjCaller { mount, name }) = &self.scope.caller {
-            tracing::info!(%mount, show = self.show.name, %start, dj = name, "a DJ {action}");
-        }
     }
 
     /// The regular starts of the episodes, newest first.

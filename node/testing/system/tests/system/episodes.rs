@@ -26,13 +26,10 @@ fn episodes(cluster: &Cluster, n: usize) -> Vec<Value> {
     cluster.json(n, &["episode", "list"])["episodes"].as_array().cloned().expect("a list")
 }
 
-/// It takes up to two minutes, because slots end at whole minutes. It runs only if `AUTORADIO_EPISODES` is set.
+/// It takes up to two minutes, because slots end at whole minutes.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn broadcast_with_the_death_of_its_origin_gives_one_episode() {
-    if std::env::var_os("AUTORADIO_EPISODES").is_none() {
-        return;
-    }
     let mut cluster = Cluster::up(3);
     cluster.testbed.enter(Host::Client);
     let _ = cluster.create_mount(1, MOUNT);
