@@ -193,7 +193,7 @@ mod tests {
     #[test]
     fn show_that_starts_late_is_found() {
         let heard = |start_ms: u64| {
-            let sound = |at_ms| if at_ms < start_ms { Source('P') } else { Tone(600) };
+            let sound = |at_ms| if at_ms < start_ms { Source('Q') } else { Tone(600) };
             Vec::from_iter((100_000..170_000).step_by(100).map(|at_ms| Block { at_ms, sound: sound(at_ms), peak: 9 }))
         };
         assert_eq!(check(AFFILIATE, &heard(120_900)), []);

@@ -13,7 +13,7 @@ async fn shows_keep_their_references_and_secrets() {
     let owner = Client::owner(cluster.context(0)).await;
     owner.send("POST mounts", json!({"name": "/a.mp3"})).await.expect(201);
     owner.send("POST mounts/a.mp3/djs", json!({"name": "anna"})).await.expect(201);
-    let token = owner.send("POST api-tokens", json!({"role": "operator"})).await.expect(201);
+    let token = owner.send("POST api-tokens", json!({"role": "operator", "prefix": "/"})).await.expect(201);
     let (api, create) = (owner.with_bearer(Some(text(&token["token"]))), format!("POST {SHOWS}"));
 
     let private = json!({"relay_urls": ["http://u:secret@127.0.0.1:9/"], "relay_allow_private": true});
