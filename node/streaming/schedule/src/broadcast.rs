@@ -17,7 +17,7 @@ pub struct Broadcast<'a> {
     pub show: &'a Show,
     /// The regular start in local time. It identifies the broadcast within its show, also after it has been moved.
     pub regular_start: DateTime,
-    /// The scheduled time. An overlapping show can take a part of it: see [`crate::timetable`].
+    /// The scheduled time. An overlapping show can take a part of it: see [`crate::timetable()`].
     pub period: Range<u64>,
     /// Whether the broadcast has been cancelled or moved.
     pub change: Option<DateChange>,

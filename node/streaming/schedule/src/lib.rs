@@ -1,6 +1,6 @@
 //! Turns shows and DJs' slots into periods of real time.
 //!
-//! Read [`timetable`] and [`DjTimes`] first. Every result depends only on the mount, the time zone and the time, so
+//! Read [`timetable()`] and [`DjTimes`] first. Every result depends only on the mount, the time zone and the time, so
 //! all nodes agree on it without a majority. Times are milliseconds since 1970.
 
 mod broadcast;

@@ -203,6 +203,8 @@ fn deaths_of_the_playing_node_change_no_frame() {
         cluster.wait_healthy(n % 3 + 1);
         listeners.insert(n - 1, listen(&cluster, n, mount, &format!("{n}-{death}.mp3")));
     }
+    // The last listener has only its burst so far, which is shorter than a recording must be.
+    Recording::wait_more_of_each(&listeners, 3 * SECOND, STEP_TIMEOUT);
     recordings.extend(listeners.into_iter().map(|listener| listener.finish(Encoding::Mp3)));
     reference.wait_more(2 * SECOND, STEP_TIMEOUT);
     let hashes = |path: &Path| Vec::from_iter(packets(path).into_iter().map(|packet| packet.hash));
