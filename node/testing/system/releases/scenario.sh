@@ -228,7 +228,8 @@ mount_events() {
     stop together
     for name in events webhooks; do
         await '.events | length >= 19' events "$name.out"
-        stop "$name"
+        # The receiver keeps running, because the status would list the later events as failed deliveries.
+        [[ $name == webhooks ]] || stop "$name"
         observe events "$name.out"
     done
     for mount in "${mounts[@]}"; do quiet radioctl delete-mount "$mount" --yes; done
