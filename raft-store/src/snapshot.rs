@@ -128,7 +128,8 @@ impl Snapshots {
             out.write_all(&checksum.to_be_bytes())
         })?;
         let file = SnapshotData::new(self.files.open(&name)?)?;
-        for old in self.names()?.into_iter().skip(RETAINED_SNAPSHOTS) {
+        // The new snapshot may sort behind damaged ones, if it was fetched from another node to replace them.
+        for old in self.names()?.into_iter().skip(RETAINED_SNAPSHOTS).filter(|old| *old != name) {
             self.files.remove(&old)?;
         }
         let (start, end) = (head.len() as u64, file.length().saturating_sub(CHECKSUM_BYTES as u64));
