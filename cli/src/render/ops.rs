@@ -110,7 +110,7 @@ pub(crate) fn hooks(hooks: &[HookInfo], style: OutputStyle) -> String {
 
 pub(crate) fn alerts(alerts: &[AlertInfo], style: OutputStyle) -> String {
     if alerts.is_empty() {
-        return "No alerts, so nobody is told about trouble. To add one: radioctl alert add --help\n".into();
+        return "No alerts are configured. To add one: radioctl alert add --help\n".into();
     }
     let row = |alert: &AlertInfo| {
         let to =

@@ -228,7 +228,7 @@ fn why_unclaimed(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, mo
     };
     match (mount.playlist.is_empty(), mount.fallback.is_empty()) {
         (true, true) => why.into(),
-        (true, false) => format!("{why}, and no fallback has started"),
+        (true, false) => format!("{why}, and no replacement audio has started"),
         (false, _) => format!("{why}, and the playlists are not ready"),
     }
 }

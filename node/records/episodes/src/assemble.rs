@@ -40,7 +40,7 @@ pub(crate) enum BuildError {
     History(#[from] Status),
 }
 
-/// What the history knows about a broadcast.
+/// A broadcast's records in the history.
 #[derive(Default)]
 struct Logged {
     plays: Vec<(Range<u64>, String)>,

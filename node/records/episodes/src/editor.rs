@@ -173,7 +173,7 @@ impl Editor {
                 let mut new = edit.describe(old, now_ms)?;
                 if trim != before.trim {
                     if old.untrimmed != before.untrimmed {
-                        return Err(invalid!("somebody has replaced the audio meanwhile; trim it again"));
+                        return Err(invalid!("the audio was replaced meanwhile; trim it again"));
                     }
                     new.trim.clone_from(&trim);
                 }

@@ -57,7 +57,7 @@ pub enum Reason {
     Stopped,
     /// The mount was deleted.
     Deleted,
-    /// Somebody tests the webhook.
+    /// A test of the webhook.
     Test,
 }
 

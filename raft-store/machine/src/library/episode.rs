@@ -140,7 +140,7 @@ pub enum EpisodeSource {
     Broadcast,
     /// The recording of what played instead, because no DJ came.
     Fallback,
-    /// A file that somebody has uploaded.
+    /// An uploaded file.
     Replacement,
 }
 

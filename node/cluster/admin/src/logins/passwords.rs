@@ -69,7 +69,7 @@ async fn choose_and_log_in(
 }
 
 pub(super) fn changed_meanwhile() -> Status {
-    Status::aborted("somebody else has just changed this password, or deleted the user")
+    Status::aborted("another request has just changed this password, or deleted the user")
 }
 
 /// Sets an invited user's password, uses up the invitation, and logs the user in.
