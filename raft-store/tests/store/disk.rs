@@ -123,8 +123,12 @@ async fn corrupt_snapshot_is_fetched_from_another_node() {
     cluster.put("large", &large).await;
     cluster.put_numbers("a", 60).await;
     let victim = cluster.follower().await;
-    cluster.wait_value(victim, "a", "59").await;
-    cluster.node(victim).snapshot_now(TIMEOUT).await.unwrap();
+    // Both snapshots that the node keeps are then newer than the one that it fetches.
+    for value in ["first", "second"] {
+        cluster.put("b", value).await;
+        cluster.wait_value(victim, "b", value).await;
+        cluster.node(victim).snapshot_now(TIMEOUT).await.unwrap();
+    }
     cluster.stop(victim).await;
     assert!(!corrupt_snapshots(&cluster, victim).is_empty());
     // No peer is reachable.
