@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    io::Write,
     path::{Path, PathBuf},
     process::{Command, Output},
     time::Duration,
@@ -11,6 +12,9 @@ use autoradio_system::{Host, Job, Testbed, program, raise_priority, wait_until};
 
 /// The timeout of each wait. It is long enough for a cluster to form and play on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(90);
+
+/// The demo starts each screen with this sequence.
+const CURSOR_HOME: &str = "\x1b[1;1H";
 
 /// The code blocks of the README and the getting-started page.
 fn blocks() -> Vec<String> {
@@ -169,22 +173,43 @@ fn the_demo_is_started_as_readme_has_it_and_ends_with_a_sum_in_words() {
     std::os::unix::fs::symlink(built, folder.join("debug")).expect("a link is made");
     fake(&folder, "cargo", "exit 0");
     fake(&folder, "rustc", "echo rustc 1.999.0");
-    // Press every key on a terminal. The last `d` requests a change while two of three nodes are dead.
-    let keys = "curl -sf --retry 60 --retry-delay 1 --retry-all-errors -o /dev/null http://127.0.0.1:8720/healthz; \
-                sleep 5; for key in d k r k k d; do printf $key; sleep 5; done; printf q";
+    let keys = folder.join("keys");
+    assert!(Command::new("mkfifo").arg(&keys).status().expect("mkfifo runs").success());
+    // Opened for reading too, so that this call does not wait for a reader.
+    let mut keyboard = fs::File::options().read(true).write(true).open(&keys).expect("the pipe opens");
     let script = format!(
-        "cd {}; export TERM=xterm CARGO_TARGET_DIR={1} PATH={1}:$PATH; ({keys}) | timeout 150 script -qec {line} /dev/null",
+        "cd {}; export TERM=xterm CARGO_TARGET_DIR={1} PATH={1}:$PATH; script -qec {line} /dev/null <{2}",
         root().display(),
-        folder.display()
+        folder.display(),
+        keys.display()
     );
-    let said = text(&testbed.exec(Host::Node(1), &["bash", "-c", &script]));
+    let demo = testbed.spawn(Host::Node(1), "demo.log", &["bash", "-c", &script]);
+    let mut press = |key: &str, is_done: &dyn Fn(&str) -> bool| {
+        keyboard.write_all(key.as_bytes()).expect("the key is written");
+        wait_until(&format!("the demo has reacted to {key:?}"), TIMEOUT, || {
+            // The newest screen may be incomplete.
+            testbed.log("demo.log").rsplit(CURSOR_HOME).nth(1).filter(|screen| is_done(screen)).map(drop)
+        });
+    };
+    let has_survived = |screen: &str, kills: usize| screen.matches("no origin for").count() == kills;
+    press("", &|screen| screen.contains("now playing"));
+    press("d", &|screen| screen.contains(", drained"));
+    press("k", &|screen| has_survived(screen, 1));
+    press("r", &|screen| !screen.contains("dead (press r"));
+    press("k", &|screen| has_survived(screen, 2));
+    press("k", &|screen| screen.matches("dead (press r").count() == 2);
+    press("d", &|screen| screen.contains("no majority"));
+    keyboard.write_all(b"q").expect("the key is written");
+    let (said, _) = wait_until("the demo ends", TIMEOUT, || {
+        Some(testbed.log("demo.log")).filter(|said| said.trim_end().ends_with("was repeated."))
+    });
+    drop(demo);
     let sum = said.lines().rev().find(|line| line.contains(" nodes died")).unwrap_or_else(|| panic!("{said}"));
     println!("{sum}");
     // The line starts with escape sequences that restore the terminal.
     assert!(sum.contains("3 nodes died") && sum.contains("/demo.mp3") && sum.contains("/demo.opus"), "{sum}");
-    // At least 35 seconds were played, and every node has died in turn.
     let heard = sum.split("/demo.mp3 played ").nth(1).and_then(|part| part.split(' ').next()?.parse::<f64>().ok());
-    assert!(heard.is_some_and(|heard| heard > 15.0), "{sum}");
+    assert!(heard.is_some_and(|heard| heard > 3.0), "{sum}");
 
     let first = testbed.spawn(Host::Node(1), "first.log", &["bash", "-c", &script]);
     // Wait until the first demo has all its ports. Two demos that start at the same time would each get only some of
