@@ -17,7 +17,7 @@ use std::{
 use autoradio_machine::NodeId;
 use bytes::Bytes;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, InstallSnapshotRequest};
-use tokio::time::{Instant, MissedTickBehavior};
+use tokio::time::Instant;
 
 use crate::{
     Consensus, ConsensusError, DiskSpace, RaftStatus, Role, network,
@@ -29,7 +29,7 @@ use crate::{
 /// How long a node with a full disk waits before it rejects a snapshot chunk.
 const DISK_FULL_PAUSE: Duration = Duration::from_secs(2);
 /// How often a leader checks its disk space.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How often a leader with a full disk tries to transfer leadership. `TRANSFER_TIMEOUT` limits each attempt.
 const TRANSFER_INTERVAL: Duration = Duration::from_secs(3);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -145,8 +145,7 @@ impl Consensus {
 
     /// Transfers leadership whenever this node is the leader and its disk is full. Runs until the consensus stops.
     pub(crate) async fn transfer_leadership_when_full(self) {
-        let mut tick = tokio::time::interval(POLL_INTERVAL);
-        tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut tick = autoradio_runtime::aligned::interval(POLL_INTERVAL);
         let mut tried: Option<Instant> = None;
         while self.closing.run_until_cancelled(tick.tick()).await.is_some() {
             self.rest_while_alone().await;

@@ -13,6 +13,7 @@ use std::{
 };
 
 use autoradio_machine::{LogIndex, Machine};
+use autoradio_runtime::aligned;
 use tokio::time::{sleep, timeout};
 
 use crate::{Consensus, ConsensusError, Options, log::LogStore, read_index::stopped};
@@ -70,7 +71,7 @@ impl Eraser {
 
     async fn erase_history(&self, consensus: &Consensus) {
         loop {
-            sleep(POLL_EVERY).await;
+            aligned::sleep(POLL_EVERY).await;
             let Some(index) = self.erasures.take() else { continue };
             sleep(self.delay).await;
             if let Err(error) = self.erase_through(consensus, index).await {
@@ -106,7 +107,7 @@ impl Eraser {
 async fn maintain_content_file(consensus: &Consensus) {
     let content = &consensus.snapshots.content;
     while content.check().is_ok() {
-        sleep(POLL_EVERY).await;
+        aligned::sleep(POLL_EVERY).await;
         if let Err(error) = content.erase_released() {
             tracing::warn!(%error, "cannot erase the content of deleted files; it stays on disk until new content overwrites it");
         }

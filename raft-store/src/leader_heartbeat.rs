@@ -8,6 +8,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::{LogIndex, NodeId};
+use autoradio_runtime::watched::WatchReceiverExt;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::{task::JoinSet, time::MissedTickBehavior};
@@ -119,6 +120,10 @@ impl Consensus {
             else {
                 // Make a heartbeat to every node due as soon as heartbeats resume.
                 recipients.values_mut().for_each(|recipient| recipient.election_timeout = Duration::ZERO);
+                // A node stops naming another leader as soon as it campaigns.
+                let may_lead = |now: &RaftStatus| now.leader.is_none_or(|leader| leader == now.node_id);
+                // An error means that the consensus has stopped, which the next tick notices.
+                drop(self.closing.run_until_cancelled(self.watch_status().until(may_lead)).await);
                 continue;
             };
             tried = self.quorum.now();

@@ -198,7 +198,7 @@ pub(crate) struct StatusChannels {
 
 /// The minimum time between status updates. A single entry changes the status several times, and many tasks watch it.
 const PUBLISH_INTERVAL: Duration = Duration::from_millis(5);
-/// How often the status is recomputed even if openraft reports no change, so that an unreachable leader is noticed.
+/// How often the status is recomputed without a leader, because openraft does not report that a leader is back.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 /// How often the status is recomputed in a single-node cluster, where leadership cannot expire.
 const ALONE_EVERY: Duration = Duration::from_secs(5);
@@ -221,12 +221,16 @@ pub(crate) fn publish_status(
     tokio::spawn(async move {
         let mut lost = std::pin::pin!(critical_tasks.wait_for_failure());
         loop {
-            let period = if sender.with_value(RaftStatus::leads_alone) { ALONE_EVERY } else { REFRESH_INTERVAL };
-            let ended = tokio::select! {
+            let period = sender.with_value(|status| match status.leader {
+                _ if status.leads_alone() => ALONE_EVERY,
+                Some(_) => quorum.time_until_leader_loss(status).max(REFRESH_INTERVAL),
+                None => REFRESH_INTERVAL,
+            });
+            let (has_changed, ended) = tokio::select! {
                 changed = timeout(period, metrics.changed()) => {
-                    matches!(changed, Ok(Err(_))).then(|| RAFT_TASK_EXITED.to_owned())
+                    (changed.is_ok(), matches!(changed, Ok(Err(_))).then(|| RAFT_TASK_EXITED.to_owned()))
                 }
-                lost = &mut lost => Some(format!("{lost} exited unexpectedly; this is a bug")),
+                lost = &mut lost => (true, Some(format!("{lost} exited unexpectedly; this is a bug"))),
             };
             let mut status = RaftStatus::from_metrics(&metrics.latest(), &quorum);
             if let Some(reason) = ended {
@@ -245,7 +249,9 @@ pub(crate) fn publish_status(
             if sender.is_closed() || is_over {
                 return;
             }
-            tokio::time::sleep(PUBLISH_INTERVAL).await;
+            if has_changed {
+                tokio::time::sleep(PUBLISH_INTERVAL).await;
+            }
         }
     });
     StatusChannels { status, leader }

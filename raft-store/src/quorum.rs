@@ -164,12 +164,21 @@ impl Quorum {
     /// Whether the leader named in `status` is still in contact. This check is needed because in openraft a leader
     /// keeps its role after losing its majority, and followers keep reporting a leader that has become unreachable.
     pub(crate) fn has_live_leader(&self, status: &RaftStatus) -> bool {
-        let age = match status.role {
-            Role::Leader => self.majority_age(status).unwrap_or_else(|| self.elected_age()),
-            _ => self.time_since_leader(),
-        };
+        let age = self.leader_contact_age(status);
         // This check runs for every request. The first comparison usually avoids looking up the round-trip times.
         age <= self.timeouts.configured().1 || age <= self.leader_loss_timeout(status)
+    }
+
+    /// How long the leader in `status` stays live if there is no further contact.
+    pub(crate) fn time_until_leader_loss(&self, status: &RaftStatus) -> Duration {
+        self.leader_loss_timeout(status).saturating_sub(self.leader_contact_age(status))
+    }
+
+    fn leader_contact_age(&self, status: &RaftStatus) -> Duration {
+        match status.role {
+            Role::Leader => self.majority_age(status).unwrap_or_else(|| self.elected_age()),
+            _ => self.time_since_leader(),
+        }
     }
 
     /// The time since this node's last vote. A newly elected leader has no acknowledgements yet, so it uses this time

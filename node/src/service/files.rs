@@ -60,7 +60,7 @@ pub(super) async fn follow(daemon: &Daemon, mode: Mode) {
         let problems =
             daemon.watch_context().value().ok().map(|context| context.metrics.stream.config_mistakes.clone());
         mistakes.show(problems.as_ref());
-        tokio::time::sleep(POLL_INTERVAL).await;
+        autoradio_runtime::aligned::sleep(POLL_INTERVAL).await;
     }
 }
 

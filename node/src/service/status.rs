@@ -46,7 +46,7 @@ pub(crate) async fn waiting(config: &Config) -> String {
 pub(super) async fn show(daemon: &Daemon) {
     let (presence, mut shown, mut warned) = (daemon.watch_context(), String::new(), None::<Instant>);
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        autoradio_runtime::aligned::sleep(POLL_INTERVAL).await;
         let Ok(context) = presence.value() else {
             shown.clear();
             continue;

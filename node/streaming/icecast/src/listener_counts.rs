@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::MountName;
-use tokio::time::sleep;
+use autoradio_runtime::aligned;
 use tokio_util::sync::CancellationToken;
 
 use super::feed::Target;
@@ -16,7 +16,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Polls the local Icecast until the node stops.
 pub(super) async fn watch(ctx: &Context, target: &Target, stop: CancellationToken) {
-    while stop.run_until_cancelled(sleep(POLL_INTERVAL)).await.is_some() {
+    while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
         let may_have_listeners =
             matches!(ctx.metrics.icecast.get(), State::Running | State::Unresponsive) && !ctx.logs.all().is_empty();
         match if may_have_listeners { fetch_counts(target).await } else { Ok(BTreeMap::new()) } {

@@ -49,8 +49,7 @@ pub async fn refresh_own_load(
     leaving: CancellationToken,
     stop: CancellationToken,
 ) {
-    let mut tick = tokio::time::interval(REPORT_INTERVAL);
-    tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut tick = autoradio_runtime::aligned::interval(REPORT_INTERVAL);
     let (mut reported_leaving, mut claims, mut gathered) =
         (false, raft.claims().watch_own(), tokio::time::Instant::now());
     loop {

@@ -10,7 +10,7 @@ use autoradio_machine::Origin;
 use autoradio_media::{
     Cut, Detector, FormatTracker, FrameKind, NumberedItem, StreamItem, UnplayableError, icy::Part, playout::SourceKind,
 };
-use autoradio_runtime::pace::Pacer;
+use autoradio_runtime::{aligned, pace::Pacer};
 use autoradio_text::Title;
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -48,7 +48,7 @@ use intake::Intake;
 pub use intake::source_timeout;
 use numbering::Numbering;
 use output::Output;
-use read_interval::next_read;
+use read_interval::read_interval;
 pub use saved::SavedPump;
 pub use schedule::FINISH_TRACK_MAX_MS;
 use schedule::Schedule;
@@ -231,8 +231,9 @@ impl Pump {
         stream: &mut (impl AsyncRead + Unpin),
     ) -> Result<Option<Instant>, EndReason> {
         // Video could fill the receive buffer between two batched reads.
-        let due = next_read(self.ctx().logs.running_sources(), Instant::now())
-            .filter(|_| !body.is_unbatched && !self.output.is_video());
+        let due = read_interval(self.ctx().logs.running_sources(), self.output.player_buffer().min)
+            .filter(|_| !body.is_unbatched && !self.output.is_video())
+            .map(aligned::next);
         for reads in 1.. {
             match read {
                 Ok(Some(data)) => match self.push_bytes(&data) {

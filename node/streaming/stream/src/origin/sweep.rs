@@ -7,7 +7,8 @@ use std::{
 
 use autoradio_machine::{Catalog, Claim, MountName, Origin};
 use autoradio_placement::{ClusterView, claims::ClaimReport, deadline::REVIEW_INTERVAL, lag};
-use tokio::{task::JoinSet, time::sleep};
+use autoradio_runtime::aligned;
+use tokio::task::JoinSet;
 
 use super::{
     release,
@@ -80,7 +81,7 @@ impl Snapshot {
 /// Checks this node's claims every second until the node stops. Releases abandoned claims and stores provisional ones.
 pub async fn sweep(ctx: Context) {
     let (mut seen, mut writes) = (BTreeMap::new(), JoinSet::new());
-    while ctx.stop.run_until_cancelled(sleep(REVIEW_INTERVAL)).await.is_some() {
+    while ctx.stop.run_until_cancelled(aligned::sleep(REVIEW_INTERVAL)).await.is_some() {
         while writes.try_join_next().is_some() {}
         // Start no writes while earlier writes are in flight, or this sweep would repeat them.
         let may_write = writes.is_empty() && ctx.raft.has_majority();

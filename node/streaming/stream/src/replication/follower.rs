@@ -33,7 +33,7 @@ use crate::{
 
 /// The longest normal gap between two frames of a working source, not counting the duration of the frame itself.
 /// A subscription is checked for a stall only after this long without frames.
-pub(super) const FRAME_INTERVAL_MAX: Duration = Duration::from_millis(400);
+const FRAME_INTERVAL_MAX: Duration = Duration::from_millis(400);
 /// The bit rate assumed for a mount whose rate is unknown.
 const DEFAULT_BITS_PER_S: u64 = 128_000;
 

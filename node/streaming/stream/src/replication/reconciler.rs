@@ -12,15 +12,16 @@ use autoradio_placement::{
     deadline::{CHECK_INTERVAL, millis},
     followers::FollowedMounts,
 };
+use autoradio_runtime::aligned;
 use tokio::{
     sync::Semaphore,
     task::JoinError,
-    time::{Instant, MissedTickBehavior, interval, sleep_until},
+    time::{Instant, sleep_until},
 };
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    follower::{FRAME_INTERVAL_MAX, Follower, Pass, Subscriptions},
+    follower::{Follower, Pass, Subscriptions},
     history,
     spare_connections::keep_open,
     video_pause::{Lags, VideoPause},
@@ -32,6 +33,8 @@ use crate::{
 
 /// How often each replicated mount log is checked against the distribution tree and against the other nodes' copies.
 const TREE_REVIEW_INTERVAL: Duration = Duration::from_secs(2);
+/// How often logs that receive frames are checked for a stall.
+const STALL_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Replication continues for this long after a log was last needed, so that child nodes can find another parent.
 const LINGER: Duration = Duration::from_secs(10);
 /// The smallest replication lag that is reported. Load reports are not precise enough to measure a smaller lag.
@@ -49,8 +52,7 @@ pub(crate) fn start(context: &Context) {
 async fn run(ctx: &Context, stop: CancellationToken) {
     let (mut followers, mut followed) = (BTreeMap::<MountName, Follower>::new(), FollowedMounts::default());
     let (mut views, mut logs, mut subscriptions) = (ctx.view.watch(), ctx.logs.watch_logs(), Subscriptions::default());
-    let (began, mut reviews, mut poll_at) = (Instant::now(), interval(TREE_REVIEW_INTERVAL), None);
-    reviews.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (began, mut reviews, mut poll_at) = (Instant::now(), aligned::interval(TREE_REVIEW_INTERVAL), None);
     views.mark_changed();
     let mut claims = ctx.view.now().catalog.origins.clone();
     let (mut video, history_permits) = (VideoState::default(), Arc::new(Semaphore::new(history::CONCURRENT_MAX)));
@@ -94,8 +96,8 @@ async fn run(ctx: &Context, stop: CancellationToken) {
         followers.values_mut().for_each(|follower| follower.update(&mut pass, is_review));
         // No event announces that frames have stopped, or that a timeout has passed.
         let is_waiting = followers.values().any(|follower| follower.is_waiting() || follower.is_video());
-        let wait = if is_waiting { CHECK_INTERVAL } else { FRAME_INTERVAL_MAX };
-        poll_at = (!followers.is_empty()).then(|| Instant::now() + wait);
+        poll_at = (!followers.is_empty())
+            .then(|| aligned::next(if is_waiting { CHECK_INTERVAL } else { STALL_POLL_INTERVAL }));
         if is_review {
             pass.lag_ms.retain(|_, lag_ms| *lag_ms >= LAG_MS_MIN);
             ctx.logs.replication().set_lag_ms(pass.lag_ms);

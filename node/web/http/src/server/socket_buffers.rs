@@ -9,9 +9,9 @@ use std::{
 };
 
 use autoradio_media::buffer_size::is_high_rate;
+use autoradio_runtime::aligned;
 use autoradio_runtime::tcp_info::tcp_info;
 use socket2::SockRef;
-use tokio::time::sleep;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::transport::Transport;
@@ -53,7 +53,7 @@ pub(crate) fn follow_source(stream: &Transport) -> io::Result<Option<AbortOnDrop
 async fn sample_source(socket: OwnedFd) {
     let (mut before, mut was_fast) = (0, false);
     for _ in 0..SAMPLES_MAX {
-        sleep(SAMPLE_INTERVAL).await;
+        aligned::sleep(SAMPLE_INTERVAL).await;
         let received = tcp_info(&socket).map_or(before, |info| info.tcpi_bytes_received);
         let is_fast = received.saturating_sub(before) * 8 >= FAST_SOURCE_BITS_PER_S * SAMPLE_INTERVAL.as_secs();
         if is_fast && was_fast {

@@ -89,6 +89,10 @@ impl Output {
         self.regulator.opening_title(self.stream.title.as_ref())
     }
 
+    pub(super) fn player_buffer(&self) -> PlayerBuffer {
+        self.last_buffer
+    }
+
     pub(super) fn update_buffer(&mut self, ctx: &Context) {
         self.last_buffer = ctx.player_buffer(&self.live);
     }

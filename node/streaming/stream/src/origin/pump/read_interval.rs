@@ -1,10 +1,10 @@
-//! Batches reads: a node with many sources reads all of them together, a few times a second.
+//! Batches reads: a node with several sources reads all of them together, a few times a second.
 //!
 //! Encoders write up to 40 times a second. A source's CPU cost depends mostly on the number of reads, and the cost of
 //! replication on the number of batches and packets. If all sources are read together, their frames reach another node
 //! in one write.
 
-use std::{sync::LazyLock, time::Duration};
+use std::time::Duration;
 
 use tokio::{
     io::AsyncRead,
@@ -13,16 +13,17 @@ use tokio::{
 
 use crate::origin::{Body, BodyError};
 
-/// The read interval by number of sources, as (minimum number of sources, interval). The longest interval is well below
-/// the playout clock's tolerance.
-const INTERVALS: [(usize, Duration); 2] = [(64, Duration::from_millis(250)), (16, Duration::from_millis(100))];
+/// A node with fewer sources reads each one as soon as it has data.
+const SOURCES_MIN: usize = 4;
+/// The read intervals, longest first. They are well below the playout clock's tolerance, and share their wake-ups with
+/// the node's other timers.
+const INTERVALS: [Duration; 2] = [Duration::from_millis(250), Duration::from_millis(125)];
+/// A read interval takes at most one part in this many of the players' buffer.
+const BUFFER_DIVISOR: u32 = 20;
 
-/// The time of the next batched read on a node with this many sources; `None` if reads are not batched.
-pub(super) fn next_read(sources: usize, now: Instant) -> Option<Instant> {
-    static BASE: LazyLock<Instant> = LazyLock::new(Instant::now);
-    let (_, interval) = INTERVALS.into_iter().find(|(least, _)| sources >= *least)?;
-    let past_ns = now.saturating_duration_since(*BASE).as_nanos() % interval.as_nanos();
-    Some(now + interval - Duration::from_nanos(u64::try_from(past_ns).ok()?))
+/// The interval between a source's reads on a node with this many sources; `None` if its reads are not batched.
+pub(super) fn read_interval(sources: usize, player_buffer: Duration) -> Option<Duration> {
+    INTERVALS.into_iter().find(|interval| sources >= SOURCES_MIN && *interval <= player_buffer / BUFFER_DIVISOR)
 }
 
 /// Reads the next bytes of a source, but not before `due`.
@@ -42,10 +43,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn busy_node_reads_its_sources_at_the_same_instants() {
-        assert_eq!(next_read(15, Instant::now()), None);
-        let first = next_read(64, Instant::now() + Duration::from_secs(1)).unwrap();
-        let next = |ms| next_read(500, first + Duration::from_millis(ms)).unwrap() - first;
-        assert_eq!([0, 1, 249, 250].map(|ms| next(ms).as_millis()), [250, 250, 250, 500]);
+    fn reads_are_batched_on_a_busy_node_as_far_as_the_buffer_allows() {
+        let interval_ms =
+            |sources, buffer_ms| Some(read_interval(sources, Duration::from_millis(buffer_ms))?.as_millis());
+        assert_eq!([3, 4].map(|sources| interval_ms(sources, 5_000)), [None, Some(250)]);
+        assert_eq!([2_500, 1_000].map(|buffer_ms| interval_ms(500, buffer_ms)), [Some(125), None]);
     }
 }

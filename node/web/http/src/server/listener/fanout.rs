@@ -9,11 +9,8 @@ use std::{
     time::Duration,
 };
 
-use tokio::{
-    runtime::Handle,
-    sync::mpsc,
-    time::{MissedTickBehavior, interval},
-};
+use autoradio_runtime::aligned;
+use tokio::{runtime::Handle, sync::mpsc};
 
 use super::{Delivery, LIVENESS_INTERVAL, Listener, row::Row, table::Table};
 use crate::{context::Context, server::socket::Socket};
@@ -77,11 +74,7 @@ impl LoopSlot<'_> {
 /// Runs one fan-out loop, which writes each new chunk to the listeners in `table`.
 async fn run(ctx: &Context, table: &mut Table, waiting: &mut mpsc::Receiver<Row>) {
     let (mut sealed, mut orders) = (ctx.logs.watch_sealed(), ctx.logs.audience().watch_commands());
-    let [mut poll_ticks, mut liveness_ticks] = [POLL_INTERVAL, LIVENESS_INTERVAL].map(|period| {
-        let mut ticks = interval(period);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        ticks
-    });
+    let [mut poll_ticks, mut liveness_ticks] = [POLL_INTERVAL, LIVENESS_INTERVAL].map(aligned::interval);
     let mut is_frozen = false;
     loop {
         tokio::select! {
