@@ -98,7 +98,7 @@ pub use listening::{
 };
 pub use machine::{LeaseInfo, Machine};
 pub use member::{MEMBERS_PREFIX, Member, PublicFace};
-pub use mount::Mount;
+pub use mount::{Latency, Mount};
 pub use mount_rights::Right;
 pub use origin::{
     FALLBACK_PRIORITY, ORIGINS_PREFIX, Origin, RELAY_PRIORITY, SenderTurn, claim_origin, origin_key, release_origin,

@@ -1,6 +1,7 @@
 //! A mount's configuration, stored as JSON under `autoradio/mounts/PATH`.
 
 mod fields;
+mod latency;
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
@@ -12,6 +13,7 @@ pub(crate) use self::fields::{
     check_cover, check_duration, check_hash, check_long_duration, check_text, uploaded_cover,
 };
 use self::fields::{check_shortcode, check_username};
+pub use self::latency::Latency;
 use crate::{
     Dj, Fallback, FileName, Level, MountName, Relay, Takeover, Transcode, library::WeightedPlaylist, show::Show, values,
 };
@@ -46,7 +48,8 @@ const SIXTH_LEVEL_FIELDS: [&str; 2] = ["record_s", "rewind_s"];
 /// The fields that need [`Level::SEVENTH`].
 const SEVENTH_LEVEL_FIELDS: [&str; 2] = ["cover", "convert_sources"];
 /// The fields that need [`Level::EIGHTH`].
-const EIGHTH_LEVEL_FIELDS: [&str; 5] = ["playlist", "playout_bitrate_kbit_per_s", "public_queue", "shows", "shortcode"];
+const EIGHTH_LEVEL_FIELDS: [&str; 6] =
+    ["playlist", "playout_bitrate_kbit_per_s", "public_queue", "shows", "shortcode", "latency"];
 
 /// A mount's stored configuration. Passwords are stored only as hashes (PHC strings).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -187,6 +190,9 @@ pub struct Mount {
     /// The station's name in the URLs of the now-playing API. With `None`, it is derived from the mount's path.
     #[serde(default, skip_serializing_if = "is_default")]
     pub shortcode: Option<String>,
+    /// Selects the burst, the write interval, the length of HLS segments and the web player's delay.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub latency: Option<Latency>,
     /// The mount's schedule.
     #[serde(default, skip_serializing_if = "is_default")]
     pub shows: Vec<Show>,
@@ -202,7 +208,7 @@ pub struct Mount {
 }
 
 impl Mount {
-    /// The valid values of `burst_ms`. A mount's log holds 30 seconds.
+    /// The valid values of `burst_ms`. A mount's log holds more than 30 seconds if its burst needs them.
     pub const BURST_MS: RangeInclusive<u32> = 0..=30_000;
     /// The valid values of `hold_ms`. The cluster setting `hold` has the same limit.
     pub const HOLD_MS: RangeInclusive<u32> = 0..=3_600_000;

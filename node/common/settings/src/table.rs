@@ -3,7 +3,7 @@
 //! A new setting needs a field in `MountSettings` (`admin.proto`), a field of the same name in `Mount`, and an entry
 //! here. The code does not compile while one of the three is missing.
 
-use autoradio_machine::{FileName, Mount, MountName, Relay, Transcode};
+use autoradio_machine::{FileName, Latency, Mount, MountName, Relay, Transcode};
 use autoradio_proto::admin::{MountSettings, RelaySettings, TranscodeSettings};
 use autoradio_text::redact;
 use serde::de::{DeserializeOwned, IntoDeserializer, value::Error};
@@ -22,8 +22,15 @@ const HEADER_LIMITS: &str = "256 bytes";
 
 mount_settings! {
     burst_ms: Setting::new("burst", Duration(Mount::BURST_MS), "How much buffered audio a new listener receives on connecting")
-        .default("5s, or 8s for Ogg and WebM")
+        .default("set by latency; normally 5s, or 8s for Ogg and WebM")
         .shown_when_unset("default"),
+    latency: Setting::new(
+        "latency",
+        Choice(&["low", "normal", "safe"]),
+        "How far listeners are behind the source: about 3 s with low, 5 to 10 s with normal, and 15 to 20 s with safe. \
+         A longer delay hides longer interruptions. A change to or from low restarts the HLS stream",
+    )
+    .default("normal"),
     hold_ms: Setting::new("hold", Duration(Mount::HOLD_MS), "How long listeners stay connected while the mount has no source")
         .default("the cluster's hold")
         .shown_when_unset("default"),
@@ -173,6 +180,20 @@ impl Stored<Option<String>> for Option<FileName> {
     fn update(&mut self, wire: Option<String>) -> Result<(), MountSettingError> {
         if let Some(reference) = wire {
             *self = Some(FileName::from_reference(&reference).map_err(invalid)?);
+        }
+        Ok(())
+    }
+}
+
+impl Stored<Option<String>> for Option<Latency> {
+    fn to_wire(&self) -> Option<String> {
+        self.map(|latency| latency.name().to_owned())
+    }
+
+    fn update(&mut self, wire: Option<String>) -> Result<(), MountSettingError> {
+        if let Some(name) = wire {
+            let unknown = |_| invalid(format!("latency must be low, normal or safe, not {name:?}"));
+            *self = Some(parse_choice(&name).map_err(unknown)?);
         }
         Ok(())
     }

@@ -57,7 +57,7 @@ impl ConfigInputs {
         let local_mounts = view.loads.get(&view.me).into_iter().flat_map(|report| &report.load.mounts);
         for (name, log) in local_mounts.filter(|(_, log)| log.bitrate_bits_per_s > 0) {
             let (rate, known) = (log.bitrate_bits_per_s, self.bitrates_bits_per_s.get(name));
-            let has_burst = self.catalog.mounts.get(name).is_some_and(|mount| mount.burst_ms.is_some());
+            let has_burst = self.catalog.mounts.get(name).is_some_and(|mount| mount.chosen_burst_ms().is_some());
             if (has_burst && known.is_none()) || (is_high_rate(rate) && known.is_none_or(|known| rate / 2 >= *known)) {
                 self.bitrates_bits_per_s.insert(name.clone(), rate);
                 is_measured = true;

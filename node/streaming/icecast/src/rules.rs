@@ -280,7 +280,7 @@ fn mount_name(config: &IcecastConfig, path: &str) -> String {
 /// Writes a feed's settings, giving every value explicitly. If a reloaded configuration omits a value, Icecast 2.4
 /// keeps the old value for a running source.
 fn feed_settings(doc: &mut Doc, config: &IcecastConfig, mount: &Mount, bitrate_bits_per_s: Option<u64>) {
-    let burst = burst_bytes(mount.burst_ms, bitrate_bits_per_s);
+    let burst = burst_bytes(mount.chosen_burst_ms(), bitrate_bits_per_s);
     // Set the charset. By default Icecast sends titles in Latin-1, with entities such as `&#8211;` for other characters.
     doc.leaf("charset", "UTF-8");
     doc.leaf("max-listeners", &max_listeners(config, mount));

@@ -7,7 +7,7 @@ mod tests;
 mod video_chunker;
 mod video_webm;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use autoradio_text::Title;
 
@@ -97,6 +97,12 @@ impl ChunkReader {
     #[must_use]
     pub fn after_intro(self, intro: Self) -> Self {
         Self { track: intro.track, time_flicks: intro.time_flicks, count: intro.count, follows_intro: true, ..self }
+    }
+
+    /// The play time of the log's frames that have not been read yet.
+    #[must_use]
+    pub fn backlog(&self, log: &MountLog) -> Duration {
+        crate::playout::duration(log.audio_us_after(self.next.before()))
     }
 
     /// A value that changes whenever [`Self::next`] has read video, even if that completed no chunk.

@@ -51,7 +51,7 @@ pub(crate) fn log_of(content_type: &str, sources: &[&[Cut]]) -> MountLog {
     let mut log = MountLog::new(LogLimits::default());
     for (epoch, cuts) in (1..).zip(sources) {
         let mut splicer = Splicer::new(epoch, content_type, &log);
-        let mut segmenter = Segmenter::new(&log, content_type, 600, false);
+        let mut segmenter = Segmenter::new(&log, content_type, crate::hls::SegmentLength::Standard, 600, false);
         log.begin_epoch(EpochStart::new(epoch, content_type, log.newest())).unwrap();
         for frame in cuts.iter().flat_map(|cut| splicer.push(cut.clone())) {
             let marks = segmenter.push(std::slice::from_ref(&frame), 1_500);

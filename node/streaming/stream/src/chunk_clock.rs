@@ -1,25 +1,20 @@
 //! The periodic task that groups new frames into chunks for listeners, and removes unused mount logs.
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::MountName;
 use autoradio_media::Position;
 use autoradio_placement::fallback;
 use autoradio_runtime::aligned;
 use imbl::ordmap::DiffItem;
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
-use crate::context::Context;
+use crate::{context::Context, logs::LatencyProfile};
 
-/// Interval between writes to listeners. With the default burst, players buffer enough audio to cover this interval
-/// (`docs/benchmarks.md`).
-pub(super) const SEAL_INTERVAL: Duration = Duration::from_secs(1);
-/// The period of the timer that turns new frames into chunks. Mounts are spread over different ticks, so that a node
-/// does not write to all its listeners at once.
-pub(super) const TICK: Duration = Duration::from_millis(125);
+/// The period of the timer that turns new frames into chunks, and the shortest write interval. Mounts are spread over
+/// different ticks, so that a node does not write to all its listeners at once.
+const TICK: Duration = Duration::from_millis(250);
 /// How long an unused log is kept after the mount's hold time has passed.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -36,11 +31,14 @@ struct SealSchedule {
 /// Completes the chunks of audio that are sent to listeners, and removes unused logs. Runs until `stop` is cancelled.
 pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     let mut due: BTreeMap<MountName, SealSchedule> = BTreeMap::new();
-    let mut tick = aligned::interval(TICK);
+    let mut next_tick = Instant::now();
     let (mut catalogs, mut created) = (ctx.raft.watch_catalog(), ctx.raft.catalog().created);
     loop {
         tokio::select! {
-            _ = tick.tick() => on_tick(ctx, &mut due),
+            () = sleep_until(next_tick) => {
+                let is_awaited = on_tick(ctx, &mut due, next_tick);
+                next_tick = aligned::next(if is_awaited { TICK / 2 } else { TICK });
+            }
             // Do not wait for a tick: a mount that was deleted and created again must not start with the old mount's
             // audio.
             Ok(()) = catalogs.changed() => {
@@ -48,7 +46,7 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
                 if before.diff(&created).any(|change| !matches!(change, DiffItem::Add(..))) {
                     let catalog = ctx.raft.catalog();
                     due.retain(|name, _| ctx.logs.get(name).is_some_and(|live| live.is_in(&catalog)));
-                    on_tick(ctx, &mut due);
+                    on_tick(ctx, &mut due, Instant::now());
                 }
             }
             () = stop.cancelled() => return,
@@ -56,14 +54,15 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     }
 }
 
-fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>) {
+/// Seals the mounts that are due at `now`. Returns whether listeners are waiting for a starved mount.
+fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>, now: Instant) -> bool {
     // Read the awake clock on every tick. That clock treats a long interval between readings as a pause of the process.
     let _awake = ctx.logs.clock().now();
     // Use the store's catalog, because the view's catalog lags. In the view, a new mount that already has a source or
     // listener would look deleted.
-    let (now, catalog) = (Instant::now(), ctx.raft.catalog());
+    let catalog = ctx.raft.catalog();
     let settings = ctx.view.now().settings.clone();
-    let mut should_notify = false;
+    let (mut should_notify, mut is_awaited) = (false, false);
     for live in ctx.logs.all() {
         let name = live.name();
         // Skip mounts that are not due. On most ticks, this avoids the catalog lookups below.
@@ -86,21 +85,26 @@ fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>) {
             due.remove(name);
             continue;
         }
-        live.track_listeners(catalog.mounts.get(name).map(AsRef::as_ref));
+        let (mount, has_listeners) = (catalog.mounts.get(name).map(AsRef::as_ref), live.feeds().listeners() > 0);
+        live.track_listeners(mount);
         if !live.skip_surplus() {
+            is_awaited = true;
             continue;
         }
         // Keep a fixed rate: a late tick does not delay the next seal.
         let next = due.entry(name.clone()).or_insert(SealSchedule { at: now, newest: None, is_starved: false });
-        if next.at <= now || (next.is_starved && live.feeds().listeners() > 0 && live.newest() != next.newest) {
+        if next.at <= now || (next.is_starved && has_listeners && live.newest() != next.newest) {
             let newest = live.newest();
             live.feeds().seal();
             should_notify |= live.feeds().listeners() > 0;
-            let at = (next.at.min(now) + SEAL_INTERVAL).max(now + SEAL_INTERVAL / 2);
+            let interval = LatencyProfile::of(mount).write_interval;
+            let at = (next.at.min(now) + interval).max(now + interval / 2);
             *next = SealSchedule { at, newest, is_starved: newest == next.newest };
         }
+        is_awaited |= next.is_starved && has_listeners;
     }
     if should_notify {
         ctx.logs.notify_sealed();
     }
+    is_awaited
 }

@@ -14,7 +14,10 @@ use autoradio_placement::{
 use autoradio_runtime::{aligned, watched::WatchReceiverExt};
 use tokio_util::sync::CancellationToken;
 
-use crate::{chunk_clock::SEAL_INTERVAL, context::Context, logs::LiveMount};
+use crate::{
+    context::Context,
+    logs::{LatencyProfile, LiveMount},
+};
 
 /// Runs until `stop` is cancelled. Mounts are checked only while the node has no majority.
 pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
@@ -49,7 +52,8 @@ fn starved(ctx: &Context, wanted_since: &mut BTreeMap<MountName, Duration>, now:
         });
         LocalMountState {
             has_source: live.as_ref().is_some_and(|live| live.slot().source().is_some()),
-            dry_after: SEAL_INTERVAL + buffer.map_or(Duration::ZERO, |buffer| buffer.max + buffer.frame),
+            dry_after: LatencyProfile::NORMAL.write_interval
+                + buffer.map_or(Duration::ZERO, |buffer| buffer.max + buffer.frame),
             idle_for: live.and_then(|live| live.idle_for()),
             wanted_for: wanted_since.get(name).map_or(Duration::ZERO, |since| now.saturating_sub(*since)),
         }

@@ -3,7 +3,7 @@
 use autoradio_media::{
     Cut, Detector, EpochStart, Format, FrameKind, LogLimits, MountLog, NumberedItem, Overlap, Parser, Silence, Splicer,
     StreamItem, UnchainedLog,
-    hls::{Segment, Segmenter, playlist},
+    hls::{Segment, SegmentLength, Segmenter, playlist},
     numbered_stream::ChunkReader,
 };
 use bytes::{Bytes, BytesMut};
@@ -42,7 +42,7 @@ fn play(content_type: &str, cuts: &[Cut]) -> bool {
     for epoch in 1..=2 {
         let mut splicer = Splicer::new(epoch, content_type, &log);
         // The first video segment ends within a second.
-        let mut segmenter = Segmenter::new(&log, content_type, 605, false);
+        let mut segmenter = Segmenter::new(&log, content_type, SegmentLength::Standard, 605, false);
         let start = EpochStart::new(epoch, content_type, log.newest());
         log.begin_epoch(start).expect("the epoch is new");
         for frame in cuts.iter().flat_map(|cut| splicer.push(cut.clone())) {

@@ -209,3 +209,24 @@ async fn rewind_serves_the_live_bytes_from_the_recording_under_the_current_rules
     }
     cluster.shutdown().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn latency_sets_the_segments_the_burst_and_the_web_player_on_every_node() {
+    let cluster = Cluster::start(2).await;
+    let (origin, other) = (cluster.context(0), cluster.context(1));
+    let latency = |name: &str| MountSettings { latency: Some(name.into()), ..MountSettings::default() };
+    let (_, mut sender) = start_mount(origin, "/live", latency("low"), &frames(0..300)).await;
+    let playlist_has = async |text: &str| get(other, "/live.m3u8", "a").await.1.contains(text).then_some(());
+    eventually("the segments are short", async || playlist_has("TARGETDURATION:2\n").await).await;
+    let (mut page, _) = listener(other, "/live?after=now", "").await;
+    assert!(read_to(&mut page, "<299>").await.contains(r#""delay_s":3.0,"timeout_s":1.0"#));
+    let (mut player, _) = listener(other, "/live", "").await;
+    let burst = numbers(&read_to(&mut player, "<299>").await).len();
+    assert!((90..130).contains(&burst), "2.5 s have 96 frames, and not {burst}");
+
+    edit(origin, "/live", latency("normal")).await;
+    sender.write_all(&frames(300..900)).await.unwrap();
+    eventually("the segments are long", async || playlist_has("TARGETDURATION:6\n").await).await;
+    assert!(numbers(&read_to(&mut player, "<600>").await).into_iter().eq(300..=600), "the plain stream goes on");
+    cluster.shutdown().await;
+}

@@ -35,6 +35,7 @@ fn sample() -> Contents {
         title: Title::new("Björk - One", "https://example.org/one"),
         wall_clock_ms: Some(time_ms),
         video: bytes::Bytes::new(),
+        length: Default::default(),
     };
     let previous = Entry {
         number: 11,
@@ -45,6 +46,7 @@ fn sample() -> Contents {
         checksum: Some(3),
         init: Some(4),
         is_video: false,
+        length: Default::default(),
     };
     sample.blocks[1].marks.push(RecordedMark { mark, time_ms, previous: Some(previous) });
     sample

@@ -178,6 +178,9 @@ impl Marks {
         if let Some(error) = failure.filter(|_| all.is_empty()) {
             return Err(error.into());
         }
+        // Each segment length has its own range of numbers, so a playlist can list only the current one.
+        let length = all.iter().max_by_key(|recorded| recorded.time_ms).map(|newest| newest.mark.length);
+        all.retain(|recorded| Some(recorded.mark.length) == length);
         self.by_file.retain(|file, _| used.contains(file));
         cached_runs.with(|cached| *cached = runs);
         (self.refreshed, self.all) = (Some((Instant::now(), window)), Arc::new(all));
@@ -228,6 +231,7 @@ mod tests {
                 title: Default::default(),
                 wall_clock_ms: None,
                 video: bytes::Bytes::new(),
+                length: Default::default(),
             };
             let previous = is_described.then_some(playlist::Entry {
                 number: number - 1,
@@ -238,6 +242,7 @@ mod tests {
                 checksum: Some(7),
                 init: None,
                 is_video: false,
+                length: Default::default(),
             });
             (number, RecordedMark { mark, time_ms: 0, previous })
         };

@@ -4,6 +4,7 @@ use autoradio_text::Title;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use super::SegmentLength;
 use crate::Position;
 
 /// Marks the start of an HLS segment, and holds the segment metadata that is not in the frames. A segment ends at the
@@ -30,4 +31,7 @@ pub struct SegmentMark {
     /// The video decoder's parameters, if the segment does not start with a key frame that has them. Otherwise empty.
     #[serde(default, skip_serializing_if = "Bytes::is_empty")]
     pub video: Bytes,
+    /// The length of the timeline's segments. Each length has its own range of numbers.
+    #[serde(default, skip_serializing_if = "SegmentLength::is_standard")]
+    pub length: SegmentLength,
 }

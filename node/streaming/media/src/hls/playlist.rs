@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::{SEGMENT_S, Segment, VIDEO_TARGET_S, extension};
+use super::{Segment, SegmentLength, extension};
 use crate::{AudioCodec, Track, track::rescale};
 
 /// The MIME type of HLS playlists.
@@ -31,6 +31,9 @@ pub struct Entry {
     /// Whether the segment has a picture.
     #[serde(default)]
     pub is_video: bool,
+    /// The length of the timeline's segments.
+    #[serde(default, skip_serializing_if = "SegmentLength::is_standard")]
+    pub length: SegmentLength,
 }
 
 impl From<&Segment> for Entry {
@@ -44,6 +47,7 @@ impl From<&Segment> for Entry {
             checksum: Some(segment.checksum),
             init: segment.init.as_ref().map(|(name, _)| *name),
             is_video: segment.tracks.video().is_some(),
+            length: segment.mark.length,
         }
     }
 }
@@ -59,8 +63,7 @@ pub fn media(folder: &str, segments: &[Segment]) -> String {
 pub fn render(folder: &str, entries: &[Entry]) -> String {
     let Some(first) = entries.first() else { return String::new() };
     let rounded_s = |entry: &Entry| rescale(entry.duration_flicks, 2).div_ceil(2);
-    let usual_s = if entries.iter().any(|entry| entry.is_video) { VIDEO_TARGET_S } else { SEGMENT_S };
-    let target_s = entries.iter().map(rounded_s).fold(usual_s, u64::max);
+    let target_s = entries.iter().map(|it| rounded_s(it).max(it.length.target_s(it.is_video))).fold(0, u64::max);
     let version = if entries.iter().any(|entry| entry.init.is_some()) { 6 } else { 3 };
     let mut out = format!(
         "#EXTM3U\n#EXT-X-VERSION:{version}\n#EXT-X-TARGETDURATION:{target_s}\n#EXT-X-MEDIA-SEQUENCE:{}\n\

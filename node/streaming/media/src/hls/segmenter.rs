@@ -3,7 +3,7 @@
 use autoradio_text::Title;
 use bytes::Bytes;
 
-use super::{SEGMENT_S, SegmentMark, SegmentTracks, VIDEO_TARGET_S, clock::SegmentClock};
+use super::{SegmentLength, SegmentMark, SegmentTracks, clock::SegmentClock};
 use crate::{
     Container, Frame, FrameKind, MountLog,
     demux::Demuxer,
@@ -11,20 +11,20 @@ use crate::{
     video,
 };
 
-const SEGMENT_FLICKS: u64 = SEGMENT_S * FLICKS_PER_S;
-/// The longest video segment. It still rounds to the target duration.
-const VIDEO_FLICKS_MAX: u64 = VIDEO_TARGET_S * FLICKS_PER_S + FLICKS_PER_S * 45 / 100;
-/// The shortest video segment that ends early, because the next key frame may come too late.
-const VIDEO_FLICKS_MIN: u64 = 2 * FLICKS_PER_S;
+/// How much longer than the target duration a video segment may be. It still rounds to the target duration.
+const VIDEO_EXCESS_FLICKS: u64 = FLICKS_PER_S * 45 / 100;
+/// A video segment ends early if the next key frame may come too late, unless it has less than one part in this many.
+const EARLY_END_DIVISOR: u64 = 3;
 
 /// Marks the segments of one epoch, continuing the timeline of earlier epochs.
 ///
-/// The timeline is divided into six-second intervals, and segment N holds the packets that start in interval N. Mounts
+/// The timeline is divided into intervals of one [`SegmentLength`], and segment N holds the packets that start in interval N. Mounts
 /// with matching timelines therefore have matching segment boundaries. A video segment starts at the first key frame of
 /// an interval, or at an earlier one if waiting could exceed the target duration. As a last resort, it starts between
 /// two key frames. The numbers of video segments therefore differ from those of the intervals.
 #[derive(Debug)]
 pub struct Segmenter {
+    length: SegmentLength,
     container: Container,
     demuxer: Demuxer,
     video: video::Demuxer,
@@ -50,11 +50,12 @@ pub struct Segmenter {
 }
 
 impl Segmenter {
-    /// Creates a segmenter that continues `log`. If the log has no timeline, or the mount `was_off_air`, a new timeline
-    /// starts at `start_s`.
+    /// Creates a segmenter that continues `log`. If the log has no timeline of this `length`, or the mount
+    /// `was_off_air`, a new timeline starts at `start_s`.
     #[must_use]
-    pub fn new(log: &MountLog, content_type: &str, start_s: u64, was_off_air: bool) -> Self {
+    pub fn new(log: &MountLog, content_type: &str, length: SegmentLength, start_s: u64, was_off_air: bool) -> Self {
         let mut segmenter = Self {
+            length,
             container: Container::of_mime(content_type),
             demuxer: log.newest().map(|newest| Demuxer::at(log, newest)).unwrap_or_default(),
             video: log.newest().map(|newest| video::Demuxer::at(log, newest)).unwrap_or_default(),
@@ -64,16 +65,19 @@ impl Segmenter {
             open_video: (0, false),
             start_s,
             start_unix_s: None,
-            time_flicks: (start_s / SEGMENT_S).saturating_mul(SEGMENT_FLICKS),
+            time_flicks: (start_s / length.seconds()).saturating_mul(length.flicks()),
             open: None,
             discontinuity: 0,
             title: log.title().unwrap_or_default(),
             clock: SegmentClock::default(),
         };
         let Some(mark) = log.marks().next_back() else { return segmenter };
+        if mark.length != length {
+            return Self { discontinuity: mark.discontinuity.saturating_add(1), ..segmenter };
+        }
         // Do not continue a timeline that lags behind its segment numbers. Older versions wrote shorter segments, so
         // such a timeline would need months to catch up.
-        let is_continuous = !was_off_air && mark.start_flicks / SEGMENT_FLICKS >= mark.number;
+        let is_continuous = !was_off_air && mark.start_flicks / length.flicks() >= mark.number;
         let audio = log.packets_between(mark, None).filter(|_| is_continuous);
         let audio = audio.map(|(track, packets)| (track.duration_flicks(&packets), SegmentTracks::Audio(track)));
         if let Some((played_flicks, track)) =
@@ -86,10 +90,16 @@ impl Segmenter {
             // The mount was off air, or the open segment cannot be continued. Skip a segment number, so that the new
             // audio is never mistaken for the rest of the open segment.
             segmenter.time_flicks =
-                segmenter.time_flicks.max(mark.number.saturating_add(2).saturating_mul(SEGMENT_FLICKS));
+                segmenter.time_flicks.max(mark.number.saturating_add(2).saturating_mul(length.flicks()));
             segmenter.discontinuity = mark.discontinuity.saturating_add(1);
         }
         segmenter
+    }
+
+    /// The length of the segments that this segmenter marks.
+    #[must_use]
+    pub fn length(&self) -> SegmentLength {
+        self.length
     }
 
     /// Reads the open video segment. Returns the time from its start to its last key frame, and its tracks.
@@ -125,11 +135,11 @@ impl Segmenter {
             };
             let tracks = SegmentTracks::Audio(track.clone());
             if let Some((number, _)) = self.open.take_if(|(_, open)| *open != tracks) {
-                self.time_flicks = number.saturating_add(1).saturating_mul(SEGMENT_FLICKS);
+                self.time_flicks = number.saturating_add(1).saturating_mul(self.length.flicks());
                 self.discontinuity = self.discontinuity.saturating_add(1);
             }
             for (index, packet) in (0..).zip(&packets) {
-                let due = self.time_flicks / SEGMENT_FLICKS;
+                let due = self.time_flicks / self.length.flicks();
                 let next = self.open.as_ref().map_or(Some(due), |(open, _)| (due > *open).then(|| open + 1));
                 if let Some(number) = next {
                     let mark =
@@ -148,11 +158,12 @@ impl Segmenter {
     /// Returns a mark if a video segment starts at this frame. The time stamps run on across a change of tracks,
     /// because ffmpeg and mpv ignore discontinuities.
     fn push_video(&mut self, frame: &Frame, arrival_ms: u64) -> Option<SegmentMark> {
+        let flicks_max = self.length.target_s(true) * FLICKS_PER_S + VIDEO_EXCESS_FLICKS;
         let key = self.video.key_frame_time(self.container, frame);
         self.delay_flicks = key.map_or(self.delay_flicks, |time| time.saturating_sub(self.video.start_flicks()));
         let since_key = |time: i64| u64::try_from(time.saturating_sub(self.key_frame_flicks)).unwrap_or(0);
         let until_end = since_key(self.video.end_flicks().saturating_add(self.delay_flicks));
-        let is_full = self.open.is_some() && self.open_video.0.saturating_add(until_end) > VIDEO_FLICKS_MAX;
+        let is_full = self.open.is_some() && self.open_video.0.saturating_add(until_end) > flicks_max;
         let start = Some(self.video.start_flicks()).filter(|start| is_full && since_key(*start) > 0);
         let time = key.or(start.filter(|_| frame.kind == FrameKind::Continue))?;
         let (video, step) = (self.video.tracks()?.clone(), since_key(time));
@@ -162,11 +173,11 @@ impl Segmenter {
             // Start at the exact wall-clock time, so that variants from one encoder get the same time stamps.
             let start_ms = (self.start_s * 1_000 + arrival_ms).saturating_sub(self.start_unix_s? * 1_000);
             let start_flicks = start_ms.saturating_mul(FLICKS_PER_S / 1_000);
-            let number = self.time_flicks.max(start_flicks) / SEGMENT_FLICKS;
+            let number = self.time_flicks.max(start_flicks) / self.length.flicks();
             self.time_flicks = start_flicks;
             return Some(self.start_segment(number, tracks, frame, arrival_ms));
         };
-        let (next, has_changed, interval) = (number + 1, *open != tracks, self.time_flicks / SEGMENT_FLICKS);
+        let (next, has_changed, interval) = (number + 1, *open != tracks, self.time_flicks / self.length.flicks());
         self.time_flicks = self.time_flicks.saturating_add(step);
         self.clock.advance(step);
         self.discontinuity = self.discontinuity.saturating_add(has_changed.into());
@@ -174,9 +185,9 @@ impl Segmenter {
         self.interval_flicks = (if key.is_some() { 0 } else { since }, since.max(longest.saturating_sub(step / 32)));
         let (length, lacks_key) = (self.open_video.0.saturating_add(step), self.open_video.1);
         self.open_video.0 = length;
-        let may_overrun =
-            length >= VIDEO_FLICKS_MIN && length.saturating_add(self.interval_flicks.1) > VIDEO_FLICKS_MAX;
-        if !(is_full || has_changed || lacks_key || may_overrun || self.time_flicks / SEGMENT_FLICKS > interval) {
+        let may_overrun = length >= self.length.flicks() / EARLY_END_DIVISOR
+            && length.saturating_add(self.interval_flicks.1) > flicks_max;
+        if !(is_full || has_changed || lacks_key || may_overrun || self.time_flicks / self.length.flicks() > interval) {
             return None;
         }
         let mark = self.start_segment(next, tracks, frame, arrival_ms);
@@ -195,6 +206,7 @@ impl Segmenter {
             title: self.title.clone(),
             wall_clock_ms: Some(self.clock.start_segment(arrival_ms)),
             video: Bytes::new(),
+            length: self.length,
         }
     }
 }

@@ -23,8 +23,12 @@ fn mp3(numbers: std::ops::Range<u32>, is_48_khz: bool) -> Vec<Cut> {
 
 /// Appends a source's frames as a new epoch, as an origin does.
 fn send(log: &mut MountLog, epoch: u64, content_type: &str, title: &str, cuts: Vec<Cut>) {
+    send_with(SegmentLength::Standard, log, epoch, content_type, title, cuts);
+}
+
+fn send_with(length: SegmentLength, log: &mut MountLog, epoch: u64, content_type: &str, title: &str, cuts: Vec<Cut>) {
     let (mut splicer, mut segmenter) =
-        (Splicer::new(epoch, content_type, log), Segmenter::new(log, content_type, START_S, false));
+        (Splicer::new(epoch, content_type, log), Segmenter::new(log, content_type, length, START_S, false));
     log.begin_epoch(EpochStart::new(epoch, content_type, log.newest())).unwrap();
     let mut frames: Vec<_> =
         (!title.is_empty()).then(|| splicer.title_without_chain(&title.into())).into_iter().collect();
@@ -141,8 +145,11 @@ fn timeline_restarts_after_off_air_and_never_goes_back() {
     let mut log = empty();
     send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));
     let frame = log.frames().next().unwrap();
-    let first =
-        |start_s| Segmenter::new(&log, "audio/mpeg", start_s, true).push(std::slice::from_ref(&frame), 0)[0].number;
+    let first = |start_s| {
+        Segmenter::new(&log, "audio/mpeg", SegmentLength::Standard, start_s, true).push(std::slice::from_ref(&frame), 0)
+            [0]
+        .number
+    };
     assert_eq!([first(10 * START_S), first(0)], [1_000, 103]);
 }
 
@@ -206,4 +213,20 @@ fn a_long_page_is_several_segments_and_a_new_song_is_no_discontinuity() {
     assert!(first.init.is_some() && first.init == second.init);
     assert!(second.data.ends_with(&[b"mdat", &OPUS_40_MS.repeat(150)[..]].concat()));
     assert!(second.data.windows(6).any(|part| part == b"\x03Title"));
+}
+
+#[test]
+fn short_segments_continue_across_origins_and_have_their_own_numbers() {
+    let numbers = |log: &MountLog| Vec::from_iter(segments(log).iter().map(|it| it.mark.number));
+    let mut log = empty();
+    send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));
+    send_with(SegmentLength::Short, &mut log, 2, "audio/mpeg", "", mp3(300..430, true));
+    send_with(SegmentLength::Short, &mut log, 3, "audio/mpeg", "", mp3(430..560, true));
+    assert_eq!(numbers(&log), [300, 301, 302]);
+    assert!(segments(&log).iter().all(|it| it.duration_flicks.abs_diff(2 * FLICKS_PER_S) < FLICKS_PER_S / 40));
+    let playlist = playlist::media(".", &segments(&log));
+    assert!(playlist.contains("TARGETDURATION:2\n") && playlist.contains("DISCONTINUITY-SEQUENCE:1\n"), "{playlist}");
+    // The standard numbers follow the clock again, so repeated changes do not multiply them.
+    send(&mut log, 4, "audio/mpeg", "", mp3(560..860, true));
+    assert_eq!(numbers(&log), [100]);
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::MountLog;
 use crate::{Container, Frame, Position, Track, demux::Demuxer, hls::SegmentMark, track::Packet};
 
-/// Maximum number of segment marks in a log. A log normally holds eight, and more only if the source keeps changing its
+/// Maximum number of segment marks in a log. A log normally holds up to 24, and more only if the source keeps changing its
 /// format.
 const MARKS_MAX: usize = 64;
 
@@ -13,8 +13,9 @@ impl MountLog {
     /// Adds a mark for the newest frame. A mark for any other frame is ignored.
     pub fn push_mark(&mut self, mark: SegmentMark) {
         if Some(mark.frame) == self.newest {
-            // Drop the marks of a failed origin's last frames, which the new origin never received.
-            self.marks.retain(|known| known.number < mark.number);
+            // Drop the marks of a failed origin's last frames, which the new origin never received, and those of
+            // a timeline with another segment length.
+            self.marks.retain(|known| known.number < mark.number && known.length == mark.length);
             if self.marks.len() == MARKS_MAX {
                 self.marks.pop_front();
             }

@@ -10,7 +10,7 @@ use autoradio_icy::paths::hls_folder_uri as folder_uri;
 use autoradio_machine::MountName;
 use autoradio_media::{
     FLICKS_PER_S, MountLog, Position,
-    hls::{SEGMENT_S, Segment, VIDEO_TARGET_S, playlist},
+    hls::{SEGMENT_S, Segment, playlist},
 };
 use autoradio_placement::{ClusterView, deadline::CHECK_INTERVAL, followers::is_replicated};
 use autoradio_runtime::memory_file::MemoryFile;
@@ -22,8 +22,8 @@ use super::{ListenerHandle, LiveMount};
 
 mod memory;
 
-/// The number of segments in a playlist, as Apple's authoring rules require. The log must be long enough for a node to
-/// build all of them on the first request.
+/// The number of segments in a playlist, as Apple's authoring rules require. While a mount has HLS players, its
+/// log is long enough for any node to build all of them on the first request.
 const LISTED: usize = 6;
 /// The shortest playlist, in target durations (RFC 8216 §6.2.2). Format changes and irregular key frames shorten
 /// segments, so a playlist may need more than [`LISTED`] of them.
@@ -190,9 +190,12 @@ impl SegmentCache {
     /// different URL (RFC 8216 §6.2.1).
     fn list(&mut self, now: Instant, is_behind: bool, may_list: impl Fn(Position, bool) -> bool) {
         let before = &self.listed.segments;
-        // A segment that was listed stays listed, regardless of later load reports.
+        // A segment that was listed stays listed, regardless of later load reports. A short segment does not wait for
+        // a report, which would take up to half of its duration.
         let ready = self.segments.values().rev().skip_while(|(at, it)| {
-            before.last().is_none_or(|last| last.end != it.end) && !may_list(it.end, now >= *at + OVERDUE_AFTER)
+            it.mark.length.is_standard()
+                && before.last().is_none_or(|last| last.end != it.end)
+                && !may_list(it.end, now >= *at + OVERDUE_AFTER)
         });
         let contradicts = |segment: &Segment| {
             before.first().is_some_and(|first| segment.mark.number < first.mark.number)
@@ -224,7 +227,8 @@ impl SegmentCache {
 }
 
 fn is_long_enough(segments: &[Segment]) -> bool {
-    let target_s = if segments.iter().any(|it| it.tracks.video().is_some()) { VIDEO_TARGET_S } else { SEGMENT_S };
+    let target_s = |segment: &Segment| segment.mark.length.target_s(segment.tracks.video().is_some());
+    let target_s = segments.iter().map(target_s).max().unwrap_or(SEGMENT_S);
     segments.iter().map(|segment| segment.duration_flicks).sum::<u64>() >= LISTED_TARGETS_MIN * target_s * FLICKS_PER_S
 }
 
@@ -248,7 +252,7 @@ fn fits_timeline(log: &MountLog, segment: &Segment) -> bool {
     let next = log.mark(segment.mark.number + 1);
     next.is_some_and(|next| {
         next.start_flicks.saturating_add(FLICKS_PER_S / 2) > end_flicks
-            || segment.duration_flicks < SEGMENT_S * FLICKS_PER_S + FLICKS_PER_S / 2
+            || segment.duration_flicks < segment.mark.length.flicks() + FLICKS_PER_S / 2
     })
 }
 

@@ -22,7 +22,7 @@ use bytes::Bytes;
 use tokio::sync::watch;
 use tracing_mutex::stdsync::{Mutex, RwLock};
 
-use super::awake_clock::AwakeClock;
+use super::{LatencyProfile, awake_clock::AwakeClock};
 
 mod copying;
 mod feeds;
@@ -40,7 +40,7 @@ pub use feeds::{
     listening::ListenerHandle,
 };
 pub use playout::Playout;
-use playout::{buffer_of, burst_of};
+use playout::buffer_of;
 pub(crate) use source_slot::TITLE_LEAD_MAX;
 pub use source_slot::{SourceControl, SourceHandle, SourceSlot, SourceState, WaitingSource};
 
@@ -411,14 +411,15 @@ impl LiveMount {
     /// How much audio this mount's players have buffered when the stream is neither ahead of nor behind real time.
     pub fn player_buffer(&self, settings: Option<&Mount>) -> PlayerBuffer {
         self.with_log(|log| {
-            let burst = burst_of(settings).minimum(log.newest().and_then(|newest| log.container(newest.epoch)));
+            let burst =
+                LatencyProfile::of(settings).burst.minimum(log.newest().and_then(|newest| log.container(newest.epoch)));
             buffer_of(burst, log.bitrate_bits_per_s(), log.frames().next_back().map_or(0, |frame| frame.duration_us))
         })
     }
 
     /// The default [`LiveMount::player_buffer`], for a mount that has no log on this node.
     pub fn default_buffer(settings: &Mount) -> PlayerBuffer {
-        buffer_of(burst_of(Some(settings)).minimum(None), 0, 0)
+        buffer_of(LatencyProfile::of(Some(settings)).burst.minimum(None), 0, 0)
     }
 
     /// Caps the amount by which the mount's audio counts as behind real time at the size of the players' buffer. Any

@@ -8,6 +8,7 @@ mod chunks;
 mod grant;
 mod hls_window;
 mod isolation;
+mod latency;
 mod listener_registry;
 mod live;
 #[cfg(test)]
@@ -23,6 +24,7 @@ pub use chunks::{BurstPart, Chunk, Lagged, ListenerStart};
 pub use grant::{Departure, Grant, Proof};
 pub use hls_window::{MediaPlaylist, Window};
 pub use isolation::Isolation;
+pub use latency::LatencyProfile;
 pub use listener_registry::{AGENT_CHARS_MAX, Audience, ListenerCommand, ListenerRegistration, PAGE_SIZE, Session};
 pub use live::{ChunkFeedId, CopyStatus, Cursor, Delivery, Feeds, Next, Playout, Subscriber, WaitingSource};
 pub(crate) use live::{Floor, TITLE_LEAD_MAX};

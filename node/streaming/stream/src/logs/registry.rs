@@ -51,7 +51,7 @@ impl MountLogs {
     }
 
     /// Returns a receiver that is notified when a mount ends, or when a mount with listeners completes (seals) a chunk
-    /// of audio. Chunks are sealed once a second, even without new frames.
+    /// of audio. Chunks are sealed once per write interval, even without new frames.
     pub fn watch_sealed(&self) -> watch::Receiver<()> {
         self.sealed.subscribe()
     }

@@ -3,13 +3,19 @@
 
 use std::time::Duration;
 
-use autoradio_media::{FLICKS_PER_S, hls::Segmenter};
+use autoradio_media::{
+    FLICKS_PER_S,
+    hls::{SegmentLength, Segmenter},
+};
 use autoradio_placement::fallback;
 
-use crate::{context::Context, logs::LiveMount};
+use crate::{
+    context::Context,
+    logs::{LatencyProfile, LiveMount},
+};
 
 /// The start of all HLS timelines: 2026-01-01 as Unix time. The oldest players limit segment numbers to 31 bits, which
-/// lasts for 270 years from this date.
+/// lasts for over 130 years from this date, even with short segments.
 const TIMELINE_BASE_S: u64 = 1_767_225_600;
 /// The shortest interruption after which a mount counts as off air. Players' buffers last about this long.
 const OFF_AIR_MIN: Duration = Duration::from_secs(15);
@@ -30,5 +36,12 @@ pub(super) fn segmenter(ctx: &Context, live: &LiveMount, content_type: &str) -> 
         .idle_for()
         .zip(fallback::hold(&ctx.view.now(), live.name()))
         .is_some_and(|(silent, hold)| silent > hold.max(OFF_AIR_MIN));
-    live.with_log(|log| Segmenter::new(log, content_type, start_s, was_off_air))
+    let length = segment_length(ctx, live);
+    live.with_log(|log| Segmenter::new(log, content_type, length, start_s, was_off_air))
+}
+
+/// The segment length that the mount's settings select.
+pub(super) fn segment_length(ctx: &Context, live: &LiveMount) -> SegmentLength {
+    ctx.raft
+        .with_catalog(|catalog| LatencyProfile::of(catalog.mounts.get(live.name()).map(AsRef::as_ref)).segment_length)
 }

@@ -281,6 +281,10 @@ impl Writer {
             .segmenter
             .get_or_insert_with(|| timeline::segmenter(self.claims.context(), &self.live, &self.origin.content_type));
         let marks = segmenter.push(&frames, self.claims.context().peers.keyring().time().now_ms());
+        // A change of `--latency` starts a new timeline, once the open segment is complete.
+        if !marks.is_empty() && segmenter.length() != timeline::segment_length(self.claims.context(), &self.live) {
+            self.segmenter = None;
+        }
         if let Err(error) = self.live.append_marked(frames, &marks, None) {
             // The log has a newer epoch. The catalog will show that shortly, which ends this writer.
             tracing::debug!(mount = %self.live.name(), %error, "the mount log rejected frames");

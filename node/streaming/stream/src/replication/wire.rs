@@ -1,7 +1,8 @@
 //! Converts epochs, frames, positions and marks to and from their protobuf messages.
 
 use autoradio_media::{
-    EpochKind, EpochSource, EpochStart, Frame, FrameKind, Position, Progress, SourceTitle, hls::SegmentMark,
+    EpochKind, EpochSource, EpochStart, Frame, FrameKind, Position, Progress, SourceTitle,
+    hls::{SegmentLength, SegmentMark},
 };
 use autoradio_proto::peer;
 use autoradio_text::Title;
@@ -121,7 +122,7 @@ pub(super) fn title_to_wire(title: &Title) -> Bytes {
 }
 
 pub(super) fn mark_to_wire(mark: SegmentMark) -> peer::SegmentMark {
-    let SegmentMark { number, frame, packet, start_flicks, discontinuity, title, wall_clock_ms, video } = mark;
+    let SegmentMark { number, frame, packet, start_flicks, discontinuity, title, wall_clock_ms, video, length } = mark;
     let title = title_to_wire(&title);
     peer::SegmentMark {
         number,
@@ -132,11 +133,13 @@ pub(super) fn mark_to_wire(mark: SegmentMark) -> peer::SegmentMark {
         title,
         wall_clock_ms,
         video,
+        is_short: length == SegmentLength::Short,
     }
 }
 
 pub(super) fn mark_from_wire(mark: peer::SegmentMark) -> Option<SegmentMark> {
-    let peer::SegmentMark { number, frame, packet, start_flicks, discontinuity, title, wall_clock_ms, video } = mark;
+    let peer::SegmentMark { number, frame, packet, start_flicks, discontinuity, title, wall_clock_ms, video, is_short } =
+        mark;
     let title = Title::decode(&title);
     Some(SegmentMark {
         number,
@@ -147,6 +150,7 @@ pub(super) fn mark_from_wire(mark: peer::SegmentMark) -> Option<SegmentMark> {
         title,
         wall_clock_ms,
         video,
+        length: if is_short { SegmentLength::Short } else { SegmentLength::Standard },
     })
 }
 

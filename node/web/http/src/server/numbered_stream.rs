@@ -12,7 +12,7 @@ use autoradio_media::{
     numbered_stream::{Chunk, ChunkReader},
 };
 use autoradio_stream::{
-    logs::{Burst, ListenerCommand, LiveMount, Session},
+    logs::{Burst, LatencyProfile, ListenerCommand, LiveMount, Session},
     origin::highest_epoch,
 };
 use autoradio_text::Title;
@@ -40,18 +40,28 @@ use crate::{bandwidth::SHORT_BURST, context::Context, metrics::ListenerGaugeGuar
 const CONTENT_TYPE: &str = "application/vnd.autoradio.numbered";
 const UNSUPPORTED: &str = "the numbered stream supports only MP3, AAC, Opus, Vorbis and FLAC, and with packed=video \
     also H.264 with AAC or Opus, and VP8, VP9 or AV1 with Opus or Vorbis; request this mount without the after= parameter";
-/// Tells the player that video is arriving. At a low frame rate, a chunk takes longer than the player's timeout.
+/// Keeps the player on this node although no chunk is complete.
 const HEARTBEAT: &[u8] = b"{}\n";
-/// The burst that fills the web player's buffer. It covers a node failure plus the encoder's reconnection to another
-/// node.
-const BURST: Duration = Duration::from_secs(10);
-/// How often audio is written to the player. Listeners of the plain stream use the same interval.
-const WRITE_INTERVAL: Duration = Duration::from_secs(1);
+/// How long the player should wait for audio from a running node, before it tries another node.
+const AUDIO_TIMEOUT: Duration = LatencyProfile::NORMAL.player_timeout;
+/// A mount without audio for this long counts as having no source, and its hold time applies.
+const SOURCE_GONE_AFTER: Duration = Duration::from_secs(2);
+const END_MARKER_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often to poll for the first frame, and the minimum time to wait for it.
 const JOIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const JOIN_TIMEOUT_MIN: Duration = Duration::from_secs(3);
 /// The web player reads continuously. A client that stops reading for this long is disconnected, and can resume later.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The first JSON line of a response.
+#[derive(Serialize)]
+struct Opening {
+    nodes: Vec<String>,
+    delay_s: f64,
+    timeout_s: f64,
+    /// How much earlier than `delay_s` the response starts, because it has to start at a join point.
+    skip_s: f64,
+}
 
 /// The JSON line that precedes each chunk.
 #[derive(Serialize)]
@@ -80,6 +90,7 @@ struct IntroRequest {
     received: usize,
     /// How much audio to send ahead of real time.
     lead: Duration,
+    write_interval: Duration,
 }
 
 /// Serves a listener until it disconnects. The connection is not handed over during an upgrade, because the player can
@@ -108,32 +119,42 @@ pub(crate) async fn serve(state: ServerState, mut request: Request, mount: Mount
     // Ignore a resume position whose epoch no reachable node knows, because no frame will ever follow it. Such a
     // position comes from a partition or from an earlier cluster.
     let after = after.filter(is_known);
-    let burst = if after.is_some() || permit.bandwidth.try_burst(Burst::Fixed(BURST)) { BURST } else { SHORT_BURST };
+    let profile = LatencyProfile::of(Some(&settings));
+    let delay = profile.player_delay;
+    let burst = if after.is_some() || permit.bandwidth.try_burst(Burst::Fixed(delay)) { delay } else { SHORT_BURST };
     let reader = match join(ctx, &live, after, burst, &request.head).await {
         Ok(reader) if request.permit.pin() => reader,
         Ok(_) => return Ok(()),
         Err(refuse) => return request.refuse(&refuse).await,
     };
     let intro = intro_received.zip(ctx.intros.get(&mount));
-    let intro = intro.map(|(received, loaded)| IntroRequest { audio: loaded.audio, received, lead: burst });
+    let intro = intro.map(|(received, loaded)| IntroRequest {
+        audio: loaded.audio,
+        received,
+        lead: burst,
+        write_interval: profile.write_interval,
+    });
     socket_buffers::fit_stream(&request.stream, live.with_log(|log| log.bitrate_bits_per_s()))?;
     let nodes = playlist::urls_with_own_last(ctx, &request.client, &mount);
     let session = Arc::new(Session::new(request.from.ip(), request.head.user_agent()).with_grant(permit.pass.grant()));
     let (_counted, _handover_token) = (ListenerGaugeGuard::new(&ctx.metrics), ctx.handover.stream());
     request.visit = request.visit.by(autoradio_events::history::Way::WebPlayer).start_listening(&mount, false);
     let mut unsent = request.start_stream(&file_head(&date::now(), CONTENT_TYPE, None, Caching::Never, false))?;
-    unsent.extend(format!("{}\n", serde_json::json!({ "nodes": nodes })).bytes());
+    let skip =
+        if intro.is_none() { live.with_log(|log| reader.backlog(log)).saturating_sub(delay) } else { Duration::ZERO };
+    let [delay_s, timeout_s, skip_s] = [delay, profile.player_timeout, skip].map(|time| time.as_secs_f64());
+    push_line(&mut unsent, &Opening { nodes, delay_s, timeout_s, skip_s });
     let kicked = async {
         // Ignore moves: the web player plays only the mount that it was set up for.
         while let ListenerCommand::MoveTo(_) = ctx.logs.audience().register(&mount, session.clone()).await {}
     };
     tokio::select! {
-        sent = send(ctx, &mut request, &live, reader, intro, unsent) => return sent,
+        sent = send(ctx, &mut request, &live, (reader, profile), intro, unsent) => return sent,
         () = ctx.handover.frozen.cancelled() => return Ok(()),
         () = kicked => {}
     }
     // Send an end marker. Without it, the player would reconnect at once.
-    Ok(timeout(WRITE_INTERVAL, request.stream.write_all(b"{\"end\":\"kicked\"}\n"))
+    Ok(timeout(END_MARKER_TIMEOUT, request.stream.write_all(b"{\"end\":\"kicked\"}\n"))
         .await
         .map_err(|_| ConnectionError::TimedOut { what: "sending the end marker to the player" })??)
 }
@@ -197,9 +218,15 @@ async fn send_intro(
         sent += Duration::from_millis(chunk.duration_flicks / (FLICKS_PER_S / 1_000));
         encode_chunk(unsent, &chunk, Some(index));
         write(request, unsent).await?;
-        let wait = due(sent, intro.lead).saturating_sub(began.elapsed());
-        if !live.is_in(&ctx.raft.catalog()) || is_closed_within(request, wait).await {
-            return Ok(None);
+        while let Some(wait) = due(sent, intro.lead).checked_sub(began.elapsed()).filter(|wait| !wait.is_zero()) {
+            if !live.is_in(&ctx.raft.catalog()) || is_closed_within(request, wait.min(intro.write_interval)).await {
+                return Ok(None);
+            }
+            // An intro's chunks are longer than the shortest timeout of the player.
+            if wait > intro.write_interval {
+                unsent.extend(HEARTBEAT);
+                write(request, unsent).await?;
+            }
         }
     }
     let joined = join(ctx, live, None, live_burst(sent, intro.lead), &request.head).await;
@@ -212,7 +239,7 @@ async fn send(
     ctx: &Context,
     request: &mut Request,
     live: &LiveMount,
-    mut reader: ChunkReader,
+    (mut reader, profile): (ChunkReader, LatencyProfile),
     intro: Option<IntroRequest>,
     mut unsent: Vec<u8>,
 ) -> Result<(), ConnectionError> {
@@ -223,26 +250,29 @@ async fn send(
         };
         reader = next;
     }
-    let (mount, joined) = (live.name(), Instant::now());
+    let (mount, joined, mut has_waited) = (live.name(), Instant::now(), false);
     loop {
         let progress = reader.video_progress();
         let Ok(chunk) = live.with_log(|log| reader.next(log)) else {
             ctx.metrics.slow_listeners_total.inc();
             return Ok(());
         };
-        let has_chunk = chunk.is_some();
+        let (has_chunk, silent) = (chunk.is_some(), live.idle_for().unwrap_or_default().min(joined.elapsed()));
         match chunk {
             Some(chunk) => encode_chunk(&mut unsent, &chunk, None),
+            // At a low frame rate, a chunk takes longer than the player's timeout.
             None if reader.video_progress() != progress => unsent.extend(HEARTBEAT),
+            // A short timeout must detect a dead node, and not an encoder that sends only once a second.
+            None if has_waited && silent + profile.player_timeout < AUDIO_TIMEOUT => unsent.extend(HEARTBEAT),
             None => {}
         }
         write(request, &mut unsent).await?;
+        has_waited = !has_chunk;
         if has_chunk {
             continue;
         }
-        let silent = live.idle_for().unwrap_or_default().min(joined.elapsed());
-        let stays = silent <= WRITE_INTERVAL * 2 || is_held(ctx, mount, silent);
-        if !stays || !live.is_in(&ctx.raft.catalog()) || is_closed_within(request, WRITE_INTERVAL).await {
+        let stays = silent <= SOURCE_GONE_AFTER || is_held(ctx, mount, silent);
+        if !stays || !live.is_in(&ctx.raft.catalog()) || is_closed_within(request, profile.write_interval).await {
             return Ok(());
         }
     }
@@ -280,7 +310,11 @@ fn encode_chunk(out: &mut Vec<u8>, chunk: &Chunk, intro: Option<usize>) {
         title: title.map(Title::text),
         url: title.map(Title::url),
     };
-    serde_json::to_writer(&mut *out, &head).expect("strings and numbers always serialize");
-    out.push(b'\n');
+    push_line(out, &head);
     out.extend_from_slice(&chunk.data);
+}
+
+fn push_line(out: &mut Vec<u8>, line: &impl Serialize) {
+    serde_json::to_writer(&mut *out, line).expect("strings and numbers always serialize");
+    out.push(b'\n');
 }

@@ -9,7 +9,7 @@ use autoradio_icy::{
 use autoradio_machine::{Mount, MountName};
 use autoradio_media::{Container, Format, MountLog, icy::IcyInserter};
 use autoradio_runtime::{connection_limits::ConnectionPermit, date};
-use autoradio_stream::logs::{Burst, ListenerHandle, ListenerStart, LiveMount, Session};
+use autoradio_stream::logs::{Burst, LatencyProfile, ListenerHandle, ListenerStart, LiveMount, Session};
 use tokio::time::Instant;
 
 use super::{
@@ -134,7 +134,7 @@ async fn open_stream(
 /// Returns the burst configured for the mount, or a short burst if this node lacks the bandwidth. `permit` is `None`
 /// for a transcoder.
 fn burst_for(settings: &Mount, permit: Option<&Permit>, head_only: bool) -> Burst {
-    let wanted = settings.burst_ms.map_or(Burst::Default, |ms| Burst::Fixed(Duration::from_millis(ms.into())));
+    let wanted = LatencyProfile::of(Some(settings)).burst;
     match permit {
         None => Burst::Fixed(TRANSCODER_BURST),
         Some(permit) if head_only || permit.bandwidth.try_burst(wanted) => wanted,

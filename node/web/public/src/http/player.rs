@@ -19,6 +19,7 @@ const FRAME_PLAYER: &str = "<autoradio-player";
 const PLAYER_CODE: &str = concat!(
     include_str!("../../web/player/numbered.js"),
     include_str!("../../web/player/video.js"),
+    include_str!("../../web/player/delay.js"),
     include_str!("../../web/player/sound.js"),
     include_str!("../../web/player/language.js"),
     include_str!("../../web/player/shows.js"),

@@ -1,7 +1,7 @@
 // A mount's numbered stream, from whichever node has it (docs/streaming/player.md).
 
-// A node writes each second. One that has sent nothing for so long is dead, or cut off from the source.
-const QUIET_MS = 2500;
+// Applies until a node's first line says otherwise. A node that sends nothing for `timeout_s` is dead, or cut off from the source.
+const DEFAULT_TIMING = { delay_s: 10, timeout_s: 2.5, skip_s: 0 };
 // On a slow line, or while the source is away, each try is given longer than the one before, up to this.
 const QUIET_MAX_MS = 10000;
 // When all nodes have failed in a row: the first wait, and the longest.
@@ -82,20 +82,21 @@ async function* records(url, quietMs, signal) {
 async function* pieces(home, query, packed, isNew, signal) {
   // On a mount with access rules, the nodes recognize this listener by `_player` after a failover.
   const credentials = [`_player=${Math.random().toString(36).slice(2)}`, query].filter(Boolean).join("&");
-  let nodes = [home], after = "now", failures = 0;
+  let nodes = [home], after = "now", failures = 0, timing = DEFAULT_TIMING;
   // The number of intro pieces received, so that another node can continue the intro. The first live piece clears it.
   let intro = isNew ? 0 : undefined;
   while (!signal.aborted) {
-    const node = nodes[0], quietMs = () => Math.min(QUIET_MS * (1 + Math.floor(failures / nodes.length)), QUIET_MAX_MS);
+    const node = nodes[0], quietMs = () => Math.min(1000 * timing.timeout_s * (1 + Math.floor(failures / nodes.length)), QUIET_MAX_MS);
     try {
       const start = intro === undefined ? `after=${after}` : `after=now&_intro=${intro}`;
       for await (const record of records(`${node}?${start}&packed=${packed}&${credentials}`, quietMs, signal)) {
         if (record.end) throw new Kicked();
         // The answering node is the last of these, and the name of all comes after it: the browser may remember its address.
         if (record.nodes) nodes = [...new Set([node, ...record.nodes, home])];
+        if (record.delay_s) timing = record;
         if (!record.after) continue;
         [after, intro, failures] = [record.after, record.intro, 0];
-        yield record;
+        yield { ...record, timing };
       }
     } catch (error) {
       if (error instanceof Unsupported || error instanceof Kicked) throw error;

@@ -3,6 +3,10 @@
 const Source = window.MediaSource ?? window.ManagedMediaSource;
 // What is in hand before it begins, and before it goes on after running dry: a machine's death takes up to four seconds.
 const CUSHION_S = 5;
+// On a mount with a short delay, that amount is at most this share of the delay.
+const START_SHARE = 0.75;
+// A shorter surplus at the start is not worth a seek.
+const SKIP_MIN_S = 0.25;
 // What was heard is kept so long; with more than this in hand, the sound has stood still, and it goes on nearer to now.
 const BEHIND_S = 10, AHEAD_MAX_S = 45;
 // A plain stream that does not move for so long is asked for anew.
@@ -34,7 +38,8 @@ async function playNumbered(audio, home, query, isNew, onTitle, signal) {
   // Only where nothing else will do: WebKit says that it takes packed audio, and then does not.
   const packed = Source.isTypeSupported('audio/mp4; codecs="mp3"') ? [] : ["audio/mpeg"];
   const change = (how, ...what) => { buffer[how](...what); return once(buffer, "updateend", signal); };
-  let buffer, type, endS = 0, heldBack = [];
+  let buffer, type, endS = 0, heldBack = [], skipS;
+  const delay = new DelayControl(audio);
   const timeline = audio instanceof HTMLVideoElement ? new VideoTimeline(audio) : null;
   const removePlayed = async () => {
     const hasOldAudio = buffer?.buffered.length && buffer.buffered.start(0) < audio.currentTime - 2 * BEHIND_S;
@@ -59,8 +64,10 @@ async function playNumbered(audio, home, query, isNew, onTitle, signal) {
       throw new TracksChanged(tracks !== "audio");
     }
     heldBack.push(next);
-    const inHandS = endS - audio.currentTime;
-    if (inHandS < 0.25 && heldBack.reduce((sum, piece) => sum + piece.duration_s, 0) < CUSHION_S) continue;
+    const inHandS = endS - audio.currentTime, delayS = next.timing.delay_s;
+    // The stream starts at a key frame, which may be earlier than the delay requires.
+    skipS ??= next.timing.skip_s < SKIP_MIN_S ? 0 : next.timing.skip_s;
+    if (inHandS < 0.25 && heldBack.reduce((sum, piece) => sum + piece.duration_s, 0) < skipS + Math.min(CUSHION_S, START_SHARE * delayS)) continue;
     for (const piece of heldBack.splice(0)) {
       if (piece.content_type) {
         const isOther = type !== undefined && type !== piece.content_type;
@@ -75,8 +82,10 @@ async function playNumbered(audio, home, query, isNew, onTitle, signal) {
       if (timeline) buffer.timestampOffset = timeline.place(piece, endS);
       await append(piece.data);
       endS += piece.duration_s;
+      if (skipS && endS > skipS + SKIP_MIN_S) [audio.currentTime, skipS] = [skipS, 0];
     }
-    if (endS - audio.currentTime > AHEAD_MAX_S) audio.currentTime = endS - 2 * CUSHION_S;
+    if (endS - audio.currentTime > AHEAD_MAX_S) audio.currentTime = endS - delayS;
+    delay.update(endS - audio.currentTime, delayS);
     timeline?.skipGap();
     await removePlayed();
   }

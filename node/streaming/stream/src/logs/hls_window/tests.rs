@@ -1,4 +1,7 @@
-use autoradio_media::{EpochStart, Frame, FrameKind, LogLimits, Parser, Splicer, hls::Segmenter};
+use autoradio_media::{
+    EpochStart, Frame, FrameKind, LogLimits, Parser, Splicer,
+    hls::{SegmentLength, Segmenter},
+};
 
 use super::*;
 
@@ -22,7 +25,7 @@ impl Node {
     /// Plays an epoch whose origin has a timeline of its own. The first `skipped` frames are on the other side of a partition.
     fn play(&mut self, epoch: u64, (number, discontinuity): (u64, u64), skipped: u64, seconds: u64) {
         let (content_type, empty) = ("audio/mpeg", MountLog::new(LogLimits::default()));
-        let mut segmenter = Segmenter::new(&empty, content_type, number * SEGMENT_S, false);
+        let mut segmenter = Segmenter::new(&empty, content_type, SegmentLength::Standard, number * SEGMENT_S, false);
         self.log.begin_epoch(EpochStart::new(epoch, content_type, None)).unwrap();
         let data = Bytes::from([&[0xff, 0xfb, 0x94, 0x44][..], &[epoch as u8; 380]].concat());
         for index in 0..skipped + seconds * FRAMES_PER_S {
@@ -103,7 +106,7 @@ fn playlists_of(sources: &[(&str, usize)]) -> Vec<Arc<MediaPlaylist>> {
             _ => OPUS.to_vec(),
         };
         let mut splicer = Splicer::new(epoch, content_type, &node.log);
-        let mut segmenter = Segmenter::new(&node.log, content_type, 100 * SEGMENT_S, false);
+        let mut segmenter = Segmenter::new(&node.log, content_type, SegmentLength::Standard, 100 * SEGMENT_S, false);
         let continues = node.log.newest();
         node.log.begin_epoch(EpochStart::new(epoch, content_type, continues)).unwrap();
         for frame in Parser::new(content_type).push(&stream.into()).into_iter().flat_map(|cut| splicer.push(cut)) {

@@ -8,7 +8,6 @@ use autoradio_placement::fallback;
 use tracing_mutex::stdsync::Mutex;
 
 use super::{AwakeClock, UNPOISONED};
-use crate::logs::Burst;
 
 /// The minimum initial burst for a new listener, in microseconds. It applies however far the mount's audio has fallen
 /// behind real time.
@@ -26,12 +25,6 @@ struct State {
     has_fallback: bool,
     /// Whether the fallback starts before the players run dry.
     has_timely_fallback: bool,
-}
-
-pub(super) fn burst_of(settings: Option<&Mount>) -> Burst {
-    settings
-        .and_then(|mount| mount.burst_ms)
-        .map_or(Burst::Default, |ms| Burst::Fixed(Duration::from_millis(ms.into())))
 }
 
 pub(super) fn buffer_of((burst_us, burst_bytes): (u64, usize), bits_per_s: u64, frame_us: u32) -> PlayerBuffer {

@@ -28,6 +28,7 @@ const SECTIONS = Object.entries({
   "Source": ["username", "source-timeout", "charset", "convert-sources", "shoutcast", "shoutcast-port"],
   "Playout": ["playout-bitrate", "public-queue"],
   "Silence and outages": ["fallback-after", "silence-after", "hold"],
+  "Delay": ["latency", "burst"],
   "HLS": ["rewind", "variants", "hls-aac"],
   "Listener limits": ["max-listeners", "max-listen-time", "allow-countries", "deny-countries", "require-account"],
   "Authentication by URL": ["auth-url", "auth-remove-url", "auth-header", "auth-timelimit-header", "auth-forward-headers", "auth-header-prefix"],

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, net::IpAddr};
 
 use autoradio_media::{
     FLICKS_PER_S,
-    hls::{SEGMENT_S, playlist::Entry},
+    hls::{SEGMENT_S, SegmentLength, playlist::Entry},
 };
 use autoradio_runtime::connection_limits::NetworkPrefix;
 
@@ -12,8 +12,8 @@ const FLICKS_PER_MS: u64 = FLICKS_PER_S / 1_000;
 const SEGMENT_MS: u64 = SEGMENT_S * 1_000;
 /// A segment leaves the playlist this long before it expires, so that a player at the very start can still fetch it.
 const EXPIRY_MARGIN_MS: u64 = 2 * SEGMENT_MS;
-/// The maximum number of entries in a playlist. A day has 14,400 segments, and more only if formats change.
-const ENTRIES_MAX: usize = 20_000;
+/// The maximum number of entries in a playlist. A day has 43,200 short segments, and more only if formats change.
+const ENTRIES_MAX: usize = 50_000;
 /// The number of entries in a delayed playlist, as in the live playlist.
 const DELAYED_ENTRIES: usize = 6;
 /// Players start this many segments before the end of a playlist.
@@ -47,7 +47,8 @@ impl Timeline {
             }
             // Video segment numbers can lag behind the clock, and catch up after a pause. The gaps then share the pause.
             let pause_ms = next_ms.saturating_sub(start_ms + entry.duration_flicks / FLICKS_PER_MS);
-            let gap_ms = if entry.is_video { (pause_ms / (step - 1).max(1)).clamp(1, SEGMENT_MS) } else { SEGMENT_MS };
+            let usual_ms = entry.length.seconds() * 1_000;
+            let gap_ms = if entry.is_video { (pause_ms / (step - 1).max(1)).clamp(1, usual_ms) } else { usual_ms };
             let gap = |n: u64| {
                 let (number, duration_flicks) = (entry.number + n, gap_ms * FLICKS_PER_MS);
                 let gap = Entry { number, duration_flicks, wall_clock_ms: None, checksum: None, ..entry };
@@ -71,16 +72,18 @@ impl Timeline {
     pub fn whole(&self, oldest_ms: u64) -> Vec<Entry> {
         let listed = self.since(oldest_ms);
         let first = listed.iter().position(|(_, entry)| entry.checksum.is_some()).unwrap_or(listed.len());
-        as_playlist(&listed[first..])
+        // With a short target duration, players would reload this large playlist three times as often.
+        as_playlist(&listed[first..]).into_iter().map(|it| Entry { length: SegmentLength::Standard, ..it }).collect()
     }
 
     /// The entries of a short playlist in which a player starts at about `start_ms`.
     #[must_use]
     pub fn delayed(&self, oldest_ms: u64, start_ms: u64) -> Vec<Entry> {
         let listed = self.since(oldest_ms);
+        let segment_ms = listed.last().map_or(SEGMENT_MS, |(_, entry)| entry.length.seconds() * 1_000);
         // Keep enough distance from the expiring segments for a full playlist.
-        let last_ms = (start_ms + (START_FROM_END as u64 - 1) * SEGMENT_MS)
-            .max(oldest_ms + EXPIRY_MARGIN_MS + DELAYED_ENTRIES as u64 * SEGMENT_MS);
+        let last_ms = (start_ms + (START_FROM_END as u64 - 1) * segment_ms)
+            .max(oldest_ms + EXPIRY_MARGIN_MS + DELAYED_ENTRIES as u64 * segment_ms);
         let end = listed.iter().position(|(at_ms, _)| *at_ms > last_ms).unwrap_or(listed.len());
         let end = end.max(START_FROM_END).min(listed.len());
         as_playlist(&listed[end.saturating_sub(DELAYED_ENTRIES)..end])
@@ -179,6 +182,7 @@ mod tests {
             checksum: Some(7),
             init: None,
             is_video: false,
+            length: SegmentLength::Standard,
         };
         (number * SEGMENT_MS, entry)
     }
@@ -212,6 +216,17 @@ mod tests {
         ");
         assert_eq!(timeline.find(0, |entry| entry.number == 5), None);
         assert_eq!([2, 4, 5, 7].map(|number| timeline.is_gap(number)), [false, false, true, false]);
+    }
+
+    #[test]
+    fn short_segments_have_short_gaps_and_only_the_delayed_playlist_reloads_faster() {
+        let length = SegmentLength::Short;
+        let short = |number| (number * 2_000, Entry { length, duration_flicks: length.flicks(), ..recorded(number).1 });
+        let timeline = Timeline::new((10..100).filter(|number| *number != 50).map(short));
+        assert!(timeline.whole(0).iter().all(|entry| entry.duration_flicks == length.flicks()));
+        assert!(render(".", &timeline.whole(0)).contains("TARGETDURATION:6\n"));
+        assert!(render(".", &timeline.delayed(0, 140_000)).contains("TARGETDURATION:2\n"));
+        assert_eq!(numbers(&timeline.delayed(0, 140_000)), Vec::from_iter(67..73));
     }
 
     #[test]

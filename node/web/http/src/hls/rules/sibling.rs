@@ -103,8 +103,10 @@ pub fn sibling_changes(catalog: &Catalog) -> Vec<SiblingChange> {
                 return Some(SiblingChange::Delete(name.clone()));
             };
             // Listeners rewind the sibling's segments, so the sibling must be recorded for the source's rewind time.
-            let updated = || Box::new(Mount { rewind_s: source.rewind_s, ..Mount::clone(mount) });
-            return (mount.rewind_s != source.rewind_s).then(|| SiblingChange::Create(name.clone(), updated()));
+            let (rewind_s, latency) = (source.rewind_s, source.latency);
+            let updated = || Box::new(Mount { rewind_s, latency, ..Mount::clone(mount) });
+            return ((mount.rewind_s, mount.latency) != (rewind_s, latency))
+                .then(|| SiblingChange::Create(name.clone(), updated()));
         }
         let sibling = mount.hls_aac.then(|| sibling_name(name).ok())?.filter(|it| !catalog.mounts.contains_key(it))?;
         let transcode =
@@ -114,6 +116,7 @@ pub fn sibling_changes(catalog: &Catalog) -> Vec<SiblingChange> {
             password_hash: NO_PASSWORD.into(),
             transcode,
             rewind_s: mount.rewind_s,
+            latency: mount.latency,
             ..Mount::default()
         };
         Some(SiblingChange::Create(sibling, settings.into()))

@@ -127,7 +127,7 @@ impl FileRequest<'_> {
         let is_wanted = |entry: &Entry| entry.number == number && (checksum.is_none() || checksum == entry.checksum);
         let segment = self.live_or_recorded(live, is_wanted).await?;
         // Video segments end at key frames, so they may be longer than usual.
-        let period_ms = (segment.duration_flicks / (FLICKS_PER_S / 1_000)).max(SEGMENT_S * 1_000);
+        let period_ms = (segment.duration_flicks / (FLICKS_PER_S / 1_000)).max(segment.mark.length.seconds() * 1_000);
         let (content_type, memory_file) = (segment.content_type(), window.file_of(&segment));
         // Earlier releases would export a stored delay as an unknown way of listening.
         let notes_delay = rewind_s(self.applicant.settings).is_some() && ctx.raft.read(Machine::level) >= Level::EIGHTH;
