@@ -33,6 +33,7 @@ fn log(n: u64, seq: u64) -> MountLoad {
         file: String::new(),
         has_waiting_source: false,
         is_leftover: false,
+        has_hls_players: false,
         song: autoradio_placement::song::Song::default(),
         epoch: 1_000 + n,
         seq,

@@ -21,6 +21,7 @@ pub fn view() -> ClusterView {
                 file: String::new(),
                 has_waiting_source: false,
                 is_leftover: false,
+                has_hls_players: false,
                 song: crate::song::Song::default(),
                 epoch: 7,
                 seq: 100 - id,

@@ -64,6 +64,8 @@ struct MountChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     is_leftover: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    has_hls_players: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     song: Option<Song>,
 }
 
@@ -92,6 +94,7 @@ impl MountChange {
             file: if_changed(&before.file, &after.file),
             has_waiting_source: if_changed(&before.has_waiting_source, &after.has_waiting_source),
             is_leftover: if_changed(&before.is_leftover, &after.is_leftover),
+            has_hls_players: if_changed(&before.has_hls_players, &after.has_hls_players),
             song: if_changed(&before.song, &after.song),
         }
     }
@@ -109,6 +112,7 @@ impl MountChange {
         set_if_some(&mut to.file, self.file);
         set_if_some(&mut to.has_waiting_source, self.has_waiting_source);
         set_if_some(&mut to.is_leftover, self.is_leftover);
+        set_if_some(&mut to.has_hls_players, self.has_hls_players);
         set_if_some(&mut to.song, self.song);
     }
 }
@@ -212,6 +216,7 @@ mod tests {
                 title,
                 has_waiting_source: seq == 0,
                 is_leftover: seq == 1,
+                has_hls_players: seq == 2,
                 song: Song { started_ms: epoch, ..Song::default() },
             }
         })

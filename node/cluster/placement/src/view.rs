@@ -278,6 +278,9 @@ pub struct MountLoad {
     /// as their upstream for this mount.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_leftover: bool,
+    /// Whether the node has served HLS of the mount within the last minute. Earlier releases never report it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_hls_players: bool,
     /// The current song. Only the origin of a publicly listed mount reports it, and earlier releases never do.
     #[serde(skip_serializing_if = "Song::is_none")]
     pub song: Song,

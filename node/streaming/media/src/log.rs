@@ -39,6 +39,10 @@ const FRAME_OVERHEAD_BYTES: usize = size_of::<Frame>();
 /// Maximum size of a log whose frames have no durations. Each second of play time raises this limit.
 const UNTIMED_BYTES_MAX: usize = 16 * 1024 * 1024;
 
+/// The play time of a short log. It covers the three segments with which a new HLS player starts, the open segment,
+/// and a second until the newest segment is listed.
+pub const SHORT_LOG_US: u64 = 25_000_000;
+
 /// Limits on how much a mount log retains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogLimits {
@@ -71,6 +75,9 @@ pub struct MountLog {
     /// A restored log gets the limits of this version, not those of the version that saved it.
     #[serde(skip_deserializing)]
     limits: LogLimits,
+    /// Whether the log keeps only [`SHORT_LOG_US`] while it has one epoch.
+    #[serde(skip)]
+    is_short: bool,
     frames: Frames,
     /// The epochs of the retained frames, and epochs that have begun but have no frames yet.
     epochs: VecDeque<Epoch>,
@@ -258,8 +265,26 @@ impl MountLog {
 
     fn exceeds_limits(&self) -> bool {
         let timed_us = self.timed_us();
-        timed_us > self.limits.duration_us_max
+        // After a change of source, the earlier source may return and resume at its last frame.
+        (self.is_short && self.epochs.len() == 1 && timed_us > SHORT_LOG_US)
+            || timed_us > self.limits.duration_us_max
             || self.bytes > self.limits.bytes_max.min(UNTIMED_BYTES_MAX + bytes_for(timed_us))
+    }
+
+    /// Sets whether the log may drop audio that is older than [`SHORT_LOG_US`].
+    pub fn set_short(&mut self, is_short: bool) {
+        self.is_short = is_short;
+    }
+
+    /// Moves the newest frames into one allocation, which [`Self::shared_data`] can then return.
+    pub fn pack(&mut self) {
+        self.frames.pack();
+    }
+
+    /// The data of the frames from `first` to `last` without a copy, if it lies in one allocation.
+    #[must_use]
+    pub fn shared_data(&self, first: Position, last: Position) -> Option<Bytes> {
+        self.frames.shared_data(first, last)
     }
 
     /// The size of the retained frames, including a fixed overhead per frame.

@@ -10,6 +10,7 @@ mod context;
 pub mod convert;
 pub mod ingest;
 mod isolation_monitor;
+mod log_length;
 pub mod logs;
 mod memory_limit;
 mod metrics;
@@ -29,6 +30,7 @@ pub use replication::Replication;
 /// Starts this crate's background tasks. They run until the node stops.
 pub fn start(ctx: &Context) {
     ctx.supervisor.supervise("chunk clock", ctx.clone(), |ctx, stop| Box::pin(chunk_clock::run(ctx, stop)));
+    ctx.supervisor.supervise("log length", ctx.clone(), |ctx, stop| Box::pin(log_length::run(ctx, stop)));
     ctx.supervisor.supervise("show tracker", ctx.clone(), |ctx, stop| Box::pin(show_tracker::run(ctx, stop)));
     ctx.supervisor.supervise("isolation monitor", ctx.clone(), |ctx, stop| Box::pin(isolation_monitor::run(ctx, stop)));
     ctx.supervisor.supervise("claim sweeper", ctx.clone(), |ctx, _| Box::pin(origin::sweep(ctx.clone())));

@@ -13,11 +13,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{Frame, FrameKind, Position};
 
-/// Maximum number of frames per block. Larger blocks would save little memory, and would be freed later, because a
-/// block lives until its last frame has left the log.
-const BLOCK_FRAMES_MAX: usize = 48;
+/// Maximum number of frames per block. A block can hold a second of lossy audio, which listeners are sent without a
+/// copy. Larger blocks would be freed later, because a block lives until its last frame has left the log.
+const BLOCK_FRAMES_MAX: usize = 64;
 /// Maximum size of a block that holds several frames. A frame's offset in the block must fit in 16 bits.
-const BLOCK_BYTES_MAX: usize = 16 * 1024;
+const BLOCK_BYTES_MAX: usize = 48 * 1024;
 /// Small unpacked frames share allocations of this size. Allocating per frame took a fifth of a mount's CPU time.
 const SHARED_BYTES: usize = 2 * 1024;
 
@@ -75,9 +75,13 @@ impl Block {
     }
 
     fn frame(&self, index: usize) -> Option<Frame> {
-        let Slot { duration_us, offset, kind } = *self.slots.get(index)?;
-        let end = self.slots.get(index + 1).map_or(self.data.len(), |next| next.offset.into());
-        Some(Frame { position: self.position(index), kind, duration_us, data: self.data.slice(offset.into()..end) })
+        let Slot { duration_us, kind, .. } = *self.slots.get(index)?;
+        Some(Frame { position: self.position(index), kind, duration_us, data: self.data_of(index, index)? })
+    }
+
+    fn data_of(&self, first: usize, last: usize) -> Option<Bytes> {
+        let end = self.slots.get(last + 1).map_or(self.data.len(), |next| next.offset.into());
+        Some(self.data.slice(self.slots.get(first)?.offset.into()..end))
     }
 }
 
@@ -126,7 +130,7 @@ impl Frames {
         self.spare.split().freeze()
     }
 
-    fn pack(&mut self) {
+    pub(super) fn pack(&mut self) {
         self.blocks.extend(Block::of(&self.unpacked, std::mem::take(&mut self.unpacked_bytes)));
         self.unpacked.clear();
     }
@@ -143,6 +147,11 @@ impl Frames {
             self.removed = 0;
         }
         Some(frame)
+    }
+
+    pub(super) fn shared_data(&self, first: Position, last: Position) -> Option<Bytes> {
+        let [(block, from), (last_block, to)] = [first, last].map(|wanted| self.seek(|position| position < wanted));
+        self.blocks.get(block).filter(|_| block == last_block && from <= to)?.data_of(from, to)
     }
 
     pub(super) fn iter(&self) -> Iter<'_> {
@@ -255,6 +264,11 @@ mod tests {
             let [from, to] = [bounds.0, bounds.1].map(|at| used[at % used.len()]);
             let between = model.iter().filter(|it| from <= it.position && it.position < to).cloned();
             prop_assert!(frames.range(from..to).rev().eq(between.rev()));
+            let inside: Vec<_> = model.iter().filter(|it| (from..=to).contains(&it.position)).collect();
+            let ends = inside.first().zip(inside.last());
+            if let Some(data) = ends.and_then(|(first, last)| frames.shared_data(first.position, last.position)) {
+                prop_assert_eq!(data, inside.iter().flat_map(|it| it.data.to_vec()).collect::<Vec<_>>());
+            }
             let after = model.iter().filter(|it| from < it.position && it.position <= to).cloned();
             prop_assert!(frames.range((Bound::Excluded(from), Bound::Included(to))).eq(after));
         }

@@ -265,3 +265,15 @@ fn retained_frames_do_not_reference_the_read_buffer() {
     assert!(read.is_unique());
     assert_eq!(log.frames().map(|frame| frame.data.len()).collect::<Vec<_>>(), [410, 10, 300]);
 }
+
+#[test]
+fn short_log_keeps_its_full_length_while_it_holds_an_earlier_source() {
+    let mut log = MountLog::default();
+    log.set_short(true);
+    let mut play = |epoch, seconds: std::ops::Range<u64>| {
+        log.begin_epoch(EpochStart::new(epoch, "audio/aac", None)).unwrap();
+        seconds.for_each(|seq| log.append(second(Position { epoch, seq }, b"aac")).unwrap());
+        log.frames().count()
+    };
+    assert_eq!([play(1, 0..60), play(2, 0..40), play(2, 40..60)], [25, 48, 25]);
+}

@@ -1,6 +1,6 @@
-//! Cuts a mount's log into contiguous chunks of about one second, which all its listeners share.
+//! Cuts a mount's log into contiguous chunks of one write interval, which all its listeners share.
 //!
-//! Each listener then costs one write per second and no copying (`docs/benchmarks.md`).
+//! Each listener then costs one write per interval and no copying (`docs/benchmarks.md`).
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -11,7 +11,7 @@ use autoradio_text::Title;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-/// How many chunking rounds (seals) a chunk is kept for. A round turns new frames into chunks once a second, so this
+/// How many chunking rounds (seals) a chunk is kept for. A round turns new frames into chunks once per write interval, so this
 /// value limits how far a listener may fall behind. A limit on the number of chunks would disconnect listeners after a
 /// replication stall, because one round then produces many chunks.
 const SEALS_KEPT_MAX: u64 = 12;
@@ -74,7 +74,7 @@ pub enum BurstPart {
 /// The requested chunk has been dropped, because the listener was too slow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lagged {
-    /// How many chunks the listener is behind. A chunk is about one second.
+    /// How many chunks the listener is behind. A chunk is about one write interval.
     pub behind: u64,
 }
 
@@ -160,7 +160,7 @@ impl Chunks {
             log.epoch_start(last.epoch).map(|e| e.content_type.as_str().into()).or(self.content_type.take());
         self.chain = self.chain.at(log, last);
         frames.retain(|frame| !log.ends_foreign_chain(frame));
-        let bytes = self.concat(&frames);
+        let bytes = self.concat(log, &frames);
         if Some(last) == log.newest() {
             // After a fork, the log's title can change without a title frame.
             self.title = log.title().or(self.title.take());
@@ -225,15 +225,22 @@ impl Chunks {
     }
 
     /// Concatenates the frames' data. Title frames update `self.title` and add no bytes.
-    fn concat(&mut self, frames: &[Frame]) -> Bytes {
-        // A large frame has its own allocation in the log, which the chunk can share.
+    fn concat(&mut self, log: &MountLog, frames: &[Frame]) -> Bytes {
+        let audio_bytes = frames.iter().filter(|it| it.kind != FrameKind::Title).map(|it| it.data.len()).sum();
+        let ends = frames.first().zip(frames.last()).filter(|_| frames.iter().all(|it| it.kind != FrameKind::Title));
+        let shared = ends.and_then(|(first, last)| log.shared_data(first.position, last.position));
+        // The sizes differ if a frame in between was left out.
+        if let Some(shared) = shared.filter(|shared| shared.len() == audio_bytes) {
+            return shared;
+        }
+        // A large frame has its own allocation in the log, even before it is packed.
         if let [only] = frames
             && only.kind != FrameKind::Title
             && only.data.len() >= CHUNK_BYTES_MAX / 4
         {
             return only.data.clone();
         }
-        let mut bytes = BytesMut::with_capacity(frames.iter().map(|f| f.data.len()).sum());
+        let mut bytes = BytesMut::with_capacity(audio_bytes);
         for frame in frames {
             if frame.kind == FrameKind::Title {
                 self.title = Some(Title::decode(&frame.data));

@@ -328,6 +328,11 @@ impl LiveMount {
         self.slot.stop_source();
     }
 
+    /// See [`MountLog::set_short`].
+    pub(crate) fn set_short_log(&self, is_short: bool) {
+        self.log.write().expect(UNPOISONED).set_short(is_short);
+    }
+
     /// Empties the log, because the upstream node has skipped ahead to `first`.
     pub(crate) fn restart_at(&self, first: Position) {
         if self.log.write().expect(UNPOISONED).restart_at(first) {
@@ -465,6 +470,7 @@ impl LiveMount {
             file: self.slot.file(),
             has_waiting_source: self.slot.has_waiting_source(),
             is_leftover: self.copying.is_leftover(),
+            has_hls_players: self.feeds.has_window(),
             // `Public::add_songs` fills in the song later.
             song: autoradio_placement::song::Song::default(),
         }

@@ -48,7 +48,7 @@ struct ChunkFeed {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Floor {
     pub(crate) log_us: u64,
-    /// Seconds of chunks, which is how far a listener may fall behind.
+    /// Write intervals of chunks, which is how far a listener may fall behind.
     pub(crate) seals: u64,
     pub(crate) segments: usize,
 }
@@ -116,6 +116,10 @@ impl Feeds {
 
     /// Turns new frames into chunks for each delivery mode that has listeners.
     pub(crate) fn seal(&self) {
+        if self.as_sent.listeners.load(Ordering::Relaxed) > 0 {
+            // The next chunk can then share the log's memory.
+            self.log.write().expect(UNPOISONED).pack();
+        }
         for delivery in [Delivery::AsSent, Delivery::OneChain] {
             let feed = self.feed(delivery);
             let mut chunks = feed.chunks.lock().expect(UNPOISONED);
@@ -159,6 +163,10 @@ impl Feeds {
     /// Stops counting and shrinking the HLS segments.
     pub(crate) fn forget_window(&self) {
         *self.window.lock().expect(UNPOISONED) = Weak::new();
+    }
+
+    pub(super) fn has_window(&self) -> bool {
+        self.window.lock().expect(UNPOISONED).strong_count() > 0
     }
 
     fn window(&self) -> Option<Arc<Window>> {
