@@ -72,6 +72,7 @@ impl Situation<'_> {
             Symptom::Foreign | Symptom::NeedlessChain => is_split || self.has(|kind| *kind == FaultKind::Show),
             Symptom::Rejected(_) => self.has_died(node) || has_no_audio,
             Symptom::Disconnected(buffered_ms) => self.has_died(node) || (has_no_audio && *buffered_ms < NEARLY_DRY_MS),
+            Symptom::Dry(_) if self.mount.has_low_latency => false,
             Symptom::Dry(_) => {
                 self.has(|kind| *kind == FaultKind::Pause(node))
                     || (!self.mount.is_protected() && self.may_lack_source())

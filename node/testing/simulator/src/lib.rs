@@ -44,6 +44,8 @@ pub struct Options {
     pub playout: bool,
     /// Whether to play a compressed week of shows. The seed then decides its mounts and the network.
     pub shows: bool,
+    /// Whether the mount has `--latency low`, and its origin dies again and again.
+    pub low_latency: bool,
 }
 
 impl Options {
@@ -58,6 +60,7 @@ impl Options {
             log_level: "info".into(),
             playout: false,
             shows: false,
+            low_latency: false,
         }
     }
 }
@@ -151,13 +154,15 @@ pub fn simulate(seed: u64, options: &Options) -> anyhow::Result<Report> {
     let (machine_rng, world_rng) = (rng.fork(), rng.fork());
     let plan = match options.playout {
         _ if options.shows => Plan::cluster(&mut rng, 3),
+        _ if options.low_latency => Plan::with_low_latency(&mut rng, seed, options.episodes),
         true => Plan::with_playout(&mut rng, seed, options.episodes),
         false => Plan::new(&mut rng, options.episodes),
     };
     let Plan { nodes, round_trip_ms, loss_per_mille, .. } = plan;
     let folder = tempfile::tempdir()?;
     let mut world = World::new(&plan, machines(&plan, &folder, options, machine_rng)?, options, world_rng);
-    let reference = options.playout.then(|| undisturbed_programme(&plan, options, &mut rng).map(Rc::new)).transpose();
+    let has_playout = plan.mounts.iter().any(|mount| mount.playout.is_some());
+    let reference = has_playout.then(|| undisturbed_programme(&plan, options, &mut rng).map(Rc::new)).transpose();
     if let Err(error) = reference
         .and_then(|reference| if options.shows { world.run_week(week::mounts(seed)) } else { world.run(reference) })
     {

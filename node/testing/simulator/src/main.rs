@@ -35,6 +35,9 @@ struct Arguments {
     /// Play a compressed week of shows, and check what listeners hear and the episodes
     #[arg(long, conflicts_with = "playout")]
     shows: bool,
+    /// Let the origin of a mount with low latency die on a LAN. Even seeds use radioctl send, and odd seeds playout
+    #[arg(long, conflicts_with_all = ["playout", "shows"])]
+    low_latency: bool,
 }
 
 #[derive(Default)]
@@ -76,6 +79,7 @@ fn main() -> anyhow::Result<ExitCode> {
     let mut options = Options::new(std::env::current_exe()?.parent().context("the program has no folder")?);
     options.log_level = arguments.trace.clone().unwrap_or(options.log_level);
     (options.episodes, options.playout, options.shows) = (arguments.episodes, arguments.playout, arguments.shows);
+    options.low_latency = arguments.low_latency;
     let cpus = thread::available_parallelism()?.get().min(usize::try_from(arguments.seeds)?);
     thread::scope(|scope| {
         let (arguments, options, totals) = (&arguments, &options, &totals);

@@ -42,6 +42,7 @@ pub(crate) struct MountPlan {
     pub(crate) format: Format,
     pub(crate) fallback: Fallback,
     pub(crate) burst_s: Option<u64>,
+    pub(crate) has_low_latency: bool,
     pub(crate) fallback_after_s: Option<u64>,
     pub(crate) is_recorded: bool,
     pub(crate) sources: Vec<SourcePlan>,
@@ -122,6 +123,10 @@ fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
     choices[rng.usize(..choices.len())]
 }
 
+fn death(rng: &mut Rng) -> FaultKind {
+    if rng.bool() { FaultKind::Kill(1) } else { FaultKind::PowerCut(1) }
+}
+
 impl Plan {
     /// A cluster without mounts and faults.
     pub(crate) fn cluster(rng: &mut Rng, nodes: Host) -> Self {
@@ -154,12 +159,12 @@ impl Plan {
             // Only three nodes keep the programme. Another node that is cut off from them needs a fallback.
             fallback: if rng.bool() || nodes > 3 { Fallback::Silence } else { Fallback::None },
             burst_s: pick(rng, &[None, None, None, Some(15)]),
+            has_low_latency: false,
             fallback_after_s: None,
             is_recorded: false,
             sources: vec![SourcePlan { letter: 'A', slot_end_minute: None, is_sender: false, has_titles: true }],
             playout: Some(rng.u32(..)),
         };
-        let death = |rng: &mut Rng| if rng.bool() { FaultKind::Kill(1) } else { FaultKind::PowerCut(1) };
         if has_outage {
             // The prepared queue is at most the current segment and three more, each of less than 30 s.
             plan.add_single_fault(death(rng), rng.u64(150_000..180_000), rng);
@@ -178,6 +183,30 @@ impl Plan {
             plan.episodes.last_mut().into_iter().for_each(|episode| episode.end_ms += HEALING_MS);
         }
         plan.mounts.push(mount);
+        plan
+    }
+
+    /// One mount with low latency on a LAN, whose origin dies in each episode.
+    pub(crate) fn with_low_latency(rng: &mut Rng, seed: u64, episodes: usize) -> Self {
+        let (is_sender, nodes) = (seed.is_multiple_of(2), pick(rng, &[2, 3]));
+        let sent = [Format::Mp3(48_000), Format::Opus(10), Format::Video(10)];
+        let format = if is_sender { pick(rng, &sent) } else { pick(rng, &[Format::Mp3(44_100), Format::Opus(10)]) };
+        let is_audio = !matches!(format, Format::Video(_));
+        let mount = MountPlan {
+            name: format!("/a.{}", format.extension()),
+            format,
+            fallback: if is_audio && rng.bool() { Fallback::Silence } else { Fallback::None },
+            burst_s: None,
+            has_low_latency: true,
+            fallback_after_s: None,
+            is_recorded: false,
+            sources: vec![SourcePlan { letter: 'A', slot_end_minute: None, is_sender, has_titles: is_audio }],
+            playout: (!is_sender).then(|| rng.u32(..)),
+        };
+        let mut plan = Self { nodes, round_trip_ms: 0, loss_per_mille: 0, mounts: vec![mount], episodes: Vec::new() };
+        for _ in 0..episodes {
+            plan.add_single_fault(death(rng), rng.u64(300..10_000), rng);
+        }
         plan
     }
 
@@ -228,6 +257,7 @@ impl Plan {
             format,
             fallback,
             burst_s,
+            has_low_latency: false,
             fallback_after_s: fallback_after_s.filter(|_| fallback != Fallback::None),
             is_recorded: rng.bool(),
             sources,
@@ -285,6 +315,9 @@ impl MountPlan {
 
     /// The audio that a new listener receives at once.
     pub(crate) fn burst_ms(&self) -> u64 {
+        if self.has_low_latency {
+            return 2_500;
+        }
         1_000 * self.burst_s.unwrap_or(if matches!(self.format, Format::Opus(_)) { 8 } else { 5 })
     }
 

@@ -156,6 +156,7 @@ impl<'a> World<'a> {
     fn create(&mut self, mount: &MountPlan) -> anyhow::Result<()> {
         let burst = mount.burst_s.map(|seconds| format!("--burst={seconds}s"));
         let settings = burst.as_deref().into_iter().chain(mount.is_recorded.then_some("--record=1d"));
+        let settings = settings.chain(mount.has_low_latency.then_some("--latency=low"));
         let created = self.radioctl_json(&Vec::from_iter(["create-mount", &mount.name].into_iter().chain(settings)))?;
         let connect_at_ms = self.machines.now_ms() + 2_000;
         for plan in &mount.sources {

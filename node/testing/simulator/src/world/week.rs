@@ -71,6 +71,7 @@ impl World<'_> {
                     format: FORMAT,
                     fallback: Fallback::None,
                     burst_s: None,
+                    has_low_latency: false,
                     fallback_after_s: None,
                     is_recorded: false,
                     sources: Vec::new(),
