@@ -61,6 +61,14 @@ impl Layers {
     /// # Errors
     /// `autoradio.toml` is unreadable or invalid.
     pub fn read() -> Result<Self, String> {
+        Self::read_again(None)
+    }
+
+    /// Like [`Self::read`], but returns `before` if nothing has changed. Merging costs far more than reading.
+    ///
+    /// # Errors
+    /// `autoradio.toml` is unreadable or invalid.
+    pub fn read_again(before: Option<Self>) -> Result<Self, String> {
         let typed = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
         let (mut environment, mut unreadable) = (BTreeMap::new(), Vec::new());
         for (name, value) in std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value))) {
@@ -76,18 +84,9 @@ impl Layers {
                 "argument {number} is not valid UTF-8, so its invalid bytes are read as U+FFFD, even in a path; use a UTF-8 name"
             ))
         }));
-        let mut sources = Self::of(typed, environment)?.sources;
+        let mut sources = Sources::of(typed, environment)?;
         sources.files.warnings.extend(unreadable);
-        Ok(sources.merge())
-    }
-
-    fn of(typed: Vec<String>, environment: BTreeMap<String, String>) -> Result<Self, String> {
-        if !takes_options(&typed) {
-            return Ok(Sources { typed, ..Sources::default() }.merge());
-        }
-        let files = EnvironmentFiles::read(|name| environment.get(name).cloned());
-        let toml = toml_file::read(Path::new(environment.get(OVERRIDE).map_or(FILE, String::as_str)))?;
-        Ok(Sources { typed, environment: Environment(environment), files, toml }.merge())
+        Ok(before.filter(|before| before.sources == sources).unwrap_or_else(|| sources.merge()))
     }
 
     /// Returns an option's value if it was set in the environment or in a file.
@@ -183,6 +182,15 @@ fn invalid_argument(error: &clap::Error) -> (String, String) {
 }
 
 impl Sources {
+    fn of(typed: Vec<String>, environment: BTreeMap<String, String>) -> Result<Self, String> {
+        if !takes_options(&typed) {
+            return Ok(Self { typed, ..Self::default() });
+        }
+        let files = EnvironmentFiles::read(|name| environment.get(name).cloned());
+        let toml = toml_file::read(Path::new(environment.get(OVERRIDE).map_or(FILE, String::as_str)))?;
+        Ok(Self { typed, environment: Environment(environment), files, toml })
+    }
+
     /// A variable's value, and its line if it came from a file. An environment variable overrides the `/etc/default`
     /// files even if its value is empty.
     fn variable(&self, name: &str) -> Option<(&String, Option<&Entry>)> {
@@ -252,7 +260,7 @@ mod tests {
             std::fs::write(dir.path().join(name), bytes).unwrap();
             environment.insert(variable.to_owned(), dir.path().join(name).display().to_string());
         }
-        Layers::of(line.split(' ').map(String::from).collect(), environment)
+        Sources::of(line.split(' ').map(String::from).collect(), environment).map(Sources::merge)
     }
 
     /// The command line sets a public address, so that the tests do not look up the host name.

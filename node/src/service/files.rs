@@ -38,7 +38,8 @@ pub(super) async fn follow(daemon: &Daemon, mode: Mode) {
     let (mut seen, mut due, mut mistakes) = (None, None, Mistakes::default());
     let mut backoff = Backoff::new(POLL_INTERVAL, RETRY_MAX);
     loop {
-        let now = spawn_blocking(Layers::read).await.unwrap_or_else(|error| Err(error.to_string()));
+        let before = seen.clone().and_then(Result::ok);
+        let now = spawn_blocking(|| Layers::read_again(before)).await.unwrap_or_else(|error| Err(error.to_string()));
         if seen.as_ref() != Some(&now) {
             let warnings = warnings(now.clone()).await;
             if seen.is_some() {
