@@ -15,6 +15,12 @@ const NEW_SENDER_TIME: Duration = Duration::from_millis(1_500);
 /// For this long after its start, a show does not wait for the mount's last source to return.
 const SHOW_START_MS: u64 = 3_000;
 
+/// Players with less audio than this cannot wait until a dead node's load report is late, and then for the takeover.
+const SHORT_BUFFER: Duration = Duration::from_secs(3);
+/// With such a buffer, a playing fallback's node is queried after this much missed audio. A fallback writes ahead of
+/// real time, so it is never late by itself.
+const SHORT_BUFFER_LIMIT: Duration = Duration::from_millis(400);
+
 /// Why a mount needs its fallback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cause {
@@ -67,6 +73,9 @@ impl Cause {
             Self::NeverConnected | Self::Disconnected => after.unwrap_or(fallback::DEFAULT_DELAY.min(stall_limit)),
             Self::Stalled | Self::Interrupted => stall_limit,
             Self::Unreachable(_) => stall_limit.saturating_sub(deadline.dead_holder_time()),
+            Self::FallbackEnded(Some(_)) if buffer.min < SHORT_BUFFER => {
+                SHORT_BUFFER_LIMIT + deadline.round_trip + buffer.frame
+            }
             Self::FallbackEnded(Some(_)) => {
                 let latest = buffer.stall_limit().saturating_sub(deadline.dead_holder_time());
                 latest.min(2 * deadline.dead_holder_time()) + buffer.frame
@@ -134,6 +143,7 @@ impl Vacancy {
             (None, Some(claim)) => {
                 let node = claim.origin.node;
                 let is_gone = match deficit {
+                    Some(_) if claim.origin.is_fallback() && buffer.min < SHORT_BUFFER => true,
                     Some(_) => is_behind || fallback::is_holder_suspect(view, name, claim),
                     None => !can_supply(view, node) && !fallback::is_received(view, name, claim.epoch),
                 };
@@ -204,7 +214,7 @@ mod tests {
     fn stall_is_tolerated_as_long_as_the_buffer_covers_it() {
         assert_eq!(limits_ms(None, 5_000), [2_000, 3_500, 2_900, 1_200, 0]);
         assert_eq!(limits_ms(None, 10_000), [2_000, 8_500, 7_900, 1_200, 0]);
-        assert_eq!(limits_ms(None, 2_000), [1_500, 1_500, 900, 900, 0]);
+        assert_eq!(limits_ms(None, 2_000), [1_500, 1_500, 900, 400, 0]);
     }
 
     #[test]
