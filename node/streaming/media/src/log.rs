@@ -6,7 +6,11 @@ use autoradio_text::Title;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Frame, FrameKind, LogError, Position, buffer_size::bytes_for, hls::SegmentMark};
+use crate::{
+    Frame, FrameKind, LogError, Position,
+    buffer_size::bytes_for,
+    hls::{SEGMENT_S, SegmentMark},
+};
 
 mod epoch;
 mod fork;
@@ -39,9 +43,9 @@ const FRAME_OVERHEAD_BYTES: usize = size_of::<Frame>();
 /// Maximum size of a log whose frames have no durations. Each second of play time raises this limit.
 const UNTIMED_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// The play time of a short log. It covers the three segments with which a new HLS player starts, the open segment,
-/// and a second until the newest segment is listed.
-pub const SHORT_LOG_US: u64 = 25_000_000;
+/// The least play time of a short log. It covers the three segments with which a new HLS player starts, and a second
+/// until the newest of them is listed. The log holds up to one segment more, so that it starts with a whole segment.
+pub const SHORT_LOG_US: u64 = (3 * SEGMENT_S + 1) * 1_000_000;
 
 /// Limits on how much a mount log retains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -265,8 +269,10 @@ impl MountLog {
 
     fn exceeds_limits(&self) -> bool {
         let timed_us = self.timed_us();
+        let starts_with_segment = self.marks.front().is_some_and(|mark| Some(mark.frame) == self.oldest());
+        let short_us = SHORT_LOG_US + if starts_with_segment { SEGMENT_S * 1_000_000 } else { 0 };
         // After a change of source, the earlier source may return and resume at its last frame.
-        (self.is_short && self.epochs.len() == 1 && timed_us > SHORT_LOG_US)
+        (self.is_short && self.epochs.len() == 1 && timed_us > short_us)
             || timed_us > self.limits.duration_us_max
             || self.bytes > self.limits.bytes_max.min(UNTIMED_BYTES_MAX + bytes_for(timed_us))
     }

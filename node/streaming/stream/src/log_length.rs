@@ -11,8 +11,8 @@ use crate::{context::Context, logs::LatencyProfile};
 
 /// A log grows only in real time, so this delay matters little.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(4);
-/// How much longer than a player's buffer the log must be, for a listener who joins or resumes late.
-const BUFFER_MARGIN: Duration = Duration::from_secs(8);
+/// How much longer than a player's buffer the log must be, because a burst ends at the last chunk.
+const BUFFER_MARGIN: Duration = Duration::from_secs(2);
 
 /// Runs until `stop` is cancelled.
 pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {

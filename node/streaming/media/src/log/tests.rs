@@ -275,5 +275,5 @@ fn short_log_keeps_its_full_length_while_it_holds_an_earlier_source() {
         seconds.for_each(|seq| log.append(second(Position { epoch, seq }, b"aac")).unwrap());
         log.frames().count()
     };
-    assert_eq!([play(1, 0..60), play(2, 0..40), play(2, 40..60)], [25, 48, 25]);
+    assert_eq!([play(1, 0..60), play(2, 0..40), play(2, 40..60)], [19, 48, 19]);
 }
