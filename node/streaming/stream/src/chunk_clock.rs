@@ -94,10 +94,9 @@ fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>, now: Inst
         // Keep a fixed rate: a late tick does not delay the next seal.
         let next = due.entry(name.clone()).or_insert(SealSchedule { at: now, newest: None, is_starved: false });
         if next.at <= now || (next.is_starved && has_listeners && live.newest() != next.newest) {
-            let newest = live.newest();
-            live.feeds().seal();
+            let (newest, interval) = (live.newest(), LatencyProfile::of(mount).write_interval);
+            live.feeds().seal(interval);
             should_notify |= live.feeds().listeners() > 0;
-            let interval = LatencyProfile::of(mount).write_interval;
             let at = (next.at.min(now) + interval).max(now + interval / 2);
             *next = SealSchedule { at, newest, is_starved: newest == next.newest };
         }

@@ -178,9 +178,6 @@ impl Marks {
         if let Some(error) = failure.filter(|_| all.is_empty()) {
             return Err(error.into());
         }
-        // Each segment length has its own range of numbers, so a playlist can list only the current one.
-        let length = all.iter().max_by_key(|recorded| recorded.time_ms).map(|newest| newest.mark.length);
-        all.retain(|recorded| Some(recorded.mark.length) == length);
         self.by_file.retain(|file, _| used.contains(file));
         cached_runs.with(|cached| *cached = runs);
         (self.refreshed, self.all) = (Some((Instant::now(), window)), Arc::new(all));

@@ -31,7 +31,7 @@ pub struct SegmentMark {
     /// The video decoder's parameters, if the segment does not start with a key frame that has them. Otherwise empty.
     #[serde(default, skip_serializing_if = "Bytes::is_empty")]
     pub video: Bytes,
-    /// The length of the timeline's segments. Each length has its own range of numbers.
+    /// The length of the timeline's segments.
     #[serde(default, skip_serializing_if = "SegmentLength::is_standard")]
     pub length: SegmentLength,
 }

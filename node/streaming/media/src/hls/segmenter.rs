@@ -72,16 +72,14 @@ impl Segmenter {
             clock: SegmentClock::default(),
         };
         let Some(mark) = log.marks().next_back() else { return segmenter };
-        if mark.length != length {
-            return Self { discontinuity: mark.discontinuity.saturating_add(1), ..segmenter };
-        }
+        // A change of the length ends the timeline too. Its numbers still rise, because players stop if they fall.
+        let has_ended = was_off_air || mark.length != length;
         // Do not continue a timeline that lags behind its segment numbers. Older versions wrote shorter segments, so
         // such a timeline would need months to catch up.
-        let is_continuous = !was_off_air && mark.start_flicks / length.flicks() >= mark.number;
+        let is_continuous = !has_ended && mark.start_flicks / length.flicks() >= mark.number;
         let audio = log.packets_between(mark, None).filter(|_| is_continuous);
         let audio = audio.map(|(track, packets)| (track.duration_flicks(&packets), SegmentTracks::Audio(track)));
-        if let Some((played_flicks, track)) =
-            audio.or_else(|| segmenter.resume_video(log, mark).filter(|_| !was_off_air))
+        if let Some((played_flicks, track)) = audio.or_else(|| segmenter.resume_video(log, mark).filter(|_| !has_ended))
         {
             segmenter.time_flicks = mark.start_flicks.saturating_add(played_flicks);
             segmenter.clock = SegmentClock::resume(mark.wall_clock_ms, played_flicks);

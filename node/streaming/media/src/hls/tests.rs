@@ -216,17 +216,27 @@ fn a_long_page_is_several_segments_and_a_new_song_is_no_discontinuity() {
 }
 
 #[test]
-fn short_segments_continue_across_origins_and_have_their_own_numbers() {
+fn short_segments_continue_across_origins_and_numbers_rise_across_changes_of_length() {
     let numbers = |log: &MountLog| Vec::from_iter(segments(log).iter().map(|it| it.mark.number));
     let mut log = empty();
     send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));
     send_with(SegmentLength::Short, &mut log, 2, "audio/mpeg", "", mp3(300..430, true));
     send_with(SegmentLength::Short, &mut log, 3, "audio/mpeg", "", mp3(430..560, true));
-    assert_eq!(numbers(&log), [300, 301, 302]);
-    assert!(segments(&log).iter().all(|it| it.duration_flicks.abs_diff(2 * FLICKS_PER_S) < FLICKS_PER_S / 40));
-    let playlist = playlist::media(".", &segments(&log));
+    assert_eq!(numbers(&log), [100, 300, 301, 302]);
+    assert!(segments(&log)[1..].iter().all(|it| it.duration_flicks.abs_diff(2 * FLICKS_PER_S) < FLICKS_PER_S / 40));
+    let playlist = playlist::media(".", &segments(&log)[1..]);
     assert!(playlist.contains("TARGETDURATION:2\n") && playlist.contains("DISCONTINUITY-SEQUENCE:1\n"), "{playlist}");
-    // The standard numbers follow the clock again, so repeated changes do not multiply them.
     send(&mut log, 4, "audio/mpeg", "", mp3(560..860, true));
-    assert_eq!(numbers(&log), [100]);
+    send_with(SegmentLength::Short, &mut log, 5, "audio/mpeg", "", mp3(860..990, true));
+    assert_eq!(numbers(&log), [100, 300, 301, 302, 305, 308]);
+}
+
+#[test]
+fn short_log_always_holds_the_three_segments_of_a_new_player() {
+    for frames in (1_100..1_400).step_by(7) {
+        let mut log = empty();
+        log.set_short(true);
+        send(&mut log, 1, "audio/mpeg", "", mp3(0..frames, true));
+        assert!(segments(&log).len() >= 3 && log.frames().count() * 24 <= 25_000, "after {frames} frames");
+    }
 }

@@ -13,9 +13,8 @@ impl MountLog {
     /// Adds a mark for the newest frame. A mark for any other frame is ignored.
     pub fn push_mark(&mut self, mark: SegmentMark) {
         if Some(mark.frame) == self.newest {
-            // Drop the marks of a failed origin's last frames, which the new origin never received, and those of
-            // a timeline with another segment length.
-            self.marks.retain(|known| known.number < mark.number && known.length == mark.length);
+            // Drop the marks of a failed origin's last frames, which the new origin never received.
+            self.marks.retain(|known| known.number < mark.number);
             if self.marks.len() == MARKS_MAX {
                 self.marks.pop_front();
             }

@@ -11,7 +11,9 @@ use autoradio_text::Title;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-/// How many chunking rounds (seals) a chunk is kept for. A round turns new frames into chunks once per write interval, so this
+/// The time that a chunking round stands for. With a shorter write interval, several seals form one round.
+const ROUND: Duration = Duration::from_secs(1);
+/// How many chunking rounds a chunk is kept for. This
 /// value limits how far a listener may fall behind. A limit on the number of chunks would disconnect listeners after a
 /// replication stall, because one round then produces many chunks.
 const SEALS_KEPT_MAX: u64 = 12;
@@ -83,8 +85,11 @@ pub struct Lagged {
 pub(super) struct Chunks {
     /// The chunks, each with the number of the chunking round (seal) that produced it.
     chunks: VecDeque<(u64, Chunk)>,
-    /// How many times new frames have been sealed into chunks.
+    /// The number of the current chunking round.
     turn: u64,
+    /// The part of a round that has passed since `turn` rose.
+    #[serde(skip)]
+    partial_turn: Duration,
     /// Bytes of all chunks.
     kept: usize,
     /// Number of the newest chunk; the first is 1.
@@ -101,8 +106,11 @@ pub(super) struct Chunks {
 
 impl Chunks {
     /// Turns new frames into chunks and drops expired chunks. Returns the number of the newest chunk.
-    pub(super) fn seal(&mut self, log: &MountLog) -> u64 {
-        self.turn += 1;
+    pub(super) fn seal(&mut self, log: &MountLog, write_interval: Duration) -> u64 {
+        self.partial_turn += write_interval;
+        if self.partial_turn >= ROUND {
+            (self.turn, self.partial_turn) = (self.turn + 1, Duration::ZERO);
+        }
         self.gather(log);
         self.shrink(0, SEALS_KEPT_MAX);
         self.shrink(KEPT_BYTES_MAX, 1);

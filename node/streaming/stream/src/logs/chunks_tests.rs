@@ -36,15 +36,15 @@ fn backlog_after_a_stall_does_not_make_listeners_lag() {
     fill(&mut log, 10, 40_000);
     let joined = chunks.join_at(&log, (1_000_000, 0)).unwrap();
     fill(&mut log, 60, 40_000);
-    chunks.seal(&log);
+    chunks.seal(&log, ROUND);
     assert_eq!(read_after(&chunks, joined.number), Ok((50, 50 * 40_000)));
     for upto in 61..60 + SEALS_KEPT_MAX {
         fill(&mut log, upto, 100);
-        chunks.seal(&log);
+        chunks.seal(&log, ROUND);
         assert!(read_after(&chunks, joined.number).is_ok());
     }
     fill(&mut log, 80, 100);
-    chunks.seal(&log);
+    chunks.seal(&log, ROUND);
     assert!(read_after(&chunks, joined.number).is_err(), "the chunks expire after twelve seals");
     let kept: usize = chunks.chunks.iter().map(|(_, chunk)| chunk.bytes.len()).sum();
     assert_eq!(chunks.kept, kept);
@@ -59,7 +59,7 @@ fn large_burst_is_read_in_parts_and_leads_into_the_chunks() {
     // The listener is so slow that the chunks after its burst expire.
     for upto in 100..120 {
         fill(&mut log, upto, 30_000);
-        chunks.seal(&log);
+        chunks.seal(&log, ROUND);
     }
     fill(&mut log, 120, 30_000);
     while let BurstPart::Next(part, last) = chunks.burst_after(&log, after) {
@@ -67,7 +67,7 @@ fn large_burst_is_read_in_parts_and_leads_into_the_chunks() {
         after = last;
     }
     let BurstPart::End(number) = chunks.burst_after(&log, after) else { panic!("the frames are in the log") };
-    chunks.seal(&log);
+    chunks.seal(&log, ROUND);
     received.extend_from_slice(&chunks.after(number).unwrap().unwrap().bytes);
     assert!(received == log.frames().map(|frame| frame.data).collect::<Vec<_>>().concat());
     fill(&mut log, 700, 1);
@@ -91,7 +91,7 @@ fn burst_meets_both_minimums_despite_unsealed_frames() {
 fn burst_ends_at_the_live_edge_when_chunks_are_stale() {
     let (mut log, mut chunks) = (log(), Chunks::default());
     fill(&mut log, 50, 1);
-    chunks.seal(&log);
+    chunks.seal(&log, ROUND);
     assert_eq!(chunks.join_at(&log, (300_000, 0)).unwrap().burst.bytes[..], [48, 49, 50]);
     fill(&mut log, 200, 1);
     assert_eq!(chunks.join_at(&log, (300_000, 0)).unwrap().burst.bytes[..], [198, 199, 200]);
@@ -106,6 +106,6 @@ fn listeners_joining_before_the_next_chunk_share_one_burst() {
     assert!(chunks.join_at(&log, (0, 0)).unwrap().burst.bytes.len() < first.burst.bytes.len());
     assert_eq!(chunks.join_at(&log, (5_000_000, 0)).unwrap().burst.bytes.as_ptr(), first.burst.bytes.as_ptr());
     fill(&mut log, 70, 1_600);
-    chunks.seal(&log);
+    chunks.seal(&log, ROUND);
     assert_eq!(chunks.join_at(&log, (5_000_000, 0)).unwrap().number, first.number + 1);
 }

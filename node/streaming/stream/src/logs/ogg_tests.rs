@@ -57,7 +57,7 @@ async fn received(songs: &[(&str, u8)]) -> [Vec<(usize, Option<Change>)>; 2] {
     for (at, (title, gain)) in (1..).zip(songs) {
         append(&live, 2 * at, song(title, *gain));
     }
-    live.feeds().seal();
+    live.feeds().seal(Duration::from_secs(1));
     for ((listening, received), number) in listeners.iter_mut().zip(&mut received).zip(&mut numbers) {
         while let Ok(Ok(Some(chunk))) = timeout(Duration::ZERO, listening.chunk_after(*number)).await {
             *number += 1;

@@ -41,13 +41,14 @@ const backOff = failures => Math.min(RETRY_MS[0] * 2 ** failures, RETRY_MS[1]) *
 // What one node sends: lines of JSON, each with the bytes that follow it as `data`.
 async function* records(url, quietMs, signal) {
   const own = new AbortController(), abort = () => own.abort();
-  const inTime = async promise => {
-    const timer = setTimeout(abort, quietMs());
+  const inTime = async (promise, leastMs = 0) => {
+    const timer = setTimeout(abort, Math.max(leastMs, quietMs()));
     try { return await promise; } finally { clearTimeout(timer); }
   };
   signal.addEventListener("abort", abort);
   try {
-    const answer = await inTime(fetch(url, { signal: own.signal, credentials: "omit", cache: "no-store" }));
+    // Connecting takes several round trips.
+    const answer = await inTime(fetch(url, { signal: own.signal, credentials: "omit", cache: "no-store" }), 1000 * DEFAULT_TIMING.timeout_s);
     if (answer.status === 415) throw new UnsupportedFormat();
     if (answer.status === 401) throw new NeedsLogin();
     if (answer.status === 403) throw new Denied();

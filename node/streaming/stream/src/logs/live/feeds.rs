@@ -48,7 +48,7 @@ struct ChunkFeed {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Floor {
     pub(crate) log_us: u64,
-    /// Write intervals of chunks, which is how far a listener may fall behind.
+    /// Seconds of chunks, which is how far a listener may fall behind.
     pub(crate) seals: u64,
     pub(crate) segments: usize,
 }
@@ -115,16 +115,16 @@ impl Feeds {
     }
 
     /// Turns new frames into chunks for each delivery mode that has listeners.
-    pub(crate) fn seal(&self) {
-        if self.as_sent.listeners.load(Ordering::Relaxed) > 0 {
-            // The next chunk can then share the log's memory.
-            self.log.write().expect(UNPOISONED).pack();
-        }
+    pub(crate) fn seal(&self, write_interval: Duration) {
+        // The next chunk can then share the log's memory.
+        self.log.write().expect(UNPOISONED).pack();
         for delivery in [Delivery::AsSent, Delivery::OneChain] {
             let feed = self.feed(delivery);
             let mut chunks = feed.chunks.lock().expect(UNPOISONED);
             let number = match delivery {
-                _ if feed.listeners.load(Ordering::Relaxed) > 0 => self.with_log_of(delivery, |log| chunks.seal(log)),
+                _ if feed.listeners.load(Ordering::Relaxed) > 0 => {
+                    self.with_log_of(delivery, |log| chunks.seal(log, write_interval))
+                }
                 Delivery::AsSent => {
                     chunks.skip(&self.log.read().expect(UNPOISONED));
                     continue;

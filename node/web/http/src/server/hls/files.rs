@@ -173,7 +173,7 @@ fn window_of(ctx: &Context, mount: &MountName) -> Arc<Window> {
 }
 
 /// Builds the multivariant playlist. It omits variants that have no source or that the listener may not play. It also
-/// omits hidden variants, unless the mount itself is hidden.
+/// omits hidden variants, unless the mount itself is hidden, and those with another segment length.
 async fn variants(
     ctx: &Context,
     applicant: &Applicant<'_>,
@@ -185,6 +185,7 @@ async fn variants(
         catalog.origins.contains_key(*variant) && (!is_hidden(&catalog, variant) || is_hidden(&catalog, mount))
     };
     let shown: Vec<_> = applicant.settings.variants.iter().filter(is_shown).collect();
+    let length = |segments: &Vec<Segment>| segments.last().map(|segment| segment.mark.length);
     for variant in std::iter::once(mount).chain(shown) {
         let Some(settings) = catalog.mounts.get(variant) else { continue };
         let applicant = Applicant { mount: variant, settings, ..*applicant };
@@ -192,6 +193,8 @@ async fn variants(
             continue;
         }
         match wait_for_playlist(ctx, variant, until, newcomer).await {
+            // All variants must have the same target duration (RFC 8216 §6.2.4).
+            Ok(listed) if variants.first().is_some_and(|(_, main)| length(main) != length(&listed.segments)) => {}
             Ok(listed) => {
                 let uri = with_query(variant_uri(mount, variant), &ctx.access.credentials_query(&applicant));
                 variants.push((uri, listed.segments.clone()));
