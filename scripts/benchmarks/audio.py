@@ -15,9 +15,10 @@ from typing import IO
 
 from cluster import CLIENT, TIMEOUT_S, Cluster
 
-# MPEG-1 layer III at 48 kHz: every frame lasts 24 ms and needs no padding.
+# MPEG-1 layer III at 48 kHz: every frame lasts 24 ms and needs no padding. The frames of 8 kbit/s are MPEG-2 at
+# 24 kHz, and too short for a number.
 FRAME_S = 0.024
-HEADERS = {32: b"\xff\xfb\x14\x44", 128: b"\xff\xfb\x94\x44"}
+HEADERS = {8: b"\xff\xf3\x14\xc4", 32: b"\xff\xfb\x14\x44", 128: b"\xff\xfb\x94\x44"}
 SILENT_SIDE_INFORMATION = bytes(32)
 NUMBER = re.compile(rb"frame(\d{8})")
 NUMBER_BYTES = len(b"frame00000000")
@@ -49,7 +50,8 @@ class Source:
         due = int((now - self.started) / FRAME_S) + 1
         prefix = HEADERS[self.kbit_per_s] + SILENT_SIDE_INFORMATION
         size = round(bytes_per_s(self.kbit_per_s) * FRAME_S)
-        self.unsent += b"".join([(b"%sframe%08d" % (prefix, n)).ljust(size, b"U") for n in range(self.frames, due)])
+        frames = [(b"%sframe%08d" % (prefix, n)).ljust(size, b"U")[:size] for n in range(self.frames, due)]
+        self.unsent += b"".join(frames)
         self.frames = due
         try:
             written = os.write(self.output.fileno(), self.unsent)
@@ -72,11 +74,14 @@ class Listener:
     repeated: int = 0
     newest: int | None = None
     tail: bytes = b""
+    # The time of each read, and the bytes received before it.
+    arrivals: list[tuple[float, int]] = field(default_factory=list)
 
     def receive(self, data: bytes) -> None:
         self.received_bytes += len(data)
         if not self.checks_frames:
             return
+        self.arrivals.append((time.monotonic(), self.received_bytes - len(data)))
         data = self.tail + data
         self.tail = data[1 - NUMBER_BYTES :]
         for number in map(int, NUMBER.findall(data)):
@@ -165,6 +170,10 @@ class Audio:
     def add_source(self, source: Source) -> None:
         os.set_blocking(source.output.fileno(), False)
         self.sources.append(source)
+
+    def set_write_interval(self, seconds: float) -> None:
+        for source in self.sources:
+            source.write_interval_s = seconds
 
     def end_sources(self) -> None:
         for source in self.sources:

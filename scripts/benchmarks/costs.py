@@ -10,9 +10,9 @@ IDLE_MEMORY_MB = 34
 
 # Printed by `scripts/bench mounts`, below its table.
 # A stream is a mount that a node receives, or a copy that it sends to another node.
-STREAM_CPU_PERCENT = 0.0215
-# What a mount of 32 kbit/s takes on each node that holds it.
-MOUNT_MEMORY_MB = 0.34
+STREAM_CPU_PERCENT = 0.0410
+# What a mount of 128 kbit/s takes on each node that holds it.
+MOUNT_MEMORY_MB = 0.57
 
 # Printed by `scripts/bench growth`, below its tables.
 # What a node sends to each other node while no mount is on air.
@@ -30,5 +30,5 @@ HLS_CPU_FACTOR = 2.1
 
 # Not measured. What admission reserves for headers and retransmissions (node/cluster/placement/src/bandwidth.rs).
 LISTENER_OVERHEAD = 1.1
-# A node keeps this much audio of each mount (docs/reference/limits.md), so a higher bit rate needs more memory.
-LOG_SECONDS = 48
+# A node keeps this much more audio of a mount that has HLS players (docs/operating/sizing.md).
+HLS_LOG_EXTRA_SECONDS = 26

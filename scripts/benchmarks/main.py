@@ -10,12 +10,15 @@ import os
 import sys
 from collections.abc import Callable, Sequence
 
+import audience
+import delay
 import dns
 import episodes
 import external
 import files
 import growth
 import history
+import low_latency
 import mount_cost
 import nowplaying
 import off_air
@@ -134,11 +137,27 @@ def make_parser() -> argparse.ArgumentParser:
     option("--nodes", type=int, default=6, help="cluster size")
     option("--mounts", type=int, default=50, help="each with a listener at every node")
 
-    option = benchmark(mount_cost.mounts, "CPU, memory and traffic of mounts on air, beside Icecast", 15, "icecast2")
-    option("--mounts", type=int, default=1000, help="of 32 kbit/s")
+    option = benchmark(mount_cost.mounts, "CPU and memory of mounts on air, beside Icecast", 10, "icecast2")
+    option("--mounts", type=int, nargs="+", default=[1, 10, 100, 1000], help="of 128 kbit/s")
     writes = list(mount_cost.WRITE_INTERVALS_S)
     option("--writes", nargs="+", choices=writes, default=writes, help="how often a source writes")
-    option("--warm-up", type=float, default=42, help="seconds before the nodes are measured, for their logs to fill")
+    option("--warm-up", type=float, default=28, help="seconds before the nodes are measured, for their logs to fill")
+
+    summary = "delay from the encoder to players, beside Icecast and MediaMTX; five minutes"
+    option = benchmark(delay.delay, summary, 4, "ffmpeg mpv chromium icecast2")
+    option("--rounds", type=int, default=7, help="how often each player joins")
+    contents = list(delay.ICECAST_OUTPUTS)
+    option("--contents", nargs="+", choices=contents, default=contents, help="measured in this order")
+
+    summary = "players of mounts with low latency while nodes die; seven minutes"
+    option = benchmark(low_latency.low_latency, summary, 0, "ffmpeg chromium")
+    option("--deaths", type=int, default=30, help="of the origins of the two mounts, in turn")
+
+    option = benchmark(audience.audience, "100,000 listeners while one of their nodes dies; three minutes", 15)
+    option("--listeners", type=int, default=100_000, help=f"of {audience.KBIT_PER_S} kbit/s")
+    option("--nodes", type=int, default=10, help="cluster size")
+    option("--write-interval", type=float, default=1.8, help="seconds between the source's writes, and so the nodes'")
+    option("--ramp", type=float, default=60, help="seconds within which the listeners connect")
 
     option = benchmark(recording.recording, "CPU that recording adds, beside Icecast's dump-file", 30, "icecast2")
     option("--mounts", type=int, default=100, help="of 128 kbit/s")
@@ -207,7 +226,10 @@ def main() -> None:
                 external.prepare_listeners(options)
             case "video" if "MediaMTX" in options.servers:
                 prepare.provide_mediamtx()
-            case "video-failover":
+            case "delay":
+                prepare.provide_mediamtx()
+                prepare.provide_hls_js()
+            case "video-failover" | "low-latency":
                 prepare.provide_hls_js()
         if options.is_isolated:
             prepare.need("need_apt", "iproute2", *options.packages.split())

@@ -3,13 +3,14 @@
 import time
 from argparse import Namespace
 
-import costs
-from audio import FRAME_S, Audio, Reception, bytes_per_s
+from audio import FRAME_S, Audio, Listener, Reception
 from cluster import Cluster, hosts, wait_until
 from meter import Usage, measure
-from tables import header, row
+from tables import goal, header, row
 
-KBIT_PER_S = 32
+KBIT_PER_S = 128
+CPU_RATIO_GOAL, CPU_PERCENT_ALLOWANCE = 1.5, 0.5
+MOUNT_MEMORY_MB_GOAL = 0.5
 WRITE_INTERVALS_S = {"100ms": 0.1, "frame": FRAME_S}
 # Rare writes leave a small machine enough CPU to connect all sources and listeners.
 SETUP_WRITE_INTERVAL_S = 0.5
@@ -18,7 +19,7 @@ ICECAST_PASSWORD = "bench"
 ICECAST_WARM_UP_S = 5
 
 
-def start_icecast(cluster: Cluster, mounts: int, more_config: str = "") -> None:
+def start_icecast(cluster: Cluster, mounts: int, more_config: str = "", host: int = 1) -> None:
     config = cluster.folder / "icecast.xml"
     config.write_text(
         f"<icecast><limits><clients>{3 * mounts}</clients><sources>{mounts}</sources></limits>"
@@ -29,62 +30,56 @@ def start_icecast(cluster: Cluster, mounts: int, more_config: str = "") -> None:
         "<security><changeowner><user>nobody</user><group>nogroup</group></changeowner></security>"
         f"{more_config}</icecast>"
     )
-    cluster.processes[1] = cluster.spawn("icecast", "icecast2", "-c", config)
-    wait_until("Icecast responds", lambda: cluster.request("/style.css"))
+    cluster.processes[host] = cluster.spawn("icecast", "icecast2", "-c", config, host=host)
+    wait_until("Icecast responds", lambda: cluster.request("/style.css", host))
 
 
-def run_mounts(options: Namespace, writes: str, is_icecast: bool) -> tuple[list[Usage], float, int]:
-    """Returns each server's usage, the audio bytes per second that the sources sent, and the listeners served."""
-    size = 1 if is_icecast else 3
-    origins = {f"/m{n}.mp3": 1 + n % size for n in range(options.mounts)}
+def run_mounts(options: Namespace, is_icecast: bool) -> dict[tuple[int, str], list[Usage]]:
+    """Returns each server's usage, by the number of mounts and by how often their sources write."""
+    size, names = 1 if is_icecast else 2, [f"/m{n}.mp3" for n in range(max(options.mounts))]
+    usages, listeners = {}, list[Listener]()
     with hosts(size) as cluster, Audio(cluster) as audio:
         if is_icecast:
-            start_icecast(cluster, options.mounts)
-            passwords = dict.fromkeys(origins, ICECAST_PASSWORD)
+            start_icecast(cluster, len(names))
         else:
             cluster.form()
-            passwords = cluster.create_mounts(list(origins))
-        audio.connect_sources(origins, passwords, KBIT_PER_S, SETUP_WRITE_INTERVAL_S)
-        time.sleep(2)
-        listeners = audio.listen_all((mount, 1 + origin % size) for mount, origin in origins.items())
-        for source in audio.sources:
-            source.write_interval_s = WRITE_INTERVALS_S[writes]
-        time.sleep(ICECAST_WARM_UP_S if is_icecast else options.warm_up)
-        reception = Reception(listeners, KBIT_PER_S)
-        before = sum(source.sent_bytes for source in audio.sources)
-        usage = measure(cluster, options.seconds)
-        sent = sum(source.sent_bytes for source in audio.sources) - before
-        return usage, sent / (time.monotonic() - reception.started), len(reception.served())
+        for count in sorted(set(options.mounts)):
+            origins = {names[n]: 1 + n % size for n in range(len(listeners), count)}
+            passwords = dict.fromkeys(origins, ICECAST_PASSWORD) if is_icecast else cluster.create_mounts(list(origins))
+            audio.set_write_interval(SETUP_WRITE_INTERVAL_S)
+            audio.connect_sources(origins, passwords, KBIT_PER_S, SETUP_WRITE_INTERVAL_S)
+            time.sleep(2)
+            listeners += audio.listen_all((mount, 1 + origin % size) for mount, origin in origins.items())
+            time.sleep(ICECAST_WARM_UP_S if is_icecast else options.warm_up)
+            for writes in options.writes:
+                audio.set_write_interval(WRITE_INTERVALS_S[writes])
+                time.sleep(1)
+                reception = Reception(listeners, KBIT_PER_S)
+                usages[count, writes] = measure(cluster, options.seconds)
+                if len(reception.served()) < count:
+                    raise RuntimeError(f"listeners of {count} mounts fell behind; try fewer --mounts")
+    return usages
 
 
 def mounts(options: Namespace) -> None:
-    print(f"{options.mounts} mounts of {KBIT_PER_S} kbit/s, one listener each. Ratios are those of the busiest node.")
-    header(
-        *("writes", "server", "heard", "CPU, % of a core", "of Icecast's", "memory, MB", "of Icecast's"),
-        "bytes between nodes per audio byte",
-    )
-    derived = []
-    for writes in options.writes:
-        [icecast], _, heard = run_mounts(options, writes, is_icecast=True)
-        row(writes, "Icecast", heard, f"{icecast.cpu_percent:.1f}", 1, f"{icecast.memory_mb:.0f}", 1, "")
-        nodes, audio_bytes_per_s, heard = run_mounts(options, writes, is_icecast=False)
-        cpu, memory = [node.cpu_percent for node in nodes], [node.memory_mb for node in nodes]
-        row(
-            *(writes, "three nodes", heard),
-            *(", ".join(f"{percent:.1f}" for percent in cpu), f"{max(cpu) / icecast.cpu_percent:.2f}"),
-            *(", ".join(f"{mb:.0f}" for mb in memory), f"{max(memory) / icecast.memory_mb:.2f}"),
-            f"{sum(node.peer_bytes_per_s for node in nodes) / audio_bytes_per_s:.2f}",
-        )
-        if audio_bytes_per_s < 0.95 * options.mounts * bytes_per_s(KBIT_PER_S):
-            print("Warning: the sources fell behind real time. The machine is overloaded; try fewer --mounts.")
-        if writes == "100ms":
-            # Each mount is received by three nodes, and sent to two.
-            derived = [
-                "\nFor scripts/benchmarks/costs.py:",
-                f"STREAM_CPU_PERCENT = {(sum(cpu) - 3 * costs.IDLE_CPU_PERCENT) / 5 / options.mounts:.4f}",
-                f"MOUNT_MEMORY_MB = {(sum(memory) / 3 - costs.IDLE_MEMORY_MB) / options.mounts:.3f}",
-            ]
-    print(*derived, sep="\n")
+    icecasts, clusters = run_mounts(options, is_icecast=True), run_mounts(options, is_icecast=False)
+    cpu_columns = ["CPU, % of a core: Icecast", "the busier node", "target"]
+    header("mounts", "writes", *cpu_columns, "memory, MB: Icecast", "the larger node")
+    for (count, writes), nodes in clusters.items():
+        [icecast], cpu = icecasts[count, writes], max(node.cpu_percent for node in nodes)
+        target = CPU_RATIO_GOAL * icecast.cpu_percent + CPU_PERCENT_ALLOWANCE
+        memory = [f"{max(it.memory_mb for it in usages):.0f}" for usages in ([icecast], nodes)]
+        row(f"{count:,}", writes, *(f"{percent:.1f}" for percent in (icecast.cpu_percent, cpu, target)), *memory)
+        options.has_failed |= cpu > target
+    (fewest, most), writes = (min(options.mounts), max(options.mounts)), options.writes[0]
+    if fewest < most:
+        pairs = list(zip(clusters[fewest, writes], clusters[most, writes], strict=True))
+        memory_mb = max(many.memory_mb - few.memory_mb for few, many in pairs) / (most - fewest)
+        # Each mount is received by two nodes, and sent to one.
+        stream_percent = sum(many.cpu_percent - few.cpu_percent for few, many in pairs) / 3 / (most - fewest)
+        goal(options, memory_mb <= MOUNT_MEMORY_MB_GOAL, f"{memory_mb:.3f} MB per mount ({MOUNT_MEMORY_MB_GOAL})")
+        print("\nFor scripts/benchmarks/costs.py:")
+        print(f"STREAM_CPU_PERCENT = {stream_percent:.4f}\nMOUNT_MEMORY_MB = {memory_mb:.3f}")
 
 
 def single(options: Namespace) -> None:
@@ -100,6 +95,6 @@ def single(options: Namespace) -> None:
 
         report("no source")
         for writes, interval_s in WRITE_INTERVALS_S.items():
-            audio.connect_sources({f"/{writes}.mp3": 1}, passwords, 128, interval_s)
+            audio.connect_sources({f"/{writes}.mp3": 1}, passwords, KBIT_PER_S, interval_s)
             report(f"one source of 128 kbit/s that writes every {interval_s * 1000:.0f} ms")
             audio.end_sources()

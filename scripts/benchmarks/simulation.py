@@ -38,7 +38,7 @@ class Work:
         return self.peer_mbit_per_s() + self.listeners * KBIT_PER_S * costs.LISTENER_OVERHEAD / 1000
 
     def memory_mb(self) -> float:
-        mount_mb = costs.MOUNT_MEMORY_MB + costs.LOG_SECONDS * (KBIT_PER_S - 32) / 8000
+        mount_mb = costs.MOUNT_MEMORY_MB + self.is_hls * costs.HLS_LOG_EXTRA_SECONDS * KBIT_PER_S / 8000
         idle_mb = costs.IDLE_MEMORY_MB + self.peers * costs.PEER_MEMORY_MB
         return idle_mb + self.logs * mount_mb + self.listeners * costs.LISTENER_MEMORY_MB
 

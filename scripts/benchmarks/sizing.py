@@ -100,7 +100,7 @@ def unit_costs() -> Iterator[Iterable[object]]:
     yield "base cost", costs.IDLE_CPU_PERCENT, costs.IDLE_MEMORY_MB, "", "assumed"
     peer_traffic = f"{costs.PEER_KBIT_PER_S} kbit/s"
     yield "each other node", costs.PEER_CPU_PERCENT, costs.PEER_MEMORY_MB, peer_traffic, bench("growth")
-    yield "a mount that it holds, at 32 kbit/s", costs.STREAM_CPU_PERCENT, costs.MOUNT_MEMORY_MB, "", bench("mounts")
+    yield "a mount that it holds, at 128 kbit/s", costs.STREAM_CPU_PERCENT, costs.MOUNT_MEMORY_MB, "", bench("mounts")
     copy_traffic = f"{costs.COPY_OVERHEAD} times the bit rate"
     yield "a copy that it sends", costs.STREAM_CPU_PERCENT, "", copy_traffic, f"{bench('mounts')}, `growth`"
     thousand = (rounded(1000 * cost) for cost in (costs.LISTENER_CPU_PERCENT, costs.LISTENER_MEMORY_MB))

@@ -59,15 +59,20 @@ def logging_player(cluster: Cluster, name: str, *command: object) -> Player:
     return Player(name, is_stalled)
 
 
-def hls_js(cluster: Cluster, url: str) -> Player:
+def chromium_command(cluster: Cluster, page: str, fragment: str = "") -> list[str]:
+    """Opens the HTML `page`, in which HLS_JS stands for that library's URL. Chromium prints the page's console."""
     library = Path(os.environ["AUTORADIO_HLS_JS"])
-    (cluster.folder / "page.html").write_text(PAGE.replace("HLS_JS", library.as_uri()))
+    (cluster.folder / "page.html").write_text(page.replace("HLS_JS", library.as_uri()))
     options = (
         "--headless --no-sandbox --disable-gpu --disable-background-networking --no-proxy-server --mute-audio"
         " --disable-features=AsyncDns --autoplay-policy=no-user-gesture-required --enable-logging=stderr"
         f" --remote-debugging-port=0 --user-data-dir={cluster.folder}/chromium"
     )
-    return logging_player(cluster, "hls.js", "chromium", *options.split(), f"file://{cluster.folder}/page.html#{url}")
+    return ["chromium", *options.split(), f"file://{cluster.folder}/page.html#{fragment}"]
+
+
+def hls_js(cluster: Cluster, url: str) -> Player:
+    return logging_player(cluster, "hls.js", *chromium_command(cluster, PAGE, url))
 
 
 def mpv(cluster: Cluster, url: str) -> Player:

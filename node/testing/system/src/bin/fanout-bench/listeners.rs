@@ -8,7 +8,7 @@ use crate::{
     Bench,
     crowd::Crowd,
     goals::{Goals, table},
-    server::{Server, ServerProcess},
+    server::{MOUNT, Server, ServerProcess},
 };
 
 /// The time until a mount log holds a full burst.
@@ -32,7 +32,10 @@ const SILENCE_S_MAX: f64 = 2.0;
 /// Measures all servers at the same time, first without listeners and then with them.
 pub(crate) fn cost(bench: &Bench, goals: &mut Goals) {
     let mut running: Vec<_> = bench.builds.iter().map(|build| ServerProcess::node(build, &bench.sound, true)).collect();
-    running.push(ServerProcess::floor());
+    let mut low = ServerProcess::node(&bench.builds[0], &bench.sound, true);
+    low.radioctl(&["edit-mount", MOUNT, "--latency", "low"]);
+    low.server.name = "autoradio with `--latency low`";
+    running.extend([low, ServerProcess::floor()]);
     let mut servers: Vec<_> = running.iter().map(|it| it.server).collect();
     servers.push(running[0].icecast());
     let mut crowd = Crowd::new();
