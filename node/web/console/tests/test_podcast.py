@@ -155,10 +155,10 @@ class PodcastTest(support.BrowserTest):
 
         [row] = support.eventually("the plays are counted", counted)["rows"]
         self.assertEqual((row["key"], row["sessions"], row["unique_listeners"]), (MOUNT, 0, 0))
-        [episode] = self.cluster.radioctl_json("stats", "--by", "episode")["rows"]
+        [episode] = self.cluster.radioctl_json("stats", "--by", "episode", node=3)["rows"]
         self.assertEqual(episode["key"], f"{SHOW}, {shows.past_date()}")
         # A listener counts again after midnight.
-        days = sum(bool(day["episode_plays"]) for day in self.cluster.radioctl_json("stats")["rows"])
+        days = sum(bool(day["episode_plays"]) for day in self.cluster.radioctl_json("stats", node=3)["rows"])
         self.assertIn(episode["episode_plays"], range(2, 2 + days))
 
     def check_tls(self) -> None:
