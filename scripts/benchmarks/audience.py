@@ -29,6 +29,8 @@ IP_BIND_ADDRESS_NO_PORT = 24
 # Reading more often would take the CPU time that the nodes need.
 READ_INTERVAL_S = 3
 PAUSE_S = 0.05
+# A process reads its other listeners after this many reconnects, or it would report its own lateness as their gap.
+RECONNECTS_MAX = 200
 TIMEOUT_S = 120
 
 
@@ -97,11 +99,19 @@ class Listeners:
         self.by_descriptor[listener.connection.fileno()] = listener
 
     def read_audio(self, listener: Listener) -> None:
+        """A connection that has ended is left to `ends`."""
         if not listener.connection or not listener.dry_at:
             return
-        self.report.least_buffer_s = min(self.report.least_buffer_s, listener.dry_at - time.monotonic())
-        with contextlib.suppress(BlockingIOError, ConnectionError):
-            listener.dry_at += listener.connection.recv_into(self.buffer, 0, socket.MSG_TRUNC) / bytes_per_s(KBIT_PER_S)
+        left_s = listener.dry_at - time.monotonic()
+        try:
+            if not (size := listener.connection.recv_into(self.buffer, 0, socket.MSG_TRUNC)):
+                return
+        except BlockingIOError:
+            size = 0
+        except ConnectionError:
+            return
+        self.report.least_buffer_s = min(self.report.least_buffer_s, left_s)
+        listener.dry_at += size / bytes_per_s(KBIT_PER_S)
 
     def run(self, ramp_s: float, requests: Connection) -> None:
         began, connected, reads = time.monotonic(), 0, 0
@@ -110,7 +120,7 @@ class Listeners:
             for listener in self.all[connected : int(len(self.all) * elapsed / ramp_s)]:
                 self.connect(listener)
                 connected += 1
-            for descriptor, _ in self.ends.poll(0):
+            for descriptor, _ in self.ends.poll(0, RECONNECTS_MAX):
                 self.report.disconnected_from.append(self.by_descriptor[descriptor].node)
                 self.connect(self.by_descriptor[descriptor])
             waiting, self.waiting = self.waiting, []

@@ -22,9 +22,9 @@ PEER_MEMORY_MB = 0.17
 # Bytes between nodes per byte of a copy of 128 kbit/s, with headers and acknowledgements.
 COPY_OVERHEAD = 1.2
 
-# Printed by `scripts/bench listeners`: 0.81 CPU seconds per 1,000 listener-minutes, and 1.22 KiB.
+# Printed by `scripts/bench listeners`: 1.37 CPU seconds per 1,000 listener-minutes, and 1.22 KiB.
 # HLS takes 2.1 times the CPU.
-LISTENER_CPU_PERCENT = 0.00135
+LISTENER_CPU_PERCENT = 0.00228
 LISTENER_MEMORY_MB = 0.00125
 HLS_CPU_FACTOR = 2.1
 

@@ -53,7 +53,10 @@ ICECAST_OUTPUTS = {
     "audio": (f"{SOUND} -c:a libmp3lame -compression_level 9", "f=mp3:content_type=audio/mpeg"),
     "video": (VIDEO, "f=mpegts:max_delay=0:content_type=video/mp2t"),
 }
-RTMP_OUTPUTS = {"audio": (f"{AAC} -flags +global_header", "f=flv"), "video": (f"{VIDEO} -flags +global_header", "f=flv")}
+RTMP_OUTPUTS = {
+    "audio": (f"{AAC} -flags +global_header", "f=flv"),
+    "video": (f"{VIDEO} -flags +global_header", "f=flv"),
+}
 # mpv writes a file in blocks of 65,536 samples. At this rate, they are as short as a sound card's buffer.
 MPV_RATE_HZ = 384_000
 

@@ -98,7 +98,7 @@ def low_latency(options: Namespace) -> None:
                     if buffer_s <= 0 or any(listener.lost or listener.repeated for listener in others):
                         stalled.add((mount, "plain"))
                     counts[mount, "origin"] += before[mount] == victim
-                    print(f"death {number + 1} at host{victim}, {mount} from host{before[mount]}: {buffer_s:.1f} s left")
+                    print(f"death {number + 1} at host{victim}: {mount} had {buffer_s:.1f} s left")
                 counts.update(stalled)
                 print(*(f"dropout: {mount}, {kind}\n" for mount, kind in sorted(stalled)), sep="", end="")
     dropouts = {"plain": "dropouts: plain stream", "web": "web player", "hls": "hls.js"}
