@@ -100,12 +100,12 @@ class ConsoleTest(support.BrowserTest):
         page = self.mount_page("/edit.mp3", "settings", color_scheme="dark")
         page.get_by_label("Description").fill(MARKUP)
         expect(page.locator(".field:visible")).to_have_count(8)
-        for section in ("Silence and outages", "Listener limits", "Advanced"):
+        for section in ("Silence and outages", "Listener limits", "Delay"):
             page.locator("summary", has_text=section).click()
         page.get_by_label("Hold").fill("2 years")
         page.get_by_label("Maximum listeners").fill("many")
         page.get_by_label("Burst").fill("soon")
-        page.locator("summary", has_text="Advanced").click()
+        page.locator("summary", has_text="Delay").click()
         press(page, "Save settings")
         mistakes = ["Maximum listeners must be a whole number", "Burst must be a duration", "Hold must be a duration"]
         expect(page.get_by_role("alert").get_by_role("listitem")).to_contain_text(mistakes)
