@@ -2,7 +2,7 @@
 //! needs only the permissions of the user who runs the command.
 
 use std::{
-    io,
+    fs, io,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -181,9 +181,17 @@ fn execute(
         }
         Some((folder, Message::Put(last))) => {
             data.extend_from_slice(&last.data);
+            create_parents(&folder.0)?;
             folder.put(&last.key, &data).map(|()| Vec::new())
         }
         Some((folder, Message::Delete(key))) => folder.delete(&key).map(|()| Vec::new()),
         _ => Err(io::Error::other("radioctl does not know the daemon's request; use the same version of both")),
     }
+}
+
+/// Creates the missing folders above a backup with the usual permissions. Only the backup itself is private: the daemon's
+/// user may have to pass through them to reach the nightly backup.
+fn create_parents(backup: &Path) -> io::Result<()> {
+    let Some(parent) = backup.parent() else { return Ok(()) };
+    fs::create_dir_all(parent).map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", parent.display())))
 }

@@ -160,6 +160,8 @@ back_up() {
         all_healthy
     done
     follow $page 'Every night'
+    # Any node may be the one that writes. On host1, root's first backup has created the folder above.
+    run 1 'setpriv --reuid autoradio --regid autoradio --clear-groups test -w /mnt/backup/nightly'
     await 1 'radioctl status' /mnt/backup/nightly
     run 1 'radioctl cluster unset backup'
     all_healthy
