@@ -31,10 +31,13 @@ fn round_trip(mut cluster: Cluster, place: &[&str], between: impl FnOnce(&Cluste
     wait_for("a run adds no recordings", || copied_bytes(&back_up(), "recordings") == 0);
     assert_eq!(cluster.status(1)["last_backup"]["place"], place[0]);
     between(&cluster);
+    // A backup can hold a record that is still on its way to the other node.
+    let restore = || transfer(&cluster, 1, &[&["restore", "--from"], place].concat());
+    wait_for("both nodes have the saved history", || copied_bytes(&restore(), "history") == 0);
 
     let _ = cluster.radioctl_ok(1, &["delete-file", "jingle.mp3", "--yes"]);
     let _ = cluster.radioctl_ok(1, &["library", "delete", "One.flac", "--yes"]);
-    let filled = transfer(&cluster, 1, &[&["restore", "--from"], place].concat());
+    let filled = restore();
     assert_eq!([copied_bytes(&filled, "recordings"), copied_bytes(&filled, "history")], [0, 0], "{filled}");
     assert!(cluster.radioctl_ok(1, &["list-files"]).contains("jingle.mp3") && show.is_stored(&cluster, 1));
     assert!(cluster.radioctl_ok(1, &["library", "list"]).contains("One"));
