@@ -11,11 +11,10 @@ use autoradio_text::Title;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-/// The time that a chunking round stands for. With a shorter write interval, several seals form one round.
+/// The duration of a chunking round. With a shorter write interval, several seals form one round.
 const ROUND: Duration = Duration::from_secs(1);
-/// How many chunking rounds a chunk is kept for. This
-/// value limits how far a listener may fall behind. A limit on the number of chunks would disconnect listeners after a
-/// replication stall, because one round then produces many chunks.
+/// How many chunking rounds a chunk is kept for. This value limits how far a listener may fall behind. A limit on the
+/// number of chunks would disconnect listeners after a replication stall, because one round then produces many chunks.
 const SEALS_KEPT_MAX: u64 = 12;
 /// Limit on the total size of the chunks. The most recently created batch of chunks is
 /// always kept, because it has not been sent to any listener yet.
@@ -83,7 +82,7 @@ pub struct Lagged {
 /// The chunks of one mount.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Chunks {
-    /// The chunks, each with the number of the chunking round (seal) that produced it.
+    /// The chunks, each with the number of the chunking round that produced it.
     chunks: VecDeque<(u64, Chunk)>,
     /// The number of the current chunking round.
     turn: u64,

@@ -10,7 +10,7 @@ use super::Burst;
 /// How a mount's audio is delivered to its listeners.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LatencyProfile {
-    /// What a new listener of the plain stream receives at once.
+    /// The initial burst for a listener of the plain stream.
     pub burst: Burst,
     /// The interval between writes to listeners. Their buffers must cover it in addition to a failover.
     pub write_interval: Duration,
