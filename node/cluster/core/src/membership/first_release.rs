@@ -19,7 +19,7 @@ use crate::{
 const PROBE_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// How to upgrade a cluster of the first release.
-pub const FIRST_RELEASE_UPGRADE: &str = "the first release of autoradio (ff069e2) cannot share a cluster with this \
+pub const FIRST_RELEASE_UPGRADE: &str = "the first build of autoradio 0.1.0 cannot share a cluster with this \
     version. Stop all nodes, install this version on each, then start them all; see docs/operating/upgrades.md";
 
 /// Whether the node behind `channel` runs the first release, which is the only release without the `Join.Clock` RPC.

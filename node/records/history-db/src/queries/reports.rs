@@ -1,4 +1,4 @@
-//! The royalty reports. `docs/operating/royalty-reports.md` defines their figures.
+//! The royalty reports. `docs/reference/records.md` defines their figures.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

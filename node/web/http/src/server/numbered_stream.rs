@@ -1,4 +1,4 @@
-//! `/PATH?after=EPOCH.SEQUENCE`: the numbered stream, which the web player reads (`docs/streaming/player.md`).
+//! `/PATH?after=EPOCH.SEQUENCE`: the numbered stream, which the web player reads (`docs/reference/listening.md`).
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,4 +1,4 @@
-// Keeps the player at the mount's delay by playing slightly faster or slower (docs/streaming/latency.md).
+// Keeps the player at the mount's delay by playing slightly faster or slower (docs/reference/listening.md).
 
 /** The buffer shrinks between two writes of the node, so it is judged by its peak within this time. */
 const DELAY_WINDOW_MS = 3000;
