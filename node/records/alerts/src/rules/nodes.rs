@@ -42,7 +42,8 @@ pub(super) fn observe(facts: &Facts<'_>, findings: &mut Findings) {
         let name = || node_label(view, id);
         // A drained node is being maintained, and a member without a name has never started.
         let presence = if is_up(view, id) || member.drained || member.name.is_empty() {
-            clear_if(load(view, id).is_some_and(|load| load.ready))
+            // Without a majority, this side may be the one that the other nodes have reported.
+            clear_if(view.quorum && load(view, id).is_some_and(|load| load.ready))
         } else {
             let doubt = if view.quorum { "" } else { ", but has no majority and may itself be cut off" };
             holds(name(), format!("{} cannot reach it{doubt}", node_label(view, view.me)))

@@ -101,6 +101,20 @@ fn both_sides_of_a_partition_report_and_each_recovery_arrives_once() {
 }
 
 #[test]
+fn node_that_is_cut_off_again_does_not_report_its_own_recovery() {
+    let mut cluster = Simulation::new(3);
+    cluster.alert().conditions = vec![Condition::NodeDown];
+    cluster.halted.insert(1);
+    assert_eq!(cluster.run(20), ["Node host1 is down"]);
+    cluster.restart(1);
+    cluster.run(2);
+    cluster.cut_off.insert(1);
+    assert_eq!(cluster.run(60), ["Node host2 is down", "Node host3 is down"]);
+    cluster.cut_off.clear();
+    assert!(cluster.run(60).contains(&"Resolved: node host1 is back".into()));
+}
+
+#[test]
 fn paused_sender_repeats_nothing_and_accuses_nobody() {
     let mut cluster = Simulation::new(3);
     cluster.disconnect();
