@@ -89,17 +89,27 @@ impl ClaimInputs {
         self.is_store_stale && self.expired.contains(&node)
     }
 
+    /// Whether the claim's holder is unreachable, and a later claim has come and gone. The holder cannot report that it
+    /// has lost the mount, so its claim would otherwise be in force again until it expires.
+    fn was_replaced(&self, stored: &Catalog, mount: &MountName, claim: &Claim) -> bool {
+        let is_later = |it: &ClaimReport| it.released > claim.epoch && stored.created.get(mount) == Some(&it.created);
+        self.unreachable.contains(&claim.origin.node)
+            && self.reports.values().filter_map(|reports| reports.get(mount)).any(is_later)
+    }
+
     fn origins(&self, stored: &Catalog) -> SharedMap<MountName, Claim> {
         let mut origins = stored.origins.clone();
         for (mount, claim) in &stored.origins {
             let report = self.reports.get(&claim.origin.node).and_then(|reports| reports.get(mount));
-            if self.is_gone(claim.origin.node) || report.is_some_and(|report| report.released >= claim.epoch) {
+            let is_released = report.is_some_and(|report| report.released >= claim.epoch);
+            if self.is_gone(claim.origin.node) || is_released || self.was_replaced(stored, mount, claim) {
                 origins.remove(mount);
             }
         }
         for (node, mount, report) in self.current(stored) {
             let is_newer = |claim: &Claim| origins.get(mount).is_none_or(|present| present.epoch < claim.epoch);
-            let own = report.claim().filter(|claim| claim.origin.node == node);
+            let own =
+                report.claim().filter(|claim| claim.origin.node == node && !self.was_replaced(stored, mount, claim));
             // A relayed claim counts only while its holder is unreachable.
             let is_needed =
                 |origin: &Arc<Origin>| self.unreachable.contains(&origin.node) && !self.unreachable.contains(&node);
@@ -210,6 +220,15 @@ mod tests {
         let released = ClaimReport { created: 3, released: 10, ..ClaimReport::default() };
         assert_eq!(holder(&reported(&[(1, released.clone())])), None);
         assert_eq!(holder(&reported(&[(2, released)])), Some(1));
+    }
+
+    #[test]
+    fn claim_of_an_unreachable_node_does_not_return_after_a_later_claim() {
+        let released = (2, ClaimReport { created: 3, released: 12, ..ClaimReport::default() });
+        let reachable = reported(&[holds(1, 10), released.clone()]);
+        assert_eq!(holder(&reachable), Some(1));
+        assert_eq!(holder(&ClaimInputs { unreachable: vec![1], ..reachable }), None);
+        assert_eq!(holder(&ClaimInputs { unreachable: vec![1], ..reported(&[holds(1, 13), released]) }), Some(1));
     }
 
     #[test]
