@@ -110,14 +110,18 @@ impl Run {
 
     /// Whether both runs may come from one source.
     pub(super) fn may_share_source(&self, next: &Self) -> bool {
-        !self.is_fallback && !next.is_fallback && self.compare_rank(next).is_eq()
+        self.is_fallback == next.is_fallback && self.compare_rank(next).is_eq()
     }
 
     /// Whether the run's source may have begun by resending the end of `before`. If the name has no rank, this is
     /// assumed unless other audio came between the runs.
     pub(super) fn may_resend(&self, before: &Self) -> bool {
         let is_next = self.continues.is_some_and(|last| last.epoch <= before.epoch);
-        self.source.map_or(is_next, |source| source.resends)
+        match self.source {
+            // A fallback continues from its last mark in the log, but only if it takes over directly.
+            Some(source) => source.resends && (is_next || !self.is_fallback),
+            None => is_next && !self.is_fallback,
+        }
     }
 
     /// Whether the runs competed although their lineage is incomplete. If not, a clock may have been set back.
@@ -304,6 +308,17 @@ pub(crate) mod tests {
         assert_eq!(seconds(&files), [(5, 0, 100), (7, 100, 112), (9, 112, 162)]);
         (files[0].file.last_seq, files[0].file.end_ms) = (124, 125_000);
         assert_eq!(seconds(&files), [(5, 0, 100), (7, 100, 112), (9, 112, 162)], "the whole backlog is resent");
+    }
+
+    #[test]
+    fn playout_that_a_paused_node_catches_up_on_does_not_replace_its_successor() {
+        let late = file(1, 5, (100, 104), 103);
+        let files = [file(1, 5, (0, 99), 0), late, after(file(2, 7, (0, 49), 100), 5, 99, true)].map(|mut stored| {
+            stored.file.is_fallback = true;
+            stored.file.source = Some(RecordedSource { priority: i32::MIN, slot_start_ms: None, resends: true });
+            stored
+        });
+        assert_eq!(seconds(&files), [(5, 0, 100), (7, 100, 150)]);
     }
 
     #[test]
