@@ -5,6 +5,8 @@
 //! CRC), WebM's time codes, and the time stamps and continuity counters of MPEG-TS. Otherwise a new chain begins.
 //! Measurements show that players tolerate this (`docs/architecture.md`).
 
+use std::time::Duration;
+
 use autoradio_text::Title;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -35,6 +37,9 @@ pub struct Splicer {
     next_seq: u64,
     joint: Option<SpliceKind>,
     codec: Codec,
+    /// The time by which the time stamps of video move on before the next frame.
+    #[serde(skip)]
+    skipped: Duration,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -68,7 +73,7 @@ impl Splicer {
             Container::Ts => Codec::Ts(Box::new(TsSplice::new(joint, log))),
             Container::Mp3 | Container::Adts | Container::Bytes => Codec::Plain { joint },
         };
-        Self { epoch, next_seq: 0, joint: None, codec }
+        Self { epoch, next_seq: 0, joint: None, codec, skipped: Duration::ZERO }
     }
 
     /// Creates a splicer that merges the compatible chains of one source, for a decoder that stops at a second header.
@@ -104,9 +109,20 @@ impl Splicer {
         }
     }
 
+    /// Leaves a gap of `time` in the time stamps of video. Audio has no need for that, because players play its packets
+    /// back to back.
+    pub fn skip(&mut self, time: Duration) {
+        self.skipped = time;
+    }
+
     /// Rewrites and numbers a parsed frame. Usually returns one frame; returns no frame if the input is a header that
     /// is dropped.
     pub fn push(&mut self, cut: Cut) -> Vec<Frame> {
+        match (std::mem::take(&mut self.skipped), &mut self.codec) {
+            (Duration::ZERO, _) | (_, Codec::Plain { .. } | Codec::Flac(_) | Codec::Ogg(_)) => {}
+            (time, Codec::Ts(splice)) => splice.skip(time),
+            (time, Codec::Webm(splice)) => splice.skip(time),
+        }
         let (joint, cuts) = match &mut self.codec {
             Codec::Plain { joint } => (Some(*joint), vec![cut]),
             Codec::Ogg(splice) => {

@@ -1,5 +1,7 @@
 //! Container-independent audio: decoder parameters and packets.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -77,6 +79,11 @@ pub(crate) struct Packet {
     pub(crate) data: Bytes,
     /// Samples per channel.
     pub(crate) samples: u32,
+}
+
+/// A duration in flicks.
+pub(crate) fn flicks_of(time: Duration) -> u64 {
+    u64::try_from(time.as_micros() * u128::from(FLICKS_PER_S) / 1_000_000).unwrap_or(u64::MAX)
 }
 
 /// Converts flicks to a time base with `per_s` ticks per second.

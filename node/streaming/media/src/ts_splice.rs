@@ -1,5 +1,7 @@
 //! Splices remuxed transport streams: their time stamps and continuity counters run on.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -33,6 +35,10 @@ impl TsSplice {
 
     pub(crate) fn joint(&self) -> SpliceKind {
         self.joint
+    }
+
+    pub(crate) fn skip(&mut self, time: Duration) {
+        self.timeline.iter_mut().for_each(|timeline| timeline.skip(time));
     }
 
     pub(crate) fn push(&mut self, cut: Cut) -> Vec<Cut> {

@@ -3,6 +3,8 @@
 //! Time codes continue even after a new header. A segment may start at any time, as it does for every late listener.
 //! Players that skip the second header, such as ffmpeg and mpv, would otherwise see time go backwards.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -42,6 +44,10 @@ impl WebmSplice {
         let end = chain.as_ref().and_then(|chain| end_of_log(log, chain));
         let video = newest.and_then(|_| Timeline::after(log));
         Self { first: joint == SpliceKind::First, joint: None, chain, end, offset: 0, begins: false, video }
+    }
+
+    pub(crate) fn skip(&mut self, time: Duration) {
+        self.video.iter_mut().for_each(|timeline| timeline.skip(time));
     }
 
     pub(crate) fn push(&mut self, cut: Cut) -> Vec<Cut> {

@@ -74,7 +74,9 @@ pub(super) fn capture(log: &MountLog, mut bookmark: Option<Bookmark>) -> Vec<Cap
 
 fn push(block: &mut Block, log: &MountLog, frame: Frame) {
     for mark in log.marks().filter(|mark| mark.frame == frame.position) {
-        let previous = mark.number.checked_sub(1).and_then(|number| Segment::of(log, number));
+        // Rewinding builds the segment from the origin's frames, and would not get this node's checksum.
+        let previous = mark.number.checked_sub(1).filter(|number| !log.has_break_near(*number));
+        let previous = previous.and_then(|number| Segment::of(log, number));
         let previous = previous.as_ref().map(Entry::from);
         block.marks.push(RecordedMark { mark: mark.clone(), time_ms: block.duration_us / 1_000, previous });
     }

@@ -120,7 +120,15 @@ struct Content {
 }
 
 fn audio_content(log: &MountLog, mark: &SegmentMark, next: &SegmentMark) -> Option<Content> {
-    let (mut track, packets) = log.packets_between(mark, Some(next))?;
+    let (mut track, mut packets) = log.packets_between(mark, Some(next))?;
+    // After a fork, the two sides' audio can overlap on the timeline.
+    let mut time_flicks = mark.start_flicks;
+    let until_flicks =
+        next.start_flicks.clamp(time_flicks.saturating_add(1), time_flicks.saturating_add(mark.length.flicks()));
+    packets.retain(|packet| {
+        let end_flicks = time_flicks.saturating_add(track.flicks(packet));
+        std::mem::replace(&mut time_flicks, end_flicks) < until_flicks
+    });
     let (data, init) = if track.codec.packed_type().is_some() {
         let mut data = id3::tag(Some(mark.start_flicks), &mark.title);
         let tag_bytes = data.len();
@@ -149,6 +157,8 @@ fn video_content(
     let tracks = demuxer.tracks()?.clone();
     let init = Some(video::mp4::init(&tracks)?);
     samples.extend(middle.iter().flat_map(|(container, frame)| demuxer.push(*container, frame)));
+    // The two sides of a fork may have different formats.
+    demuxer.tracks().filter(|last| **last == tracks)?;
     let key_flicks = demuxer.key_frame_time(last.0, &last.1);
     let end_flicks =
         key_flicks.unwrap_or(if next.video.is_empty() { demuxer.end_flicks() } else { demuxer.start_flicks() });

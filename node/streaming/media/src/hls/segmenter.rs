@@ -1,5 +1,7 @@
 //! Marks where HLS segments begin. Only a mount's origin node sets these marks.
 
+use std::time::Duration;
+
 use autoradio_text::Title;
 use bytes::Bytes;
 
@@ -7,7 +9,7 @@ use super::{SegmentLength, SegmentMark, SegmentTracks, clock::SegmentClock};
 use crate::{
     Container, Frame, FrameKind, MountLog,
     demux::Demuxer,
-    track::{FLICKS_PER_S, rescale},
+    track::{FLICKS_PER_S, flicks_of, rescale},
     video,
 };
 
@@ -98,6 +100,16 @@ impl Segmenter {
     #[must_use]
     pub fn length(&self) -> SegmentLength {
         self.length
+    }
+
+    /// Moves the timeline on by `time`, without a discontinuity, so that it matches a timeline that has played on.
+    pub fn skip(&mut self, time: Duration) {
+        let Some((number, _)) = &mut self.open else { return };
+        let (flicks, interval) = (flicks_of(time), self.time_flicks / self.length.flicks());
+        self.time_flicks = self.time_flicks.saturating_add(flicks);
+        *number = number.saturating_add((self.time_flicks / self.length.flicks() - interval).saturating_sub(1));
+        self.open_video.1 = true;
+        self.clock.advance(flicks);
     }
 
     /// Reads the open video segment. Returns the time from its start to its last key frame, and its tracks.

@@ -141,6 +141,40 @@ fn frames_that_the_next_origin_never_had_are_in_no_segment() {
 }
 
 #[test]
+fn frames_that_a_sender_has_resent_to_the_next_origin_give_the_same_segments() {
+    let (mut former, mut next) = (empty(), empty());
+    send(&mut former, 1, "audio/mpeg", "", mp3(0..300, true));
+    copy(&former, &mut next, |position| position.seq < 280);
+    send(&mut next, 2, "audio/mpeg", "", mp3(280..800, true));
+    copy(&next, &mut former, |position| position >= Position { epoch: 2, seq: 20 });
+    assert_eq!(segments(&next).len(), 3);
+    assert_eq!(segments(&former), segments(&next));
+    assert_eq!([100, 101, 102, 103].map(|number| former.has_break_near(number)), [false, true, true, false]);
+}
+
+#[test]
+fn segment_across_a_fork_with_two_formats_is_not_built() {
+    let (mut own, mut other) = (empty(), empty());
+    send(&mut own, 1, "audio/mpeg", "", mp3(0..300, true));
+    send(&mut other, 2, "audio/mpeg", "", mp3(0..520, false));
+    copy(&other, &mut own, |position| position.seq >= 200);
+    assert_eq!(segments(&own).iter().map(|segment| segment.mark.number).collect::<Vec<_>>(), [100, 102]);
+}
+
+#[test]
+fn timeline_that_skips_an_outage_matches_one_that_has_played_through_it() {
+    let (mut steady, mut cut_off) = (empty(), empty());
+    send(&mut steady, 1, "audio/mpeg", "", mp3(0..1_600, true));
+    copy(&steady, &mut cut_off, |position| position.seq < 300);
+    let mut segmenter = Segmenter::new(&cut_off, "audio/mpeg", SegmentLength::Standard, 0, false);
+    segmenter.skip(std::time::Duration::from_millis(24 * 900));
+    let marks = segmenter.push(&Vec::from_iter(steady.frames().skip(1_200)), 0);
+    let place = |mark: &SegmentMark| (mark.number, mark.frame, mark.start_flicks, mark.discontinuity);
+    assert_eq!((marks.len(), marks[0].number), (3, 104));
+    assert!(marks[1..].iter().map(place).eq(steady.marks().skip(5).map(place)));
+}
+
+#[test]
 fn timeline_restarts_after_off_air_and_never_goes_back() {
     let mut log = empty();
     send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));

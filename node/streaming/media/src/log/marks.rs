@@ -1,9 +1,16 @@
 //! Stores HLS segment marks in the log and reads the packets between two marks.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
+
+use bytes::Bytes;
 
 use super::MountLog;
-use crate::{Container, Frame, Position, Track, demux::Demuxer, hls::SegmentMark, track::Packet};
+use crate::{
+    Container, Frame, FrameKind, Position, Track,
+    demux::Demuxer,
+    hls::SegmentMark,
+    track::{Packet, flicks_of, rescale},
+};
 
 /// Maximum number of segment marks in a log. A log normally holds up to 24, and more only if the source keeps changing its
 /// format.
@@ -15,11 +22,50 @@ impl MountLog {
         if Some(mark.frame) == self.newest {
             // Drop the marks of a failed origin's last frames, which the new origin never received.
             self.marks.retain(|known| known.number < mark.number);
-            if self.marks.len() == MARKS_MAX {
-                self.marks.pop_front();
-            }
-            self.marks.push_back(mark);
+            self.marks.extend(self.mark_at_fork(&mark).into_iter().chain([mark]));
+            self.marks.drain(..self.marks.len().saturating_sub(MARKS_MAX));
         }
+    }
+
+    /// Stands in for the mark before `next`, if this log has left the other side's frame with that mark out at a fork.
+    /// The segment then begins where this log joined the other side.
+    fn mark_at_fork(&self, next: &SegmentMark) -> Option<SegmentMark> {
+        let is_two_before =
+            |last: &&SegmentMark| next.number - last.number == 2 && last.discontinuity == next.discontinuity;
+        let frames = Vec::from_iter(self.frames.range(self.marks.back().filter(is_two_before)?.frame..next.frame));
+        let is_merge =
+            |at: Position| at.seq == 0 && self.epoch_start(at.epoch).is_some_and(|it| it.continues.is_none());
+        let is_fork =
+            |two: &[Frame]| !self.follows_directly(two[0].position, two[1].position) || is_merge(two[1].position);
+        let after = &frames[frames.windows(2).rposition(is_fork)? + 1..];
+        let after = &after[after.iter().position(|frame| frame.kind == FrameKind::Join)?..];
+        let mark = SegmentMark {
+            number: next.number - 1,
+            frame: after[0].position,
+            packet: 0,
+            video: Bytes::new(),
+            ..next.clone()
+        };
+        let played_flicks = match self.packets_between(&mark, Some(next)) {
+            Some((track, packets)) => track.duration_flicks(&packets),
+            None => flicks_of(after.iter().map(|frame| Duration::from_micros(frame.duration_us.into())).sum()),
+        };
+        Some(SegmentMark {
+            start_flicks: next.start_flicks.saturating_sub(played_flicks),
+            wall_clock_ms: next.wall_clock_ms.map(|ms| ms.saturating_sub(rescale(played_flicks, 1_000))),
+            ..mark
+        })
+    }
+
+    /// Whether this log has left frames out in this segment or in the one before it. The segment may then differ from
+    /// the origin's.
+    #[must_use]
+    pub fn has_break_near(&self, number: u64) -> bool {
+        let start = |number: u64| self.mark(number).map(|mark| mark.frame);
+        let (from, to) = (start(number.saturating_sub(1)).or(start(number)), start(number.saturating_add(1)));
+        let frames = self.frames.range(from.unwrap_or_default()..).map(|frame| frame.position);
+        let mut steps = frames.clone().zip(frames.skip(1)).take_while(|(_, next)| to.is_none_or(|to| *next <= to));
+        steps.any(|(one, next)| !self.follows_directly(one, next))
     }
 
     /// The HLS segment boundaries among the frames in the log, in order.
@@ -46,23 +92,33 @@ impl MountLog {
         later.filter_map(|known| known.start.continues).any(|last| last < frame.position)
     }
 
-    /// Returns the frames from one mark to another inclusive, or to the end. Returns `None` if frames are missing.
+    /// Returns the frames from one mark to another inclusive, or to the end. These are the origin's frames if the log
+    /// has all of them. After a fork they are the frames that this node's listeners got. Returns `None` if frames are
+    /// missing within an epoch.
     pub(crate) fn frames_between(
         &self,
         from: &SegmentMark,
         to: Option<&SegmentMark>,
     ) -> Option<Vec<(Container, Frame)>> {
         let frames = self.frames.range(from.frame..).take_while(|frame| to.is_none_or(|to| frame.position <= to.frame));
-        let frames: Vec<_> = frames.filter(|frame| !self.is_orphaned(frame)).collect();
-        let (first, last) = (frames.first()?.position, frames.last()?.position);
-        let is_complete = first == from.frame
-            && to.is_none_or(|to| last == to.frame)
-            && frames.windows(2).all(|two| self.follows_directly(two[0].position, two[1].position));
-        is_complete
-            .then(|| frames.into_iter().map(|frame| Some((self.container(frame.position.epoch)?, frame))).collect())?
+        let frames = Vec::from_iter(frames);
+        let joined = |may_fork: bool| {
+            let frames = Vec::from_iter(frames.iter().filter(|frame| may_fork || !self.is_orphaned(frame)));
+            let follows = |one: Position, next: Position| {
+                self.follows_directly(one, next) || (may_fork && one.epoch < next.epoch)
+            };
+            let (first, last) = (frames.first()?.position, frames.last()?.position);
+            let is_complete = first == from.frame
+                && to.is_none_or(|to| last == to.frame)
+                && frames.windows(2).all(|two| follows(two[0].position, two[1].position));
+            is_complete.then_some(frames)
+        };
+        let frames = joined(false).or_else(|| joined(true))?.into_iter();
+        frames.map(|frame| Some((self.container(frame.position.epoch)?, frame.clone()))).collect()
     }
 
-    /// Returns the audio packets between two marks, or from one mark to the end. Returns `None` if frames are missing.
+    /// Returns the audio packets between two marks, or from one mark to the end. Returns `None` if frames are missing,
+    /// or if the two sides of a fork have different formats.
     pub(crate) fn packets_between(
         &self,
         from: &SegmentMark,
@@ -75,8 +131,10 @@ impl MountLog {
             if let Some(to) = to.filter(|to| to.frame == position) {
                 packets.truncate(to.packet as usize);
             }
+            if *track.get_or_insert_with(|| frame_track.clone()) != frame_track && !packets.is_empty() {
+                return None;
+            }
             all.extend(packets.into_iter().skip(if position == from.frame { from.packet as usize } else { 0 }));
-            track.get_or_insert(frame_track);
         }
         track.map(|track| (track, all))
     }

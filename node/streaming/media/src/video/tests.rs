@@ -1,9 +1,11 @@
+use std::time::Duration;
+
 use autoradio_skip::require_program;
 
 use super::*;
 use crate::{
-    AudioCodec, Container, Cut, Detector, FLICKS_PER_S, Format, FrameKind,
-    hls::{SegmentTracks, playlist},
+    AudioCodec, Container, Cut, Detector, EpochStart, FLICKS_PER_S, Format, FrameKind, Splicer,
+    hls::{SegmentLength, SegmentTracks, Segmenter, playlist},
     video_testing::*,
 };
 
@@ -24,6 +26,32 @@ fn seconds(cuts: &[Cut]) -> f64 {
 fn interrupted(cuts: &[Cut]) -> Vec<&[Cut]> {
     let keys: Vec<_> = (0..cuts.len()).filter(|at| cuts[*at].kind == FrameKind::Join).collect();
     (0..8).map(|death| &cuts[..keys[1 + death % 3] + 1 + death % 2]).chain([cuts]).collect()
+}
+
+#[test]
+fn skipped_time_moves_the_time_stamps_and_the_segment_numbers() {
+    if !require_program("ffmpeg") {
+        return;
+    }
+    for (content_type, format) in [(TS, "mpegts"), (MATROSKA, "matroska")] {
+        let (cuts, skipped) = (cuts(content_type, &clip(&format!("{H264} -f {format}"))), Duration::from_secs(30));
+        let mut log = log_of(content_type, &[&cuts]);
+        let (mut splicer, mut segmenter) = (
+            Splicer::new(2, content_type, &log),
+            Segmenter::new(&log, content_type, SegmentLength::Standard, 0, false),
+        );
+        splicer.skip(skipped);
+        segmenter.skip(skipped);
+        let frames = Vec::from_iter(cuts.into_iter().flat_map(|cut| splicer.push(cut)));
+        let mark = &segmenter.push(&frames, 0)[0];
+        assert_eq!((mark.number, mark.frame, mark.discontinuity), (105, frames[0].position, 0), "{format}");
+        log.begin_epoch(EpochStart::new(2, content_type, log.newest())).unwrap();
+        frames.into_iter().for_each(|frame| log.append(frame).unwrap());
+        let times = run("ffprobe -v error -select_streams v -show_entries packet=pts_time -of csv=p=0 -", &plain(&log));
+        let times = String::from_utf8(times).unwrap();
+        let times: Vec<f64> = times.lines().filter_map(|line| line.trim_end_matches(',').parse().ok()).collect();
+        assert!((times[100] - times[0] - 34.0).abs() < 0.2, "{format}: {times:?}");
+    }
 }
 
 #[test]

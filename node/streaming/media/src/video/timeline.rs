@@ -4,7 +4,7 @@
 //! whatever their time stamps are, so each gap in the audio would make the sound earlier for good. A splice therefore
 //! leaves a gap of whole audio packets, and fills it with silence.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, time::Duration};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,9 @@ use super::{
     layout::{Framing, Layout, flicks_of_us},
 };
 use crate::{
-    AudioCodec, Container, Cut, FLICKS_PER_S, FrameKind, MountLog, silence, ts,
+    AudioCodec, Container, Cut, FLICKS_PER_S, FrameKind, MountLog, silence,
+    track::flicks_of,
+    ts,
     webm::cluster::{self, Block, Cluster},
 };
 
@@ -76,6 +78,13 @@ impl Timeline {
     /// The end of the newest frame, in the container's ticks.
     pub(crate) fn end(&self) -> Option<i64> {
         self.end
+    }
+
+    /// Leaves a gap of `time` before the next frame.
+    pub(crate) fn skip(&mut self, time: Duration) {
+        let ticks = self.layout.as_ref().map_or(0, |layout| layout.ticks(flicks_of(time).cast_signed()));
+        self.end = self.end.map(|end| end.saturating_add(ticks));
+        self.recent.clear();
     }
 
     /// Prepares for the frames that follow this header. Its tick length must be the same as before.

@@ -192,19 +192,22 @@ impl SegmentCache {
         let before = &self.listed.segments;
         // A segment that was listed stays listed, regardless of later load reports. A short segment does not wait for
         // a report, which would take up to half of its duration.
-        let ready = self.segments.values().rev().skip_while(|(at, it)| {
+        let mut ready = self.segments.values().rev().skip_while(|(at, it)| {
             it.mark.length.is_standard()
                 && before.last().is_none_or(|last| last.end != it.end)
                 && !may_list(it.end, now >= *at + OVERDUE_AFTER)
         });
-        let contradicts = |segment: &Segment| {
-            before.first().is_some_and(|first| segment.mark.number < first.mark.number)
-                || before.iter().any(|old| old.mark.number == segment.mark.number && old.checksum != segment.checksum)
+        let newest = ready.next().map(|(_, it)| it.mark.number);
+        let oldest = self.segments.keys().next().copied().max(before.first().map(|first| first.mark.number));
+        let find = |number: u64| {
+            before.iter().find(|old| old.mark.number == number).or(self.segments.get(&number).map(|(_, it)| it))
         };
         let mut listed: Vec<Segment> = Vec::new();
-        for (_, segment) in ready {
+        for segment in
+            oldest.zip(newest).into_iter().flat_map(|(oldest, newest)| (oldest..=newest).rev()).map_while(find)
+        {
             let is_full = listed.len() >= LISTED && is_long_enough(&listed);
-            if is_full || contradicts(segment) || listed.last().is_some_and(|next| !is_followed_by(segment, next)) {
+            if is_full || listed.last().is_some_and(|next| !is_followed_by(segment, next)) {
                 break;
             }
             listed.push(segment.clone());
@@ -226,8 +229,11 @@ impl SegmentCache {
     }
 }
 
+fn target_s(segment: &Segment) -> u64 {
+    segment.mark.length.target_s(segment.tracks.video().is_some())
+}
+
 fn is_long_enough(segments: &[Segment]) -> bool {
-    let target_s = |segment: &Segment| segment.mark.length.target_s(segment.tracks.video().is_some());
     let target_s = segments.iter().map(target_s).max().unwrap_or(SEGMENT_S);
     segments.iter().map(|segment| segment.duration_flicks).sum::<u64>() >= LISTED_TARGETS_MIN * target_s * FLICKS_PER_S
 }
@@ -237,22 +243,26 @@ fn is_packed_after_mp4(segment: &Segment, next: &Segment) -> bool {
     segment.init.is_some() && next.init.is_none()
 }
 
-/// Whether `next` may follow `segment` in one playlist. The discontinuity sequence can only increase.
+/// Whether `next` may follow `segment` in one playlist. The discontinuity sequence can only increase, and must do so
+/// if the format changes.
 fn is_followed_by(segment: &Segment, next: &Segment) -> bool {
+    let format = |it: &Segment| (it.tracks.codecs(), it.init.as_ref().map(|(name, _)| *name));
     segment.mark.number + 1 == next.mark.number
-        && segment.end == next.mark.frame
         && !is_packed_after_mp4(segment, next)
-        && matches!(next.mark.discontinuity.checked_sub(segment.mark.discontinuity), Some(0 | 1))
+        && match next.mark.discontinuity.checked_sub(segment.mark.discontinuity) {
+            Some(0) => format(segment) == format(next),
+            step => step == Some(1),
+        }
 }
 
-/// Whether a segment's duration is consistent with the stream's timeline. After a network partition, a segment may end
-/// at a boundary set by a different origin, and so be up to twice as long as a playlist allows.
+/// Whether a segment's duration is consistent with the stream's timeline. After a network partition, a video segment may
+/// end at a boundary set by a different origin, and so be up to twice as long as a playlist allows.
 fn fits_timeline(log: &MountLog, segment: &Segment) -> bool {
     let end_flicks = segment.mark.start_flicks.saturating_add(segment.duration_flicks);
-    let next = log.mark(segment.mark.number + 1);
+    let (next, target_s) = (log.mark(segment.mark.number + 1), target_s(segment));
     next.is_some_and(|next| {
         next.start_flicks.saturating_add(FLICKS_PER_S / 2) > end_flicks
-            || segment.duration_flicks < segment.mark.length.flicks() + FLICKS_PER_S / 2
+            || segment.duration_flicks < target_s * FLICKS_PER_S + FLICKS_PER_S / 2
     })
 }
 

@@ -137,7 +137,14 @@ impl Writer {
         let sent = self.title.take();
         let mut source = epoch_source(&self.origin);
         source.resends &= !is_covered;
-        self.splicer = Some(self.begin_epoch(source, false));
+        let logged_sender = self.live.with_log(|log| Some(log.sender_progress()?.sender));
+        let resumes = source.resends && self.origin.sender.is_some_and(|sender| Some(sender.id) == logged_sender);
+        let mut splicer = self.begin_epoch(source, false);
+        if let Some(missed) = timeline::missed(self.claims.context(), &self.live).filter(|_| !resumes) {
+            splicer.skip(missed);
+            self.segmenter.insert(timeline::segmenter(self.claims.context(), &self.live, content_type)).skip(missed);
+        }
+        self.splicer = Some(splicer);
         if let Some(title) = sent {
             self.title(&title);
         }

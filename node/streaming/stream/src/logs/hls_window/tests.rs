@@ -23,19 +23,31 @@ impl Node {
     }
 
     /// Plays an epoch whose origin has a timeline of its own. The first `skipped` frames are on the other side of a partition.
-    fn play(&mut self, epoch: u64, (number, discontinuity): (u64, u64), skipped: u64, seconds: u64) {
-        let (content_type, empty) = ("audio/mpeg", MountLog::new(LogLimits::default()));
+    fn play(&mut self, epoch: u64, timeline: (u64, u64), skipped: u64, seconds: u64) {
+        self.play_after(None, epoch, timeline, skipped, seconds);
+    }
+
+    /// With `continues`, this node joins the epoch in its middle. Without, the epoch is a merge epoch.
+    fn play_after(
+        &mut self,
+        continues: Option<Position>,
+        epoch: u64,
+        timeline: (u64, u64),
+        skipped: u64,
+        seconds: u64,
+    ) {
+        let (content_type, empty, (number, discontinuity)) = ("audio/mpeg", MountLog::default(), timeline);
         let mut segmenter = Segmenter::new(&empty, content_type, SegmentLength::Standard, number * SEGMENT_S, false);
-        self.log.begin_epoch(EpochStart::new(epoch, content_type, None)).unwrap();
+        self.log.begin_epoch(EpochStart::new(epoch, content_type, continues)).unwrap();
         let data = Bytes::from([&[0xff, 0xfb, 0x94, 0x44][..], &[epoch as u8; 380]].concat());
         for index in 0..skipped + seconds * FRAMES_PER_S {
-            let position = Position { epoch, seq: index.saturating_sub(skipped) };
+            let position = Position { epoch, seq: index.saturating_sub(if continues.is_some() { 0 } else { skipped }) };
             let frame = Frame { position, kind: FrameKind::Join, duration_us: 24_000, data: data.clone() };
             let marks = segmenter.push(std::slice::from_ref(&frame), index * 24);
             if index < skipped {
                 continue;
             }
-            self.log.append(frame).unwrap();
+            self.log.append_after_gap(frame).unwrap();
             for mut mark in marks {
                 mark.discontinuity = discontinuity;
                 self.log.push_mark(mark);
@@ -66,7 +78,7 @@ fn playlist_stays_valid_when_a_partition_heals() {
         assert_eq!(node.listed(), [100, 101, 102, 103]);
         node.play(2, other, FRAMES_PER_S, 13);
         let old = served.last().unwrap();
-        assert_eq!(node.cache.segment(103, Some(old.checksum)), Some(old), "{other:?}");
+        assert!(node.cache.segment(103, Some(old.checksum)).is_some_and(|it| it.data == old.data), "{other:?}");
         assert_eq!(node.cache.segment(103, Some(!old.checksum)), None);
         node.play(3, (other.0 + 2, other.1), 2 * FRAMES_PER_S, 30);
         assert!(node.listed().ends_with(&[3, 4, 5, 6].map(|n| other.0 + n)), "{other:?}");
@@ -85,6 +97,25 @@ fn playlist_stays_valid_when_a_partition_heals() {
         }
         assert!(node.playlists.iter().map(|playlist| playlist[0].mark.number).is_sorted(), "{other:?}");
         assert!(node.playlists.iter().map(|playlist| playlist[playlist.len() - 1].mark.number).is_sorted());
+    }
+}
+
+#[test]
+fn playlist_goes_on_without_a_hole_if_both_sides_of_a_partition_have_played() {
+    let continues = [None, Some(Position { epoch: 1, seq: 100 })];
+    for (own_s, other_s) in (40..=43).flat_map(|own_s| (own_s - 2..=own_s + 2).map(move |other_s| (own_s, other_s))) {
+        for continues in continues {
+            let mut node = Node::new();
+            node.play(1, (100, 0), 0, own_s);
+            let before = node.playlists.len() - 1;
+            node.play_after(continues, 2, (100, 0), other_s * FRAMES_PER_S, 67 - other_s);
+            let case = format!("{own_s} s, {other_s} s, {continues:?}");
+            assert_eq!(node.listed(), [105, 106, 107, 108, 109, 110], "{case}");
+            for playlist in &node.playlists[before..] {
+                assert_eq!(playlist.len(), LISTED, "{case}");
+                assert!(playlist::media("a", playlist).contains("#EXT-X-TARGETDURATION:6\n"), "{case}");
+            }
+        }
     }
 }
 
