@@ -41,7 +41,7 @@ impl Situation<'_> {
     /// Whether a fault can have kept the mount's sources from a node.
     fn may_lack_source(&self) -> bool {
         self.has(|kind| match kind {
-            FaultKind::Stall(letter, _) => self.own_source(*letter).is_some(),
+            FaultKind::Stall(letter, _) | FaultKind::Absence(letter) => self.own_source(*letter).is_some(),
             FaultKind::WrongClock(..) => false,
             _ => true,
         })
@@ -65,7 +65,7 @@ impl Situation<'_> {
         let is_split =
             self.has(|kind| matches!(kind, FaultKind::Pause(_) | FaultKind::Partition(_) | FaultKind::OneWay(..)));
         match symptom {
-            Symptom::Undecodable(_) => false,
+            Symptom::Undecodable(_) | Symptom::Skipped(_) => false,
             // ICY can send a show's first title with the last chunk of playout.
             Symptom::WrongTitle(title) => matches!(self.mount.format, Format::Mp3(_)) && self.is_of_show(title),
             Symptom::Lost(PLAYOUT_LETTER, _) | Symptom::Repeated(PLAYOUT_LETTER, _) => is_split,
@@ -85,6 +85,13 @@ impl Situation<'_> {
                     || listener.was_dry_ms >= Some(self.episode_start_ms)
             }),
         }
+    }
+
+    /// The same for an HLS player, which can move to any of the cluster's `nodes`.
+    pub(crate) fn excuses_hls(&self, nodes: Host, symptom: &Symptom) -> bool {
+        let has_no_node = nodes == 1 && (self.has_died(1) || self.has(|kind| *kind == FaultKind::Pause(1)));
+        let has_no_audio = !self.mount.is_protected() && self.may_lack_source();
+        !matches!(symptom, Symptom::Undecodable(_)) && (has_no_node || has_no_audio)
     }
 
     /// Checks a listener at the end of an episode.

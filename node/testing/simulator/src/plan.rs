@@ -45,6 +45,8 @@ pub(crate) struct MountPlan {
     pub(crate) has_low_latency: bool,
     pub(crate) fallback_after_s: Option<u64>,
     pub(crate) is_recorded: bool,
+    /// Without HLS players, the nodes keep shorter logs.
+    pub(crate) has_hls_players: bool,
     pub(crate) sources: Vec<SourcePlan>,
     /// The seed of the mount's library and playlists. With one, the source connects only for a [`FaultKind::Show`].
     pub(crate) playout: Option<u32>,
@@ -68,6 +70,8 @@ pub(crate) enum FaultKind {
     WrongClock(Host, i64),
     /// The source with this letter holds back its audio, and then sends it. With `false`, the audio is lost.
     Stall(char, bool),
+    /// The source with this letter disconnects, and later connects to any node.
+    Absence(char),
     /// A source takes over from playout.
     Show,
 }
@@ -94,7 +98,7 @@ pub(crate) struct Episode {
 impl Episode {
     /// Lets `target` and the node that fails swap their roles.
     pub(crate) fn aim_at(&mut self, target: Host) {
-        use FaultKind::{Degrade, Kill, OneWay, Partition, Pause, PowerCut, Restart, Show, Stall, WrongClock};
+        use FaultKind::{Absence, Degrade, Kill, OneWay, Partition, Pause, PowerCut, Restart, Show, Stall, WrongClock};
         let planned = std::mem::replace(&mut self.node, target);
         for fault in &mut self.faults {
             match &mut fault.kind {
@@ -103,7 +107,7 @@ impl Episode {
                 Partition(side) if !side.contains(&target) => {
                     side.iter_mut().filter(|node| **node == planned).for_each(|node| *node = target);
                 }
-                Partition(_) | Stall(..) | Show => {}
+                Partition(_) | Stall(..) | Absence(_) | Show => {}
             }
         }
     }
@@ -162,6 +166,7 @@ impl Plan {
             has_low_latency: false,
             fallback_after_s: None,
             is_recorded: false,
+            has_hls_players: false,
             sources: vec![SourcePlan { letter: 'A', slot_end_minute: None, is_sender: false, has_titles: true }],
             playout: Some(rng.u32(..)),
         };
@@ -200,6 +205,7 @@ impl Plan {
             has_low_latency: true,
             fallback_after_s: None,
             is_recorded: false,
+            has_hls_players: false,
             sources: vec![SourcePlan { letter: 'A', slot_end_minute: None, is_sender, has_titles: is_audio }],
             playout: (!is_sender).then(|| rng.u32(..)),
         };
@@ -260,12 +266,13 @@ impl Plan {
             has_low_latency: false,
             fallback_after_s: fallback_after_s.filter(|_| fallback != Fallback::None),
             is_recorded: rng.bool(),
+            has_hls_players: rng.u8(..3) > 0,
             sources,
             playout: None,
         });
     }
 
-    /// One node fails in an episode, in one or several ways. Sources may stall meanwhile.
+    /// One node fails in an episode, in one or several ways. Sources may stall or leave meanwhile.
     fn add_episode(&mut self, rng: &mut Rng) {
         let start_ms = self.end_ms() + rng.u64(1_000..4_000);
         let (node, mut faults) = (rng.u8(1..=self.nodes), Vec::new());
@@ -294,10 +301,13 @@ impl Plan {
             }),
         };
         for source in self.mounts.iter().flat_map(|mount| &mount.sources) {
-            if rng.u8(..4) == 0 {
-                let stall_ms = if rng.bool() { rng.u64(300..3_000) } else { rng.u64(3_000..12_000) };
-                add(FaultKind::Stall(source.letter, rng.bool()), start_ms + rng.u64(..length_ms + 3_000), stall_ms);
-            }
+            let kind = match rng.u8(..8) {
+                0 | 1 => FaultKind::Stall(source.letter, rng.bool()),
+                2 => FaultKind::Absence(source.letter),
+                _ => continue,
+            };
+            let stall_ms = if rng.bool() { rng.u64(300..3_000) } else { rng.u64(3_000..12_000) };
+            add(kind, start_ms + rng.u64(..length_ms + 3_000), stall_ms);
         }
         let end_ms = faults.iter().map(|fault| fault.until_ms).max().unwrap_or(start_ms) + HEALING_MS;
         self.episodes.push(Episode { faults, end_ms, node, aims_at_playout: false });

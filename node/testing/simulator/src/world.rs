@@ -1,5 +1,6 @@
 //! Runs one plan: sets up the station, injects the faults, and collects the findings.
 
+mod hls;
 mod playout;
 mod week;
 
@@ -19,7 +20,8 @@ use crate::{
     programme::Programme,
     records,
     station::{
-        listener::Listener,
+        hls_player::HlsPlayer,
+        listener::{Listener, Symptom},
         nodes::{self, Nodes, RADIOCTL},
         source::{self, SENDER_PORT, Source, WRITE_INTERVAL_MS},
     },
@@ -44,6 +46,7 @@ pub(crate) struct World<'a> {
     nodes: Nodes,
     sources: Vec<Source>,
     listeners: Vec<Listener>,
+    hls_players: Vec<HlsPlayer>,
     /// For each mount, the frames of its first source that listeners who have left received.
     heard: Vec<BTreeSet<u64>>,
     /// The nodes that were asked to restart.
@@ -54,7 +57,7 @@ pub(crate) struct World<'a> {
 impl<'a> World<'a> {
     pub(crate) fn new(plan: &'a Plan, machines: Machines, options: &Options, rng: fastrand::Rng) -> Self {
         let nodes = Nodes::new(plan.nodes, options.programs.clone(), options.log_level.clone());
-        let (findings, sources, listeners, restarting) = Default::default();
+        let (findings, sources, listeners, hls_players, restarting) = Default::default();
         let heard = vec![BTreeSet::new(); plan.mounts.len()];
         Self {
             machines,
@@ -65,6 +68,7 @@ impl<'a> World<'a> {
             nodes,
             sources,
             listeners,
+            hls_players,
             heard,
             restarting,
             rng,
@@ -99,6 +103,7 @@ impl<'a> World<'a> {
         }
         self.listeners.iter_mut().for_each(|listener| listener.disconnect(&mut self.machines));
         self.remove_listeners();
+        self.hls_players.drain(..).for_each(|mut player| player.disconnect(&mut self.machines));
         self.run_until(self.machines.now_ms() + WRITE_OUT_MS)?;
         // The simulated links are never full.
         let pauses =
@@ -192,6 +197,7 @@ impl<'a> World<'a> {
         }
         self.episode = Some((self.machines.now_ms(), episode.clone()));
         self.add_listeners();
+        self.add_hls_players();
         let starts = episode.faults.iter().map(|fault| (fault.from_ms, true, fault));
         let mut changes =
             Vec::from_iter(starts.chain(episode.faults.iter().map(|fault| (fault.until_ms, false, fault))));
@@ -203,7 +209,8 @@ impl<'a> World<'a> {
         self.run_until(episode.end_ms - JOIN_MS)?;
         self.add_listeners();
         self.run_until(episode.end_ms)?;
-        let check = |it: &Listener| self.situation(it).check_healed(it).err().map(|why| format!("{why} ({})", it.name));
+        let check =
+            |it: &Listener| self.situation(it.mount).check_healed(it).err().map(|why| format!("{why} ({})", it.name));
         for finding in Vec::from_iter(self.listeners.iter().filter(|it| it.is_connected()).filter_map(check)) {
             self.report(episode.end_ms, finding);
         }
@@ -255,7 +262,11 @@ impl<'a> World<'a> {
                 let stalled = self.sources.iter_mut().filter(|source| source.plan.letter == *letter);
                 stalled.for_each(|source| source.stall = begins.then_some(*is_sent));
             }
-            (FaultKind::Show, _) => self.sources.iter_mut().for_each(|source| source.switch_show(machines, begins)),
+            (FaultKind::Absence(letter), _) => {
+                let absent = self.sources.iter_mut().filter(|source| source.plan.letter == *letter);
+                absent.for_each(|source| source.switch(machines, !begins));
+            }
+            (FaultKind::Show, _) => self.sources.iter_mut().for_each(|source| source.switch(machines, begins)),
         }
         Ok(())
     }
@@ -289,10 +300,10 @@ impl<'a> World<'a> {
         }
     }
 
-    fn situation(&self, listener: &Listener) -> Situation<'_> {
+    fn situation(&self, mount: usize) -> Situation<'_> {
         let (now_ms, faults) = (self.machines.now_ms(), self.episode.iter().flat_map(|(_, episode)| &episode.faults));
         Situation {
-            mount: &self.plan.mounts[listener.mount],
+            mount: &self.plan.mounts[mount],
             sources: &self.sources,
             listeners: &self.listeners,
             faults: faults.filter(|fault| fault.from_ms <= now_ms).collect(),
@@ -339,12 +350,18 @@ impl<'a> World<'a> {
         for index in 0..self.listeners.len() {
             for symptom in self.listeners[index].step(&mut self.machines) {
                 let listener = &self.listeners[index];
-                if self.situation(listener).excuses(listener, &symptom) {
-                    self.machines.note(&listener.name, format_args!("{symptom:?}, which the manual admits"));
-                } else {
-                    self.report(now_ms, format!("{symptom:?} ({})", listener.name));
-                }
+                let is_excused = self.situation(listener.mount).excuses(listener, &symptom);
+                self.judge(&listener.name.clone(), &symptom, is_excused);
             }
+        }
+        self.step_hls_players();
+    }
+
+    fn judge(&mut self, player: &str, symptom: &Symptom, is_excused: bool) {
+        if is_excused {
+            self.machines.note(player, format_args!("{symptom:?}, which the manual admits"));
+        } else {
+            self.report(self.machines.now_ms(), format!("{symptom:?} ({player})"));
         }
     }
 

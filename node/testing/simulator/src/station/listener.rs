@@ -32,6 +32,8 @@ pub(crate) enum Symptom {
     Lost(char, u64),
     /// A source's audio went back by this many frames.
     Repeated(char, u64),
+    /// This many HLS segments were never listed.
+    Skipped(u64),
     Undecodable(String),
     /// Audio began that the undisturbed run of playout does not have.
     Foreign,

@@ -1,5 +1,6 @@
 //! The station around the cluster: its nodes, its encoders and its listeners.
 
+pub(crate) mod hls_player;
 pub(crate) mod listener;
 pub(crate) mod nodes;
 pub(crate) mod recorder;

@@ -87,9 +87,10 @@ impl Source {
             || self.nodes.iter().rfind(|(since_ms, _)| *since_ms <= at_ms).is_some_and(|it| it.1 == node)
     }
 
-    /// Begins or ends a show, outside of which the encoder stays disconnected.
-    pub(crate) fn switch_show(&mut self, machines: &mut Machines, begins: bool) {
-        self.connect_at_ms = if begins { 0 } else { u64::MAX };
+    /// Switches the encoder on or off.
+    pub(crate) fn switch(&mut self, machines: &mut Machines, is_on: bool) {
+        (self.connect_at_ms, self.interrupted_ms) =
+            if is_on { (0, self.interrupted_ms) } else { (u64::MAX, machines.now_ms()) };
         self.connection.take().into_iter().for_each(|connection| machines.tcp.close(connection.socket));
     }
 

@@ -74,6 +74,7 @@ impl World<'_> {
                     has_low_latency: false,
                     fallback_after_s: None,
                     is_recorded: false,
+                    has_hls_players: false,
                     sources: Vec::new(),
                     playout: None,
                 };
@@ -118,7 +119,7 @@ impl World<'_> {
             let now_ms = self.machines.now_ms();
             for (letter, ..) in ENCODERS.iter().filter(|(.., seconds)| seconds.end * 1_000 == now_ms) {
                 let ending = self.sources.iter_mut().filter(|source| source.plan.letter == *letter);
-                ending.for_each(|source| source.switch_show(&mut self.machines, false));
+                ending.for_each(|source| source.switch(&mut self.machines, false));
             }
             for recorder in &mut *recorders {
                 if let Err(error) = recorder.step(&mut self.machines) {
