@@ -84,9 +84,10 @@ soak_media() {
     done
     local mp3='-t 90 -ac 2 -reservoir 0 -compression_level 9 -write_xing 0'
     run you "$ffmpeg -i $SOAK_TONE $mp3 -b:a 112k anna.mp3 $mp3 -b:a 160k bob.mp3"
-    # At 48 kHz, both tracks are whole packets after 32 s, so the clip can be looped.
-    run you "$ffmpeg -i testsrc2=size=160x90:rate=10 -f lavfi -i $SOAK_TONE -t 32 -c:v libx264 -preset veryfast -g 20 -sc_threshold 0 \
-        -b:v 80k -c:a aac -ar 48000 -b:a 32k clip.mp4 && ffmpeg -v error -stream_loop 1 -i clip.mp4 -c copy guest.ts"
+    # The clip is looped, so its sound must be exactly 32 s long. Encoding straight into MP4 would add a packet before the start.
+    run you "$ffmpeg -i $SOAK_TONE -ar 48000 -b:a 32k -frames:a 1500 clip.aac"
+    run you "$ffmpeg -i testsrc2=size=160x90:rate=10 -i clip.aac -t 32 -c:v libx264 -preset veryfast -g 20 -sc_threshold 0 \
+        -b:v 80k -c:a copy clip.mp4 && ffmpeg -v error -stream_loop 1 -i clip.mp4 -c copy guest.ts"
 }
 
 soak_station() {

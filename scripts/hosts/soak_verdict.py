@@ -18,7 +18,7 @@ from soak_resources import check_processes, check_resources
 LEAST_BUFFER_S = 4
 
 
-def admission(noticed: Period, fault: Period) -> str | None:
+def admission(noticed: Period, fault: Period, guests: list[Period]) -> str | None:
     """The case of the manual in which this fault explains what a player noticed."""
     host, protocol, mount, _ = noticed.subject.split(",")
     on_that_node = protocol == "plain" and host == fault.subject
@@ -26,6 +26,8 @@ def admission(noticed: Period, fault: Period) -> str | None:
     after_s = 5 if fault.kind != "partition" else 40 if protocol == "hls" else 15
     if noticed.kind == "undecodable" or not fault.covers(noticed.start, after_s=after_s):
         return None
+    has_guest = any(it.subject == f"/{mount}" and fault.covers(it.start, before_s=it.length_s) for it in guests)
+    has_two_sides = mount == "live.mp3" or has_guest
     match fault.kind:
         # docs/operating/failover.md
         case "kill" | "power" if on_that_node and noticed.kind != "skip":
@@ -34,11 +36,8 @@ def admission(noticed: Period, fault: Period) -> str | None:
             return "a pause outlasts the buffer"
         case "partition" if on_that_node and mount == "tv.ts":
             return "a mount without a fallback is starved on an isolated node"
-        case "partition" if noticed.kind == "skip" and mount == "live.mp3":
+        case "partition" if noticed.kind == "skip" and has_two_sides and "never listed" not in noticed.text:
             return "each side of a partition plays its own audio"
-        # docs/streaming/hls.md
-        case "partition" if noticed.kind == "skip" and protocol == "hls":
-            return "HLS players skip segments when a partition ends"
     return None
 
 
@@ -47,7 +46,7 @@ def check_listeners(evidence: Evidence, skips: list[Period]) -> None:
     overloads = [it for it in everything if it.kind == "overload"]
     admitted: Counter[str] = Counter()
     for noticed in (it for it in everything if it.kind not in ("session", "retry", "overload")):
-        cases = [admission(noticed, fault) for fault in evidence.during(*FAULTS)]
+        cases = [admission(noticed, fault, evidence.during("guest")) for fault in evidence.during(*FAULTS)]
         overloaded = any(it.covers(noticed.start) and it.covers(noticed.end, after_s=0.2) for it in overloads)
         if noticed.kind == "dropout" and overloaded:
             cases.append("the players themselves had no CPU time")
