@@ -123,7 +123,11 @@ async fn mounts_are_made_changed_and_deleted_from_any_node() {
     let status = client(0).status(StatusRequest {}).await.unwrap().into_inner();
     let drained: Vec<_> = status.nodes.iter().filter(|node| node.state == "drained").map(|node| &node.name).collect();
     assert_eq!(drained, ["n1"]);
-    assert_eq!((status.quorum, status.voters, status.can_lose), (true, 3, 1));
+    eventually("the drained node counts as a working voter", async || {
+        let status = client(0).status(StatusRequest {}).await.unwrap().into_inner();
+        ((status.quorum, status.voters, status.can_lose) == (true, 3, 1)).then_some(())
+    })
+    .await;
 
     let delete = autoradio_proto::admin::DeleteMountRequest { name: name.clone() };
     client(2).delete_mount(delete.clone()).await.unwrap();
