@@ -103,13 +103,18 @@ pub(crate) struct Timeline<T> {
     mounts: BTreeMap<String, Vec<usize>>,
 }
 
+/// Whether the part belongs to a fallback that a source has replaced for long since the entry ended.
+fn has_restarted<T>(part: &Entry<T>, entry: &Entry<T>) -> bool {
+    part.airing.replaced_ms.is_some_and(|replaced_ms| replaced_ms >= entry.end_ms - MAX_SKEW_MS)
+}
+
 /// Whether a part continues the entry at `index`, which is one of the `recent` ones.
 fn continues<T: Subject>(entries: &[Merged<T>], recent: &[usize], index: usize, part: &Entry<T>) -> bool {
     let entry = &entries[index].entry;
     let gap_ms = part.start_ms - entry.end_ms;
     let is_separated = || {
         let mut others = recent.iter().map(|other| (*other, &entries[*other]));
-        part.airing.replaced_ms.is_some_and(|replaced_ms| replaced_ms >= entry.end_ms - MAX_SKEW_MS)
+        has_restarted(part, entry)
             || others.any(|(at, other)| {
                 (at > index || (other.is_resumed && other.entry.end_ms > entry.end_ms)) && other.separates(part)
             })
@@ -122,6 +127,7 @@ fn is_repetition<T: Subject>(entries: &[Merged<T>], recent: &[usize], part: &Ent
     let peers = || recent.iter().map(|index| &entries[*index]).filter(|it| it.separates(part)).map(|it| &it.entry);
     let has_replaced = |last: &Entry<T>| {
         last.airing.source == part.airing.source
+            && !has_restarted(part, last)
             && part.start_ms - last.end_ms <= MAX_GAP_MS
             && !last.subject.is_same(&part.subject)
     };

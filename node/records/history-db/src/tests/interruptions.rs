@@ -59,3 +59,10 @@ fn fallback_continues_only_across_a_brief_source() {
     assert_eq!(log(&[fallback, ("source", &[("", 40_000)]), fallback]), ["F 0-10", "F 50-60"]);
     assert_eq!(log(&[fallback, ("source", &[("", 2_000)]), fallback]), ["F 0-22"]);
 }
+
+#[test]
+fn short_track_that_playout_repeats_after_a_dj_is_a_play() {
+    let (before, dj) = (("playout", &[("A", 30_000), ("B", 30_000)][..]), ("dj", &[("", 40_000)][..]));
+    let after = ("playout", &[("A", 6_000), ("C", 30_000)][..]);
+    assert_eq!(log(&[before, dj, after]), ["A 0-30", "B 30-60", "A 100-106", "C 106-136"]);
+}
