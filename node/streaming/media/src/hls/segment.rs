@@ -93,10 +93,24 @@ impl Segment {
     /// Builds the segment with this number. Returns `None` if the log lacks part of it, or HLS cannot carry its codec.
     #[must_use]
     pub fn of(log: &MountLog, number: u64) -> Option<Self> {
+        Self::build(log, number, Overlap::Trimmed)
+    }
+
+    /// Builds a segment again, with the bytes that it had live.
+    #[must_use]
+    pub fn with_checksum(log: &MountLog, number: u64, checksum: u32) -> Option<Self> {
+        let build = |overlap| Self::build(log, number, overlap).filter(|segment| segment.checksum == checksum);
+        build(Overlap::Trimmed).or_else(|| build(Overlap::Kept))
+    }
+
+    fn build(log: &MountLog, number: u64, overlap: Overlap) -> Option<Self> {
         let (mark, next) = (log.mark(number)?, log.mark(number.checked_add(1)?)?);
         let demuxer = video::Demuxer::at_segment(log, mark.frame, &mark.video);
-        let Content { tracks, duration_flicks, data, init } =
-            if demuxer.has_video() { video_content(log, demuxer, mark, next) } else { audio_content(log, mark, next) }?;
+        let Content { tracks, duration_flicks, data, init } = if demuxer.has_video() {
+            video_content(log, demuxer, mark, next)
+        } else {
+            audio_content(log, mark, next, overlap)
+        }?;
         let (checksum, data) = (CRC.checksum(&data), data.into_boxed_slice().into());
         let init = init.map(|init| (CRC.checksum(&init), init.into()));
         Some(Self { mark: mark.clone(), end: next.frame, duration_flicks, tracks, data, checksum, init })
@@ -112,6 +126,14 @@ impl Segment {
     }
 }
 
+/// What a segment does with audio beyond its end on the timeline. After a fork, the two sides' audio can overlap.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Overlap {
+    Trimmed,
+    /// Recordings from before version 1.0.0 have the checksums of such segments.
+    Kept,
+}
+
 struct Content {
     tracks: SegmentTracks,
     duration_flicks: u64,
@@ -119,15 +141,14 @@ struct Content {
     init: Option<Vec<u8>>,
 }
 
-fn audio_content(log: &MountLog, mark: &SegmentMark, next: &SegmentMark) -> Option<Content> {
+fn audio_content(log: &MountLog, mark: &SegmentMark, next: &SegmentMark, overlap: Overlap) -> Option<Content> {
     let (mut track, mut packets) = log.packets_between(mark, Some(next))?;
-    // After a fork, the two sides' audio can overlap on the timeline.
     let mut time_flicks = mark.start_flicks;
     let until_flicks =
         next.start_flicks.clamp(time_flicks.saturating_add(1), time_flicks.saturating_add(mark.length.flicks()));
     packets.retain(|packet| {
         let end_flicks = time_flicks.saturating_add(track.flicks(packet));
-        std::mem::replace(&mut time_flicks, end_flicks) < until_flicks
+        std::mem::replace(&mut time_flicks, end_flicks) < until_flicks || overlap == Overlap::Kept
     });
     let (data, init) = if track.codec.packed_type().is_some() {
         let mut data = id3::tag(Some(mark.start_flicks), &mark.title);

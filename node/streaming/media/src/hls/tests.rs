@@ -153,12 +153,47 @@ fn frames_that_a_sender_has_resent_to_the_next_origin_give_the_same_segments() {
 }
 
 #[test]
+fn ogg_segment_is_built_across_a_fork_that_is_joined_after_its_headers() {
+    let (mut own, mut other) = (empty(), empty());
+    let stream = |serial, pages| Parser::new("audio/ogg").push(&opus(serial, "a", pages));
+    send(&mut own, 1, "audio/ogg", "", stream(7, 80));
+    send(&mut other, 2, "audio/ogg", "", stream(8, 200));
+    copy(&other, &mut own, |position| position.seq == 0 || position.seq > 85);
+    assert_eq!(segments(&own).iter().map(|segment| segment.mark.number).collect::<Vec<_>>(), [100, 101, 102]);
+    assert!(own.has_break_near(101));
+}
+
+#[test]
 fn segment_across_a_fork_with_two_formats_is_not_built() {
     let (mut own, mut other) = (empty(), empty());
     send(&mut own, 1, "audio/mpeg", "", mp3(0..300, true));
     send(&mut other, 2, "audio/mpeg", "", mp3(0..520, false));
     copy(&other, &mut own, |position| position.seq >= 200);
     assert_eq!(segments(&own).iter().map(|segment| segment.mark.number).collect::<Vec<_>>(), [100, 102]);
+}
+
+#[test]
+fn segment_that_an_earlier_release_recorded_across_a_merge_is_built_again() {
+    let (mut own, mut other) = (empty(), empty());
+    send(&mut own, 1, "audio/mpeg", "", mp3(0..400, true));
+    send(&mut other, 2, "audio/mpeg", "", mp3(0..520, true));
+    own.begin_epoch(crate::EpochStart::new(2, "audio/mpeg", None)).unwrap();
+    for (seq, frame) in (0..).zip(other.frames().skip(300)) {
+        let position = Position { epoch: 2, seq };
+        own.append(crate::Frame { position, ..frame.clone() }).unwrap();
+        other.marks().filter(|mark| mark.frame == frame.position).for_each(|mark| {
+            own.push_mark(SegmentMark { frame: position, ..mark.clone() });
+        });
+    }
+    let trimmed = Segment::of(&own, 101).unwrap();
+    let (_, packets) = own.packets_between(own.mark(101).unwrap(), own.mark(102)).unwrap();
+    let mut whole = id3::tag(Some(trimmed.mark.start_flicks), &trimmed.mark.title);
+    whole.extend(packets.iter().flat_map(|packet| packet.data.clone()));
+    assert!(whole.len() > trimmed.data.len());
+    let checksum = crc::Crc::<u32>::new(&crc::CRC_32_ISCSI).checksum(&whole);
+    assert_eq!(Segment::with_checksum(&own, 101, checksum).unwrap().data, whole);
+    assert_eq!(Segment::with_checksum(&own, 101, trimmed.checksum), Some(trimmed));
+    assert_eq!(Segment::with_checksum(&own, 101, !checksum), None);
 }
 
 #[test]

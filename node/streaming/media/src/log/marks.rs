@@ -104,13 +104,15 @@ impl MountLog {
         let frames = Vec::from_iter(frames);
         let joined = |may_fork: bool| {
             let frames = Vec::from_iter(frames.iter().filter(|frame| may_fork || !self.is_orphaned(frame)));
-            let follows = |one: Position, next: Position| {
-                self.follows_directly(one, next) || (may_fork && one.epoch < next.epoch)
+            // A copy that joins the other side gets its headers, and then the frames from a later join point.
+            let follows = |one: &Frame, next: &Frame| {
+                let is_joint = one.position.epoch < next.position.epoch || one.kind == FrameKind::Header;
+                self.follows_directly(one.position, next.position) || (may_fork && is_joint)
             };
             let (first, last) = (frames.first()?.position, frames.last()?.position);
             let is_complete = first == from.frame
                 && to.is_none_or(|to| last == to.frame)
-                && frames.windows(2).all(|two| follows(two[0].position, two[1].position));
+                && frames.windows(2).all(|two| follows(two[0], two[1]));
             is_complete.then_some(frames)
         };
         let frames = joined(false).or_else(|| joined(true))?.into_iter();

@@ -217,13 +217,11 @@ impl<'a> Past<'a> {
             let log = self.shared.recordings.segment_log(&self.source, from, to).await?;
             let built = tokio::task::spawn_blocking(move || {
                 let _permit = permit;
-                Segment::of(&log, entry.number)
+                Segment::with_checksum(&log, entry.number, entry.checksum?)
             });
             Ok(built.await.map_err(std::io::Error::from)?)
         });
-        // The checksum proves that the segment has the bytes that it had live.
-        let segment = segment.await?.filter(|it| Some(it.checksum) == entry.checksum);
-        Ok(segment.inspect(|segment| self.shared.caches().add_segment(&self.source, segment)))
+        Ok(segment.await?.inspect(|segment| self.shared.caches().add_segment(&self.source, segment)))
     }
 
     async fn index(&self) -> Result<Arc<Index>, RefusalReason> {
