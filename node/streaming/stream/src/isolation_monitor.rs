@@ -7,6 +7,7 @@ use std::{
 };
 
 use autoradio_machine::MountName;
+use autoradio_media::playout::PlayerBuffer;
 use autoradio_placement::{
     deadline::REVIEW_INTERVAL,
     isolation::{ISOLATED_AFTER, LocalMountState, is_starved},
@@ -38,6 +39,11 @@ pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     }
 }
 
+/// How long after a mount's last frame the buffers of all its players are empty.
+pub(crate) fn dry_after(buffer: PlayerBuffer) -> Duration {
+    LatencyProfile::NORMAL.write_interval + buffer.max + buffer.frame
+}
+
 /// Returns the mounts that receive no audio while this node has no majority. Also updates `wanted_since`, the time
 /// since which each mount has had listeners.
 fn starved(ctx: &Context, wanted_since: &mut BTreeMap<MountName, Duration>, now: Duration) -> BTreeSet<MountName> {
@@ -52,8 +58,7 @@ fn starved(ctx: &Context, wanted_since: &mut BTreeMap<MountName, Duration>, now:
         });
         LocalMountState {
             has_source: live.as_ref().is_some_and(|live| live.slot().source().is_some()),
-            dry_after: LatencyProfile::NORMAL.write_interval
-                + buffer.map_or(Duration::ZERO, |buffer| buffer.max + buffer.frame),
+            dry_after: buffer.map_or(Duration::ZERO, dry_after),
             idle_for: live.and_then(|live| live.idle_for()),
             wanted_for: wanted_since.get(name).map_or(Duration::ZERO, |since| now.saturating_sub(*since)),
         }

@@ -110,7 +110,7 @@ impl Run {
 
     /// Whether both runs may come from one source.
     pub(super) fn may_share_source(&self, next: &Self) -> bool {
-        self.is_fallback == next.is_fallback && self.compare_rank(next).is_eq()
+        self.compare_rank(next).is_eq()
     }
 
     /// Whether the run's source may have begun by resending the end of `before`. If the name has no rank, this is

@@ -11,6 +11,7 @@ use autoradio_placement::{fallback, senders::should_sender_leave};
 
 use crate::{
     context::Context,
+    isolation_monitor::dry_after,
     logs::{LatencyProfile, LiveMount},
 };
 
@@ -40,14 +41,13 @@ pub(super) fn segmenter(ctx: &Context, live: &LiveMount, content_type: &str) -> 
     live.with_log(|log| Segmenter::new(log, content_type, length, start_s, was_off_air))
 }
 
-/// How long the other side of a partition may have played on without this node. A new source leaves that much time out
-/// of the timeline, which would otherwise jump back on the other side when the partition ends. `None` unless this
-/// node has disconnected its listeners for lack of audio.
+/// How long the other side of a partition may have played on without this node. A new source moves the timeline on by
+/// that time, because it would otherwise jump back on the other side when the partition ends. `None` unless this node
+/// has disconnected its listeners for lack of audio.
 pub(super) fn missed(ctx: &Context, live: &LiveMount) -> Option<Duration> {
     let (view, buffer) = (ctx.view.now(), ctx.player_buffer(live));
     let has_no_stand_in = view.catalog.mounts.get(live.name()).is_some_and(|mount| !mount.has_stand_in());
-    let dry_after = LatencyProfile::NORMAL.write_interval + buffer.max + buffer.frame;
-    live.idle_for().filter(|idle| *idle >= dry_after && has_no_stand_in && should_sender_leave(&view))
+    live.idle_for().filter(|idle| *idle >= dry_after(buffer) && has_no_stand_in && should_sender_leave(&view))
 }
 
 /// The segment length that the mount's settings select.

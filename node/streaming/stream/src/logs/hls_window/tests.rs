@@ -78,7 +78,9 @@ fn playlist_stays_valid_when_a_partition_heals() {
         assert_eq!(node.listed(), [100, 101, 102, 103]);
         node.play(2, other, FRAMES_PER_S, 13);
         let old = served.last().unwrap();
-        assert!(node.cache.segment(103, Some(old.checksum)).is_some_and(|it| it.data == old.data), "{other:?}");
+        // The segment may be built again, with an end on the other side.
+        let kept = node.cache.segment(103, Some(old.checksum)).map(|it| Segment { end: old.end, ..it.clone() });
+        assert_eq!(kept.as_ref(), Some(old), "{other:?}");
         assert_eq!(node.cache.segment(103, Some(!old.checksum)), None);
         node.play(3, (other.0 + 2, other.1), 2 * FRAMES_PER_S, 30);
         assert!(node.listed().ends_with(&[3, 4, 5, 6].map(|n| other.0 + n)), "{other:?}");
