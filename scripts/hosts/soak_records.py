@@ -3,6 +3,9 @@
 from soak_audio import TIME_ERROR_S, Recording
 from soak_evidence import FAULTS, Evidence, Period
 
+# The default of docs/operating/alerts.md.
+DEAD_AIR_DELAY_S = 30
+
 
 def check_recordings(evidence: Evidence) -> None:
     run = evidence.run
@@ -68,7 +71,12 @@ def check_alerts(evidence: Evidence) -> None:
         firing.setdefault(key, when)
         # Each side of a partition reports the other.
         causes = [it for it in evidence.during(*FAULTS) if it.subject == subject or it.kind == "partition"]
-        if path != "/quick" or not any(it.covers(when, after_s=15) and it.length_s > 5 for it in causes):
+        # The video has no fallback, so it is off air on an isolated node for as long as the default delay.
+        if (condition, subject) == ("dead-air", "/tv.ts"):
+            is_expected = any(abs(when - it.start - DEAD_AIR_DELAY_S) < 3 for it in evidence.during("partition"))
+        else:
+            is_expected = path == "/quick" and any(it.covers(when, after_s=15) and it.length_s > 5 for it in causes)
+        if not is_expected:
             evidence.violation(when, f"false alert: {' '.join(key)}")
     for unresolved, since in firing.items():
         evidence.violation(since, f"the alert was never resolved: {' '.join(unresolved)}")

@@ -1,5 +1,6 @@
 """soak_verdict.py FOLDER: judges the evidence of a soak, and prints every violation. Exit code: 1 if there is one."""
 
+import re
 import subprocess
 import sys
 import traceback
@@ -16,6 +17,10 @@ from soak_resources import check_processes, check_resources
 
 # The default burst is 5 s, and a node writes once a second.
 LEAST_BUFFER_S = 4
+# The clip's key frames are this far apart. A change of source waits for one.
+KEY_FRAME_S = 2
+# The two sides of a partition continue the same timeline, so they differ by less than a segment.
+SEGMENT_S = 6
 
 
 def admission(noticed: Period, fault: Period, guests: list[Period]) -> str | None:
@@ -27,6 +32,8 @@ def admission(noticed: Period, fault: Period, guests: list[Period]) -> str | Non
     if noticed.kind == "undecodable" or not fault.covers(noticed.start, after_s=after_s):
         return None
     has_guest = any(it.subject == f"/{mount}" and fault.covers(it.start, before_s=it.length_s) for it in guests)
+    jump = re.search(r"time stamps jump by (\S+) s", noticed.text)
+    is_switch = "never listed" not in noticed.text and not (jump and abs(float(jump[1])) > SEGMENT_S)
     has_two_sides = mount == "live.mp3" or has_guest
     match fault.kind:
         # docs/operating/failover.md
@@ -36,17 +43,34 @@ def admission(noticed: Period, fault: Period, guests: list[Period]) -> str | Non
             return "a pause outlasts the buffer"
         case "partition" if on_that_node and mount == "tv.ts":
             return "a mount without a fallback is starved on an isolated node"
-        case "partition" if noticed.kind == "skip" and has_two_sides and "never listed" not in noticed.text:
+        case "partition" if noticed.kind == "skip" and has_two_sides and is_switch:
             return "each side of a partition plays its own audio"
     return None
+
+
+def lacks_earlier_audio(noticed: Period, began: float, partition: Period, guests: list[Period]) -> bool:
+    """Whether the player, which `began` then, has reached a starved node soon after a source connected to it."""
+    host, protocol, mount, _ = noticed.subject.split(",")
+    starts = [it.start for it in guests if it.subject == "/tv.ts" and partition.covers(it.start)]
+    if (host, mount) != (partition.subject, "tv.ts"):
+        return False
+    if protocol == "hls":
+        return "never listed" in noticed.text and any(0 < noticed.start - it < 3 * SEGMENT_S for it in starts)
+    is_brief = noticed.kind == "dropout" and noticed.length_s < KEY_FRAME_S
+    return is_brief and any(0 < began - it < LEAST_BUFFER_S for it in starts)
 
 
 def check_listeners(evidence: Evidence, skips: list[Period]) -> None:
     everything = evidence.periods("noticed") + skips
     overloads = [it for it in everything if it.kind == "overload"]
+    sessions, guests = [it for it in everything if it.kind == "session"], evidence.during("guest")
+    began = {it.subject: it.start for it in sessions}
     admitted: Counter[str] = Counter()
     for noticed in (it for it in everything if it.kind not in ("session", "retry", "overload")):
-        cases = [admission(noticed, fault, evidence.during("guest")) for fault in evidence.during(*FAULTS)]
+        cases = [admission(noticed, fault, guests) for fault in evidence.during(*FAULTS)]
+        since = began.get(noticed.subject, noticed.start)
+        if any(lacks_earlier_audio(noticed, since, it, guests) for it in evidence.during("partition")):
+            cases.append("a starved node has no audio from before its own source")
         overloaded = any(it.covers(noticed.start) and it.covers(noticed.end, after_s=0.2) for it in overloads)
         if noticed.kind == "dropout" and overloaded:
             cases.append("the players themselves had no CPU time")
@@ -54,7 +78,6 @@ def check_listeners(evidence: Evidence, skips: list[Period]) -> None:
             admitted[f"{noticed.kind}: {case}"] += 1
         else:
             evidence.violation(noticed.start, f"{noticed.subject}: {noticed.kind}: {noticed.text}")
-    sessions = [it for it in everything if it.kind == "session"]
     print(f"{len(sessions)} sessions, {sum(it.length_s for it in sessions) / 3600:.1f} listener hours")
     for case, count in sorted(admitted.items()):
         print(f"{count:5} admitted, {case}")
