@@ -130,7 +130,7 @@ impl Segment {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Overlap {
     Trimmed,
-    /// Recordings from before version 1.0.0 have the checksums of such segments.
+    /// The recordings of earlier releases have the checksums of such segments.
     Kept,
 }
 

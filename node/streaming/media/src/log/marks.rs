@@ -94,7 +94,7 @@ impl MountLog {
 
     /// Returns the frames from one mark to another inclusive, or to the end. These are the origin's frames if the log
     /// has all of them. After a fork they are the frames that this node's listeners got. Returns `None` if frames are
-    /// missing within an epoch.
+    /// missing within an epoch, except between its headers and a join point.
     pub(crate) fn frames_between(
         &self,
         from: &SegmentMark,
@@ -106,7 +106,8 @@ impl MountLog {
             let frames = Vec::from_iter(frames.iter().filter(|frame| may_fork || !self.is_orphaned(frame)));
             // A copy that joins the other side gets its headers, and then the frames from a later join point.
             let follows = |one: &Frame, next: &Frame| {
-                let is_joint = one.position.epoch < next.position.epoch || one.kind == FrameKind::Header;
+                let is_joint = one.position.epoch < next.position.epoch
+                    || (one.kind == FrameKind::Header && next.kind != FrameKind::Continue);
                 self.follows_directly(one.position, next.position) || (may_fork && is_joint)
             };
             let (first, last) = (frames.first()?.position, frames.last()?.position);
