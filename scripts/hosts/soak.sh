@@ -107,7 +107,7 @@ soak_station() {
         read -r _ account _ <<<"$account"
         passwords[$account]=${BASH_REMATCH[1]}
     done
-    # The first alert reports the long faults. No trouble may last long enough for the second one, which has the default delays.
+    # The first alert reports the long faults. The second one has the default delays, which only an isolated node's video reaches.
     run 1 'radioctl alert add json http://192.0.2.100:9000/quick --on node-down --delay 10s'
     run 1 'radioctl alert add json http://192.0.2.100:9000/default'
     nice -n -10 ffmpeg -v error -re -stream_loop -1 -i "$WORK/you/clip.mp4" -c copy -f mpegts - 2>>"$evidence/source.log" |
@@ -127,12 +127,12 @@ soak_send() {
 
 # soak_guest MOUNT USER FILE SEED-OFFSET: a DJ who takes over and leaves, again and again. That also moves the origin between the nodes.
 soak_guest() {
-    local start
+    local start n
     RANDOM=$((seed + $4))
     while sleep $((20 + RANDOM % 40)) && ((EPOCHSECONDS + 70 < ends)); do
-        start=$EPOCHREALTIME
-        soak_send "$1" "$2" "$3" $((RANDOM % 3 + 1)) $((20 + RANDOM % 25))
-        soak_note guest "$1" "$start"
+        start=$EPOCHREALTIME n=$((RANDOM % 3 + 1))
+        soak_send "$1" "$2" "$3" "$n" $((20 + RANDOM % 25))
+        soak_note guest "$1" "$start" "host$n"
     done
 }
 

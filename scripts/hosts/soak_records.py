@@ -73,7 +73,7 @@ def check_alerts(evidence: Evidence) -> None:
         causes = [it for it in evidence.during(*FAULTS) if it.subject == subject or it.kind == "partition"]
         # The video has no fallback, so it is off air on an isolated node for as long as the default delay.
         if (condition, subject) == ("dead-air", "/tv.ts"):
-            is_expected = any(abs(when - it.start - DEAD_AIR_DELAY_S) < 3 for it in evidence.during("partition"))
+            is_expected = any(0 <= when - it.start - DEAD_AIR_DELAY_S < 3 for it in evidence.during("partition"))
         else:
             is_expected = path == "/quick" and any(it.covers(when, after_s=15) and it.length_s > 5 for it in causes)
         if not is_expected:

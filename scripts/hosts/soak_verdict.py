@@ -41,7 +41,7 @@ def admission(noticed: Period, fault: Period, guests: list[Period]) -> str | Non
             return "listeners on a dead node reconnect"
         case "pause" if on_that_node and fault.length_s > LEAST_BUFFER_S and noticed.kind in ("dropout", "skip"):
             return "a pause outlasts the buffer"
-        case "partition" if on_that_node and mount == "tv.ts":
+        case "partition" if on_that_node and mount == "tv.ts" and is_switch:
             return "a mount without a fallback is starved on an isolated node"
         case "partition" if noticed.kind == "skip" and has_two_sides and is_switch:
             return "each side of a partition plays its own audio"
@@ -51,13 +51,16 @@ def admission(noticed: Period, fault: Period, guests: list[Period]) -> str | Non
 def lacks_earlier_audio(noticed: Period, began: float, partition: Period, guests: list[Period]) -> bool:
     """Whether the player, which `began` then, has reached a starved node soon after a source connected to it."""
     host, protocol, mount, _ = noticed.subject.split(",")
-    starts = [it.start for it in guests if it.subject == "/tv.ts" and partition.covers(it.start)]
     if (host, mount) != (partition.subject, "tv.ts"):
         return False
+    turns = [it for it in guests if it.subject == "/tv.ts"]
+    starts = [it.start for it in turns if it.text == host and partition.covers(it.start, before_s=-LEAST_BUFFER_S)]
     if protocol == "hls":
-        return "never listed" in noticed.text and any(0 < noticed.start - it < 3 * SEGMENT_S for it in starts)
+        is_one = re.fullmatch(r"segments (\d+) to \1 were never listed", noticed.text) is not None
+        return is_one and any(0 < noticed.start - it < 3 * SEGMENT_S for it in starts)
     is_brief = noticed.kind == "dropout" and noticed.length_s < KEY_FRAME_S
-    return is_brief and any(0 < began - it < LEAST_BUFFER_S for it in starts)
+    is_at_change = any(0 < noticed.start - edge < 2 * KEY_FRAME_S for it in turns for edge in (it.start, it.end))
+    return is_brief and is_at_change and any(0 < began - it < LEAST_BUFFER_S for it in starts)
 
 
 def check_listeners(evidence: Evidence, skips: list[Period]) -> None:
