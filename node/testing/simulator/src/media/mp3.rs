@@ -1,10 +1,13 @@
-//! MP3 at 48 or 44.1 kHz, encoded without padding. The mark is in the ancillary data of a silent frame.
+//! MP3 at 48 or 44.1 kHz, encoded without padding. The mark is in the ancillary data of a frame that hums.
 
 use super::{Decoded, Decoder, Encoder, fingerprint, mark, read_mark};
 
 pub(super) const FRAME_SAMPLES: u64 = 1_152;
-/// The end of the header and the side information.
-const MARK_AT: usize = 36;
+/// The start of the side information. It gives the first granule of one channel one byte of audio data, which sets the
+/// four lowest frequencies to about -30 dB if it is zero. A show of digital silence would get no episode.
+const HUM: [u8; 10] = [0, 0, 0, 0x08, 0, 0x5f, 0, 0, 0, 0x02];
+/// The end of the header, the side information and the audio data.
+const MARK_AT: usize = 37;
 const KBIT_PER_S: [usize; 16] = [0, 32, 40, 48, 56, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320, 0];
 
 /// The codec for this sample rate.
@@ -24,7 +27,7 @@ impl Mp3 {
 
 impl Encoder for Mp3 {
     fn encode(&mut self, letter: char, number: u64) -> Vec<u8> {
-        let mut frame = [&self.header()[..], &[0; MARK_AT - 4], &mark(letter, number)].concat();
+        let mut frame = [&self.header()[..], &HUM, &[0; MARK_AT - 4 - HUM.len()], &mark(letter, number)].concat();
         frame.resize(self.frame_bytes(frame[2]), b'U');
         frame
     }
