@@ -79,9 +79,12 @@ class Recording:
     def check_tone(self) -> None:
         for when in self.ends_of_silence("silencedetect=n=0.003:d=1.5"):
             self.evidence.violation(when, "the programme was silent for more than 1.5 s")
+        # docs/reference/programme.md: playout that has only just returned does not fade out for a show.
+        cuts = [source.start for source in self.sources]
+        cuts += [show.start for show in self.evidence.during("show") if any(0 < show.start - it < 10 for it in cuts)]
         # Without the tone, only phase jumps interrupt the silence.
         for when in self.ends_of_silence(f"bandreject=f={TONE_HZ}:t=h:w=20,silencedetect=n=0.025:d=0.2"):
-            is_cut = any(abs(when - source.start) < 1.5 for source in self.sources)
+            is_cut = any(abs(when - cut) < 1.5 for cut in cuts)
             # Each side of a partition plays its own audio, and the recording has parts of both.
             is_fork = any(fault.covers(when, TIME_ERROR_S, 15) for fault in self.evidence.during("partition"))
             if not is_cut and not is_fork:

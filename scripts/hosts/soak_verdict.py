@@ -91,6 +91,7 @@ def check_listeners(evidence: Evidence, skips: list[Period]) -> None:
 def check_video(evidence: Evidence) -> None:
     """Decodes the recording, and what the long-lived viewers received."""
     sessions = [it for it in evidence.periods("noticed") if it.kind == "session" and ",tv.ts," in it.subject]
+    jumped = {it.subject for it in evidence.periods("noticed") if "time stamps jump" in it.text}
     files = [(evidence.folder / "players" / it.subject, it) for it in sessions]
     for file, period in [*files, (evidence.folder / "tv.ts", evidence.run)]:
         # A capture ends within a picture, and a dead node's viewer waits for 12 s.
@@ -98,8 +99,10 @@ def check_video(evidence: Evidence) -> None:
             command = ["ffmpeg", "-nostdin", "-v", "error", "-threads", "1", "-t", str(period.length_s - 15)]
             command += ["-i", str(file), "-fps_mode", "passthrough", "-enc_time_base", "-1", "-f", "null", "-"]
             result = subprocess.run(command, capture_output=True, text=True)
-            if result.returncode or result.stderr:
-                evidence.violation(period.start, f"{file.name} does not decode: {result.stderr.splitlines()[:3]}")
+            # check_listeners judges a jump of the time stamps, about which ffmpeg's muxer complains too.
+            errors = [it for it in result.stderr.splitlines() if file.name not in jumped or "increasing dts" not in it]
+            if result.returncode or errors:
+                evidence.violation(period.start, f"{file.name} does not decode: {errors[:3]}")
 
 
 def print_journals(evidence: Evidence, times: list[float]) -> None:
