@@ -48,11 +48,11 @@ session() {
 
 api_token() { radioctl -o json api-token create "$@" | jq --raw-output .token; }
 
-# show MOUNT USER PASSWORD TITLE: sends four seconds of noise with a title, to one listener who has a signed link.
+# show MOUNT USER PASSWORD TITLE: sends eight seconds of noise with a title, to one listener who has a signed link.
 show() {
     local encoder query
     query=$(radioctl -o json link "$1" | jq --raw-output .link.query)
-    ffmpeg -v error -nostdin -re -f lavfi -i anoisesrc=r=22050:d=4 -b:a 16k -write_xing 0 -id3v2_version 0 -f mp3 \
+    ffmpeg -v error -nostdin -re -f lavfi -i anoisesrc=r=22050:d=8 -b:a 16k -write_xing 0 -id3v2_version 0 -f mp3 \
         -content_type audio/mpeg -flush_packets 1 "icecast://$2:$3@$NODE$1" &
     encoder=$!
     until radioctl check --mount "$1" >/dev/null; do
