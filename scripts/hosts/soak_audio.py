@@ -80,8 +80,9 @@ class Recording:
         for when in self.ends_of_silence("silencedetect=n=0.003:d=1.5"):
             self.evidence.violation(when, "the programme was silent for more than 1.5 s")
         # docs/reference/programme.md: playout that has only just returned does not fade out for a show.
-        cuts = [source.start for source in self.sources]
-        cuts += [show.start for show in self.evidence.during("show") if any(0 < show.start - it < 10 for it in cuts)]
+        returns = [source.start for source in self.sources if source.subject == "playout"]
+        cuts = [show.start for show in self.evidence.during("show") if any(0 < show.start - it < 10 for it in returns)]
+        cuts += [source.start for source in self.sources]
         # Without the tone, only phase jumps interrupt the silence.
         for when in self.ends_of_silence(f"bandreject=f={TONE_HZ}:t=h:w=20,silencedetect=n=0.025:d=0.2"):
             is_cut = any(abs(when - cut) < 1.5 for cut in cuts)
