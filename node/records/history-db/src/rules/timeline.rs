@@ -103,7 +103,7 @@ pub(crate) struct Timeline<T> {
     mounts: BTreeMap<String, Vec<usize>>,
 }
 
-/// Whether the part belongs to a fallback that a source has replaced for long since the entry ended.
+/// Whether the part is a fallback's, and a source was on air for more than a moment after the entry ended.
 fn has_restarted<T>(part: &Entry<T>, entry: &Entry<T>) -> bool {
     part.airing.replaced_ms.is_some_and(|replaced_ms| replaced_ms >= entry.end_ms - MAX_SKEW_MS)
 }

@@ -126,7 +126,7 @@ impl Segment {
     }
 }
 
-/// What a segment does with audio beyond its end on the timeline. After a fork, the two sides' audio can overlap.
+/// Whether a segment keeps the packets that start after its end time. Such packets occur only after a fork.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Overlap {
     Trimmed,

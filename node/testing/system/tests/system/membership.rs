@@ -169,7 +169,7 @@ fn recovery_from_a_lost_majority_keeps_acknowledged_writes() {
     // Recovery is refused while a majority is alive.
     let (code, _, message) = cluster.radioctl(1, &["raft", "recover", "--confirm", &old]);
     assert!(code == 1 && message.contains("nothing to recover"), "{code} {message}");
-    // Until then, recovery also warns that the history would be lost.
+    // Without that copy, recovery prints a fifth warning, about the history.
     cluster.wait_log(1, "this node has a complete copy of the listener history");
     cluster.kill(2);
     cluster.kill(3);
