@@ -1,11 +1,12 @@
 """soak_verdict.py FOLDER: judges the evidence of a soak, and prints every violation. Exit code: 1 if there is one."""
 
+import itertools
 import re
 import subprocess
 import sys
 import traceback
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -14,6 +15,7 @@ from soak_audio import Recording
 from soak_evidence import FAULTS, Evidence, Period, clock
 from soak_records import check_alerts, check_episodes, check_plays, check_recordings
 from soak_resources import check_processes, check_resources
+from soak_streams import LONGEST_PICTURE_S
 
 # The default burst is 5 s, and a node writes once a second.
 LEAST_BUFFER_S = 4
@@ -88,10 +90,24 @@ def check_listeners(evidence: Evidence, skips: list[Period]) -> None:
         evidence.violation(evidence.run.end, "the machine was too busy to judge the listeners")
 
 
-def check_video(evidence: Evidence) -> None:
+def hls_video_jumps(evidence: Evidence) -> Iterator[Period]:
+    """The jumps in the time stamps of the long-lived HLS viewers. Plain viewers report their own."""
+    for session in evidence.periods("noticed"):
+        file = evidence.folder / "players" / session.subject
+        if session.kind == "session" and ",hls,tv.ts," in session.subject and file.stat().st_size:
+            command = "ffprobe -v error -select_streams v -show_entries packet=dts_time -of csv=p=0".split()
+            listing = subprocess.run([*command, str(file)], capture_output=True, text=True, check=True).stdout
+            times = [float(it) for it in re.findall(r"[\d.]+", listing)]
+            for before, after in itertools.pairwise(times):
+                if not 0 < after - before <= LONGEST_PICTURE_S:
+                    when = session.start + before - times[0]
+                    yield Period("skip", session.subject, when, when, f"the time stamps jump by {after - before:.2f} s")
+
+
+def check_video(evidence: Evidence, skips: list[Period]) -> None:
     """Decodes the recording, and what the long-lived viewers received."""
     sessions = [it for it in evidence.periods("noticed") if it.kind == "session" and ",tv.ts," in it.subject]
-    jumped = {it.subject for it in evidence.periods("noticed") if "time stamps jump" in it.text}
+    jumped = {it.subject for it in evidence.periods("noticed") + skips if "time stamps jump" in it.text}
     files = [(evidence.folder / "players" / it.subject, it) for it in sessions]
     for file, period in [*files, (evidence.folder / "tv.ts", evidence.run)]:
         # A capture ends within a picture, and a dead node's viewer waits for 12 s.
@@ -126,8 +142,9 @@ def main(evidence: Evidence) -> int:
         lambda: recording().check_sources(),
         lambda: recording().check_tone(),
         lambda: skips.extend(recording().skips()),
+        lambda: skips.extend(hls_video_jumps(evidence)),
         lambda: check_listeners(evidence, skips),
-        lambda: check_video(evidence),
+        lambda: check_video(evidence, skips),
         lambda: check_recordings(evidence),
         lambda: check_episodes(evidence),
         lambda: check_plays(evidence, recording()),
