@@ -141,9 +141,14 @@ async fn full_leader_without_successor_keeps_serving_reads() {
         |options: &mut Options| (options.space_reserve_bytes, options.election) = (RESERVE_BYTES, STEADY_ELECTION);
     let Some(mut all) = Disks::with(3, adjust).await else { return };
     let leader = all.cluster.leader().await;
-    let follower = (1..=3).find(|id| *id != leader).unwrap();
+    let (follower, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    // A write can commit before the full follower responds. Only a refusal shows that the leader has its response.
     all.set_free_space(follower, MIB).await;
-    all.cluster.put("a", "1").await;
+    all.set_free_space(other, MIB).await;
+    let write = async || all.cluster.node(leader).propose(&put("a", "1"), CALL_TIMEOUT).await;
+    eventually("a refusal", async || matches!(write().await, Err(ConsensusError::NoSpace(_))).then_some(())).await;
+    all.set_free_space(other, ROOMY_BYTES).await;
+    eventually("a write", async || write().await.ok()).await;
     all.set_free_space(leader, MIB).await;
     // Keep checking for longer than a leadership transfer would take.
     let begun = Instant::now();
