@@ -77,28 +77,28 @@ def print_comparisons(comparisons: list[Comparison]) -> None:
     omit_from_docs()
 
 
-def print_costs(idle_by_size: dict[int, list[Usage]], busy: Comparison) -> None:
-    idle = idle_by_size[len(busy.usage)]
+def print_costs(idle: list[Usage], busy: Comparison, sizes: list[int], means: list[tuple[float, float]]) -> None:
+    """`means` has an idle node's CPU time and memory for each of `sizes`."""
     peers = len(idle) - 1
     idle_bytes_per_s = sum(usage.peer_bytes_per_s for usage in idle)
     added_bytes_per_s = sum(usage.peer_bytes_per_s for usage in busy.usage) - idle_bytes_per_s
     print(f"\nFor scripts/benchmarks/costs.py, from {len(idle)} nodes:")
     print(f"PEER_KBIT_PER_S = {idle_bytes_per_s / 125 / len(idle) / peers:.1f}")
-    for field in ("cpu_percent", "memory_mb") if len(idle_by_size) > 1 else ():
-        means = [fmean(getattr(usage, field) for usage in nodes) for nodes in idle_by_size.values()]
-        per_peer, base = linear_regression([size - 1 for size in idle_by_size], means)
-        print(f"IDLE_{field.upper()} = {base:.2f}\nPEER_{field.upper()} = {per_peer:.3f}")
+    if len(set(sizes)) > 1:
+        for column, name in enumerate(("CPU_PERCENT", "MEMORY_MB")):
+            per_peer, base = linear_regression([size - 1 for size in sizes], [mean[column] for mean in means])
+            print(f"IDLE_{name} = {base:.2f}\nPEER_{name} = {per_peer:.3f}")
     print(f"COPY_OVERHEAD = {added_bytes_per_s / sum(busy.copies) / bytes_per_s(KBIT_PER_S):.2f}")
 
 
 def growth(options: Namespace) -> None:
-    comparisons, means, idle_by_size = [], [], {}
+    comparisons, means, sizes = [], [], sorted(options.sizes)
     header("idle nodes", "a node sends, kbit/s", "CPU above the first row, % of a core", "memory above it, MB")
-    for size in sorted(options.sizes):
+    for size in sizes:
         with hosts(size) as cluster, Audio(cluster) as audio:
             cluster.form()
             time.sleep(3)
-            idle = idle_by_size[size] = measure(cluster, options.seconds)
+            idle = measure(cluster, options.seconds)
             means.append((fmean(usage.cpu_percent for usage in idle), fmean(usage.memory_mb for usage in idle)))
             cpu, memory = (now - first for now, first in zip(means[-1], means[0], strict=True))
             row(size, f"{fmean(usage.peer_bytes_per_s for usage in idle) / 125:.0f}", f"{cpu:.1f}", round(memory))
@@ -112,4 +112,4 @@ def growth(options: Namespace) -> None:
             ]
             comparisons.append(compare(cluster, f"{options.mounts} mounts", others, popular, audio, options.seconds))
     print_comparisons(comparisons)
-    print_costs(idle_by_size, comparisons[-1])
+    print_costs(idle, comparisons[-1], sizes, means)
