@@ -15,6 +15,10 @@ fn copied_bytes(result: &Value, name: &str) -> u64 {
     copied.and_then(|data| data["bytes"].as_u64()).expect("the result lists the data")
 }
 
+fn has_open_recording(cluster: &Cluster, n: usize) -> bool {
+    fs::read_dir(cluster.data_dir(n).join("recordings/open")).expect("the node has recorded").next().is_some()
+}
+
 /// Backs up a show that is still on air, and restores it into a running and into a new cluster. `between` runs while
 /// the backup is complete.
 fn round_trip(mut cluster: Cluster, place: &[&str], between: impl FnOnce(&Cluster)) {
@@ -28,7 +32,10 @@ fn round_trip(mut cluster: Cluster, place: &[&str], between: impl FnOnce(&Cluste
     let back_up = || transfer(&cluster, 2, &[&["backup", "--to"], place].concat());
     assert!(copied_bytes(&back_up(), "recordings") > 0, "the recording in progress is saved");
     drop(source);
-    wait_for("a run adds no recordings", || copied_bytes(&back_up(), "recordings") == 0);
+    // Each node writes the last frames in its own time, and a later run would add them.
+    wait_for("both nodes have closed the recording", || (1..=2).all(|n| !has_open_recording(&cluster, n)));
+    back_up();
+    assert_eq!(copied_bytes(&back_up(), "recordings"), 0, "a second run adds nothing");
     assert_eq!(cluster.status(1)["last_backup"]["place"], place[0]);
     between(&cluster);
     // A backup can hold a record that is still on its way to the other node.
