@@ -126,7 +126,7 @@ pub fn upstreams(view: &ClusterView, mount: &MountName, me: NodeId) -> Vec<NodeI
 ///
 /// If they do, an HLS segment that ends at `upto` survives the loss of this node, and a player whose next request goes
 /// to another node does not have to wait. If `is_overdue` is set, one other node is enough, so that a slow node does
-/// not delay players.
+/// not delay players. An overdue segment also ignores nodes in an earlier epoch, which may be unable to copy this log.
 #[must_use]
 pub fn is_replicated(view: &ClusterView, mount: &MountName, upto: (u64, u64), is_overdue: bool) -> bool {
     let others = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(view, **id));
@@ -135,7 +135,7 @@ pub fn is_replicated(view: &ClusterView, mount: &MountName, upto: (u64, u64), is
     for (node, log) in logs {
         let has = log.position() >= upto;
         has_copy |= has;
-        is_being_copied |= log.live;
+        is_being_copied |= log.live && (!is_overdue || log.position().0 == upto.0);
         is_awaited |= !has && log.live && has_fresh_report(view, node);
     }
     (has_copy || !is_being_copied) && (is_overdue || !is_awaited)

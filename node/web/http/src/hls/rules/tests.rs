@@ -33,6 +33,8 @@ fn segment_waits_for_replicas_unless_they_are_dead_or_overdue() {
     let listed =
         |it: &Example| [false, true].map(|is_overdue| is_replicated(&it.view, &name("/a"), (7, 10), is_overdue));
     assert_eq!(listed(&it), [true, true], "no other node has the mount");
+    it.log("/a", 2, 6, 99);
+    assert_eq!(listed(&it), [false, true], "node 2 is on another side of a fork");
     it.log("/a", 2, 7, 9);
     it.log("/a", 3, 7, 9);
     assert_eq!(listed(&it), [false, false]);
