@@ -302,6 +302,13 @@ impl Regulator {
         self.has_queued() || self.stops_at_join_point
     }
 
+    /// Whether the source may begin with audio that another origin has played. A covered source drops that audio, and a
+    /// sender with a new stream has none.
+    #[must_use]
+    pub fn may_resend(&self) -> bool {
+        !self.is_covered && (self.resends || matches!(self.kind, SourceKind::Live | SourceKind::Segmented))
+    }
+
     /// Whether the source missed air time because it was replaced or stalled, and has not been on air since.
     #[must_use]
     pub fn is_covered(&self) -> bool {

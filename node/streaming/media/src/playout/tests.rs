@@ -105,6 +105,16 @@ fn encoder_resumes_live_after_a_long_stall_and_a_file_where_it_stopped() {
 }
 
 #[test]
+fn sender_resends_only_a_resumed_stream_that_was_not_covered() {
+    let mut regulator = Regulator::new(SourceKind::LiveSender);
+    assert!(!regulator.may_resend() && Regulator::new(SourceKind::Live).may_resend());
+    regulator.expect_backlog();
+    assert!(regulator.may_resend());
+    regulator.cover();
+    assert!(!regulator.may_resend());
+}
+
+#[test]
 fn covered_backlog_is_dropped() {
     let mut station = Station::new(SourceKind::LiveSender, 25);
     for _ in 0..10 {

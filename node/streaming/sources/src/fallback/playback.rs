@@ -242,7 +242,7 @@ async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mu
     if !choice.is_compatible {
         tracing::warn!(mount = %live.name(), "the fallback is in another format ({}); players that cannot decode that format are disconnected", choice.format.describe());
     }
-    writer.begin(&choice.content_type, false);
+    writer.begin(&choice.content_type, true);
     writer.handle().set_codec(choice.format.describe());
     if let Feed::Playout(player) = &mut choice.feed {
         let lead_ms = live.playout().lead_us().unwrap_or(0) / 1_000;

@@ -129,14 +129,14 @@ impl Writer {
     }
 
     /// Begins the epoch. Listeners receive `content_type`, which is the detected type and may differ from the declared
-    /// one. A source that `is_covered` by other audio drops its backlog, so it resends nothing.
-    pub fn begin(&mut self, content_type: &str, is_covered: bool) {
+    /// one. If `may_resend` is false, the epoch states that its source resends nothing, whatever its kind.
+    pub fn begin(&mut self, content_type: &str, may_resend: bool) {
         content_type.clone_into(&mut self.origin.content_type);
         let before = self.live.with_log(|log| Some(log.newest_epoch()?.content_type.clone()));
         self.continues_stream = before.is_some_and(|before| Container::same_stream(&before, content_type));
         let sent = self.title.take();
         let mut source = epoch_source(&self.origin);
-        source.resends &= !is_covered;
+        source.resends &= may_resend;
         let logged_sender = self.live.with_log(|log| Some(log.sender_progress()?.sender));
         let resumes = source.resends && self.origin.sender.is_some_and(|sender| Some(sender.id) == logged_sender);
         let mut splicer = self.begin_epoch(source, false);

@@ -360,7 +360,7 @@ impl Pump {
         // The writer has fetched the end of the log, which may show another format than this node knew.
         self.review_route();
         if !self.output.awaits_format() {
-            writer.begin(&self.origin.content_type, self.output.regulator().is_covered());
+            writer.begin(&self.origin.content_type, self.output.regulator().may_resend());
         }
         writer.handle().set_codec(self.output.stream().codec.clone());
         self.queue_stored_title();

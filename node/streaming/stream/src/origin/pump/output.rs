@@ -103,9 +103,9 @@ impl Output {
 
     /// Begins the epoch. Without a `content_type`, it begins with the first frame that is queued.
     pub(super) fn begin(&mut self, content_type: Option<&str>) {
-        let is_covered = self.regulator.is_covered();
+        let may_resend = self.regulator.may_resend();
         match content_type {
-            Some(content_type) => self.writer.iter_mut().for_each(|writer| writer.begin(content_type, is_covered)),
+            Some(content_type) => self.writer.iter_mut().for_each(|writer| writer.begin(content_type, may_resend)),
             None => self.awaits_format = true,
         }
     }
