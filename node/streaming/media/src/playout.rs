@@ -87,6 +87,13 @@ impl PlayoutClock {
         self.set_lead(now, own_us.clamp(lead_us.saturating_sub(ROUND_TRIP_US_MAX), lead_us));
     }
 
+    /// Lowers the lead to about that of another node whose log ends with the same frame. This clock is ahead if it has
+    /// followed a report that was delayed, as by a pause of this node.
+    pub fn limit_lead(&mut self, now: Duration, lead_us: i64) {
+        let latest_us = micros(now).saturating_add(lead_us).saturating_add(ROUND_TRIP_US_MAX);
+        self.end_us = self.end_us.map(|end| end.min(latest_us));
+    }
+
     /// Counts audio that was appended to the log.
     pub fn advance(&mut self, now: Duration, audio_us: i64) {
         if audio_us > 0 {

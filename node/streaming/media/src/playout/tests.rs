@@ -282,6 +282,17 @@ fn latency_does_not_shift_the_clock_at_each_takeover() {
 }
 
 #[test]
+fn another_node_corrects_only_a_lead_that_is_far_too_high() {
+    let limited = |other_us| {
+        let mut clock = PlayoutClock::default();
+        clock.follow(Duration::ZERO, 0);
+        clock.limit_lead(Duration::ZERO, other_us);
+        clock.lead_us(Duration::ZERO).unwrap()
+    };
+    assert_eq!([2_000_000, -200_000, -6_000_000].map(limited), [0, 0, -5_700_000]);
+}
+
+#[test]
 fn long_first_frame_after_late_headers_starts_the_clock() {
     let (mut regulator, mut clock) = (Regulator::new(SourceKind::Live), PlayoutClock::default());
     regulator.go_on_air();

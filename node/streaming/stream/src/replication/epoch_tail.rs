@@ -134,6 +134,11 @@ async fn find_longest(
     let former = former.filter(|node| *node != view.me && view.catalog.members.contains_key(node));
     let note = |node: NodeId, reply: HeadReply| {
         let end = reply.newest.map(|newest| (position_from_wire(newest), node));
+        live.with_log(|log| {
+            if let Some(lead_us) = reply.lead_us.filter(|_| end.map(|(end, _)| end) == log.newest()) {
+                live.playout().with_clock(|clock, now| clock.limit_lead(now, lead_us));
+            }
+        });
         longest.send_modify(|longest| *longest = end.max(*longest));
     };
     let query = |node| async move {
