@@ -118,7 +118,7 @@ pub(crate) fn response_timeout_ms(report_age_ms: Option<u64>) -> u64 {
     }
 }
 
-/// Whether the mount's current source has sent nothing since a new source connected, which was `waited_ms` ago.
+/// Whether the mount's current source has sent nothing in the last `waited_ms`.
 #[must_use]
 pub fn is_idle_since(answer: HolderResponse, waited_ms: u64) -> bool {
     matches!(answer, HolderResponse::Responded { has_source: true, source_idle_ms, .. } if source_idle_ms >= waited_ms)

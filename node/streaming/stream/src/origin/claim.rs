@@ -246,7 +246,8 @@ async fn until_store_is_late(ctx: &Context, deadline: Instant) {
     }
 }
 
-/// Decides whether the newcomer may take the mount. Queries the holder for at most three seconds.
+/// Decides whether the newcomer may take the mount. Waits up to three seconds for the holder's first response, and as
+/// long again for its source to send.
 async fn decision(
     claims: &Claims,
     live: &LiveMount,
@@ -266,12 +267,13 @@ async fn decision(
     }
     // This clock stops while the process is suspended, so a suspension does not count as time without a response.
     let (clock, asked_ms) = (ctx.logs.clock(), |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
-    let began = clock.now();
+    let (began, mut responds_since) = (clock.now(), None::<Duration>);
     loop {
         if ctx.raft.catalog().origins.get(live.name()).map(|claim| claim.epoch) != Some(present.epoch) {
             return Decision::Retry;
         }
-        let waited = clock.now().saturating_sub(began);
+        // A holder that wakes from a pause reads old data as it responds. Only later data shows a working source.
+        let waited = responds_since.map_or(Duration::ZERO, |since| clock.now().saturating_sub(since + CHECK_INTERVAL));
         let heard = ctx.view.now().loads.get(&holder).map(|heard| heard.net_age_ms(me));
         let answer = if holder == me {
             // The caller has this node's source slot, so no other source is connected here.
@@ -279,12 +281,14 @@ async fn decision(
         } else {
             match claims.elsewhere().query_holder(holder, live).await {
                 HolderResponse::NoResponse { .. } => {
-                    HolderResponse::NoResponse { waited_ms: asked_ms(clock.now().saturating_sub(began)) }
+                    let waited = clock.now().saturating_sub(responds_since.unwrap_or(began));
+                    HolderResponse::NoResponse { waited_ms: asked_ms(waited) }
                 }
                 answer => answer,
             }
         };
         let is_unanswered = matches!(answer, HolderResponse::NoResponse { .. });
+        responds_since = responds_since.or((!is_unanswered).then(|| clock.now()));
         if is_unanswered && urgency == Urgency::Normal && is_only_link_broken(&ctx.view.now(), live.name(), present) {
             return Decision::Busy;
         }
