@@ -17,6 +17,25 @@ const BUFFER_TOLERANCE_MS: u64 = 2_000;
 pub(crate) const TITLE_DELAY_MS: u64 = 6_000;
 /// A listener with less audio than this has nothing left to lose.
 const NEARLY_DRY_MS: u64 = 1_000;
+/// A second fault this soon after the first may cause a gap (`docs/reference/sources.md`).
+const RECOVERY_MS: u64 = 8_000;
+/// The longest such gap: the time to notice a dead node and to replace it.
+const SECOND_FAULT_GAP_MS: u64 = 2_500;
+/// A shorter fault starts no fallback, and leaves enough audio for a second fault.
+const LONG_FAULT_MS: u64 = 2_000;
+/// With a longer burst, HLS players can run dry before the fallback starts (`docs/streaming/latency.md`).
+const HLS_BURST_MS_MAX: u64 = 8_000;
+/// The longest interruption that leaves every HLS player enough audio.
+const HLS_OUTAGE_MS_MAX: u64 = 6_500;
+
+/// Each side of a partition plays on by itself, and so does a node after its pause.
+fn splits(kind: &FaultKind) -> bool {
+    matches!(kind, FaultKind::Pause(_) | FaultKind::Partition(_) | FaultKind::OneWay(..))
+}
+
+fn is_of_source(kind: &FaultKind) -> bool {
+    matches!(kind, FaultKind::Stall(..) | FaultKind::Absence(_))
+}
 
 /// The circumstances of a symptom.
 pub(crate) struct Situation<'a> {
@@ -38,13 +57,33 @@ impl Situation<'_> {
         self.has(|kind| [FaultKind::Kill(node), FaultKind::PowerCut(node)].contains(kind))
     }
 
-    /// Whether a fault can have kept the mount's sources from a node.
-    fn may_lack_source(&self) -> bool {
-        self.has(|kind| match kind {
+    /// Whether the fault can keep the mount's sources from a node.
+    fn may_stop_audio(&self, kind: &FaultKind) -> bool {
+        match kind {
             FaultKind::Stall(letter, _) | FaultKind::Absence(letter) => self.own_source(*letter).is_some(),
             FaultKind::WrongClock(..) => false,
             _ => true,
-        })
+        }
+    }
+
+    fn may_lack_source(&self) -> bool {
+        self.has(|kind| self.may_stop_audio(kind))
+    }
+
+    /// The faults that can keep the mount's sources from a node for at least this long.
+    fn outages(&self, length_ms: u64) -> impl Iterator<Item = &Fault> {
+        let stops = move |it: &&Fault| it.until_ms - it.from_ms >= length_ms && self.may_stop_audio(&it.kind);
+        self.faults.iter().copied().filter(stops).filter(|it| !matches!(it.kind, FaultKind::Degrade(..)))
+    }
+
+    /// Whether a node has just failed while the default buffers were low, because a source had stopped shortly before.
+    fn is_second_fault(&self) -> bool {
+        let is_soon_after = |first: &Fault, at_ms: u64| (first.from_ms..first.from_ms + RECOVERY_MS).contains(&at_ms);
+        let mut recent = self.outages(0).filter(|it| !is_of_source(&it.kind) && is_soon_after(it, self.now_ms));
+        self.mount.burst_s.is_none()
+            && recent.any(|second| {
+                self.outages(LONG_FAULT_MS).any(|it| is_of_source(&it.kind) && is_soon_after(it, second.from_ms))
+            })
     }
 
     fn is_of_show(&self, title: &str) -> bool {
@@ -61,9 +100,7 @@ impl Situation<'_> {
         let node = listener.node;
         let has_no_audio =
             self.mount.fallback == Fallback::None && self.mount.playout.is_none() && self.may_lack_source();
-        // Each side of a partition plays on by itself, and so does a node after its pause.
-        let is_split =
-            self.has(|kind| matches!(kind, FaultKind::Pause(_) | FaultKind::Partition(_) | FaultKind::OneWay(..)));
+        let is_split = self.has(splits);
         match symptom {
             Symptom::Undecodable(_) | Symptom::Skipped(_) => false,
             // ICY can send a show's first title with the last chunk of playout.
@@ -73,8 +110,9 @@ impl Situation<'_> {
             Symptom::Rejected(_) => self.has_died(node) || has_no_audio,
             Symptom::Disconnected(buffered_ms) => self.has_died(node) || (has_no_audio && *buffered_ms < NEARLY_DRY_MS),
             Symptom::Dry(_) if self.mount.has_low_latency => false,
-            Symptom::Dry(_) => {
+            Symptom::Dry(length_ms) => {
                 self.has(|kind| *kind == FaultKind::Pause(node))
+                    || (*length_ms < SECOND_FAULT_GAP_MS && self.is_second_fault())
                     || (!self.mount.is_protected() && self.may_lack_source())
             }
             // A fallback mount starts with older audio each time.
@@ -91,7 +129,16 @@ impl Situation<'_> {
     pub(crate) fn excuses_hls(&self, nodes: Host, symptom: &Symptom) -> bool {
         let has_no_node = nodes == 1 && (self.has_died(1) || self.has(|kind| *kind == FaultKind::Pause(1)));
         let has_no_audio = !self.mount.is_protected() && self.may_lack_source();
-        !matches!(symptom, Symptom::Undecodable(_)) && (has_no_node || has_no_audio)
+        let has_other_format = matches!((self.mount.format, self.mount.fallback), (Format::Video(_), Fallback::File))
+            && self.outages(LONG_FAULT_MS).any(|it| splits(&it.kind));
+        let has_late_fallback =
+            self.mount.burst_ms() > HLS_BURST_MS_MAX && self.outages(HLS_OUTAGE_MS_MAX).next().is_some();
+        match symptom {
+            Symptom::Undecodable(_) => false,
+            Symptom::Dry(_) if has_late_fallback => true,
+            Symptom::Dry(_) | Symptom::Skipped(_) if has_other_format => true,
+            _ => has_no_node || has_no_audio,
+        }
     }
 
     /// Checks a listener at the end of an episode.
