@@ -79,7 +79,8 @@ soak_media() {
     for n in {1..8}; do
         folder=Music
         ((n < 7)) || folder=Mix
-        run 1 "mkdir -p $folder && $ffmpeg -i $SOAK_TONE -t $((20 + 3 * n)) -af afade=d=1 \
+        # Without the fade at its end, a track that ends just before a show would look like lost audio.
+        run 1 "mkdir -p $folder && $ffmpeg -i $SOAK_TONE -t $((20 + 3 * n)) -af afade=d=1,afade=t=out:st=$((19 + 3 * n)):d=1 \
             -metadata artist=Artist$n -metadata title=$folder$n $folder/$n.flac"
     done
     local mp3='-t 90 -ac 2 -reservoir 0 -compression_level 9 -write_xing 0'
