@@ -70,8 +70,7 @@ part_arm64() {
 install_emulated() {
     local packages=("$PACKAGES"/autoradio-server_*_arm64.deb) qemu folder name
     [[ -f ${packages[0]} ]] || fail "no package for arm64: pass --packages with the folder that scripts/release wrote"
-    qemu=$(command -v qemu-aarch64) || fail "install qemu-user"
-    [[ -d /usr/aarch64-linux-gnu/lib ]] || fail "install libc6-arm64-cross and libgcc-s1-arm64-cross"
+    qemu=$(command -v qemu-aarch64)
     run you "dpkg-deb --field ${packages[0]} Depends" 'libc6 \(.*libgcc-s1 \('
 
     folder=/proc/$(init_of "$1")/root/opt/arm64
