@@ -58,8 +58,9 @@ fn one_node_transcodes_and_another_after_its_death() {
         let witness = holder % 3 + 1;
         cluster.kill(holder);
         let killed = Instant::now();
-        let (next, _) = wait_until("another node's", TIMEOUT, || only_one(&transcoders(&cluster)));
-        assert_ne!(next, holder);
+        // The killed node's Liquidsoap may take a moment to end.
+        let successor = || only_one(&transcoders(&cluster)).filter(|next| *next != holder);
+        let (next, _) = wait_until("another node's", TIMEOUT, successor);
         let is_heard = || (cluster.origin(witness, "/low.mp3")? == format!("host{next}")).then_some(());
         wait_until("on air there", TIMEOUT, is_heard);
         record_time(&format!("kill {kill}: another transcoder is on air"), killed.elapsed(), MOVE_GOAL);
