@@ -21,7 +21,7 @@ pub(crate) use self::crc::POLYNOMIAL;
 pub(crate) use chain::{STREAMS_MAX, Stream, streams};
 pub(crate) use codec::Codec;
 pub(crate) use comments::title_of;
-pub(crate) use page::{Page, PageFields, packet_heads, packets, pages};
+pub(crate) use page::{Page, PageFields, packet_heads, packets, page_id, pages};
 
 use page::{PageMatch, find};
 

@@ -4,6 +4,7 @@
 use super::{EpochStart, MountLog, Progress};
 use crate::{
     Container, Frame, FrameKind, Position,
+    ogg::page_id,
     playout::{micros, missing_after_fork},
 };
 
@@ -16,6 +17,8 @@ pub struct CopyEnd {
     pub leads_us: (i64, i64),
     /// The sender's progress at `position`, if that frame came from `radioctl send`.
     pub progress: Option<Progress>,
+    /// See [`MountLog::page_id`]. `None` from an earlier release.
+    pub page_id: Option<u64>,
 }
 
 /// The starting point of the frames for a copy.
@@ -47,9 +50,18 @@ impl MountLog {
         self.newest_progress().filter(|_| !self.ends_with_fallback())
     }
 
+    /// The serial number and sequence number of the last Ogg page with audio, up to a position. `None` in other formats.
+    #[must_use]
+    pub fn page_id(&self, upto: Position) -> Option<u64> {
+        let page = self.frames.range(..=upto).rfind(|frame| frame.duration_us > 0)?;
+        let is_ogg = self.container(page.position.epoch) == Some(Container::Ogg);
+        page_id(&page.data).filter(|_| is_ogg)
+    }
+
     /// Chooses where a copy resumes. If the copy has played other audio, this log's audio for that time is left out.
     #[must_use]
-    pub fn resume_point(&self, CopyEnd { position: end, leads_us: (own_us, copy_us), progress }: CopyEnd) -> Resume {
+    pub fn resume_point(&self, copy: CopyEnd) -> Resume {
+        let CopyEnd { position: mut end, leads_us: (own_us, copy_us), progress, page_id } = copy;
         if self.contains(end) {
             return Resume::After(end);
         }
@@ -63,7 +75,12 @@ impl MountLog {
             let later = self.frames.iter().rev().take_while(|frame| frame.position > end);
             let mut marks = later.filter_map(|frame| self.progress_at(frame.position));
             match marks.find(|mark| (mark.sender, mark.next) == (theirs.sender, theirs.next)) {
-                Some(same) => return Resume::After(same.position),
+                Some(same) if page_id.is_none_or(|theirs| self.page_id(same.position) == Some(theirs)) => {
+                    return Resume::After(same.position);
+                }
+                // The logs had forked before, so the same Ogg pages have other numbers and times in each. That holds
+                // even in a chain that both began with the same headers, so the copy needs a later chain.
+                Some(same) => end = same.position,
                 None if own.next < theirs.next => return Resume::Later,
                 None => {}
             }

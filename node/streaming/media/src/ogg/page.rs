@@ -78,6 +78,11 @@ fn checksum(page: &[u8]) -> Option<u32> {
     Some(crc::update(crc::update(crc::update(0, before), &[0; 4]), after))
 }
 
+/// A page's serial number and sequence number, as one value.
+pub(crate) fn page_id(page: &[u8]) -> Option<u64> {
+    field(page, AT_SERIAL).map(u64::from_le_bytes)
+}
+
 /// Looks for a page at the start of `data`. A page with a wrong checksum counts as junk up to the next capture pattern.
 pub(crate) fn find(data: &[u8]) -> PageMatch {
     let prefix = data.len().min(CAPTURE.len());

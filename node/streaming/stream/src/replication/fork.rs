@@ -34,7 +34,8 @@ pub(super) async fn resume_after(
         let (own_us, copy_us) =
             (live.playout().lead_us().unwrap_or(0), lead_us.saturating_sub(micros(began.elapsed())));
         let leads_us = (own_us, if request.is_tail { copy_us.min(own_us) } else { copy_us });
-        match live.with_log(|log| log.resume_point(CopyEnd { position, leads_us, progress })) {
+        let copy = CopyEnd { position, leads_us, progress, page_id: request.page_id };
+        match live.with_log(|log| log.resume_point(copy)) {
             Resume::After(after) => return Ok(after),
             _ if request.is_tail => return Err(Status::failed_precondition("the logs have forked")),
             Resume::NeedsChain if !std::mem::replace(&mut has_asked, true) => request_merge(ctx, live).await?,

@@ -36,6 +36,7 @@ pub(super) fn request(live: &LiveMount) -> SubscribeRequest {
         after: live.newest().map(position_to_wire),
         lead_us: live.playout().with_listener_clock(|listeners, log, now| listeners.lead_us(log, now)),
         progress: live.with_log(MountLog::sender_progress).map(progress_to_wire),
+        page_id: live.with_log(|log| log.page_id(log.sender_progress()?.position)),
         created: live.created(),
         is_compact: true,
         ..SubscribeRequest::default()

@@ -24,7 +24,7 @@ fn log(content_type: &str, epochs: &[(u64, &str)]) -> MountLog {
 }
 
 fn copy(position: Position, missing_us: i64) -> CopyEnd {
-    CopyEnd { position, leads_us: (0, -missing_us), progress: None }
+    CopyEnd { position, leads_us: (0, -missing_us), progress: None, page_id: None }
 }
 
 #[test]
@@ -55,6 +55,23 @@ fn frames_that_a_sender_has_resent_are_left_out() {
     assert_eq!(former.joint(start, &frames(5, 2, "cc"), None, Some(next)), Joint::Seamless);
     let ahead = CopyEnd { progress: Some(Progress { next: 9, ..next }), ..end };
     assert_eq!(upstream.resume_point(ahead), Resume::Later);
+}
+
+#[test]
+fn resent_ogg_pages_with_other_numbers_need_a_later_chain() {
+    for opening in ["", "H"] {
+        let seq = opening.len() as u64;
+        let sent = |epoch, page: [u8; 27]| {
+            let mut log = log("audio/ogg", &[(1, "HJ"), (epoch, opening)]);
+            log.mark_progress(Progress { position: at(epoch, seq), sender: 7, next: 1 });
+            log.append(Frame { data: page.to_vec().into(), ..frames(epoch, seq, "J").remove(0) }).unwrap();
+            log
+        };
+        let (former, end) = (sent(3, [1; 27]), at(3, seq));
+        let end = CopyEnd { progress: former.sender_progress(), page_id: former.page_id(end), ..copy(end, 0) };
+        assert_eq!(sent(5, [1; 27]).resume_point(end), Resume::After(at(5, seq)));
+        assert_eq!(sent(5, [2; 27]).resume_point(end), Resume::NeedsChain);
+    }
 }
 
 #[test]
