@@ -12,7 +12,7 @@ use autoradio_machine::{Claim, MountName, NodeId, hex_id};
 use autoradio_media::Position;
 use autoradio_placement::{
     ClusterView,
-    deadline::millis,
+    deadline::{REVIEW_INTERVAL, millis},
     tree::Topology,
     upstream::{CopyState, Failure, UpstreamChoice},
 };
@@ -124,6 +124,11 @@ impl Follower {
 
     fn has_recent_frame(&self) -> bool {
         self.live.idle_for().is_some_and(|idle| idle < FRAME_INTERVAL_MAX)
+    }
+
+    /// Whether the next frame is overdue by a whole review interval.
+    pub(super) fn has_stalled(&self) -> bool {
+        self.live.idle_for().is_none_or(|idle| idle >= REVIEW_INTERVAL + self.live.player_buffer(None).frame)
     }
 
     /// Whether a timeout is running: the backoff of an upstream, the wait for a contested claim, or a possible stall.

@@ -25,6 +25,8 @@ pub(super) struct Lags {
     /// Of the audio from any peer. It counts only if the video lags too, which shows that this node's own link is full.
     pub(super) any_audio_ms: u32,
     pub(super) video_ms: u32,
+    /// Whether any lagging audio has stopped arriving. That shows an outage, because a full link still carries some.
+    pub(super) is_audio_stalled: bool,
 }
 
 /// Whether video is paused, and for how long.
@@ -63,6 +65,7 @@ impl VideoPause {
         let audio_ms = if self.is_paused() || lags.video_ms >= LAG_MS_MAX { lags.any_audio_ms } else { lags.audio_ms };
         self.peak.audio_ms = self.peak.audio_ms.max(audio_ms);
         self.peak.video_ms = self.peak.video_ms.max(lags.video_ms);
+        self.peak.is_audio_stalled |= lags.is_audio_stalled;
         if now_ms >= self.next_review_ms {
             self.next_review_ms = now_ms + millis(REVIEW_INTERVAL);
             self.review(now_ms);
@@ -70,7 +73,7 @@ impl VideoPause {
     }
 
     fn review(&mut self, now_ms: u64) {
-        let Lags { audio_ms: lag_ms, video_ms, .. } = std::mem::take(&mut self.peak);
+        let Lags { audio_ms: lag_ms, video_ms, is_audio_stalled, .. } = std::mem::take(&mut self.peak);
         let (before_ms, has_caught_up) = (std::mem::replace(&mut self.lag_ms, lag_ms), lag_ms < CAUGHT_UP_MS);
         if self.is_paused() {
             self.resumed_ms = now_ms;
@@ -82,8 +85,9 @@ impl VideoPause {
             _ => lag_ms >= LAG_MS_MAX && (is_relapse || before_ms >= CAUGHT_UP_MS),
         };
         // On a full link, the lag grows more slowly than time passes. A jump is the backlog of an outage.
+        let is_growing = !is_audio_stalled && (1..=LAG_MS_MAX).contains(&lag_ms.saturating_sub(before_ms));
         self.state = match self.state {
-            State::Running if is_late && (1..=LAG_MS_MAX).contains(&lag_ms.saturating_sub(before_ms)) => {
+            State::Running if is_late && is_growing => {
                 self.pause_ms = if is_relapse { (self.pause_ms * 2).min(PAUSE_MS.1) } else { PAUSE_MS.0 };
                 State::Paused { until_ms: now_ms + self.pause_ms, helped_ms: now_ms, least_ms: lag_ms }
             }
@@ -103,7 +107,7 @@ mod tests {
     use super::*;
 
     fn lags(audio_ms: u32, video_ms: u32) -> Lags {
-        Lags { audio_ms, any_audio_ms: audio_ms, video_ms }
+        Lags { audio_ms, any_audio_ms: audio_ms, video_ms, is_audio_stalled: false }
     }
 
     #[test]
@@ -121,6 +125,16 @@ mod tests {
     fn backlog_of_an_outage_causes_no_pause() {
         let mut pause = VideoPause::default();
         (0..).zip([0, 12_000, 0]).for_each(|(step, lag_ms)| pause.record(step * 1_000, lags(lag_ms, lag_ms)));
+        assert!(!pause.is_paused());
+    }
+
+    #[test]
+    fn audio_that_has_stopped_arriving_causes_no_pause() {
+        let mut pause = VideoPause::default();
+        for (now_ms, lag_ms) in [(0, 4_000), (900, 5_000)] {
+            pause.record(now_ms, Lags { is_audio_stalled: true, ..lags(lag_ms, lag_ms) });
+        }
+        pause.record(1_000, Lags::default());
         assert!(!pause.is_paused());
     }
 
