@@ -74,6 +74,10 @@ impl PeerQueries for Replication {
                 std::future::pending::<Infallible>().await
             } => match never {},
         };
+        // No other node could fetch those frames either. Their node leaves out what a sender resends.
+        if has_forked.is_cancelled() {
+            return Tail::Complete;
+        }
         // Check the load reports too, because a node that did not respond in time may have a longer log.
         let reported =
             lag::furthest(&ctx.view.now(), live.name(), former).map(|(_, (epoch, seq))| Position { epoch, seq });
