@@ -176,6 +176,9 @@ fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previou
         if live.live() {
             let audio_ms = now_ms.saturating_sub(idle.as_millis() as u64);
             tracker.update(&Poll { history, mount, previous_ms, now_ms }, audio_ms, segments);
+        } else if live.copying().is_leftover() && !tracker.content.is_own {
+            // This node has stopped copying the mount, so the end of its log does not date the next audio.
+            trackers.remove(mount);
         } else {
             tracker.go_off_air();
         }

@@ -100,7 +100,7 @@ impl CopyStatus {
 
     /// Whether this node is about to stop copying the log. See
     /// [`MountLoad::is_leftover`](autoradio_placement::MountLoad::is_leftover).
-    pub(crate) fn is_leftover(&self) -> bool {
+    pub fn is_leftover(&self) -> bool {
         self.is_leftover.load(Ordering::Relaxed)
     }
 
