@@ -9,7 +9,7 @@ use autoradio_machine::{
 
 use crate::{
     ClusterView,
-    deadline::{RESPONSE_TIME, REVIEW_INTERVAL, millis},
+    deadline::{CHECK_INTERVAL, RESPONSE_TIME, REVIEW_INTERVAL, millis},
     eligibility::{LIVENESS_TIMEOUT_MS, is_alive},
     fallback::is_received,
     link,
@@ -118,10 +118,38 @@ pub(crate) fn response_timeout_ms(report_age_ms: Option<u64>) -> u64 {
     }
 }
 
-/// Whether the mount's current source has sent nothing in the last `waited_ms`.
-#[must_use]
-pub fn is_idle_since(answer: HolderResponse, waited_ms: u64) -> bool {
-    matches!(answer, HolderResponse::Responded { has_source: true, source_idle_ms, .. } if source_idle_ms >= waited_ms)
+/// Times the requests that one claim sends to a mount's holder. All times are on the caller's monotonic clock.
+#[derive(Clone, Copy, Debug)]
+pub struct HolderWait {
+    began: Duration,
+    first_response: Option<Duration>,
+}
+
+impl HolderWait {
+    /// Begins the wait.
+    #[must_use]
+    pub fn new(now: Duration) -> Self {
+        Self { began: now, first_response: None }
+    }
+
+    /// Records the result of a request. If the holder did not respond, the result gets the time that was waited.
+    pub fn record(&mut self, now: Duration, response: HolderResponse) -> HolderResponse {
+        if let HolderResponse::NoResponse { .. } = response {
+            let waited = now.saturating_sub(self.first_response.unwrap_or(self.began));
+            return HolderResponse::NoResponse { waited_ms: millis(waited) };
+        }
+        self.first_response.get_or_insert(now);
+        response
+    }
+
+    /// Whether the holder's source has sent nothing between the holder's first response and the request at `sent`.
+    /// A holder that wakes from a pause reads old data as it responds, so only later data shows a working source.
+    #[must_use]
+    pub fn is_source_idle(self, sent: Duration, response: HolderResponse) -> bool {
+        let since = self.first_response.map_or(sent, |first| first + CHECK_INTERVAL);
+        let HolderResponse::Responded { has_source: true, source_idle_ms, .. } = response else { return false };
+        source_idle_ms >= millis(sent.saturating_sub(since))
+    }
 }
 
 /// Decides whether a new source takes over the mount because its rank is higher than the current source's.
@@ -270,10 +298,19 @@ mod tests {
         assert!(!may_be_reconnect(&holder, &origin("192.0.2.7", "Mixxx")));
         assert!(may_be_reconnect(&origin("192.0.2.7", ""), &origin("192.0.2.7", "")));
         assert!(!may_be_reconnect(&holder, &Origin { dj: "anna".into(), ..holder.clone() }));
-        let answered = |source_idle_ms| HolderResponse::Responded { has_source: true, source_idle_ms, epoch: 17 };
-        assert!(is_idle_since(answered(900), 0) && is_idle_since(answered(1_400), 500));
-        assert!(!is_idle_since(answered(20), 100), "the holder is still sending, so it is a different source");
-        assert!(!is_idle_since(HolderResponse::Exited, 0));
+    }
+
+    #[test]
+    fn data_that_a_holder_reads_after_its_pause_shows_no_working_source() {
+        let (ms, mut wait) = (Duration::from_millis, HolderWait::new(Duration::ZERO));
+        let idle_for = |source_idle_ms| HolderResponse::Responded { has_source: true, source_idle_ms, epoch: 17 };
+        let no_response = |waited_ms| HolderResponse::NoResponse { waited_ms };
+        assert_eq!(wait.record(ms(1_500), no_response(0)), no_response(1_500));
+        assert_eq!(wait.record(ms(2_000), idle_for(0)), idle_for(0));
+        assert!(wait.is_source_idle(ms(1_600), idle_for(0)) && wait.is_source_idle(ms(2_500), idle_for(450)));
+        assert!(!wait.is_source_idle(ms(2_500), idle_for(20)), "the holder is still sending");
+        assert!(!wait.is_source_idle(ms(2_500), HolderResponse::Exited));
+        assert_eq!(wait.record(ms(3_000), no_response(0)), no_response(1_000));
     }
 
     #[test]

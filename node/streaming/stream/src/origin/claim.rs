@@ -9,7 +9,7 @@ use autoradio_placement::{
     deadline::{CHECK_INTERVAL, RETRY_BACKOFF},
     eligibility::{can_supply, has_fresh_report},
     takeover::{
-        Decision, HolderResponse, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved, is_idle_since,
+        Decision, HolderResponse, HolderWait, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved,
         is_only_link_broken, may_be_reconnect, outlives_restart, stalled_ms,
     },
     transcode::by_lease,
@@ -266,29 +266,21 @@ async fn decision(
         return Decision::Busy;
     }
     // This clock stops while the process is suspended, so a suspension does not count as time without a response.
-    let (clock, asked_ms) = (ctx.logs.clock(), |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX));
-    let (began, mut responds_since) = (clock.now(), None::<Duration>);
+    let clock = ctx.logs.clock();
+    let mut wait = HolderWait::new(clock.now());
     loop {
         if ctx.raft.catalog().origins.get(live.name()).map(|claim| claim.epoch) != Some(present.epoch) {
             return Decision::Retry;
         }
-        // A holder that wakes from a pause reads old data as it responds. Only later data shows a working source.
-        let waited = responds_since.map_or(Duration::ZERO, |since| clock.now().saturating_sub(since + CHECK_INTERVAL));
-        let heard = ctx.view.now().loads.get(&holder).map(|heard| heard.net_age_ms(me));
+        let (sent, heard) = (clock.now(), ctx.view.now().loads.get(&holder).map(|heard| heard.net_age_ms(me)));
         let answer = if holder == me {
             // The caller has this node's source slot, so no other source is connected here.
             HolderResponse::Responded { has_source: false, source_idle_ms: 0, epoch: present.epoch }
         } else {
-            match claims.elsewhere().query_holder(holder, live).await {
-                HolderResponse::NoResponse { .. } => {
-                    let waited = clock.now().saturating_sub(responds_since.unwrap_or(began));
-                    HolderResponse::NoResponse { waited_ms: asked_ms(waited) }
-                }
-                answer => answer,
-            }
+            claims.elsewhere().query_holder(holder, live).await
         };
+        let answer = wait.record(clock.now(), answer);
         let is_unanswered = matches!(answer, HolderResponse::NoResponse { .. });
-        responds_since = responds_since.or((!is_unanswered).then(|| clock.now()));
         if is_unanswered && urgency == Urgency::Normal && is_only_link_broken(&ctx.view.now(), live.name(), present) {
             return Decision::Busy;
         }
@@ -298,8 +290,7 @@ async fn decision(
         let urgent = by_urgency(present, newcomer, answer).filter(|_| urgency == Urgency::BuffersLow);
         match urgent.unwrap_or_else(|| decide(claim, me, heard, answer.net_of(ctx.peers.round_trip(holder)))) {
             Decision::Retry => {}
-            Decision::Busy
-                if may_be_reconnect(&present.origin, newcomer) && is_idle_since(answer, asked_ms(waited)) => {}
+            Decision::Busy if may_be_reconnect(&present.origin, newcomer) && wait.is_source_idle(sent, answer) => {}
             decided => return decided,
         }
         sleep(jittered(CHECK_INTERVAL)).await;
