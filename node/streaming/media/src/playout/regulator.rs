@@ -306,7 +306,11 @@ impl Regulator {
     /// sender with a new stream has none.
     #[must_use]
     pub fn may_resend(&self) -> bool {
-        !self.is_covered && (self.resends || matches!(self.kind, SourceKind::Live | SourceKind::Segmented))
+        self.will_resend() || (!self.is_covered && matches!(self.kind, SourceKind::Live | SourceKind::Segmented))
+    }
+
+    fn will_resend(&self) -> bool {
+        self.resends && !self.is_covered
     }
 
     /// Whether the source missed air time because it was replaced or stalled, and has not been on air since.
@@ -360,7 +364,7 @@ impl Regulator {
     /// the source has missed, or requests filler audio if there is a gap.
     fn join(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
         let arrivals = self.arrivals.filter(|_| self.has_queued())?;
-        let resends = self.resends && !self.is_covered;
+        let resends = self.will_resend();
         if !resends || self.kind != SourceKind::LiveSender {
             clock.limit_deficit(now, buffer.max.max(arrivals.frame));
         }
