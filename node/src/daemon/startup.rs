@@ -108,6 +108,7 @@ fn icecast_context(context: &Context) -> autoradio_icecast::Context {
         problems: context.metrics.stream.problems.clone(),
         metrics: context.metrics.icecast.clone(),
         stop: context.stop.clone(),
+        handover: context.http.handover.frozen.clone(),
         supervisor: context.supervisor.clone(),
     }
 }

@@ -64,6 +64,7 @@ pub(super) struct ChildSupervisor {
     pub(super) state: SharedState,
     pub(super) starts: prometheus_client::metrics::counter::Counter,
     pub(super) stop: CancellationToken,
+    pub(super) handover: CancellationToken,
     /// [`HEALTH_CHECK_INTERVAL`], except in tests.
     pub(super) health_check_interval: Duration,
 }
@@ -193,6 +194,10 @@ impl ChildSupervisor {
             tokio::select! {
                 ended = child.wait() => return RunOutcome::Exited(describe_exit(ended)),
                 () = self.stop.cancelled() => {
+                    // Icecast needs about a second to exit, and the node's own listeners get no audio meanwhile.
+                    if self.handover.is_cancelled() {
+                        signal(NAME, child, Signal::KILL);
+                    }
                     terminate(NAME, child).await;
                     return RunOutcome::Stopped;
                 }

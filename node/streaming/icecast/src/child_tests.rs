@@ -14,6 +14,7 @@ struct Fixture {
     state: SharedState,
     starts: prometheus_client::metrics::counter::Counter,
     stop: CancellationToken,
+    handover: CancellationToken,
     config: watch::Sender<String>,
     listen: SocketAddr,
     task: Option<tokio::task::JoinHandle<()>>,
@@ -33,7 +34,7 @@ impl Fixture {
         fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).unwrap();
         let (config, receiver) = watch::channel("<first/>".to_owned());
-        let (state, stop) = (SharedState::default(), CancellationToken::new());
+        let (state, stop, handover) = (SharedState::default(), CancellationToken::new(), CancellationToken::new());
         let starts = prometheus_client::metrics::counter::Counter::default();
         let mut supervisor = ChildSupervisor {
             program: Program::new(path, dir.path().join("icecast")),
@@ -43,10 +44,11 @@ impl Fixture {
             state: state.clone(),
             starts: starts.clone(),
             stop: stop.clone(),
+            handover: handover.clone(),
             health_check_interval,
         };
         let task = Some(tokio::spawn(async move { supervisor.run().await }));
-        Self { dir, state, starts, stop, config, listen, task }
+        Self { dir, state, starts, stop, handover, config, listen, task }
     }
 
     /// Starts a script that creates the file `started`, and waits until it counts as running. Also returns its port.
@@ -107,6 +109,16 @@ async fn reload_sends_sighup_and_stop_sends_sigterm() {
     timeout(TIMEOUT, fixture.task.take().unwrap()).await.expect("the supervisor stops").unwrap();
     assert_eq!(fixture.read_file("term"), "bye\n");
     assert_eq!(fixture.state.get(), State::Off);
+}
+
+#[tokio::test]
+async fn handover_kills_the_child_without_waiting_for_it() {
+    let script = "trap 'echo bye > term; exit 0' TERM; touch started; while :; do sleep 0.05; done";
+    let (mut fixture, _port) = Fixture::running(script).await;
+    fixture.handover.cancel();
+    fixture.stop.cancel();
+    timeout(TIMEOUT, fixture.task.take().unwrap()).await.expect("the supervisor stops").unwrap();
+    assert_eq!((fixture.read_file("term").as_str(), fixture.state.get()), ("", State::Off));
 }
 
 #[tokio::test]

@@ -43,6 +43,8 @@ pub struct Context {
     pub metrics: Arc<Metrics>,
     /// Cancelled when the node stops.
     pub stop: CancellationToken,
+    /// Cancelled before `stop` if the node hands its connections to its next process.
+    pub handover: CancellationToken,
     /// Restarts tasks that must run for as long as the node does.
     pub supervisor: Supervisor,
 }

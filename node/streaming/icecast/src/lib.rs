@@ -100,6 +100,7 @@ pub fn start(ctx: &Context) -> Result<Option<Icecast>, IcecastError> {
         state: ctx.metrics.icecast.clone(),
         starts: ctx.metrics.icecast_starts_total.clone(),
         stop: ctx.stop.clone(),
+        handover: ctx.handover.clone(),
         health_check_interval: child::HEALTH_CHECK_INTERVAL,
     };
     ctx.supervisor.supervise("Icecast supervisor", supervisor, |supervisor, stop| {

@@ -153,6 +153,7 @@ async fn fed_mount_plays_and_recovers_from_a_crash() {
         state: state.clone(),
         starts: Counter::default(),
         stop: stop.clone(),
+        handover: CancellationToken::new(),
         health_check_interval: child::HEALTH_CHECK_INTERVAL,
     };
     let supervising = tokio::spawn(async move { supervisor.run().await });
