@@ -17,7 +17,7 @@ pub struct CopyEnd {
     pub leads_us: (i64, i64),
     /// The sender's progress at `position`, if that frame came from `radioctl send`.
     pub progress: Option<Progress>,
-    /// See [`MountLog::page_id`]. `None` from an earlier release.
+    /// See [`MountLog::page_id`]. `None` without `progress`, and from an earlier release.
     pub page_id: Option<u64>,
 }
 
@@ -53,9 +53,13 @@ impl MountLog {
     /// The serial number and sequence number of the last Ogg page with audio, up to a position. `None` in other formats.
     #[must_use]
     pub fn page_id(&self, upto: Position) -> Option<u64> {
-        let page = self.frames.range(..=upto).rfind(|frame| frame.duration_us > 0)?;
+        let page = self.last_audio(upto)?;
         let is_ogg = self.container(page.position.epoch) == Some(Container::Ogg);
         page_id(&page.data).filter(|_| is_ogg)
+    }
+
+    fn last_audio(&self, upto: Position) -> Option<Frame> {
+        self.frames.range(..=upto).rfind(|frame| frame.duration_us > 0)
     }
 
     /// Chooses where a copy resumes. If the copy has played other audio, this log's audio for that time is left out.
@@ -80,7 +84,7 @@ impl MountLog {
                 }
                 // The logs had forked before, so the same Ogg pages have other numbers and times in each. That holds
                 // even in a chain that both began with the same headers, so the copy needs a later chain.
-                Some(same) => end = same.position,
+                Some(same) => end = self.last_audio(same.position).map_or(end, |page| page.position.max(end)),
                 None if own.next < theirs.next => return Resume::Later,
                 None => {}
             }

@@ -70,7 +70,12 @@ fn resent_ogg_pages_with_other_numbers_need_a_later_chain() {
         let (former, end) = (sent(3, [1; 27]), at(3, seq));
         let end = CopyEnd { progress: former.sender_progress(), page_id: former.page_id(end), ..copy(end, 0) };
         assert_eq!(sent(5, [1; 27]).resume_point(end), Resume::After(at(5, seq)));
-        assert_eq!(sent(5, [2; 27]).resume_point(end), Resume::NeedsChain);
+        let mut other = sent(5, [2; 27]);
+        assert_eq!(other.resume_point(end), Resume::NeedsChain);
+        // The headers of the next chain do not advance the sender's progress.
+        other.mark_progress(Progress { position: at(5, seq + 1), sender: 7, next: 1 });
+        other.append(frames(5, seq + 1, "H").remove(0)).unwrap();
+        assert_eq!(other.resume_point(end), Resume::After(at(5, seq)));
     }
 }
 
