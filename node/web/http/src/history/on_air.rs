@@ -176,8 +176,8 @@ fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previou
         if live.live() {
             let audio_ms = now_ms.saturating_sub(idle.as_millis() as u64);
             tracker.update(&Poll { history, mount, previous_ms, now_ms }, audio_ms, segments);
-        } else if live.copying().is_leftover() && !tracker.content.is_own {
-            // This node has stopped copying the mount, so the end of its log does not date the next audio.
+        } else if live.copying().is_leftover() && !tracker.content.is_own && catalog.origins.contains_key(mount) {
+            // The mount plays on without this node's copy, so the end of that copy does not date the next audio.
             trackers.remove(mount);
         } else {
             tracker.go_off_air();

@@ -98,7 +98,7 @@ impl CopyStatus {
         self.subscribers.load(Ordering::Relaxed) > 0
     }
 
-    /// Whether this node is about to stop copying the log. See
+    /// Whether this node no longer needs its copy of the log. See
     /// [`MountLoad::is_leftover`](autoradio_placement::MountLoad::is_leftover).
     pub fn is_leftover(&self) -> bool {
         self.is_leftover.load(Ordering::Relaxed)
