@@ -25,7 +25,7 @@ pub(super) struct Lags {
     /// Of the audio from any peer. It counts only if the video lags too, which shows that this node's own link is full.
     pub(super) any_audio_ms: u32,
     pub(super) video_ms: u32,
-    /// Whether any lagging audio has stopped arriving. That shows an outage, because a full link still carries some.
+    /// Whether all lagging audio has stopped arriving. That shows an outage, because a full link still carries some.
     pub(super) is_audio_stalled: bool,
 }
 
