@@ -10,7 +10,7 @@ use super::LiveMount;
 /// Whether a new origin has all frames that the reachable nodes have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tail {
-    /// No reachable node has frames that continue this node's log.
+    /// No reachable node has a longer log than this node, apart from a fork at the former holder.
     Complete,
     /// Another node has frames that could not be fetched in time.
     Incomplete,

@@ -74,10 +74,8 @@ impl PeerQueries for Replication {
                 std::future::pending::<Infallible>().await
             } => match never {},
         };
-        // No other node could fetch those frames either. Their node leaves out what a sender resends.
-        if has_forked.is_cancelled() {
-            return Tail::Complete;
-        }
+        // No node can continue a fork that only the former holder has.
+        let end = end.filter(|_| !has_forked.is_cancelled());
         // Check the load reports too, because a node that did not respond in time may have a longer log.
         let reported =
             lag::furthest(&ctx.view.now(), live.name(), former).map(|(_, (epoch, seq))| Position { epoch, seq });
