@@ -96,6 +96,7 @@ fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>, now: Inst
         if next.at <= now || (next.is_starved && has_listeners && live.newest() != next.newest) {
             let (newest, interval) = (live.newest(), LatencyProfile::of(mount).write_interval);
             live.feeds().seal(interval);
+            live.playout().with_listener_clock(|listeners, log, _| listeners.note_sent(log));
             should_notify |= live.feeds().listeners() > 0;
             let at = (next.at.min(now) + interval).max(now + interval / 2);
             *next = SealSchedule { at, newest, is_starved: newest == next.newest };

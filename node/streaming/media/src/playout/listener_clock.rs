@@ -17,6 +17,10 @@ const FADE_DIVISOR: i64 = 1_000;
 pub struct ListenerClock {
     /// The listeners' own clock and when it last advanced. `None` while it equals the log's clock.
     diverged: Option<(PlayoutClock, Duration)>,
+    /// The audio that was counted but not yet sent, in microseconds. It keeps no player going while the node is paused.
+    unsent_us: i64,
+    /// The log's clock when audio was last sent.
+    sent: PlayoutClock,
 }
 
 impl ListenerClock {
@@ -27,15 +31,24 @@ impl ListenerClock {
 
     /// Counts audio before it advances the `log`'s clock. A player that has missed more than `buffer` has paused.
     pub fn advance(&mut self, log: PlayoutClock, now: Duration, audio_us: i64, buffer: Duration) {
-        if log.deficit(now) > Some(buffer) {
+        // A source's initial burst does not advance the log's clock, and so makes up for no time without audio.
+        let advanced_us = log.lead_us(now).zip(self.sent.lead_us(now)).map_or(0, |(new, old)| new.saturating_sub(old));
+        let dry_lead_us = self.unsent_us.min(advanced_us.max(0)).saturating_sub(micros(buffer));
+        self.unsent_us = self.unsent_us.saturating_add(audio_us);
+        if log.lead_us(now).is_some_and(|lead_us| lead_us < dry_lead_us) {
             self.diverge(log, now);
         }
         let offset_us = self.offset_us(log, now);
         let Some((own, advanced)) = &mut self.diverged else { return };
         let fade_us = micros(now.saturating_sub(std::mem::replace(advanced, now))) / FADE_DIVISOR;
         own.shift(-offset_us.clamp(-fade_us, fade_us));
-        own.limit_deficit(now, buffer);
+        own.shift(own.lead_us(now).map_or(0, |lead_us| dry_lead_us.saturating_sub(lead_us).max(0)));
         own.advance(now, audio_us);
+    }
+
+    /// Records that all audio so far has been passed to the listeners.
+    pub fn note_sent(&mut self, log: PlayoutClock) {
+        (self.unsent_us, self.sent) = (0, log);
     }
 
     fn offset_us(self, log: PlayoutClock, now: Duration) -> i64 {
@@ -52,6 +65,7 @@ impl ListenerClock {
     /// Records that the listeners have skipped this much audio.
     pub fn skip(&mut self, audio: Duration) {
         self.diverged.iter_mut().for_each(|(own, _)| own.shift(-micros(audio)));
+        self.unsent_us = self.unsent_us.saturating_sub(micros(audio)).max(0);
     }
 
     /// The listeners' lead in microseconds, which the node sends when it subscribes. A large difference is left out,
@@ -134,12 +148,38 @@ mod tests {
     }
 
     #[test]
+    fn backlog_that_was_not_sent_before_a_pause_is_skipped_too() {
+        let surplus_after_pause = |was_sent: bool| {
+            let (mut listeners, woke) = (ListenerClock::default(), NOW + Duration::from_secs(4));
+            listeners.note_sent(clock(-4_000_000));
+            listeners.advance(clock(-4_000_000), NOW, 4_000_000, BUFFER.max);
+            let mut log = clock(0);
+            if was_sent {
+                listeners.note_sent(log);
+            }
+            listeners.advance(log, woke, 4_000_000, BUFFER.max);
+            log.advance(woke, 4_000_000);
+            listeners.surplus(log, woke)
+        };
+        assert_eq!([true, false].map(surplus_after_pause), [None, Some(Duration::from_secs(3))]);
+    }
+
+    #[test]
+    fn initial_burst_of_a_source_is_not_skipped() {
+        let mut listeners = ListenerClock::default();
+        listeners.note_sent(clock(0));
+        (0..12).for_each(|_| listeners.advance(clock(0), NOW, 1_000_000, BUFFER.max));
+        assert_eq!(listeners.surplus(clock(0), NOW), None);
+    }
+
+    #[test]
     fn drift_between_two_machines_causes_no_skip() {
         let (mut listeners, mut log) = (ListenerClock::default(), clock(0));
         listeners.diverge(log, NOW);
         for now in (1..100_000).map(|seconds| NOW + Duration::from_secs(seconds)) {
             listeners.advance(log, now, 1_000_200, BUFFER.max);
             log.set_lead(now, 0);
+            listeners.note_sent(log);
             assert_eq!(listeners.surplus(log, now), None);
         }
     }
