@@ -31,6 +31,9 @@ pub enum DemoError {
     /// An admin request failed.
     #[error("a request to the demo cluster failed: {0}")]
     Admin(String),
+    /// Too many nodes are dead for a change.
+    #[error("the cluster has no majority; press r to restart the dead nodes")]
+    NoMajority,
     /// The station needs ffmpeg.
     #[error(transparent)]
     Ffmpeg(#[from] autoradio_runtime::child::FfmpegError),

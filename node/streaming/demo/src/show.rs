@@ -30,8 +30,6 @@ use crate::{
 const TICK: Duration = Duration::from_millis(100);
 /// Interval between status lines when there is no terminal.
 const LINE_EVERY: Duration = Duration::from_secs(2);
-/// Timeout for a change requested by a key press. Without a majority the change never completes.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(2);
 /// The number of kills shown in the table.
 const MAX_KILLS: usize = 8;
 
@@ -175,7 +173,7 @@ impl<N: DemoNode> Demo<N> {
                 Some('q') => break,
                 _ => continue,
             };
-            // Show the error and keep running, so that the user can see a node without a majority reject changes.
+            // Show the error and keep running, so that the user can restart the dead nodes.
             self.note = done.err().map(|error| error.to_string());
         }
         Ok(())
@@ -194,10 +192,15 @@ impl<N: DemoNode> Demo<N> {
     }
 
     async fn renew_console_link(&mut self) -> Result<(), DemoError> {
-        let Some(node) = self.running_node() else { return Err(no_majority()) };
-        let link = timeout(COMMAND_TIMEOUT, admin::console_link(node)).await.map_err(|_| no_majority())??;
-        self.console_link = link;
+        self.console_link = admin::console_link(self.node_for_change()?).await?;
         Ok(())
+    }
+
+    /// The node that receives a change. Without a majority nothing is sent, because the node's error would depend on
+    /// whether it has noticed the deaths, and the change could still be applied after a restart.
+    fn node_for_change(&self) -> Result<usize, DemoError> {
+        let running = self.members.iter().filter(|member| member.is_running()).count();
+        self.running_node().filter(|_| running > NODES / 2).ok_or(DemoError::NoMajority)
     }
 
     /// The index of any running node, preferably the listeners' node.
@@ -249,11 +252,9 @@ impl<N: DemoNode> Demo<N> {
 
     /// Drains the origin, or puts the drained node back into service.
     async fn drain(&mut self) -> Result<(), DemoError> {
-        let drains = self.drained.is_none();
+        let (node, drains) = (self.node_for_change()?, self.drained.is_none());
         let Some(index) = self.drained.or_else(|| self.main_origin()) else { return Ok(()) };
-        let (Some(asked), Some(member)) = (self.running_node(), self.members.get(index)) else { return Ok(()) };
-        let done = timeout(COMMAND_TIMEOUT, admin::set_drained(asked, member.name(), drains)).await;
-        done.map_err(|_| no_majority())??;
+        admin::set_drained(node, self.members[index].name(), drains).await?;
         self.drained = drains.then_some(index);
         Ok(())
     }
@@ -303,8 +304,4 @@ impl<N: DemoNode> Demo<N> {
 
 fn mount_name(mount: &str) -> Result<MountName, DemoError> {
     MountName::parse(mount).map_err(|reason| DemoError::Admin(reason.into()))
-}
-
-fn no_majority() -> DemoError {
-    DemoError::Admin("the cluster has no majority; press r to restart the dead nodes".into())
 }
