@@ -108,7 +108,11 @@ impl PlayoutClock {
     /// Caps the amount of audio that listeners are behind (the deficit) at `max`. A player pauses when its buffer runs
     /// empty, so sending it all the missed audio would only add latency.
     pub fn limit_deficit(&mut self, now: Duration, max: Duration) {
-        self.end_us = self.end_us.map(|end| end.max(micros(now).saturating_sub(micros(max))));
+        self.raise_lead(now, -micros(max));
+    }
+
+    fn raise_lead(&mut self, now: Duration, least_us: i64) {
+        self.end_us = self.end_us.map(|end| end.max(micros(now).saturating_add(least_us)));
     }
 }
 

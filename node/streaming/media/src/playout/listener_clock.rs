@@ -42,7 +42,7 @@ impl ListenerClock {
         let Some((own, advanced)) = &mut self.diverged else { return };
         let fade_us = micros(now.saturating_sub(std::mem::replace(advanced, now))) / FADE_DIVISOR;
         own.shift(-offset_us.clamp(-fade_us, fade_us));
-        own.shift(own.lead_us(now).map_or(0, |lead_us| dry_lead_us.saturating_sub(lead_us).max(0)));
+        own.raise_lead(now, dry_lead_us);
         own.advance(now, audio_us);
     }
 
