@@ -9,7 +9,7 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use autoradio_cluster::peer::{Client, Lane};
 use autoradio_machine::NodeId;
-use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError, MountLog};
+use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError};
 use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use bytes::Bytes;
@@ -31,16 +31,20 @@ const OPEN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A request for everything after this node's newest frame.
 pub(super) fn request(live: &LiveMount) -> SubscribeRequest {
-    SubscribeRequest {
-        mount: live.name().to_string(),
-        after: live.newest().map(position_to_wire),
-        lead_us: live.playout().with_listener_clock(|listeners, log, now| listeners.lead_us(log, now)),
-        progress: live.with_log(MountLog::sender_progress).map(progress_to_wire),
-        page_id: live.with_log(|log| log.page_id(log.sender_progress()?.position)),
-        created: live.created(),
-        is_compact: true,
-        ..SubscribeRequest::default()
-    }
+    // All fields must describe the same frame, so they are read under one lock.
+    live.with_log(|log| {
+        let progress = log.sender_progress();
+        SubscribeRequest {
+            mount: live.name().to_string(),
+            after: log.newest().map(position_to_wire),
+            lead_us: live.playout().with_listener_clock(|listeners, clock, now| listeners.lead_us(clock, now)),
+            progress: progress.map(progress_to_wire),
+            page_id: progress.and_then(|progress| log.page_id(progress.position)),
+            created: live.created(),
+            is_compact: true,
+            ..SubscribeRequest::default()
+        }
+    })
 }
 
 /// Replicates from one node until the subscription ends, and returns the reason.
