@@ -24,7 +24,7 @@ use tokio::{
 };
 use tonic::{Code, Status};
 
-use super::{history, replicate};
+use super::{history, replicate, video_pause::CopyLag};
 use crate::{
     audio_connections::{ConnectionShare, Traffic},
     context::Context,
@@ -73,7 +73,7 @@ pub(super) struct Follower {
     traffic: Traffic,
     subscription: Option<Subscription>,
     /// The node of the current or last subscription.
-    pub(super) upstream: Option<NodeId>,
+    upstream: Option<NodeId>,
     /// The mount's claim at the time when the upstream was chosen.
     claim: Option<Claim>,
     /// Whether a newer claim is being ignored. See [`will_be_contested`].
@@ -126,20 +126,20 @@ impl Follower {
         self.live.idle_for().is_some_and(|idle| idle < FRAME_INTERVAL_MAX)
     }
 
-    /// Whether the next frame is overdue by a whole review interval.
-    pub(super) fn has_stalled(&self) -> bool {
-        self.live.idle_for().is_none_or(|idle| idle >= REVIEW_INTERVAL + self.live.player_buffer(None).frame)
-    }
-
     /// Whether a timeout is running: the backoff of an upstream, the wait for a contested claim, or a possible stall.
     pub(super) fn is_waiting(&self) -> bool {
         let has_failed = self.subscription.is_none() && self.claim.is_some();
         has_failed || self.is_contested || (self.choice.is_behind() && !self.has_recent_frame())
     }
 
+    pub(super) fn lag(&self, view: &ClusterView, now_ms: u64) -> CopyLag {
+        let (lag_ms, is_arriving) = (self.lag_ms(view, now_ms), is_arriving(&self.live, REVIEW_INTERVAL));
+        CopyLag { upstream: self.upstream, is_video: self.is_video(), lag_ms, is_arriving }
+    }
+
     /// How far the copy is behind its upstream. 0 for audio that video cannot have delayed: audio that stopped long ago,
     /// and a subscription that waits for its first frame, as for a merge epoch.
-    pub(super) fn lag_ms(&self, view: &ClusterView, now_ms: u64) -> u32 {
+    fn lag_ms(&self, view: &ClusterView, now_ms: u64) -> u32 {
         let Some((subscription, newest)) = self.subscription.as_ref().zip(self.live.newest()) else { return 0 };
         let copy = CopyState { view, mount: self.live.name(), newest: (newest.epoch, newest.seq), now_ms };
         let is_idle = self.live.is_stale() || subscription.after == Some(newest);
@@ -299,8 +299,12 @@ fn lag_ms(live: &LiveMount, copy: &CopyState<'_>, subscription: &Subscription) -
 /// Whether a new claim has a lower priority than the source whose frames are still arriving. Such a claim comes from
 /// the other side of a network partition, and the current source is about to reclaim the mount.
 fn will_be_contested(live: &LiveMount, followed: &Claim, new: &Claim) -> bool {
-    let frame = live.player_buffer(None).frame;
     new.origin.rank() < followed.origin.rank()
         && live.newest().is_some_and(|newest| newest.epoch == followed.epoch)
-        && live.idle_for().is_some_and(|silent| silent < FRAME_INTERVAL_MAX + frame)
+        && is_arriving(live, FRAME_INTERVAL_MAX)
+}
+
+/// Whether the log's next frame is overdue by less than `limit`.
+fn is_arriving(live: &LiveMount, limit: Duration) -> bool {
+    live.idle_for().is_some_and(|idle| idle < limit + live.player_buffer(None).frame)
 }

@@ -123,22 +123,12 @@ struct VideoState {
 impl VideoState {
     /// Returns the peers from which video is paused.
     fn update(&mut self, ctx: &Context, followers: &BTreeMap<MountName, Follower>, now_ms: u64) -> BTreeSet<NodeId> {
-        let senders = followers.values().filter(|it| it.is_video()).filter_map(|it| it.upstream);
-        let mut lags: BTreeMap<_, _> = senders.map(|node| (node, Lags::default())).collect();
-        let (view, has_video, mut any_audio_ms, mut is_arriving) = (ctx.view.now(), !lags.is_empty(), 0, false);
-        for follower in followers.values().filter(|_| has_video) {
-            let lag_ms = follower.lag_ms(&view, now_ms);
-            let (audio_ms, video_ms) = if follower.is_video() { (0, lag_ms) } else { (lag_ms, 0) };
-            any_audio_ms = audio_ms.max(any_audio_ms);
-            is_arriving |= audio_ms > 0 && !follower.has_stalled();
-            if let Some(worst) = follower.upstream.and_then(|node| lags.get_mut(&node)) {
-                (worst.audio_ms, worst.video_ms) = (audio_ms.max(worst.audio_ms), video_ms.max(worst.video_ms));
-            }
-        }
-        let is_audio_stalled = any_audio_ms > 0 && !is_arriving;
+        let (view, has_video) = (ctx.view.now(), followers.values().any(Follower::is_video));
+        let copies = followers.values().filter(|_| has_video).map(|follower| follower.lag(&view, now_ms));
+        let lags = Lags::by_video_upstream(&Vec::from_iter(copies));
         self.pauses.retain(|node, _| lags.contains_key(node));
         for (node, worst) in lags {
-            self.pauses.entry(node).or_default().record(now_ms, Lags { any_audio_ms, is_audio_stalled, ..worst });
+            self.pauses.entry(node).or_default().record(now_ms, worst);
         }
         let paused: BTreeSet<_> = self.pauses.iter().filter(|(_, it)| it.is_paused()).map(|(node, _)| *node).collect();
         if paused.is_empty() {

@@ -3,6 +3,9 @@
 //! Video has its own connections, but TCP shares a full link equally between connections. That is too little for a
 //! connection with many audio mounts.
 
+use std::collections::BTreeMap;
+
+use autoradio_machine::NodeId;
 use autoradio_placement::deadline::{REVIEW_INTERVAL, millis};
 
 /// Video pauses when audio lags this much and the lag is growing. Players have buffered about five times as much.
@@ -17,16 +20,43 @@ const PAUSE_MS: (u64, u64) = (3_500, 56_000);
 /// If the audio's lag has not fallen for this long during a pause, video is not the cause.
 const TRIAL_MS: u64 = 7_500;
 
+/// The replication lag of one mount.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CopyLag {
+    pub(super) upstream: Option<NodeId>,
+    pub(super) is_video: bool,
+    pub(super) lag_ms: u32,
+    pub(super) is_arriving: bool,
+}
+
 /// The largest replication lags among this node's mounts.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Lags {
     /// Of the audio from the peer that sends the video.
-    pub(super) audio_ms: u32,
+    audio_ms: u32,
     /// Of the audio from any peer. It counts only if the video lags too, which shows that this node's own link is full.
-    pub(super) any_audio_ms: u32,
-    pub(super) video_ms: u32,
+    any_audio_ms: u32,
+    video_ms: u32,
     /// Whether all lagging audio has stopped arriving. That shows an outage, because a full link still carries some.
-    pub(super) is_audio_stalled: bool,
+    is_audio_stalled: bool,
+}
+
+impl Lags {
+    /// The lags that concern each peer from which this node copies video.
+    pub(super) fn by_video_upstream(copies: &[CopyLag]) -> BTreeMap<NodeId, Self> {
+        let late_audio = || copies.iter().filter(|copy| !copy.is_video && copy.lag_ms > 0);
+        let any_audio_ms = late_audio().map(|copy| copy.lag_ms).max().unwrap_or(0);
+        let is_audio_stalled = any_audio_ms > 0 && !late_audio().any(|copy| copy.is_arriving);
+        let peers = copies.iter().filter(|copy| copy.is_video).filter_map(|copy| copy.upstream);
+        let mut lags: BTreeMap<_, _> =
+            peers.map(|peer| (peer, Self { any_audio_ms, is_audio_stalled, ..Self::default() })).collect();
+        for copy in copies {
+            let Some(lags) = copy.upstream.and_then(|peer| lags.get_mut(&peer)) else { continue };
+            let worst_ms = if copy.is_video { &mut lags.video_ms } else { &mut lags.audio_ms };
+            *worst_ms = copy.lag_ms.max(*worst_ms);
+        }
+        lags
+    }
 }
 
 /// Whether video is paused, and for how long.
@@ -171,5 +201,19 @@ mod tests {
     #[test]
     fn video_resumes_if_the_pause_does_not_help() {
         assert_eq!(pauses(&[500, 1_000, 1_500, 2_000, 2_500, 3_000, 3_500, 4_000, 0, 1_000]), "-PPPP----P");
+    }
+
+    #[test]
+    fn audio_has_stalled_only_if_no_lagging_copy_arrives() {
+        let copy =
+            |peer, is_video, lag_ms, is_arriving| CopyLag { upstream: Some(peer), is_video, lag_ms, is_arriving };
+        let beside = |other| {
+            let lags = Lags::by_video_upstream(&[copy(1, true, 300, true), copy(1, false, 500, false), other]);
+            assert_eq!((lags.len(), lags[&1].video_ms, lags[&1].audio_ms), (1, 300, 500));
+            (lags[&1].any_audio_ms, lags[&1].is_audio_stalled)
+        };
+        assert_eq!(beside(copy(2, false, 0, true)), (500, true));
+        assert_eq!(beside(copy(2, false, 900, false)), (900, true));
+        assert_eq!(beside(copy(2, false, 900, true)), (900, false));
     }
 }
