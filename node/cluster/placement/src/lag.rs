@@ -16,11 +16,16 @@ const LATE_CHECKS_MIN: u32 = 3;
 /// slow.
 const LATE_CHECKS_MAX: u32 = 60;
 
+/// The end of the mount's log that each other reachable node has reported.
+pub fn reported_ends(view: &ClusterView, mount: &MountName) -> impl Iterator<Item = (NodeId, LogPosition)> {
+    let others = view.loads.iter().filter(|(id, _)| **id != view.me && can_supply(view, **id));
+    others.filter_map(|(id, report)| Some((*id, report.load.mounts.get(mount)?.position())))
+}
+
 /// The reachable node that reported the newest frame of the mount, excluding this node and `except`.
 #[must_use]
 pub fn furthest(view: &ClusterView, mount: &MountName, except: Option<NodeId>) -> Option<(NodeId, LogPosition)> {
-    let others = view.loads.iter().filter(|(id, _)| **id != view.me && Some(**id) != except && can_supply(view, **id));
-    others.filter_map(|(id, report)| Some((*id, report.load.mounts.get(mount)?.position()))).max_by_key(|(_, end)| *end)
+    reported_ends(view, mount).filter(|(id, _)| Some(*id) != except).max_by_key(|(_, end)| *end)
 }
 
 /// Compares this node's copy of a log with the copies on other nodes, every few seconds.

@@ -30,7 +30,7 @@ mod tests;
 use epoch::Epoch;
 use frames::Frames;
 pub use progress::Progress;
-pub use resume::{CopyEnd, Joint, Resume};
+pub use resume::{CopyEnd, Joint, LogEnd, Resume};
 pub use start::{EpochKind, EpochSource, EpochStart, SourceTitle};
 
 /// Maximum number of epochs without frames that the log remembers. Each source that connects and sends nothing leaves

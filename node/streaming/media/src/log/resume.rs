@@ -21,6 +21,15 @@ pub struct CopyEnd {
     pub page_id: Option<u64>,
 }
 
+/// The end of a log that a new origin should continue.
+#[derive(Clone, Copy, Debug)]
+pub struct LogEnd {
+    /// The newest frame, or the default position if the log is empty.
+    pub position: Position,
+    /// That log's [`MountLog::sender_next`] for the new origin's sender. `None` if it is unknown.
+    pub sender_next: Option<u64>,
+}
+
 /// The starting point of the frames for a copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resume {
@@ -48,6 +57,26 @@ impl MountLog {
     #[must_use]
     pub fn sender_progress(&self) -> Option<Progress> {
         self.newest_progress().filter(|_| !self.ends_with_fallback())
+    }
+
+    /// The number at which a sender would resume in this log. It is 0 if the log has none of the sender's frames.
+    #[must_use]
+    pub fn sender_next(&self, sender: u64) -> u64 {
+        self.progress_of(sender).map_or(0, |progress| progress.next)
+    }
+
+    /// Whether this log ends before `end`, and fencing still allows it to accept that frame.
+    #[must_use]
+    pub fn lacks(&self, end: Position) -> bool {
+        end != Position::default() && self.newest < Some(end) && self.fenced_below() <= end.epoch
+    }
+
+    /// Whether another log has frames that a new origin needs. For a sender, these are only the frames that it would
+    /// resend. A fallback on the other side of a partition does not count.
+    #[must_use]
+    pub fn lacks_tail(&self, other: LogEnd, sender: Option<u64>) -> bool {
+        self.lacks(other.position)
+            && sender.zip(other.sender_next).is_none_or(|(sender, next)| next > self.sender_next(sender))
     }
 
     /// The serial number and sequence number of the last Ogg page with audio, up to a position. `None` in other formats.

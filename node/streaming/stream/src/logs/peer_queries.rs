@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_machine::NodeId;
+use autoradio_machine::{NodeId, Origin};
 use autoradio_placement::takeover::HolderResponse;
 
 use super::LiveMount;
@@ -10,7 +10,7 @@ use super::LiveMount;
 /// Whether a new origin has all frames that the reachable nodes have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tail {
-    /// No reachable node has a longer log than this node, apart from a fork at the former holder.
+    /// No reachable node has further frames. For a sender, only its own frames count.
     Complete,
     /// Another node has frames that could not be fetched in time.
     Incomplete,
@@ -22,6 +22,6 @@ pub trait PeerQueries: Send + Sync + 'static {
     /// Asks the holder of a mount's claim about its source.
     async fn query_holder(&self, node: NodeId, live: &LiveMount) -> HolderResponse;
     /// Makes the other nodes reject frames of earlier epochs, and fetches any such frames that this node lacks. `claim`
-    /// is the new claim's epoch and priority. `former` is the previous holder, which may be dead.
-    async fn fetch_tail(&self, live: &Arc<LiveMount>, claim: (u64, i32), former: Option<NodeId>) -> Tail;
+    /// is the new claim's epoch and source. `former` is the previous holder, which may be dead.
+    async fn fetch_tail(&self, live: &Arc<LiveMount>, claim: (u64, &Origin), former: Option<NodeId>) -> Tail;
 }

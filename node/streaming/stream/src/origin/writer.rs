@@ -78,7 +78,7 @@ impl Writer {
         origin: Origin,
         held: HeldClaim,
     ) -> Self {
-        let tail = claims.elsewhere().fetch_tail(live, (held.epoch, origin.priority), held.previous_holder).await;
+        let tail = claims.elsewhere().fetch_tail(live, (held.epoch, &origin), held.previous_holder).await;
         // A sender that reconnects to the same node has found no node with a longer log.
         let has_moved_here =
             origin.sender.is_some_and(|sender| sender.turn > 0) && held.previous_holder != Some(origin.node);

@@ -4,11 +4,11 @@
 //! A new epoch must continue the longest log. If it continued a shorter log, `radioctl send` would resend frames that
 //! other nodes' listeners have already heard.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 
 use autoradio_cluster::peer::Lane;
-use autoradio_machine::NodeId;
-use autoradio_media::Position;
+use autoradio_machine::{NodeId, Origin};
+use autoradio_media::{LogEnd, Position};
 use autoradio_placement::{
     deadline::RETRY_BACKOFF, eligibility::can_supply, lag, link::NEAR_ROUND_TRIP_MAX, takeover::HolderResponse,
 };
@@ -33,8 +33,12 @@ const HOLDER_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 /// The highest bit rate at which a whole log is fetched. The log then takes 1.5 s on a link of 100 Mbit/s.
 const WHOLE_LOG_BITS_PER_S_MAX: u64 = 3_000_000;
 
-/// The end of the longest log that is known, and the node that has it.
-type Longest = Option<(Position, NodeId)>;
+/// The logs of the nodes that have responded so far.
+type LogEnds = watch::Sender<BTreeMap<NodeId, LogEnd>>;
+
+fn longest(ends: &LogEnds) -> Option<(Position, NodeId)> {
+    ends.with_value(|ends| ends.iter().map(|(node, end)| (end.position, *node)).max())
+}
 
 #[async_trait::async_trait]
 impl PeerQueries for Replication {
@@ -55,31 +59,32 @@ impl PeerQueries for Replication {
         }
     }
 
-    async fn fetch_tail(&self, live: &Arc<LiveMount>, (epoch, priority): (u64, i32), former: Option<NodeId>) -> Tail {
-        let (ctx, longest, has_forked) = (&self.ctx, watch::Sender::new(None), CancellationToken::new());
-        let request = HeadRequest { epoch, priority: Some(priority), ..request(live) };
+    async fn fetch_tail(&self, live: &Arc<LiveMount>, (epoch, origin): (u64, &Origin), former: Option<NodeId>) -> Tail {
+        let (ctx, ends, has_forked) = (&self.ctx, LogEnds::default(), CancellationToken::new());
+        let sender = origin.sender.map(|sender| sender.id);
+        let request = HeadRequest { epoch, priority: Some(origin.priority), sender, ..request(live) };
         let fetched = async {
-            find_longest(ctx, live, (&request, former), &longest).await;
-            let (end, node) = longest.value()?;
+            find_ends(ctx, live, (&request, former), &ends).await;
+            let Some((end, node)) = longest(&ends) else { return };
             let limit = ctx.deadline(live).at(ctx.peers.round_trip(node)).timeout();
             let _is_checked_below = has_forked.run_until_cancelled(timeout(limit, until_fetched(live, end))).await;
-            Some(end)
         };
         // Start fetching at the first response, without waiting for the request to a dead holder to time out.
-        let end = tokio::select! {
-            end = fetched => end,
+        tokio::select! {
+            () = fetched => {}
             never = async {
-                keep_fetching(ctx, live, &longest).await;
+                keep_fetching(ctx, live, &ends).await;
                 has_forked.cancel();
                 std::future::pending::<Infallible>().await
             } => match never {},
-        };
-        // No node can continue a fork that only the former holder has.
-        let end = end.filter(|_| !has_forked.is_cancelled());
-        // Check the load reports too, because a node that did not respond in time may have a longer log.
-        let reported =
-            lag::furthest(&ctx.view.now(), live.name(), former).map(|(_, (epoch, seq))| Position { epoch, seq });
-        let Some(end) = end.max(reported).filter(|end| lacks(live, *end)) else { return Tail::Complete };
+        }
+        // A node that did not respond in time may have a longer log.
+        let (mut ends, view) = (ends.value(), ctx.view.now());
+        for (node, (epoch, seq)) in lag::reported_ends(&view, live.name()).filter(|(node, _)| Some(*node) != former) {
+            ends.entry(node).or_insert(LogEnd { position: Position { epoch, seq }, sender_next: None });
+        }
+        let missing = live.with_log(|log| ends.into_values().find(|end| log.lacks_tail(*end, sender)));
+        let Some(LogEnd { position: end, .. }) = missing else { return Tail::Complete };
         tracing::warn!(mount = %live.name(), has = ?live.newest(), ?end, "could not fetch the end of the previous epoch in time");
         Tail::Incomplete
     }
@@ -124,24 +129,19 @@ fn is_refused(status: &tonic::Status) -> bool {
 
 /// Asks all other nodes where their logs end. The request also ends the epoch of `former`, the node that held the claim
 /// before.
-async fn find_longest(
-    ctx: &Context,
-    live: &LiveMount,
-    (request, former): (&HeadRequest, Option<NodeId>),
-    longest: &watch::Sender<Longest>,
-) {
+async fn find_ends(ctx: &Context, live: &LiveMount, (request, former): (&HeadRequest, Option<NodeId>), ends: &LogEnds) {
     let (view, began, former_has_stopped) = (&ctx.view.now(), Instant::now(), &CancellationToken::new());
     let deadline = ctx.deadline(live);
     let deadline = |node| deadline.at(ctx.peers.round_trip(node));
     let former = former.filter(|node| *node != view.me && view.catalog.members.contains_key(node));
     let note = |node: NodeId, reply: HeadReply| {
-        let end = reply.newest.map(|newest| (position_from_wire(newest), node));
+        let position = reply.newest.map(position_from_wire).unwrap_or_default();
         live.with_log(|log| {
-            if let Some(lead_us) = reply.lead_us.filter(|_| end.map(|(end, _)| end) == log.newest()) {
+            if let Some(lead_us) = reply.lead_us.filter(|_| Some(position) == log.newest()) {
                 live.playout().with_clock(|clock, now| clock.limit_lead(now, lead_us));
             }
         });
-        longest.send_modify(|longest| *longest = end.max(*longest));
+        ends.send_modify(|ends| ends.extend([(node, LogEnd { position, sender_next: reply.sender_next })]));
     };
     let query = |node| async move {
         let round_trip = ctx.peers.round_trip(node);
@@ -186,10 +186,8 @@ async fn head_with_retries(ctx: &Context, node: NodeId, request: &HeadRequest, l
     timeout(limit, retried).await.ok()?
 }
 
-/// Whether this node's log ends before `end`, and fencing still allows it to accept the frame at `end`.
 fn lacks(live: &LiveMount, end: Position) -> bool {
-    // Ignore the default position, which is what an empty log reports.
-    end != Position::default() && live.with_log(|log| log.newest() < Some(end) && log.fenced_below() <= end.epoch)
+    live.with_log(|log| log.lacks(end))
 }
 
 async fn until_fetched(live: &LiveMount, end: Position) {
@@ -199,10 +197,10 @@ async fn until_fetched(live: &LiveMount, end: Position) {
 
 /// Fetches frames from the node with the longest log whenever that log is longer than this node's. Returns if
 /// this log cannot continue with those frames, because the logs have forked.
-async fn keep_fetching(ctx: &Context, live: &Arc<LiveMount>, longest: &watch::Sender<Longest>) {
-    let (mut changes, mut backoff) = (longest.subscribe(), Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1));
+async fn keep_fetching(ctx: &Context, live: &Arc<LiveMount>, ends: &LogEnds) {
+    let (mut changes, mut backoff) = (ends.subscribe(), Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1));
     loop {
-        let Some((end, node)) = longest.value().filter(|(end, _)| lacks(live, *end)) else {
+        let Some((end, node)) = longest(ends).filter(|(end, _)| lacks(live, *end)) else {
             let _sender_is_borrowed = changes.changed().await;
             continue;
         };

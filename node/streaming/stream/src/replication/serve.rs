@@ -80,7 +80,8 @@ impl ReplicationService for Replication {
             // Fence the log, so that the end reported below is final.
             live.fence(request.epoch);
         }
-        let (newest, oldest) = live.with_log(|log| (log.newest(), log.oldest()));
+        let (newest, oldest, sender_next) =
+            live.with_log(|log| (log.newest(), log.oldest(), request.sender.map(|id| log.sender_next(id))));
         Ok(HeadReply {
             newest: newest.map(position_to_wire),
             oldest: oldest.map(position_to_wire),
@@ -88,6 +89,7 @@ impl ReplicationService for Replication {
             source_epoch: source.map_or(0, |s| s.epoch),
             source_idle_ms: source.map_or(0, |s| millis(s.idle)),
             lead_us: live.playout().lead_us(),
+            sender_next,
         })
     }
 
