@@ -6,11 +6,14 @@ use serde::{Deserialize, Serialize};
 use crate::{
     ClusterView,
     clocks::{SKEW_MAX_MS, SKEW_WARNING_MS, agreed_ms},
-    eligibility::is_alive,
+    deadline::REVIEW_INTERVAL,
+    eligibility::{LIVENESS_TIMEOUT_MS, is_alive},
 };
 
 /// A node keeps its own time if the time that it follows is this close. The difference is then mostly the report's delay.
 const DELAY_MAX_MS: u64 = 2_000;
+/// More updates than one report can take part in, including the first update after a pause.
+const STEP_BACK_UPDATES: usize = (LIVENESS_TIMEOUT_MS as u128 / REVIEW_INTERVAL.as_millis()) as usize + 3;
 
 /// A node's cluster time, and how much weight it has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +71,28 @@ impl RunningTime {
         }
         // Certificates are dated by this time, and tolerate no larger error.
         if self.now_ms.abs_diff(agreed_ms) > SKEW_MAX_MS { Self { now_ms: agreed_ms, ..self } } else { self }
+    }
+}
+
+/// Keeps late reports from setting the time back. After a pause or a partition, all other clocks briefly seem slow.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct StepBackFilter {
+    /// How far each of the last updates would have set the time back.
+    steps_ms: [u64; STEP_BACK_UPDATES],
+}
+
+impl StepBackFilter {
+    /// Limits an update from `current` to `next`. The node's own clock is never late, so the time goes back to it at
+    /// once. It goes further only as far as all recent updates agree.
+    pub fn apply(&mut self, current: RunningTime, next: RunningTime, own_clock_ms: u64) -> RunningTime {
+        let trusted_ms = if current.confirmations == 0 { 0 } else { current.now_ms.min(own_clock_ms) };
+        self.steps_ms.rotate_right(1);
+        self.steps_ms[0] = trusted_ms.saturating_sub(next.now_ms);
+        let agreed_ms = self.steps_ms.into_iter().min().unwrap_or(0);
+        self.steps_ms = self.steps_ms.map(|step_ms| step_ms - agreed_ms);
+        let withheld_ms = self.steps_ms[0];
+        // A disputed time gains no weight, or other nodes would adopt it.
+        RunningTime { now_ms: next.now_ms + withheld_ms, ..if withheld_ms > DELAY_MAX_MS { current } else { next } }
     }
 }
 
@@ -192,5 +217,26 @@ mod tests {
         cluster.set_clock(0, 100 * HOUR);
         cluster.set_clock(1, 102 * HOUR);
         cluster.assert_error(101 * HOUR);
+    }
+
+    /// The time after each update on one of three nodes, whose time starts at 100 s.
+    fn filtered_s<const N: usize>(confirmations: u64, own_s: u64, others_s: [u64; N]) -> [u64; N] {
+        let (mut filter, mut time) =
+            (StepBackFilter::default(), RunningTime { now_ms: 100_000, confirmations, age_ms: 0 });
+        others_s.map(|other_s| {
+            time = filter.apply(time, time.vote(&[own_s, other_s, other_s].map(|s| s * 1_000), 3), own_s * 1_000);
+            time.now_ms / 1_000
+        })
+    }
+
+    #[test]
+    fn late_reports_do_not_set_the_time_back() {
+        assert_eq!(filtered_s(1, 100, [80, 96, 96, 96, 96, 100, 99]), [100; 7]);
+    }
+
+    #[test]
+    fn time_follows_a_majority_that_stays_behind() {
+        assert_eq!(filtered_s(1, 100, [90, 90, 90, 90, 90, 70, 90]), [100, 100, 100, 100, 100, 90, 90]);
+        assert_eq!([filtered_s(1, 90, [90]), filtered_s(0, 100, [90]), filtered_s(1, 100, [110])], [[90], [90], [110]]);
     }
 }

@@ -6,7 +6,10 @@ use std::{
 };
 
 use autoradio_machine::{NodeId, hex_id};
-use autoradio_placement::{ClusterView, clocks, running_time::RunningTime};
+use autoradio_placement::{
+    ClusterView, clocks,
+    running_time::{RunningTime, StepBackFilter},
+};
 use autoradio_proto::peer::{ClockRequest, join_client::JoinClient};
 use autoradio_runtime::backoff::Backoff;
 use futures_util::future::BoxFuture;
@@ -41,12 +44,13 @@ type ClockSamples = BTreeMap<NodeId, (u64, Instant)>;
 pub fn track_cluster_time(peers: Peers, view: ViewHandle, stop: CancellationToken) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let (mut samples, mut warning) = (ClockSamples::new(), ClockWarning::default());
+        let mut filter = StepBackFilter::default();
         let (mut tick, mut pause) =
             (Backoff::new(POLL_INTERVAL.0, POLL_INTERVAL.1), Backoff::new(REQUEST_INTERVAL.0, REQUEST_INTERVAL.1));
         let mut next_request = Instant::now() + REQUEST_INTERVAL.0;
         loop {
             let picture = view.now();
-            if update_cluster_time(&peers, &picture, &samples) {
+            if update_cluster_time(&peers, &picture, &samples, &mut filter) {
                 (next_request, samples) = (Instant::now() + REQUEST_INTERVAL.0, ClockSamples::new());
                 pause.reset();
             } else if Instant::now() >= next_request {
@@ -75,7 +79,7 @@ pub fn track_cluster_time(peers: Peers, view: ViewHandle, stop: CancellationToke
 }
 
 /// Updates the cluster time. Returns false if the clocks of a majority of voters are not known.
-fn update_cluster_time(peers: &Peers, view: &ClusterView, samples: &ClockSamples) -> bool {
+fn update_cluster_time(peers: &Peers, view: &ClusterView, samples: &ClockSamples, filter: &mut StepBackFilter) -> bool {
     let shown = |id: &NodeId| {
         if *id == view.me {
             return Some(now_ms());
@@ -88,7 +92,8 @@ fn update_cluster_time(peers: &Peers, view: &ClusterView, samples: &ClockSamples
     let is_known = !view.voters.is_empty() && all.len() > view.voters.len() / 2;
     let others = view.catalog.members.keys().filter(|id| **id != view.me).filter_map(|id| RunningTime::of(view, *id));
     let time = peers.keyring().time();
-    let next = time.running().follow(now_ms(), others).vote(&all, view.voters.len());
+    let (current, own_ms) = (time.running(), now_ms());
+    let next = filter.apply(current, current.follow(own_ms, others).vote(&all, view.voters.len()), own_ms);
     time.set(next, is_known.then(|| clocks::agreed_ms(&all, view.voters.len()).is_some()));
     is_known
 }
