@@ -377,10 +377,9 @@ impl Regulator {
             Some(deficit)
                 if self.queue.audio_us() == 0 && deficit + buffer.frame + SETTLE * 2 < buffer.stall_limit() => {}
             Some(deficit) => {
-                // A waiting source is not read while the node claims the mount for it, so that audio is about to arrive.
+                // A source is not read while the node claims the mount for it or is paused. That audio is about to arrive.
                 let unread = now.saturating_sub(arrivals.last + arrivals.frame);
-                let missing_us =
-                    micros(deficit) - if self.is_covered && !self.has_run_dry { micros(unread) } else { 0 };
+                let missing_us = micros(deficit) - if self.is_covered { micros(unread) } else { 0 };
                 gap_us = missing_us - self.queue.audio_us();
                 let is_settled = now >= arrivals.steady_since + SETTLE;
                 // Stop waiting for the backlog when the players' buffers are about to run empty. If the buffers are

@@ -105,6 +105,19 @@ fn encoder_resumes_live_after_a_long_stall_and_a_file_where_it_stopped() {
 }
 
 #[test]
+fn second_pause_of_the_node_leaves_no_audio_queued() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.stall(7);
+    // The node wakes and plays before it reads the backlog.
+    station.now += Duration::from_secs(4);
+    station.send(0);
+    station.send(station.frames_in(4));
+    assert_eq!(station.unplayed_s(), 0);
+    station.live(60);
+    assert_eq!((station.played.len(), station.filled), (2, Duration::ZERO));
+}
+
+#[test]
 fn sender_resends_only_a_resumed_stream_that_was_not_covered() {
     let mut regulator = Regulator::new(SourceKind::LiveSender);
     assert!(!regulator.may_resend() && Regulator::new(SourceKind::Live).may_resend());
