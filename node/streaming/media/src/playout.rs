@@ -9,12 +9,14 @@ mod queue;
 mod regulator;
 #[cfg(test)]
 mod tests;
+mod transit;
 mod trend;
 
 use std::time::Duration;
 
 pub use listener_clock::ListenerClock;
 pub use regulator::{Regulator, SourceKind, Step};
+pub use transit::Transit;
 pub use trend::LeadTrend;
 
 /// The playout tolerance, in microseconds. The log may run this far ahead of the clock, and gaps shorter than this are
@@ -28,6 +30,8 @@ const SWITCH_TIME: Duration = Duration::from_millis(1_500);
 const FORK_US: i64 = TOLERANCE_US;
 /// The longest expected round-trip time between two nodes, in microseconds. The value is typical between continents.
 const ROUND_TRIP_US_MAX: i64 = 300_000;
+/// A difference between two machines' times fades by one part in this many, so that their drift does not add up.
+const DRIFT_DIVISOR: i64 = 1_000;
 
 /// A duration in microseconds.
 #[must_use]

@@ -4,8 +4,9 @@ use std::{collections::VecDeque, time::Duration};
 
 use autoradio_machine::Mount;
 use autoradio_media::{Frame, FrameKind, LogError, MountLog, Position, buffer_size::is_high_rate, playout::micros};
+use autoradio_placement::deadline::millis;
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 use tonic::Status;
 
 use super::{
@@ -30,6 +31,7 @@ const BACKLOG_MAX: Duration = Duration::from_secs(20);
 /// Produces the batches for one subscriber.
 pub(super) struct Publisher {
     subscriber: Subscriber,
+    began: Instant,
     appends: watch::Receiver<u64>,
     after: Option<Position>,
     before: Option<Position>,
@@ -50,6 +52,7 @@ impl Publisher {
         request: &SubscribeRequest,
         settings: Option<&Mount>,
     ) -> Result<Self, Status> {
+        let began = Instant::now();
         let (live, after) = (subscriber.live(), request.after.map(position_from_wire));
         let edge = if request.may_skip { live_edge(live, after, request.is_heard, settings).await } else { None };
         let needs_history = edge.is_none() && !request.is_tail && after < live.with_log(MountLog::oldest);
@@ -65,6 +68,7 @@ impl Publisher {
             None => after,
         };
         Ok(Self {
+            began,
             appends: live.appends(),
             after,
             before: request.before.map(position_from_wire),
@@ -113,6 +117,7 @@ impl Publisher {
                 let unsent_us = frames.last().map_or(0, |frame| log.audio_us_after(frame.position));
                 self.queued.push_back(FrameBatch {
                     lead_us: live.playout().lead_us().map(|lead| lead - unsent_us),
+                    elapsed_ms: Some(millis(self.began.elapsed())),
                     has_skipped: std::mem::take(&mut self.has_skipped),
                     ..batch(log, frames, std::mem::take(&mut self.is_first))
                 });

@@ -9,10 +9,11 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use autoradio_cluster::peer::{Client, Lane};
 use autoradio_machine::NodeId;
-use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError};
+use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError, playout::Transit};
 use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use bytes::Bytes;
+use tokio::time::Instant;
 use tonic::{Status, Streaming};
 
 use super::{
@@ -64,6 +65,8 @@ pub(super) async fn copy(
 pub(super) struct Feed {
     stream: Streaming<FrameBatch>,
     compact: Compact,
+    began: Instant,
+    transit: Transit,
     /// The headers and the title for the next frame that is appended. They arrive with the first batch, whose frames
     /// are dropped if it has no join point.
     header: Option<Frame>,
@@ -89,11 +92,16 @@ impl Feed {
         let limit = link::timeout(OPEN_TIMEOUT, ctx.peers.round_trip(node), LOSSY_ROUND_TRIPS);
         let opened = tokio::time::timeout(limit, Box::pin(client.subscribe(request))).await;
         let stream = opened.map_err(|_| Status::deadline_exceeded("no response"))??.into_inner();
-        Ok(Self { stream, compact: Compact::default(), header: None, title: None })
+        let (compact, transit, header, title) = Default::default();
+        Ok(Self { stream, compact, began: Instant::now(), transit, header, title })
     }
 
     pub(super) async fn next(&mut self, ctx: &Context) -> Result<Option<FrameBatch>, Status> {
-        let Some(batch) = self.stream.message().await? else { return Ok(None) };
+        let Some(mut batch) = self.stream.message().await? else { return Ok(None) };
+        // The audio has played on while the batch waited for a partition or a pause to end.
+        if let Some((lead_us, sent)) = batch.lead_us.as_mut().zip(batch.elapsed_ms.map(Duration::from_millis)) {
+            *lead_us = lead_us.saturating_sub(self.transit.delay_us(sent, self.began.elapsed()));
+        }
         ctx.metrics.replication_received_bytes_total.inc_by(audio_bytes(&batch));
         self.compact.unpack(batch).map(Some)
     }
@@ -120,10 +128,11 @@ impl Feed {
             }
             Joint::OtherHeaders => return Err(reject_headers(ctx, live, &start)),
         }
+        let last = frames.last().map(|frame| frame.position);
         match self.append(ctx, live, (start, frames), batch, joint != Joint::Seamless) {
-            // These are duplicates from an epoch that has ended.
-            Ok(()) | Err(LogError::StaleEpoch { .. }) => Ok(()),
-            Err(error) => Err(Status::aborted(error.to_string())),
+            // The log is past these frames. Newer ones must be requested again, because a fence may be removed.
+            Err(LogError::StaleEpoch { .. }) if last <= live.newest() => Ok(()),
+            result => result.map_err(|error| Status::aborted(error.to_string())),
         }
     }
 
