@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{
     names::{Name, Names},
-    timeline::Entry,
+    timeline::{Entry, MAX_SKEW_MS},
 };
 use crate::record::{Source, Track, WriterId};
 
@@ -24,7 +24,7 @@ pub(crate) struct Airing {
     pub is_fallback: bool,
     /// Whether the part is the first of its source session.
     pub is_first: bool,
-    /// For a fallback, the latest time at which another source took over for long.
+    /// For a fallback, the latest time after which another source was on air for long.
     pub replaced_ms: Option<i64>,
 }
 
@@ -38,7 +38,8 @@ struct Session {
 #[derive(Default)]
 struct Mount {
     sessions: Vec<Session>,
-    replaced_ms: Option<i64>,
+    /// The latest start and the latest end of the sources that were on air for long.
+    source_ms: Option<(i64, i64)>,
 }
 
 #[derive(Default)]
@@ -54,10 +55,14 @@ impl Airings {
         let Entry { mount, start_ms, end_ms, subject: (Source { dj, kind, agent }, _), first_part, .. } = part;
         let (mount, is_fallback) = (self.mounts.entry(mount).or_default(), FALLBACKS.contains(&kind.as_str()));
         if !is_fallback && end_ms - start_ms > MAX_BRIEF_SOURCE_MS {
-            mount.replaced_ms = Some(start_ms);
+            mount.source_ms = Some((start_ms, mount.source_ms.map_or(end_ms, |(_, latest_ms)| latest_ms.max(end_ms))));
         }
         let source = Some(self.sources.intern(&format!("{kind}\n{dj}\n{agent}")));
-        let replaced_ms = mount.replaced_ms.filter(|_| is_fallback);
+        // A source on the other side of a partition replaces a fallback without beginning a new session.
+        let replaced_ms = mount
+            .source_ms
+            .filter(|_| is_fallback)
+            .map(|(from_ms, until_ms)| (from_ms + MAX_SKEW_MS).max(until_ms.min(start_ms) - MAX_BRIEF_SOURCE_MS));
         let airing = Airing { source, is_fallback, is_first: false, replaced_ms };
         mount.sessions.push(Session { start_ms, end_ms, writer: first_part.0, airing });
         self.count += 1;

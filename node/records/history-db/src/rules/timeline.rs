@@ -10,7 +10,7 @@ use crate::record::{Source, Track, WriterId};
 pub(crate) const MAX_GAP_MS: i64 = 60_000;
 /// An overlap of up to this length with the next entry is clock skew, and is cut off. A longer overlap means that a
 /// partitioned cluster had two origins.
-const MAX_SKEW_MS: i64 = 3_000;
+pub(super) const MAX_SKEW_MS: i64 = 3_000;
 /// The number of a mount's latest entries that a part is compared with.
 const RECENT: usize = 8;
 /// A source that returns with an older title has corrected it after this time. Otherwise it plays that song again.
@@ -105,7 +105,7 @@ pub(crate) struct Timeline<T> {
 
 /// Whether the part is a fallback's, and a source was on air for more than a moment after the entry ended.
 fn has_restarted<T>(part: &Entry<T>, entry: &Entry<T>) -> bool {
-    part.airing.replaced_ms.is_some_and(|replaced_ms| replaced_ms >= entry.end_ms - MAX_SKEW_MS)
+    part.airing.replaced_ms.is_some_and(|replaced_ms| replaced_ms >= entry.end_ms)
 }
 
 /// Whether a part continues the entry at `index`, which is one of the `recent` ones.

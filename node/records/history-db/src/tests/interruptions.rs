@@ -66,3 +66,16 @@ fn short_track_that_playout_repeats_after_a_dj_is_a_play() {
     let after = ("playout", &[("A", 6_000), ("C", 30_000)][..]);
     assert_eq!(log(&[before, dj, after]), ["A 0-30", "B 30-60", "A 100-106", "C 106-136"]);
 }
+
+#[test]
+fn source_on_the_other_side_of_a_partition_ends_a_fallbacks_play() {
+    let plays_with_gap = |gap_ms: i64| {
+        let source = |kind: &str| Detail::Source(Source { kind: kind.into(), ..Source::default() });
+        let mut records = vec![record(T0, 200_000, source("source"))];
+        for start_ms in [T0 + 20_000, T0 + 30_000 + gap_ms] {
+            records.extend([record(start_ms, 10_000, source("fallback")), play("F", start_ms, 10_000)]);
+        }
+        Node::with(records).plays(T0, T0 + HOUR).len()
+    };
+    assert_eq!([2_000, 30_000].map(plays_with_gap), [1, 2]);
+}
