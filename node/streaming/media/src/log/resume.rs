@@ -102,9 +102,8 @@ impl MountLog {
             return Resume::Later;
         }
         // A sender that has moved resends the frames that only its former node had.
-        if let Some((theirs, own)) =
-            progress.zip(self.sender_progress()).filter(|(one, other)| one.sender == other.sender)
-        {
+        if let Some(theirs) = progress {
+            let is_resending = |own: Progress| own.sender == theirs.sender && own.next < theirs.next;
             let later = self.frames.iter().rev().take_while(|frame| frame.position > end);
             let mut marks = later.filter_map(|frame| self.progress_at(frame.position));
             match marks.find(|mark| (mark.sender, mark.next) == (theirs.sender, theirs.next)) {
@@ -114,7 +113,7 @@ impl MountLog {
                 // The logs had forked before, so the same Ogg pages have other numbers and times in each. That holds
                 // even in a chain that both began with the same headers, so the copy needs a later chain.
                 Some(same) => end = self.last_audio(same.position).map_or(end, |page| page.position.max(end)),
-                None if own.next < theirs.next => return Resume::Later,
+                None if self.sender_progress().is_some_and(is_resending) => return Resume::Later,
                 None => {}
             }
         }

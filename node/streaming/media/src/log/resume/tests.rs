@@ -58,6 +58,14 @@ fn frames_that_a_sender_has_resent_are_left_out() {
 }
 
 #[test]
+fn resent_frames_are_left_out_after_the_sender_has_ended() {
+    let mut upstream = log("audio/mpeg", &[(1, "JJ"), (5, "JJJJ"), (6, "JJ")]);
+    upstream.mark_progress(Progress { position: at(5, 0), sender: 7, next: 3 });
+    let progress = Some(Progress { position: at(1, 3), sender: 7, next: 4 });
+    assert_eq!(upstream.resume_point(CopyEnd { progress, ..copy(at(1, 3), 400_000) }), Resume::After(at(5, 1)));
+}
+
+#[test]
 fn sender_needs_a_longer_log_only_if_that_has_more_of_its_frames() {
     let mut own = log("audio/mpeg", &[(1, "JJJJ")]);
     own.mark_progress(Progress { position: at(1, 0), sender: 7, next: 1 });
