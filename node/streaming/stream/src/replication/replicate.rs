@@ -146,11 +146,16 @@ impl Feed {
         is_break: bool,
     ) -> Result<(), LogError> {
         let Some(last) = frames.last().map(|frame| frame.position) else { return Ok(()) };
-        let has_forked = is_break && live.newest().is_some_and(|newest| newest.epoch < start.epoch);
+        let before_epoch = live.newest().filter(|newest| newest.epoch < start.epoch);
+        let has_forked = is_break && before_epoch.is_some();
         if let Some(lead_us) = batch.lead_us.filter(|_| has_forked) {
             let first_epoch = self.header.as_ref().map(|header| header.position).filter(|at| Some(*at) > live.newest());
             let audio_us: i64 = frames.iter().map(|frame| i64::from(frame.duration_us)).sum();
             fill_shortfall(ctx, live, first_epoch.map_or(start.epoch, |at| at.epoch), lead_us - audio_us);
+        }
+        // A sender's frames can also continue without a break in a log that has another past, and so another lead.
+        if batch.lead_us.is_some() && before_epoch.is_some_and(|newest| is_break || start.predecessor() != Some(newest))
+        {
             live.playout().with_listener_clock(|listeners, log, now| listeners.diverge(log, now));
         }
         // An earlier release sends no title with a merge epoch.
