@@ -386,6 +386,11 @@ impl LiveMount {
         self.idle_for().is_some_and(|silent| silent >= STALE_AFTER)
     }
 
+    /// Whether the log is stale, and no listener has received its end. A long burst can outlast the time to get stale.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.is_stale() && !self.playout.tracks_listeners()
+    }
+
     /// Makes listeners skip the audio for the time in which they were dry. The log keeps it for HLS and recordings.
     /// Returns false while they must get nothing, because too little of that audio has arrived.
     pub(crate) fn skip_surplus(&self) -> bool {

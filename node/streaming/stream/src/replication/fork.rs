@@ -66,7 +66,7 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_l
     let (view, name) = (ctx.view.now(), live.name());
     let mount =
         view.catalog.mounts.get(name).filter(|mount| mount.has_stand_in() || has_waiting_source(&view, name))?;
-    let may_fill = ctx.logs.has_listeners(name) && !live.is_stale() && !live.slot().is_origin();
+    let may_fill = ctx.logs.has_listeners(name) && !live.is_abandoned() && !live.slot().is_origin();
     let buffer = live.player_buffer(Some(mount));
     let gap =
         live.playout().with_listener_clock(|listeners, log, now| listeners.shortfall(log, now, start_lead_us, buffer));

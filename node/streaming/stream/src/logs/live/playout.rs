@@ -112,6 +112,10 @@ impl Playout {
         });
     }
 
+    pub(super) fn tracks_listeners(&self) -> bool {
+        self.with_state(|state| state.listeners.is_some())
+    }
+
     pub(super) fn has_timely_fallback(&self) -> bool {
         self.with_state(|state| state.has_timely_fallback)
     }
