@@ -30,8 +30,6 @@ const SWITCH_TIME: Duration = Duration::from_millis(1_500);
 const FORK_US: i64 = TOLERANCE_US;
 /// The longest expected round-trip time between two nodes, in microseconds. The value is typical between continents.
 const ROUND_TRIP_US_MAX: i64 = 300_000;
-/// A difference between two machines' times fades by one part in this many, so that their drift does not add up.
-const DRIFT_DIVISOR: i64 = 1_000;
 
 /// A duration in microseconds.
 #[must_use]
@@ -92,7 +90,7 @@ impl PlayoutClock {
     }
 
     /// Lowers the lead to about that of another node whose log ends with the same frame. This clock is ahead if it has
-    /// followed a report that was delayed, as by a pause of this node.
+    /// followed a report whose delay [`Transit`] could not measure, as on a slow link.
     pub fn limit_lead(&mut self, now: Duration, lead_us: i64) {
         let latest_us = micros(now).saturating_add(lead_us).saturating_add(ROUND_TRIP_US_MAX);
         self.end_us = self.end_us.map(|end| end.min(latest_us));

@@ -5,10 +5,12 @@
 
 use std::time::Duration;
 
-use super::{DRIFT_DIVISOR, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
+use super::{PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
 
 /// The largest difference that is left as it is, in microseconds.
 const OFFSET_US_MAX: i64 = 3 * TOLERANCE_US;
+/// A difference fades by one part in this many, so that the drift between two machines' clocks does not add up.
+const FADE_DIVISOR: i64 = 1_000;
 
 /// The playout clock as this node's listeners experience it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,7 +40,7 @@ impl ListenerClock {
         }
         let offset_us = self.offset_us(log, now);
         let Some((own, advanced)) = &mut self.diverged else { return };
-        let fade_us = micros(now.saturating_sub(std::mem::replace(advanced, now))) / DRIFT_DIVISOR;
+        let fade_us = micros(now.saturating_sub(std::mem::replace(advanced, now))) / FADE_DIVISOR;
         own.shift(-offset_us.clamp(-fade_us, fade_us));
         own.raise_lead(now, dry_lead_us);
         own.advance(now, audio_us);
