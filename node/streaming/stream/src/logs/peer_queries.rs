@@ -10,7 +10,8 @@ use super::LiveMount;
 /// Whether a new origin has all frames that the reachable nodes have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tail {
-    /// No reachable node has further frames. For a sender, only its own frames count.
+    /// No reachable node has further frames, apart from a fork at the former holder. For a sender, only its own
+    /// frames count.
     Complete,
     /// Another node has frames that could not be fetched in time.
     Incomplete,
