@@ -12,8 +12,8 @@ use crate::{
 
 /// A node keeps its own time if the time that it follows is this close. The difference is then mostly the report's delay.
 const DELAY_MAX_MS: u64 = 2_000;
-/// More updates than one report can take part in, including the first update after a pause.
-const STEP_BACK_UPDATES: usize = (LIVENESS_TIMEOUT_MS as u128 / REVIEW_INTERVAL.as_millis()) as usize + 3;
+/// More updates than one report can take part in. With jitter, there are up to two updates per review interval.
+const STEP_BACK_UPDATES: usize = 2 * (LIVENESS_TIMEOUT_MS as u128 / REVIEW_INTERVAL.as_millis() + 1) as usize;
 
 /// A node's cluster time, and how much weight it has.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -236,7 +236,7 @@ mod tests {
 
     #[test]
     fn time_follows_a_majority_that_stays_behind() {
-        assert_eq!(filtered_s(1, 100, [90, 90, 90, 90, 90, 70, 90]), [100, 100, 100, 100, 100, 90, 90]);
+        assert_eq!(filtered_s(1, 100, [90, 90, 90, 90, 90, 90, 90, 70, 90])[6..], [100, 90, 90]);
         assert_eq!([filtered_s(1, 90, [90]), filtered_s(0, 100, [90]), filtered_s(1, 100, [110])], [[90], [90], [110]]);
     }
 }
