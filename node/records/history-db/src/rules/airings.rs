@@ -33,6 +33,8 @@ struct Session {
     end_ms: i64,
     writer: WriterId,
     airing: Airing,
+    /// For a fallback, [`Mount::source_ms`] at its start.
+    source_ms: Option<(i64, i64)>,
 }
 
 #[derive(Default)]
@@ -58,13 +60,9 @@ impl Airings {
             mount.source_ms = Some((start_ms, mount.source_ms.map_or(end_ms, |(_, latest_ms)| latest_ms.max(end_ms))));
         }
         let source = Some(self.sources.intern(&format!("{kind}\n{dj}\n{agent}")));
-        // A source on the other side of a partition replaces a fallback without beginning a new session.
-        let replaced_ms = mount
-            .source_ms
-            .filter(|_| is_fallback)
-            .map(|(from_ms, until_ms)| (from_ms + MAX_SKEW_MS).max(until_ms.min(start_ms) - MAX_BRIEF_SOURCE_MS));
-        let airing = Airing { source, is_fallback, is_first: false, replaced_ms };
-        mount.sessions.push(Session { start_ms, end_ms, writer: first_part.0, airing });
+        let (airing, source_ms) =
+            (Airing { source, is_fallback, ..Airing::default() }, mount.source_ms.filter(|_| is_fallback));
+        mount.sessions.push(Session { start_ms, end_ms, writer: first_part.0, airing, source_ms });
         self.count += 1;
         self.count
     }
@@ -77,6 +75,10 @@ impl Airings {
         let holds_part = |session: &&Session| session.writer == part.first_part.0 && session.end_ms >= middle_ms;
         earlier.iter().rev().take(RECENT).find(holds_part).map_or_else(Airing::default, |session| Airing {
             is_first: part.start_ms - session.start_ms <= FIRST_TITLE_MS,
+            // A source on the other side of a partition replaces a fallback without beginning a new session.
+            replaced_ms: session.source_ms.map(|(from_ms, until_ms)| {
+                (from_ms + MAX_SKEW_MS).max(until_ms.min(part.start_ms) - MAX_BRIEF_SOURCE_MS)
+            }),
             ..session.airing
         })
     }
