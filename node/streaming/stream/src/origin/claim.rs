@@ -280,16 +280,19 @@ async fn decision(
             claims.elsewhere().query_holder(holder, live).await
         };
         let answer = wait.record(clock.now(), answer);
-        let is_unanswered = matches!(answer, HolderResponse::NoResponse { .. });
-        if is_unanswered && urgency == Urgency::Normal && is_only_link_broken(&ctx.view.now(), live.name(), present) {
-            return Decision::Busy;
-        }
+        let is_unanswered = matches!(answer, HolderResponse::NoResponse { .. }) && urgency == Urgency::Normal;
         if may_be_sending_silence(ctx, live.name(), &present.origin, newcomer, answer) {
             return Decision::Busy;
         }
         let urgent = by_urgency(present, newcomer, answer).filter(|_| urgency == Urgency::BuffersLow);
         match urgent.unwrap_or_else(|| decide(claim, me, heard, answer.net_of(ctx.peers.round_trip(holder)))) {
             Decision::Retry => {}
+            // Check this only after the wait, because a node that wakes from a pause has outdated reports.
+            Decision::TakeOver { .. }
+                if is_unanswered && is_only_link_broken(&ctx.view.now(), live.name(), present) =>
+            {
+                return Decision::Busy;
+            }
             Decision::Busy if may_be_reconnect(&present.origin, newcomer) && wait.is_source_idle(sent, answer) => {}
             decided => return decided,
         }
