@@ -171,7 +171,9 @@ fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTree
         // Keep copying while a source or fallback only tries to claim the mount, because the holder may keep it.
         let mut follower = known.filter(|_| !live.slot().is_origin());
         if is_desired {
-            follower = follower.or_else(|| (!has_source).then(|| Follower::new(live.clone(), now)));
+            // A former origin has no follower yet, and its listeners cannot wait for its fallback's claim to fail.
+            let may_start = || !has_source || (!live.slot().is_origin() && live.newest().is_some() && !live.is_stale());
+            follower = follower.or_else(|| may_start().then(|| Follower::new(live.clone(), now)));
             follower.iter_mut().for_each(|follower| follower.last_wanted = now);
         }
         follower.take_if(|follower| now >= follower.last_wanted + LINGER);
