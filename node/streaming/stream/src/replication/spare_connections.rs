@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::NodeId;
-use autoradio_placement::{eligibility::is_alive, link::NEAR_ROUND_TRIP_MAX};
+use autoradio_placement::{deadline::REVIEW_INTERVAL, eligibility::is_alive, link::NEAR_ROUND_TRIP_MAX};
 use autoradio_proto::peer::HeadRequest;
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 
-/// Interval and timeout of the request that checks each connection. The check also reopens lost connections.
+/// Interval of the request that checks each connection. The check also reopens lost connections.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) async fn keep_open(ctx: &Context, stop: CancellationToken) {
@@ -23,7 +23,9 @@ pub(super) async fn keep_open(ctx: &Context, stop: CancellationToken) {
         let checks = spares.into_iter().map(|(node, mut client)| async move {
             // The mount need not exist. Any response shows that the connection works.
             let request = HeadRequest { mount: "/spare".into(), ..HeadRequest::default() };
-            if !matches!(timeout(CHECK_INTERVAL, client.head(request)).await, Ok(Ok(_))) {
+            // After a brief outage, TCP delays its retransmissions for seconds, and a new connection is faster.
+            let limit = ctx.peers.request_timeout(node, REVIEW_INTERVAL);
+            if !matches!(timeout(limit, client.head(request)).await, Ok(Ok(_))) {
                 ctx.logs.connections().take_spare(node);
             }
         });
