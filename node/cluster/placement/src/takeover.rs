@@ -167,6 +167,20 @@ pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     (newcomer.rank() > present.origin.rank()).then(|| take_over(present, why()))?
 }
 
+/// Lets a source replace a fallback whose claim is unknown here, because the holder's frames arrive but its reports do
+/// not. The log shows that `fallback_epoch` is a fallback's.
+#[must_use]
+pub fn by_logged_fallback(
+    present: &Claim,
+    newcomer: &Origin,
+    response: HolderResponse,
+    fallback_epoch: u64,
+) -> Option<Decision> {
+    let is_playing = matches!(response, HolderResponse::Responded { epoch, .. } if epoch == fallback_epoch);
+    take_over(present, "a source has connected".into())
+        .filter(|_| is_playing && fallback_epoch > present.epoch && !newcomer.is_fallback())
+}
+
 /// Whether the node that holds a claim still works, and only this node's link to it is broken. Two conditions must
 /// hold. First, other nodes still report receiving the holder's frames. Second, the holder has been unreachable for so
 /// long that those reports must have been sent after the outage began.
@@ -396,5 +410,16 @@ mod tests {
         for other in [of(1, 5), of(2, 6), Origin { dj: "anna".into(), ..of(1, 6) }, Origin::default()] {
             assert_eq!(by_turn(&present, &other), None, "{other:?}");
         }
+    }
+
+    #[test]
+    fn source_replaces_a_fallback_that_only_the_log_shows() {
+        let present = Claim { epoch: 5, origin: Origin::default().into() };
+        let takes_over = |priority, epoch| {
+            let response = HolderResponse::Responded { has_source: true, source_idle_ms: 0, epoch };
+            by_logged_fallback(&present, &Origin { priority, ..Origin::default() }, response, 7).is_some()
+        };
+        assert_eq!([5, 7, 9].map(|epoch| takes_over(0, epoch)), [false, true, false]);
+        assert!(!takes_over(FALLBACK_PRIORITY, 7));
     }
 }

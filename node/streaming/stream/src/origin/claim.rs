@@ -4,13 +4,14 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
+use autoradio_media::MountLog;
 use autoradio_placement::{
     ClusterView,
     deadline::{CHECK_INTERVAL, RETRY_BACKOFF},
     eligibility::{can_supply, has_fresh_report},
     takeover::{
-        Decision, HolderResponse, HolderWait, RESTART_KEY, by_priority, by_turn, by_urgency, decide, has_moved,
-        is_only_link_broken, may_be_reconnect, outlives_restart, stalled_ms,
+        Decision, HolderResponse, HolderWait, RESTART_KEY, by_logged_fallback, by_priority, by_turn, by_urgency,
+        decide, has_moved, is_only_link_broken, may_be_reconnect, outlives_restart, stalled_ms,
     },
     transcode::by_lease,
 };
@@ -280,6 +281,10 @@ async fn decision(
             claims.elsewhere().query_holder(holder, live).await
         };
         let answer = wait.record(clock.now(), answer);
+        let by_log = |log: &MountLog| by_logged_fallback(present, newcomer, answer, plain_fallback_epoch(log)?);
+        if let Some(over) = live.with_log(by_log) {
+            return over;
+        }
         let is_unanswered = matches!(answer, HolderResponse::NoResponse { .. }) && urgency == Urgency::Normal;
         if may_be_sending_silence(ctx, live.name(), &present.origin, newcomer, answer) {
             return Decision::Busy;
@@ -298,6 +303,11 @@ async fn decision(
         }
         sleep(jittered(CHECK_INTERVAL)).await;
     }
+}
+
+/// The log's newest epoch, if that is a fallback's. A show's content has a higher rank, and does not count.
+fn plain_fallback_epoch(log: &MountLog) -> Option<u64> {
+    log.newest_epoch().filter(|it| it.source.is_fallback() && it.source.slot_start_ms.is_none()).map(|it| it.epoch)
 }
 
 /// Whether the source that holds the mount may only appear idle, because it is sending silence in a codec that encodes
