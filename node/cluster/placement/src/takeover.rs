@@ -168,7 +168,7 @@ pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
 }
 
 /// Lets a source replace a fallback whose claim is unknown here, because the holder's frames arrive but its reports do
-/// not. The log shows that `fallback_epoch` is a fallback's.
+/// not. The log shows that `fallback_epoch` is a fallback's. A relay must wait, because it may have no audio yet.
 #[must_use]
 pub fn by_logged_fallback(
     present: &Claim,
@@ -178,7 +178,7 @@ pub fn by_logged_fallback(
 ) -> Option<Decision> {
     let is_playing = matches!(response, HolderResponse::Responded { epoch, .. } if epoch == fallback_epoch);
     take_over(present, "a source has connected".into())
-        .filter(|_| is_playing && fallback_epoch > present.epoch && !newcomer.is_fallback())
+        .filter(|_| is_playing && fallback_epoch > present.epoch && !newcomer.is_fallback() && !newcomer.is_relay())
 }
 
 /// Whether the node that holds a claim still works, and only this node's link to it is broken. Two conditions must
@@ -420,6 +420,6 @@ mod tests {
             by_logged_fallback(&present, &Origin { priority, ..Origin::default() }, response, 7).is_some()
         };
         assert_eq!([5, 7, 9].map(|epoch| takes_over(0, epoch)), [false, true, false]);
-        assert!(!takes_over(FALLBACK_PRIORITY, 7));
+        assert!(!takes_over(FALLBACK_PRIORITY, 7) && !takes_over(RELAY_PRIORITY, 7));
     }
 }

@@ -285,7 +285,7 @@ async fn decision(
         if let Some(over) = live.with_log(by_log) {
             return over;
         }
-        let is_unanswered = matches!(answer, HolderResponse::NoResponse { .. }) && urgency == Urgency::Normal;
+        let may_be_link_fault = matches!(answer, HolderResponse::NoResponse { .. }) && urgency == Urgency::Normal;
         if may_be_sending_silence(ctx, live.name(), &present.origin, newcomer, answer) {
             return Decision::Busy;
         }
@@ -294,7 +294,7 @@ async fn decision(
             Decision::Retry => {}
             // Check this only after the wait, because a node that wakes from a pause has outdated reports.
             Decision::TakeOver { .. }
-                if is_unanswered && is_only_link_broken(&ctx.view.now(), live.name(), present) =>
+                if may_be_link_fault && is_only_link_broken(&ctx.view.now(), live.name(), present) =>
             {
                 return Decision::Busy;
             }

@@ -78,13 +78,14 @@ impl PeerQueries for Replication {
                 std::future::pending::<Infallible>().await
             } => match never {},
         }
+        let forked = longest(&ends).map(|(_, node)| node).filter(|_| has_forked.is_cancelled());
         // A node that did not respond in time may have a longer log.
         let (mut ends, view) = (ends.value(), ctx.view.now());
         for (node, (epoch, seq)) in lag::reported_ends(&view, live.name()).filter(|(node, _)| Some(*node) != former) {
             ends.entry(node).or_insert(LogEnd { position: Position { epoch, seq }, sender_next: None });
         }
         // No node can continue a fork that only the former holder has.
-        ends.retain(|node, _| !has_forked.is_cancelled() || Some(*node) != former);
+        ends.retain(|node, _| forked != former || Some(*node) != former);
         let missing = live.with_log(|log| ends.into_values().find(|end| log.lacks_tail(*end, sender)));
         let Some(LogEnd { position: end, .. }) = missing else { return Tail::Complete };
         tracing::warn!(mount = %live.name(), has = ?live.newest(), ?end, "could not fetch the end of the previous epoch in time");

@@ -172,7 +172,9 @@ fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTree
         let mut follower = known.filter(|_| !live.slot().is_origin());
         if is_desired {
             // A former origin has no follower yet, and its listeners cannot wait for its fallback's claim to fail.
-            let may_start = || !has_source || (!live.slot().is_origin() && live.newest().is_some() && !live.is_stale());
+            // An empty or abandoned log is left to the claim, which fetches the frames that it needs.
+            let may_start =
+                || !has_source || (!live.slot().is_origin() && live.newest().is_some() && !live.is_abandoned());
             follower = follower.or_else(|| may_start().then(|| Follower::new(live.clone(), now)));
             follower.iter_mut().for_each(|follower| follower.last_wanted = now);
         }

@@ -3,7 +3,11 @@
 use std::time::Duration;
 
 use autoradio_machine::NodeId;
-use autoradio_placement::{deadline::REVIEW_INTERVAL, eligibility::is_alive, link::NEAR_ROUND_TRIP_MAX};
+use autoradio_placement::{
+    deadline::REVIEW_INTERVAL,
+    eligibility::is_alive,
+    link::{self, LOSSY_ROUND_TRIPS, NEAR_ROUND_TRIP_MAX},
+};
 use autoradio_proto::peer::HeadRequest;
 use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
@@ -24,7 +28,7 @@ pub(super) async fn keep_open(ctx: &Context, stop: CancellationToken) {
             // The mount need not exist. Any response shows that the connection works.
             let request = HeadRequest { mount: "/spare".into(), ..HeadRequest::default() };
             // After a brief outage, TCP delays its retransmissions for seconds, and a new connection is faster.
-            let limit = ctx.peers.request_timeout(node, REVIEW_INTERVAL);
+            let limit = link::timeout(REVIEW_INTERVAL, ctx.peers.round_trip(node), LOSSY_ROUND_TRIPS);
             if !matches!(timeout(limit, client.head(request)).await, Ok(Ok(_))) {
                 ctx.logs.connections().take_spare(node);
             }
