@@ -133,7 +133,8 @@ impl Follower {
     }
 
     pub(super) fn lag(&self, view: &ClusterView, now_ms: u64) -> CopyLag {
-        let (lag_ms, is_arriving) = (self.lag_ms(view, now_ms), is_arriving(&self.live, REVIEW_INTERVAL));
+        let lag_ms = self.lag_ms(view, now_ms);
+        let is_arriving = lag_ms > 0 && is_arriving(&self.live, REVIEW_INTERVAL);
         CopyLag { upstream: self.upstream, is_video: self.is_video(), lag_ms, is_arriving }
     }
 

@@ -26,6 +26,7 @@ pub(super) struct CopyLag {
     pub(super) upstream: Option<NodeId>,
     pub(super) is_video: bool,
     pub(super) lag_ms: u32,
+    /// Whether frames still arrive. It is checked only for a copy that lags.
     pub(super) is_arriving: bool,
 }
 
