@@ -85,7 +85,9 @@ impl PeerQueries for Replication {
             ends.entry(node).or_insert(LogEnd { position: Position { epoch, seq }, sender_next: None });
         }
         // No node can continue a fork that only the former holder has.
-        ends.retain(|node, _| forked != former || Some(*node) != former);
+        if let Some(node) = forked.filter(|node| Some(*node) == former) {
+            ends.remove(&node);
+        }
         let missing = live.with_log(|log| ends.into_values().find(|end| log.lacks_tail(*end, sender)));
         let Some(LogEnd { position: end, .. }) = missing else { return Tail::Complete };
         tracing::warn!(mount = %live.name(), has = ?live.newest(), ?end, "could not fetch the end of the previous epoch in time");
