@@ -37,6 +37,10 @@ const GAIN_US_MAX: i64 = 1_000_000;
 /// they had this duration.
 const FRAME_US_MAX: i64 = 1_000_000;
 
+fn is_due(lead_us: i64, frame_us: i64) -> bool {
+    lead_us + frame_us.min(FRAME_US_MAX) <= TOLERANCE_US
+}
+
 /// How a source's backlog is treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SourceKind {
@@ -69,6 +73,8 @@ enum State {
     OffAir,
     /// On air, but it is not yet known how much backlog will arrive.
     Joining,
+    /// Like `Joining`, after a gap that could not wait for the backlog was filled.
+    Bridged,
     /// The next item must be a frame at which a new listener could start (a join point).
     Splicing,
     Playing,
@@ -108,8 +114,8 @@ pub struct Regulator {
     was_throttled: bool,
     /// Whether the source is resuming after a stall during which listeners received no audio at all.
     has_run_dry: bool,
-    /// How far the playout clock was ahead of real time when this source went on air, in microseconds. The source's
-    /// queue grows by this much while the earlier audio finishes playing. That growth is not counted in `reserve_us`.
+    /// How long earlier audio played on after this source had connected, in microseconds. The source's queue grows by
+    /// this much. That growth is not counted in `reserve_us`.
     inherited_us: i64,
     /// Whether playing stops before the next join point.
     stops_at_join_point: bool,
@@ -172,7 +178,7 @@ impl Regulator {
             self.note_arrival(now, item.item.duration_us().into(), buffer);
         }
         self.queue.push(item);
-        if self.is_covered && matches!(self.state, State::OffAir | State::Joining) {
+        if self.is_trimmed() {
             self.needs_splice |=
                 self.queue.keep_newest(if self.is_timed { micros(buffer.max) + self.kept_us() } else { 0 });
             while self.is_too_large() {
@@ -180,6 +186,10 @@ impl Regulator {
                 self.needs_splice = true;
             }
         }
+    }
+
+    fn is_trimmed(&self) -> bool {
+        self.is_covered && matches!(self.state, State::OffAir | State::Joining | State::Bridged)
     }
 
     fn is_too_large(&self) -> bool {
@@ -222,8 +232,7 @@ impl Regulator {
     /// Whether the source must not be read until more of the queue has been played.
     #[must_use]
     pub fn is_full(&self) -> bool {
-        let is_trimmed = self.is_covered && matches!(self.state, State::OffAir | State::Joining);
-        !is_trimmed && (self.queue.audio_us() >= QUEUE_US_MAX || self.is_too_large())
+        !self.is_trimmed() && (self.queue.audio_us() >= QUEUE_US_MAX || self.is_too_large())
     }
 
     /// Records that the node reads the source more slowly than the source could send. Such a source is a recording, so
@@ -267,6 +276,11 @@ impl Regulator {
     #[must_use]
     pub fn opening_title(&self, newest: Option<&Title>) -> Option<Title> {
         self.queue.opening_title(newest)
+    }
+
+    /// Records a stall before the source first goes on air. Its backlog is dropped once the source proves to be live.
+    pub fn note_late_start(&mut self, stall: Duration) {
+        self.inherited_us = micros(stall);
     }
 
     /// Records that the source has claimed the mount.
@@ -335,7 +349,7 @@ impl Regulator {
     pub fn step(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
         match self.state {
             State::OffAir => None,
-            State::Joining => self.join(now, clock, buffer),
+            State::Joining | State::Bridged => self.join(now, clock, buffer),
             State::Splicing if !self.needs_splice => {
                 self.state = State::Playing;
                 self.step(now, clock, buffer)
@@ -389,7 +403,16 @@ impl Regulator {
                     return None;
                 }
                 if self.is_covered {
+                    // Audio that arrives after the last trim would stay queued, and later be dropped as drift.
+                    if !is_settled && gap_us > TOLERANCE_US && self.state == State::Joining {
+                        self.state = State::Bridged;
+                        return Some(Step::Fill(duration(gap_us)));
+                    }
                     self.needs_splice |= self.queue.keep_newest((missing_us + self.kept_us()).max(1));
+                    let has_unread_surplus = may_wait && missing_us + self.kept_us() < -TOLERANCE_US;
+                    if has_unread_surplus || !is_due(clock.lead_us(now)?, micros(arrivals.frame)) {
+                        return None;
+                    }
                     // The distance back to a join point stays queued. Listeners would notice if it were dropped later.
                     rounding_us =
                         (self.queue.audio_us() - self.kept_us() - missing_us).clamp(0, micros(buffer.min) / 2);
@@ -401,7 +424,8 @@ impl Regulator {
         // count as a reserve.
         self.reserve_us = (self.is_covered || is_filled).then(|| self.kept_us() + rounding_us);
         (self.state, self.has_run_dry) = (State::Splicing, false);
-        self.inherited_us = clock.lead_us(now).unwrap_or(0).max(0);
+        self.inherited_us =
+            if self.is_covered { 0 } else { self.inherited_us + clock.lead_us(now).unwrap_or(0).max(0) };
         (self.is_covered, self.trend, self.window, self.shortfall) = (false, LeadTrend::default(), None, None);
         if is_filled { Some(Step::Fill(duration(gap_us))) } else { self.step(now, clock, buffer) }
     }
@@ -444,7 +468,7 @@ impl Regulator {
         let (lead_us, mut played_us, mut items) = (clock.lead_us(now).unwrap_or(0), 0, Vec::new());
         while let Some(length_us) = self.queue.front().map(|item| i64::from(item.item.duration_us()))
             && !self.has_stopped()
-            && (sets_clock || lead_us + played_us + length_us.min(FRAME_US_MAX) <= TOLERANCE_US)
+            && (sets_clock || is_due(lead_us + played_us, length_us))
         {
             played_us += length_us;
             items.extend(self.queue.pop());

@@ -144,6 +144,33 @@ fn covered_backlog_is_dropped() {
 }
 
 #[test]
+fn backlog_that_follows_an_urgent_return_causes_no_later_skip() {
+    let mut station = Station::new(SourceKind::LiveSender, 25);
+    station.now += Duration::from_secs(4);
+    station.regulator.cover();
+    station.regulator.go_on_air();
+    station.send(4);
+    assert_eq!(station.filled, Duration::from_millis(3_900));
+    station.send(station.frames_in(8));
+    station.live(1);
+    assert_eq!(station.unplayed_s(), 0);
+    station.live(60);
+    assert_eq!(station.played.len(), 2);
+}
+
+#[test]
+fn return_to_a_log_that_is_ahead_causes_no_later_skip() {
+    let mut station = Station::new(SourceKind::Live, 1_000);
+    station.regulator.cover();
+    station.live(3);
+    station.clock.set_lead(station.now, 1_200_000);
+    station.regulator.go_on_air();
+    station.send(0);
+    station.live(60);
+    assert_eq!((station.played.len(), station.unplayed_s()), (2, 0));
+}
+
+#[test]
 fn waiting_source_fills_the_gap_with_its_recent_frames() {
     let mut station = Station::new(SourceKind::Live, 25);
     station.regulator.cover();
@@ -169,6 +196,20 @@ fn source_that_was_replaced_after_a_long_stall_returns_on_time_from_a_slow_claim
     station.send(station.frames_in(2));
     station.live(3);
     assert_eq!(station.unplayed_s(), 0);
+}
+
+#[test]
+fn audio_that_a_fallback_covered_during_a_slow_claim_is_dropped() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.regulator.cover();
+    station.live(2);
+    station.now += Duration::from_secs(3);
+    station.clock.set_lead(station.now, 0);
+    station.regulator.go_on_air();
+    station.send(0);
+    station.send(station.frames_in(3));
+    station.live(1);
+    assert_eq!((station.played.len(), station.unplayed_s()), (2, 0));
 }
 
 #[test]
@@ -250,6 +291,19 @@ fn burst_of_a_new_source_is_held_and_not_lost() {
     station.send(160);
     station.live(120);
     assert_eq!((station.played.len(), station.lead_ms()), (1, 500));
+}
+
+#[test]
+fn late_start_costs_a_live_source_only_its_backlog() {
+    for (backlog_s, runs) in [(0, 1), (6, 2)] {
+        let mut station = Station::new(SourceKind::Live, 25);
+        station.regulator = Regulator::new(SourceKind::Live);
+        station.regulator.note_late_start(Duration::from_secs(6));
+        station.regulator.go_on_air();
+        station.send(station.frames_in(backlog_s));
+        station.live(30);
+        assert_eq!((station.played.len(), station.unplayed_s()), (runs, 0));
+    }
 }
 
 #[test]

@@ -218,6 +218,9 @@ impl Pump {
     }
 
     fn note_received(&mut self) {
+        if let Some(stall) = self.standby.as_mut().and_then(Standby::note_read) {
+            self.output.regulator().note_late_start(stall);
+        }
         self.intake.note_received(self.now());
         self.output.writer().inspect(|writer| writer.handle().received());
     }

@@ -1,27 +1,39 @@
-//! Limits how often a source that is off air tries to return.
+//! Limits how often a source that is off air tries to return, and notices its stalls.
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_placement::deadline::CHECK_INTERVAL;
+use autoradio_placement::{
+    deadline::{CHECK_INTERVAL, millis},
+    takeover::SOURCE_STALLED_MS,
+};
+use tokio::time::Instant;
 
 use crate::logs::{LiveMount, WaitingSource};
 
 /// A displaced source waits this long before it tries to return, so that its successor can make its claim.
 const DISPLACED_DELAY: Duration = Duration::from_secs(1);
 
-/// Exists while a source is off air. Its times are on the clock that stops while the process is suspended.
+/// Exists while a source is off air.
 pub(super) struct Standby {
     _counted: WaitingSource,
+    /// On the clock that stops while the process is suspended.
     next_attempt: Duration,
+    last_read: Instant,
 }
 
 impl Standby {
     pub(super) fn new(live: &Arc<LiveMount>, now: Duration) -> Self {
-        Self { _counted: WaitingSource::new(live), next_attempt: now }
+        Self { _counted: WaitingSource::new(live), next_attempt: now, last_read: Instant::now() }
     }
 
     pub(super) fn displaced(live: &Arc<LiveMount>, now: Duration) -> Self {
         Self::new(live, now + DISPLACED_DELAY)
+    }
+
+    /// Returns the time since the last read, if the source or this process has stalled.
+    pub(super) fn note_read(&mut self) -> Option<Duration> {
+        let idle = std::mem::replace(&mut self.last_read, Instant::now()).elapsed();
+        (millis(idle) >= SOURCE_STALLED_MS).then_some(idle)
     }
 
     pub(super) fn is_due(&self, now: Duration) -> bool {
