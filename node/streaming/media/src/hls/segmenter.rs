@@ -96,6 +96,20 @@ impl Segmenter {
         segmenter
     }
 
+    /// The marks of `frames` that fill a gap after `log`, until the Unix time `end_ms`. If they fill only a part of it,
+    /// the timeline moves on by the rest. Empty if the frames would begin another timeline.
+    #[must_use]
+    pub fn marks_after(log: &MountLog, frames: &[Frame], end_ms: u64) -> Vec<SegmentMark> {
+        let Some((open, epoch)) = log.marks().next_back().zip(log.newest_epoch()) else { return Vec::new() };
+        let mut segmenter = Self::new(log, &epoch.content_type, open.length, 0, false);
+        if let Some(missed) = segmenter.clock.missed_until(end_ms.saturating_sub(length_ms(frames))) {
+            segmenter.skip(missed);
+        }
+        let mut marks = segmenter.push(frames, end_ms);
+        marks.retain(|mark| mark.discontinuity == open.discontinuity);
+        marks
+    }
+
     /// The length of the segments that this segmenter marks.
     #[must_use]
     pub fn length(&self) -> SegmentLength {
@@ -131,8 +145,7 @@ impl Segmenter {
     pub fn push(&mut self, frames: &[Frame], now_ms: u64) -> Vec<SegmentMark> {
         let mut marks = Vec::new();
         // The last packet was produced just now, and earlier packets correspondingly earlier.
-        let batch_ms = frames.iter().map(|frame| u64::from(frame.duration_us)).sum::<u64>() / 1_000;
-        let (first_ms, mut offset_flicks) = (now_ms.saturating_sub(batch_ms), 0);
+        let (first_ms, mut offset_flicks) = (now_ms.saturating_sub(length_ms(frames)), 0);
         self.start_unix_s.get_or_insert(now_ms / 1_000);
         for frame in frames {
             if frame.kind == FrameKind::Title {
@@ -219,4 +232,8 @@ impl Segmenter {
             length: self.length,
         }
     }
+}
+
+fn length_ms(frames: &[Frame]) -> u64 {
+    frames.iter().map(|frame| u64::from(frame.duration_us)).sum::<u64>() / 1_000
 }

@@ -164,6 +164,20 @@ fn ogg_segment_is_built_across_a_fork_that_is_joined_after_its_headers() {
 }
 
 #[test]
+fn inserted_frames_are_marked_only_if_they_continue_the_timeline() {
+    let numbers = |has_same_format, end_s: u64| {
+        let mut log = empty();
+        send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));
+        let mut splicer = crate::Splicer::new(2, "audio/mpeg", &log);
+        let frames = Vec::from_iter(mp3(0..600, has_same_format).into_iter().flat_map(|cut| splicer.push(cut)));
+        Vec::from_iter(Segmenter::marks_after(&log, &frames, START_MS + end_s * 1_000).iter().map(|mark| mark.number))
+    };
+    assert_eq!(numbers(true, 22), [102, 103]);
+    assert_eq!(numbers(true, 34), [103, 104, 105], "the frames leave 12 s unfilled");
+    assert!(numbers(false, 22).is_empty());
+}
+
+#[test]
 fn segment_across_a_fork_with_two_formats_is_not_built() {
     let (mut own, mut other) = (empty(), empty());
     send(&mut own, 1, "audio/mpeg", "", mp3(0..300, true));

@@ -2,7 +2,9 @@
 
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::FALLBACK_PRIORITY;
-use autoradio_media::{CopyEnd, EpochKind, EpochSource, Position, Resume, Silence, Splicer, playout::micros};
+use autoradio_media::{
+    CopyEnd, EpochKind, EpochSource, Position, Resume, Silence, Splicer, hls::Segmenter, playout::micros,
+};
 use autoradio_placement::{epoch, fallback::has_waiting_source};
 use autoradio_proto::peer::{HeadRequest, SubscribeRequest};
 use tokio::time::{Instant, timeout};
@@ -66,7 +68,9 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_l
     let (view, name) = (ctx.view.now(), live.name());
     let mount =
         view.catalog.mounts.get(name).filter(|mount| mount.has_stand_in() || has_waiting_source(&view, name))?;
-    let may_fill = ctx.logs.has_listeners(name) && !live.is_abandoned() && !live.slot().is_origin();
+    // A waiting source would continue this log's HLS timeline.
+    let is_needed = ctx.logs.has_listeners(name) || live.slot().has_waiting_source();
+    let may_fill = is_needed && !live.is_abandoned() && !live.slot().is_origin();
     let buffer = live.player_buffer(Some(mount));
     let gap =
         live.playout().with_listener_clock(|listeners, log, now| listeners.shortfall(log, now, start_lead_us, buffer));
@@ -74,17 +78,18 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_l
     // A claim of this node that came to nothing may have chosen an epoch above `next`.
     let highest = Some(live.highest_epoch()).filter(|highest| *highest < next).or(live.newest().map(|it| it.epoch))?;
     let epoch = epoch::between(highest, next, epoch::tag(view.catalog.members.keys().copied(), view.me))?;
-    let (start, frames) = live.with_log(|log| {
+    let end_ms = ctx.peers.keyring().time().now_ms().saturating_add_signed(start_lead_us / 1_000);
+    let (start, marks, frames) = live.with_log(|log| {
         let content_type = &log.newest_epoch()?.content_type;
         let mut splicer = Splicer::new(epoch, content_type, log);
         let frames: Vec<_> = Silence::after(log)?.next(gap).into_iter().flat_map(|cut| splicer.push(cut)).collect();
         let (kind, node) = (EpochKind::Silence, Some(view.me));
         let source = EpochSource { kind, node, priority: FALLBACK_PRIORITY, ..EpochSource::default() };
-        Some((log.next_epoch(epoch, content_type, source, false), frames))
+        Some((log.next_epoch(epoch, content_type, source, false), Segmenter::marks_after(log, &frames, end_ms), frames))
     })?;
     live.slot().note_epoch(epoch);
     live.limit_deficit(Some(mount));
-    match live.begin_epoch(start).and_then(|()| live.append(frames, None)) {
+    match live.begin_epoch(start).and_then(|()| live.append_marked(frames, &marks, None)) {
         Ok(()) => {
             tracing::info!(mount = %name, gap_ms = gap.as_millis(), "filling a gap with silence after a network partition")
         }
