@@ -158,7 +158,10 @@ impl MountLog {
         let is_resent = self.sender_progress().zip(progress).is_some_and(|(own, next)| {
             own.sender == next.sender && (own.next..=own.next.saturating_add(1)).contains(&next.next)
         });
-        if is_resent && seq > 0 && header.is_none_or(is_own) {
+        // A sender that has returned after other audio may have left a gap in time, although none of its frames is missing.
+        let has_returned = start.source.node.is_some() && !start.source.resends;
+        let stands_alone = first.kind == FrameKind::Header || (first.kind == FrameKind::Join && header.is_none());
+        if is_resent && seq > 0 && !(has_returned && stands_alone) && header.is_none_or(is_own) {
             return Joint::Seamless;
         }
         let at = frames.iter().position(|frame| matches!(frame.kind, FrameKind::Header | FrameKind::Join));

@@ -128,3 +128,16 @@ fn copy_that_joined_a_merge_epoch_late_can_serve_a_forked_copy() {
     log.append(second).unwrap();
     assert_eq!(log.resume_point(copy(at(3, 9), 300_000)), Resume::After(at(5, 0)));
 }
+
+#[test]
+fn sender_that_returns_after_other_audio_allows_a_gap_to_be_filled() {
+    let (mut former, next) = (log("audio/mpeg", &[(1, "JJ")]), Progress { position: at(5, 2), sender: 7, next: 3 });
+    former.mark_progress(Progress { position: at(1, 0), sender: 7, next: 1 });
+    let joints = |resends| {
+        let source = crate::EpochSource { node: Some(1), resends, ..Default::default() };
+        let start = EpochStart { source, ..EpochStart::new(5, "audio/mpeg", Some(at(4, 9))) };
+        ["H", "J", "c"].map(|kind| former.joint(&start, &frames(5, 2, kind), None, Some(next)))
+    };
+    assert_eq!(joints(true), [Joint::Seamless; 3]);
+    assert_eq!(joints(false), [Joint::At(0), Joint::At(0), Joint::Seamless]);
+}
