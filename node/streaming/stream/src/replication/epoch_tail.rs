@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration}
 
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::{NodeId, Origin};
-use autoradio_media::{LogEnd, Position};
+use autoradio_media::{LogEnd, MountLog, Position};
 use autoradio_placement::{
     deadline::RETRY_BACKOFF, eligibility::can_supply, lag, link::NEAR_ROUND_TRIP_MAX, takeover::HolderResponse,
 };
@@ -141,6 +141,10 @@ async fn find_ends(ctx: &Context, live: &LiveMount, (request, former): (&HeadReq
     let former = former.filter(|node| *node != view.me && view.catalog.members.contains_key(node));
     let note = |node: NodeId, reply: HeadReply| {
         let position = reply.newest.map(position_from_wire).unwrap_or_default();
+        // A rival whose claim this one has replaced may have fenced the log, which would hide the missing frames.
+        if live.with_log(MountLog::fenced_below) < request.epoch {
+            live.remove_unused_fence();
+        }
         live.with_log(|log| {
             if let Some(lead_us) = reply.lead_us.filter(|_| Some(position) == log.newest()) {
                 live.playout().with_clock(|clock, now| clock.limit_lead(now, lead_us));

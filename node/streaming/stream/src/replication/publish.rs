@@ -116,7 +116,8 @@ impl Publisher {
                 self.after = frames.last().map(|frame| frame.position);
                 let unsent_us = frames.last().map_or(0, |frame| log.audio_us_after(frame.position));
                 self.queued.push_back(FrameBatch {
-                    lead_us: live.playout().lead_us().map(|lead| lead - unsent_us),
+                    // A log that has only headers has no clock yet. Its audio will start on time.
+                    lead_us: Some(live.playout().lead_us().unwrap_or(0) - unsent_us),
                     elapsed_ms: Some(millis(self.began.elapsed())),
                     has_skipped: std::mem::take(&mut self.has_skipped),
                     ..batch(log, frames, std::mem::take(&mut self.is_first))
