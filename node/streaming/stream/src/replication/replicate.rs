@@ -13,6 +13,7 @@ use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError, 
 use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use bytes::Bytes;
+use futures_util::future::select_ok;
 use tokio::time::Instant;
 use tonic::{Status, Streaming};
 
@@ -77,10 +78,18 @@ impl Feed {
     /// Subscribes to the log on `node`, starting after the newest frame that this node has. Reuses an open connection
     /// if there is one. Unless `is_tail` is set, `node` may skip ahead to its newest frames.
     pub(super) async fn open(ctx: &Context, live: &LiveMount, node: NodeId, is_tail: bool) -> Result<Self, Status> {
-        let audio_client = ctx.logs.connections().open_client(node).filter(|_| !live.is_video(&ctx.view.now()));
+        let is_audio = !live.is_video(&ctx.view.now());
+        let audio_client = ctx.logs.connections().open_client(node).filter(|_| is_audio);
         let client = audio_client.map_or_else(|| ctx.peers.client_on(node, Lane::Data), Ok);
         let client = client.map_err(|error| Status::unavailable(error.to_string()))?;
-        Self::subscribe(ctx, client, node, SubscribeRequest { is_tail, may_skip: !is_tail, ..request(live) }).await
+        // After a short partition, that connection may still wait for a retransmission. The busiest one recovers first,
+        // and can carry a few seconds of audio.
+        let has_stalled = is_audio && live.newest().is_some() && !live.live() && !live.is_stale();
+        let control = ctx.peers.client_on(node, Lane::Control).ok().filter(|_| has_stalled);
+        let request = SubscribeRequest { is_tail, may_skip: !is_tail, ..request(live) };
+        let subscribe = |client| Box::pin(Self::subscribe(ctx, client, node, request.clone()));
+        let attempts: Vec<_> = [client].into_iter().chain(control).map(subscribe).collect();
+        Ok(select_ok(attempts).await?.0)
     }
 
     pub(super) async fn subscribe(
