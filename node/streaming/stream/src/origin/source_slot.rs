@@ -12,7 +12,7 @@ use tokio::time::{sleep, timeout};
 use super::{ClaimError, Claims, HeldClaim, Urgency, claim, claim_if, release};
 use crate::{
     context::Context,
-    logs::{LiveMount, SourceControl, SourceHandle},
+    logs::{LiveMount, SourceControl, SourceHandle, SourceState},
 };
 
 /// How long a displaced source may take to leave the slot.
@@ -76,17 +76,22 @@ async fn free_slot(
             break;
         }
         let waited = clock.now().saturating_sub(began);
-        let Some(idle) = live.slot().source().map(|source| source.idle) else { continue };
+        let Some(SourceState { idle, epoch, priority, .. }) = live.slot().source() else { continue };
         let holder = ctx.raft.catalog().origins.get(live.name()).cloned();
         let may_be_back = holder.is_some_and(|claim| may_be_reconnect(&claim.origin, newcomer));
         let until_stalled = Duration::from_millis(stalled_ms(&live.slot().codec(), may_be_back)).saturating_sub(idle);
         if until_stalled.is_zero() {
-            live.slot().stop_source();
+            // A source with a higher priority returns by itself, so it keeps its connection.
+            if !live.slot().displace(|present| present.priority > control.priority) {
+                live.slot().stop_source();
+            }
             break;
         }
+        // Only its claim shows whether a source that has just connected is the same encoder.
+        let is_unknown = epoch == 0 && priority == control.priority && until_stalled > 2 * CHECK_INTERVAL;
         // Reject the newcomer if the old connection has sent data meanwhile, because the newcomer is then a different
         // encoder.
-        if !may_be_back || idle < waited {
+        if !is_unknown && (!may_be_back || idle < waited) {
             return None;
         }
         sleep(until_stalled.min(CHECK_INTERVAL)).await;
