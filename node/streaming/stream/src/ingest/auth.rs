@@ -4,7 +4,9 @@ use std::net::IpAddr;
 
 use autoradio_cluster::password;
 use autoradio_machine::{Mount, MountName, Origin, TRANSCODER_PRIORITY};
+use autoradio_placement::deadline::CHECK_INTERVAL;
 use autoradio_schedule::{Access, DjTimes};
+use tokio::time::sleep;
 
 use super::{
     Credentials, Ingest, IngestError, OutsideSlot,
@@ -144,10 +146,16 @@ impl Ingest {
 
     /// Applies the schedule and the priority of an authenticated account.
     async fn identity(&self, mount: &Mount, named: Option<&str>) -> Result<Identity, IngestError> {
-        let (account, now_ms) = (named.unwrap_or_default(), self.context().peers.keyring().time().now_ms());
+        let (account, time) = (named.unwrap_or_default(), self.context().peers.keyring().time());
         let (priority, access) = match DjTimes::of(mount, account) {
             Some(times) => {
                 let zone = times.time_zone(&self.context().raft.settings().timezone).await?;
+                // Encoders do not retry after a rejection, so a node that has just started does not rely on its own
+                // clock for one. The time settles within seconds, even without other nodes.
+                while !time.is_settled() && times.access(&zone, time.now_ms()) == Access::Closed {
+                    sleep(CHECK_INTERVAL).await;
+                }
+                let now_ms = time.now_ms();
                 match times.access(&zone, now_ms) {
                     Access::Closed => return Err(OutsideSlot::new(account, times, zone, now_ms).into()),
                     access => (dj_priority(mount, account, times.dj), access),
@@ -155,7 +163,7 @@ impl Ingest {
             }
             None => (0, UNRESTRICTED),
         };
-        let priority = mount.takeover_priority(account, now_ms).unwrap_or(priority);
+        let priority = mount.takeover_priority(account, time.now_ms()).unwrap_or(priority);
         Ok(Identity { dj: named.map(str::to_owned), priority, access })
     }
 
