@@ -77,7 +77,8 @@ impl Ingest {
         let replaced = self.inner.pending_titles.replace(mount, dj.as_deref(), &ctx.stop);
         let (pending, mut catalogs) = (replaced.clone().drop_guard(), ctx.raft.watch_catalog());
         let (is_dj_on_air, received) = (is_on_air(ctx, mount, dj.as_deref()), Instant::now());
-        if is_dj_on_air != Some(false) && set_at_origin(ctx, mount, &title, Duration::ZERO).await {
+        // Without a claim, the source that is making one may be another DJ's.
+        if is_dj_on_air.unwrap_or(dj.is_none()) && set_at_origin(ctx, mount, &title, Duration::ZERO).await {
             return;
         }
         if let (Some(false) | None, Some(live), Some(dj)) = (is_dj_on_air, ctx.logs.get(mount), &dj) {
