@@ -116,7 +116,7 @@ impl Vacancy {
         let is_behind = source.is_none() && live.as_ref().is_some_and(|live| live.reported_end(view) > live.newest());
         let current = live
             .as_ref()
-            .filter(|live| !is_behind || (!live.live() && !live.is_stale() && live.feeds().listeners() > 0));
+            .filter(|live| !is_behind || (!live.live() && !live.is_abandoned() && live.feeds().listeners() > 0));
         let deficit = current.and_then(|live| live.playout().deficit());
         let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
         let buffer =

@@ -387,7 +387,7 @@ impl LiveMount {
     }
 
     /// Whether the log is stale, and no listener has received its end. A long burst can outlast the time to get stale.
-    pub(crate) fn is_abandoned(&self) -> bool {
+    pub fn is_abandoned(&self) -> bool {
         self.is_stale() && !self.playout.tracks_listeners()
     }
 
