@@ -18,10 +18,11 @@ pub(super) fn drop_resent(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
     let (mut kept, mut dropped_ms) = (Vec::<Run>::new(), 0);
     for mut run in runs.into_iter().rev() {
         let soon = kept.iter().rev().take_while(|next| next.start_ms <= run.end_ms + resumes_within_ms);
-        let mut later = soon.filter(|next| next.epoch > run.epoch && run.may_share_source(next)).peekable();
-        let is_resent = later.peek().is_some_and(|next| next.may_resend(&run));
+        let later = Vec::from_iter(soon.filter(|next| next.epoch > run.epoch && run.may_share_source(next)));
+        let is_resent = later.first().is_some_and(|next| next.may_resend(&run));
         // The first frame of the run's epoch that no later run of its source descends from.
-        let first_lost = later
+        let first_lost = same_stream(&run, &later)
+            .iter()
             .filter_map(|next| lineage.ancestor(next.last(), run.epoch))
             .map(|shared| if shared.epoch == run.epoch { shared.seq.saturating_add(1) } else { 0 })
             .max()
@@ -41,6 +42,14 @@ pub(super) fn drop_resent(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
     }
     kept.reverse();
     kept
+}
+
+/// Leaves out the `later` runs from where the source returned with live audio, if it had resent all of `run` by then.
+/// Those runs may descend from the resent frames through a fallback.
+fn same_stream<'a>(run: &Run, later: &'a [&'a Run]) -> &'a [&'a Run] {
+    let (resumed, returned) = later.split_at(later.iter().take_while(|next| !next.resends_nothing()).count());
+    let is_complete = resumed.iter().any(|next| next.end_ms >= run.end_ms);
+    if is_complete && !returned.iter().any(|next| next.continues_epoch_of(run)) { resumed } else { later }
 }
 
 /// Whether `one` is preferred to `other`: the higher rank, and then the senior branch. `None` if they do not compete.

@@ -124,6 +124,15 @@ impl Run {
         }
     }
 
+    /// Whether the run's source is known to have begun without regard to where its earlier audio ended.
+    pub(super) fn resends_nothing(&self) -> bool {
+        self.source.is_some_and(|source| !source.resends)
+    }
+
+    pub(super) fn continues_epoch_of(&self, before: &Self) -> bool {
+        self.continues.is_some_and(|last| last.epoch == before.epoch)
+    }
+
     /// Whether the runs competed although their lineage is incomplete. If not, a clock may have been set back.
     pub(super) fn is_rival_of(&self, before: &Self) -> bool {
         let ranks_differ = self.source.zip(before.source).is_some_and(|(own, other)| own.rank() != other.rank());
@@ -355,5 +364,22 @@ pub(crate) mod tests {
         assert_eq!(seconds(&files), [(5, 1_000, 1_100), (5, 950, 1_050), (6, 900, 910)]);
         let restarted = [after(file(1, 5, (0, 99), 1_000), 3, 9, true), file(1, 6, (0, 99), 1_000)];
         assert_eq!(seconds(&restarted), [(5, 1_000, 1_100), (6, 1_000, 1_100)]);
+    }
+
+    #[test]
+    fn resent_frames_occur_once_although_a_fallback_continues_the_former_branch() {
+        let recorded = |former_s: u64| {
+            let mut resent = branch(7, (5, 99), 100, 4, 0);
+            resent.file.source.as_mut().unwrap().resends = true;
+            let fallback = branch(8, (5, former_s - 1), former_s, 8, i32::MIN);
+            seconds(&[
+                ranked(file(1, 5, (0, former_s - 1), 0), 0),
+                resent,
+                fallback,
+                branch(9, (8, 7), former_s + 8, 9, 0),
+            ])
+        };
+        assert_eq!(recorded(102)[..2], [(5, 0, 100), (7, 100, 104)]);
+        assert_eq!(recorded(110)[..2], [(5, 0, 110), (8, 110, 118)], "only a part was resent");
     }
 }
