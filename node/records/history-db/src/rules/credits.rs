@@ -25,7 +25,8 @@ impl Credits {
         let (shows, dj) = (self.shows.entry((part.first_part.0, part.mount)).or_default(), part.subject.0.dj);
         if let Some(last) = shows.last_mut().filter(|last| last.dj == dj) {
             last.end_ms = last.end_ms.max(part.end_ms);
-        } else {
+        } else if part.end_ms > part.start_ms || part.open {
+            // An empty part can sort after the session that replaced it, and would later grow over that session.
             shows.push(Show { start_ms: part.start_ms, end_ms: part.end_ms, dj });
             self.count += 1;
         }

@@ -85,6 +85,13 @@ fn new_origin_that_completes_a_play_does_not_credit_its_own_plays_to_that_dj() {
 }
 
 #[test]
+fn empty_session_of_the_previous_origin_takes_no_credit() {
+    let shows = [show("ann", T0, MINUTE), show("", T0 + 1, 0), show("", T0 + MINUTE, MINUTE)];
+    let node = Node::with(shows.into_iter().chain([play("Live", T0 + SECOND, 20 * SECOND)]));
+    assert_eq!(credits(&node), ["Live/ann"]);
+}
+
+#[test]
 fn play_keeps_its_dj_across_a_fallback_without_a_title() {
     let node = Node::with([
         show("ann", T0, SECOND),

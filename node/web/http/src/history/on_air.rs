@@ -78,9 +78,10 @@ impl Tracker {
             && self.is_on_air
             && audio_ms > self.audio_ms + age_ms + GAP_MS
         {
-            // Frames that continue the content arrived before the gap.
-            if *content == self.content {
-                self.audio_ms += age_ms - segments.get(1).map_or(0, |(_, later_ms)| *later_ms);
+            // Frames that continue the content were on air before the gap, except the backlog of this node's source.
+            let length_ms = age_ms - segments.get(1).map_or(0, |(_, later_ms)| *later_ms);
+            if *content == self.content && (length_ms <= GAP_MS || !content.is_own) {
+                self.audio_ms += length_ms;
                 segments.remove(0);
             }
             self.go_off_air();
@@ -348,6 +349,12 @@ mod tests {
         assert_eq!(plays, [ended.clone(), row("B", 119_800, None)]);
         let (plays, _) = record(&[before, (110, &[("A", 500)], true), (111, &[("A", 9_500), ("B", 200)], true)]);
         assert_eq!(plays, [ended, row("A", 101_500, Some(110_800)), row("B", 110_800, None)]);
+    }
+
+    #[test]
+    fn partial_backlog_after_a_pause_is_dated_after_the_pause() {
+        let (plays, _) = record(&[(101, &[("A", 400)], true), (115, &[("A", 5_000)], true), (118, &[], true)]);
+        assert_eq!(plays, [row("A", 100_600, Some(101_000)), row("A", 110_000, Some(115_000))]);
     }
 
     #[test]
