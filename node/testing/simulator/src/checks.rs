@@ -29,7 +29,7 @@ const HLS_BURST_MS_MAX: u64 = 8_000;
 const HLS_OUTAGE_MS_MAX: u64 = 6_500;
 
 /// Each side of a partition plays on by itself, and so does a node after its pause.
-fn splits(kind: &FaultKind) -> bool {
+pub(crate) fn splits(kind: &FaultKind) -> bool {
     matches!(kind, FaultKind::Pause(_) | FaultKind::Partition(_) | FaultKind::OneWay(..))
 }
 
@@ -76,13 +76,33 @@ impl Situation<'_> {
         self.faults.iter().copied().filter(stops).filter(|it| !matches!(it.kind, FaultKind::Degrade(..)))
     }
 
-    /// Whether a node has just failed while the default buffers were low, because a source had stopped shortly before.
+    /// The length of the longest outage. Faults count as one if connections have no time to recover between them.
+    fn longest_outage_ms(&self) -> u64 {
+        let mut times = Vec::from_iter(self.outages(0).map(|it| (it.from_ms, it.until_ms)));
+        times.sort_unstable();
+        let lengths = times.into_iter().scan((0, 0), |(start_ms, end_ms), (from_ms, until_ms)| {
+            *start_ms = if from_ms > *end_ms + LONG_FAULT_MS { from_ms } else { *start_ms };
+            *end_ms = until_ms.max(*end_ms);
+            Some(*end_ms - *start_ms)
+        });
+        lengths.max().unwrap_or(0)
+    }
+
+    /// Whether a better source than this one has reached a listener in the last seconds. A standby source then loses audio.
+    fn was_outranked(&self, letter: char) -> bool {
+        let (best, since) = (self.mount.sources[0].letter, self.mount.format.frames(self.now_ms - RECOVERY_MS));
+        let mut runs = self.listeners.iter().flat_map(|listener| &listener.sequence.runs);
+        best != letter
+            && runs.any(|(first, count)| first.is_some_and(|(own, number)| own == best && number + count > since))
+    }
+
+    /// Whether a node has just failed while the default buffers were low, because of another fault shortly before.
     fn is_second_fault(&self) -> bool {
         let is_soon_after = |first: &Fault, at_ms: u64| (first.from_ms..first.from_ms + RECOVERY_MS).contains(&at_ms);
         let mut recent = self.outages(0).filter(|it| !is_of_source(&it.kind) && is_soon_after(it, self.now_ms));
         self.mount.burst_s.is_none()
             && recent.any(|second| {
-                self.outages(LONG_FAULT_MS).any(|it| is_of_source(&it.kind) && is_soon_after(it, second.from_ms))
+                self.outages(LONG_FAULT_MS).any(|it| !std::ptr::eq(it, second) && is_soon_after(it, second.from_ms))
             })
     }
 
@@ -117,27 +137,40 @@ impl Situation<'_> {
             }
             // A fallback mount starts with older audio each time.
             Symptom::Repeated(letter, _) => self.own_source(*letter).is_none(),
-            Symptom::Lost(letter, _) => self.own_source(*letter).is_none_or(|source| {
+            Symptom::Lost(letter, frames) => self.own_source(*letter).is_none_or(|source| {
                 source.interrupted_ms >= self.episode_start_ms
                     || self.has(|kind| *kind == FaultKind::Stall(*letter, false))
+                    || (is_split
+                        && self.was_outranked(*letter)
+                        && self.mount.format.ms(*frames) < self.longest_outage_ms())
+                    || self.outages(self.mount.burst_ms()).any(|it| it.kind == FaultKind::Pause(node))
                     || listener.was_dry_ms >= Some(self.episode_start_ms)
             }),
         }
     }
 
-    /// The same for an HLS player, which can move to any of the cluster's `nodes`.
-    pub(crate) fn excuses_hls(&self, nodes: Host, symptom: &Symptom) -> bool {
+    /// Whether HLS players may have had no node or no audio.
+    fn has_hls_outage(&self, nodes: Host) -> bool {
         let has_no_node = nodes == 1 && (self.has_died(1) || self.has(|kind| *kind == FaultKind::Pause(1)));
-        let has_no_audio = !self.mount.is_protected() && self.may_lack_source();
-        let has_other_format = matches!((self.mount.format, self.mount.fallback), (Format::Video(_), Fallback::File))
-            && self.outages(LONG_FAULT_MS).any(|it| splits(&it.kind));
+        has_no_node || (!self.mount.is_protected() && self.may_lack_source())
+    }
+
+    /// Whether HLS players may have waited for audio that never comes, which shortens their buffers for good. That
+    /// includes a partition whose sides differ in format (`docs/reference/listening.md`).
+    pub(crate) fn may_drain_hls(&self, nodes: Host) -> bool {
+        let has_other_format = matches!((self.mount.format, self.mount.fallback), (Format::Video(_), Fallback::File));
+        self.has_hls_outage(nodes) || (has_other_format && self.outages(LONG_FAULT_MS).any(|it| splits(&it.kind)))
+    }
+
+    /// Like [`Self::excuses`] for an HLS player, which can move to any of the cluster's `nodes`.
+    pub(crate) fn excuses_hls(&self, nodes: Host, symptom: &Symptom) -> bool {
         let has_late_fallback =
-            self.mount.burst_ms() > HLS_BURST_MS_MAX && self.outages(HLS_OUTAGE_MS_MAX).next().is_some();
+            self.mount.burst_ms() > HLS_BURST_MS_MAX && self.longest_outage_ms() >= HLS_OUTAGE_MS_MAX;
         match symptom {
             Symptom::Undecodable(_) => false,
             Symptom::Dry(_) if has_late_fallback => true,
-            Symptom::Dry(_) | Symptom::Skipped(_) if has_other_format => true,
-            _ => has_no_node || has_no_audio,
+            Symptom::Dry(_) | Symptom::Skipped(_) => self.may_drain_hls(nodes),
+            _ => self.has_hls_outage(nodes),
         }
     }
 
@@ -164,7 +197,7 @@ impl Situation<'_> {
         let page_ms = if let Format::Opus(frames) = self.mount.format { frames * frame_ms } else { 0 };
         let return_ms = if listener.sequence.runs.len() > 1 { self.mount.format.join_interval_ms() } else { 0 };
         let delay_ms_max = burst_ms + slack_ms + page_ms + return_ms + 1_000;
-        if behind_ms + buffered_ms > delay_ms_max && !is_lossless {
+        if behind_ms + buffered_ms > delay_ms_max && !is_lossless && !best.began_with_backlog {
             return Err(format!("lasting delay: it plays {} ms behind the source", behind_ms + buffered_ms));
         }
         if self.mount.is_protected() && listener.buffered_ms + slack_ms < burst_ms {

@@ -5,10 +5,10 @@ use std::{collections::BTreeSet, ops::Range};
 use serde_json::Value;
 
 use crate::{
-    checks::{TITLE_DELAY_MS, possible_titles},
+    checks::{TITLE_DELAY_MS, possible_titles, splits},
     machine::START_WALL_MS,
-    media::Decoded,
-    plan::{FALLBACK_FILE, Fault, FaultKind, MountPlan, Plan},
+    media::{Decoded, Format},
+    plan::{FALLBACK_FILE, Fault, FaultKind, MountPlan, Plan, SourcePlan},
     station::{
         listener::{Sequence, Symptom},
         source::{self, SONG_MS, Source},
@@ -17,6 +17,8 @@ use crate::{
 
 /// A node that dies may take the audio of this long with it, which it has not passed on or written.
 const LOST_WITH_NODE_MS: u64 = 3_000;
+/// If no log survives, a sender resends the audio of this long, whose receipt was not yet reported to it.
+const UNREPORTED_MS: u64 = 500;
 /// A node that dies takes the changes to the play log of this long with it: one poll and one write interval.
 const PLAYS_LOST_WITH_NODE_MS: u64 = 6_000;
 /// The play log merges two plays of one title that are at most this far apart.
@@ -50,6 +52,10 @@ pub(crate) fn check_recording(
 ) -> Vec<Difference> {
     let (letter, frame_ms) = (mount.sources[0].letter, mount.format.frame_ms());
     let (mut sequence, mut missing, mut at_ms, mut found) = (Sequence::default(), heard.clone(), 0, Vec::new());
+    let may_resend = |source: &SourcePlan, at_ms: u64, frames: u64| {
+        let margin_ms = UNREPORTED_MS + mount.format.join_interval_ms();
+        source.is_sender && plan.nodes == 1 && frames * frame_ms <= margin_ms && precedes_death(plan, at_ms, margin_ms)
+    };
     for decoded in mount.format.decoder().decode(&mut bytes) {
         match decoded {
             Decoded::Frame(mark, _) => {
@@ -58,7 +64,10 @@ pub(crate) fn check_recording(
                     missing.remove(&number);
                 }
                 if let Some(Symptom::Repeated(repeated, frames)) = sequence.push(mark)
-                    && mount.sources.iter().any(|source| source.letter == repeated)
+                    && mount
+                        .sources
+                        .iter()
+                        .any(|source| source.letter == repeated && !may_resend(source, at_ms, frames))
                 {
                     found.push((at_ms, format!("recording repeats: {frames} frames of {repeated} in {}", mount.name)));
                 }
@@ -69,7 +78,13 @@ pub(crate) fn check_recording(
     }
     let margin_ms = LOST_WITH_NODE_MS + mount.format.join_interval_ms();
     missing.retain(|number| !precedes_death(plan, number * frame_ms, margin_ms));
-    for run in Vec::from_iter(missing).chunk_by(|one, next| one + 1 == *next) {
+    // After audio from the other side of a fork, a recording resumes at the next key frame.
+    let precedes_key_frame = |run: &[u64]| {
+        let is_near = |it: &Fault| (it.from_ms - margin_ms..it.until_ms).contains(&(run[0] * frame_ms));
+        matches!(mount.format, Format::Video(frames) if (run.len() as u64) < frames)
+            && faults(plan).any(|it| splits(&it.kind) && is_near(it))
+    };
+    for run in Vec::from_iter(missing).chunk_by(|one, next| one + 1 == *next).filter(|run| !precedes_key_frame(run)) {
         found.push((
             run[0] * frame_ms,
             format!("recording incomplete: {} lacks {} frames of {letter}", mount.name, run.len()),
@@ -111,6 +126,8 @@ pub(crate) fn check_play_log(
             *text == FALLBACK_FILE && time.contains(&at_ms) && file_starts_ms.iter().any(|ms| later.contains(ms))
         };
         let is_excused = is_excused || (!best.plan.has_titles && plays.iter().any(returns));
+        let is_excused =
+            is_excused || best.plan.slot_end_minute.is_some_and(|minute| minute * 60_000 < at_ms + PLAY_TOLERANCE_MS);
         if logged.len() > 1 || !(titles.contains(logged.first().unwrap_or(&"")) || is_excused) {
             found.push((at_ms, format!("play log title: {} has {logged:?} instead of {titles:?}", mount.name)));
         }

@@ -195,9 +195,9 @@ impl<'a> World<'a> {
         if episode.aims_at_playout {
             episode.aim_at(self.playing_node(&self.plan.mounts[0].name)?);
         }
+        self.add_hls_players();
         self.episode = Some((self.machines.now_ms(), episode.clone()));
         self.add_listeners();
-        self.add_hls_players();
         let starts = episode.faults.iter().map(|fault| (fault.from_ms, true, fault));
         let mut changes =
             Vec::from_iter(starts.chain(episode.faults.iter().map(|fault| (fault.until_ms, false, fault))));

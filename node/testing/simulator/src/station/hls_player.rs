@@ -48,6 +48,8 @@ pub(crate) struct HlsPlayer {
     /// The mount's index in the plan.
     pub(crate) mount: usize,
     path: String,
+    /// Differs between sessions, because the nodes recognize a player by it.
+    agent: String,
     node: Host,
     node_count: Host,
     /// Fetches the first entry of `queue`, or the playlist if there is none.
@@ -59,10 +61,21 @@ pub(crate) struct HlsPlayer {
 }
 
 impl HlsPlayer {
-    pub(crate) fn new((mount, path): (usize, &str), node: Host, node_count: Host) -> Self {
+    pub(crate) fn new((mount, path): (usize, &str), node: Host, node_count: Host, now_ms: u64) -> Self {
         let (name, path, (request, queue, reload_at_ms, progress)) =
             (format!("hls{node}{path}"), path.into(), Default::default());
-        Self { name, mount, path, node, node_count, request, queue, reload_at_ms, progress }
+        Self {
+            agent: format!("{name} {now_ms}"),
+            name,
+            mount,
+            path,
+            node,
+            node_count,
+            request,
+            queue,
+            reload_at_ms,
+            progress,
+        }
     }
 
     pub(crate) fn disconnect(&mut self, machines: &mut Machines) {
@@ -91,7 +104,7 @@ impl HlsPlayer {
             None => return Ok(()),
         };
         let socket = machines.tcp.connect(FIRST_CLIENT, SocketAddrV4::new(ip(self.node), 80));
-        machines.tcp.write(socket, format!("GET {target} HTTP/1.0\r\nUser-Agent: {}\r\n\r\n", self.name).into_bytes());
+        machines.tcp.write(socket, format!("GET {target} HTTP/1.0\r\nUser-Agent: {}\r\n\r\n", self.agent).into_bytes());
         self.request = Some(Request { socket, deadline_ms: now_ms + REQUEST_TIMEOUT_MS, response: Vec::new() });
         Ok(())
     }

@@ -7,14 +7,15 @@ use crate::station::hls_player::HlsPlayer;
 const PLAYERS: u8 = 3;
 
 impl World<'_> {
-    /// Starts the players that are missing. A mount without a timely fallback never makes up for an outage, so its
-    /// players start again.
+    /// Starts the players that are missing. Those whose buffers the last episode may have shortened start again.
     pub(super) fn add_hls_players(&mut self) {
-        let is_unprotected = |player: &mut HlsPlayer| !self.plan.mounts[player.mount].is_protected();
-        self.hls_players.extract_if(.., is_unprotected).for_each(|mut player| player.disconnect(&mut self.machines));
+        let mounts = 0..self.plan.mounts.len();
+        let drained = Vec::from_iter(mounts.filter(|mount| self.situation(*mount).may_drain_hls(self.plan.nodes)));
+        let is_drained = |player: &mut HlsPlayer| drained.contains(&player.mount);
+        self.hls_players.extract_if(.., is_drained).for_each(|mut player| player.disconnect(&mut self.machines));
         for (index, mount) in self.plan.mounts.iter().enumerate().filter(|(_, mount)| mount.has_hls_players) {
             for node in 1..=self.plan.nodes.min(PLAYERS) {
-                let player = HlsPlayer::new((index, &mount.name), node, self.plan.nodes);
+                let player = HlsPlayer::new((index, &mount.name), node, self.plan.nodes, self.machines.now_ms());
                 if self.hls_players.iter().all(|other| other.name != player.name) {
                     self.hls_players.push(player);
                 }
