@@ -60,6 +60,8 @@ pub fn is_timed(codec: &str) -> bool {
 pub struct PlayoutClock {
     /// The time at which the lead is zero, on the caller's monotonic clock. `None` before the first audio.
     end_us: Option<i64>,
+    /// Until this time, sources on this node play their frames as they arrive, to form the first listeners' burst.
+    start_period_end: Duration,
 }
 
 impl PlayoutClock {

@@ -197,7 +197,7 @@ impl Situation<'_> {
         let page_ms = if let Format::Opus(frames) = self.mount.format { frames * frame_ms } else { 0 };
         let return_ms = if listener.sequence.runs.len() > 1 { self.mount.format.join_interval_ms() } else { 0 };
         let delay_ms_max = burst_ms + slack_ms + page_ms + return_ms + 1_000;
-        if behind_ms + buffered_ms > delay_ms_max && !is_lossless && !best.began_with_backlog {
+        if behind_ms + buffered_ms > delay_ms_max && !is_lossless {
             return Err(format!("lasting delay: it plays {} ms behind the source", behind_ms + buffered_ms));
         }
         if self.mount.is_protected() && listener.buffered_ms + slack_ms < burst_ms {

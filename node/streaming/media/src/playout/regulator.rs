@@ -397,8 +397,10 @@ impl Regulator {
                 gap_us = missing_us - self.queue.audio_us();
                 let is_settled = now >= arrivals.steady_since + SETTLE;
                 // Stop waiting for the backlog when the players' buffers are about to run empty. If the buffers are
-                // already empty, keep waiting, because the backlog will be dropped.
-                let may_wait = deficit + SETTLE * 2 < buffer.stall_limit() || self.has_run_dry;
+                // already empty, keep waiting, because the backlog will be dropped or will fill the gap.
+                let has_backlog = self.queue.audio_us() > TOLERANCE_US + micros(arrivals.frame);
+                let is_dry = self.has_run_dry || (has_backlog && !self.is_covered && deficit >= buffer.max);
+                let may_wait = deficit + SETTLE * 2 < buffer.stall_limit() || is_dry;
                 if !is_settled && may_wait && (self.is_covered || gap_us > TOLERANCE_US) {
                     return None;
                 }
@@ -409,8 +411,12 @@ impl Regulator {
                         return Some(Step::Fill(duration(gap_us)));
                     }
                     self.needs_splice |= self.queue.keep_newest((missing_us + self.kept_us()).max(1));
-                    let has_unread_surplus = may_wait && missing_us + self.kept_us() < -TOLERANCE_US;
-                    if has_unread_surplus || !is_due(clock.lead_us(now)?, micros(arrivals.frame)) {
+                    let is_streaming = arrivals.last >= arrivals.delivery.0 + SETTLE_WAITING;
+                    let has_unread_surplus = may_wait && is_streaming && missing_us + self.kept_us() < -TOLERANCE_US;
+                    // Only the fallback's last frame is awaited. A longer wait would cost the source its opening.
+                    let lead_us = clock.lead_us(now)?;
+                    let is_early = !is_due(lead_us, micros(arrivals.frame)) && lead_us <= TOLERANCE_US + FRAME_US_MAX;
+                    if (has_unread_surplus || is_early) && self.kind != SourceKind::File {
                         return None;
                     }
                     // The distance back to a join point stays queued. Listeners would notice if it were dropped later.
@@ -462,8 +468,9 @@ impl Regulator {
     /// Plays the items that are due.
     fn play(&mut self, now: Duration, clock: &mut PlayoutClock) -> Option<Step> {
         if clock.lead_us(now).is_none() {
-            self.start_period_end = now + START_PERIOD;
+            clock.start_period_end = now + START_PERIOD;
         }
+        self.start_period_end = clock.start_period_end;
         let sets_clock = !self.is_timed || now < self.start_period_end;
         let (lead_us, mut played_us, mut items) = (clock.lead_us(now).unwrap_or(0), 0, Vec::new());
         while let Some(length_us) = self.queue.front().map(|item| i64::from(item.item.duration_us()))

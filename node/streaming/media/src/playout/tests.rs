@@ -383,6 +383,42 @@ fn source_that_sends_in_large_chunks_loses_nothing() {
 }
 
 #[test]
+fn source_that_sends_in_large_chunks_returns_without_waiting_for_the_next() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.regulator.cover();
+    (0..3).for_each(|_| station.stall(4));
+    station.now += Duration::from_secs(1);
+    station.clock.set_lead(station.now, 0);
+    station.regulator.go_on_air();
+    station.send(0);
+    assert_eq!(station.played.len(), 2);
+}
+
+#[test]
+fn backlog_of_a_new_source_refills_empty_buffers() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.now += Duration::from_secs(8);
+    station.regulator = Regulator::new(SourceKind::Live);
+    station.regulator.go_on_air();
+    (0..5).for_each(|_| station.send(40));
+    station.live(60);
+    assert_eq!((station.played.len(), station.filled), (1, Duration::ZERO));
+}
+
+#[test]
+fn streams_that_have_waited_for_a_new_log_add_no_delay() {
+    let mut station = Station::new(SourceKind::LiveSender, 25);
+    station.clock = PlayoutClock::default();
+    for backlog_s in [1, 12] {
+        station.regulator = Regulator::new(SourceKind::LiveSender);
+        station.regulator.go_on_air();
+        station.send(station.frames_in(backlog_s));
+        station.live(1);
+    }
+    assert_eq!((station.played.len(), station.unplayed_s(), station.lead_ms()), (1, 0, 0));
+}
+
+#[test]
 fn encoder_after_an_uploaded_file_becomes_live() {
     let mut station = Station::new(SourceKind::Live, 25);
     station.clock.set_lead(station.now, 12_000_000);

@@ -59,8 +59,6 @@ pub(crate) struct Source {
     pub(crate) titles: Vec<(u64, String)>,
     /// When the encoder last lost its connection.
     pub(crate) interrupted_ms: u64,
-    /// Whether `radioctl send` began the current stream while no node was running. It then delivers all of it.
-    pub(crate) began_with_backlog: bool,
     /// When each connection began, and its node.
     nodes: Vec<(u64, Host)>,
 }
@@ -79,7 +77,6 @@ impl Source {
             title_request: None,
             titles: Vec::new(),
             interrupted_ms: 0,
-            began_with_backlog: false,
             nodes: Vec::new(),
         }
     }
@@ -94,8 +91,6 @@ impl Source {
     pub(crate) fn switch(&mut self, machines: &mut Machines, is_on: bool) {
         (self.connect_at_ms, self.interrupted_ms) =
             if is_on { (0, self.interrupted_ms) } else { (u64::MAX, machines.now_ms()) };
-        let has_node = machines.processes.values().any(|process| process.host < FIRST_CLIENT && !process.is_paused);
-        self.began_with_backlog = self.plan.is_sender && !has_node;
         self.connection.take().into_iter().for_each(|connection| machines.tcp.close(connection.socket));
     }
 
