@@ -1,11 +1,11 @@
 //! Fetches the older frames of a copy that has started at the live edge. HLS playlists and longer bursts need them.
 
-use std::{convert::Infallible, time::Duration};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::{NodeId, hex_id};
 use autoradio_media::{MountLog, Position};
-use autoradio_placement::deadline::REVIEW_INTERVAL;
+use autoradio_placement::{deadline::REVIEW_INTERVAL, lag};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use autoradio_text::Title;
 use tokio::{
@@ -36,6 +36,19 @@ pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId,
         };
         live.settle_history(timeout(FETCH_TIMEOUT, Box::pin(fetch_with_retries(ctx, live, node))).await.ok());
     }
+}
+
+/// Makes one attempt for a new origin, which has no upstream. Video is left out, because it could crowd out its source.
+pub(super) async fn complete_once(ctx: Context, live: Arc<LiveMount>) {
+    let view = ctx.view.now();
+    let fetched = async {
+        let (node, _) = lag::furthest(&view, live.name(), None).filter(|_| !live.is_video(&view))?;
+        let result = timeout(FETCH_TIMEOUT, fetch(&ctx, &live, node)).await.ok()?;
+        result
+            .inspect_err(|status| tracing::debug!(mount = %live.name(), %status, "cannot fetch the older frames"))
+            .ok()
+    };
+    live.settle_history(fetched.await);
 }
 
 /// Waits until a background fetch may start. Video takes no permit, because audio mounts would wait for it. It waits

@@ -18,7 +18,7 @@ use tokio::{
     task::JoinError,
     time::{Instant, sleep_until},
 };
-use tokio_util::sync::CancellationToken;
+use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 
 use super::{
     follower::{Follower, Pass, Subscriptions},
@@ -40,6 +40,9 @@ const LINGER: Duration = Duration::from_secs(10);
 /// The smallest replication lag that is reported. Load reports are not precise enough to measure a smaller lag.
 const LAG_MS_MIN: u32 = 500;
 
+/// The tasks that fetch older frames for the mounts whose source is on this node.
+type HistoryFetches = BTreeMap<MountName, AbortOnDropHandle<()>>;
+
 pub(crate) fn start(context: &Context) {
     context
         .supervisor
@@ -53,6 +56,7 @@ async fn run(ctx: &Context, stop: CancellationToken) {
     let (mut followers, mut followed) = (BTreeMap::<MountName, Follower>::new(), FollowedMounts::default());
     let (mut views, mut logs, mut subscriptions) = (ctx.view.watch(), ctx.logs.watch_logs(), Subscriptions::default());
     let (began, mut reviews, mut poll_at) = (Instant::now(), aligned::interval(TREE_REVIEW_INTERVAL), None);
+    let mut fetches = HistoryFetches::new();
     views.mark_changed();
     let mut claims = ctx.view.now().catalog.origins.clone();
     let (mut video, history_permits) = (VideoState::default(), Arc::new(Semaphore::new(history::CONCURRENT_MAX)));
@@ -60,10 +64,10 @@ async fn run(ctx: &Context, stop: CancellationToken) {
         let mut is_review = false;
         tokio::select! {
             changed = views.changed() => match changed {
-                Ok(()) => reconcile(ctx, &mut followed, &mut followers),
+                Ok(()) => reconcile(ctx, &mut followed, &mut followers, &mut fetches),
                 Err(_) => return,
             },
-            _ = logs.changed() => reconcile(ctx, &mut followed, &mut followers),
+            _ = logs.changed() => reconcile(ctx, &mut followed, &mut followers, &mut fetches),
             Some(first) = subscriptions.join_next_with_id() => {
                 // Handle all ended subscriptions in one pass, because many end together when an upstream node dies.
                 let joined = std::iter::successors(Some(first), |_| subscriptions.try_join_next_with_id());
@@ -147,9 +151,15 @@ impl VideoState {
     }
 }
 
-fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTreeMap<MountName, Follower>) {
+fn reconcile(
+    ctx: &Context,
+    followed: &mut FollowedMounts,
+    followers: &mut BTreeMap<MountName, Follower>,
+    fetches: &mut HistoryFetches,
+) {
     let (view, now) = (ctx.view.now(), Instant::now());
     followed.update(&view);
+    fetches.retain(|_, task| !task.is_finished());
     let mut needed = ctx.logs.with_listeners();
     // Also copy mounts that have a waiting source. That source needs the playout clock to take over, and the clock is
     // replicated with the frames.
@@ -179,7 +189,12 @@ fn reconcile(ctx: &Context, followed: &mut FollowedMounts, followers: &mut BTree
             follower.iter_mut().for_each(|follower| follower.last_wanted = now);
         }
         follower.take_if(|follower| now >= follower.last_wanted + LINGER);
-        if follower.is_none() && live.copying().lacks_history() {
+        if follower.is_some() || !live.copying().lacks_history() {
+            fetches.remove(name);
+        } else if has_source {
+            let fetch = || tokio::spawn(history::complete_once(ctx.clone(), live.clone()));
+            fetches.entry(name.clone()).or_insert_with(|| AbortOnDropHandle::new(fetch()));
+        } else {
             live.settle_history(None);
         }
         live.copying().set_leftover(!is_desired && !has_source);
