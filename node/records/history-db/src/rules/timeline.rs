@@ -77,22 +77,27 @@ struct Merged<T> {
 }
 
 impl<T: Subject> Merged<T> {
-    /// Whether the entry is too short to be real.
-    fn is_spurious(&self) -> bool {
-        self.entry.end_ms - self.entry.start_ms < if self.is_repetition { MAX_STALE_MS } else { T::MIN_LENGTH_MS }
+    /// Whether the entry is too short to be real if it ends at `end_ms`.
+    fn is_spurious(&self, end_ms: i64) -> bool {
+        end_ms - self.entry.start_ms < if self.is_repetition { MAX_STALE_MS } else { T::MIN_LENGTH_MS }
     }
 
     /// Whether a part after this entry cannot continue one from before it. A fallback only interrupts a source's play,
     /// and a source only interrupts a fallback's.
     fn separates(&self, part: &Entry<T>) -> bool {
-        !self.is_spurious() && self.entry.airing.is_fallback == part.airing.is_fallback
+        !self.is_spurious(self.end_before(part.start_ms).unwrap_or(self.entry.end_ms))
+            && self.entry.airing.is_fallback == part.airing.is_fallback
     }
 
-    /// Ends the entry where the next part starts, unless they overlap for too long.
+    /// The entry's end if the next part starts at `start_ms`. `None` if they overlap for too long.
+    fn end_before(&self, start_ms: i64) -> Option<i64> {
+        let entry = &self.entry;
+        (entry.start_ms < start_ms && entry.end_ms - start_ms <= MAX_SKEW_MS).then(|| entry.end_ms.min(start_ms))
+    }
+
     fn end_at(&mut self, start_ms: i64) {
-        let entry = &mut self.entry;
-        if entry.start_ms < start_ms && entry.end_ms - start_ms <= MAX_SKEW_MS {
-            (entry.end_ms, entry.open) = (entry.end_ms.min(start_ms), false);
+        if let Some(end_ms) = self.end_before(start_ms) {
+            (self.entry.end_ms, self.entry.open) = (end_ms, false);
         }
     }
 }
@@ -149,6 +154,11 @@ impl<T: Subject> Timeline<T> {
         let indexes = self.mounts.entry(part.mount.clone()).or_default();
         let (recent, last) = (&indexes[indexes.len().saturating_sub(RECENT)..], indexes.last().copied());
         let continued = recent.iter().copied().rfind(|index| continues(&self.entries, recent, *index, &part));
+        // A source that returns may show its former title for a moment. The song has not lasted through the gap.
+        let follows_gap = continued.is_some_and(|index| part.start_ms - self.entries[index].entry.end_ms > MAX_SKEW_MS);
+        if follows_gap && !part.open && part.end_ms - part.start_ms < T::MIN_LENGTH_MS {
+            return None;
+        }
         let is_repetition = continued.is_none() && is_repetition(&self.entries, recent, &part);
         // A part that overlaps its entry repeats what another origin has recorded, and ends no other entry.
         let follows_others = continued.is_none_or(|index| self.entries[index].entry.end_ms <= part.start_ms);
@@ -185,6 +195,10 @@ impl<T: Subject> Timeline<T> {
 
     /// Returns the merged entries in order of start time.
     pub(crate) fn finish(self) -> Vec<Entry<T>> {
-        self.entries.into_iter().filter(|it| it.entry.open || !it.is_spurious()).map(|it| it.entry).collect()
+        self.entries
+            .into_iter()
+            .filter(|it| it.entry.open || !it.is_spurious(it.entry.end_ms))
+            .map(|it| it.entry)
+            .collect()
     }
 }

@@ -79,3 +79,15 @@ fn source_on_the_other_side_of_a_partition_ends_a_fallbacks_play() {
     };
     assert_eq!([2_000, 30_000].map(plays_with_gap), [1, 2]);
 }
+
+#[test]
+fn former_title_of_a_returning_source_does_not_stretch_its_play() {
+    let (before, after) = (("source", &[("A", 20_000)][..]), ("source", &[("A", 100), ("B", 19_900)][..]));
+    assert_eq!(log(&[before, ("fallback", &[("", 30_000)]), after]), ["A 0-20", "B 50-70"]);
+}
+
+#[test]
+fn title_that_is_too_short_without_its_overlap_splits_no_play() {
+    let node = Node::with([play("A", T0, 5_000), play("B", T0 + 5_000, 1_200), play("A", T0 + 5_900, 5_000)]);
+    assert_eq!(node.plays(T0, T0 + HOUR).len(), 1);
+}
