@@ -20,18 +20,9 @@ pub(super) fn drop_resent(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
         let soon = kept.iter().rev().take_while(|next| next.start_ms <= run.end_ms + resumes_within_ms);
         let later = Vec::from_iter(soon.filter(|next| next.epoch > run.epoch && run.may_share_source(next)));
         let is_resent = later.first().is_some_and(|next| next.may_resend(&run));
-        // The first frame of the run's epoch that no later run of its source descends from.
-        let first_lost = same_stream(&run, &later)
-            .iter()
-            .filter_map(|next| lineage.ancestor(next.last(), run.epoch))
-            .map(|shared| if shared.epoch == run.epoch { shared.seq.saturating_add(1) } else { 0 })
-            .max()
-            .filter(|_| is_resent);
-        let frames = run.last_seq + 1 - run.first_seq;
-        let lost = first_lost.map_or(0, |seq| (run.last_seq + 1).saturating_sub(seq).min(frames));
-        let lost_ms = (run.end_ms - run.start_ms).saturating_mul(lost) / frames;
+        let (lost, lost_ms) = if is_resent { resent_end(&run, &later, lineage) } else { (0, 0) };
         if dropped_ms + lost_ms <= run.resent_ms_max() {
-            if lost == frames {
+            if run.first_seq + lost > run.last_seq {
                 dropped_ms += lost_ms;
                 continue;
             }
@@ -44,12 +35,24 @@ pub(super) fn drop_resent(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
     kept
 }
 
-/// Leaves out the `later` runs from where the source returned with live audio, if it had resent all of `run` by then.
-/// Those runs may descend from the resent frames through a fallback.
-fn same_stream<'a>(run: &Run, later: &'a [&'a Run]) -> &'a [&'a Run] {
+/// The number of frames at the end of `run` that no `later` run of its source descends from, and their length.
+fn resent_end(run: &Run, later: &[&Run], lineage: &Lineage) -> (u64, u64) {
+    let frames = run.last_seq + 1 - run.first_seq;
+    let end_without = |later: &[&Run]| {
+        let shared = later.iter().filter_map(|next| lineage.ancestor(next.last(), run.epoch));
+        let first = shared.map(|last| if last.epoch == run.epoch { last.seq.saturating_add(1) } else { 0 }).max();
+        let lost = first.map_or(0, |seq| (run.last_seq + 1).saturating_sub(seq).min(frames));
+        (lost, (run.end_ms - run.start_ms).saturating_mul(lost) / frames)
+    };
+    // A source that has resent the whole end may later return with live audio, after a fallback that follows that end.
     let (resumed, returned) = later.split_at(later.iter().take_while(|next| !next.resends_nothing()).count());
-    let is_complete = resumed.iter().any(|next| next.end_ms >= run.end_ms);
-    if is_complete && !returned.iter().any(|next| next.continues_epoch_of(run)) { resumed } else { later }
+    let (lost, lost_ms) = end_without(resumed);
+    let is_whole = resumed.iter().map(|next| next.end_ms - next.start_ms).sum::<u64>() >= lost_ms;
+    if is_whole && !returned.iter().any(|next| next.continues_epoch_of(run)) {
+        (lost, lost_ms)
+    } else {
+        end_without(later)
+    }
 }
 
 /// Whether `one` is preferred to `other`: the higher rank, and then the senior branch. `None` if they do not compete.
