@@ -49,10 +49,10 @@ impl Context {
 
     /// How much time there is to bring a mount new audio, if any node may be involved.
     pub fn deadline(&self, live: &LiveMount) -> Deadline {
-        let buffer = self.player_buffer(live).min;
+        let buffer = self.player_buffer(live);
         // Nobody is waiting for a mount that has long been off air.
-        let deficit = live.playout().deficit().filter(|deficit| *deficit < buffer || !live.is_stale());
-        Deadline::new(buffer, deficit.unwrap_or_default(), self.peers.longest_round_trip())
+        let deficit = live.playout().deficit().filter(|_| !live.has_run_out(buffer));
+        Deadline::new(buffer.min, deficit.unwrap_or_default(), self.peers.longest_round_trip())
     }
 
     /// The title in a form that every node can read. Nodes below feature level 6 would show tags to listeners.

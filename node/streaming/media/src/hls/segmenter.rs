@@ -1,4 +1,4 @@
-//! Marks where HLS segments begin. Only a mount's origin node sets these marks.
+//! Marks where HLS segments begin. A mount's origin sets these marks, and so does a node that inserts silence.
 
 use std::time::Duration;
 
@@ -96,13 +96,14 @@ impl Segmenter {
         segmenter
     }
 
-    /// The marks of `frames` that fill a gap after `log`, until the Unix time `end_ms`. If they fill only a part of it,
-    /// the timeline moves on by the rest. Empty if the frames would begin another timeline.
+    /// The marks of `frames` that fill a gap after `log`, until the Unix time `end_ms`. If another node
+    /// `has_played` throughout the gap, the timeline moves on by the part that stays unfilled.
+    /// Empty if the frames would begin another timeline.
     #[must_use]
-    pub fn marks_after(log: &MountLog, frames: &[Frame], end_ms: u64) -> Vec<SegmentMark> {
+    pub fn marks_after(log: &MountLog, frames: &[Frame], end_ms: u64, has_played: bool) -> Vec<SegmentMark> {
         let Some((open, epoch)) = log.marks().next_back().zip(log.newest_epoch()) else { return Vec::new() };
         let mut segmenter = Self::new(log, &epoch.content_type, open.length, 0, false);
-        if let Some(missed) = segmenter.clock.missed_until(end_ms.saturating_sub(length_ms(frames))) {
+        if has_played && let Some(missed) = segmenter.clock.missed_until(end_ms.saturating_sub(length_ms(frames))) {
             segmenter.skip(missed);
         }
         let mut marks = segmenter.push(frames, end_ms);

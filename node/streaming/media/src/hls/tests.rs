@@ -170,7 +170,9 @@ fn inserted_frames_are_marked_only_if_they_continue_the_timeline() {
         send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));
         let mut splicer = crate::Splicer::new(2, "audio/mpeg", &log);
         let frames = Vec::from_iter(mp3(0..600, has_same_format).into_iter().flat_map(|cut| splicer.push(cut)));
-        Vec::from_iter(Segmenter::marks_after(&log, &frames, START_MS + end_s * 1_000).iter().map(|mark| mark.number))
+        Vec::from_iter(
+            Segmenter::marks_after(&log, &frames, START_MS + end_s * 1_000, true).iter().map(|mark| mark.number),
+        )
     };
     assert_eq!(numbers(true, 22), [102, 103]);
     assert_eq!(numbers(true, 34), [103, 104, 105], "the frames leave 12 s unfilled");

@@ -112,15 +112,15 @@ impl Vacancy {
         }
         let live = ctx.logs.get(name);
         let source = live.as_ref().and_then(|live| live.slot().source());
+        let buffer =
+            live.as_ref().map_or_else(|| LiveMount::default_buffer(mount), |live| live.player_buffer(Some(mount)));
         // The clock of a log that lags behind the origin matters only if listeners wait for it and no frames arrive.
         let is_behind = source.is_none() && live.as_ref().is_some_and(|live| live.reported_end(view) > live.newest());
         let current = live
             .as_ref()
-            .filter(|live| !is_behind || (!live.live() && !live.is_abandoned() && live.feeds().listeners() > 0));
+            .filter(|live| !is_behind || (!live.live() && !live.has_run_out(buffer) && live.feeds().listeners() > 0));
         let deficit = current.and_then(|live| live.playout().deficit());
         let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
-        let buffer =
-            live.as_ref().map_or_else(|| LiveMount::default_buffer(mount), |live| live.player_buffer(Some(mount)));
         let deadline = Deadline::new(buffer.min, deficit.unwrap_or_default(), ctx.peers.longest_round_trip());
         let start_time = if is_sender { NEW_SENDER_TIME } else { deadline.dead_holder_time() };
         let cause = match (source, catalog.origins.get(name)) {

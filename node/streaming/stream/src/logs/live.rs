@@ -386,8 +386,13 @@ impl LiveMount {
         self.idle_for().is_some_and(|silent| silent >= STALE_AFTER)
     }
 
+    /// Whether the log is stale, and its players have used up their `buffer`.
+    pub fn has_run_out(&self, buffer: PlayerBuffer) -> bool {
+        self.is_stale() && self.playout.deficit().is_none_or(|deficit| deficit >= buffer.min)
+    }
+
     /// Whether the log is stale, and no listener has received its end. A long burst can outlast the time to get stale.
-    pub fn is_abandoned(&self) -> bool {
+    pub(crate) fn is_abandoned(&self) -> bool {
         self.is_stale() && !self.playout.tracks_listeners()
     }
 

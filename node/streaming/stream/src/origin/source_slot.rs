@@ -61,7 +61,7 @@ async fn free_slot(
     urgency: Urgency,
 ) -> Option<SourceHandle> {
     let clock = ctx.logs.clock();
-    let began = clock.now();
+    let (mut began, mut was_claiming) = (clock.now(), false);
     loop {
         if let Some(handle) = SourceHandle::acquire(live, control) {
             return Some(handle);
@@ -75,11 +75,19 @@ async fn free_slot(
         if live.slot().displace(|present| present.priority < control.priority || is_idle(present.idle)) {
             break;
         }
+        if was_claiming {
+            began = clock.now();
+        }
         let waited = clock.now().saturating_sub(began);
         let Some(SourceState { idle, epoch, priority, .. }) = live.slot().source() else { continue };
         let holder = ctx.raft.catalog().origins.get(live.name()).cloned();
         let may_be_back = holder.is_some_and(|claim| may_be_reconnect(&claim.origin, newcomer));
         let until_stalled = Duration::from_millis(stalled_ms(&live.slot().codec(), may_be_back)).saturating_sub(idle);
+        // Only its claim shows whether a source that has just connected is the same encoder.
+        let is_claiming = epoch == 0 && priority == control.priority;
+        if std::mem::replace(&mut was_claiming, is_claiming) && !may_be_back && until_stalled.is_zero() {
+            return None;
+        }
         if until_stalled.is_zero() {
             // A source with a higher priority returns by itself, so it keeps its connection.
             if !live.slot().displace(|present| present.priority > control.priority) {
@@ -87,11 +95,9 @@ async fn free_slot(
             }
             break;
         }
-        // Only its claim shows whether a source that has just connected is the same encoder.
-        let is_unknown = epoch == 0 && priority == control.priority && until_stalled > 2 * CHECK_INTERVAL;
         // Reject the newcomer if the old connection has sent data meanwhile, because the newcomer is then a different
         // encoder.
-        if !is_unknown && (!may_be_back || idle < waited) {
+        if !is_claiming && (!may_be_back || idle < waited) {
             return None;
         }
         sleep(until_stalled.min(CHECK_INTERVAL)).await;

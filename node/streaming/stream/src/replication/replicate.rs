@@ -9,12 +9,14 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use autoradio_cluster::peer::{Client, Lane};
 use autoradio_machine::NodeId;
-use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError, playout::Transit};
-use autoradio_placement::link::{self, LOSSY_ROUND_TRIPS};
+use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError, MountLog, playout::Transit};
+use autoradio_placement::{
+    deadline::CHECK_INTERVAL,
+    link::{self, LOSSY_ROUND_TRIPS},
+};
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use bytes::Bytes;
-use futures_util::future::select_ok;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use tonic::{Status, Streaming};
 
 use super::{
@@ -30,6 +32,8 @@ use crate::{context::Context, logs::LiveMount};
 /// Timeout for opening a subscription on a LAN. Opening may need a new connection, and TCP resends a lost SYN after one
 /// second.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(2);
+/// The largest tail that may share a connection with consensus.
+const CONTROL_TAIL_BYTES_MAX: u64 = 128 * 1024;
 
 /// A request for everything after this node's newest frame.
 pub(super) fn request(live: &LiveMount) -> SubscribeRequest {
@@ -82,14 +86,19 @@ impl Feed {
         let audio_client = ctx.logs.connections().open_client(node).filter(|_| is_audio);
         let client = audio_client.map_or_else(|| ctx.peers.client_on(node, Lane::Data), Ok);
         let client = client.map_err(|error| Status::unavailable(error.to_string()))?;
-        // After a short partition, that connection may still wait for a retransmission. The busiest one recovers first,
-        // and can carry a few seconds of audio.
-        let has_stalled = is_audio && live.newest().is_some() && !live.live() && !live.is_stale();
-        let control = ctx.peers.client_on(node, Lane::Control).ok().filter(|_| has_stalled);
         let request = SubscribeRequest { is_tail, may_skip: !is_tail, ..request(live) };
-        let subscribe = |client| Box::pin(Self::subscribe(ctx, client, node, request.clone()));
-        let attempts: Vec<_> = [client].into_iter().chain(control).map(subscribe).collect();
-        Ok(select_ok(attempts).await?.0)
+        // After a short partition, that connection may still wait for a retransmission. The busiest one recovers first.
+        let second_attempt = async {
+            sleep(ctx.peers.round_trip(node) + CHECK_INTERVAL).await;
+            let bytes = live.with_log(MountLog::bitrate_bits_per_s) / 8 * live.playout().deficit()?.as_secs();
+            let is_small = is_audio && !live.live() && bytes <= CONTROL_TAIL_BYTES_MAX;
+            let client = ctx.peers.client_on(node, Lane::Control).ok().filter(|_| is_small)?;
+            Self::subscribe(ctx, client, node, request.clone()).await.ok()
+        };
+        tokio::select! {
+            opened = Self::subscribe(ctx, client, node, request.clone()) => opened,
+            Some(feed) = Box::pin(second_attempt) => Ok(feed),
+        }
     }
 
     pub(super) async fn subscribe(
