@@ -81,7 +81,8 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_l
     // A claim of this node that came to nothing may have chosen an epoch above `next`.
     let highest = Some(live.highest_epoch()).filter(|highest| *highest < next).or(live.newest().map(|it| it.epoch))?;
     let epoch = epoch::between(highest, next, epoch::tag(view.catalog.members.keys().copied(), view.me))?;
-    let has_played = mount.has_stand_in() && delay(mount) < buffer.max;
+    // A fallback or a standby source leaves no gap on the other side, unless it is set to start late.
+    let has_played = mount.fallback_after_ms.is_none() || delay(mount) < buffer.max;
     let end_ms = ctx.peers.keyring().time().now_ms().saturating_add_signed(start_lead_us / 1_000);
     let (start, marks, frames) = live.with_log(|log| {
         let content_type = &log.newest_epoch()?.content_type;

@@ -48,7 +48,15 @@ pub(super) async fn complete_once(ctx: Context, live: Arc<LiveMount>) {
             .inspect_err(|status| tracing::debug!(mount = %live.name(), %status, "cannot fetch the older frames"))
             .ok()
     };
-    live.settle_history(fetched.await);
+    // HLS players get no new segment during the fetch.
+    let too_late = async {
+        live.copying().until_history_is_wanted().await;
+        sleep(ctx.deadline(&live).timeout()).await;
+    };
+    live.settle_history(tokio::select! {
+        older = fetched => older,
+        () = too_late => None,
+    });
 }
 
 /// Waits until a background fetch may start. Video takes no permit, because audio mounts would wait for it. It waits
