@@ -22,10 +22,11 @@ pub(crate) struct Credits {
 impl Credits {
     /// Adds a part of a source session, and returns the number of stored rows. Parts must arrive in order of start time.
     pub(crate) fn push(&mut self, part: Entry<(Source, Option<u64>)>) -> usize {
+        let is_empty = part.is_empty();
         let (shows, dj) = (self.shows.entry((part.first_part.0, part.mount)).or_default(), part.subject.0.dj);
         if let Some(last) = shows.last_mut().filter(|last| last.dj == dj) {
             last.end_ms = last.end_ms.max(part.end_ms);
-        } else if part.end_ms > part.start_ms || part.open {
+        } else if !is_empty {
             // An empty part can sort after the session that replaced it, and would later grow over that session.
             shows.push(Show { start_ms: part.start_ms, end_ms: part.end_ms, dj });
             self.count += 1;

@@ -67,6 +67,13 @@ pub(crate) struct Entry<T> {
     pub airing: Airing,
 }
 
+impl<T> Entry<T> {
+    /// Whether the entry has ended without covering any time.
+    pub(super) fn is_empty(&self) -> bool {
+        self.end_ms <= self.start_ms && !self.open
+    }
+}
+
 /// An entry, with the state of its merging.
 struct Merged<T> {
     entry: Entry<T>,
@@ -148,7 +155,7 @@ impl<T: Subject> Timeline<T> {
 
     /// Adds a part, and returns the entry that contains it. Parts must arrive in order of start time.
     pub(crate) fn push(&mut self, part: Entry<T>) -> Option<&Entry<T>> {
-        if part.end_ms <= part.start_ms && !part.open {
+        if part.is_empty() {
             return None;
         }
         let indexes = self.mounts.entry(part.mount.clone()).or_default();
