@@ -82,7 +82,7 @@ pub use log::{
     SHORT_LOG_US, SourceTitle,
 };
 pub use ogg_unchain::UnchainedLog;
-pub use overlap::Overlap;
+pub use overlap::{Overlap, unspliced_packets};
 pub use parser::Parser;
 pub use play_time::PlayTime;
 pub use player_compatibility::Format;

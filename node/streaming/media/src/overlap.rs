@@ -64,7 +64,7 @@ impl Overlap {
                 (overlap.unique_packets, overlap.rest) = Default::default();
                 continue;
             }
-            for packet in packets(container, &frame.data) {
+            for packet in unspliced_packets(container, &frame.data) {
                 overlap.unique_packets.entry(packet.clone()).and_modify(|is_once| *is_once = false).or_insert(true);
                 overlap.rest.push_back(packet);
             }
@@ -123,7 +123,7 @@ impl Overlap {
 
     /// Buffers a frame. Returns whether the frame ends with the last of the packets that occur only once in the log.
     fn find_last(&mut self, cut: Cut, at: Duration) -> bool {
-        let packet = is_audio(cut.kind).then(|| packets(self.container, &cut.data).pop()).flatten();
+        let packet = is_audio(cut.kind).then(|| unspliced_packets(self.container, &cut.data).pop()).flatten();
         self.buffered_bytes += cut.data.len();
         self.buffered.push(cut);
         let Some(packet) = packet.filter(|packet| self.unique_packets.contains_key(packet)) else { return false };
@@ -137,7 +137,7 @@ impl Overlap {
         if !is_audio(cut.kind) {
             return Some(cut);
         }
-        let packets = packets(self.container, &cut.data);
+        let packets = unspliced_packets(self.container, &cut.data);
         let is_duplicate = !self.rest.is_empty() && packets.iter().zip(&self.rest).all(|(one, other)| one == other);
         if !is_duplicate {
             self.rest.clear();
@@ -163,7 +163,8 @@ fn is_audio(kind: FrameKind) -> bool {
 }
 
 /// Returns the parts of a frame that splicing does not change.
-fn packets(container: Container, data: &Bytes) -> Vec<Bytes> {
+#[must_use]
+pub fn unspliced_packets(container: Container, data: &Bytes) -> Vec<Bytes> {
     match container {
         Container::Mp3 | Container::Adts => vec![data.clone()],
         Container::Ogg => {

@@ -3,7 +3,7 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use autoradio_machine::{MountName, Recording};
-use autoradio_media::{Format, Frame, FrameKind, video::KEY_FRAME_INTERVAL_MAX_S};
+use autoradio_media::{Container, Format, Frame, FrameKind, video::KEY_FRAME_INTERVAL_MAX_S};
 use autoradio_proto::admin::{
     GetRecordingReply, RecordedFrame, RecordedFrames, RecordingGap, RecordingStart, get_recording_reply::Item,
     recorded_frame::Kind,
@@ -15,7 +15,12 @@ use super::{
     cursor::Cursor,
     locate::{Filter, all_holders, locate},
 };
-use crate::{block::Block, error::RecordingError, rules::timeline::Run, shared::Shared};
+use crate::{
+    block::Block,
+    error::RecordingError,
+    rules::{repeats::Repeats, timeline::Run},
+    shared::Shared,
+};
 
 /// How far before the requested start the key frame of a video is searched.
 const LEAD_IN_MS: u64 = KEY_FRAME_INTERVAL_MAX_S * 1_000;
@@ -50,6 +55,7 @@ struct Output {
     lead_in_from_us: u64,
     /// The video frames since the last key frame before the range. The range's first pictures depend on them.
     lead_in: Vec<RecordedFrames>,
+    repeats: Repeats,
 }
 
 impl Download {
@@ -108,6 +114,7 @@ impl Download {
             // After a mere pause of the source, the decoder continues. A new start would drop frames up to a join point.
             if !run.follows(before) {
                 self.output.content_type = None;
+                self.output.repeats.begin_branch();
             }
             if let Some((from_ms, until_ms)) = run.gap_after(before) {
                 self.output.gap.get_or_insert(RecordingGap { from_ms, until_ms }).until_ms = until_ms;
@@ -133,6 +140,7 @@ impl Output {
         let reaches_range = block.end_us() >= self.range_us.0;
         let (mut header, mut time_us, mut batch) = (block.header, block.start_us, RecordedFrames::default());
         let is_untimed = block.frames.iter().all(|frame| frame.duration_us == 0);
+        let container = Container::of_mime(content_type);
         for frame in block.frames {
             if time_us >= self.range_us.1 {
                 break;
@@ -142,14 +150,22 @@ impl Output {
             if batch.frames.is_empty() {
                 batch.time_ms = time_ms;
             }
-            if self.content_type.as_deref() == Some(content_type) {
+            if frame.kind == FrameKind::Header {
+                header = Some(frame.clone());
+            }
+            if self.repeats.contains(time_ms, container, &frame) {
+                self.send(std::mem::take(&mut batch));
+                (self.content_type, self.lead_in) = (None, Vec::new());
+            } else if self.content_type.as_deref() == Some(content_type) {
+                self.repeats.record(time_ms, container, &frame);
                 self.items.extend(self.gap.take().map(Item::Gap));
                 batch.frames.push(to_wire(frame));
             } else if frame.kind == FrameKind::Header {
-                (header, self.lead_in) = (Some(frame), Vec::new());
+                self.lead_in.clear();
             } else if frame.kind == FrameKind::Join && (time_us > self.range_us.0 || (is_untimed && reaches_range)) {
                 self.start(content_type);
-                batch.frames.extend(header.take().into_iter().chain([frame]).map(to_wire));
+                self.repeats.record(time_ms, container, &frame);
+                batch.frames.extend(header.clone().into_iter().chain([frame]).map(to_wire));
             } else {
                 self.keep_lead_in(content_type, header.as_ref(), time_ms, frame);
                 if time_us > self.range_us.0 && !self.lead_in.is_empty() {
@@ -159,10 +175,14 @@ impl Output {
                 }
             }
         }
+        self.send(batch);
+        time_us < self.range_us.1
+    }
+
+    fn send(&mut self, batch: RecordedFrames) {
         if !batch.frames.is_empty() {
             self.items.push_back(Item::Frames(batch));
         }
-        time_us < self.range_us.1
     }
 
     fn keep_lead_in(&mut self, content_type: &str, header: Option<&Frame>, time_ms: u64, frame: Frame) {
@@ -195,4 +215,52 @@ fn to_wire(frame: Frame) -> RecordedFrame {
         FrameKind::Title => Kind::Title,
     };
     RecordedFrame { kind: kind.into(), duration_us: frame.duration_us, data: frame.data }
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_media::Position;
+
+    use super::*;
+
+    /// Downloads two branches with one frame per second and letter. `|` stands for a start.
+    fn download(first: &str, second_start_s: u64, second: &str) -> String {
+        let mut output = Output { range_us: (0, u64::MAX), ..Output::default() };
+        for (start_s, letters) in [(0, first), (second_start_s, second)] {
+            let frame = |letter| Frame {
+                position: Position::default(),
+                kind: FrameKind::Join,
+                duration_us: 1_000_000,
+                data: vec![letter].into(),
+            };
+            output.push(
+                "audio/mpeg",
+                Block {
+                    start_us: start_s * 1_000_000,
+                    frames: letters.bytes().map(frame).collect(),
+                    ..Block::default()
+                },
+            );
+            output.content_type = None;
+            output.repeats.begin_branch();
+        }
+        let text = |item| match item {
+            Item::Frames(batch) => batch.frames.iter().map(|frame| char::from(frame.data[0])).collect(),
+            _ => "|".to_owned(),
+        };
+        output.items.into_iter().map(text).collect()
+    }
+
+    #[test]
+    fn frames_that_both_branches_have_are_sent_once() {
+        assert_eq!(download("abcdef", 5, "efgh"), "|abcdef|gh");
+        assert_eq!(download("abcdef", 4, "__fgh"), "|abcdef|__|gh");
+    }
+
+    #[test]
+    fn silence_and_loops_stay_whole_across_a_fork() {
+        for letters in ["______", "ababab", "abcabc", "abcdabcd", "abcdef"] {
+            assert_eq!(download(letters, letters.len() as u64, letters), format!("|{letters}|{letters}"));
+        }
+    }
 }

@@ -16,14 +16,17 @@ pub(super) fn drop_resent(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
     // A source can resume only at a frame that is still in a mount log.
     let resumes_within_ms = LogLimits::default().duration_us_max / 1_000;
     let (mut kept, mut dropped_ms) = (Vec::<Run>::new(), 0);
+    let mut dropped = None::<Run>;
     for mut run in runs.into_iter().rev() {
+        // A sender resends only its current stream, which has begun after this run.
+        let has_ended = dropped.as_ref().is_some_and(|next| next.resends_nothing() && next.continues_epoch_of(&run));
         let soon = kept.iter().rev().take_while(|next| next.start_ms <= run.end_ms + resumes_within_ms);
         let later = Vec::from_iter(soon.filter(|next| next.epoch > run.epoch && run.may_share_source(next)));
-        let is_resent = later.first().is_some_and(|next| next.may_resend(&run));
+        let is_resent = !has_ended && later.first().is_some_and(|next| next.may_resend(&run));
         let (lost, lost_ms) = if is_resent { resent_end(&run, &later, lineage) } else { (0, 0) };
         if dropped_ms + lost_ms <= run.resent_ms_max() {
             if run.first_seq + lost > run.last_seq {
-                dropped_ms += lost_ms;
+                (dropped_ms, dropped) = (dropped_ms + lost_ms, Some(run));
                 continue;
             }
             (run.last_seq, run.end_ms) = (run.last_seq - lost, run.end_ms - lost_ms);

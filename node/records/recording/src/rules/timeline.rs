@@ -382,4 +382,12 @@ pub(crate) mod tests {
         assert_eq!(recorded(102)[..2], [(5, 0, 100), (7, 100, 104)]);
         assert_eq!(recorded(110)[0], (5, 0, 110), "only a part was resent");
     }
+
+    #[test]
+    fn sender_that_resends_its_next_stream_keeps_the_end_of_the_previous_one() {
+        let mut resent = branch(9, (5, 99), 103, 9, 0);
+        resent.file.source.as_mut().unwrap().resends = true;
+        let files = [ranked(file(1, 5, (0, 101), 0), 0), branch(7, (5, 101), 103, 2, 0), resent];
+        assert_eq!(seconds(&files), [(5, 0, 102), (9, 103, 112)]);
+    }
 }
