@@ -48,6 +48,8 @@ pub enum HolderResponse {
         source_idle_ms: u64,
         /// The epoch of the holder's claim.
         epoch: u64,
+        /// The source's priority. `None` without a source, and from an earlier release.
+        priority: Option<i32>,
     },
     /// The holder did not respond in time, or could not be reached.
     NoResponse {
@@ -167,18 +169,14 @@ pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
     (newcomer.rank() > present.origin.rank()).then(|| take_over(present, why()))?
 }
 
-/// Lets a source replace a fallback whose claim is unknown here, because the holder's frames arrive but its reports do
-/// not. The log shows that `fallback_epoch` is a fallback's. A relay must wait, because it may have no audio yet.
+/// Lets a source replace a lower one whose claim has not arrived here, as just after a partition. A relay or a fallback
+/// must wait for that claim, because it may have no audio yet.
 #[must_use]
-pub fn by_logged_fallback(
-    present: &Claim,
-    newcomer: &Origin,
-    response: HolderResponse,
-    fallback_epoch: u64,
-) -> Option<Decision> {
-    let is_playing = matches!(response, HolderResponse::Responded { epoch, .. } if epoch == fallback_epoch);
+pub fn by_reported_priority(present: &Claim, newcomer: &Origin, response: HolderResponse) -> Option<Decision> {
+    let HolderResponse::Responded { priority: Some(priority), epoch, .. } = response else { return None };
+    let is_lower = epoch != present.epoch && priority < newcomer.priority;
     take_over(present, "a source has connected".into())
-        .filter(|_| is_playing && fallback_epoch > present.epoch && !newcomer.is_fallback() && !newcomer.is_relay())
+        .filter(|_| is_lower && !newcomer.is_fallback() && !newcomer.is_relay())
 }
 
 /// Whether the node that holds a claim still works, and only this node's link to it is broken. Two conditions must
@@ -236,7 +234,7 @@ pub fn decide(claim: Option<&Claim>, me: NodeId, report_age_ms: Option<u64>, ans
         HolderResponse::Responded { .. } if claim.origin.is_relay() && claim.origin.node != me => {
             return Decision::Busy;
         }
-        HolderResponse::Responded { has_source: true, source_idle_ms, epoch } => {
+        HolderResponse::Responded { has_source: true, source_idle_ms, epoch, .. } => {
             if source_idle_ms < SOURCE_STALLED_MS {
                 return Decision::Busy;
             }
@@ -317,7 +315,8 @@ mod tests {
     #[test]
     fn data_that_a_holder_reads_after_its_pause_shows_no_working_source() {
         let (ms, mut wait) = (Duration::from_millis, HolderWait::new(Duration::ZERO));
-        let idle_for = |source_idle_ms| HolderResponse::Responded { has_source: true, source_idle_ms, epoch: 17 };
+        let idle_for =
+            |source_idle_ms| HolderResponse::Responded { has_source: true, source_idle_ms, epoch: 17, priority: None };
         let no_response = |waited_ms| HolderResponse::NoResponse { waited_ms };
         assert_eq!(wait.record(ms(1_500), no_response(0)), no_response(1_500));
         assert_eq!(wait.record(ms(2_000), idle_for(0)), idle_for(0));
@@ -331,7 +330,8 @@ mod tests {
     fn relay_is_taken_over_quickly_but_only_from_a_dead_node() {
         let claim = claim_of_node_2(RELAY_PRIORITY);
         let decide = |me, answer| decide(Some(&claim), me, Some(100), answer);
-        let answered = |has_source| HolderResponse::Responded { has_source, source_idle_ms: 9_000, epoch: 17 };
+        let answered =
+            |has_source| HolderResponse::Responded { has_source, source_idle_ms: 9_000, epoch: 17, priority: None };
         assert_eq!((decide(1, answered(true)), decide(1, answered(false))), (Decision::Busy, Decision::Busy));
         assert_eq!(decide(1, HolderResponse::NoResponse { waited_ms: 500 }), Decision::Retry);
         for (me, answer) in
@@ -348,7 +348,12 @@ mod tests {
     #[test]
     fn decision_depends_on_response_and_report_age() {
         let claim = claim_of_node_2(0);
-        let answered = |has_source, source_idle_ms| HolderResponse::Responded { has_source, source_idle_ms, epoch: 17 };
+        let answered = |has_source, source_idle_ms| HolderResponse::Responded {
+            has_source,
+            source_idle_ms,
+            epoch: 17,
+            priority: None,
+        };
         let no_response = |waited_ms| HolderResponse::NoResponse { waited_ms };
         let (busy, again, over) = ("busy", "again", "over");
         for (age, answer, wanted) in [
@@ -389,7 +394,8 @@ mod tests {
     fn urgent_takeover_needs_an_unreachable_node_or_an_idle_source() {
         let (present, waiting) = (Claim { epoch: 7, origin: Origin::default().into() }, Origin::default());
         let fallback = Origin { priority: FALLBACK_PRIORITY, ..Origin::default() };
-        let idle = |source_idle_ms| HolderResponse::Responded { has_source: true, source_idle_ms, epoch: 7 };
+        let idle =
+            |source_idle_ms| HolderResponse::Responded { has_source: true, source_idle_ms, epoch: 7, priority: None };
         let answers = [
             idle(50),
             idle(1_000),
@@ -413,13 +419,14 @@ mod tests {
     }
 
     #[test]
-    fn source_replaces_a_fallback_that_only_the_log_shows() {
+    fn source_replaces_a_lower_one_whose_claim_is_unknown() {
         let present = Claim { epoch: 5, origin: Origin::default().into() };
-        let takes_over = |priority, epoch| {
-            let response = HolderResponse::Responded { has_source: true, source_idle_ms: 0, epoch };
-            by_logged_fallback(&present, &Origin { priority, ..Origin::default() }, response, 7).is_some()
+        let takes_over = |own, priority, epoch| {
+            let response = HolderResponse::Responded { has_source: true, source_idle_ms: 0, epoch, priority };
+            by_reported_priority(&present, &Origin { priority: own, ..Origin::default() }, response).is_some()
         };
-        assert_eq!([5, 7, 9].map(|epoch| takes_over(0, epoch)), [false, true, false]);
-        assert!(!takes_over(FALLBACK_PRIORITY, 7) && !takes_over(RELAY_PRIORITY, 7));
+        assert_eq!([0, 5, 7].map(|epoch| takes_over(0, Some(FALLBACK_PRIORITY), epoch)), [true, false, true]);
+        assert_eq!([Some(0), Some(10), None].map(|priority| takes_over(10, priority, 7)), [true, false, false]);
+        assert!(!takes_over(RELAY_PRIORITY, Some(FALLBACK_PRIORITY), 7));
     }
 }

@@ -101,6 +101,9 @@ pub struct MountLog {
     /// The positions at which HLS segments start in the retained frames.
     #[serde(default)]
     marks: VecDeque<SegmentMark>,
+    /// The timeline at the frame where this log joined the other side of a fork. The next mark replaces it.
+    #[serde(skip)]
+    joined_timeline: Option<Box<SegmentMark>>,
 }
 
 /// How much a frame counts against [`LogLimits::bytes_max`].

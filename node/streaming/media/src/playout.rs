@@ -25,9 +25,6 @@ pub use trend::LeadTrend;
 pub const TOLERANCE_US: i64 = 500_000;
 /// The part of a player's buffer that is reserved for starting a fallback and delivering its first frames.
 const SWITCH_TIME: Duration = Duration::from_millis(1_500);
-/// Threshold for detecting that two nodes' logs have diverged, in microseconds. If the audio to send to a subscribing
-/// node exceeds the play time that it missed by this much, that node must have played different audio in the meantime.
-const FORK_US: i64 = TOLERANCE_US;
 /// The longest expected round-trip time between two nodes, in microseconds. The value is typical between continents.
 const ROUND_TRIP_US_MAX: i64 = 300_000;
 
@@ -151,5 +148,5 @@ impl PlayerBuffer {
 #[must_use]
 pub fn missing_after_fork(backlog_us: i64, own_lead_us: i64, subscriber_lead_us: i64) -> Option<Duration> {
     let missing_us = own_lead_us.saturating_sub(subscriber_lead_us);
-    (backlog_us > missing_us.saturating_add(FORK_US).max(0)).then(|| duration(missing_us))
+    (backlog_us > missing_us.saturating_add(TOLERANCE_US).max(0)).then(|| duration(missing_us))
 }

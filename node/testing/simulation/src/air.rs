@@ -222,7 +222,7 @@ async fn claim(server: &Server, mount: &MountName) -> Option<u64> {
         let answer = match &present {
             None => HolderResponse::Exited,
             Some(claim) if claim.origin.node == server.id => {
-                HolderResponse::Responded { has_source: false, source_idle_ms: 0, epoch: claim.epoch }
+                HolderResponse::Responded { has_source: false, source_idle_ms: 0, epoch: claim.epoch, priority: None }
             }
             Some(claim) => ask(server, claim, mount, began).await,
         };
@@ -261,7 +261,7 @@ async fn ask(server: &Server, claim: &Claim, mount: &MountName, began: Instant) 
     let request = Request::HasSource { envelope, mount: mount.clone() };
     match timeout(REQUEST_TIMEOUT, server.net.call(Address::Node(server.place), to, request)).await {
         Ok(Ok(Reply::Source(has_source))) => {
-            HolderResponse::Responded { has_source, source_idle_ms: 0, epoch: claim.epoch }
+            HolderResponse::Responded { has_source, source_idle_ms: 0, epoch: claim.epoch, priority: None }
         }
         _ => none(),
     }

@@ -32,7 +32,7 @@ pub type Client = PeerClient<InterceptedService<Channel, Envelope>>;
 /// Selects one of the two pooled connections to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lane {
-    /// Small, latency-sensitive messages: heartbeats, votes, proposals, keep-alives and load reports.
+    /// Small, latency-sensitive messages: heartbeats, votes, proposals, keep-alives, load reports and short tails.
     Control,
     /// Large or long transfers, such as snapshot chunks. A full window here must not delay a heartbeat.
     Data,

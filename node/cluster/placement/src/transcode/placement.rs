@@ -304,7 +304,7 @@ mod tests {
     /// yet.
     #[test]
     fn node_without_reports_is_queried_before_it_counts_as_dead() {
-        let answered = HolderResponse::Responded { has_source: false, source_idle_ms: 0, epoch: 0 };
+        let answered = HolderResponse::Responded { has_source: false, source_idle_ms: 0, epoch: 0, priority: None };
         let no_response = |asked_ms| HolderResponse::NoResponse { waited_ms: asked_ms };
         for (age, answer, gone) in [
             (None, answered, false),

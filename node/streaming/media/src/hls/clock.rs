@@ -1,8 +1,6 @@
 //! Dates HLS segments. A date follows from the previous date and the audio in between, so it is free of network jitter.
 //! Small corrections keep the dates close to the wall clock.
 
-use std::time::Duration;
-
 use crate::track::rescale;
 
 /// Dates that are this close to the wall clock are not corrected, because the arrival of audio varies by this much.
@@ -33,12 +31,6 @@ impl SegmentClock {
 
     pub(super) fn advance(&mut self, flicks: u64) {
         self.played_flicks = self.played_flicks.saturating_add(flicks);
-    }
-
-    /// The audio that is missing before this Unix time, unless jitter can explain it.
-    pub(super) fn missed_until(&self, time_ms: u64) -> Option<Duration> {
-        let missed_ms = time_ms.saturating_sub(self.open_ms?).saturating_sub(rescale(self.played_flicks, 1_000));
-        (missed_ms > BEHIND_MS_MAX).then(|| Duration::from_millis(missed_ms))
     }
 
     /// Starts a segment whose first packet arrived at `arrival_ms`, and returns its date.

@@ -73,7 +73,7 @@ impl Segmenter {
             title: log.title().unwrap_or_default(),
             clock: SegmentClock::default(),
         };
-        let Some(mark) = log.marks().next_back() else { return segmenter };
+        let Some(mark) = log.open_mark() else { return segmenter };
         // A change of the length ends the timeline too. Its numbers still rise, because players stop if they fall.
         let has_ended = was_off_air || mark.length != length;
         // Do not continue a timeline that lags behind its segment numbers. Older versions wrote shorter segments, so
@@ -96,17 +96,12 @@ impl Segmenter {
         segmenter
     }
 
-    /// The marks of `frames` that fill a gap after `log`, until the Unix time `end_ms`. If another node
-    /// `has_played` throughout the gap, the timeline moves on by the part that stays unfilled.
+    /// The marks of `frames` that fill a gap after `log`, until the Unix time `end_ms`.
     /// Empty if the frames would begin another timeline.
     #[must_use]
-    pub fn marks_after(log: &MountLog, frames: &[Frame], end_ms: u64, has_played: bool) -> Vec<SegmentMark> {
-        let Some((open, epoch)) = log.marks().next_back().zip(log.newest_epoch()) else { return Vec::new() };
-        let mut segmenter = Self::new(log, &epoch.content_type, open.length, 0, false);
-        if has_played && let Some(missed) = segmenter.clock.missed_until(end_ms.saturating_sub(length_ms(frames))) {
-            segmenter.skip(missed);
-        }
-        let mut marks = segmenter.push(frames, end_ms);
+    pub fn marks_after(log: &MountLog, frames: &[Frame], end_ms: u64) -> Vec<SegmentMark> {
+        let Some((open, epoch)) = log.open_mark().zip(log.newest_epoch()) else { return Vec::new() };
+        let mut marks = Self::new(log, &epoch.content_type, open.length, 0, false).push(frames, end_ms);
         marks.retain(|mark| mark.discontinuity == open.discontinuity);
         marks
     }

@@ -165,18 +165,30 @@ fn ogg_segment_is_built_across_a_fork_that_is_joined_after_its_headers() {
 
 #[test]
 fn inserted_frames_are_marked_only_if_they_continue_the_timeline() {
-    let numbers = |has_same_format, end_s: u64| {
+    let numbers = |has_same_format| {
         let mut log = empty();
         send(&mut log, 1, "audio/mpeg", "", mp3(0..300, true));
         let mut splicer = crate::Splicer::new(2, "audio/mpeg", &log);
         let frames = Vec::from_iter(mp3(0..600, has_same_format).into_iter().flat_map(|cut| splicer.push(cut)));
-        Vec::from_iter(
-            Segmenter::marks_after(&log, &frames, START_MS + end_s * 1_000, true).iter().map(|mark| mark.number),
-        )
+        Vec::from_iter(Segmenter::marks_after(&log, &frames, START_MS + 22_000).iter().map(|mark| mark.number))
     };
-    assert_eq!(numbers(true, 22), [102, 103]);
-    assert_eq!(numbers(true, 34), [103, 104, 105], "the frames leave 12 s unfilled");
-    assert!(numbers(false, 22).is_empty());
+    assert_eq!(numbers(true), [102, 103]);
+    assert!(numbers(false).is_empty());
+}
+
+#[test]
+fn source_continues_the_later_timeline_after_a_fork() {
+    let next_mark = |own_frames: u32| {
+        let (mut own, mut other) = (empty(), empty());
+        send(&mut own, 1, "audio/mpeg", "", mp3(0..own_frames, true));
+        send(&mut other, 2, "audio/mpeg", "", mp3(0..900, true));
+        copy(&other, &mut own, |position| position.seq >= 890);
+        own.join_timeline(other.timeline_at(Position { epoch: 2, seq: 890 }).unwrap());
+        send(&mut own, 3, "audio/mpeg", "", mp3(0..250, true));
+        own.marks().next_back().map(|mark| (mark.number, mark.frame.seq, mark.discontinuity)).unwrap()
+    };
+    assert_eq!([300, 600, 800].map(next_mark), [(104, 100, 0); 3]);
+    assert_eq!([950, 1_100].map(next_mark), [(104, 40, 0), (105, 140, 0)]);
 }
 
 #[test]

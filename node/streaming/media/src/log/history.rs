@@ -35,7 +35,8 @@ impl MountLog {
         }
         self.progress.iter().for_each(|mark| older.mark_progress(*mark));
         let title = self.title.take().or(older.title.take());
-        *self = Self { title, fence: self.fence, joins_from: self.joins_from, ..older };
+        let joined_timeline = self.joined_timeline.take();
+        *self = Self { title, joined_timeline, fence: self.fence, joins_from: self.joins_from, ..older };
         true
     }
 }

@@ -24,6 +24,39 @@ impl MountLog {
             self.marks.retain(|known| known.number < mark.number);
             self.marks.extend(self.mark_at_fork(&mark).into_iter().chain([mark]));
             self.marks.drain(..self.marks.len().saturating_sub(MARKS_MAX));
+            self.joined_timeline = None;
+        }
+    }
+
+    /// The newest known point of the timeline.
+    pub(crate) fn open_mark(&self) -> Option<&SegmentMark> {
+        self.joined_timeline.as_deref().or(self.marks.back())
+    }
+
+    /// The segment and the time that an audio stream has reached at the start of this frame.
+    #[must_use]
+    pub fn timeline_at(&self, frame: Position) -> Option<SegmentMark> {
+        let open = self
+            .marks
+            .iter()
+            .chain(self.joined_timeline.as_deref())
+            .rfind(|mark| (mark.frame, mark.packet) <= (frame, 0))?;
+        let mut point = SegmentMark { frame, packet: 0, ..open.clone() };
+        let (track, packets) = self.packets_between(open, Some(&point))?;
+        let played_flicks = track.duration_flicks(&packets);
+        point.start_flicks = open.start_flicks.saturating_add(played_flicks);
+        point.wall_clock_ms = open.wall_clock_ms.map(|ms| ms.saturating_add(rescale(played_flicks, 1_000)));
+        Some(point)
+    }
+
+    /// Adopts the upstream's [`Self::timeline_at`] if it is ahead, so that a source on this node does not set it back.
+    pub fn join_timeline(&mut self, point: SegmentMark) {
+        let is_newest = self.open_mark().is_none_or(|open| open.frame < point.frame && open.number <= point.number);
+        if is_newest
+            && self.contains(point.frame)
+            && self.timeline_at(point.frame).is_none_or(|own| own.start_flicks < point.start_flicks)
+        {
+            self.joined_timeline = Some(Box::new(point));
         }
     }
 

@@ -333,6 +333,10 @@ impl LiveMount {
         self.log.write().expect(UNPOISONED).set_short(is_short);
     }
 
+    pub(crate) fn join_timeline(&self, point: SegmentMark) {
+        self.log.write().expect(UNPOISONED).join_timeline(point);
+    }
+
     /// Empties the log, because the upstream node has skipped ahead to `first`.
     pub(crate) fn restart_at(&self, first: Position) {
         if self.log.write().expect(UNPOISONED).restart_at(first) {

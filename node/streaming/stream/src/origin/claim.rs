@@ -4,13 +4,12 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
-use autoradio_media::MountLog;
 use autoradio_placement::{
     ClusterView,
     deadline::{CHECK_INTERVAL, RETRY_BACKOFF},
     eligibility::{can_supply, has_fresh_report},
     takeover::{
-        Decision, HolderResponse, HolderWait, RESTART_KEY, by_logged_fallback, by_priority, by_turn, by_urgency,
+        Decision, HolderResponse, HolderWait, RESTART_KEY, by_priority, by_reported_priority, by_turn, by_urgency,
         decide, has_moved, is_only_link_broken, may_be_reconnect, outlives_restart, stalled_ms,
     },
     transcode::by_lease,
@@ -276,13 +275,12 @@ async fn decision(
         let (sent, heard) = (clock.now(), ctx.view.now().loads.get(&holder).map(|heard| heard.net_age_ms(me)));
         let answer = if holder == me {
             // The caller has this node's source slot, so no other source is connected here.
-            HolderResponse::Responded { has_source: false, source_idle_ms: 0, epoch: present.epoch }
+            HolderResponse::Responded { has_source: false, source_idle_ms: 0, epoch: present.epoch, priority: None }
         } else {
             claims.elsewhere().query_holder(holder, live).await
         };
         let answer = wait.record(clock.now(), answer);
-        let by_log = |log: &MountLog| by_logged_fallback(present, newcomer, answer, plain_fallback_epoch(log)?);
-        if let Some(over) = live.with_log(by_log) {
+        if let Some(over) = by_reported_priority(present, newcomer, answer) {
             return over;
         }
         let may_be_link_fault = matches!(answer, HolderResponse::NoResponse { .. }) && urgency == Urgency::Normal;
@@ -303,11 +301,6 @@ async fn decision(
         }
         sleep(jittered(CHECK_INTERVAL)).await;
     }
-}
-
-/// The log's newest epoch, if that is a fallback's. A show's content has a higher rank, and does not count.
-fn plain_fallback_epoch(log: &MountLog) -> Option<u64> {
-    log.newest_epoch().filter(|it| it.source.is_fallback() && it.source.slot_start_ms.is_none()).map(|it| it.epoch)
 }
 
 /// Whether the source that holds the mount may only appear idle, because it is sending silence in a codec that encodes

@@ -52,6 +52,7 @@ impl PeerQueries for Replication {
                     has_source: reply.has_source,
                     source_idle_ms: reply.source_idle_ms,
                     epoch: reply.source_epoch,
+                    priority: reply.source_priority,
                 }
             }
             Err(HeadError::Ended) => HolderResponse::Exited,

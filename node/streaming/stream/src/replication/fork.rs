@@ -5,10 +5,7 @@ use autoradio_machine::FALLBACK_PRIORITY;
 use autoradio_media::{
     CopyEnd, EpochKind, EpochSource, Position, Resume, Silence, Splicer, hls::Segmenter, playout::micros,
 };
-use autoradio_placement::{
-    epoch,
-    fallback::{delay, has_waiting_source},
-};
+use autoradio_placement::{epoch, fallback::has_waiting_source};
 use autoradio_proto::peer::{HeadRequest, SubscribeRequest};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
@@ -81,8 +78,6 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_l
     // A claim of this node that came to nothing may have chosen an epoch above `next`.
     let highest = Some(live.highest_epoch()).filter(|highest| *highest < next).or(live.newest().map(|it| it.epoch))?;
     let epoch = epoch::between(highest, next, epoch::tag(view.catalog.members.keys().copied(), view.me))?;
-    // A fallback or a standby source leaves no gap on the other side, unless it is set to start late.
-    let has_played = mount.fallback_after_ms.is_none() || delay(mount) < buffer.max;
     let end_ms = ctx.peers.keyring().time().now_ms().saturating_add_signed(start_lead_us / 1_000);
     let (start, marks, frames) = live.with_log(|log| {
         let content_type = &log.newest_epoch()?.content_type;
@@ -90,11 +85,7 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_l
         let frames: Vec<_> = Silence::after(log)?.next(gap).into_iter().flat_map(|cut| splicer.push(cut)).collect();
         let (kind, node) = (EpochKind::Silence, Some(view.me));
         let source = EpochSource { kind, node, priority: FALLBACK_PRIORITY, ..EpochSource::default() };
-        Some((
-            log.next_epoch(epoch, content_type, source, false),
-            Segmenter::marks_after(log, &frames, end_ms, has_played),
-            frames,
-        ))
+        Some((log.next_epoch(epoch, content_type, source, false), Segmenter::marks_after(log, &frames, end_ms), frames))
     })?;
     live.slot().note_epoch(epoch);
     live.limit_deficit(Some(mount));

@@ -37,6 +37,8 @@ pub(super) struct Publisher {
     before: Option<Position>,
     /// Whether the next batch must include the headers and the title.
     is_first: bool,
+    /// Whether the next join point must come with the HLS timeline.
+    is_timeline_due: bool,
     has_skipped: bool,
     compact: Option<Compact>,
     /// The unsent batches of the last read. A read produces one batch per epoch.
@@ -73,6 +75,7 @@ impl Publisher {
             after,
             before: request.before.map(position_from_wire),
             is_first: true,
+            is_timeline_due: false,
             has_skipped: edge.is_some(),
             compact: request.is_compact.then(Compact::default),
             queued: VecDeque::new(),
@@ -114,11 +117,15 @@ impl Publisher {
                 // This log may have a break here, after which the subscriber needs the headers and the title again.
                 self.is_first |= frames.first().map(|frame| frame.position.before()) != self.after;
                 self.after = frames.last().map(|frame| frame.position);
+                self.is_timeline_due |= self.is_first;
+                let join =
+                    frames.iter().find(|it| it.kind == FrameKind::Join && std::mem::take(&mut self.is_timeline_due));
                 let unsent_us = frames.last().map_or(0, |frame| log.audio_us_after(frame.position));
                 self.queued.push_back(FrameBatch {
                     // A log that has only headers has no clock yet. Its audio will start on time.
                     lead_us: Some(live.playout().lead_us().unwrap_or(0) - unsent_us),
                     elapsed_ms: Some(millis(self.began.elapsed())),
+                    timeline: join.and_then(|frame| log.timeline_at(frame.position)).map(mark_to_wire),
                     has_skipped: std::mem::take(&mut self.has_skipped),
                     ..batch(log, frames, std::mem::take(&mut self.is_first))
                 });

@@ -88,6 +88,7 @@ impl ReplicationService for Replication {
             has_source: source.is_some(),
             source_epoch: source.map_or(0, |s| s.epoch),
             source_idle_ms: source.map_or(0, |s| millis(s.idle)),
+            source_priority: source.map(|s| s.priority),
             lead_us: live.playout().lead_us(),
             sender_next,
         })

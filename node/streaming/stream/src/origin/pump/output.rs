@@ -213,8 +213,11 @@ impl Output {
         if let Some(numbering) = numbering {
             writer.set_progress(numbering.advance(None));
         }
-        writer.restart_splice();
-        writer.push(cuts);
+        // Within a splice, an Ogg header would give the source the fallback's next title.
+        for chain in cuts.chunk_by(|_, next| next.kind != FrameKind::Header) {
+            writer.restart_splice();
+            writer.push(chain.iter().cloned());
+        }
         self.regulator.require_join_point();
     }
 
