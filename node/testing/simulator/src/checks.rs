@@ -88,12 +88,21 @@ impl Situation<'_> {
         lengths.max().unwrap_or(0)
     }
 
-    /// Whether a better source than this one has reached a listener in the last seconds. A standby source then loses audio.
-    fn was_outranked(&self, letter: char) -> bool {
+    /// Whether a source that may displace this one has reached a listener in the last seconds.
+    fn was_displaced(&self, letter: char) -> bool {
         let (best, since) = (self.mount.sources[0].letter, self.mount.format.frames(self.now_ms - RECOVERY_MS));
+        let has_stalled = self.has(|kind| *kind == FaultKind::Stall(letter, true));
+        let displaces = |other| other != letter && (other == best || (has_stalled && self.own_source(other).is_some()));
         let mut runs = self.listeners.iter().flat_map(|listener| &listener.sequence.runs);
-        best != letter
-            && runs.any(|(first, count)| first.is_some_and(|(own, number)| own == best && number + count > since))
+        runs.any(|(first, count)| first.is_some_and(|(other, number)| displaces(other) && number + count > since))
+    }
+
+    /// Whether the node's listeners had no audio for longer than the burst, so that they may skip this much.
+    fn may_skip(&self, node: Host, skipped_ms: u64) -> bool {
+        let is_uncovered = |it: &Fault| it.kind == FaultKind::Pause(node) || !self.mount.is_protected();
+        self.outages(self.mount.burst_ms()).any(is_uncovered)
+            && skipped_ms + self.mount.burst_ms()
+                <= self.longest_outage_ms() + BUFFER_TOLERANCE_MS + self.mount.format.join_interval_ms()
     }
 
     /// Whether a node has just failed while the default buffers were low, because of another fault shortly before.
@@ -141,9 +150,9 @@ impl Situation<'_> {
                 source.interrupted_ms >= self.episode_start_ms
                     || self.has(|kind| *kind == FaultKind::Stall(*letter, false))
                     || (is_split
-                        && self.was_outranked(*letter)
+                        && self.was_displaced(*letter)
                         && self.mount.format.ms(*frames) < self.longest_outage_ms())
-                    || self.outages(self.mount.burst_ms()).any(|it| it.kind == FaultKind::Pause(node))
+                    || self.may_skip(node, self.mount.format.ms(*frames))
                     || listener.was_dry_ms >= Some(self.episode_start_ms)
             }),
         }
