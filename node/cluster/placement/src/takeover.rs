@@ -9,15 +9,12 @@ use autoradio_machine::{
 
 use crate::{
     ClusterView,
-    deadline::{CHECK_INTERVAL, RESPONSE_TIME, REVIEW_INTERVAL, millis},
+    deadline::{CHECK_INTERVAL, RESPONSE_TIME, REVIEW_INTERVAL, SENDING_WITHIN, millis},
     eligibility::{LIVENESS_TIMEOUT_MS, is_alive},
     fallback::is_received,
     link,
 };
 
-/// When listeners' buffers are running out, a source counts as stalled after this long without data, instead of after
-/// [`SOURCE_STALLED_MS`].
-pub const URGENT_IDLE_MS: u64 = 1_000;
 /// A lossless source counts as stalled after this long without data. Lossless silence compresses so well that an Ogg
 /// page takes 27 s to fill.
 const LOSSLESS_STALLED_MS: u64 = 30_000;
@@ -268,7 +265,7 @@ pub fn by_urgency(present: &Claim, newcomer: &Origin, answer: HolderResponse) ->
         }
         // The holder's own node starts the fallback for a stalled source.
         HolderResponse::Responded { has_source: true, source_idle_ms, .. }
-            if source_idle_ms >= URGENT_IDLE_MS && !newcomer.is_fallback() =>
+            if source_idle_ms >= millis(SENDING_WITHIN) && !newcomer.is_fallback() =>
         {
             format!("its source sent nothing for {source_idle_ms} ms")
         }

@@ -6,6 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use autoradio_machine::{Catalog, MountName, NodeId, Origin, SharedMap};
 use autoradio_placement::{
     claims::{ClaimInputs, ClaimReport, ClaimReports, EXPIRY_MS, to_relay},
+    deadline::POLL_INTERVAL,
     eligibility::LIVENESS_TIMEOUT_MS,
 };
 use autoradio_runtime::{
@@ -20,14 +21,9 @@ use tracing_mutex::stdsync::Mutex;
 use super::RaftHandle;
 use crate::peer::Loads;
 
-/// How often the age of reports is checked.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A longer gap between two polls means that this process was paused. The pause does not count as time during which
 /// other nodes were unreachable.
 const PAUSE_MIN: Duration = Duration::from_secs(2);
-/// After this process starts or resumes from a pause, every reachable node sends it a report within this time. A node
-/// takes at most 2 s to reconnect.
-const REPORTS_DUE: Duration = Duration::from_secs(3);
 
 /// The claims known to this node. Clones share them.
 #[derive(Clone)]
@@ -242,7 +238,8 @@ pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationTo
                 is_store_stale: majority_seen.elapsed() >= expiry,
             });
             table.0.is_informed.send_replace(
-                awake >= raft.peers().consensus_timeout(REPORTS_DUE) || others().all(|node| age(&node) <= awake),
+                awake >= raft.peers().consensus_timeout(Duration::from_millis(LIVENESS_TIMEOUT_MS))
+                    || others().all(|node| age(&node) <= awake),
             );
             tokio::select! {
                 () = stop.cancelled() => return,

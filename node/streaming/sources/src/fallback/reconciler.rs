@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use autoradio_machine::{Catalog, Claim, Fallback, Mount, MountName};
 use autoradio_placement::{
     ClusterView,
-    deadline::{CHECK_INTERVAL, REVIEW_INTERVAL},
+    deadline::{CHECK_INTERVAL, REVIEW_INTERVAL, request_time},
     fallback,
 };
 use autoradio_runtime::aligned;
@@ -28,9 +28,6 @@ const TURN_DELAY: Duration = Duration::from_millis(400);
 /// amount of time, so that sources and peers can deliver their backlog. The time before any mount has a fallback counts
 /// too, because there are no polls then.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
-/// The delay before a fallback is started again after it has ended or failed to start. A source can claim the mount
-/// meanwhile.
-const RETRY_AFTER: Duration = Duration::from_millis(300);
 
 /// The state of one mount that has a fallback.
 #[derive(Default)]
@@ -105,7 +102,9 @@ impl Reconciler {
                 state.outage = Outage { since_ms: origin.since_ms, reason: origin.reason.clone() };
             }
             if self.running.contains_key(&name) {
-                (state.clock, state.not_before) = (VacancyClock::default(), now + RETRY_AFTER);
+                // When this fallback ends or fails to start, a source gets the time to claim the mount.
+                (state.clock, state.not_before) =
+                    (VacancyClock::default(), now + request_time(ctx.peers.longest_round_trip()));
                 continue;
             }
             let vacancy = Vacancy::of(ctx, &view, catalog, (&name, mount));

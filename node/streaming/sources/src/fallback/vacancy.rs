@@ -5,7 +5,12 @@ use std::time::Duration;
 use crate::Context;
 use autoradio_machine::{Catalog, Mount, MountName, NodeId, Origin};
 use autoradio_media::{MountLog, playout::PlayerBuffer};
-use autoradio_placement::{ClusterView, deadline::Deadline, eligibility::can_supply, fallback};
+use autoradio_placement::{
+    ClusterView,
+    deadline::{Deadline, FRAME_INTERVAL_MAX},
+    eligibility::can_supply,
+    fallback,
+};
 use autoradio_stream::logs::LiveMount;
 
 /// How long `radioctl send` may take to send its first frames before the fallback starts. The sender first resends the
@@ -17,9 +22,6 @@ const SHOW_START_MS: u64 = 3_000;
 
 /// Players with less audio than this cannot wait until a dead node's load report is late, and then for the takeover.
 const SHORT_BUFFER: Duration = Duration::from_secs(3);
-/// With such a buffer, a playing fallback's node is queried after this much missed audio. A fallback writes ahead of
-/// real time, so it is never late by itself.
-const SHORT_BUFFER_LIMIT: Duration = Duration::from_millis(400);
 
 /// Why a mount needs its fallback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,8 +75,9 @@ impl Cause {
             Self::NeverConnected | Self::Disconnected => after.unwrap_or(fallback::DEFAULT_DELAY.min(stall_limit)),
             Self::Stalled | Self::Interrupted => stall_limit,
             Self::Unreachable(_) => stall_limit.saturating_sub(deadline.dead_holder_time()),
+            // A fallback writes ahead of real time, so it is never late by itself.
             Self::FallbackEnded(Some(_)) if buffer.min < SHORT_BUFFER => {
-                SHORT_BUFFER_LIMIT + deadline.round_trip + buffer.frame
+                FRAME_INTERVAL_MAX + deadline.round_trip + buffer.frame
             }
             Self::FallbackEnded(Some(_)) => {
                 let latest = buffer.stall_limit().saturating_sub(deadline.dead_holder_time());

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use autoradio_machine::{Origin, RELAY_PRIORITY};
 use autoradio_media::{Container, playout::SourceKind};
+use autoradio_placement::deadline::POLL_INTERVAL;
 use autoradio_stream::{
     Context,
     logs::{SourceControl, SourceState},
@@ -29,8 +30,6 @@ const HLS_LEAD_MAX: Duration = Duration::from_secs(5);
 const NO_LISTENER_TIMEOUT: Duration = Duration::from_secs(15);
 /// After a stream has failed, the next one must last this long before the failure leaves the status.
 const RECOVERED_AFTER: Duration = Duration::from_secs(5);
-/// How often the connection is checked.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 impl Puller<'_> {
     /// Copies a stream into the mount's log until it ends or a better one is found.

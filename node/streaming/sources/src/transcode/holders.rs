@@ -7,14 +7,15 @@ use std::{
 };
 
 use autoradio_machine::{MountName, NodeId};
-use autoradio_placement::{ClusterView, takeover::HolderResponse, transcode::is_gone};
+use autoradio_placement::{
+    ClusterView,
+    deadline::{CHECK_INTERVAL, millis},
+    eligibility::has_fresh_report,
+    takeover::HolderResponse,
+    transcode::is_gone,
+};
 use autoradio_stream::origin::Claims;
 use tokio::task::JoinSet;
-
-/// If a node's last load report is this old, the node is probed. Reports normally arrive once a second.
-const LATE_MS: u64 = 1_300;
-/// The shortest time between two probes of one node.
-const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The lease holders whose load reports are overdue.
 #[derive(Default)]
@@ -36,14 +37,13 @@ impl Holders {
     /// Probes each node that holds a transcoding lease and whose load report is late, unless it was probed recently.
     pub(super) fn poll(&mut self, claims: &Claims, view: &ClusterView) {
         let ctx = claims.context();
-        let is_late =
-            |node| node != view.me && view.loads.get(&node).is_none_or(|report| !report.is_within(LATE_MS, view.me));
+        let is_late = |node| node != view.me && !has_fresh_report(view, node);
         let leases = view.catalog.transcoders.iter().filter(|(_, lease)| is_late(lease.node));
         let late: BTreeMap<NodeId, &MountName> = leases.map(|(name, lease)| (lease.node, name)).collect();
         self.late.retain(|node, _| late.contains_key(node));
         for (node, name) in late {
             let holder = self.late.entry(node).or_default();
-            if holder.is_in_flight || holder.probed.is_some_and(|probed| probed.elapsed() < PROBE_INTERVAL) {
+            if holder.is_in_flight || holder.probed.is_some_and(|probed| probed.elapsed() < CHECK_INTERVAL) {
                 continue;
             }
             (holder.is_in_flight, holder.probed) = (true, Some(Instant::now()));
@@ -52,8 +52,7 @@ impl Holders {
             self.probes.spawn(async move {
                 let mut answer = claims.elsewhere().query_holder(node, &live).await;
                 if let HolderResponse::NoResponse { waited_ms: asked_ms } = &mut answer {
-                    let asked = claims.context().logs.clock().now().saturating_sub(since);
-                    *asked_ms = u64::try_from(asked.as_millis()).unwrap_or(u64::MAX);
+                    *asked_ms = millis(claims.context().logs.clock().now().saturating_sub(since));
                 }
                 (node, answer.net_of(claims.context().peers.round_trip(node)))
             });

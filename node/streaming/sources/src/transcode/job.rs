@@ -11,15 +11,16 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, MountName, Transcode};
-use autoradio_placement::transcode::{Job, Lease, Vacancy, lease};
+use autoradio_placement::{
+    deadline::POLL_INTERVAL,
+    transcode::{Job, Lease, Vacancy, lease},
+};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{leases, run::run};
 use crate::Context;
 
-/// How often a job checks its source and retries storing its leases.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// A job ends when its source has been gone this long. An idle liquidsoap wastes memory, and starting it again takes
 /// less than a second.
 const SOURCE_GONE_MAX: Duration = Duration::from_secs(60);

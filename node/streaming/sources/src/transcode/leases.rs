@@ -1,24 +1,16 @@
 //! The leases of transcoding mounts. A lease that cannot be stored is *provisional*: the node only lists it in its
 //! claim reports, and stores it once a majority is reachable again (invariant 5).
 
-use std::time::Duration;
-
 use crate::Context;
 use autoradio_machine::{
     Catalog, Command, Level, Machine, MountName, Response, Revision, Transcoder, TxnRequest, claim_transcoding,
     release_transcoding,
 };
 use autoradio_placement::{
-    link,
+    deadline::{STORE_TIMEOUT, request_time},
     transcode::{Vacancy, provisional_revision},
 };
 use tokio::time::{sleep, timeout};
-
-/// How long the node waits for a lease to be written to the store before it continues without the write.
-const STORE_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// How long a node announces a provisional lease to other nodes before it starts liquidsoap. If two nodes take the same
-/// lease at once, the losing node usually finds out within this time.
-const SETTLE: Duration = Duration::from_millis(250);
 
 #[derive(PartialEq, Eq)]
 enum Write {
@@ -47,7 +39,8 @@ pub(super) async fn acquire(ctx: &Context, vacancy: &Vacancy, stored: &Catalog) 
     }
     let Some(revision) = provisional_revision(&ctx.raft.catalog(), ctx.raft.node_id(), vacancy) else { return false };
     vacancy.expected.keys().for_each(|name| report(ctx, name, revision));
-    sleep(link::timeout(SETTLE, ctx.peers.longest_round_trip(), 1)).await;
+    // If two nodes take the same lease at once, the losing node usually finds out before it starts liquidsoap.
+    sleep(request_time(ctx.peers.longest_round_trip())).await;
     true
 }
 

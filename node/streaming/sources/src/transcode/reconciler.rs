@@ -4,12 +4,13 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::{Duration, Instant},
+    time::Instant,
 };
 
 use autoradio_machine::{Catalog, MountName, NodeId};
 use autoradio_placement::{
     ClusterView,
+    deadline::POLL_INTERVAL,
     transcode::{Vacancy, claim_delay, vacancies},
 };
 use autoradio_stream::{
@@ -30,9 +31,6 @@ use super::{
     liquidsoap::RETRY_AFTER,
 };
 use crate::Context;
-
-/// How often to check for transcoding mounts that no node is transcoding.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// A task that runs a job, or releases leftover leases.
 struct Task {

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use autoradio_media::is_video_only;
+use autoradio_placement::deadline::POLL_INTERVAL;
 use autoradio_runtime::{address::reachable, backoff::Backoff, child::Password};
 use autoradio_stream::problems::Scope;
 use tokio::time::{MissedTickBehavior, interval, sleep};
@@ -20,8 +21,6 @@ const BACK_OFF: (Duration, Duration) = (Duration::from_millis(500), Duration::fr
 const STABLE_AFTER: Duration = Duration::from_secs(60);
 /// After this many consecutive failures, the job is left to another node.
 const FAILURES_MAX: u32 = 3;
-/// How often titles are copied and liquidsoap's output is checked.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// liquidsoap is restarted if it sends nothing for this long while its source is live. It normally reconnects by itself
 /// after three seconds.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(20);

@@ -1,11 +1,11 @@
 //! Admits a source: runs the admission checks in order, then claims the mount.
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{net::IpAddr, sync::Arc};
 
 use autoradio_icy::sender_messages::SenderOptions;
 use autoradio_machine::{MountName, Origin};
 use autoradio_placement::{
-    deadline::STORE_TIMEOUT,
+    deadline::{FRAME_INTERVAL_MAX, STORE_TIMEOUT},
     eligibility::eligibility,
     takeover::{HolderResponse, SOURCE_STALLED_MS, has_moved, is_same_sender, may_return},
 };
@@ -24,8 +24,6 @@ use crate::{
     origin::{ClaimError, Login, Urgency, seize},
 };
 
-/// A sender's connection counts as working if it has delivered data this recently.
-const WORKING_WITHIN: Duration = Duration::from_millis(300);
 /// The longest user agent that is stored in a claim.
 const USER_AGENT_CHARS_MAX: usize = 200;
 
@@ -91,7 +89,8 @@ impl Ingest {
         let is_other = ctx.raft.catalog().origins.get(mount).is_some_and(|claim| is_rival(&claim.origin));
         let local = ctx.logs.get(mount).and_then(|live| live.slot().source());
         if is_other
-            && local.is_some_and(|it| it.priority == identity.priority && it.idle < WORKING_WITHIN && !it.is_dead_air)
+            && local
+                .is_some_and(|it| it.priority == identity.priority && it.idle < FRAME_INTERVAL_MAX && !it.is_dead_air)
         {
             return Err(IngestError::MountInUse);
         }
@@ -213,7 +212,7 @@ impl Ingest {
             }
             // Reject a sender's redundant connection. Earlier versions of `radioctl send` keep reconnecting while their
             // node reports no majority, even if the existing connection works.
-            let is_working = live.slot().source().is_some_and(|source| source.idle < WORKING_WITHIN);
+            let is_working = live.slot().source().is_some_and(|source| source.idle < FRAME_INTERVAL_MAX);
             if is_working
                 && has_moved(&present.origin, origin)
                 && options == SenderOptions::default()

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::MountName;
 use autoradio_media::Container;
-use autoradio_placement::deadline::RETRY_BACKOFF;
+use autoradio_placement::deadline::{RETRY_BACKOFF, WAIT_MAX};
 use autoradio_proto::peer::SetTitleRequest;
 use autoradio_runtime::backoff::Backoff;
 use autoradio_schedule::{DjTimes, EARLY_MS};
@@ -15,9 +15,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Credentials, Ingest, IngestError};
 use crate::{Context, logs::TITLE_LEAD_MAX};
-
-/// How long the origin may take to set a title.
-const ORIGIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The result of a title update that was not rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -148,7 +145,7 @@ async fn set_at_origin(ctx: &Context, mount: &MountName, title: &Title, age: Dur
         let request = SetTitleRequest { mount: mount.to_string(), title: title.encoded().to_owned(), epoch, age_ms };
         Some(client.set_title(request).await.ok()?.into_inner().done)
     };
-    timeout(ctx.peers.request_timeout(origin, ORIGIN_TIMEOUT), forward).await.ok().flatten().unwrap_or(false)
+    timeout(ctx.peers.request_timeout(origin, WAIT_MAX), forward).await.ok().flatten().unwrap_or(false)
 }
 
 #[cfg(test)]

@@ -6,8 +6,8 @@ use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::{Claim, LeaseId, Level, Machine, MountName, NodeId, Origin, RangeRequest};
 use autoradio_placement::{
     ClusterView,
-    deadline::{CHECK_INTERVAL, RETRY_BACKOFF},
-    eligibility::{can_supply, has_fresh_report},
+    deadline::{CHECK_INTERVAL, RETRY_BACKOFF, WAIT_MAX},
+    eligibility::{LIVENESS_TIMEOUT_MS, can_supply, has_fresh_report},
     takeover::{
         Decision, HolderResponse, HolderWait, RESTART_KEY, by_priority, by_reported_priority, by_turn, by_urgency,
         decide, has_moved, is_only_link_broken, may_be_reconnect, outlives_restart, stalled_ms,
@@ -36,9 +36,6 @@ const CLAIM_ATTEMPTS: usize = 3;
 /// because the sender must be on air before the fallback starts, and because there is no competing claim. On a LAN, the
 /// claim is stored within this time.
 const MOVED_STORE_TIMEOUT: Duration = Duration::from_millis(100);
-/// When the cluster has no majority, how long a claim waits for the first load reports from the other nodes. Those
-/// reports are due within 3 s.
-const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a source that was on air tries to claim its mount again, after a handover or a lost claim. The node needs
 /// time to reach the cluster. The source is not read meanwhile, and the kernel can buffer about this much audio.
 const RECLAIM_TIMEOUT: Duration = Duration::from_secs(15);
@@ -207,7 +204,8 @@ async fn record(
         Ok(_) => {}
         Err(StoreError::Changed) => return Err(StoreError::Changed),
         Err(error) => {
-            timeout(REPORTS_TIMEOUT, raft.claims().until_informed()).await.map_err(|_| StoreError::NoMajority)?;
+            let limit = ctx.peers.consensus_timeout(Duration::from_millis(LIVENESS_TIMEOUT_MS)) + WAIT_MAX;
+            timeout(limit, raft.claims().until_informed()).await.map_err(|_| StoreError::NoMajority)?;
             if raft.catalog().origins.get(mount).is_some_and(|claim| claim.epoch > replaces && claim.epoch != epoch) {
                 return Err(StoreError::Changed);
             }

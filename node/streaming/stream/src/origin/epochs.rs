@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_placement::epoch;
+use autoradio_placement::{deadline::request_time, epoch};
 use tokio::{sync::Mutex, task::spawn_blocking, time::timeout};
 
 use crate::{context::Context, logs::LiveMount};
@@ -51,7 +51,7 @@ impl EpochGenerator {
         if next > epoch::by_clock(now_ms) {
             // The disk gets the time of a local request. The claim then proceeds anyway, so that audio is not delayed.
             // The risk is small: an epoch could be reused only after both a restart and a network partition.
-            let limit = ctx.deadline(live).at(Duration::ZERO).request_time();
+            let limit = request_time(Duration::ZERO);
             let written = timeout(limit, self.raise_limit(next)).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
             if let Err(error) = written {
                 tracing::warn!(path = %self.path.display(), %error, "cannot write the file that stores the highest reserved epoch");

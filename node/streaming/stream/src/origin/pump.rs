@@ -21,7 +21,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::{Body, BodyError, Claims, HeldClaim, Writer, health::SourceHealth};
+use super::{Body, BodyError, Claims, HeldClaim, Writer, health::SourceHealth, source_slot::LEAVE_TIMEOUT};
 use crate::{
     Context,
     convert::{
@@ -57,8 +57,6 @@ use standby::Standby;
 
 /// The maximum number of consecutive reads before the pump handles other events. Over TLS each read returns one record.
 const READS_MAX: usize = 32;
-/// How long ffmpeg may take to convert the rest of a source that has ended.
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Records how a source authenticated, so that a later password change can disconnect it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -465,7 +463,7 @@ impl Pump {
                 self.receive_converted(converted);
             }
         };
-        if timeout(DRAIN_TIMEOUT, drain).await.is_err() {
+        if timeout(LEAVE_TIMEOUT, drain).await.is_err() {
             tracing::warn!(mount = %self.live.name(), "ffmpeg did not convert the end of the source in time");
         }
     }

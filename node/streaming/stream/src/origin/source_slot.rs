@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_machine::{Claim, Origin};
 use autoradio_placement::{
-    deadline::CHECK_INTERVAL,
-    takeover::{URGENT_IDLE_MS, has_moved, may_be_reconnect, stalled_ms},
+    deadline::{CHECK_INTERVAL, SENDING_WITHIN},
+    takeover::{has_moved, may_be_reconnect, stalled_ms},
 };
 use tokio::time::{sleep, timeout};
 
@@ -15,8 +15,8 @@ use crate::{
     logs::{LiveMount, SourceControl, SourceHandle, SourceState},
 };
 
-/// How long a displaced source may take to leave the slot.
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a source may take to leave the slot. That includes the conversion of its last frames.
+pub(super) const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Claims a mount for a source, and makes it the mount's active source on this node. A working source is displaced only
 /// after its successor holds the claim.
@@ -67,11 +67,8 @@ async fn free_slot(
             return Some(handle);
         }
         // A stalled source keeps its connection when a waiting source replaces it.
-        let is_idle = |idle| {
-            urgency == Urgency::BuffersLow
-                && idle >= Duration::from_millis(URGENT_IDLE_MS)
-                && !live.slot().codec().contains("flac")
-        };
+        let is_idle =
+            |idle| urgency == Urgency::BuffersLow && idle >= SENDING_WITHIN && !live.slot().codec().contains("flac");
         if live.slot().displace(|present| present.priority < control.priority || is_idle(present.idle)) {
             break;
         }

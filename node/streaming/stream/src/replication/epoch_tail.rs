@@ -10,7 +10,11 @@ use autoradio_cluster::peer::Lane;
 use autoradio_machine::{NodeId, Origin};
 use autoradio_media::{LogEnd, MountLog, Position};
 use autoradio_placement::{
-    deadline::RETRY_BACKOFF, eligibility::can_supply, lag, link::NEAR_ROUND_TRIP_MAX, takeover::HolderResponse,
+    deadline::{RETRY_BACKOFF, request_time},
+    eligibility::can_supply,
+    lag,
+    link::NEAR_ROUND_TRIP_MAX,
+    takeover::HolderResponse,
 };
 use autoradio_proto::peer::{HeadReply, HeadRequest};
 use autoradio_runtime::backoff::Backoff;
@@ -43,7 +47,7 @@ fn longest(ends: &LogEnds) -> Option<(Position, NodeId)> {
 #[async_trait::async_trait]
 impl PeerQueries for Replication {
     async fn query_holder(&self, node: NodeId, live: &LiveMount) -> HolderResponse {
-        let limit = self.ctx.deadline(live).at(self.ctx.peers.round_trip(node)).request_time().max(HOLDER_TIMEOUT_MIN);
+        let limit = request_time(self.ctx.peers.round_trip(node)).max(HOLDER_TIMEOUT_MIN);
         match head(&self.ctx, node, &request(live), limit).await {
             Ok(reply) => {
                 // After a partition, this response can show a stalled subscription before load reports arrive again.
@@ -138,7 +142,6 @@ fn is_refused(status: &tonic::Status) -> bool {
 async fn find_ends(ctx: &Context, live: &LiveMount, (request, former): (&HeadRequest, Option<NodeId>), ends: &LogEnds) {
     let (view, began, former_has_stopped) = (&ctx.view.now(), Instant::now(), &CancellationToken::new());
     let deadline = ctx.deadline(live);
-    let deadline = |node| deadline.at(ctx.peers.round_trip(node));
     let former = former.filter(|node| *node != view.me && view.catalog.members.contains_key(node));
     let note = |node: NodeId, reply: HeadReply| {
         let position = reply.newest.map(position_from_wire).unwrap_or_default();
@@ -156,7 +159,7 @@ async fn find_ends(ctx: &Context, live: &LiveMount, (request, former): (&HeadReq
     let query = |node| async move {
         let round_trip = ctx.peers.round_trip(node);
         if Some(node) == former || !can_supply(view, node) {
-            if let Ok(reply) = head(ctx, node, request, deadline(node).request_time()).await {
+            if let Ok(reply) = head(ctx, node, request, request_time(round_trip)).await {
                 note(node, reply);
                 if Some(node) == former {
                     former_has_stopped.cancel();
@@ -164,16 +167,18 @@ async fn find_ends(ctx: &Context, live: &LiveMount, (request, former): (&HeadReq
             }
             return;
         }
-        let Some(reply) = head_with_retries(ctx, node, request, deadline(node).timeout()).await else { return };
+        let Some(reply) = head_with_retries(ctx, node, request, deadline.at(round_trip).timeout()).await else {
+            return;
+        };
         let has_log = reply.newest.is_some();
         note(node, reply);
         // An unresponsive holder may keep feeding `node` until it learns of the claim, so query `node` again.
         // The second response is timed to arrive when the wait for the holder ends.
         let Some(former) = former.filter(|_| has_log) else { return };
-        let again = began + deadline(former).request_time().saturating_sub(round_trip);
+        let again = began + request_time(ctx.peers.round_trip(former)).saturating_sub(round_trip);
         let query_again = async {
             sleep_until(again).await;
-            head(ctx, node, request, deadline(node).request_time()).await
+            head(ctx, node, request, request_time(round_trip)).await
         };
         if let Some(Ok(reply)) = former_has_stopped.run_until_cancelled(query_again).await {
             note(node, reply);

@@ -12,7 +12,7 @@ use autoradio_machine::{Claim, MountName, NodeId, hex_id};
 use autoradio_media::Position;
 use autoradio_placement::{
     ClusterView,
-    deadline::{REVIEW_INTERVAL, millis},
+    deadline::{FRAME_INTERVAL_MAX, REVIEW_INTERVAL, millis},
     tree::Topology,
     upstream::{CopyState, Failure, UpstreamChoice},
 };
@@ -31,9 +31,6 @@ use crate::{
     logs::LiveMount,
 };
 
-/// The longest normal gap between two frames of a working source, not counting the duration of the frame itself.
-/// A subscription is checked for a stall only after this long without frames.
-const FRAME_INTERVAL_MAX: Duration = Duration::from_millis(400);
 /// The bit rate assumed for a mount whose rate is unknown.
 const DEFAULT_BITS_PER_S: u64 = 128_000;
 

@@ -9,7 +9,7 @@ use std::{
 
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{
-    deadline::{CHECK_INTERVAL, millis},
+    deadline::{CHECK_INTERVAL, POLL_INTERVAL, millis},
     followers::FollowedMounts,
 };
 use autoradio_runtime::aligned;
@@ -33,8 +33,6 @@ use crate::{
 
 /// How often each replicated mount log is checked against the distribution tree and against the other nodes' copies.
 const TREE_REVIEW_INTERVAL: Duration = Duration::from_secs(2);
-/// How often logs that receive frames are checked for a stall.
-const STALL_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Replication continues for this long after a log was last needed, so that child nodes can find another parent.
 const LINGER: Duration = Duration::from_secs(10);
 /// The smallest replication lag that is reported. Load reports are not precise enough to measure a smaller lag.
@@ -100,8 +98,8 @@ async fn run(ctx: &Context, stop: CancellationToken) {
         followers.values_mut().for_each(|follower| follower.update(&mut pass, is_review));
         // No event announces that frames have stopped, or that a timeout has passed.
         let is_waiting = followers.values().any(|follower| follower.is_waiting() || follower.is_video());
-        poll_at = (!followers.is_empty())
-            .then(|| aligned::next(if is_waiting { CHECK_INTERVAL } else { STALL_POLL_INTERVAL }));
+        poll_at =
+            (!followers.is_empty()).then(|| aligned::next(if is_waiting { CHECK_INTERVAL } else { POLL_INTERVAL }));
         if is_review {
             pass.lag_ms.retain(|_, lag_ms| *lag_ms >= LAG_MS_MIN);
             ctx.logs.replication().set_lag_ms(pass.lag_ms);

@@ -11,7 +11,7 @@ use autoradio_cluster::peer::{Client, Lane};
 use autoradio_machine::NodeId;
 use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError, MountLog, playout::Transit};
 use autoradio_placement::{
-    deadline::CHECK_INTERVAL,
+    deadline::{CHECK_INTERVAL, WAIT_MAX},
     link::{self, LOSSY_ROUND_TRIPS},
 };
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
@@ -29,9 +29,6 @@ use super::{
 };
 use crate::{context::Context, logs::LiveMount};
 
-/// Timeout for opening a subscription on a LAN. Opening may need a new connection, and TCP resends a lost SYN after one
-/// second.
-const OPEN_TIMEOUT: Duration = Duration::from_secs(2);
 /// The largest tail that may share a connection with consensus.
 const CONTROL_TAIL_BYTES_MAX: u64 = 128 * 1024;
 
@@ -107,7 +104,7 @@ impl Feed {
         node: NodeId,
         request: SubscribeRequest,
     ) -> Result<Self, Status> {
-        let limit = link::timeout(OPEN_TIMEOUT, ctx.peers.round_trip(node), LOSSY_ROUND_TRIPS);
+        let limit = link::timeout(WAIT_MAX, ctx.peers.round_trip(node), LOSSY_ROUND_TRIPS);
         let opened = tokio::time::timeout(limit, Box::pin(client.subscribe(request))).await;
         let stream = opened.map_err(|_| Status::deadline_exceeded("no response"))??.into_inner();
         let (compact, transit, header, title) = Default::default();

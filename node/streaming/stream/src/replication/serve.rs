@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_cluster::server::{BatchStream, ReplicationService};
 use autoradio_machine::MountName;
-use autoradio_placement::{deadline::millis, takeover::URGENT_IDLE_MS};
+use autoradio_placement::deadline::{SENDING_WITHIN, millis};
 use autoradio_proto::peer::{
     HeadReply, HeadRequest, ListenersReply, ListenersRequest, SetTitleReply, SetTitleRequest, SubscribeRequest,
     listeners_request::Action,
@@ -73,7 +73,7 @@ impl ReplicationService for Replication {
             live.slot().set_needs_merge(true);
         }
         let will_contest = |source: &SourceState| {
-            let is_working = !source.is_dead_air && millis(source.idle) < URGENT_IDLE_MS;
+            let is_working = !source.is_dead_air && source.idle < SENDING_WITHIN;
             is_working && request.priority.is_some_and(|rival| rival < source.priority)
         };
         if source.is_some_and(|source| source.epoch < request.epoch && !will_contest(&source)) {

@@ -6,7 +6,7 @@ use autoradio_machine::{Catalog, Claim, Dj, LeaseId, Origin};
 use autoradio_media::{EpochStart, playout::SourceKind};
 use autoradio_placement::{
     claims::may_contest,
-    deadline::{CHECK_INTERVAL, REVIEW_INTERVAL},
+    deadline::{CHECK_INTERVAL, REVIEW_INTERVAL, SENDING_WITHIN, request_time},
     fallback::is_holder_suspect,
     takeover::{has_moved, may_return},
 };
@@ -18,9 +18,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::{EndReason, Login, Pump, Standby, dj_priority, read_interval::read_at};
 use crate::origin::{Body, ClaimError, ClaimStatus, ReclaimError, Urgency, Writer, release, seize};
-
-/// A source counts as sending while its mount's audio is behind real time by less than this duration plus one frame.
-const SENDING_DEFICIT: Duration = Duration::from_secs(1);
 
 impl Pump {
     /// Pumps until the source ends or must be disconnected, and returns the reason.
@@ -239,12 +236,13 @@ impl Pump {
             tracing::info!(mount = %self.live.name(), epoch = self.epoch(), "the source is off the air but stays connected: {why}");
         }
         self.output.regulator().cover();
-        self.standby = Some(Standby::displaced(&self.live, self.now()));
+        // The successor needs time for its claim.
+        self.standby = Some(Standby::new(&self.live, self.now() + self.ctx().deadline(&self.live).timeout()));
     }
 
     fn is_mount_flowing(&self) -> bool {
         let frame = self.ctx().player_buffer(&self.live).frame;
-        self.live.playout().deficit().is_some_and(|deficit| deficit < SENDING_DEFICIT + frame)
+        self.live.playout().deficit().is_some_and(|deficit| deficit < SENDING_WITHIN + frame)
     }
 
     /// Whether a source that is at least as good still feeds this node, although `claim` has replaced its claim. That
@@ -301,7 +299,7 @@ impl Pump {
     /// source, or listeners' buffers must be about to run empty.
     pub(super) async fn try_to_return(&mut self, catalog: &Catalog) {
         // Leave the title to the encoder's new connection if this one is dead.
-        if self.intake.idle(self.now()) < SENDING_DEFICIT {
+        if self.intake.idle(self.now()) < SENDING_WITHIN {
             self.queue_stored_title();
         }
         let is_due = self.standby.as_ref().is_some_and(|standby| standby.is_due(self.now()));
@@ -327,9 +325,10 @@ impl Pump {
         let is_suspect = present.is_some_and(|claim| is_holder_suspect(&view, name, claim));
         // Take over one request earlier than the fallback would.
         let deadline = ctx.deadline(&self.live);
-        let lead = deadline.request_time() + if is_suspect { deadline.dead_holder_time() } else { Duration::ZERO };
+        let lead =
+            request_time(deadline.round_trip) + if is_suspect { deadline.dead_holder_time() } else { Duration::ZERO };
         let buffer = ctx.player_buffer(&self.live);
-        let limit = buffer.stall_limit().saturating_sub(lead).max(SENDING_DEFICIT + buffer.frame);
+        let limit = buffer.stall_limit().saturating_sub(lead).max(SENDING_WITHIN + buffer.frame);
         let is_low = self.live.playout().deficit().is_none_or(|deficit| deficit >= limit)
             && self.live.reported_end(&view) <= self.live.newest();
         if is_low || (!yields && may_return(&view, name, present, &self.origin)) {

@@ -10,9 +10,6 @@ use tokio::time::Instant;
 
 use crate::logs::{LiveMount, WaitingSource};
 
-/// A displaced source waits this long before it tries to return, so that its successor can make its claim.
-const DISPLACED_DELAY: Duration = Duration::from_secs(1);
-
 /// Exists while a source is off air.
 pub(super) struct Standby {
     _counted: WaitingSource,
@@ -22,12 +19,8 @@ pub(super) struct Standby {
 }
 
 impl Standby {
-    pub(super) fn new(live: &Arc<LiveMount>, now: Duration) -> Self {
-        Self { _counted: WaitingSource::new(live), next_attempt: now, last_read: Instant::now() }
-    }
-
-    pub(super) fn displaced(live: &Arc<LiveMount>, now: Duration) -> Self {
-        Self::new(live, now + DISPLACED_DELAY)
+    pub(super) fn new(live: &Arc<LiveMount>, next_attempt: Duration) -> Self {
+        Self { _counted: WaitingSource::new(live), next_attempt, last_read: Instant::now() }
     }
 
     /// Returns the time since the last read, if the source or this process has stalled.
