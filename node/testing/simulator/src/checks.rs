@@ -61,7 +61,7 @@ impl Situation<'_> {
     fn may_stop_audio(&self, kind: &FaultKind) -> bool {
         match kind {
             FaultKind::Stall(letter, _) | FaultKind::Absence(letter) => self.own_source(*letter).is_some(),
-            FaultKind::WrongClock(..) => false,
+            FaultKind::WrongClock(..) | FaultKind::Throttle(..) => false,
             _ => true,
         }
     }

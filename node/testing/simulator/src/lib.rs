@@ -46,6 +46,8 @@ pub struct Options {
     pub shows: bool,
     /// Whether the mount has `--latency low`, and its origin dies again and again.
     pub low_latency: bool,
+    /// Whether the origin of an audio mount has too little bandwidth, while another node sends video.
+    pub slow_link: bool,
 }
 
 impl Options {
@@ -61,6 +63,7 @@ impl Options {
             playout: false,
             shows: false,
             low_latency: false,
+            slow_link: false,
         }
     }
 }
@@ -155,6 +158,7 @@ pub fn simulate(seed: u64, options: &Options) -> anyhow::Result<Report> {
     let plan = match options.playout {
         _ if options.shows => Plan::cluster(&mut rng, 3),
         _ if options.low_latency => Plan::with_low_latency(&mut rng, seed, options.episodes),
+        _ if options.slow_link => Plan::with_slow_link(&mut rng, options.episodes),
         true => Plan::with_playout(&mut rng, seed, options.episodes),
         false => Plan::new(&mut rng, options.episodes),
     };

@@ -38,6 +38,9 @@ struct Arguments {
     /// Let the origin of a mount with low latency die on a LAN. Even seeds use radioctl send, and odd seeds playout
     #[arg(long, conflicts_with_all = ["playout", "shows"])]
     low_latency: bool,
+    /// Limit the bandwidth of a node with audio, and check that another node's video continues
+    #[arg(long, conflicts_with_all = ["playout", "shows", "low_latency"])]
+    slow_link: bool,
 }
 
 #[derive(Default)]
@@ -79,7 +82,7 @@ fn main() -> anyhow::Result<ExitCode> {
     let mut options = Options::new(std::env::current_exe()?.parent().context("the program has no folder")?);
     options.log_level = arguments.trace.clone().unwrap_or(options.log_level);
     (options.episodes, options.playout, options.shows) = (arguments.episodes, arguments.playout, arguments.shows);
-    options.low_latency = arguments.low_latency;
+    (options.low_latency, options.slow_link) = (arguments.low_latency, arguments.slow_link);
     let cpus = thread::available_parallelism()?.get().min(usize::try_from(arguments.seeds)?);
     thread::scope(|scope| {
         let (arguments, options, totals) = (&arguments, &options, &totals);

@@ -66,6 +66,8 @@ pub(crate) enum FaultKind {
     OneWay(Host, bool),
     /// The node's links have this much more delay, and this much more loss per mille.
     Degrade(Host, u64, u64),
+    /// Each connection carries at most this many bytes per second from the node to another node.
+    Throttle(Host, u64),
     /// The node's clock is this many seconds ahead.
     WrongClock(Host, i64),
     /// The source with this letter holds back its audio, and then sends it. With `false`, the audio is lost.
@@ -98,12 +100,14 @@ pub(crate) struct Episode {
 impl Episode {
     /// Lets `target` and the node that fails swap their roles.
     pub(crate) fn aim_at(&mut self, target: Host) {
-        use FaultKind::{Absence, Degrade, Kill, OneWay, Partition, Pause, PowerCut, Restart, Show, Stall, WrongClock};
+        use FaultKind::{
+            Absence, Degrade, Kill, OneWay, Partition, Pause, PowerCut, Restart, Show, Stall, Throttle, WrongClock,
+        };
         let planned = std::mem::replace(&mut self.node, target);
         for fault in &mut self.faults {
             match &mut fault.kind {
                 Kill(node) | PowerCut(node) | Restart(node) | Pause(node) => *node = target,
-                OneWay(node, _) | Degrade(node, ..) | WrongClock(node, _) => *node = target,
+                OneWay(node, _) | Degrade(node, ..) | Throttle(node, _) | WrongClock(node, _) => *node = target,
                 Partition(side) if !side.contains(&target) => {
                     side.iter_mut().filter(|node| **node == planned).for_each(|node| *node = target);
                 }
@@ -114,13 +118,15 @@ impl Episode {
 }
 
 /// Everything that a seed decides in advance.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Plan {
     pub(crate) nodes: Host,
     pub(crate) round_trip_ms: u64,
     pub(crate) loss_per_mille: u64,
     pub(crate) mounts: Vec<MountPlan>,
     pub(crate) episodes: Vec<Episode>,
+    /// Whether the first source always connects to the first node, and so on.
+    pub(crate) has_fixed_origins: bool,
 }
 
 fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
@@ -135,7 +141,7 @@ impl Plan {
     /// A cluster without mounts and faults.
     pub(crate) fn cluster(rng: &mut Rng, nodes: Host) -> Self {
         let (round_trip_ms, loss_per_mille) = pick(rng, &[(0, 0), (0, 0), (20, 0), (80, 10), (120, 0), (150, 0)]);
-        Self { nodes, round_trip_ms, loss_per_mille, mounts: Vec::new(), episodes: Vec::new() }
+        Self { nodes, round_trip_ms, loss_per_mille, ..Self::default() }
     }
 
     pub(crate) fn new(rng: &mut Rng, episodes: usize) -> Self {
@@ -158,17 +164,11 @@ impl Plan {
         // Playout chooses these formats for a mount that has had no source.
         let format = pick(rng, &[Format::Mp3(44_100), Format::Opus(10)]);
         let mount = MountPlan {
-            name: format!("/a.{}", format.extension()),
-            format,
             // Only three nodes keep the programme. Another node that is cut off from them needs a fallback.
             fallback: if rng.bool() || nodes > 3 { Fallback::Silence } else { Fallback::None },
             burst_s: pick(rng, &[None, None, None, Some(15)]),
-            has_low_latency: false,
-            fallback_after_s: None,
-            is_recorded: false,
-            has_hls_players: false,
-            sources: vec![SourcePlan { letter: 'A', slot_end_minute: None, is_sender: false, has_titles: true }],
             playout: Some(rng.u32(..)),
+            ..MountPlan::new('A', format, false)
         };
         if has_outage {
             // The prepared queue is at most the current segment and three more, each of less than 30 s.
@@ -198,27 +198,32 @@ impl Plan {
         let format = if is_sender { pick(rng, &sent) } else { pick(rng, &[Format::Mp3(44_100), Format::Opus(10)]) };
         let is_audio = !matches!(format, Format::Video(_));
         let mount = MountPlan {
-            name: format!("/a.{}", format.extension()),
-            format,
             fallback: if is_audio && rng.bool() { Fallback::Silence } else { Fallback::None },
-            burst_s: None,
             has_low_latency: true,
-            fallback_after_s: None,
-            is_recorded: false,
-            has_hls_players: false,
-            sources: vec![SourcePlan { letter: 'A', slot_end_minute: None, is_sender, has_titles: is_audio }],
             playout: (!is_sender).then(|| rng.u32(..)),
+            ..MountPlan::new('A', format, is_sender)
         };
-        let mut plan = Self { nodes, round_trip_ms: 0, loss_per_mille: 0, mounts: vec![mount], episodes: Vec::new() };
+        let mut plan = Self { nodes, mounts: vec![mount], ..Self::default() };
         for _ in 0..episodes {
             plan.add_single_fault(death(rng), rng.u64(300..10_000), rng);
         }
         plan
     }
 
+    /// Audio on the first node and video on the second. In each episode, the first node sends slower than its audio plays.
+    pub(crate) fn with_slow_link(rng: &mut Rng, episodes: usize) -> Self {
+        let audio = MountPlan { burst_s: Some(15), ..MountPlan::new('A', Format::Mp3(48_000), false) };
+        let mounts = vec![audio, MountPlan::new('C', Format::Video(10), false)];
+        let mut plan = Self { mounts, has_fixed_origins: true, ..Self::cluster(rng, 3) };
+        for _ in 0..episodes {
+            plan.add_single_fault(FaultKind::Throttle(1, rng.u64(8_000..12_000)), rng.u64(6_000..15_000), rng);
+        }
+        plan
+    }
+
     /// The same mounts on one node, without faults.
     pub(crate) fn undisturbed(&self) -> Self {
-        Self { nodes: 1, round_trip_ms: 0, loss_per_mille: 0, mounts: self.mounts.clone(), episodes: Vec::new() }
+        Self { nodes: 1, mounts: self.mounts.clone(), ..Self::default() }
     }
 
     /// When the last episode ends.
@@ -259,16 +264,13 @@ impl Plan {
             [(None, None), (None, None), (None, None), (Some(15), None), (Some(15), Some(10)), (None, Some(10))];
         let (burst_s, fallback_after_s) = pick(rng, &settings);
         self.mounts.push(MountPlan {
-            name: format!("/{}.{}", char::from(first_letter).to_ascii_lowercase(), format.extension()),
-            format,
             fallback,
             burst_s,
-            has_low_latency: false,
             fallback_after_s: fallback_after_s.filter(|_| fallback != Fallback::None),
             is_recorded: rng.bool(),
             has_hls_players: rng.u8(..3) > 0,
             sources,
-            playout: None,
+            ..MountPlan::new(first_letter.into(), format, false)
         });
     }
 
@@ -315,6 +317,23 @@ impl Plan {
 }
 
 impl MountPlan {
+    /// A mount with the default settings and one source.
+    fn new(letter: char, format: Format, is_sender: bool) -> Self {
+        let has_titles = !matches!(format, Format::Video(_));
+        Self {
+            name: format!("/{}.{}", letter.to_ascii_lowercase(), format.extension()),
+            format,
+            fallback: Fallback::None,
+            burst_s: None,
+            has_low_latency: false,
+            fallback_after_s: None,
+            is_recorded: false,
+            has_hls_players: false,
+            sources: vec![SourcePlan { letter, slot_end_minute: None, is_sender, has_titles }],
+            playout: None,
+        }
+    }
+
     /// The source that must be on air at this time; `None` while a slot has only just ended.
     pub(crate) fn best_source(&self, now_ms: u64) -> Option<&SourcePlan> {
         match self.sources[0].slot_end_minute.map(|minute| minute * 60_000) {

@@ -105,7 +105,7 @@ impl<'a> World<'a> {
         self.remove_listeners();
         self.hls_players.drain(..).for_each(|mut player| player.disconnect(&mut self.machines));
         self.run_until(self.machines.now_ms() + WRITE_OUT_MS)?;
-        // The simulated links are never full.
+        // No link that carries video is ever full.
         let pauses =
             self.machines.trace.lines.iter().filter(|(_, line)| line.contains("replication of video is paused"));
         for at_ms in Vec::from_iter(pauses.map(|(at_ms, _)| *at_ms)) {
@@ -255,6 +255,7 @@ impl<'a> World<'a> {
             (FaultKind::Degrade(node, delay_ms, loss), _) => {
                 links.degraded = begins.then_some((*node, *delay_ms, *loss))
             }
+            (FaultKind::Throttle(node, bytes_per_s), _) => links.throttled = begins.then_some((*node, *bytes_per_s)),
             (FaultKind::WrongClock(node, error_s), _) => {
                 machines.clock_errors_ms.insert(*node, if begins { error_s * 1_000 } else { 0 });
             }
@@ -340,6 +341,7 @@ impl<'a> World<'a> {
         let now_ms = self.machines.now_ms();
         for index in 0..self.sources.len() {
             let (source, node) = (&mut self.sources[index], self.rng.u8(1..=self.plan.nodes));
+            let node = if self.plan.has_fixed_origins { index as Host + 1 } else { node };
             if let Some(response) =
                 source.step(&mut self.machines, node).filter(|response| !response.starts_with("503"))
             {

@@ -22,6 +22,8 @@ pub(crate) struct Links {
     pub(crate) loss_per_mille: u64,
     /// A node whose links have this much more delay in each direction, and this much more loss.
     pub(crate) degraded: Option<(Host, u64, u64)>,
+    /// A node that sends at most this many bytes per second on each connection to another node.
+    pub(crate) throttled: Option<(Host, u64)>,
     /// Pairs of hosts. No packet passes on the connections that the first opens to the second.
     pub(crate) cut: BTreeSet<(Host, Host)>,
     pub(crate) without_power: BTreeSet<Host>,
@@ -32,6 +34,12 @@ impl Links {
         !self.cut.contains(&(opener, acceptor))
             && !self.without_power.contains(&opener)
             && !self.without_power.contains(&acceptor)
+    }
+
+    /// How long these bytes occupy a connection.
+    pub(crate) fn sending_ms(&self, (from, to): (Host, Host), bytes: usize) -> u64 {
+        let limit = self.throttled.filter(|(host, _)| *host == from && to != from && to < FIRST_CLIENT);
+        limit.map_or(0, |(_, bytes_per_s)| bytes as u64 * 1_000 / bytes_per_s)
     }
 
     /// The delay in one direction, and the loss per mille.

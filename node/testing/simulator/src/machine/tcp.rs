@@ -27,6 +27,12 @@ enum Segment {
     Reset,
 }
 
+impl Segment {
+    fn bytes(&self) -> usize {
+        if let Self::Data(bytes) = self { bytes.len() } else { 0 }
+    }
+}
+
 /// A socket's progress. A closed socket has no state, because it has been removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
@@ -120,9 +126,8 @@ impl Tcp {
 
     pub(crate) fn has_room(&self, id: SocketId) -> bool {
         let Some(socket) = self.sockets.get(&id) else { return true };
-        let length = |(_, segment): &(u64, Segment)| if let Segment::Data(bytes) = segment { bytes.len() } else { 0 };
         let unread = socket.peer.and_then(|peer| self.sockets.get(&peer)).map_or(0, |peer| peer.received.len());
-        socket.in_flight.iter().map(length).sum::<usize>() + unread < WINDOW_BYTES
+        socket.in_flight.iter().map(|(_, segment)| segment.bytes()).sum::<usize>() + unread < WINDOW_BYTES
     }
 
     pub(crate) fn shut_down(&mut self, id: SocketId) {
@@ -163,8 +168,9 @@ impl Tcp {
     fn schedule(&mut self, id: SocketId) {
         let Some(socket) = self.sockets.get(&id) else { return };
         match socket.in_flight.front() {
-            Some((sent_ms, _)) => {
-                self.arrivals.insert((self.now_ms.max(sent_ms + self.round_trip_ms(socket) / 2), id));
+            Some((sent_ms, segment)) => {
+                let start_ms = self.now_ms.max(sent_ms + self.round_trip_ms(socket) / 2);
+                self.arrivals.insert((start_ms + self.links.sending_ms(socket.hosts(), segment.bytes()), id));
             }
             None if socket.is_closed => drop(self.sockets.remove(&id)),
             None => {}
