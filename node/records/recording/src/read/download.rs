@@ -153,7 +153,7 @@ impl Output {
             if frame.kind == FrameKind::Header {
                 header = Some(frame.clone());
             }
-            if self.repeats.contains(time_ms, container, &frame) {
+            if self.repeats.take(time_ms, container, &frame) {
                 self.send(std::mem::take(&mut batch));
                 (self.content_type, self.lead_in) = (None, Vec::new());
             } else if self.content_type.as_deref() == Some(content_type) {
@@ -223,13 +223,13 @@ mod tests {
 
     use super::*;
 
-    /// Downloads two branches with one frame per second and letter. `|` stands for a start.
+    /// Downloads two branches with one frame per second and letter. A digit is no join point. `|` stands for a start.
     fn download(first: &str, second_start_s: u64, second: &str) -> String {
         let mut output = Output { range_us: (0, u64::MAX), ..Output::default() };
         for (start_s, letters) in [(0, first), (second_start_s, second)] {
-            let frame = |letter| Frame {
+            let frame = |letter: u8| Frame {
                 position: Position::default(),
-                kind: FrameKind::Join,
+                kind: if letter.is_ascii_digit() { FrameKind::Continue } else { FrameKind::Join },
                 duration_us: 1_000_000,
                 data: vec![letter].into(),
             };
@@ -255,6 +255,8 @@ mod tests {
     fn frames_that_both_branches_have_are_sent_once() {
         assert_eq!(download("abcdef", 5, "efgh"), "|abcdef|gh");
         assert_eq!(download("abcdef", 4, "__fgh"), "|abcdef|__|gh");
+        assert_eq!(download("abcde_", 6, "___g"), "|abcde_|__g");
+        assert_eq!(download("a1b2c", 3, "b2c3d"), "|a1b2c|c3d", "3 depends on c");
     }
 
     #[test]

@@ -19,12 +19,16 @@ pub(crate) struct Repeats {
     /// The content of those join points at the last fork, and its time if it occurred only once.
     at_fork: BTreeMap<Vec<Bytes>, Option<u64>>,
     fork_ms: u64,
+    /// Whether frames depend on the join point before them. The branch may lack some that follow its last one.
+    has_dependent_frames: bool,
 }
 
 impl Repeats {
     pub(crate) fn begin_branch(&mut self) {
         self.at_fork.clear();
-        for (time_ms, container, data) in &self.recent {
+        for (time_ms, container, data) in
+            self.recent.iter().rev().skip(std::mem::take(&mut self.has_dependent_frames).into())
+        {
             let content = self.at_fork.entry(unspliced_packets(*container, data));
             content.and_modify(|time| *time = None).or_insert(Some(*time_ms));
         }
@@ -32,9 +36,9 @@ impl Repeats {
         self.fork_ms = self.recent.iter().map(|(time_ms, ..)| *time_ms).max().unwrap_or(0);
     }
 
-    /// Whether the frame is a join point that the previous branch had at about the same time.
-    pub(crate) fn contains(&self, time_ms: u64, container: Container, frame: &Frame) -> bool {
-        let earlier_ms = || *self.at_fork.get(&unspliced_packets(container, &frame.data))?;
+    /// Whether the frame is a join point that the previous branch had at about the same time. Each one matches once.
+    pub(crate) fn take(&mut self, time_ms: u64, container: Container, frame: &Frame) -> bool {
+        let mut earlier_ms = || self.at_fork.remove(&unspliced_packets(container, &frame.data))?;
         frame.kind == FrameKind::Join
             && time_ms < self.fork_ms + GAP_MS
             && earlier_ms().is_some_and(|earlier_ms| earlier_ms.abs_diff(time_ms) < GAP_MS)
@@ -42,6 +46,7 @@ impl Repeats {
 
     /// Remembers a frame that the reader has received.
     pub(crate) fn record(&mut self, time_ms: u64, container: Container, frame: &Frame) {
+        self.has_dependent_frames |= frame.kind == FrameKind::Continue;
         if frame.kind == FrameKind::Join {
             self.recent.push_back((time_ms, container, frame.data.clone()));
         }
