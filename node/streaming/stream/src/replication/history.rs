@@ -30,21 +30,20 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) async fn keep_complete(ctx: &Context, live: &LiveMount, node: NodeId, permits: &Semaphore) -> Infallible {
     loop {
         live.copying().until_history_is_missing().await;
-        let _permit = tokio::select! {
-            permit = wait_for_turn(ctx, live, permits) => permit,
-            () = live.copying().until_history_is_wanted() => None,
-        };
+        let _permit = wait_for_turn(ctx, live, permits).await;
         live.settle_history(timeout(FETCH_TIMEOUT, Box::pin(fetch_with_retries(ctx, live, node))).await.ok());
     }
 }
 
 /// Makes one attempt for a new origin, which has no upstream. Video is left out, because it could crowd out its source.
-pub(super) async fn complete_once(ctx: Context, live: Arc<LiveMount>) {
-    let view = ctx.view.now();
+pub(super) async fn complete_once(ctx: Context, live: Arc<LiveMount>, permits: Arc<Semaphore>) {
     let fetched = async {
+        let _permit = wait_for_turn(&ctx, &live, &permits).await;
+        let view = ctx.view.now();
         let (node, _) = lag::furthest(&view, live.name(), None).filter(|_| !live.is_video(&view))?;
-        let result = timeout(FETCH_TIMEOUT, fetch(&ctx, &live, node)).await.ok()?;
+        let result = timeout(FETCH_TIMEOUT, fetch(&ctx, &live, node)).await;
         result
+            .unwrap_or_else(|_| Err(Status::deadline_exceeded("the fetch has timed out")))
             .inspect_err(|status| tracing::debug!(mount = %live.name(), %status, "cannot fetch the older frames"))
             .ok()
     };
@@ -62,13 +61,19 @@ pub(super) async fn complete_once(ctx: Context, live: Arc<LiveMount>) {
 /// Waits until a background fetch may start. Video takes no permit, because audio mounts would wait for it. It waits
 /// until the link keeps up with the live frames.
 async fn wait_for_turn<'a>(ctx: &Context, live: &LiveMount, permits: &'a Semaphore) -> Option<SemaphorePermit<'a>> {
-    if !live.is_video(&ctx.view.now()) {
-        return permits.acquire().await.ok();
+    let turn = async {
+        if !live.is_video(&ctx.view.now()) {
+            return permits.acquire().await.ok();
+        }
+        while live.catching_up() {
+            sleep(REVIEW_INTERVAL).await;
+        }
+        None
+    };
+    tokio::select! {
+        permit = turn => permit,
+        () = live.copying().until_history_is_wanted() => None,
     }
-    while live.catching_up() {
-        sleep(REVIEW_INTERVAL).await;
-    }
-    None
 }
 
 async fn fetch_with_retries(ctx: &Context, live: &LiveMount, node: NodeId) -> MountLog {

@@ -13,6 +13,7 @@ use autoradio_placement::{
     followers::FollowedMounts,
 };
 use autoradio_runtime::aligned;
+use futures_util::FutureExt;
 use tokio::{
     sync::Semaphore,
     task::JoinError,
@@ -62,10 +63,10 @@ async fn run(ctx: &Context, stop: CancellationToken) {
         let mut is_review = false;
         tokio::select! {
             changed = views.changed() => match changed {
-                Ok(()) => reconcile(ctx, &mut followed, &mut followers, &mut fetches),
+                Ok(()) => reconcile(ctx, &mut followed, &mut followers, &mut fetches, &history_permits),
                 Err(_) => return,
             },
-            _ = logs.changed() => reconcile(ctx, &mut followed, &mut followers, &mut fetches),
+            _ = logs.changed() => reconcile(ctx, &mut followed, &mut followers, &mut fetches, &history_permits),
             Some(first) = subscriptions.join_next_with_id() => {
                 // Handle all ended subscriptions in one pass, because many end together when an upstream node dies.
                 let joined = std::iter::successors(Some(first), |_| subscriptions.try_join_next_with_id());
@@ -154,10 +155,11 @@ fn reconcile(
     followed: &mut FollowedMounts,
     followers: &mut BTreeMap<MountName, Follower>,
     fetches: &mut HistoryFetches,
+    history_permits: &Arc<Semaphore>,
 ) {
     let (view, now) = (ctx.view.now(), Instant::now());
     followed.update(&view);
-    fetches.retain(|_, task| !task.is_finished());
+    fetches.retain(|_, task| task.now_or_never().map(unless_aborted).is_none());
     let mut needed = ctx.logs.with_listeners();
     // Also copy mounts that have a waiting source. That source needs the playout clock to take over, and the clock is
     // replicated with the frames.
@@ -190,7 +192,7 @@ fn reconcile(
         if follower.is_some() || !live.copying().lacks_history() {
             fetches.remove(name);
         } else if has_source {
-            let fetch = || tokio::spawn(history::complete_once(ctx.clone(), live.clone()));
+            let fetch = || tokio::spawn(history::complete_once(ctx.clone(), live.clone(), history_permits.clone()));
             fetches.entry(name.clone()).or_insert_with(|| AbortOnDropHandle::new(fetch()));
         } else {
             live.settle_history(None);
