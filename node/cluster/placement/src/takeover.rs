@@ -171,7 +171,7 @@ pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
 #[must_use]
 pub fn by_reported_priority(present: &Claim, newcomer: &Origin, response: HolderResponse) -> Option<Decision> {
     let HolderResponse::Responded { priority: Some(priority), epoch, .. } = response else { return None };
-    let is_lower = epoch != present.epoch && priority < newcomer.priority;
+    let is_lower = (epoch == 0 || epoch > present.epoch) && priority < newcomer.priority;
     take_over(present, "a source has connected".into())
         .filter(|_| is_lower && !newcomer.is_fallback() && !newcomer.is_relay())
 }
@@ -422,7 +422,7 @@ mod tests {
             let response = HolderResponse::Responded { has_source: true, source_idle_ms: 0, epoch, priority };
             by_reported_priority(&present, &Origin { priority: own, ..Origin::default() }, response).is_some()
         };
-        assert_eq!([0, 5, 7].map(|epoch| takes_over(0, Some(FALLBACK_PRIORITY), epoch)), [true, false, true]);
+        assert_eq!([0, 3, 5, 7].map(|epoch| takes_over(0, Some(FALLBACK_PRIORITY), epoch)), [true, false, false, true]);
         assert_eq!([Some(0), Some(10), None].map(|priority| takes_over(10, priority, 7)), [true, false, false]);
         assert!(!takes_over(RELAY_PRIORITY, Some(FALLBACK_PRIORITY), 7));
     }

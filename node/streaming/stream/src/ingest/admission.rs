@@ -197,6 +197,20 @@ impl Ingest {
         origin
     }
 
+    /// Whether a source of a higher rank holds the mount. Its claim may still be pending, or on its way to this node.
+    async fn is_outranked(&self, live: &LiveMount, origin: &Origin) -> bool {
+        let is_higher = |priority: Option<i32>| priority > Some(origin.priority);
+        match self.context().raft.catalog().origins.get(live.name()).map(|claim| &claim.origin) {
+            _ if is_higher(live.slot().source().map(|source| source.priority)) => true,
+            Some(holder) if holder.rank() > origin.rank() => true,
+            Some(holder) if holder.node != origin.node => {
+                let response = self.claims().elsewhere().query_holder(holder.node, live).await;
+                matches!(response, HolderResponse::Responded { priority, .. } if is_higher(priority))
+            }
+            _ => false,
+        }
+    }
+
     /// Claims the mount for a source, unless the source must wait.
     async fn claim_or_defer(
         &self,
@@ -221,15 +235,11 @@ impl Ingest {
                 return Err(IngestError::AlreadyOnAir);
             }
         }
-        let seized = seize(self.claims(), live, (origin, control), Urgency::Normal).await;
-        // A source of a higher rank may have connected at the same moment. Its claim may still be pending.
-        let is_outranked = || {
-            live.slot().source().is_some_and(|source| source.priority > origin.priority)
-                || ctx.raft.catalog().origins.get(live.name()).is_some_and(|claim| claim.origin.rank() > origin.rank())
-        };
-        match seized {
+        match seize(self.claims(), live, (origin, control), Urgency::Normal).await {
             Ok((handle, held)) => Ok(Start::OnAir(handle, held)),
-            Err(ClaimError::MountInUse) if is_outranked() => Ok(Start::Deferred(Deferral::Covered)),
+            Err(ClaimError::MountInUse) if self.is_outranked(live, origin).await => {
+                Ok(Start::Deferred(Deferral::Covered))
+            }
             Err(error) => Err(error.into()),
         }
     }

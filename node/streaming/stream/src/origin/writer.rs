@@ -121,6 +121,7 @@ impl Writer {
     /// claimed again.
     pub(crate) fn raise_priority(&mut self, priority: i32) {
         self.origin.priority = self.origin.priority.max(priority);
+        self.handle.set_priority(self.origin.priority);
     }
 
     /// The source's slot on this node.

@@ -238,6 +238,10 @@ impl SourceHandle {
         self.live.slot.changed.send_replace(());
     }
 
+    pub(crate) fn set_priority(&self, priority: i32) {
+        self.change(|s| s.control.priority = priority);
+    }
+
     /// Records that the source has just sent data.
     pub fn received(&self) {
         let now = self.live.slot.clock.now();
