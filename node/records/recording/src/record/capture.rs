@@ -26,7 +26,7 @@ impl Bookmark {
         Some(Self { position: block.frames.last()?.position, header: Some(header) })
     }
 
-    fn is_directly_before(&self, position: Position) -> bool {
+    pub(super) fn is_directly_before(&self, position: Position) -> bool {
         self.position.epoch == position.epoch && self.position.seq + 1 == position.seq
     }
 }
@@ -38,6 +38,23 @@ pub(super) struct Captured {
     pub block: Block,
     /// Whether the frames have no durations, because the format is unknown.
     pub is_untimed: bool,
+}
+
+/// The blocks before the first place at which the log has left frames out. Empty if there is no such place.
+pub(super) fn before_break(captured: &[Captured]) -> &[Captured] {
+    let is_break = |two: &[Captured]| {
+        let Captured { epoch, block, .. } = &two[1];
+        let before = block.first_seq().checked_sub(1).map(|seq| Position { epoch: epoch.epoch, seq });
+        before.or(epoch.predecessor()) != two[0].block.frames.last().map(|frame| frame.position)
+    };
+    &captured[..captured.windows(2).position(is_break).map_or(0, |last| last + 1)]
+}
+
+/// When consecutive blocks began according to the date of their first HLS segment, in microseconds since 1970.
+pub(super) fn marked_start_us(captured: &[Captured]) -> Option<u64> {
+    let (index, first) = captured.iter().enumerate().find_map(|(index, it)| Some((index, it.block.marks.first()?)))?;
+    let block_us = first.mark.wall_clock_ms?.checked_sub(first.time_ms)?.checked_mul(1_000)?;
+    block_us.checked_sub(captured[..index].iter().map(|it| it.block.duration_us).sum())
 }
 
 /// Splits the frames after `bookmark` into blocks. Returns nothing until there is new audio, because titles and headers

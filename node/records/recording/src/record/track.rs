@@ -10,7 +10,7 @@ use autoradio_machine::{MountName, UniqueId};
 use autoradio_media::{EpochSource, EpochStart, Position};
 use autoradio_stream::logs::LiveMount;
 
-use super::capture::{Bookmark, Captured, capture};
+use super::capture::{Bookmark, Captured, before_break, capture, marked_start_us};
 use crate::{
     block::{Block, Description},
     disk::{OpenFile, Store},
@@ -76,7 +76,9 @@ impl Track {
         }
         self.deferred_since = None;
         let mut written = 0;
-        for Captured { epoch, block, is_untimed } in captured {
+        let earlier = before_break(&captured);
+        let (earlier_blocks, skipped_us) = (earlier.len(), self.skipped_us(earlier, start_us).unwrap_or(0));
+        for (index, Captured { epoch, block, is_untimed }) in captured.into_iter().enumerate() {
             let EpochSource { node, priority, slot_start_ms, resends, .. } = epoch.source;
             // Earlier releases cannot read a name with a source. Mounts have ids once no node runs such a release.
             let has_source = node.is_some() && !tick.mount_id.is_none();
@@ -90,10 +92,20 @@ impl Track {
                 source: has_source.then_some(RecordedSource { priority, slot_start_ms, resends }),
             };
             let duration_us = block.duration_us;
-            written += self.append(description, block, start_us, is_untimed)?;
+            let estimate_us = if index < earlier_blocks { start_us - skipped_us } else { start_us };
+            written += self.append(description, block, estimate_us, is_untimed)?;
             start_us += duration_us;
         }
         Ok(written)
+    }
+
+    /// The time that the log has skipped after these blocks, as after a pause of this node. `start_us` was counted back
+    /// from the newest frame, and is too late by this much. The blocks would then hide another branch's audio.
+    fn skipped_us(&self, blocks: &[Captured], start_us: u64) -> Option<u64> {
+        let first = blocks.first().filter(|it| !it.is_untimed)?.block.frames.first()?;
+        let continues = self.bookmark.as_ref().is_some_and(|it| it.is_directly_before(first.position));
+        let known_us = if continues { self.end_us } else { marked_start_us(blocks) }?;
+        (timing(known_us, start_us, first.duration_us.into()) == Timing::Late).then(|| start_us - known_us)
     }
 
     /// No frame before this one is written any more.
@@ -235,5 +247,18 @@ mod tests {
         write(&mut track, &live, 2..=3, 4).unwrap();
         track.finish().unwrap();
         assert_complete(&store, 3);
+    }
+
+    #[test]
+    fn backlog_before_a_break_keeps_its_earlier_time() {
+        let ((_folder, store), live) = (store(), live());
+        let mut track = Track::new(store.clone(), mount());
+        write(&mut track, &live, 0..=1, 2).unwrap();
+        live.append([2, 3, 600].map(frame).into(), Some(&mut 0)).unwrap();
+        write(&mut track, &live, 601..=601, 602).unwrap();
+        track.finish().unwrap();
+        let [.., before, after] = files(&store)[..] else { panic!("there are two files") };
+        assert_eq!((before.last_seq, after.first_seq), (3, 600));
+        assert!((after.start_ms - before.end_ms).abs_diff(596_000) < 3_000, "{before} {after}");
     }
 }

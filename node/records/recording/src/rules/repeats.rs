@@ -46,7 +46,7 @@ impl Repeats {
 
     /// Remembers a frame that the reader has received.
     pub(crate) fn record(&mut self, time_ms: u64, container: Container, frame: &Frame) {
-        self.has_dependent_frames |= frame.kind == FrameKind::Continue;
+        self.has_dependent_frames |= frame.kind == FrameKind::Continue && frame.duration_us > 0;
         if frame.kind == FrameKind::Join {
             self.recent.push_back((time_ms, container, frame.data.clone()));
         }
