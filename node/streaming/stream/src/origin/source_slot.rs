@@ -9,7 +9,7 @@ use autoradio_placement::{
 };
 use tokio::time::{sleep, timeout};
 
-use super::{ClaimError, Claims, HeldClaim, Urgency, claim, claim_if, release};
+use super::{ClaimError, Claims, HeldClaim, Urgency, claim_if, release};
 use crate::{
     context::Context,
     logs::{LiveMount, SourceControl, SourceHandle, SourceState},
@@ -30,16 +30,19 @@ pub async fn seize(
     urgency: Urgency,
 ) -> Result<(SourceHandle, HeldClaim), ClaimError> {
     let ctx = claims.context();
-    let present = ctx.raft.catalog().origins.get(live.name()).map(|claim| claim.origin.clone());
+    let present = ctx.raft.catalog().origins.get(live.name()).cloned();
+    let known_epoch = present.as_ref().map_or(0, |claim| claim.epoch);
+    let is_replaceable = |present: &Claim| present.origin.rank() <= origin.rank() || has_moved(&present.origin, origin);
     let is_outranked_here = live.slot().source().is_some_and(|source| source.priority > control.priority);
     if is_outranked_here
-        || !present.is_some_and(|present| present.rank() < origin.rank() || has_moved(&present, origin))
+        || !present.is_some_and(|present| present.origin.rank() < origin.rank() || has_moved(&present.origin, origin))
     {
         let handle = free_slot(ctx, live, (origin, control), urgency).await.ok_or(ClaimError::MountInUse)?;
-        return Ok((handle, claim(claims, live, origin, urgency).await?));
+        // A higher source that has claimed the mount meanwhile may be waiting for this slot.
+        let may_replace = |present: &Claim| present.epoch <= known_epoch || is_replaceable(present);
+        return Ok((handle, claim_if(claims, live, origin, urgency, may_replace).await?));
     }
-    let may_replace = |present: &Claim| present.origin.rank() <= origin.rank() || has_moved(&present.origin, origin);
-    let held = claim_if(claims, live, origin, urgency, may_replace).await?;
+    let held = claim_if(claims, live, origin, urgency, is_replaceable).await?;
     let handle = take_slot(live, control, || {
         live.slot().displace(|present| present.epoch < held.epoch && present.priority <= control.priority)
     })
