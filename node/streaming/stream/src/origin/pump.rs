@@ -53,7 +53,7 @@ pub use saved::SavedPump;
 pub use schedule::FINISH_TRACK_MAX_MS;
 use schedule::Schedule;
 pub(crate) use schedule::dj_priority;
-use standby::Standby;
+use standby::{Standby, as_stall};
 
 /// The maximum number of consecutive reads before the pump handles other events. Over TLS each read returns one record.
 const READS_MAX: usize = 32;
@@ -302,6 +302,10 @@ impl Pump {
     }
 
     fn push_audio(&mut self, data: &Bytes) {
+        // A relay or a transcoder may start late, and its burst is no backlog.
+        if self.is_on_air() && !self.output.is_playing() && self.login != Login::internal() {
+            as_stall(self.intake.idle(self.now())).inspect(|stall| self.output.regulator().note_late_start(*stall));
+        }
         self.note_received();
         self.ctx().metrics.received_bytes_total.inc_by(data.len() as u64);
         let is_first = self.intake.parser().is_none();

@@ -10,6 +10,10 @@ use tokio::time::Instant;
 
 use crate::logs::{LiveMount, WaitingSource};
 
+pub(super) fn as_stall(idle: Duration) -> Option<Duration> {
+    (millis(idle) >= SOURCE_STALLED_MS).then_some(idle)
+}
+
 /// Exists while a source is off air.
 pub(super) struct Standby {
     _counted: WaitingSource,
@@ -25,8 +29,7 @@ impl Standby {
 
     /// Returns the time since the last read, if the source or this process has stalled.
     pub(super) fn note_read(&mut self) -> Option<Duration> {
-        let idle = std::mem::replace(&mut self.last_read, Instant::now()).elapsed();
-        (millis(idle) >= SOURCE_STALLED_MS).then_some(idle)
+        as_stall(std::mem::replace(&mut self.last_read, Instant::now()).elapsed())
     }
 
     pub(super) fn is_due(&self, now: Duration) -> bool {
