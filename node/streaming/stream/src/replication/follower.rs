@@ -136,11 +136,12 @@ impl Follower {
     }
 
     /// How far the copy is behind its upstream. 0 for audio that video cannot have delayed: audio that stopped long ago,
-    /// and a subscription that waits for its first frame, as for a merge epoch.
+    /// and a subscription that waits for its first frame or for a merge with this node's own audio.
     fn lag_ms(&self, view: &ClusterView, now_ms: u64) -> u32 {
         let Some((subscription, newest)) = self.subscription.as_ref().zip(self.live.newest()) else { return 0 };
         let copy = CopyState { view, mount: self.live.name(), newest: (newest.epoch, newest.seq), now_ms };
-        let is_idle = self.live.is_stale() || subscription.after == Some(newest);
+        let has_own_end = self.live.with_log(|log| log.newest_epoch()?.source.node) == Some(view.me);
+        let is_idle = self.live.is_stale() || has_own_end || subscription.after == Some(newest);
         if is_idle && !self.is_video() { 0 } else { lag_ms(&self.live, &copy, subscription) }
     }
 
