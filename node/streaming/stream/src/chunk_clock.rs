@@ -98,7 +98,10 @@ fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>, now: Inst
             live.feeds().seal(interval);
             live.playout().with_listener_clock(|listeners, log, _| listeners.note_sent(log));
             should_notify |= live.feeds().listeners() > 0;
-            let at = (next.at.min(now) + interval).max(now + interval / 2);
+            // The first frames after an outage may not last for a whole interval, and the rest follows within a round trip.
+            let is_refilling =
+                next.is_starved && newest != next.newest && live.playout().deficit() > Some(2 * interval);
+            let at = if is_refilling { now } else { next.at.min(now) + interval }.max(now + interval / 2);
             *next = SealSchedule { at, newest, is_starved: newest == next.newest };
         }
         is_awaited |= next.is_starved && has_listeners;

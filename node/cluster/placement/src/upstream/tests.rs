@@ -33,6 +33,14 @@ fn silence_is_a_stall_only_if_another_node_has_more() {
 }
 
 #[test]
+fn substitute_gets_no_time_for_a_repair_if_the_former_upstream_has_the_frames() {
+    let (mut it, mut choice) = (cluster(), UpstreamChoice::default());
+    choice.fail(2, Failure::Ended, true, 0);
+    it.log("/live", 2, 7, 150);
+    assert_eq!([0, 1_500].map(|ms| at(&it, ms, |copy| choice.has_stalled(copy, 3, ms, false))), [false, true]);
+}
+
+#[test]
 fn report_that_overtakes_a_slow_page_is_no_stall() {
     let mut it = cluster();
     it.log("/live", 3, 7, 101);

@@ -11,7 +11,7 @@ use autoradio_machine::{NodeId, Origin};
 use autoradio_media::{LogEnd, MountLog, Position};
 use autoradio_placement::{
     deadline::{RETRY_BACKOFF, request_time},
-    eligibility::can_supply,
+    eligibility::{can_supply, has_fresh_report},
     lag,
     link::NEAR_ROUND_TRIP_MAX,
     takeover::HolderResponse,
@@ -158,7 +158,9 @@ async fn find_ends(ctx: &Context, live: &LiveMount, (request, former): (&HeadReq
     };
     let query = |node| async move {
         let round_trip = ctx.peers.round_trip(node);
-        if Some(node) == former || !can_supply(view, node) {
+        // A late report may be the first sign of a partition. Only a sender is worth the longer wait, because it is lossless.
+        let is_suspect = !can_supply(view, node) || (request.sender.is_none() && !has_fresh_report(view, node));
+        if Some(node) == former || is_suspect {
             if let Ok(reply) = head(ctx, node, request, request_time(round_trip)).await {
                 note(node, reply);
                 if Some(node) == former {
