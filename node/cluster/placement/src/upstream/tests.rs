@@ -35,9 +35,10 @@ fn silence_is_a_stall_only_if_another_node_has_more() {
 #[test]
 fn substitute_gets_no_time_for_a_repair_if_the_former_upstream_has_the_frames() {
     let (mut it, mut choice) = (cluster(), UpstreamChoice::default());
-    choice.fail(2, Failure::Ended, true, 0);
+    choice.fail(2, Failure::Stalled, true, 0);
     it.log("/live", 2, 7, 150);
-    assert_eq!([0, 1_500].map(|ms| at(&it, ms, |copy| choice.has_stalled(copy, 3, ms, false))), [false, true]);
+    let stalls = [0, 1_500, 60_000].map(|ms| at(&it, ms, |copy| choice.has_stalled(copy, 3, 1_500, false)));
+    assert_eq!(stalls, [false, true, false], "an old failure does not count");
 }
 
 #[test]

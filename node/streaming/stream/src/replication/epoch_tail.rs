@@ -158,9 +158,7 @@ async fn find_ends(ctx: &Context, live: &LiveMount, (request, former): (&HeadReq
     };
     let query = |node| async move {
         let round_trip = ctx.peers.round_trip(node);
-        // A late report may be the first sign of a partition. Only a sender is worth the longer wait, because it is lossless.
-        let is_suspect = !can_supply(view, node) || (request.sender.is_none() && !has_fresh_report(view, node));
-        if Some(node) == former || is_suspect {
+        if Some(node) == former || !can_supply(view, node) {
             if let Ok(reply) = head(ctx, node, request, request_time(round_trip)).await {
                 note(node, reply);
                 if Some(node) == former {
@@ -169,7 +167,10 @@ async fn find_ends(ctx: &Context, live: &LiveMount, (request, former): (&HeadReq
             }
             return;
         }
-        let Some(reply) = head_with_retries(ctx, node, request, deadline.at(round_trip).timeout()).await else {
+        // A late report may be the first sign of a partition. Only a sender is worth the longer wait, because it is lossless.
+        let is_suspect = request.sender.is_none() && !has_fresh_report(view, node);
+        let limit = if is_suspect { request_time(round_trip) } else { deadline.at(round_trip).timeout() };
+        let Some(reply) = head_with_retries(ctx, node, request, limit).await else {
             return;
         };
         let has_log = reply.newest.is_some();
