@@ -424,6 +424,7 @@ mod tests {
         };
         assert_eq!([0, 3, 5, 7].map(|epoch| takes_over(0, Some(FALLBACK_PRIORITY), epoch)), [true, false, false, true]);
         assert_eq!([Some(0), Some(10), None].map(|priority| takes_over(10, priority, 7)), [true, false, false]);
+        assert!(!takes_over(FALLBACK_PRIORITY, Some(FALLBACK_PRIORITY), 7));
         assert!(!takes_over(RELAY_PRIORITY, Some(FALLBACK_PRIORITY), 7));
     }
 }

@@ -237,6 +237,7 @@ pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationTo
                 expired: others().filter(|node| age(node).min(awake) >= expiry).collect(),
                 is_store_stale: majority_seen.elapsed() >= expiry,
             });
+            // A reachable node takes at most 2 s to reconnect, so it reports within the liveness timeout.
             table.0.is_informed.send_replace(
                 awake >= raft.peers().consensus_timeout(Duration::from_millis(LIVENESS_TIMEOUT_MS))
                     || others().all(|node| age(&node) <= awake),

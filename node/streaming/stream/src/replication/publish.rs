@@ -118,8 +118,8 @@ impl Publisher {
                 self.is_first |= frames.first().map(|frame| frame.position.before()) != self.after;
                 self.after = frames.last().map(|frame| frame.position);
                 self.is_timeline_due |= self.is_first;
-                let join =
-                    frames.iter().find(|it| it.kind == FrameKind::Join && std::mem::take(&mut self.is_timeline_due));
+                let join = self.is_timeline_due.then(|| frames.iter().find(|it| it.kind == FrameKind::Join)).flatten();
+                self.is_timeline_due &= join.is_none();
                 let unsent_us = frames.last().map_or(0, |frame| log.audio_us_after(frame.position));
                 self.queued.push_back(FrameBatch {
                     // A log that has only headers has no clock yet. Its audio will start on time.
