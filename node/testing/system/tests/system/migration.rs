@@ -14,6 +14,8 @@ const BACKUP: (u32, u32) = (800, 30);
 const INTRO: (u32, u32) = (1_200, 2);
 const MEMBERS: (u32, u32) = (1_600, 30);
 const SHOUTCAST: (u32, u32) = (2_000, 30);
+/// The intro and a burst of four seconds, at 128 kbit/s.
+const OPENING_BYTES: u64 = 96_000;
 
 const CONFIGURATION: &str = r#"<icecast>
   <hostname>radio.test</hostname>
@@ -184,13 +186,17 @@ impl Station<'_> {
                 (tones(&file).last() == Some(&hz)).then_some(())
             })
         };
+        // After a node's death, the burst can contain the fallback that filled the gap until the encoder had reconnected.
+        wait_until("the intro and the burst", TIMEOUT, || (recording.len() > OPENING_BYTES).then_some(()));
         wait_for(LIVE.0);
+        let opening = without_intro(tones(&file));
+        assert!([LIVE.0, BACKUP.0, LIVE.0].ends_with(&opening), "{stage}: {opening:?}");
         live.kill();
         wait_for(BACKUP.0);
         *live = self.live_encoder();
         wait_for(LIVE.0);
         assert!(recording.connected(), "{stage}");
-        assert_eq!(without_intro(tones(&file)), [LIVE.0, BACKUP.0, LIVE.0], "{stage}");
+        assert_eq!(without_intro(tones(&file)), [opening, vec![BACKUP.0, LIVE.0]].concat(), "{stage}");
     }
 
     /// Writes a file in the client's `/etc`. Only programs that start afterwards see the file.
