@@ -41,8 +41,8 @@ pub struct SourceState {
 /// The channels that control a source while it holds a mount's source slot.
 #[derive(Clone, Debug)]
 pub struct SourceControl {
-    /// When the source connected, which may be long before it goes on air.
-    pub connected: Instant,
+    /// Outlives the source's hold on the slot, because an old title may arrive when the source returns.
+    title_order: Arc<Mutex<TitleOrder>>,
     /// The priority in the source's claim.
     pub priority: i32,
     /// Delivers titles that are set outside the stream, such as through `/admin/metadata`.
@@ -57,13 +57,13 @@ pub struct SourceControl {
 impl SourceControl {
     /// The control of a source that connects now.
     pub fn new(priority: i32, titles: mpsc::Sender<Title>, stop: CancellationToken) -> Self {
-        Self { connected: Instant::now(), priority, titles, stop, displace: CancellationToken::new() }
+        let title_order = Arc::new(Mutex::new(TitleOrder::new(Instant::now())));
+        Self { title_order, priority, titles, stop, displace: CancellationToken::new() }
     }
 }
 
 #[derive(Debug)]
 struct Source {
-    title_order: TitleOrder,
     epoch: u64,
     /// When the source last sent data, on the mount's clock that excludes pauses of this process.
     last_byte: Duration,
@@ -188,9 +188,9 @@ impl SourceSlot {
     /// Passes a title that has waited for `age` to the source of `epoch` or a later one. A replaced source keeps its slot
     /// for a moment, and must not get its successor's title. Returns false if the caller must retry.
     pub(crate) fn set_title_for(&self, epoch: u64, age: Duration, title: Title) -> bool {
-        self.source.lock().expect(UNPOISONED).as_mut().filter(|source| source.epoch >= epoch).is_some_and(|source| {
+        self.source.lock().expect(UNPOISONED).as_ref().filter(|source| source.epoch >= epoch).is_some_and(|source| {
             let Ok(permit) = source.control.titles.try_reserve() else { return false };
-            if source.title_order.record(Instant::now(), age) {
+            if source.control.title_order.lock().expect(UNPOISONED).record(Instant::now(), age) {
                 permit.send(title);
             }
             true
@@ -213,14 +213,8 @@ impl SourceHandle {
             return None;
         }
         let now = live.slot.clock.now();
-        *source = Some(Source {
-            epoch: 0,
-            last_byte: now,
-            epoch_began: now,
-            is_dead_air: false,
-            control: control.clone(),
-            title_order: TitleOrder::new(control.connected),
-        });
+        *source =
+            Some(Source { epoch: 0, last_byte: now, epoch_began: now, is_dead_air: false, control: control.clone() });
         Some(Self { live: live.clone() })
     }
 

@@ -76,6 +76,17 @@ fn replaced_source_does_not_get_its_successors_title() {
 }
 
 #[test]
+fn source_that_returns_does_not_get_an_older_title() {
+    let (live, (titles, mut received)) = (mount(), mpsc::channel(4));
+    let control = SourceControl::new(0, titles, CancellationToken::new());
+    for (age_s, is_delivered) in [(0, true), (40, false), (0, true)] {
+        let _source = SourceHandle::acquire(&live, &control).unwrap();
+        assert!(live.slot().set_title_for(0, Duration::from_secs(age_s), "Song".into()));
+        assert_eq!(received.try_recv().is_ok(), is_delivered);
+    }
+}
+
+#[test]
 fn fence_remains_only_while_this_node_is_the_origin() {
     let (live, control) = (mount(), SourceControl::new(0, mpsc::channel(1).0, CancellationToken::new()));
     let source = SourceHandle::acquire(&live, &control).unwrap();
