@@ -50,7 +50,9 @@ impl Repeats {
         if frame.kind == FrameKind::Join {
             self.recent.push_back((time_ms, container, frame.data.clone()));
         }
-        while self.recent.len() > RECENT_MAX || self.recent.front().is_some_and(|it| it.0 + 2 * GAP_MS < time_ms) {
+        while self.recent.len() > RECENT_MAX
+            || self.recent.front().is_some_and(|it| it.0.abs_diff(time_ms) > 2 * GAP_MS)
+        {
             self.recent.pop_front();
         }
     }
