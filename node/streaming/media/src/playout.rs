@@ -4,6 +4,7 @@
 //! source has a [`Regulator`], which uses that clock to decide which frames to play, hold or drop, and which gaps to
 //! fill.
 
+mod arrivals;
 mod listener_clock;
 mod queue;
 mod regulator;

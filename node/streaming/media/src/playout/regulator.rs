@@ -4,7 +4,12 @@ use std::time::Duration;
 
 use autoradio_text::Title;
 
-use super::{LeadTrend, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros, queue::Queue};
+use super::{
+    LeadTrend, PlayerBuffer, PlayoutClock, TOLERANCE_US,
+    arrivals::{Arrivals, PAUSE, SETTLE, SETTLE_WAITING},
+    duration, micros,
+    queue::Queue,
+};
 use crate::{Cut, NumberedItem, StreamItem, buffer_size::bytes_for};
 
 /// Maximum queued audio per source, in microseconds. Reading from the source pauses at this limit. The value fits two
@@ -20,13 +25,6 @@ const SEGMENT_RESERVE_US: i64 = 12_000_000;
 /// For this long after a mount's first audio, frames are played as soon as they arrive. They form the initial burst for
 /// the first listeners.
 const START_PERIOD: Duration = Duration::from_secs(2);
-/// How long a source on air must send at real-time speed before its backlog counts as delivered.
-const SETTLE: Duration = Duration::from_millis(300);
-/// How long an off-air source must send in real time before its backlog counts as delivered. This can be longer than
-/// [`SETTLE`], because listeners hear other audio in the meantime.
-const SETTLE_WAITING: Duration = Duration::from_secs(1);
-/// If a source sends nothing for this long, its next frames may be a backlog of delayed audio.
-const PAUSE: Duration = Duration::from_millis(1_500);
 /// The period over which clock drift is measured. The shortest queue length in the period shows how much surplus audio
 /// a source with a fast clock has sent.
 const DRIFT_WINDOW: Duration = Duration::from_secs(10);
@@ -78,20 +76,6 @@ enum State {
     /// The next item must be a frame at which a new listener could start (a join point).
     Splicing,
     Playing,
-}
-
-/// Arrival times, used to detect the end of a backlog.
-#[derive(Clone, Copy, Debug)]
-struct Arrivals {
-    /// The first arrival since the source's last stall.
-    first: Duration,
-    last: Duration,
-    frame: Duration,
-    /// The start of the current period in which the source has sent no faster than real time.
-    steady_since: Duration,
-    steady_audio_us: i64,
-    /// The time at which the source resumed after its last pause, and the audio received since then, in microseconds.
-    delivery: (Duration, i64),
 }
 
 /// Decides when the frames of one source are played. The source is initially off air.
@@ -197,24 +181,16 @@ impl Regulator {
     }
 
     fn note_arrival(&mut self, now: Duration, audio_us: i64, buffer: PlayerBuffer) {
-        let frame = duration(audio_us);
-        let new =
-            Arrivals { first: now, last: now, frame, steady_since: now, steady_audio_us: 0, delivery: (now, audio_us) };
-        let Some(before) = self.arrivals.replace(new) else { return };
-        let pause = now.saturating_sub(before.last).saturating_sub(frame.max(before.frame));
-        let steady_audio_us = before.steady_audio_us + audio_us;
-        let allowed_us = micros(now.saturating_sub(before.steady_since) * 5 / 4 + SETTLE + frame);
-        // A pause is not a stall if the source sends in large chunks or was being throttled.
-        let chunk = duration(before.delivery.1).saturating_sub(before.last.saturating_sub(before.delivery.0));
-        let is_chunked = before.last < before.delivery.0 + PAUSE && chunk >= pause / 2;
-        let is_expected = std::mem::take(&mut self.was_throttled) || is_chunked;
-        let delivery = (before.delivery.0, before.delivery.1 + audio_us);
-        self.arrivals = Some(match pause < PAUSE {
-            true if steady_audio_us <= allowed_us => Arrivals { last: now, frame, steady_audio_us, delivery, ..before },
-            true => Arrivals { first: before.first, delivery, ..new },
-            false if is_expected => Arrivals { first: before.first, ..new },
-            false => new,
-        });
+        let Some(arrivals) = &mut self.arrivals else {
+            self.arrivals = Some(Arrivals::new(now, audio_us));
+            return;
+        };
+        let is_starting = arrivals.last < self.start_period_end;
+        let (pause, is_expected) = arrivals.record(now, audio_us, std::mem::take(&mut self.was_throttled));
+        // The rest of a sender's backlog belongs to the start of a new log too. It would otherwise stay queued.
+        if is_starting && pause >= PAUSE && self.kind == SourceKind::LiveSender && std::mem::take(&mut self.resends) {
+            self.start_period_end = now + START_PERIOD;
+        }
         let has_stalled = !is_expected && pause > buffer.max + PAUSE;
         // Rejoin after a stall that emptied the players' buffers. Sending the whole backlog now would add permanent
         // latency.
@@ -280,7 +256,7 @@ impl Regulator {
 
     /// Records a stall before the source first goes on air. Its backlog is dropped once the source proves to be live.
     pub fn note_late_start(&mut self, stall: Duration) {
-        self.inherited_us = micros(stall);
+        self.inherited_us += micros(stall);
     }
 
     /// Records that the source has claimed the mount.
@@ -448,6 +424,10 @@ impl Regulator {
         let queued_us = self.queue.audio_us();
         let (start, shortest_us, longest_us) = self.window.get_or_insert((now, queued_us, queued_us));
         (*shortest_us, *longest_us) = (queued_us.min(*shortest_us), queued_us.max(*longest_us));
+        // The queue is short at first if a backlog arrives in several reads.
+        if self.reserve_us.is_none() && self.kind != SourceKind::Segmented && now < *start + PAUSE {
+            *shortest_us = queued_us;
+        }
         if now < *start + DRIFT_WINDOW {
             return None;
         }
@@ -470,7 +450,7 @@ impl Regulator {
         if clock.lead_us(now).is_none() {
             clock.start_period_end = now + START_PERIOD;
         }
-        self.start_period_end = clock.start_period_end;
+        self.start_period_end = clock.start_period_end.max(self.start_period_end);
         let sets_clock = !self.is_timed || now < self.start_period_end;
         let (lead_us, mut played_us, mut items) = (clock.lead_us(now).unwrap_or(0), 0, Vec::new());
         while let Some(length_us) = self.queue.front().map(|item| i64::from(item.item.duration_us()))

@@ -298,12 +298,25 @@ fn late_start_costs_a_live_source_only_its_backlog() {
     for (backlog_s, runs) in [(0, 1), (6, 2)] {
         let mut station = Station::new(SourceKind::Live, 25);
         station.regulator = Regulator::new(SourceKind::Live);
-        station.regulator.note_late_start(Duration::from_secs(6));
+        (0..2).for_each(|_| station.regulator.note_late_start(Duration::from_secs(3)));
         station.regulator.go_on_air();
-        station.send(station.frames_in(backlog_s));
-        station.live(30);
+        (0..station.frames_in(backlog_s)).for_each(|_| station.send(1));
+        station.live(11);
         assert_eq!((station.played.len(), station.unplayed_s()), (runs, 0));
     }
+}
+
+#[test]
+fn sender_that_stalls_while_it_resends_to_a_new_log_does_not_stay_late() {
+    let mut station = Station::new(SourceKind::LiveSender, 25);
+    (station.regulator, station.clock) = (Regulator::new(SourceKind::LiveSender), PlayoutClock::default());
+    station.regulator.expect_backlog();
+    station.regulator.go_on_air();
+    station.send(station.frames_in(10));
+    station.now += Duration::from_secs(3);
+    station.send(station.frames_in(7));
+    station.live(30);
+    assert_eq!((station.played.len(), station.unplayed_s(), station.lead_ms()), (1, 0, 0));
 }
 
 #[test]

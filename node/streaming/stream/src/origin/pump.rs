@@ -53,7 +53,7 @@ pub use saved::SavedPump;
 pub use schedule::FINISH_TRACK_MAX_MS;
 use schedule::Schedule;
 pub(crate) use schedule::dj_priority;
-use standby::{Standby, as_stall};
+use standby::Standby;
 
 /// The maximum number of consecutive reads before the pump handles other events. Over TLS each read returns one record.
 const READS_MAX: usize = 32;
@@ -216,10 +216,13 @@ impl Pump {
     }
 
     fn note_received(&mut self) {
-        if let Some(stall) = self.standby.as_mut().and_then(Standby::note_read) {
+        // A relay or a transcoder may start late on air, and its burst is no backlog. A sender's backlog must be played.
+        if let Some(stall) = self.intake.note_received(self.now())
+            && !self.output.is_playing()
+            && (!self.is_on_air() || (self.numbering.is_none() && self.login != Login::internal()))
+        {
             self.output.regulator().note_late_start(stall);
         }
-        self.intake.note_received(self.now());
         self.output.writer().inspect(|writer| writer.handle().received());
     }
 
@@ -302,10 +305,6 @@ impl Pump {
     }
 
     fn push_audio(&mut self, data: &Bytes) {
-        // A relay or a transcoder may start late, and its burst is no backlog.
-        if self.is_on_air() && !self.output.is_playing() && self.login != Login::internal() {
-            as_stall(self.intake.idle(self.now())).inspect(|stall| self.output.regulator().note_late_start(*stall));
-        }
         self.note_received();
         self.ctx().metrics.received_bytes_total.inc_by(data.len() as u64);
         let is_first = self.intake.parser().is_none();

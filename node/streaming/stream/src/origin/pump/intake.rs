@@ -7,6 +7,7 @@ use autoradio_media::{
     Cut, Detection, Detector, Overlap, Parser, PlayTime, UnplayableError,
     icy::{IcyExtractor, Part},
 };
+use autoradio_placement::takeover::SOURCE_STALLED_MS;
 use autoradio_runtime::pace::Pacer;
 use autoradio_text::Title;
 use bytes::Bytes;
@@ -48,13 +49,28 @@ pub(super) struct Intake {
     resume_at: Instant,
     /// When the source last sent data, by the clock that stops while the process is suspended.
     last_received: Duration,
+    /// The same in real time.
+    last_read: Instant,
 }
 
 impl Intake {
     pub(super) fn new(detector: Detector, now: Duration) -> Self {
         let (pace, resume_at) = (Pacer::new(Instant::now().into_std()), Instant::now());
         let (icy, parser, overlap, skip_overlap, junk, play_time) = Default::default();
-        Self { icy, detector, parser, overlap, skip_overlap, junk, pace, play_time, resume_at, last_received: now }
+        let (last_received, last_read) = (now, resume_at);
+        Self {
+            icy,
+            detector,
+            parser,
+            overlap,
+            skip_overlap,
+            junk,
+            pace,
+            play_time,
+            resume_at,
+            last_received,
+            last_read,
+        }
     }
 
     pub(super) fn save(self) -> (Detector, Option<Parser>, Option<IcyExtractor>) {
@@ -182,8 +198,11 @@ impl Intake {
         self.resume_at.saturating_duration_since(Instant::now())
     }
 
-    pub(super) fn note_received(&mut self, now: Duration) {
+    /// Returns the time since the previous data, if the source or this process has stalled.
+    pub(super) fn note_received(&mut self, now: Duration) -> Option<Duration> {
         self.last_received = now;
+        let idle = std::mem::replace(&mut self.last_read, Instant::now()).elapsed();
+        (idle >= Duration::from_millis(SOURCE_STALLED_MS)).then_some(idle)
     }
 
     pub(super) fn idle(&self, now: Duration) -> Duration {

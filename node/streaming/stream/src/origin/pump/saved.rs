@@ -84,7 +84,8 @@ impl Pump {
         } else if pump.intake.parser().is_some() {
             pump.output.regulator().cover();
         }
-        pump.note_received();
+        // The wait for the claim is no stall of the source.
+        pump.intake.note_received(pump.now());
         pump
     }
 
