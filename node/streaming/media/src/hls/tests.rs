@@ -192,6 +192,16 @@ fn source_continues_the_later_timeline_after_a_fork() {
 }
 
 #[test]
+fn timeline_advances_with_the_audio_between_marks() {
+    let timeline_ms = |frames: u32| {
+        let mut log = empty();
+        send(&mut log, 1, "audio/mpeg", "", mp3(0..frames, true));
+        log.timeline_ms().unwrap()
+    };
+    assert_eq!((timeline_ms(900) - timeline_ms(300), empty().timeline_ms()), (600 * 24, None));
+}
+
+#[test]
 fn segment_across_a_fork_with_two_formats_is_not_built() {
     let (mut own, mut other) = (empty(), empty());
     send(&mut own, 1, "audio/mpeg", "", mp3(0..300, true));

@@ -33,6 +33,13 @@ impl MountLog {
         self.joined_timeline.as_deref().or(self.marks.back())
     }
 
+    /// The time that the timeline has reached, to within one frame.
+    #[must_use]
+    pub fn timeline_ms(&self) -> Option<u64> {
+        let open = self.open_mark()?;
+        Some(rescale(open.start_flicks, 1_000) + self.audio_us_after(open.frame).unsigned_abs() / 1_000)
+    }
+
     /// The segment and the time that an audio stream has reached at the start of this frame.
     #[must_use]
     pub fn timeline_at(&self, frame: Position) -> Option<SegmentMark> {

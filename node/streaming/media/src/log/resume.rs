@@ -28,6 +28,8 @@ pub struct LogEnd {
     pub position: Position,
     /// That log's [`MountLog::sender_next`] for the new origin's sender. `None` if it is unknown.
     pub sender_next: Option<u64>,
+    /// That log's [`MountLog::timeline_ms`], if it is live.
+    pub timeline_ms: Option<u64>,
 }
 
 /// The starting point of the frames for a copy.

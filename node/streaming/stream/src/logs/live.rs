@@ -223,14 +223,15 @@ impl LiveMount {
     /// # Errors
     /// The epoch is stale, or there is a gap and `over_gaps` is `None`.
     pub fn append(&self, frames: Vec<Frame>, over_gaps: Option<&mut u64>) -> Result<(), LogError> {
-        self.append_marked(frames, &[], over_gaps)
+        self.append_marked(frames, &[], None, over_gaps)
     }
 
-    /// Like [`Self::append`], with HLS segment marks. A frame and its marks become visible to readers together.
+    /// Like [`Self::append`], with HLS segment marks and the upstream's `timeline`. Readers see them with the frames.
     pub(crate) fn append_marked(
         &self,
         frames: Vec<Frame>,
         marks: &[SegmentMark],
+        timeline: Option<SegmentMark>,
         mut over_gaps: Option<&mut u64>,
     ) -> Result<(), LogError> {
         let (mut result, mut appended, mut audio_us) = (Ok(()), 0, 0);
@@ -254,6 +255,7 @@ impl LiveMount {
                 marks.iter().filter(|mark| mark.frame == position).for_each(|mark| log.push_mark(mark.clone()));
                 (appended, audio_us) = (appended + 1, audio_us + i64::from(duration_us));
             }
+            timeline.into_iter().for_each(|point| log.join_timeline(point));
             // Advance the playout clock while the log is locked, so that readers see a lead that matches the frames.
             self.playout.advance(audio_us, Duration::from_micros(first_us.into()));
         }
@@ -331,10 +333,6 @@ impl LiveMount {
     /// See [`MountLog::set_short`].
     pub(crate) fn set_short_log(&self, is_short: bool) {
         self.log.write().expect(UNPOISONED).set_short(is_short);
-    }
-
-    pub(crate) fn join_timeline(&self, point: SegmentMark) {
-        self.log.write().expect(UNPOISONED).join_timeline(point);
     }
 
     /// Empties the log, because the upstream node has skipped ahead to `first`.

@@ -7,14 +7,13 @@ use autoradio_placement::takeover::HolderResponse;
 
 use super::LiveMount;
 
-/// Whether a new origin has all frames that the reachable nodes have.
+/// What a new origin has learned about the logs of the reachable nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tail {
-    /// No reachable node has further frames, apart from a fork at the former holder. For a sender, only its own
-    /// frames count.
-    Complete,
-    /// Another node has frames that could not be fetched in time.
-    Incomplete,
+pub struct Tail {
+    /// Whether no node has further frames, apart from a fork at the former holder. For a sender, only its own frames count.
+    pub is_complete: bool,
+    /// The latest time on the HLS timeline of a live log whose end this node lacks.
+    pub timeline_ms: Option<u64>,
 }
 
 /// Queries to other nodes about a mount. Each call has its own timeout.

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use autoradio_media::{
-    FLICKS_PER_S,
+    FLICKS_PER_S, MountLog,
     hls::{SegmentLength, Segmenter},
 };
 use autoradio_placement::{fallback, senders::should_sender_leave};
@@ -41,11 +41,17 @@ pub(super) fn segmenter(ctx: &Context, live: &LiveMount, content_type: &str) -> 
     live.with_log(|log| Segmenter::new(log, content_type, length, start_s, was_off_air))
 }
 
-/// How long the other side of a partition may have played on without this node. A new source moves the timeline on by
-/// that time, because it would otherwise jump back on the other side when the partition ends. `None` unless this node
-/// has disconnected its listeners for lack of audio.
-pub(super) fn missed(ctx: &Context, live: &LiveMount) -> Option<Duration> {
+/// How long other nodes have played on without this one. A new source moves the timeline on by that time, because it
+/// would otherwise jump back on those nodes. `other_ms` is their timeline. A node that is cut off must estimate the
+/// time, and does so only if it has disconnected its listeners for lack of audio.
+pub(super) fn missed(ctx: &Context, live: &LiveMount, other_ms: Option<u64>) -> Option<Duration> {
     let (view, buffer) = (ctx.view.now(), ctx.player_buffer(live));
+    if let Some((other_ms, own_ms)) = other_ms.zip(live.with_log(MountLog::timeline_ms)) {
+        // The source or a fallback makes up the deficit.
+        let deficit = live.playout().deficit().unwrap_or_default().min(buffer.max);
+        let missed = Duration::from_millis(other_ms.saturating_sub(own_ms)).saturating_sub(deficit);
+        return (missed >= buffer.stall_limit()).then_some(missed);
+    }
     let has_no_stand_in = view.catalog.mounts.get(live.name()).is_some_and(|mount| !mount.has_stand_in());
     live.idle_for().filter(|idle| *idle >= dry_after(buffer) && has_no_stand_in && should_sender_leave(&view))
 }

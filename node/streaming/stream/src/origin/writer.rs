@@ -12,7 +12,7 @@ use super::{
     epoch_source::epoch_source,
     timeline,
 };
-use crate::logs::{LiveMount, SourceHandle, Tail};
+use crate::logs::{LiveMount, SourceHandle};
 
 /// The status of a writer's claim, as this node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,6 +48,8 @@ pub struct Writer {
     origin: Origin,
     held: HeldClaim,
     would_repeat: bool,
+    /// See [`Tail::timeline_ms`](crate::logs::Tail::timeline_ms).
+    other_timeline_ms: Option<u64>,
     /// Set once the stream's format is known.
     splicer: Option<Splicer>,
     /// Marks the HLS segment boundaries. `None` until the first frame.
@@ -82,7 +84,7 @@ impl Writer {
         // A sender that reconnects to the same node has found no node with a longer log.
         let has_moved_here =
             origin.sender.is_some_and(|sender| sender.turn > 0) && held.previous_holder != Some(origin.node);
-        let would_repeat = tail == Tail::Incomplete && has_moved_here;
+        let would_repeat = !tail.is_complete && has_moved_here;
         live.slot().set_needs_merge(false);
         handle.set_epoch(held.epoch);
         if !would_repeat {
@@ -96,6 +98,7 @@ impl Writer {
             origin,
             held,
             would_repeat,
+            other_timeline_ms: tail.timeline_ms,
             splicer: None,
             segmenter: None,
             title: None,
@@ -141,7 +144,8 @@ impl Writer {
         let logged_sender = self.live.with_log(|log| Some(log.sender_progress()?.sender));
         let resumes = source.resends && self.origin.sender.is_some_and(|sender| Some(sender.id) == logged_sender);
         let mut splicer = self.begin_epoch(source, false);
-        if let Some(missed) = timeline::missed(self.claims.context(), &self.live).filter(|_| !resumes) {
+        let missed = timeline::missed(self.claims.context(), &self.live, self.other_timeline_ms.take());
+        if let Some(missed) = missed.filter(|_| !resumes) {
             splicer.skip(missed);
             self.segmenter.insert(timeline::segmenter(self.claims.context(), &self.live, content_type)).skip(missed);
         }
@@ -293,7 +297,7 @@ impl Writer {
         if !marks.is_empty() && segmenter.length() != timeline::segment_length(self.claims.context(), &self.live) {
             self.segmenter = None;
         }
-        if let Err(error) = self.live.append_marked(frames, &marks, None) {
+        if let Err(error) = self.live.append_marked(frames, &marks, None, None) {
             // The log has a newer epoch. The catalog will show that shortly, which ends this writer.
             tracing::debug!(mount = %self.live.name(), %error, "the mount log rejected frames");
         }

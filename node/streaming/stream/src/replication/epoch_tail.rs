@@ -87,16 +87,22 @@ impl PeerQueries for Replication {
         // A node that did not respond in time may have a longer log.
         let (mut ends, view) = (ends.value(), ctx.view.now());
         for (node, (epoch, seq)) in lag::reported_ends(&view, live.name()).filter(|(node, _)| Some(*node) != former) {
-            ends.entry(node).or_insert(LogEnd { position: Position { epoch, seq }, sender_next: None });
+            ends.entry(node).or_insert(LogEnd {
+                position: Position { epoch, seq },
+                sender_next: None,
+                timeline_ms: None,
+            });
         }
+        let timeline_ms = ends.values().filter(|end| lacks(live, end.position)).filter_map(|end| end.timeline_ms).max();
         // No node can continue a fork that only the former holder has.
         if let Some(node) = forked.filter(|node| Some(*node) == former) {
             ends.remove(&node);
         }
         let missing = live.with_log(|log| ends.into_values().find(|end| log.lacks_tail(*end, sender)));
-        let Some(LogEnd { position: end, .. }) = missing else { return Tail::Complete };
-        tracing::warn!(mount = %live.name(), has = ?live.newest(), ?end, "could not fetch the end of the previous epoch in time");
-        Tail::Incomplete
+        if let Some(LogEnd { position: end, .. }) = missing {
+            tracing::warn!(mount = %live.name(), has = ?live.newest(), ?end, "could not fetch the end of the previous epoch in time");
+        }
+        Tail { is_complete: missing.is_none(), timeline_ms }
     }
 }
 
@@ -154,7 +160,8 @@ async fn find_ends(ctx: &Context, live: &LiveMount, (request, former): (&HeadReq
                 live.playout().with_clock(|clock, now| clock.limit_lead(now, lead_us));
             }
         });
-        ends.send_modify(|ends| ends.extend([(node, LogEnd { position, sender_next: reply.sender_next })]));
+        let end = LogEnd { position, sender_next: reply.sender_next, timeline_ms: reply.timeline_ms };
+        ends.send_modify(|ends| ends.extend([(node, end)]));
     };
     let query = |node| async move {
         let round_trip = ctx.peers.round_trip(node);

@@ -89,7 +89,7 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_l
     })?;
     live.slot().note_epoch(epoch);
     live.limit_deficit(Some(mount));
-    match live.begin_epoch(start).and_then(|()| live.append_marked(frames, &marks, None)) {
+    match live.begin_epoch(start).and_then(|()| live.append_marked(frames, &marks, None, None)) {
         Ok(()) => {
             tracing::info!(mount = %name, gap_ms = gap.as_millis(), "filling a gap with silence after a network partition")
         }

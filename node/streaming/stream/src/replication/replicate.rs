@@ -190,8 +190,7 @@ impl Feed {
         live.prepare(&content_type, header, self.title.take(), replaces_title)?;
         live.mark_progress(batch.progress.into_iter().filter_map(progress_from_wire));
         let marks: Vec<_> = batch.marks.into_iter().filter_map(mark_from_wire).collect();
-        let appended = live.append_marked(frames, &marks, Some(&mut lost));
-        batch.timeline.and_then(mark_from_wire).into_iter().for_each(|point| live.join_timeline(point));
+        let appended = live.append_marked(frames, &marks, batch.timeline.and_then(mark_from_wire), Some(&mut lost));
         if let Some(lead_us) = (live.newest() == Some(last)).then(|| batch.lead_us.unwrap_or(0)) {
             live.playout().with_clock(|clock, now| {
                 if has_forked { clock.set_lead(now, lead_us) } else { clock.follow(now, lead_us) }

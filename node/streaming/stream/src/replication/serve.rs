@@ -91,6 +91,9 @@ impl ReplicationService for Replication {
             source_priority: source.map(|s| s.priority),
             lead_us: live.playout().lead_us(),
             sender_next,
+            timeline_ms: (request.epoch > 0 && live.live())
+                .then(|| live.with_log(autoradio_media::MountLog::timeline_ms))
+                .flatten(),
         })
     }
 

@@ -69,10 +69,10 @@ fn resent_frames_are_left_out_after_the_sender_has_ended() {
 fn sender_needs_a_longer_log_only_if_that_has_more_of_its_frames() {
     let mut own = log("audio/mpeg", &[(1, "JJJJ")]);
     own.mark_progress(Progress { position: at(1, 0), sender: 7, next: 1 });
-    let lacks = |position, sender_next| own.lacks_tail(LogEnd { position, sender_next }, Some(7));
+    let lacks = |position, sender_next| own.lacks_tail(LogEnd { position, sender_next, timeline_ms: None }, Some(7));
     assert_eq!([Some(0), Some(4), Some(5), None].map(|next| lacks(at(3, 9), next)), [false, false, true, true]);
     assert!(!lacks(at(1, 3), None) && !lacks(Position::default(), None));
-    assert!(own.lacks_tail(LogEnd { position: at(3, 9), sender_next: None }, None));
+    assert!(own.lacks_tail(LogEnd { position: at(3, 9), sender_next: None, timeline_ms: None }, None));
 }
 
 #[test]
