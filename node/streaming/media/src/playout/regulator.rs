@@ -191,6 +191,10 @@ impl Regulator {
         if is_starting && pause >= PAUSE && self.kind == SourceKind::LiveSender && std::mem::take(&mut self.resends) {
             self.start_period_end = now + START_PERIOD;
         }
+        // A shortfall that is corrected in the middle of a backlog would leave the rest of that backlog queued.
+        if !is_expected && pause >= PAUSE {
+            (self.trend, self.shortfall) = (LeadTrend::default(), None);
+        }
         let has_stalled = !is_expected && pause > buffer.max + PAUSE;
         // Rejoin after a stall that emptied the players' buffers. Sending the whole backlog now would add permanent
         // latency.

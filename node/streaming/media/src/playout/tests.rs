@@ -320,6 +320,17 @@ fn sender_that_stalls_while_it_resends_to_a_new_log_does_not_stay_late() {
 }
 
 #[test]
+fn stall_soon_after_a_gap_leaves_no_audio_queued() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.now += Duration::from_secs(3);
+    station.live(2);
+    station.now += Duration::from_secs(5);
+    (0..station.frames_in(5)).for_each(|_| station.send(1));
+    station.live(30);
+    assert_eq!((station.played.len(), station.filled, station.unplayed_s()), (1, Duration::from_secs(3), 0));
+}
+
+#[test]
 fn burst_that_arrives_slowly_is_not_dropped_as_drift() {
     let mut station = Station::new(SourceKind::Live, 25);
     station.regulator = Regulator::new(SourceKind::Live);
