@@ -7,7 +7,7 @@ use autoradio_placement::takeover::HolderResponse;
 
 use super::LiveMount;
 
-/// What a new origin has learned about the logs of the reachable nodes.
+/// The result of fetching the last frames of earlier epochs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tail {
     /// Whether no node has further frames, apart from a fork at the former holder. For a sender, only its own frames count.
