@@ -14,6 +14,7 @@ use tokio::sync::OwnedSemaphorePermit;
 use super::{
     cursor::Cursor,
     locate::{Filter, all_holders, locate},
+    repeated_pictures::{self, LOOKAHEAD_ITEMS},
 };
 use crate::{
     block::Block,
@@ -37,6 +38,8 @@ pub struct Download {
     run: Option<Run>,
     cursor: Option<Cursor>,
     output: Output,
+    /// A failure to read ahead. It is returned after the frames before it.
+    error: Option<RecordingError>,
     _permit: OwnedSemaphorePermit,
 }
 
@@ -78,7 +81,18 @@ impl Download {
         recordings.sort_unstable_by_key(|it| (it.mount_id, it.is_fallback, it.start_ms));
         recordings.dedup_by_key(|it| (it.mount_id, it.is_fallback));
         let runs = found.runs.into_iter();
-        Ok(Self { shared, mount, range_ms, recordings, runs, run: None, cursor: None, output, _permit: permit })
+        Ok(Self {
+            shared,
+            mount,
+            range_ms,
+            recordings,
+            runs,
+            run: None,
+            cursor: None,
+            output,
+            error: None,
+            _permit: permit,
+        })
     }
 
     /// The origins of the audio, so that the caller can repeat its permission check.
@@ -90,12 +104,20 @@ impl Download {
     /// Returns the next response, or `None` at the end. Fails if no copy of some frames can be read.
     pub fn next_reply(&mut self) -> BoxFuture<'_, Result<Option<GetRecordingReply>, RecordingError>> {
         Box::pin(async move {
-            while self.output.items.is_empty() {
+            // Reading ahead takes at most two reads per response, so that a slow copy does not make the client time out.
+            for wanted in [LOOKAHEAD_ITEMS; 2].into_iter().chain(std::iter::repeat(1)) {
+                if self.output.items.len() >= wanted || self.error.is_some() {
+                    break;
+                }
                 if self.cursor.is_none() && !self.begin_run() {
                     break;
                 }
                 let Some(cursor) = &mut self.cursor else { break };
-                let has_more = cursor.next(&self.shared).await?.is_some_and(|contents| {
+                let contents = cursor.next(&self.shared).await.unwrap_or_else(|error| {
+                    self.error = Some(error);
+                    None
+                });
+                let has_more = contents.is_some_and(|contents| {
                     let content_type = contents.description.epoch.content_type;
                     contents.blocks.into_iter().all(|block| self.output.push(&content_type, block))
                 });
@@ -103,7 +125,10 @@ impl Download {
                     self.cursor = None;
                 }
             }
-            Ok(self.output.items.pop_front().map(|item| GetRecordingReply { item: Some(item) }))
+            match self.output.pop() {
+                Some(item) => Ok(Some(GetRecordingReply { item: Some(item) })),
+                None => self.error.take().map_or(Ok(None), Err),
+            }
         })
     }
 
@@ -179,6 +204,11 @@ impl Output {
         time_us < self.range_us.1
     }
 
+    fn pop(&mut self) -> Option<Item> {
+        repeated_pictures::trim(&mut self.items);
+        self.items.pop_front()
+    }
+
     fn send(&mut self, batch: RecordedFrames) {
         if !batch.frames.is_empty() {
             self.items.push_back(Item::Frames(batch));
@@ -248,7 +278,7 @@ mod tests {
             Item::Frames(batch) => batch.frames.iter().map(|frame| char::from(frame.data[0])).collect(),
             _ => "|".to_owned(),
         };
-        output.items.into_iter().map(text).collect()
+        std::iter::from_fn(|| output.pop()).map(text).collect()
     }
 
     #[test]
@@ -256,7 +286,14 @@ mod tests {
         assert_eq!(download("abcdef", 5, "efgh"), "|abcdef|gh");
         assert_eq!(download("abcdef", 4, "__fgh"), "|abcdef|__|gh");
         assert_eq!(download("abcde_", 6, "___g"), "|abcde_|__g");
-        assert_eq!(download("a1b2c", 3, "b2c3d"), "|a1b2c|c3d", "3 depends on c");
+    }
+
+    #[test]
+    fn last_pictures_are_dropped_only_if_the_next_branch_has_them_all() {
+        assert_eq!(download("a1b2c", 3, "b2c3d"), "|a1b2|c3d");
+        assert_eq!(download("a1b23", 3, "b234c"), "|a1|b234c");
+        assert_eq!(download("a1b23", 3, "b2"), "|a1b23|b2");
+        assert_eq!(download("a1b23", 3, "b45c"), "|a1b23|b45c");
     }
 
     #[test]

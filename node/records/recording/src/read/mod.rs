@@ -4,6 +4,7 @@ mod cursor;
 mod download;
 mod listing;
 mod locate;
+mod repeated_pictures;
 mod rewind;
 
 pub use download::Download;
