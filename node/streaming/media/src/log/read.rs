@@ -142,12 +142,17 @@ impl MountLog {
         Change::between(container, &before.data, &frame.data)
     }
 
-    /// The play time between the two newest join points, in microseconds. It is 0 if there are fewer.
+    /// The longest play time between two recent join points, in microseconds. It is 0 if there are fewer. The newest
+    /// interval alone is too short after a change of source.
     #[must_use]
     pub fn join_interval_us(&self) -> i64 {
-        let mut joins = self.frames.iter().rev().filter(|frame| frame.kind == FrameKind::Join);
-        let Some((newest, before)) = joins.next().zip(joins.next()) else { return 0 };
-        self.audio_us_after(before.position) - self.audio_us_after(newest.position)
+        const RECENT_JOIN_POINTS: usize = 8;
+        let mut since_us = 0;
+        let intervals = self.frames.iter().rev().filter_map(|frame| {
+            since_us += i64::from(frame.duration_us);
+            (frame.kind == FrameKind::Join).then(|| std::mem::take(&mut since_us))
+        });
+        intervals.take(RECENT_JOIN_POINTS).skip(1).max().unwrap_or(0)
     }
 
     /// Returns the newest join point that has at least `burst_us` of audio after it. If there is none, returns the

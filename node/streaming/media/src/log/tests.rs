@@ -277,3 +277,13 @@ fn short_log_keeps_its_full_length_while_it_holds_an_earlier_source() {
     };
     assert_eq!([play(1, 0..60), play(2, 0..40), play(2, 40..60)], [19, 48, 19]);
 }
+
+#[test]
+fn interrupted_group_of_pictures_does_not_shorten_the_join_interval() {
+    let mut log = with_frames(1);
+    assert_eq!(log.join_interval_us(), 0);
+    for seq in 1..8 {
+        log.append(frame(1, seq, if [4, 5].contains(&seq) { FrameKind::Join } else { FrameKind::Continue })).unwrap();
+    }
+    assert_eq!(log.join_interval_us(), 400_000);
+}
