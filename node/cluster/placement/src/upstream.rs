@@ -157,11 +157,13 @@ impl UpstreamChoice {
         let round_trip = link::round_trip(copy.view, upstream);
         // Wait longer for an upstream that also lacks the frames, because it is repairing its own subscription. Do not if a
         // former upstream has them: the nodes that left it together may now be waiting for each other.
-        let avoided = self.failed.keys().filter(|node| !self.may_return_to(copy, **node));
-        let is_repairing =
-            has_fresh_report(copy.view, upstream) && !avoided.chain([&upstream]).any(|node| copy.is_ahead(*node));
-        let doublings = u32::from(is_repairing) + (self.stalls / STALLS_PER_DOUBLING).min(DOUBLINGS_MAX);
-        let has_stalled = idle_ms >= link::timeout_ms(STALL_MS, round_trip, STALL_ROUND_TRIPS) << doublings
+        let has_left_them = self.failed.keys().any(|node| !self.may_return_to(copy, *node) && copy.is_ahead(*node));
+        let lacks_frames = has_fresh_report(copy.view, upstream) && !copy.is_ahead(upstream);
+        let doublings =
+            u32::from(lacks_frames && !has_left_them) + (self.stalls / STALLS_PER_DOUBLING).min(DOUBLINGS_MAX);
+        // Listeners cannot wait for two whole stalls in a row.
+        let wait_ms = if lacks_frames && has_left_them && self.stalls == 1 { IN_FLIGHT_MS } else { STALL_MS };
+        let has_stalled = idle_ms >= link::timeout_ms(wait_ms, round_trip, STALL_ROUND_TRIPS) << doublings
             && copy.now_ms >= since_ms + link::timeout_ms(IN_FLIGHT_MS, round_trip, 1);
         self.stalls = self.stalls.saturating_add(has_stalled.into());
         has_stalled

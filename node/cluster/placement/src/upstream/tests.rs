@@ -42,6 +42,16 @@ fn substitute_gets_no_time_for_a_repair_if_the_former_upstream_has_the_frames() 
 }
 
 #[test]
+fn substitute_without_the_frames_is_left_early_once() {
+    let (mut it, mut choice) = (cluster(), UpstreamChoice::default());
+    assert_eq!([0, 3_000].map(|ms| at(&it, ms, |copy| choice.has_stalled(copy, 2, ms, true))), [false, true]);
+    choice.fail(2, Failure::Stalled, true, 3_000);
+    assert!(!at(&it, 3_500, |copy| choice.has_stalled(copy, 3, 500, true)));
+    it.log("/live", 2, 7, 150);
+    assert_eq!([3_500, 4_000].map(|ms| at(&it, ms, |copy| choice.has_stalled(copy, 3, 500, true))), [true, false]);
+}
+
+#[test]
 fn report_that_overtakes_a_slow_page_is_no_stall() {
     let mut it = cluster();
     it.log("/live", 3, 7, 101);
