@@ -301,8 +301,10 @@ fn late_start_costs_a_live_source_only_its_backlog() {
         (0..2).for_each(|_| station.regulator.note_late_start(Duration::from_secs(3)));
         station.regulator.go_on_air();
         (0..station.frames_in(backlog_s)).for_each(|_| station.send(1));
-        station.live(11);
-        assert_eq!((station.played.len(), station.unplayed_s()), (runs, 0));
+        for seconds in [11, 19] {
+            station.live(seconds);
+            assert_eq!((station.played.len(), station.unplayed_s()), (runs, 0));
+        }
     }
 }
 

@@ -190,7 +190,8 @@ impl Station<'_> {
         wait_until("the intro and the burst", TIMEOUT, || (recording.len() > OPENING_BYTES).then_some(()));
         wait_for(LIVE.0);
         let opening = without_intro(tones(&file));
-        assert!([LIVE.0, BACKUP.0, LIVE.0].ends_with(&opening), "{stage}: {opening:?}");
+        let allowed: &[u32] = if stage == "survivors" { &[LIVE.0, BACKUP.0, LIVE.0] } else { &[LIVE.0] };
+        assert!(allowed.ends_with(&opening), "{stage}: {opening:?}");
         live.kill();
         wait_for(BACKUP.0);
         *live = self.live_encoder();
