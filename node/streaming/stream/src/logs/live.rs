@@ -413,6 +413,7 @@ impl LiveMount {
                 && Format::of(log).is_some_and(|it| is_timed(&it.describe()))
         });
         let skipped = if may_skip { self.feeds.skip_ahead(surplus) } else { Some(surplus) };
+        tracing::debug!(mount = %self.name(), ?surplus, ?skipped, "listeners are late");
         self.playout.with_listener_clock(|listeners, _, _| listeners.skip(skipped.unwrap_or_default()));
         skipped.is_some() || !self.live()
     }

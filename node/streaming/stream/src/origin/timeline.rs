@@ -46,7 +46,9 @@ pub(super) fn segmenter(ctx: &Context, live: &LiveMount, content_type: &str) -> 
 /// time, and does so only if it has disconnected its listeners for lack of audio.
 pub(super) fn missed(ctx: &Context, live: &LiveMount, other_ms: Option<u64>) -> Option<Duration> {
     let (view, buffer) = (ctx.view.now(), ctx.player_buffer(live));
-    if let Some((other_ms, own_ms)) = other_ms.zip(live.with_log(MountLog::timeline_ms)) {
+    if let Some(other_ms) = other_ms
+        && let Some(own_ms) = live.with_log(MountLog::timeline_ms)
+    {
         // The source or a fallback makes up the deficit.
         let deficit = live.playout().deficit().unwrap_or_default().min(buffer.max);
         let missed = Duration::from_millis(other_ms.saturating_sub(own_ms)).saturating_sub(deficit);

@@ -137,6 +137,7 @@ impl Feed {
         match joint {
             Joint::Seamless => {}
             Joint::At(index) => {
+                tracing::debug!(mount = %live.name(), after = ?live.newest(), epoch = start.epoch, batch.lead_us, "the copy has a break");
                 let title = frames.drain(..index).rfind(|frame| frame.kind == FrameKind::Title);
                 self.title = title.map(|title| title.data).or(self.title.take());
                 self.header.take_if(|_| frames.first().is_some_and(|first| first.kind == FrameKind::Header));

@@ -201,7 +201,8 @@ impl Intake {
     /// Returns the time since the previous data, if the source or this process has stalled.
     pub(super) fn note_received(&mut self, now: Duration) -> Option<Duration> {
         self.last_received = now;
-        let idle = std::mem::replace(&mut self.last_read, Instant::now()).elapsed();
+        let previous = std::mem::replace(&mut self.last_read, Instant::now());
+        let idle = self.last_read.duration_since(previous);
         (idle >= Duration::from_millis(SOURCE_STALLED_MS)).then_some(idle)
     }
 
