@@ -148,10 +148,21 @@ fn check_songs(plan: &Plan, source: &Source, plays: &[Play<'_>]) -> Vec<Differen
     for (index, (time, text)) in plays.iter().enumerate() {
         let Some(song) = song_of(text) else { continue };
         let next = source.titles.iter().find(|(_, title)| song_of(title) > Some(song));
-        let is_late = next.is_some_and(|(set_ms, _)| time.end > set_ms + TITLE_DELAY_MS);
-        // A title takes another connection than the audio, so it can overtake audio that was held back.
+        // A node that has missed the next title keeps this one while it fills the gap before the encoder's return.
+        let fills_gap = |set_ms: u64| {
+            let mut returns = faults(plan).filter(|it| it.kind == FaultKind::Absence(source.plan.letter));
+            let is_cut_off = |it: &Fault, until_ms| splits(&it.kind) && it.from_ms < set_ms && until_ms < it.until_ms;
+            returns.any(|back| {
+                back.until_ms.abs_diff(time.end) < PLAY_TOLERANCE_MS
+                    && faults(plan).any(|it| is_cut_off(it, back.until_ms))
+            })
+        };
+        let is_late = next.is_some_and(|(set_ms, _)| time.end > set_ms + TITLE_DELAY_MS && !fills_gap(*set_ms));
+        // A title takes another connection than the audio, so it can overtake audio that was held back. If that audio
+        // never comes, listeners get the next song directly after the last audio before the stall.
         let holds_back = |it: &&Fault| {
-            (matches!(it.kind, FaultKind::Pause(_)) || it.kind == FaultKind::Stall(source.plan.letter, true))
+            (matches!(it.kind, FaultKind::Pause(_))
+                || matches!(it.kind, FaultKind::Stall(own, _) if own == source.plan.letter))
                 && (it.from_ms..it.until_ms + PLAY_TOLERANCE_MS).contains(&(song * SONG_MS))
         };
         let earliest_ms = faults(plan).filter(holds_back).map(|it| it.from_ms).min().unwrap_or(song * SONG_MS);
