@@ -84,12 +84,15 @@ unsafe extern "C" fn listen(socket: c_int, backlog: c_int) -> c_int {
 unsafe extern "C" fn accept4(socket: c_int, address: *mut sockaddr, length: *mut socklen_t, flags: c_int) -> c_int {
     match ask(Request::ACCEPT, socket, 0) {
         Some(([_, client, ..], Some(connection))) => {
-            // The simulator has written one byte for each connection, to make the listening socket readable.
-            libc::recv(socket, [0_u8].as_mut_ptr().cast(), 1, libc::MSG_DONTWAIT);
             write_address(client, address, length);
             connection.into_raw_fd()
         }
-        Some(reply) => result_of(reply),
+        Some(reply) => {
+            // The simulator writes a byte whenever a waiting connection changes. A full buffer would wake nobody.
+            let mut bytes = [0_u8; 256];
+            while libc::recv(socket, bytes.as_mut_ptr().cast(), bytes.len(), libc::MSG_DONTWAIT) > 0 {}
+            result_of(reply)
+        }
         None => {
             real!(accept4: fn(c_int, *mut sockaddr, *mut socklen_t, c_int) -> c_int)(socket, address, length, flags)
         }
