@@ -138,7 +138,6 @@ impl Writer {
         content_type.clone_into(&mut self.origin.content_type);
         let before = self.live.with_log(|log| Some(log.newest_epoch()?.content_type.clone()));
         self.continues_stream = before.is_some_and(|before| Container::same_stream(&before, content_type));
-        let sent = self.title.take();
         let mut source = epoch_source(&self.origin);
         source.resends &= may_resend;
         let logged_sender = self.live.with_log(|log| Some(log.sender_progress()?.sender));
@@ -150,9 +149,6 @@ impl Writer {
             self.segmenter.insert(timeline::segmenter(self.claims.context(), &self.live, content_type)).skip(missed);
         }
         self.splicer = Some(splicer);
-        if let Some(title) = sent {
-            self.title(&title);
-        }
     }
 
     fn begin_epoch(&mut self, source: EpochSource, is_merge: bool) -> Splicer {
@@ -224,9 +220,14 @@ impl Writer {
         self.report_joint();
     }
 
-    /// Appends a title to the log, or keeps it until the epoch begins.
+    /// Keeps a title until the next audio. An epoch that ends with only a title would fork the log for nothing.
+    pub(crate) fn defer_title(&mut self, title: Title) {
+        (self.title, self.is_title_due) = (Some(title), true);
+    }
+
+    /// Appends a title to the log. Before the epoch begins, it is kept until the first audio.
     pub fn title(&mut self, title: &Title) {
-        self.title = Some(title.clone());
+        self.defer_title(title.clone());
         let Some(splicer) = &mut self.splicer else { return };
         let frame = title_frame(splicer, &self.origin, title);
         self.is_title_due = false;

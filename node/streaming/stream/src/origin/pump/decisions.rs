@@ -364,7 +364,7 @@ impl Pump {
         writer.handle().set_codec(self.output.stream().codec.clone());
         self.queue_stored_title();
         if let Some(title) = self.output.opening_title() {
-            writer.title(&title);
+            writer.defer_title(title);
         }
         let what = if self.origin.is_relay() {
             "the mount is now fetched from another station"
