@@ -18,7 +18,7 @@ use std::time::Duration;
 pub use listener_clock::ListenerClock;
 pub use regulator::{Regulator, SourceKind, Step};
 pub use transit::Transit;
-pub use trend::LeadTrend;
+pub use trend::{DEFICIT_MIN_US, LeadTrend};
 
 /// The playout tolerance, in microseconds. The log may run this far ahead of the clock, and gaps shorter than this are
 /// not filled. Even if both happen and there is some jitter, a listener's buffer stays within 1.5 s of the burst

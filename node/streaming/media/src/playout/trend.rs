@@ -11,7 +11,7 @@ const WINDOW: Duration = Duration::from_millis(1_500);
 const STEADY_US: u64 = 150_000;
 /// The smallest lag behind real time that is reported, in microseconds. Smaller lags are ignored, so that a slow
 /// encoder clock does not cause frequent corrections.
-const DEFICIT_MIN_US: i64 = TOLERANCE_US * 3 / 2;
+pub const DEFICIT_MIN_US: i64 = TOLERANCE_US * 3 / 2;
 
 /// Tracks how far the log is ahead of real time: the highest lead in each of the last two time windows in which audio
 /// was played.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_media::{
     Cut, Format, Silence,
-    playout::{TOLERANCE_US, duration},
+    playout::{DEFICIT_MIN_US, TOLERANCE_US, duration},
 };
 use autoradio_placement::fallback::has_waiting_source;
 use autoradio_stream::{logs::LiveMount, origin::GapFiller};
@@ -13,7 +13,6 @@ use super::feed::{Choice, FeedItem};
 use crate::Context;
 
 /// A gap shorter than this is filled with silence, which is less noticeable than a fragment of the fallback's audio.
-/// In video it is not filled, because the fallback's picture would only flash.
 const PROGRAMME_MIN: Duration = Duration::from_secs(1);
 /// The timeout for replicating a fallback's log to this node. The source's frames wait meanwhile.
 const COPY_TIMEOUT: Duration = Duration::from_millis(200);
@@ -31,7 +30,8 @@ impl GapFiller for FallbackFiller {
         }
         let silence = silence(live, gap);
         let has_video = || live.with_log(Format::of).is_some_and(|format| format.picture_size().is_some());
-        if gap < PROGRAMME_MIN && (!silence.is_empty() || has_video()) {
+        // A fallback's picture would only flash. The playout clock remembers such gaps until they add up to a deficit.
+        if (gap < PROGRAMME_MIN && !silence.is_empty()) || (gap < duration(DEFICIT_MIN_US) && has_video()) {
             return silence;
         }
         let Some(Choice { mut feed, is_compatible: true, .. }) = Choice::best(ctx, live, &mount, COPY_TIMEOUT).await
