@@ -36,6 +36,10 @@ fn kind(item: &NumberedItem) -> Option<FrameKind> {
     }
 }
 
+fn is_title(item: &NumberedItem) -> bool {
+    matches!(item.item, StreamItem::Title(_))
+}
+
 impl Queue {
     pub(super) fn audio_us(&self) -> i64 {
         self.audio_us
@@ -84,8 +88,16 @@ impl Queue {
 
     /// The title of the first queued frame, given the source's `newest` title.
     pub(super) fn opening_title(&self, newest: Option<&Title>) -> Option<Title> {
-        let has_title = self.items.iter().any(|item| matches!(item.item, StreamItem::Title(_)));
+        let has_title = self.items.iter().any(is_title);
         self.front_title.as_ref().or(newest.filter(|_| !has_title)).cloned()
+    }
+
+    /// Moves the newest item to the front, if it is the source's first title.
+    pub(super) fn advance_first_title(&mut self) {
+        let mut items = self.items.iter();
+        if self.front_title.is_none() && items.next_back().is_some_and(is_title) && !items.any(is_title) {
+            self.items.rotate_right(1);
+        }
     }
 
     /// Drops the first item.

@@ -162,6 +162,10 @@ impl Regulator {
             self.note_arrival(now, item.item.duration_us().into(), buffer);
         }
         self.queue.push(item);
+        // An encoder that starts late sends its title at the same time as the backlog to which the title belongs.
+        if self.kind == SourceKind::Live && self.inherited_us > micros(PAUSE) && self.reserve_us.is_none() {
+            self.queue.advance_first_title();
+        }
         if self.is_trimmed() {
             self.needs_splice |=
                 self.queue.keep_newest(if self.is_timed { micros(buffer.max) + self.kept_us() } else { 0 });
@@ -359,8 +363,16 @@ impl Regulator {
     fn join(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
         let arrivals = self.arrivals.filter(|_| self.has_queued())?;
         let resends = self.will_resend();
+        let is_settled = now >= arrivals.steady_since + SETTLE;
+        let has_backlog = self.queue.audio_us() > TOLERANCE_US + micros(arrivals.frame);
         if !resends || self.kind != SourceKind::LiveSender {
-            clock.limit_deficit(now, buffer.max.max(arrivals.frame));
+            // A sender's whole backlog counts against the deficit. The rest would otherwise stay queued.
+            let is_late = has_backlog && self.kind == SourceKind::LiveSender && !self.is_covered;
+            let limit = buffer.max.max(if is_late { duration(self.queue.audio_us()) } else { arrivals.frame });
+            if is_late && !is_settled && clock.deficit(now) > Some(limit) {
+                return None;
+            }
+            clock.limit_deficit(now, limit);
         }
         let (mut gap_us, mut rounding_us) = (0, 0);
         match clock.deficit(now) {
@@ -375,10 +387,8 @@ impl Regulator {
                 let unread = now.saturating_sub(arrivals.last + arrivals.frame);
                 let missing_us = micros(deficit) - if self.is_covered { micros(unread) } else { 0 };
                 gap_us = missing_us - self.queue.audio_us();
-                let is_settled = now >= arrivals.steady_since + SETTLE;
                 // Stop waiting for the backlog when the players' buffers are about to run empty. If the buffers are
                 // already empty, keep waiting, because the backlog will be dropped or will fill the gap.
-                let has_backlog = self.queue.audio_us() > TOLERANCE_US + micros(arrivals.frame);
                 let is_dry = self.has_run_dry || (has_backlog && !self.is_covered && deficit >= buffer.max);
                 let may_wait = deficit + SETTLE * 2 < buffer.stall_limit() || is_dry;
                 if !is_settled && may_wait && (self.is_covered || gap_us > TOLERANCE_US) {

@@ -322,6 +322,17 @@ fn sender_that_stalls_while_it_resends_to_a_new_log_does_not_stay_late() {
 }
 
 #[test]
+fn sender_that_began_a_new_stream_during_an_outage_does_not_stay_late() {
+    let mut station = Station::new(SourceKind::LiveSender, 25);
+    station.regulator = Regulator::new(SourceKind::LiveSender);
+    station.now += Duration::from_secs(14);
+    station.regulator.go_on_air();
+    (0..3).for_each(|_| station.send(station.frames_in(4)));
+    station.live(30);
+    assert_eq!((station.played.len(), station.unplayed_s(), station.filled), (1, 0, Duration::ZERO));
+}
+
+#[test]
 fn stall_soon_after_a_gap_leaves_no_audio_queued() {
     let mut station = Station::new(SourceKind::Live, 25);
     station.now += Duration::from_secs(3);
@@ -487,4 +498,17 @@ fn subscriber_is_not_sent_audio_for_time_that_it_has_played() {
     assert_eq!(missing_after_fork(25_000_000, 0, -300_000), Some(Duration::from_millis(300)));
     assert_eq!(missing_after_fork(25_000_000, 0, -25_000_000), None, "the subscriber has played nothing");
     assert_eq!(missing_after_fork(0, -3_000_000, 0), None, "this log is behind");
+}
+
+#[test]
+fn first_title_after_a_late_start_precedes_the_backlog() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.regulator = Regulator::new(SourceKind::Live);
+    station.regulator.note_late_start(Duration::from_secs(7));
+    station.send(station.frames_in(7));
+    let titles = ["First", "Second"].map(|text| NumberedItem { next: 0, item: StreamItem::Title(text.into()) });
+    titles.iter().for_each(|title| station.regulator.push(station.now, title.clone(), BUFFER));
+    station.regulator.go_on_air();
+    let Some(Step::Play(items)) = station.regulator.flush().pop() else { panic!("nothing is played") };
+    assert_eq!((items.first(), items.last()), (titles.first(), titles.last()));
 }
