@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_media::{
     Cut, FrameKind, NumberedItem, Splicer, StreamItem,
-    playout::{PlayerBuffer, Regulator, SourceKind, Step, is_timed},
+    playout::{DEFICIT_MIN_US, PlayerBuffer, Regulator, SourceKind, Step, duration, is_timed},
 };
 use autoradio_text::Title;
 
@@ -203,8 +203,8 @@ impl Output {
         let cuts = if writer.continues_stream() { claims.gap_filler().fill(&self.live, gap).await } else { Vec::new() };
         if cuts.is_empty() {
             // If the source has not played yet, keep the deficit, because the source's initial burst may still make it
-            // up.
-            if self.has_played {
+            // up. Short gaps add up until they are filled.
+            if self.has_played && gap >= duration(DEFICIT_MIN_US) {
                 self.live.playout().set_lead_us(0);
             }
             return;
