@@ -88,7 +88,7 @@ unsafe extern "C" fn accept4(socket: c_int, address: *mut sockaddr, length: *mut
             connection.into_raw_fd()
         }
         Some(reply) => {
-            // The simulator writes a byte whenever a waiting connection changes. A full buffer would wake nobody.
+            // The simulator writes a byte whenever a waiting connection changes. That fails if the buffer is full.
             let mut bytes = [0_u8; 256];
             while libc::recv(socket, bytes.as_mut_ptr().cast(), bytes.len(), libc::MSG_DONTWAIT) > 0 {}
             result_of(reply)
