@@ -7,7 +7,8 @@ use libc::{c_int, clockid_t, timespec};
 use crate::scheduler::{self, Wait};
 
 const NS_PER_S: u64 = 1_000_000_000;
-/// Each reading advances the clock, so that a loop that waits for the clock ends.
+/// Each reading of the monotonic clock advances it, so that a loop that waits for the clock ends. Reading the wall clock
+/// does not, because the time stamps of log lines would make a run depend on the log level.
 const READING_NS: u64 = 20;
 
 static MONOTONIC_NS: AtomicU64 = AtomicU64::new(0);
@@ -31,7 +32,8 @@ pub(crate) fn deadline_ns(time: &timespec, is_absolute: bool) -> u64 {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn clock_gettime(clock: clockid_t, time: *mut timespec) -> c_int {
     let is_wall = matches!(clock, libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE);
-    let now_ns = MONOTONIC_NS.fetch_add(READING_NS, Relaxed) + if is_wall { WALL_OFFSET_NS.load(Relaxed) } else { 0 };
+    let now_ns =
+        if is_wall { now_ns() + WALL_OFFSET_NS.load(Relaxed) } else { MONOTONIC_NS.fetch_add(READING_NS, Relaxed) };
     ((*time).tv_sec, (*time).tv_nsec) = ((now_ns / NS_PER_S) as _, (now_ns % NS_PER_S) as _);
     0
 }

@@ -92,6 +92,16 @@ unsafe extern "C" fn getrandom(buffer: *mut c_void, length: usize, _flags: c_uin
     length.cast_signed()
 }
 
+/// Hides the real machine's traffic and CPU load, which would enter the nodes' load reports.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn open64(path: *const libc::c_char, flags: c_int, mode: c_uint) -> c_int {
+    let name = std::ffi::CStr::from_ptr(path).to_bytes();
+    if name.starts_with(b"/proc/net/") || name == b"/proc/stat" {
+        return fail(libc::ENOENT);
+    }
+    real!(open64: fn(*const libc::c_char, c_int, c_uint) -> c_int)(path, flags, mode)
+}
+
 /// Disks take no time. The simulation in `node/testing/simulation` covers slow disks and lost writes.
 #[unsafe(no_mangle)]
 extern "C" fn fsync(_file: c_int) -> c_int {

@@ -26,7 +26,7 @@ struct Arguments {
     /// End each seed after this many episodes
     #[arg(long, default_value_t = 10)]
     episodes: usize,
-    /// Run each seed twice, and fail if the runs differ
+    /// Run each seed again with debug logging, and fail if the runs differ
     #[arg(long)]
     twice: bool,
     /// Play playlists, and compare every frame with an undisturbed run
@@ -55,7 +55,8 @@ fn run_seeds(arguments: &Arguments, options: &Options, totals: &Totals) -> anyho
     let next = || Some(totals.started.fetch_add(1, Relaxed)).filter(|index| *index < arguments.seeds);
     while let Some(seed) = next().map(|index| arguments.from + index) {
         let report = simulate(seed, options)?;
-        let differs = arguments.twice && simulate(seed, options)?.digest != report.digest;
+        let differs = arguments.twice
+            && simulate(seed, &Options { log_level: "debug".into(), ..options.clone() })?.digest != report.digest;
         if arguments.trace.is_some() {
             report.setup.iter().chain(report.trace.iter().map(|(_, line)| line)).for_each(|line| println!("{line}"));
         }

@@ -4,16 +4,19 @@ use std::path::Path;
 
 use autoradio_simulator::{Options, Report, simulate};
 
-fn run(seed: u64) -> Report {
+fn run(seed: u64, log_level: &str) -> Report {
     let build = Path::new(env!("CARGO_BIN_EXE_simulate-audio")).parent().expect("the program is in a folder");
-    simulate(seed, &Options { episodes: 1, ..Options::new(build) }).expect("the simulation can be set up")
+    simulate(seed, &Options { episodes: 1, log_level: log_level.into(), ..Options::new(build) })
+        .expect("the simulation can be set up")
 }
 
 /// Seed 9 has two nodes, `radioctl send`, and video.
 #[test]
-fn same_seed_gives_the_same_run() {
-    let (first, second) = (run(9), run(9));
+fn same_seed_gives_the_same_run_at_any_log_level() {
+    let (first, mut second) = (run(9, "info"), run(9, "info,autoradio=debug"));
     assert!(first.findings.is_empty(), "{}", first.short_trace());
     assert!(first.trace.iter().any(|(_, line)| line.contains("gets A from")), "listeners got no audio");
+    assert!(second.trace.len() > first.trace.len(), "the nodes logged no details");
+    second.trace.retain(|(_, line)| !line.contains(" DEBUG "));
     assert_eq!((first.digest, first.trace), (second.digest, second.trace));
 }
