@@ -133,7 +133,7 @@ pub(crate) fn check_play_log(
         }
     }
     for source in mount.sources.iter().filter_map(|source| source_of(source.letter)) {
-        found.extend(check_songs(plan, source, &plays));
+        found.extend(check_songs(plan, mount, source, &plays));
     }
     found.extend(
         source_of(mount.sources[0].letter).into_iter().flat_map(|it| check_gaps(plan, mount, it, heard, &plays)),
@@ -142,7 +142,7 @@ pub(crate) fn check_play_log(
 }
 
 /// Finds the plays that exceed their song, and the songs that are split although no other title came between.
-fn check_songs(plan: &Plan, source: &Source, plays: &[Play<'_>]) -> Vec<Difference> {
+fn check_songs(plan: &Plan, mount: &MountPlan, source: &Source, plays: &[Play<'_>]) -> Vec<Difference> {
     let song_of = |title: &str| title.strip_prefix(source.plan.letter)?.parse::<u64>().ok();
     let mut found = Vec::new();
     for (index, (time, text)) in plays.iter().enumerate() {
@@ -161,8 +161,9 @@ fn check_songs(plan: &Plan, source: &Source, plays: &[Play<'_>]) -> Vec<Differen
         // A title takes another connection than the audio, so it can overtake audio that was held back. If that audio
         // never comes, listeners get the next song directly after the last audio before the stall.
         let holds_back = |it: &&Fault| {
+            let is_buffered = it.until_ms - it.from_ms <= mount.burst_ms();
             (matches!(it.kind, FaultKind::Pause(_))
-                || matches!(it.kind, FaultKind::Stall(own, _) if own == source.plan.letter))
+                || matches!(it.kind, FaultKind::Stall(own, resends) if own == source.plan.letter && (resends || is_buffered)))
                 && (it.from_ms..it.until_ms + PLAY_TOLERANCE_MS).contains(&(song * SONG_MS))
         };
         let earliest_ms = faults(plan).filter(holds_back).map(|it| it.from_ms).min().unwrap_or(song * SONG_MS);
