@@ -13,7 +13,7 @@ use std::{cmp::Reverse, time::Duration};
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{
     ClusterView,
-    eligibility::{can_supply, eligibility, is_alive},
+    eligibility::{can_supply, eligibility, has_fresh_report, is_alive},
     seeded_hash::{hash, mix},
     task_assignment,
 };
@@ -39,7 +39,9 @@ pub fn turn(view: &ClusterView, mount: &MountName, gone: Option<NodeId>) -> Opti
     let seed = hash(mount.as_str());
     let has_log = |node: NodeId| view.loads.get(&node).is_some_and(|report| report.load.mounts.contains_key(mount));
     let rank = |node: NodeId| (eligibility(view, node).is_err(), !has_log(node), Reverse(mix(seed ^ mix(node))), node);
-    task_assignment::turn(view, |node| Some(node) != gone && can_supply(view, node), rank)
+    // A node whose report is late may be behind the same partition as the node that is gone.
+    let is_present = |node| gone.is_none_or(|gone| node != gone && has_fresh_report(view, node));
+    task_assignment::turn(view, |node| is_present(node) && can_supply(view, node), rank)
 }
 
 /// Whether the mount has a listener on another live node.
@@ -79,5 +81,15 @@ mod tests {
         assert!(has_remote_listeners(&it.view(), &name("/a")));
         it.report(2).age_ms = 60_000;
         assert!(!has_remote_listeners(&it.view(), &name("/a")));
+    }
+
+    #[test]
+    fn takeover_does_not_wait_for_a_node_whose_report_is_late() {
+        let mut it = Example::nodes(3);
+        it.on_air("/a", 2, 7, 10, &[2, 3]);
+        let turn = |it: &Example| turn(&ClusterView { me: 1, ..it.view.clone() }, &name("/a"), Some(2));
+        assert_eq!(turn(&it), Some(1));
+        it.report(3).age_ms = 2_000;
+        assert_eq!(turn(&it), Some(0));
     }
 }
