@@ -5,6 +5,7 @@
 //! fill.
 
 mod arrivals;
+mod drift;
 mod listener_clock;
 mod queue;
 mod regulator;

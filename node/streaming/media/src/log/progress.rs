@@ -59,6 +59,8 @@ impl MountLog {
     /// Returns the sender's progress as of its newest frame that is still in the log.
     #[must_use]
     pub fn progress_of(&self, sender: u64) -> Option<Progress> {
+        // A standby sender calls this for each frame, and normally has no mark.
+        self.progress.iter().rfind(|mark| mark.sender == sender)?;
         self.frames.iter().rev().filter_map(|frame| self.progress_at(frame.position)).find(|at| at.sender == sender)
     }
 }

@@ -124,6 +124,11 @@ impl Queue {
         count > 0
     }
 
+    /// The duration of the items before the first join point, or of all items if there is none.
+    pub(super) fn before_join_point_us(&self) -> i64 {
+        self.items.iter().take_while(|item| kind(item) != Some(FrameKind::Join)).map(|item| cost(item).0).sum()
+    }
+
     /// Drops the items before the first join point. Returns whether a join point was found.
     pub(super) fn seek_join_point(&mut self) -> bool {
         while self.front().is_some_and(|item| kind(item) != Some(FrameKind::Join)) {

@@ -7,6 +7,7 @@ use autoradio_text::Title;
 use super::{
     LeadTrend, PlayerBuffer, PlayoutClock, TOLERANCE_US,
     arrivals::{Arrivals, PAUSE, SETTLE, SETTLE_WAITING},
+    drift::Drift,
     duration, micros,
     queue::Queue,
 };
@@ -25,12 +26,6 @@ const SEGMENT_RESERVE_US: i64 = 12_000_000;
 /// For this long after a mount's first audio, frames are played as soon as they arrive. They form the initial burst for
 /// the first listeners.
 const START_PERIOD: Duration = Duration::from_secs(2);
-/// The period over which clock drift is measured. The shortest queue length in the period shows how much surplus audio
-/// a source with a fast clock has sent.
-const DRIFT_WINDOW: Duration = Duration::from_secs(10);
-/// Surplus audio from a source with a fast clock is dropped when it reaches this duration, in microseconds. At a drift
-/// of 200 ppm, that happens once in 83 minutes.
-const GAIN_US_MAX: i64 = 1_000_000;
 /// Cap on the frame duration used to decide when a frame is due, in microseconds. Longer frames are scheduled as if
 /// they had this duration.
 const FRAME_US_MAX: i64 = 1_000_000;
@@ -98,21 +93,15 @@ pub struct Regulator {
     was_throttled: bool,
     /// Whether the source is resuming after a stall during which listeners received no audio at all.
     has_run_dry: bool,
-    /// How long earlier audio played on after this source had connected, in microseconds. The source's queue grows by
-    /// this much. That growth is not counted in `reserve_us`.
-    inherited_us: i64,
+    /// Whether the source stalled before it first went on air.
+    has_started_late: bool,
     /// Whether playing stops before the next join point.
     stops_at_join_point: bool,
     start_period_end: Duration,
     trend: LeadTrend,
     /// A constant shortage of audio, which is filled at the next point where a decoder can join the stream.
     shortfall: Option<Duration>,
-    /// The start time of the window over which clock drift is measured, and the minimum and maximum queue length in
-    /// that window.
-    window: Option<(Duration, i64, i64)>,
-    /// The amount of audio that the source has kept queued since it started. It is treated as a deliberate reserve, not
-    /// as clock drift.
-    reserve_us: Option<i64>,
+    drift: Drift,
 }
 
 impl Regulator {
@@ -130,13 +119,12 @@ impl Regulator {
             resends: false,
             was_throttled: false,
             has_run_dry: false,
-            inherited_us: 0,
+            has_started_late: false,
             stops_at_join_point: false,
             start_period_end: Duration::ZERO,
             trend: LeadTrend::default(),
             shortfall: None,
-            window: None,
-            reserve_us: None,
+            drift: Drift::default(),
         }
     }
 
@@ -163,7 +151,7 @@ impl Regulator {
         }
         self.queue.push(item);
         // An encoder that starts late sends its title at the same time as the backlog to which the title belongs.
-        if self.kind == SourceKind::Live && self.inherited_us > micros(PAUSE) && self.reserve_us.is_none() {
+        if self.kind == SourceKind::Live && self.has_started_late && !self.drift.knows_reserve() {
             self.queue.advance_first_title();
         }
         if self.is_trimmed() {
@@ -222,7 +210,8 @@ impl Regulator {
     /// Records that the node reads the source more slowly than the source could send. Such a source is a recording, so
     /// its growing queue must not be treated as clock drift.
     pub fn note_throttled(&mut self) {
-        (self.window, self.reserve_us, self.was_throttled) = (None, None, true);
+        self.drift.restart(None);
+        self.was_throttled = true;
     }
 
     /// Whether to keep reading from the source even though it is ahead of real time. Returns true while the playout
@@ -264,7 +253,15 @@ impl Regulator {
 
     /// Records a stall before the source first goes on air. Its backlog is dropped once the source proves to be live.
     pub fn note_late_start(&mut self, stall: Duration) {
-        self.inherited_us += micros(stall);
+        self.drift.add_wait(micros(stall));
+        self.has_started_late = true;
+    }
+
+    /// Drops a covered sender's items below the number `next`, because another node has played them.
+    pub fn skip_played(&mut self, next: u64) {
+        while self.is_covered && self.queue.front().is_some_and(|item| item.next <= next) {
+            self.queue.discard();
+        }
     }
 
     /// Records that the source has claimed the mount.
@@ -387,6 +384,10 @@ impl Regulator {
                 let unread = now.saturating_sub(arrivals.last + arrivals.frame);
                 let missing_us = micros(deficit) - if self.is_covered { micros(unread) } else { 0 };
                 gap_us = missing_us - self.queue.audio_us();
+                // A splice drops the frames before the first join point.
+                if self.needs_splice || gap_us > TOLERANCE_US {
+                    gap_us += self.queue.before_join_point_us();
+                }
                 // Stop waiting for the backlog when the players' buffers are about to run empty. If the buffers are
                 // already empty, keep waiting, because the backlog will be dropped or will fill the gap.
                 let is_dry = self.has_run_dry || (has_backlog && !self.is_covered && deficit >= buffer.max);
@@ -416,13 +417,15 @@ impl Regulator {
             }
         }
         let is_filled = gap_us > TOLERANCE_US;
+        match self.is_covered {
+            true => (self.drift, self.has_started_late) = Default::default(),
+            false => self.drift.add_wait(clock.lead_us(now).unwrap_or(0).max(0)),
+        }
         // After missed air time or a filled gap, the queued audio belongs to a period that has passed. It does not
         // count as a reserve.
-        self.reserve_us = (self.is_covered || is_filled).then(|| self.kept_us() + rounding_us);
+        self.drift.restart((self.is_covered || is_filled).then(|| self.kept_us() + rounding_us));
         (self.state, self.has_run_dry) = (State::Splicing, false);
-        self.inherited_us =
-            if self.is_covered { 0 } else { self.inherited_us + clock.lead_us(now).unwrap_or(0).max(0) };
-        (self.is_covered, self.trend, self.window, self.shortfall) = (false, LeadTrend::default(), None, None);
+        (self.is_covered, self.trend, self.shortfall) = (false, LeadTrend::default(), None);
         if is_filled { Some(Step::Fill(duration(gap_us))) } else { self.step(now, clock, buffer) }
     }
 
@@ -436,27 +439,9 @@ impl Regulator {
             return Some(Step::Fill(shortfall.min(clock.deficit(now)?)));
         }
         let queued_us = self.queue.audio_us();
-        let (start, shortest_us, longest_us) = self.window.get_or_insert((now, queued_us, queued_us));
-        (*shortest_us, *longest_us) = (queued_us.min(*shortest_us), queued_us.max(*longest_us));
-        // The queue is short at first if a backlog arrives in several reads.
-        if self.reserve_us.is_none() && self.kind != SourceKind::Segmented && now < *start + PAUSE {
-            *shortest_us = queued_us;
-        }
-        if now < *start + DRIFT_WINDOW {
-            return None;
-        }
-        // A stall shortens the queue only briefly and must not lower the reserve, so use the longest queue length. HLS
-        // relays use the shortest, because their fixed reserve already absorbs stalls.
-        let (shortest_us, level_us) =
-            (*shortest_us, if self.kind == SourceKind::Segmented { *shortest_us } else { *longest_us });
-        self.window = None;
-        let reserve_us =
-            self.reserve_us.map_or(level_us - self.inherited_us, |reserve| reserve.min(level_us)).max(self.kept_us());
-        self.reserve_us = Some(reserve_us);
-        let gain_us = shortest_us - reserve_us;
+        let surplus_us = self.drift.record(now, queued_us, self.kept_us())?;
         let may_drop = self.kind != SourceKind::File && !self.is_full();
-        (may_drop && gain_us >= GAIN_US_MAX && self.queue.keep_newest(queued_us - gain_us))
-            .then(|| Step::Splice(self.queue.preamble()))
+        (may_drop && self.queue.keep_newest(queued_us - surplus_us)).then(|| Step::Splice(self.queue.preamble()))
     }
 
     /// Plays the items that are due.

@@ -1,3 +1,6 @@
+mod clock;
+mod drift;
+
 use std::ops::Range;
 
 use bytes::Bytes;
@@ -284,31 +287,6 @@ fn pause_without_backlog_is_filled() {
 }
 
 #[test]
-fn burst_of_a_new_source_is_held_and_not_lost() {
-    let mut station = Station::new(SourceKind::Live, 25);
-    station.regulator = Regulator::new(SourceKind::Live);
-    station.regulator.go_on_air();
-    station.send(160);
-    station.live(120);
-    assert_eq!((station.played.len(), station.lead_ms()), (1, 500));
-}
-
-#[test]
-fn late_start_costs_a_live_source_only_its_backlog() {
-    for (backlog_s, runs) in [(0, 1), (6, 2)] {
-        let mut station = Station::new(SourceKind::Live, 25);
-        station.regulator = Regulator::new(SourceKind::Live);
-        (0..2).for_each(|_| station.regulator.note_late_start(Duration::from_secs(3)));
-        station.regulator.go_on_air();
-        (0..station.frames_in(backlog_s)).for_each(|_| station.send(1));
-        for seconds in [11, 19] {
-            station.live(seconds);
-            assert_eq!((station.played.len(), station.unplayed_s()), (runs, 0));
-        }
-    }
-}
-
-#[test]
 fn sender_that_stalls_while_it_resends_to_a_new_log_does_not_stay_late() {
     let mut station = Station::new(SourceKind::LiveSender, 25);
     (station.regulator, station.clock) = (Regulator::new(SourceKind::LiveSender), PlayoutClock::default());
@@ -333,70 +311,6 @@ fn sender_that_began_a_new_stream_during_an_outage_does_not_stay_late() {
 }
 
 #[test]
-fn stall_soon_after_a_gap_leaves_no_audio_queued() {
-    let mut station = Station::new(SourceKind::Live, 25);
-    station.now += Duration::from_secs(3);
-    station.live(2);
-    station.now += Duration::from_secs(5);
-    (0..station.frames_in(5)).for_each(|_| station.send(1));
-    station.live(30);
-    assert_eq!((station.played.len(), station.filled, station.unplayed_s()), (1, Duration::from_secs(3), 0));
-}
-
-#[test]
-fn burst_that_arrives_slowly_is_not_dropped_as_drift() {
-    let mut station = Station::new(SourceKind::Live, 25);
-    station.regulator = Regulator::new(SourceKind::Live);
-    station.regulator.go_on_air();
-    for _ in 0..40 {
-        station.now += station.frame;
-        station.send(4);
-    }
-    station.live(120);
-    assert_eq!(station.played.len(), 1);
-}
-
-#[test]
-fn stall_does_not_turn_the_reserve_into_drift() {
-    let mut station = Station::new(SourceKind::Live, 25);
-    station.regulator = Regulator::new(SourceKind::Live);
-    station.regulator.go_on_air();
-    station.send(160);
-    station.live(30);
-    for _ in 0..80 {
-        station.now += station.frame;
-        station.send(0);
-    }
-    station.send(80);
-    station.live(60);
-    assert_eq!(station.played.len(), 1);
-}
-
-#[test]
-fn latency_does_not_shift_the_clock_at_each_takeover() {
-    let (mut one, mut other, mut now) = (PlayoutClock::default(), PlayoutClock::default(), Duration::ZERO);
-    one.set_lead(now, 0);
-    for _ in 0..20 {
-        let lead_us = one.lead_us(now).unwrap();
-        now += Duration::from_millis(100);
-        other.follow(now, lead_us);
-        std::mem::swap(&mut one, &mut other);
-    }
-    assert_eq!(one.lead_us(Duration::ZERO), Some(0));
-}
-
-#[test]
-fn another_node_corrects_only_a_lead_that_is_far_too_high() {
-    let limited = |other_us| {
-        let mut clock = PlayoutClock::default();
-        clock.follow(Duration::ZERO, 0);
-        clock.limit_lead(Duration::ZERO, other_us);
-        clock.lead_us(Duration::ZERO).unwrap()
-    };
-    assert_eq!([2_000_000, -200_000, -6_000_000].map(limited), [0, 0, -5_700_000]);
-}
-
-#[test]
 fn long_first_frame_after_late_headers_starts_the_clock() {
     let (mut regulator, mut clock) = (Regulator::new(SourceKind::Live), PlayoutClock::default());
     regulator.go_on_air();
@@ -406,17 +320,6 @@ fn long_first_frame_after_late_headers_starts_the_clock() {
         regulator.push(now, numbered.clone(), BUFFER);
         assert_eq!(regulator.step(now, &mut clock, BUFFER), Some(Step::Play(vec![numbered])));
     }
-}
-
-#[test]
-fn source_that_sends_in_large_chunks_loses_nothing() {
-    let mut station = Station::new(SourceKind::Live, 25);
-    (station.regulator, station.clock) = (Regulator::new(SourceKind::Live), PlayoutClock::default());
-    station.regulator.go_on_air();
-    for _ in 0..30 {
-        station.stall(10);
-    }
-    assert_eq!((station.played.len(), station.unplayed_s(), station.filled), (1, 0, Duration::ZERO));
 }
 
 #[test]
@@ -456,16 +359,6 @@ fn streams_that_have_waited_for_a_new_log_add_no_delay() {
 }
 
 #[test]
-fn encoder_after_an_uploaded_file_becomes_live() {
-    let mut station = Station::new(SourceKind::Live, 25);
-    station.clock.set_lead(station.now, 12_000_000);
-    station.regulator = Regulator::new(SourceKind::Live);
-    station.regulator.go_on_air();
-    station.live(40);
-    assert_eq!(station.unplayed_s(), 0);
-}
-
-#[test]
 fn headers_that_were_dropped_with_a_backlog_are_spliced_in() {
     let mut station = Station::new(SourceKind::Live, 25);
     station.now += Duration::from_secs(12);
@@ -480,27 +373,6 @@ fn headers_that_were_dropped_with_a_backlog_are_spliced_in() {
 }
 
 #[test]
-fn clock_that_is_200_ppm_off_adds_no_memory_or_delay_in_a_month() {
-    for period_us in [499_900, 500_100] {
-        let mut station = Station::new(SourceKind::Live, 500);
-        while station.now < Duration::from_secs(31 * 86_400) {
-            station.now += Duration::from_micros(period_us);
-            station.send(1);
-            assert!((-1_000..=500).contains(&station.lead_ms()), "{} ms at {:?}", station.lead_ms(), station.now);
-            assert!(station.unplayed_s() <= 2, "at {:?}", station.now);
-        }
-        assert!(station.played.len() < 31 * 24 * 2, "{} skips", station.played.len());
-    }
-}
-
-#[test]
-fn subscriber_is_not_sent_audio_for_time_that_it_has_played() {
-    assert_eq!(missing_after_fork(25_000_000, 0, -300_000), Some(Duration::from_millis(300)));
-    assert_eq!(missing_after_fork(25_000_000, 0, -25_000_000), None, "the subscriber has played nothing");
-    assert_eq!(missing_after_fork(0, -3_000_000, 0), None, "this log is behind");
-}
-
-#[test]
 fn first_title_after_a_late_start_precedes_the_backlog() {
     let mut station = Station::new(SourceKind::Live, 25);
     station.regulator = Regulator::new(SourceKind::Live);
@@ -511,4 +383,33 @@ fn first_title_after_a_late_start_precedes_the_backlog() {
     station.regulator.go_on_air();
     let Some(Step::Play(items)) = station.regulator.flush().pop() else { panic!("nothing is played") };
     assert_eq!((items.first(), items.last()), (titles.first(), titles.last()));
+}
+
+#[test]
+fn returning_sender_skips_the_frames_that_another_node_has_played() {
+    let mut station = Station::new(SourceKind::LiveSender, 25);
+    let played = station.sent;
+    station.sent -= 8;
+    station.regulator.cover();
+    station.now += Duration::from_secs(1);
+    station.live(2);
+    station.regulator.skip_played(played);
+    station.regulator.go_on_air();
+    station.live(1);
+    assert_eq!((station.played.len(), station.played[0].end), (1, station.sent));
+}
+
+#[test]
+fn pictures_before_the_first_key_frame_do_not_shorten_a_gap() {
+    let mut station = Station::new(SourceKind::Live, 500);
+    station.regulator.cover();
+    station.now += Duration::from_secs(2);
+    for kind in [FrameKind::Continue, FrameKind::Continue, FrameKind::Join, FrameKind::Continue] {
+        station.now += station.frame;
+        let item = StreamItem::Cut(Cut { kind, duration_us: 500_000, data: Bytes::new() });
+        station.regulator.push(station.now, NumberedItem { next: 1, item }, BUFFER);
+    }
+    station.regulator.go_on_air();
+    station.send(0);
+    assert_eq!((station.filled, station.lead_ms()), (Duration::from_secs(3), 0));
 }
