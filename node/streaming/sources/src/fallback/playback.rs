@@ -149,7 +149,7 @@ async fn play(
 ) -> EndReason {
     let begun = async {
         let held = takeover.claim(claims, live, &origin).await?;
-        let mut writer = Writer::start(claims, live, handle, origin.clone(), held).await;
+        let mut writer = Writer::start(claims, live, handle, origin.clone(), held, false).await;
         begin(ctx, live, &mut writer, &mut choice).await;
         Ok::<_, ClaimError>(writer)
     };

@@ -22,6 +22,13 @@ pub trait PeerQueries: Send + Sync + 'static {
     /// Asks the holder of a mount's claim about its source.
     async fn query_holder(&self, node: NodeId, live: &LiveMount) -> HolderResponse;
     /// Makes the other nodes reject frames of earlier epochs, and fetches any such frames that this node lacks. `claim`
-    /// is the new claim's epoch and source. `former` is the previous holder, which may be dead.
-    async fn fetch_tail(&self, live: &Arc<LiveMount>, claim: (u64, &Origin), former: Option<NodeId>) -> Tail;
+    /// is the new claim's epoch and source. `former` is the previous holder, which may be dead. `is_lossless` means
+    /// that a sender resumes where the log ends.
+    async fn fetch_tail(
+        &self,
+        live: &Arc<LiveMount>,
+        claim: (u64, &Origin),
+        former: Option<NodeId>,
+        is_lossless: bool,
+    ) -> Tail;
 }

@@ -104,7 +104,7 @@ impl Pump {
     ) -> Self {
         let mut output = Output::new(live.clone(), kind);
         if let Some((handle, held)) = on_air {
-            output.attach(Writer::start(&claims, &live, handle, origin.clone(), held).await);
+            output.attach(Writer::start(&claims, &live, handle, origin.clone(), held, origin.sender.is_some()).await);
             // Discard the stored title. Otherwise it would replace newer titles when this source returns after a stall.
             let _stale = live.slot().take_title(&origin.dj);
             output.regulator().go_on_air();
@@ -341,7 +341,7 @@ impl Pump {
         }
         self.append(cuts);
         self.drain_conversion().await;
-        if !self.is_on_air() && !self.output.regulator().is_covered() {
+        if !self.is_on_air() && !self.output.is_covered() {
             // Try to go on air now, because a short file may end before its source has claimed the mount.
             self.try_to_return(&self.ctx().raft.catalog()).await;
         }

@@ -72,15 +72,16 @@ fn title_frame(splicer: &mut Splicer, origin: &Origin, title: &Title) -> Frame {
 
 impl Writer {
     /// Creates a writer, after fetching from other nodes the last frames of earlier epochs. Call [`Writer::begin`] to
-    /// start the new epoch.
+    /// start the new epoch. `is_lossless` means that a sender resumes where the log ends.
     pub async fn start(
         claims: &Claims,
         live: &Arc<LiveMount>,
         handle: SourceHandle,
         origin: Origin,
         held: HeldClaim,
+        is_lossless: bool,
     ) -> Self {
-        let tail = claims.elsewhere().fetch_tail(live, (held.epoch, &origin), held.previous_holder).await;
+        let tail = claims.elsewhere().fetch_tail(live, (held.epoch, &origin), held.previous_holder, is_lossless).await;
         // A sender that reconnects to the same node has found no node with a longer log.
         let has_moved_here =
             origin.sender.is_some_and(|sender| sender.turn > 0) && held.previous_holder != Some(origin.node);

@@ -18,7 +18,7 @@ use autoradio_placement::{
 };
 use autoradio_proto::peer::{HeadReply, HeadRequest};
 use autoradio_runtime::backoff::Backoff;
-use autoradio_runtime::watched::WatchExt;
+use autoradio_runtime::watched::{WatchExt, WatchReceiverExt};
 use futures_util::future::{join_all, select_ok};
 use tokio::{
     sync::watch,
@@ -64,12 +64,18 @@ impl PeerQueries for Replication {
         }
     }
 
-    async fn fetch_tail(&self, live: &Arc<LiveMount>, (epoch, origin): (u64, &Origin), former: Option<NodeId>) -> Tail {
+    async fn fetch_tail(
+        &self,
+        live: &Arc<LiveMount>,
+        (epoch, origin): (u64, &Origin),
+        former: Option<NodeId>,
+        is_lossless: bool,
+    ) -> Tail {
         let (ctx, ends, has_forked) = (&self.ctx, LogEnds::default(), CancellationToken::new());
         let sender = origin.sender.map(|sender| sender.id);
         let request = HeadRequest { epoch, priority: Some(origin.priority), sender, ..request(live) };
         let fetched = async {
-            find_ends(ctx, live, (&request, former), &ends).await;
+            find_ends(ctx, live, (&request, former), is_lossless, &ends).await;
             let Some((end, node)) = longest(&ends) else { return };
             let limit = ctx.deadline(live).at(ctx.peers.round_trip(node)).timeout();
             let _is_checked_below = has_forked.run_until_cancelled(timeout(limit, until_fetched(live, end))).await;
@@ -145,7 +151,13 @@ fn is_refused(status: &tonic::Status) -> bool {
 
 /// Asks all other nodes where their logs end. The request also ends the epoch of `former`, the node that held the claim
 /// before.
-async fn find_ends(ctx: &Context, live: &LiveMount, (request, former): (&HeadRequest, Option<NodeId>), ends: &LogEnds) {
+async fn find_ends(
+    ctx: &Context,
+    live: &LiveMount,
+    (request, former): (&HeadRequest, Option<NodeId>),
+    is_lossless: bool,
+    ends: &LogEnds,
+) {
     let (view, began, former_has_stopped) = (&ctx.view.now(), Instant::now(), &CancellationToken::new());
     let deadline = ctx.deadline(live);
     let former = former.filter(|node| *node != view.me && view.catalog.members.contains_key(node));
@@ -174,12 +186,17 @@ async fn find_ends(ctx: &Context, live: &LiveMount, (request, former): (&HeadReq
             }
             return;
         }
-        // A late report may be the first sign of a partition. Only a sender is worth the longer wait, because it is lossless.
-        let is_suspect = request.sender.is_none() && !has_fresh_report(view, node);
-        let limit = if is_suspect { request_time(round_trip) } else { deadline.at(round_trip).timeout() };
-        let Some(reply) = head_with_retries(ctx, node, request, limit).await else {
-            return;
+        // A late report may be the first sign of a partition. Only a lossless stream is worth the longer wait.
+        let is_suspect = async {
+            sleep(request_time(round_trip)).await;
+            !is_lossless && ctx.view.watch().until(|view| !has_fresh_report(view, node)).await.is_ok()
         };
+        let reply = tokio::select! {
+            biased;
+            reply = head_with_retries(ctx, node, request, deadline.at(round_trip).timeout()) => reply,
+            true = is_suspect => None,
+        };
+        let Some(reply) = reply else { return };
         let has_log = reply.newest.is_some();
         note(node, reply);
         // An unresponsive holder may keep feeding `node` until it learns of the claim, so query `node` again.

@@ -302,6 +302,7 @@ impl Pump {
         if self.intake.idle(self.now()) < SENDING_WITHIN {
             self.queue_stored_title();
         }
+        self.skip_played();
         let is_due = self.standby.as_ref().is_some_and(|standby| standby.is_due(self.now()));
         if !is_due || !self.output.regulator().is_ready(self.live.playout().now()) {
             return;
@@ -343,6 +344,12 @@ impl Pump {
         self.output.regulator().cover();
     }
 
+    /// Drops the frames that a sender has resent because its previous connection ended before they were reported.
+    fn skip_played(&mut self) {
+        let played = self.origin.sender.and_then(|sender| self.live.with_log(|log| log.progress_of(sender.id)));
+        played.inspect(|played| self.output.regulator().skip_played(played.next));
+    }
+
     /// Queues a title that arrived while the source was off air, so that it keeps its place among the frames.
     fn queue_stored_title(&mut self) {
         self.live.slot().take_title(&self.origin.dj).inspect(|title| self.set_title(title));
@@ -351,7 +358,8 @@ impl Pump {
     /// Claims the mount and its source slot, and fetches the end of the log.
     pub(super) async fn take_mount(&self, urgency: Urgency) -> Result<Writer, ClaimError> {
         let (handle, held) = seize(&self.claims, &self.live, (&self.origin, &self.control), urgency).await?;
-        Ok(Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held).await)
+        let is_lossless = self.origin.sender.is_some() && !self.output.is_covered();
+        Ok(Writer::start(&self.claims, &self.live, handle, self.origin.clone(), held, is_lossless).await)
     }
 
     /// Puts the waiting source on air with `writer`, replacing the audio that the mount has played meanwhile.
@@ -362,6 +370,7 @@ impl Pump {
             writer.begin(&self.origin.content_type, self.output.regulator().may_resend());
         }
         writer.handle().set_codec(self.output.stream().codec.clone());
+        self.skip_played();
         self.queue_stored_title();
         if let Some(title) = self.output.opening_title() {
             writer.defer_title(title);

@@ -77,6 +77,10 @@ impl Output {
         self.writer.is_some() && self.has_played
     }
 
+    pub(super) fn is_covered(&self) -> bool {
+        self.regulator.is_covered()
+    }
+
     pub(super) fn is_video(&self) -> bool {
         self.video_check.is_video()
     }
