@@ -50,8 +50,12 @@ impl Show {
 
     /// Waits until the recording has no gap, and all of its spans meet a condition. Returns the spans.
     fn wait_for(&self, cluster: &Cluster, what: &str, holds: impl Fn(&Value) -> bool) -> Vec<Value> {
+        let mut previous = Value::Null;
         let spans = || {
             let listing = self.list(cluster, 1);
+            if std::mem::replace(&mut previous, listing.clone()) != listing {
+                println!("{what}: {listing}");
+            }
             let spans = listing["spans"].as_array()?.clone();
             (!spans.is_empty() && listing["gaps"].as_array()?.is_empty() && spans.iter().all(&holds)).then_some(spans)
         };
