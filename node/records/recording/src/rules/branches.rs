@@ -18,11 +18,12 @@ pub(super) fn drop_resent(runs: Vec<Run>, lineage: &Lineage) -> Vec<Run> {
     let (mut kept, mut dropped_ms) = (Vec::<Run>::new(), 0);
     let mut dropped = None::<Run>;
     for mut run in runs.into_iter().rev() {
-        // A sender resends only its current stream, which has begun after this run.
-        let has_ended = dropped.as_ref().is_some_and(|next| next.resends_nothing() && next.continues_epoch_of(&run));
         let soon = kept.iter().rev().take_while(|next| next.start_ms <= run.end_ms + resumes_within_ms);
-        let later = Vec::from_iter(soon.filter(|next| next.epoch > run.epoch && run.may_share_source(next)));
-        let is_resent = !has_ended && later.first().is_some_and(|next| next.may_resend(&run));
+        let mut later = Vec::from_iter(soon.filter(|next| next.epoch > run.epoch && run.may_share_source(next)));
+        // A sender resends only its current stream, so the start of a new one counts even if it was dropped.
+        later.extend(dropped.iter().filter(|next| next.resends_nothing() && next.continues_epoch_of(&run)));
+        later.sort_by_key(|next| next.epoch);
+        let is_resent = later.first().is_some_and(|next| next.may_resend(&run));
         let (lost, lost_ms) = if is_resent { resent_end(&run, &later, lineage) } else { (0, 0) };
         if dropped_ms + lost_ms <= run.resent_ms_max() {
             if run.first_seq + lost > run.last_seq {
@@ -51,11 +52,10 @@ fn resent_end(run: &Run, later: &[&Run], lineage: &Lineage) -> (u64, u64) {
     let (resumed, returned) = later.split_at(later.iter().take_while(|next| !next.resends_nothing()).count());
     let (lost, lost_ms) = end_without(resumed);
     let is_whole = resumed.iter().map(|next| next.end_ms - next.start_ms).sum::<u64>() >= lost_ms;
-    if is_whole && !returned.iter().any(|next| next.continues_epoch_of(run)) {
-        (lost, lost_ms)
-    } else {
-        end_without(later)
-    }
+    // The resent frames would lose to a run that continues this one at about the same time.
+    let competes =
+        |next: &&Run| next.continues_epoch_of(run) && resumed.iter().any(|it| next.start_ms < it.end_ms + GAP_MS);
+    if is_whole && !returned.iter().any(competes) { (lost, lost_ms) } else { end_without(later) }
 }
 
 /// Whether `one` is preferred to `other`: the higher rank, and then the senior branch. `None` if they do not compete.

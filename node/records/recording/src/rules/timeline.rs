@@ -390,4 +390,12 @@ pub(crate) mod tests {
         let files = [ranked(file(1, 5, (0, 101), 0), 0), branch(7, (5, 101), 103, 2, 0), resent];
         assert_eq!(seconds(&files), [(5, 0, 102), (9, 103, 112)]);
     }
+
+    #[test]
+    fn resent_end_is_kept_although_the_next_stream_continues_the_former_branch() {
+        let mut resent = branch(7, (5, 99), 99, 3, 0);
+        resent.file.source.as_mut().unwrap().resends = true;
+        let files = [ranked(file(1, 5, (0, 101), 0), 0), resent, branch(8, (5, 101), 111, 9, 0)];
+        assert_eq!(seconds(&files), [(5, 0, 100), (7, 99, 102), (8, 111, 120)]);
+    }
 }
