@@ -97,8 +97,12 @@ impl VideoPause {
         self.peak.audio_ms = self.peak.audio_ms.max(audio_ms);
         self.peak.video_ms = self.peak.video_ms.max(lags.video_ms);
         self.peak.is_audio_stalled |= lags.is_audio_stalled;
-        if now_ms >= self.next_review_ms {
-            self.next_review_ms = now_ms + millis(REVIEW_INTERVAL);
+        let Some(overdue_ms) = now_ms.checked_sub(self.next_review_ms) else { return };
+        self.next_review_ms = now_ms + millis(REVIEW_INTERVAL);
+        if overdue_ms > millis(REVIEW_INTERVAL) {
+            // This process was suspended. Its backlog arrives during the next interval, and must not count as growth.
+            self.lag_ms = u32::MAX;
+        } else {
             self.review(now_ms);
         }
     }
@@ -216,5 +220,14 @@ mod tests {
         assert_eq!(beside(copy(2, false, 0, true)), (500, true));
         assert_eq!(beside(copy(2, false, 900, false)), (900, true));
         assert_eq!(beside(copy(2, false, 900, true)), (900, false));
+    }
+
+    #[test]
+    fn backlog_after_a_suspension_causes_no_pause() {
+        let mut pause = VideoPause::default();
+        for (now_ms, lag_ms) in [(0, 0), (18_000, 15_000), (18_200, 16_000), (19_000, 0), (20_000, 0)] {
+            pause.record(now_ms, lags(lag_ms, lag_ms));
+        }
+        assert!(!pause.is_paused());
     }
 }
