@@ -96,7 +96,7 @@ fn on_tick(ctx: &Context, due: &mut BTreeMap<MountName, SealSchedule>, now: Inst
         if next.at <= now || (next.is_starved && has_listeners && live.newest() != next.newest) {
             let (newest, interval) = (live.newest(), LatencyProfile::of(mount).write_interval);
             live.feeds().seal(interval);
-            live.playout().with_listener_clock(|listeners, log, _| listeners.note_sent(log));
+            live.playout().with_listener_clock(|listeners, log, now| listeners.note_sent(log, now));
             should_notify |= live.feeds().listeners() > 0;
             // The first frames after an outage may not last for a whole interval, and the rest follows within a round trip.
             let is_refilling =

@@ -21,6 +21,8 @@ pub struct ListenerClock {
     unsent_us: i64,
     /// The log's clock when audio was last sent.
     sent: PlayoutClock,
+    /// The lead that the unsent audio gives to listeners who have run dry, in microseconds.
+    refilled_lead_us: i64,
 }
 
 impl ListenerClock {
@@ -35,6 +37,7 @@ impl ListenerClock {
         let advanced_us = log.lead_us(now).zip(self.sent.lead_us(now)).map_or(0, |(new, old)| new.saturating_sub(old));
         let dry_lead_us = self.unsent_us.min(advanced_us.max(0)).saturating_sub(micros(buffer));
         self.unsent_us = self.unsent_us.saturating_add(audio_us);
+        self.refilled_lead_us = dry_lead_us.saturating_add(audio_us);
         if log.lead_us(now).is_some_and(|lead_us| lead_us < dry_lead_us) {
             self.diverge(log, now);
         }
@@ -46,8 +49,11 @@ impl ListenerClock {
         own.advance(now, audio_us);
     }
 
-    /// Records that all audio so far has been passed to the listeners.
-    pub fn note_sent(&mut self, log: PlayoutClock) {
+    /// Records that all audio so far has been passed to the listeners. They have played none of it while it waited.
+    pub fn note_sent(&mut self, log: PlayoutClock, now: Duration) {
+        if let Some((own, _)) = self.diverged.as_mut().filter(|_| self.unsent_us > 0) {
+            own.raise_lead(now, self.refilled_lead_us);
+        }
         (self.unsent_us, self.sent) = (0, log);
     }
 
@@ -66,6 +72,7 @@ impl ListenerClock {
     pub fn skip(&mut self, audio: Duration) {
         self.diverged.iter_mut().for_each(|(own, _)| own.shift(-micros(audio)));
         self.unsent_us = self.unsent_us.saturating_sub(micros(audio)).max(0);
+        self.refilled_lead_us = self.refilled_lead_us.saturating_sub(micros(audio));
     }
 
     /// The listeners' lead in microseconds, which the node sends when it subscribes. A large difference is left out,
@@ -151,11 +158,11 @@ mod tests {
     fn backlog_that_was_not_sent_before_a_pause_is_skipped_too() {
         let surplus_after_pause = |was_sent: bool| {
             let (mut listeners, woke) = (ListenerClock::default(), NOW + Duration::from_secs(4));
-            listeners.note_sent(clock(-4_000_000));
+            listeners.note_sent(clock(-4_000_000), NOW);
             listeners.advance(clock(-4_000_000), NOW, 4_000_000, BUFFER.max);
             let mut log = clock(0);
             if was_sent {
-                listeners.note_sent(log);
+                listeners.note_sent(log, NOW);
             }
             listeners.advance(log, woke, 4_000_000, BUFFER.max);
             log.advance(woke, 4_000_000);
@@ -167,7 +174,7 @@ mod tests {
     #[test]
     fn initial_burst_of_a_source_is_not_skipped() {
         let mut listeners = ListenerClock::default();
-        listeners.note_sent(clock(0));
+        listeners.note_sent(clock(0), NOW);
         (0..12).for_each(|_| listeners.advance(clock(0), NOW, 1_000_000, BUFFER.max));
         assert_eq!(listeners.surplus(clock(0), NOW), None);
     }
@@ -179,8 +186,17 @@ mod tests {
         for now in (1..100_000).map(|seconds| NOW + Duration::from_secs(seconds)) {
             listeners.advance(log, now, 1_000_200, BUFFER.max);
             log.set_lead(now, 0);
-            listeners.note_sent(log);
+            listeners.note_sent(log, now);
             assert_eq!(listeners.surplus(log, now), None);
         }
+    }
+
+    #[test]
+    fn time_in_which_audio_was_held_back_counts_as_dry() {
+        let (mut listeners, sent) = (ListenerClock::default(), NOW + Duration::from_secs(2));
+        listeners.advance(clock(-6_000_000), NOW, 6_000_000, BUFFER.max);
+        assert_eq!(listeners.surplus(clock(0), sent), None);
+        listeners.note_sent(clock(0), sent);
+        assert_eq!(listeners.surplus(clock(0), sent), Some(Duration::from_secs(3)));
     }
 }
