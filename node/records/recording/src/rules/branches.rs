@@ -52,9 +52,12 @@ fn resent_end(run: &Run, later: &[&Run], lineage: &Lineage) -> (u64, u64) {
     let (resumed, returned) = later.split_at(later.iter().take_while(|next| !next.resends_nothing()).count());
     let (lost, lost_ms) = end_without(resumed);
     let is_whole = resumed.iter().map(|next| next.end_ms - next.start_ms).sum::<u64>() >= lost_ms;
-    // The resent frames would lose to a run that continues this one at about the same time.
-    let competes =
-        |next: &&Run| next.continues_epoch_of(run) && resumed.iter().any(|it| next.start_ms < it.end_ms + GAP_MS);
+    // The resent frames would lose to a run that continues this one at about the same time. A long end may have
+    // been on air beside another sender of equal rank.
+    let competes = |next: &&Run| {
+        next.continues_epoch_of(run)
+            && (lost_ms > GAP_MS || resumed.iter().any(|it| next.start_ms < it.end_ms + GAP_MS))
+    };
     if is_whole && !returned.iter().any(competes) { (lost, lost_ms) } else { end_without(later) }
 }
 

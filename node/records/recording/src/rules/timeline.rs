@@ -398,4 +398,12 @@ pub(crate) mod tests {
         let files = [ranked(file(1, 5, (0, 101), 0), 0), resent, branch(8, (5, 101), 111, 9, 0)];
         assert_eq!(seconds(&files), [(5, 0, 100), (7, 99, 102), (8, 111, 120)]);
     }
+
+    #[test]
+    fn sender_on_the_other_side_does_not_replace_a_show_that_continues_after_a_pause() {
+        let mut rival = branch(7, (5, 99), 100, 25, 0);
+        rival.file.source.as_mut().unwrap().resends = true;
+        let files = [ranked(file(1, 5, (0, 124), 0), 0), rival, branch(9, (5, 124), 130, 9, 0)];
+        assert_eq!(seconds(&files), [(5, 0, 125), (9, 130, 139)]);
+    }
 }
