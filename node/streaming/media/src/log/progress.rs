@@ -59,8 +59,9 @@ impl MountLog {
     /// Returns the sender's progress as of its newest frame that is still in the log.
     #[must_use]
     pub fn progress_of(&self, sender: u64) -> Option<Progress> {
-        // A standby sender calls this for each frame, and normally has no mark.
-        self.progress.iter().rfind(|mark| mark.sender == sender)?;
+        // A standby sender calls this for each frame, and normally has no epoch in the log.
+        let oldest = self.oldest()?;
+        self.progress.iter().rfind(|mark| mark.sender == sender && mark.position.epoch >= oldest.epoch)?;
         self.frames.iter().rev().filter_map(|frame| self.progress_at(frame.position)).find(|at| at.sender == sender)
     }
 }
