@@ -65,7 +65,7 @@ impl Lags {
 pub(super) struct VideoPause {
     state: State,
     peak: Lags,
-    next_review_ms: u64,
+    next_review_ms: Option<u64>,
     lag_ms: u32,
     pause_ms: u64,
     resumed_ms: u64,
@@ -97,8 +97,8 @@ impl VideoPause {
         self.peak.audio_ms = self.peak.audio_ms.max(audio_ms);
         self.peak.video_ms = self.peak.video_ms.max(lags.video_ms);
         self.peak.is_audio_stalled |= lags.is_audio_stalled;
-        let Some(overdue_ms) = now_ms.checked_sub(self.next_review_ms) else { return };
-        self.next_review_ms = now_ms + millis(REVIEW_INTERVAL);
+        let Some(overdue_ms) = now_ms.checked_sub(self.next_review_ms.unwrap_or(now_ms)) else { return };
+        self.next_review_ms = Some(now_ms + millis(REVIEW_INTERVAL));
         if overdue_ms > millis(REVIEW_INTERVAL) {
             // This process was suspended. Its backlog arrives during the next interval, and must not count as growth.
             self.lag_ms = u32::MAX;
