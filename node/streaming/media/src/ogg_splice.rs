@@ -104,6 +104,10 @@ impl OggSplice {
         self.needs_chain = true;
     }
 
+    pub(crate) fn needs_chain(&self) -> bool {
+        self.needs_chain
+    }
+
     /// If a new logical stream must begin, returns the last page of the current stream and the headers of the new one.
     fn retitle(&mut self) -> Option<Vec<Cut>> {
         let forced = std::mem::take(&mut self.needs_chain).then(|| self.title.clone());

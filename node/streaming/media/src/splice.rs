@@ -95,7 +95,11 @@ impl Splicer {
     /// fallback. As in a new epoch, the next frames must start with their headers and a join point. `title` is the
     /// current title.
     pub fn restart(&mut self, content_type: &str, log: &MountLog, title: Option<&Title>) {
-        self.codec = Self::new(self.epoch, content_type, log).codec;
+        let before = std::mem::replace(&mut self.codec, Self::new(self.epoch, content_type, log).codec);
+        // Logs that have forked can enter a merge epoch only at its new chain.
+        if matches!(before, Codec::Ogg(splice) if splice.needs_chain()) {
+            self.force_chain();
+        }
         if let (Codec::Ogg(splice), Some(title)) = (&mut self.codec, title) {
             splice.set_title(title);
         }

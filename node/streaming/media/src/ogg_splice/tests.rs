@@ -57,6 +57,18 @@ fn a_title_within_an_epoch_begins_a_chain_and_the_same_one_does_not() {
     assert_eq!(kinds, [true, false, false, false, false, false, true, false, false]);
 }
 
+#[test]
+fn forced_chain_survives_a_skip_before_its_first_page() {
+    let mut log = log();
+    epoch(&mut log, &opus(7, "a", 2), 0);
+    let mut splicer = Splicer::new(2, MIME, &log);
+    splicer.force_chain();
+    splicer.restart(MIME, &log, None);
+    let frames = Parser::new(MIME).push(&opus(7, "a", 2)).into_iter().flat_map(|cut| splicer.push(cut));
+    let kinds: Vec<_> = frames.map(|frame| frame.kind).take(3).collect();
+    assert_eq!(kinds, [FrameKind::Continue, FrameKind::Header, FrameKind::Join]);
+}
+
 /// With a long first page, VLC is silent for a second after each title.
 #[test]
 fn the_first_page_after_a_title_is_short_and_no_packet_is_lost() {
