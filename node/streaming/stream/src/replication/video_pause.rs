@@ -66,7 +66,8 @@ pub(super) struct VideoPause {
     state: State,
     peak: Lags,
     next_review_ms: Option<u64>,
-    lag_ms: u32,
+    /// The audio's lag at the last review. `None` at first and after a suspension, when a backlog would look like growth.
+    lag_ms: Option<u32>,
     pause_ms: u64,
     resumed_ms: u64,
 }
@@ -100,8 +101,7 @@ impl VideoPause {
         let Some(overdue_ms) = now_ms.checked_sub(self.next_review_ms.unwrap_or(now_ms)) else { return };
         self.next_review_ms = Some(now_ms + millis(REVIEW_INTERVAL));
         if overdue_ms > millis(REVIEW_INTERVAL) {
-            // This process was suspended. Its backlog arrives during the next interval, and must not count as growth.
-            self.lag_ms = u32::MAX;
+            self.lag_ms = None;
         } else {
             self.review(now_ms);
         }
@@ -109,7 +109,7 @@ impl VideoPause {
 
     fn review(&mut self, now_ms: u64) {
         let Lags { audio_ms: lag_ms, video_ms, is_audio_stalled, .. } = std::mem::take(&mut self.peak);
-        let (before_ms, has_caught_up) = (std::mem::replace(&mut self.lag_ms, lag_ms), lag_ms < CAUGHT_UP_MS);
+        let (before_ms, has_caught_up) = (self.lag_ms.replace(lag_ms).unwrap_or(lag_ms), lag_ms < CAUGHT_UP_MS);
         if self.is_paused() {
             self.resumed_ms = now_ms;
         }
@@ -160,6 +160,13 @@ mod tests {
     fn backlog_of_an_outage_causes_no_pause() {
         let mut pause = VideoPause::default();
         (0..).zip([0, 12_000, 0]).for_each(|(step, lag_ms)| pause.record(step * 1_000, lags(lag_ms, lag_ms)));
+        assert!(!pause.is_paused());
+    }
+
+    #[test]
+    fn rest_of_a_backlog_causes_no_pause_at_a_new_upstream() {
+        let mut pause = VideoPause::default();
+        pause.record(0, lags(800, 5_000));
         assert!(!pause.is_paused());
     }
 
