@@ -30,10 +30,9 @@ use crate::{
     logs::{LiveMount, PeerQueries},
 };
 
-/// How many times a claim is attempted when it conflicts with other claims on the mount.
-const CLAIM_ATTEMPTS: usize = 3;
-/// The same limit if those claims have a lower rank. Fallbacks that replace each other must not make an encoder give up.
-const OUTRANKING_ATTEMPTS: usize = 10;
+/// How many times a claim is attempted while the mount's claim keeps changing. Fallbacks that replace each other must not
+/// make an encoder give up.
+const CLAIM_ATTEMPTS: usize = 10;
 /// The time after which the claim of a sender that has moved here from another node becomes provisional. It is short
 /// because the sender must be on air before the fallback starts, and because there is no competing claim. On a LAN, the
 /// claim is stored within this time.
@@ -131,7 +130,7 @@ pub async fn claim_if(
     may_replace: impl Fn(&Claim) -> bool,
 ) -> Result<HeldClaim, ClaimError> {
     let (raft, mount) = (&claims.context().raft, live.name());
-    for attempt in 0..OUTRANKING_ATTEMPTS {
+    for _ in 0..CLAIM_ATTEMPTS {
         if raft.has_majority() {
             raft.claims().trust_store();
         }
@@ -139,8 +138,7 @@ pub async fn claim_if(
         // expired.
         let stored = raft.claims().stored().origins.get(mount).map_or(0, |claim| claim.epoch);
         let present = raft.catalog().origins.get(mount).cloned();
-        let may_try = attempt < CLAIM_ATTEMPTS || present.as_ref().is_none_or(|it| it.origin.rank() < origin.rank());
-        if !may_try || present.as_ref().is_some_and(|present| !may_replace(present)) {
+        if present.as_ref().is_some_and(|present| !may_replace(present)) {
             break;
         }
         match decision(claims, live, present.as_ref(), (origin, urgency)).await {
