@@ -7,7 +7,7 @@ use autoradio_machine::{Catalog, Mount, MountName, NodeId, Origin};
 use autoradio_media::{MountLog, playout::PlayerBuffer};
 use autoradio_placement::{
     ClusterView,
-    deadline::{Deadline, FRAME_INTERVAL_MAX},
+    deadline::{Deadline, FRAME_INTERVAL_MAX, request_time},
     eligibility::can_supply,
     fallback,
 };
@@ -88,6 +88,17 @@ impl Cause {
     }
 }
 
+/// Whether a source has had no time to fill the gap before its epoch. One that sends nothing gets only one request's time,
+/// because the listeners are already running dry when this matters.
+fn is_new(held_for: Duration, idle: Duration, is_sender: bool, deadline: Deadline) -> bool {
+    let start_time = match idle >= held_for {
+        _ if is_sender => NEW_SENDER_TIME,
+        true => request_time(deadline.round_trip),
+        false => deadline.dead_holder_time(),
+    };
+    held_for < start_time
+}
+
 /// A mount that may need its fallback.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Vacancy {
@@ -125,10 +136,11 @@ impl Vacancy {
         let deficit = current.and_then(|live| live.playout().deficit());
         let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
         let deadline = Deadline::new(buffer.min, deficit.unwrap_or_default(), ctx.peers.longest_round_trip());
-        let start_time = if is_sender { NEW_SENDER_TIME } else { deadline.dead_holder_time() };
         let cause = match (source, catalog.origins.get(name)) {
-            // The source is still claiming the mount, or is so new that it has had no time to fill the preceding gap.
-            (Some(source), _) if source.epoch == 0 || source.held_for < start_time => return None,
+            // A source without an epoch is still claiming the mount.
+            (Some(source), _) if source.epoch == 0 || is_new(source.held_for, source.idle, is_sender, deadline) => {
+                return None;
+            }
             (Some(source), _) if source.is_dead_air => Cause::DeadAir,
             // Never treat FLAC as stalled. A silent FLAC stream sends almost no data, so it looks the same as a stalled
             // stream.
@@ -223,6 +235,15 @@ mod tests {
     #[test]
     fn fallback_after_does_not_delay_a_fallback_that_was_playing() {
         assert_eq!(limits_ms(Some(60_000), 5_000), [60_000, 60_000, 59_400, 1_200, 0]);
+    }
+
+    #[test]
+    fn new_encoder_that_sends_nothing_delays_the_fallback_by_one_request() {
+        let deadline = Deadline::new(ms(5_000), ms(4_000), ms(0));
+        let is_new_at = |held_ms, idle_ms, is_sender| is_new(ms(held_ms), ms(idle_ms), is_sender, deadline);
+        assert_eq!([200, 400].map(|held_ms| is_new_at(held_ms, 900, false)), [true, false]);
+        assert_eq!([400, 700].map(|held_ms| is_new_at(held_ms, 100, false)), [true, false]);
+        assert!(is_new_at(1_000, 1_000, true));
     }
 
     #[test]
