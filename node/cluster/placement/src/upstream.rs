@@ -3,12 +3,13 @@
 //!
 //! It decides from load reports alone, so a mount without a source causes no traffic.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::{MountName, NodeId};
 
 use crate::{
     ClusterView,
+    deadline::{Deadline, request_time},
     eligibility::{can_supply, has_fresh_report, is_alive, is_reached},
     followers::upstreams,
     lag::{self, LagDetector, LogPosition},
@@ -40,6 +41,8 @@ const STALL_STRIKES: u32 = 5;
 pub enum Failure {
     /// The upstream rejected the subscription, or ended it.
     Ended,
+    /// The upstream lacks the next frames.
+    LacksFrames,
     /// The upstream did not respond in time.
     TimedOut,
     /// The upstream sends nothing or sends more slowly than real time, while other nodes have newer frames.
@@ -71,6 +74,17 @@ impl CopyState<'_> {
     }
 }
 
+/// Whether to leave an `upstream` that lacks the next frames, as it does if it joined their epoch later than this node.
+/// The origin has those frames, so it must be reachable. The listeners must also outlast a stall of the next upstream.
+#[must_use]
+pub fn can_avoid_hole(view: &ClusterView, mount: &MountName, upstream: NodeId, deadline: Deadline) -> bool {
+    let origin = view.catalog.origins.get(mount).map(|claim| claim.origin.node);
+    let is_usable =
+        |node| ![upstream, view.me].contains(&node) && has_fresh_report(view, node) && can_supply(view, node);
+    let stall = link::timeout(Duration::from_millis(STALL_MS), deadline.round_trip, STALL_ROUND_TRIPS);
+    origin.is_some_and(is_usable) && deadline.left > stall + request_time(deadline.round_trip)
+}
+
 /// Chooses the node from which this node replicates one mount's log, and remembers which upstream nodes have failed.
 #[derive(Clone, Debug, Default)]
 pub struct UpstreamChoice {
@@ -80,8 +94,7 @@ pub struct UpstreamChoice {
     /// The number of stalls since `behind` was set. It slows down the retries when no node can supply the frames.
     stalls: u32,
     lag: LagDetector,
-    /// Whether the last upstream node stalled. If so, the next upstream node should be one that has newer frames than
-    /// this node.
+    /// Whether the last upstream stalled or lacked frames. The next one should then have newer frames than this node.
     needs_more: bool,
 }
 
@@ -105,8 +118,9 @@ impl UpstreamChoice {
         let failed = self.failed.entry(node).or_default();
         failed.at_ms = now_ms;
         failed.in_a_row = if had_frames || failure == Failure::Stalled { 0 } else { failed.in_a_row.saturating_add(1) };
-        failed.strikes = failed.strikes.saturating_add(if failure == Failure::Ended { 1 } else { STALL_STRIKES });
-        self.needs_more = failure == Failure::Stalled;
+        let was_slow = matches!(failure, Failure::TimedOut | Failure::Stalled);
+        failed.strikes = failed.strikes.saturating_add(if was_slow { STALL_STRIKES } else { 1 });
+        self.needs_more = matches!(failure, Failure::Stalled | Failure::LacksFrames);
     }
 
     /// Forgets a node's failures. Call it when that node has claimed the mount.

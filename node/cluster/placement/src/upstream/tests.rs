@@ -76,6 +76,27 @@ fn after_a_stall_the_next_upstream_has_the_missing_frames() {
 }
 
 #[test]
+fn hole_is_avoided_while_the_origin_is_reachable_and_listeners_can_wait() {
+    let mut it = cluster();
+    let avoids = |it: &Example, upstream, left_ms| {
+        let deadline = Deadline { left: Duration::from_millis(left_ms), round_trip: Duration::ZERO };
+        can_avoid_hole(&it.view, &name("/live"), upstream, deadline)
+    };
+    assert_eq!([(3, 2_000), (3, 1_700), (2, 2_000)].map(|(node, ms)| avoids(&it, node, ms)), [true, false, false]);
+    it.report(2).age_ms = 2_500;
+    assert!(!avoids(&it, 3, 2_000));
+}
+
+#[test]
+fn after_a_hole_the_next_upstream_has_newer_frames() {
+    let (mut it, mut choice) = (cluster(), UpstreamChoice::default());
+    it.log("/live", 2, 7, 150);
+    choice.fail(3, Failure::LacksFrames, false, 0);
+    assert_eq!(at(&it, 0, |copy| choice.choose(copy, &IN_TREE)), Some(2));
+    assert_eq!([499, 500].map(|ms| at(&it, ms, |copy| choice.may_return_to(copy, 3))), [false, true]);
+}
+
+#[test]
 fn failing_nodes_are_retried_less_and_less_often() {
     let (mut it, mut choice) = (Example::nodes(2), UpstreamChoice::default());
     it.on_air("/live", 2, 7, 100, &[1, 2]);

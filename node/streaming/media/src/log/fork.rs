@@ -10,13 +10,6 @@ impl MountLog {
         self.frames.range(position..).next().is_some_and(|frame| frame.position == position)
     }
 
-    /// Whether the log has later frames of this position's epoch, but lacks the next one.
-    #[must_use]
-    pub fn has_hole_after(&self, position: Position) -> bool {
-        let next = self.frames.range(position..).map(|frame| frame.position).find(|next| *next > position);
-        next.is_some_and(|next| next.epoch == position.epoch && next.before() > position)
-    }
-
     /// The play time of the frames after a position, in microseconds.
     #[must_use]
     pub fn audio_us_after(&self, position: Position) -> i64 {

@@ -58,7 +58,6 @@ fn frames_are_accepted_only_in_order() {
     assert_eq!(log.append_after_gap(join(1, 4)), Ok(1));
     assert_eq!(log.append_after_gap(join(1, 4)), Err(LogError::Duplicate(at(1, 4))));
     assert_eq!(log.append(join(1, 5)), Ok(()));
-    assert_eq!([1, 2, 3, 5].map(|seq| log.has_hole_after(at(1, seq))), [false, true, false, false]);
     assert_eq!((log.oldest(), log.newest()), (Some(at(1, 0)), Some(at(1, 5))));
 }
 

@@ -262,7 +262,7 @@ async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, end: Position
     let is_tail = live.newest().is_some() || (is_small && ctx.peers.round_trip(node) <= NEAR_ROUND_TRIP_MAX);
     let mut feed = Feed::open(ctx, live, node, is_tail).await?;
     while lacks(live, end) {
-        feed.copy_batch(ctx, live).await?;
+        feed.copy_batch(ctx, live, || false).await?;
     }
     Ok(())
 }

@@ -154,7 +154,12 @@ impl Follower {
         if !matches!(code, Code::NotFound | Code::FailedPrecondition | Code::Aborted | Code::OutOfRange) {
             subscription.share.retire();
         }
-        self.fail(if code == Code::DeadlineExceeded { Failure::TimedOut } else { Failure::Ended }, now_ms);
+        let failure = match code {
+            Code::DeadlineExceeded => Failure::TimedOut,
+            Code::OutOfRange => Failure::LacksFrames,
+            _ => Failure::Ended,
+        };
+        self.fail(failure, now_ms);
     }
 
     fn fail(&mut self, failure: Failure, now_ms: u64) {

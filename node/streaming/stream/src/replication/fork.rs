@@ -5,7 +5,7 @@ use autoradio_machine::FALLBACK_PRIORITY;
 use autoradio_media::{
     CopyEnd, EpochKind, EpochSource, Position, Resume, Silence, Splicer, hls::Segmenter, playout::micros,
 };
-use autoradio_placement::{deadline::SENDING_WITHIN, epoch, fallback::has_waiting_source};
+use autoradio_placement::{epoch, fallback::has_waiting_source};
 use autoradio_proto::peer::{HeadRequest, SubscribeRequest};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
@@ -17,8 +17,7 @@ use crate::{context::Context, logs::LiveMount};
 /// sending resumes. A subscriber that gets nothing for too long ends the subscription itself.
 ///
 /// # Errors
-/// The subscriber is a new origin whose log has forked. It cannot wait for a merge epoch. Or this log lacks the next
-/// frames, and the subscriber still has time to get them from another node.
+/// The subscriber is a new origin whose log has forked. It cannot wait for a merge epoch.
 pub(super) async fn resume_after(
     ctx: &Context,
     live: &LiveMount,
@@ -37,12 +36,8 @@ pub(super) async fn resume_after(
         let (own_us, copy_us) =
             (live.playout().lead_us().unwrap_or(0), lead_us.saturating_sub(micros(began.elapsed())));
         let leads_us = (own_us, if request.is_tail { copy_us.min(own_us) } else { copy_us });
-        let may_go_elsewhere = !request.is_tail && copy_us > -micros(SENDING_WITHIN);
         let copy = CopyEnd { position, leads_us, progress, page_id: request.page_id };
         match live.with_log(|log| log.resume_point(copy)) {
-            Resume::After(_) if may_go_elsewhere && live.with_log(|log| log.has_hole_after(position)) => {
-                return Err(Status::out_of_range("this node joined the epoch after the requested frame"));
-            }
             Resume::After(after) => return Ok(after),
             _ if request.is_tail => return Err(Status::failed_precondition("the logs have forked")),
             Resume::NeedsChain if !std::mem::replace(&mut has_asked, true) => request_merge(ctx, live).await?,

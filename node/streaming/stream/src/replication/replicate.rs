@@ -13,6 +13,7 @@ use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError, 
 use autoradio_placement::{
     deadline::{CHECK_INTERVAL, WAIT_MAX},
     link::{self, LOSSY_ROUND_TRIPS},
+    upstream::can_avoid_hole,
 };
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
 use bytes::Bytes;
@@ -58,8 +59,9 @@ pub(super) async fn copy(
     request: SubscribeRequest,
 ) -> Result<Infallible, Status> {
     let mut feed = Feed::subscribe(ctx, client, node, request).await?;
+    let refuses_hole = || !live.is_stale() && can_avoid_hole(&ctx.view.now(), live.name(), node, ctx.deadline(live));
     loop {
-        feed.copy_batch(ctx, live).await?;
+        feed.copy_batch(ctx, live, refuses_hole).await?;
     }
 }
 
@@ -121,8 +123,13 @@ impl Feed {
         self.compact.unpack(batch).map(Some)
     }
 
-    /// Waits for the next batch, and appends it to the log.
-    pub(super) async fn copy_batch(&mut self, ctx: &Context, live: &Arc<LiveMount>) -> Result<(), Status> {
+    /// Waits for the next batch, and appends it to the log. `refuses_hole` decides on a batch that leaves out frames.
+    pub(super) async fn copy_batch(
+        &mut self,
+        ctx: &Context,
+        live: &Arc<LiveMount>,
+        refuses_hole: impl Fn() -> bool,
+    ) -> Result<(), Status> {
         let mut batch = self.next(ctx).await?.ok_or_else(|| Status::unavailable("the stream ended"))?;
         let Some(start) = take_epoch(&mut batch) else { return Ok(()) };
         let mut frames: Vec<_> = std::mem::take(&mut batch.frames).into_iter().filter_map(from_wire).collect();
@@ -136,6 +143,9 @@ impl Feed {
         let joint = live.with_log(|log| log.joint(&start, &frames, self.header.as_ref(), progress));
         match joint {
             Joint::Seamless => {}
+            Joint::At(_) if live.newest().is_some_and(|newest| newest.epoch == start.epoch) && refuses_hole() => {
+                return Err(Status::out_of_range("the upstream lacks the next frames"));
+            }
             Joint::At(index) => {
                 tracing::debug!(mount = %live.name(), after = ?live.newest(), epoch = start.epoch, batch.lead_us, "the copy has a break");
                 let title = frames.drain(..index).rfind(|frame| frame.kind == FrameKind::Title);
