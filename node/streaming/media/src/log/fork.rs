@@ -39,16 +39,13 @@ impl MountLog {
         })
     }
 
-    /// The frame at which this log entered the newest merge epoch. A merge epoch has no fixed predecessor, so any log
-    /// that ends before this frame can continue with this frame.
+    /// The frame at which this log entered its newest epoch, if that is a merge epoch. Such an epoch has no fixed
+    /// predecessor, so any log that ends before this frame can continue with it. An earlier merge epoch does not count,
+    /// because it may have ended before its Ogg chain began.
     #[must_use]
     pub fn merge_point(&self) -> Option<Position> {
-        let mut merges = self.epochs.iter().rev().filter(|known| known.start.continues.is_none());
-        merges.find_map(|known| {
-            let start = Position { epoch: known.start.epoch, seq: 0 };
-            let first = self.frames.range(start..).next()?.position;
-            (first.epoch == start.epoch && self.oldest() <= Some(start)).then_some(first)
-        })
+        let start = Position { epoch: self.newest_epoch().filter(|start| start.continues.is_none())?.epoch, seq: 0 };
+        self.frames.range(start..).next().map(|first| first.position).filter(|_| self.oldest() <= Some(start))
     }
 }
 
@@ -73,8 +70,9 @@ mod tests {
         assert_eq!(log.merge_point(), None, "its first frame has left the log");
         let other_side = Position { epoch: 2, seq: 20 };
         play(&mut log, 3, None, 2);
-        play(&mut log, 4, Some(Position { epoch: 3, seq: 1 }), 1);
         assert_eq!(log.merge_point(), Some(Position { epoch: 3, seq: 0 }));
+        play(&mut log, 4, Some(Position { epoch: 3, seq: 1 }), 1);
+        assert_eq!(log.merge_point(), None, "another epoch has followed");
         assert!(!log.contains(other_side));
         assert_eq!(log.audio_us_after(other_side), 3_000_000);
     }

@@ -130,6 +130,16 @@ fn copy_that_joined_a_merge_epoch_late_can_serve_a_forked_copy() {
 }
 
 #[test]
+fn merge_epoch_that_ended_before_its_chain_serves_no_forked_copy() {
+    let mut log = log("audio/ogg", &[(1, "HJJ")]);
+    for (epoch, kinds, continues) in [(5, "c", None), (6, "JJ", Some(at(5, 0)))] {
+        log.begin_epoch(EpochStart::new(epoch, "audio/ogg", continues)).unwrap();
+        frames(epoch, 0, kinds).into_iter().for_each(|frame| log.append(frame).unwrap());
+    }
+    assert_eq!(log.resume_point(copy(at(3, 9), 300_000)), Resume::NeedsChain);
+}
+
+#[test]
 fn sender_that_returns_after_other_audio_allows_a_gap_to_be_filled() {
     let (mut former, next) = (log("audio/mpeg", &[(1, "JJ")]), Progress { position: at(5, 2), sender: 7, next: 3 });
     former.mark_progress(Progress { position: at(1, 0), sender: 7, next: 1 });
