@@ -97,7 +97,9 @@ impl VideoPause {
         let audio_ms = if self.is_paused() || lags.video_ms >= LAG_MS_MAX { lags.any_audio_ms } else { lags.audio_ms };
         self.peak.audio_ms = self.peak.audio_ms.max(audio_ms);
         self.peak.video_ms = self.peak.video_ms.max(lags.video_ms);
-        self.peak.is_audio_stalled |= lags.is_audio_stalled;
+        // Audio that has made up this much within one interval was stalled. On a full link, it is slower than real time.
+        let has_recovered = lags.any_audio_ms == 0 && self.peak.audio_ms >= LAG_MS_MAX;
+        self.peak.is_audio_stalled |= lags.is_audio_stalled || has_recovered;
         let Some(overdue_ms) = now_ms.checked_sub(self.next_review_ms.unwrap_or(now_ms)) else { return };
         self.next_review_ms = Some(now_ms + millis(REVIEW_INTERVAL));
         if overdue_ms > millis(REVIEW_INTERVAL) {
@@ -168,6 +170,18 @@ mod tests {
         let mut pause = VideoPause::default();
         pause.record(0, lags(800, 5_000));
         assert!(!pause.is_paused());
+    }
+
+    #[test]
+    fn growing_lag_causes_no_pause_if_the_audio_catches_up_before_the_review() {
+        let is_paused = |last_ms| {
+            let mut pause = VideoPause::default();
+            for (now_ms, lag_ms) in [(0, 700), (100, 1_600), (1_000, last_ms)] {
+                pause.record(now_ms, lags(lag_ms, 0));
+            }
+            pause.is_paused()
+        };
+        assert_eq!([0, 900].map(is_paused), [false, true]);
     }
 
     #[test]
