@@ -403,8 +403,9 @@ impl LiveMount {
     pub(crate) fn skip_surplus(&self) -> bool {
         let surplus = self.playout.with_listener_clock(|listeners, log, now| listeners.surplus(log, now));
         // Video resumes at an earlier key frame. A second jump to undo that rounding would disturb more than the delay.
-        let rounding_us = || self.with_log(MountLog::join_interval_us).min(ROUNDING_US_MAX);
-        let exceeds_rounding = |it: &Duration| micros(*it) > rounding_us() + TOLERANCE_US;
+        let interval_us = surplus.map(|_| self.with_log(MountLog::join_interval_us).min(ROUNDING_US_MAX));
+        let rounding_us = self.playout.record_rounding(interval_us);
+        let exceeds_rounding = |it: &Duration| micros(*it) > rounding_us + TOLERANCE_US;
         let Some(surplus) = surplus.filter(exceeds_rounding) else { return true };
         let has_fallback = self.playout.has_timely_fallback();
         // `radioctl send` is lossless even if its listeners have to wait, unless a fallback is to keep them from waiting.

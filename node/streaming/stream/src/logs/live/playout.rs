@@ -21,6 +21,8 @@ struct State {
     clock: PlayoutClock,
     /// The listeners' clock and the size of their buffers. `None` while the mount has no listeners here.
     listeners: Option<(ListenerClock, Duration)>,
+    /// The longest distance between join points since the listeners became late.
+    rounding_us: i64,
     /// Whether the mount has a fallback, whose audio can fill the gap if the log falls behind the playout clock.
     has_fallback: bool,
     /// Whether the fallback starts before the players run dry.
@@ -110,6 +112,15 @@ impl Playout {
             (state.has_fallback, state.has_timely_fallback) = (delay.is_some(), delay.is_some() && delay < buffer);
             state.listeners = state.listeners.map(|(listeners, _)| listeners).or(new).zip(buffer);
         });
+    }
+
+    /// Takes the current distance between join points, or `None` if the listeners are not late. Returns the longest one
+    /// since they became late, so that a source with more key frames does not make them skip a delay that they may keep.
+    pub(super) fn record_rounding(&self, interval_us: Option<i64>) -> i64 {
+        self.with_state(|state| {
+            state.rounding_us = interval_us.map_or(0, |interval_us| interval_us.max(state.rounding_us));
+            state.rounding_us
+        })
     }
 
     pub(super) fn tracks_listeners(&self) -> bool {

@@ -42,6 +42,24 @@ async fn listener_waits_until_the_log_has_caught_up() {
 }
 
 #[test]
+fn tolerated_delay_is_not_skipped_when_join_points_become_more_frequent() {
+    let live = mount();
+    let _listening = live.listen();
+    live.append((0..4).map(|seq| Frame { duration_us: 2_000_000, ..frame(1, seq) }).collect(), None).unwrap();
+    live.playout().set_lead_us(0);
+    live.track_listeners(None);
+    live.playout().with_listener_clock(|listeners, log, now| listeners.diverge(log, now));
+    live.playout().set_lead_us(-2_100_000);
+    let stays_late = || {
+        assert!(live.skip_surplus());
+        live.playout().with_listener_clock(|listeners, log, now| listeners.surplus(log, now)).is_some()
+    };
+    assert!(stays_late());
+    live.append((4..14).map(|seq| frame(1, seq)).collect(), None).unwrap();
+    assert!(stays_late());
+}
+
+#[test]
 fn new_epoch_ends_the_wait_for_lost_frames() {
     let live = mount();
     live.catch_up(Some(Position { epoch: 1, seq: 30 }));
