@@ -37,6 +37,18 @@ fn is_of_source(kind: &FaultKind) -> bool {
     matches!(kind, FaultKind::Stall(..) | FaultKind::Absence(_))
 }
 
+/// The length of the longest fault. Faults count as one if connections have no time to recover between them.
+fn longest_ms<'a>(faults: impl Iterator<Item = &'a Fault>) -> u64 {
+    let mut times = Vec::from_iter(faults.map(|it| (it.from_ms, it.until_ms)));
+    times.sort_unstable();
+    let lengths = times.into_iter().scan((0, 0), |(start_ms, end_ms), (from_ms, until_ms)| {
+        *start_ms = if from_ms > *end_ms + LONG_FAULT_MS { from_ms } else { *start_ms };
+        *end_ms = until_ms.max(*end_ms);
+        Some(*end_ms - *start_ms)
+    });
+    lengths.max().unwrap_or(0)
+}
+
 /// The circumstances of a symptom.
 pub(crate) struct Situation<'a> {
     pub(crate) mount: &'a MountPlan,
@@ -76,16 +88,8 @@ impl Situation<'_> {
         self.faults.iter().copied().filter(stops).filter(|it| !matches!(it.kind, FaultKind::Degrade(..)))
     }
 
-    /// The length of the longest outage. Faults count as one if connections have no time to recover between them.
     fn longest_outage_ms(&self) -> u64 {
-        let mut times = Vec::from_iter(self.outages(0).map(|it| (it.from_ms, it.until_ms)));
-        times.sort_unstable();
-        let lengths = times.into_iter().scan((0, 0), |(start_ms, end_ms), (from_ms, until_ms)| {
-            *start_ms = if from_ms > *end_ms + LONG_FAULT_MS { from_ms } else { *start_ms };
-            *end_ms = until_ms.max(*end_ms);
-            Some(*end_ms - *start_ms)
-        });
-        lengths.max().unwrap_or(0)
+        longest_ms(self.outages(0))
     }
 
     /// Whether a source that may displace this one has reached a listener in the last seconds.
@@ -168,7 +172,8 @@ impl Situation<'_> {
     /// includes a partition whose sides differ in format (`docs/reference/listening.md`).
     pub(crate) fn may_drain_hls(&self, nodes: Host) -> bool {
         let has_other_format = matches!((self.mount.format, self.mount.fallback), (Format::Video(_), Fallback::File));
-        self.has_hls_outage(nodes) || (has_other_format && self.outages(LONG_FAULT_MS).any(|it| splits(&it.kind)))
+        let split_ms = longest_ms(self.outages(0).filter(|it| splits(&it.kind)));
+        self.has_hls_outage(nodes) || (has_other_format && split_ms >= LONG_FAULT_MS)
     }
 
     /// Like [`Self::excuses`] for an HLS player, which can move to any of the cluster's `nodes`.
