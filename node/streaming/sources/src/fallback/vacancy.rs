@@ -88,12 +88,12 @@ impl Cause {
     }
 }
 
-/// Whether a source has had no time to fill the gap before its epoch. One that sends nothing gets only one request's time,
-/// because the listeners are already running dry when this matters.
+/// Whether a source has had no time to fill the gap before its epoch. One that sends nothing gets only the time of a
+/// request or of a normal pause, because the listeners are running dry when this matters.
 fn is_new(held_for: Duration, idle: Duration, is_sender: bool, deadline: Deadline) -> bool {
     let start_time = match idle >= held_for {
         _ if is_sender => NEW_SENDER_TIME,
-        true => request_time(deadline.round_trip),
+        true => request_time(deadline.round_trip).max(FRAME_INTERVAL_MAX),
         false => deadline.dead_holder_time(),
     };
     held_for < start_time
@@ -238,10 +238,10 @@ mod tests {
     }
 
     #[test]
-    fn new_encoder_that_sends_nothing_delays_the_fallback_by_one_request() {
+    fn new_encoder_that_sends_nothing_delays_the_fallback_less() {
         let deadline = Deadline::new(ms(5_000), ms(4_000), ms(0));
         let is_new_at = |held_ms, idle_ms, is_sender| is_new(ms(held_ms), ms(idle_ms), is_sender, deadline);
-        assert_eq!([200, 400].map(|held_ms| is_new_at(held_ms, 900, false)), [true, false]);
+        assert_eq!([350, 400].map(|held_ms| is_new_at(held_ms, 900, false)), [true, false]);
         assert_eq!([400, 700].map(|held_ms| is_new_at(held_ms, 100, false)), [true, false]);
         assert!(is_new_at(1_000, 1_000, true));
     }
