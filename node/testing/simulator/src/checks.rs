@@ -57,6 +57,8 @@ pub(crate) struct Situation<'a> {
     /// The faults of the current episode that have begun.
     pub(crate) faults: Vec<&'a Fault>,
     pub(crate) episode_start_ms: u64,
+    /// Whether a fallback of the mount has started in this episode.
+    pub(crate) has_played_fallback: bool,
     pub(crate) now_ms: u64,
 }
 
@@ -172,7 +174,9 @@ impl Situation<'_> {
     /// includes a partition whose sides differ in format (`docs/reference/listening.md`).
     pub(crate) fn may_drain_hls(&self, nodes: Host) -> bool {
         let has_other_format = matches!((self.mount.format, self.mount.fallback), (Format::Video(_), Fallback::File));
-        let split_ms = longest_ms(self.outages(0).filter(|it| splits(&it.kind)));
+        // Short partitions in a row count only if they have started the fallback.
+        let outages = self.outages(if self.has_played_fallback { 0 } else { LONG_FAULT_MS });
+        let split_ms = longest_ms(outages.filter(|it| splits(&it.kind)));
         self.has_hls_outage(nodes) || (has_other_format && split_ms >= LONG_FAULT_MS)
     }
 

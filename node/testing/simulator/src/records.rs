@@ -160,18 +160,21 @@ fn check_songs(plan: &Plan, mount: &MountPlan, source: &Source, plays: &[Play<'_
         let is_late = next.is_some_and(|(set_ms, _)| time.end > set_ms + TITLE_DELAY_MS && !fills_gap(*set_ms));
         // A title takes another connection than the audio, so it can overtake audio that was held back. If that audio
         // never comes, listeners get the next song directly after the last audio before the stall.
+        let ends_before_fallback = |it: &Fault| {
+            mount.fallback_after_s.is_some_and(|after_s| it.until_ms - it.from_ms < after_s * 1_000 + PLAY_TOLERANCE_MS)
+        };
         let gap_start_ms = |it: &Fault| match it.kind {
             FaultKind::Stall(own, _) if own != source.plan.letter => None,
             FaultKind::Pause(_) | FaultKind::Stall(_, true) => Some(it.from_ms),
             FaultKind::Stall(..) if it.until_ms - it.from_ms <= mount.burst_ms() => Some(it.from_ms),
             // If the fallback was not yet due, the node fills one burst of the gap under the new title.
-            FaultKind::Stall(..) if mount.fallback_after_s.is_some() && !mount.is_protected() => {
+            FaultKind::Stall(..) if !mount.is_protected() && ends_before_fallback(it) => {
                 Some(it.until_ms - mount.burst_ms())
             }
             _ => None,
         };
         let at_start = |it: &&Fault| (it.from_ms..it.until_ms + PLAY_TOLERANCE_MS).contains(&(song * SONG_MS));
-        let earliest_ms = faults(plan).filter(at_start).filter_map(gap_start_ms).min().unwrap_or(song * SONG_MS);
+        let earliest_ms = faults(plan).filter(at_start).filter_map(gap_start_ms).fold(song * SONG_MS, u64::min);
         if is_late || time.start + PLAY_TOLERANCE_MS < earliest_ms {
             found.push((time.start, format!("play log length: {text} lasts until {} ms", time.end)));
         }

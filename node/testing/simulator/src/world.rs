@@ -303,14 +303,23 @@ impl<'a> World<'a> {
 
     fn situation(&self, mount: usize) -> Situation<'_> {
         let (now_ms, faults) = (self.machines.now_ms(), self.episode.iter().flat_map(|(_, episode)| &episode.faults));
+        let episode_start_ms = self.episode.as_ref().map_or(0, |(start_ms, _)| *start_ms);
         Situation {
             mount: &self.plan.mounts[mount],
             sources: &self.sources,
             listeners: &self.listeners,
             faults: faults.filter(|fault| fault.from_ms <= now_ms).collect(),
-            episode_start_ms: self.episode.as_ref().map_or(0, |(start_ms, _)| *start_ms),
+            episode_start_ms,
+            has_played_fallback: self.fallback_starts_ms(&self.plan.mounts[mount], episode_start_ms).next().is_some(),
             now_ms,
         }
+    }
+
+    /// When the mount's fallbacks have started since `from_ms`, newest first.
+    fn fallback_starts_ms(&self, mount: &MountPlan, from_ms: u64) -> impl Iterator<Item = u64> {
+        let start = format!("is heard mount={} ", mount.name);
+        let lines = self.machines.trace.lines.iter().rev().take_while(move |(at_ms, _)| *at_ms >= from_ms);
+        lines.filter(move |(_, line)| line.contains(&start)).map(|(at_ms, _)| *at_ms)
     }
 
     fn run_until(&mut self, until_ms: u64) -> anyhow::Result<()> {
@@ -376,9 +385,7 @@ impl<'a> World<'a> {
                     format_args!("{} {} {} s {}", play["start"], play["text"], play["length_s"], play["dj"]),
                 );
             }
-            let start = format!("is heard mount={} ", mount.name);
-            let starts = self.machines.trace.lines.iter().filter(|(_, line)| line.contains(&start));
-            let heard = (&self.heard[index], &Vec::from_iter(starts.map(|(at_ms, _)| *at_ms))[..]);
+            let heard = (&self.heard[index], &Vec::from_iter(self.fallback_starts_ms(mount, 0))[..]);
             let mut differences = records::check_play_log(self.plan, mount, &self.sources, heard, &history);
             if mount.is_recorded {
                 let recording = self.radioctl(&["recording", "get", &mount.name, "--from=1h", "--raw"])?;
