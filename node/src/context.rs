@@ -77,20 +77,18 @@ impl Context {
             certificate: PublicCertificate::default(),
             problems: autoradio_https::Problems::default(),
         };
-        let stream = autoradio_stream::Context {
-            buffer_memory_mib: config.buffer_memory_mib,
+        let files = autoradio_files::Context {
             data_dir: config.data_dir.clone(),
             raft: raft.clone(),
             view: view.clone(),
             peers: peers.clone(),
-            logs: MountLogs::default(),
-            metrics: metrics.stream.clone(),
-            stop: stop.clone(),
-            tasks: tasks.clone(),
+            problems: metrics.stream.problems.clone(),
+            notices: metrics.stream.config_mistakes.clone(),
+            guard: DeletionGuard::new(raft.clone()),
             supervisor: supervisor.clone(),
         };
-        let files = files_context(&stream, &metrics);
-        let sources = sources_context(&config, &stream, playout(&stream, &files, &metrics), &metrics);
+        let sources = sources_context(&config, &files, &tasks, &metrics);
+        let stream = stream_context(&config, &sources, &stop, &metrics);
         let recordings = Recordings::new(files.clone(), stream.logs.clone(), metrics.recording.clone());
         let public = Public::new(public_context(&stream, &sources.playout));
         let http = http_context(&config, stream, &sources, &https, &recordings, &metrics);
@@ -158,54 +156,63 @@ pub(crate) fn admin_handle(state: watch::Receiver<NodeState>) -> NodeHandle {
     NodeHandle::new(move || state.value().map(|context| context.admin()))
 }
 
-fn playout(stream: &autoradio_stream::Context, files: &autoradio_files::Context, metrics: &Metrics) -> Playout {
+fn playout(files: &autoradio_files::Context, logs: &MountLogs, metrics: &Metrics) -> Playout {
     Playout::new(autoradio_playout::Context {
-        data_dir: stream.data_dir.clone(),
-        raft: stream.raft.clone(),
-        view: stream.view.clone(),
-        peers: stream.peers.clone(),
-        logs: stream.logs.clone(),
+        data_dir: files.data_dir.clone(),
+        raft: files.raft.clone(),
+        view: files.view.clone(),
+        peers: files.peers.clone(),
+        logs: logs.clone(),
         library: Library::new(files.clone(), metrics.playout.tracks.clone()),
         problems: metrics.stream.problems.clone(),
         metrics: metrics.playout.clone(),
-        supervisor: stream.supervisor.clone(),
+        supervisor: files.supervisor.clone(),
     })
 }
 
 fn sources_context(
     config: &Config,
-    stream: &autoradio_stream::Context,
-    playout: Playout,
+    files: &autoradio_files::Context,
+    tasks: &TaskTracker,
     metrics: &Metrics,
 ) -> autoradio_sources::Context {
+    let logs = MountLogs::default();
     autoradio_sources::Context {
         config: Arc::new(config.sources()),
-        raft: stream.raft.clone(),
-        view: stream.view.clone(),
-        peers: stream.peers.clone(),
-        logs: stream.logs.clone(),
-        playout,
+        raft: files.raft.clone(),
+        view: files.view.clone(),
+        peers: files.peers.clone(),
+        playout: playout(files, &logs, metrics),
+        logs,
         file_positions: autoradio_sources::FilePositions::default(),
         transcoders: autoradio_sources::Transcoders::default(),
         intros: autoradio_sources::Intros::default(),
         rendition_formats: autoradio_sources::RenditionFormats::default(),
         problems: metrics.stream.problems.clone(),
         metrics: metrics.sources.clone(),
-        tasks: stream.tasks.clone(),
-        supervisor: stream.supervisor.clone(),
+        tasks: tasks.clone(),
+        supervisor: files.supervisor.clone(),
     }
 }
 
-fn files_context(stream: &autoradio_stream::Context, metrics: &Metrics) -> autoradio_files::Context {
-    autoradio_files::Context {
-        data_dir: stream.data_dir.clone(),
-        raft: stream.raft.clone(),
-        view: stream.view.clone(),
-        peers: stream.peers.clone(),
-        problems: metrics.stream.problems.clone(),
-        notices: metrics.stream.config_mistakes.clone(),
-        guard: DeletionGuard::new(stream.raft.clone()),
-        supervisor: stream.supervisor.clone(),
+fn stream_context(
+    config: &Config,
+    sources: &autoradio_sources::Context,
+    stop: &CancellationToken,
+    metrics: &Metrics,
+) -> autoradio_stream::Context {
+    autoradio_stream::Context {
+        buffer_memory_mib: config.buffer_memory_mib,
+        data_dir: config.data_dir.clone(),
+        raft: sources.raft.clone(),
+        view: sources.view.clone(),
+        peers: sources.peers.clone(),
+        logs: sources.logs.clone(),
+        gap_filler: Arc::new(FallbackFiller(sources.clone())),
+        metrics: metrics.stream.clone(),
+        stop: stop.clone(),
+        tasks: sources.tasks.clone(),
+        supervisor: sources.supervisor.clone(),
     }
 }
 
@@ -279,8 +286,7 @@ fn http_context(
     metrics: &Metrics,
 ) -> autoradio_http::Context {
     let plain_addresses = config.reporting.log_addresses == Addresses::Plain;
-    let (replication, filler) = (Replication::new(stream.clone()), FallbackFiller(sources.clone()));
-    let claims = Claims::new(stream.clone(), Arc::new(replication), Arc::new(filler));
+    let claims = Claims::new(stream.clone(), Arc::new(Replication::new(stream.clone())));
     autoradio_http::Context {
         library: sources.playout.library().clone(),
         config: Arc::new(config.http()),

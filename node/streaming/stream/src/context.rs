@@ -11,7 +11,7 @@ use autoradio_text::Title;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    Metrics,
+    GapFiller, Metrics,
     logs::{LiveMount, MountLogs},
 };
 
@@ -30,6 +30,8 @@ pub struct Context {
     pub peers: Peers,
     /// This node's mount logs.
     pub logs: MountLogs,
+    /// Provides the fallbacks' audio for gaps in the logs.
+    pub gap_filler: Arc<dyn GapFiller>,
     /// The metrics of this crate.
     pub metrics: Arc<Metrics>,
     /// Cancelled when the node stops.

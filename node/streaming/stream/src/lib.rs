@@ -8,6 +8,7 @@ mod audio_connections;
 mod chunk_clock;
 mod context;
 pub mod convert;
+mod gap_filler;
 pub mod ingest;
 mod isolation_monitor;
 mod log_length;
@@ -23,6 +24,7 @@ mod replication;
 mod show_tracker;
 
 pub use context::Context;
+pub use gap_filler::GapFiller;
 pub use memory_limit::shrink_for_handover;
 pub use metrics::Metrics;
 pub use replication::Replication;

@@ -39,7 +39,7 @@ pub enum EpochKind {
     Transcoder,
     /// One of the mount's fallbacks.
     Fallback,
-    /// Silence that a node has inserted into its own copy of the log, before a merge epoch.
+    /// Silence, or a video mount's fallback, that a node has inserted into its own copy of the log at the end of a fork.
     Silence,
     /// The mount's playlists.
     Playout,

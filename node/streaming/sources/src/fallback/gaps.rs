@@ -1,4 +1,4 @@
-//! Fills a gap in a source's stream from the mount's fallbacks.
+//! Fills a gap in a mount's log from the mount's fallbacks.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use autoradio_media::{
     playout::{DEFICIT_MIN_US, TOLERANCE_US, duration},
 };
 use autoradio_placement::fallback::has_waiting_source;
-use autoradio_stream::{logs::LiveMount, origin::GapFiller};
+use autoradio_stream::{GapFiller, logs::LiveMount};
 
 use super::feed::{Choice, FeedItem};
 use crate::Context;

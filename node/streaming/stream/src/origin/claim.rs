@@ -21,7 +21,7 @@ use autoradio_runtime::{
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::{
-    ClaimError, GapFiller,
+    ClaimError,
     epochs::EpochGenerator,
     stored_claim::{StoreError, delete, store},
 };
@@ -68,14 +68,13 @@ pub struct HeldClaim {
 pub struct Claims {
     context: Context,
     elsewhere: Arc<dyn PeerQueries>,
-    gap_filler: Arc<dyn GapFiller>,
     epochs: Arc<EpochGenerator>,
 }
 
 impl Claims {
     /// Reads the epoch limit from the data directory. Create one per process and clone it.
-    pub fn new(context: Context, elsewhere: Arc<dyn PeerQueries>, gap_filler: Arc<dyn GapFiller>) -> Self {
-        Self { epochs: Arc::new(EpochGenerator::open(&context.data_dir)), context, elsewhere, gap_filler }
+    pub fn new(context: Context, elsewhere: Arc<dyn PeerQueries>) -> Self {
+        Self { epochs: Arc::new(EpochGenerator::open(&context.data_dir)), context, elsewhere }
     }
 
     /// The handles of the node that makes the claims.
@@ -92,10 +91,6 @@ impl Claims {
     pub fn can_claim(&self) -> bool {
         let raft = &self.context.raft;
         self.may_be_provisional() || (raft.node_lease().is_some() && raft.has_majority())
-    }
-
-    pub(super) fn gap_filler(&self) -> &dyn GapFiller {
-        &*self.gap_filler
     }
 
     /// Queries other nodes about a mount.

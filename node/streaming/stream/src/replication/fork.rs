@@ -3,7 +3,8 @@
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::FALLBACK_PRIORITY;
 use autoradio_media::{
-    CopyEnd, EpochKind, EpochSource, Position, Resume, Silence, Splicer, hls::Segmenter, playout::micros,
+    Container, CopyEnd, EpochKind, EpochSource, FrameKind, Position, Resume, Silence, Splicer, hls::Segmenter,
+    playout::micros,
 };
 use autoradio_placement::{epoch, fallback::has_waiting_source};
 use autoradio_proto::peer::{HeadRequest, SubscribeRequest};
@@ -24,7 +25,7 @@ pub(super) async fn resume_after(
     (position, lead_us): (Position, i64),
     request: &SubscribeRequest,
 ) -> Result<Position, Status> {
-    let (began, mut appends, mut has_asked) = (Instant::now(), live.appends(), false);
+    let (began, mut appends, mut requested_in) = (Instant::now(), live.appends(), None);
     let progress = request.progress.and_then(progress_from_wire);
     if !request.is_tail && live.slot().source().is_some_and(|source| (1..position.epoch).contains(&source.epoch)) {
         // The subscriber has a newer epoch and would reject this source's frames, so request a merge epoch above it.
@@ -37,10 +38,12 @@ pub(super) async fn resume_after(
             (live.playout().lead_us().unwrap_or(0), lead_us.saturating_sub(micros(began.elapsed())));
         let leads_us = (own_us, if request.is_tail { copy_us.min(own_us) } else { copy_us });
         let copy = CopyEnd { position, leads_us, progress, page_id: request.page_id };
-        match live.with_log(|log| log.resume_point(copy)) {
+        let (resume, epoch) = live.with_log(|log| (log.resume_point(copy), log.newest().unwrap_or_default().epoch));
+        match resume {
             Resume::After(after) => return Ok(after),
             _ if request.is_tail => return Err(Status::failed_precondition("the logs have forked")),
-            Resume::NeedsChain if !std::mem::replace(&mut has_asked, true) => request_merge(ctx, live).await?,
+            // A new source does not know of the request to its predecessor.
+            Resume::NeedsChain if requested_in.replace(epoch) != Some(epoch) => request_merge(ctx, live).await?,
             Resume::NeedsChain | Resume::Later => {
                 appends.changed().await.map_err(|_| Status::aborted("the log is gone"))?
             }
@@ -61,28 +64,39 @@ async fn request_merge(ctx: &Context, live: &LiveMount) -> Result<(), Status> {
     response.map(drop).ok_or_else(|| Status::aborted("the origin did not respond to a request for a merge epoch"))
 }
 
-/// After a network partition ends, inserts silence to fill the gap between the end of this log and the `next` epoch.
-/// That epoch was created on the other side of the partition, and begins at the playout lead `start_lead_us`. The gap
-/// affects only this node's listeners, so this node chooses the epoch for the silence itself.
-pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_lead_us: i64) -> Option<()> {
+/// After a network partition ends, fills the gap between the end of this log and the `next` epoch. That epoch was
+/// created on the other side of the partition, and begins at the playout lead `start_lead_us`. The gap affects only this
+/// node's listeners, so this node chooses the epoch for the filler itself.
+pub(super) async fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_lead_us: i64) -> Option<()> {
     let (view, name) = (ctx.view.now(), live.name());
     let mount =
         view.catalog.mounts.get(name).filter(|mount| mount.has_stand_in() || has_waiting_source(&view, name))?;
     // A waiting source would continue this log's HLS timeline.
     let is_needed = ctx.logs.has_listeners(name) || live.slot().has_waiting_source();
-    let may_fill = is_needed && !live.is_abandoned() && !live.slot().is_origin();
+    let newest = live.newest()?;
+    let may_fill = || is_needed && live.newest() == Some(newest) && !live.is_abandoned() && !live.slot().is_origin();
     let buffer = live.player_buffer(Some(mount));
     let gap =
         live.playout().with_listener_clock(|listeners, log, now| listeners.shortfall(log, now, start_lead_us, buffer));
-    let gap = gap.filter(|_| may_fill)?;
+    let gap = gap.filter(|_| may_fill())?;
+    let cuts = match live.with_log(Silence::after) {
+        Some(mut silence) => silence.next(gap),
+        // Video has no silence. A source or another subscription may continue the log while its fallback is read.
+        None => Some(ctx.gap_filler.fill(live, gap).await).filter(|_| may_fill())?,
+    };
     // A claim of this node that came to nothing may have chosen an epoch above `next`.
-    let highest = Some(live.highest_epoch()).filter(|highest| *highest < next).or(live.newest().map(|it| it.epoch))?;
+    let highest = Some(live.highest_epoch()).filter(|highest| *highest < next).unwrap_or(newest.epoch);
     let epoch = epoch::between(highest, next, epoch::tag(view.catalog.members.keys().copied(), view.me))?;
     let end_ms = ctx.peers.keyring().time().now_ms().saturating_add_signed(start_lead_us / 1_000);
     let (start, marks, frames) = live.with_log(|log| {
         let content_type = &log.newest_epoch()?.content_type;
         let mut splicer = Splicer::new(epoch, content_type, log);
-        let frames: Vec<_> = Silence::after(log)?.next(gap).into_iter().flat_map(|cut| splicer.push(cut)).collect();
+        let frames: Vec<_> = cuts.into_iter().flat_map(|cut| splicer.push(cut)).collect();
+        // The other side's frames need the log's present headers. Only Ogg continues with new ones.
+        let is_ogg = Container::of_mime(content_type) == Container::Ogg;
+        if frames.is_empty() || (!is_ogg && frames.iter().any(|frame| frame.kind == FrameKind::Header)) {
+            return None;
+        }
         let (kind, node) = (EpochKind::Silence, Some(view.me));
         let source = EpochSource { kind, node, priority: FALLBACK_PRIORITY, ..EpochSource::default() };
         Some((log.next_epoch(epoch, content_type, source, false), Segmenter::marks_after(log, &frames, end_ms), frames))
@@ -91,10 +105,10 @@ pub(super) fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, start_l
     live.limit_deficit(Some(mount));
     match live.begin_epoch(start).and_then(|()| live.append_marked(frames, &marks, None, None)) {
         Ok(()) => {
-            tracing::info!(mount = %name, gap_ms = gap.as_millis(), "filling a gap with silence after a network partition")
+            tracing::info!(mount = %name, gap_ms = gap.as_millis(), "filling a gap after a network partition")
         }
         Err(error) => {
-            tracing::debug!(mount = %name, %error, "cannot fill a gap with silence after a network partition")
+            tracing::debug!(mount = %name, %error, "cannot fill a gap after a network partition")
         }
     }
     Some(())

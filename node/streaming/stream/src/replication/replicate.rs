@@ -151,6 +151,13 @@ impl Feed {
                 let title = frames.drain(..index).rfind(|frame| frame.kind == FrameKind::Title);
                 self.title = title.map(|title| title.data).or(self.title.take());
                 self.header.take_if(|_| frames.first().is_some_and(|first| first.kind == FrameKind::Header));
+                let has_forked = !frames.is_empty() && live.newest().is_some_and(|newest| newest.epoch < start.epoch);
+                if let Some(lead_us) = batch.lead_us.filter(|_| has_forked) {
+                    let header = self.header.as_ref().map(|it| it.position).filter(|at| Some(*at) > live.newest());
+                    let audio_us: i64 = frames.iter().map(|frame| i64::from(frame.duration_us)).sum();
+                    Box::pin(fill_shortfall(ctx, live, header.map_or(start.epoch, |at| at.epoch), lead_us - audio_us))
+                        .await;
+                }
             }
             Joint::OtherHeaders => return Err(reject_headers(ctx, live, &start)),
         }
@@ -174,11 +181,6 @@ impl Feed {
         let Some(last) = frames.last().map(|frame| frame.position) else { return Ok(()) };
         let before_epoch = live.newest().filter(|newest| newest.epoch < start.epoch);
         let has_forked = is_break && before_epoch.is_some();
-        if let Some(lead_us) = batch.lead_us.filter(|_| has_forked) {
-            let first_epoch = self.header.as_ref().map(|header| header.position).filter(|at| Some(*at) > live.newest());
-            let audio_us: i64 = frames.iter().map(|frame| i64::from(frame.duration_us)).sum();
-            fill_shortfall(ctx, live, first_epoch.map_or(start.epoch, |at| at.epoch), lead_us - audio_us);
-        }
         // A sender's frames can also continue without a break in a log that has another past, and so another lead.
         if batch.lead_us.is_some() && before_epoch.is_some_and(|newest| is_break || start.predecessor() != Some(newest))
         {

@@ -131,7 +131,7 @@ impl Pump {
         let must_merge = contests || status == Some(ClaimStatus::Forked);
         self.output.regulator().stop_at_join_point(must_merge);
         if must_merge || status == Some(ClaimStatus::Held) {
-            self.output.play(&self.claims, &mut self.numbering).await;
+            self.output.play(self.claims.context(), &mut self.numbering).await;
         }
         if must_merge && !self.output.regulator().has_stopped() {
             return None;
@@ -151,7 +151,7 @@ impl Pump {
             }
         };
         if ended.is_none() {
-            self.output.play(&self.claims, &mut self.numbering).await;
+            self.output.play(self.claims.context(), &mut self.numbering).await;
         }
         ended
     }

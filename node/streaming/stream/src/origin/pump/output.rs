@@ -12,7 +12,7 @@ use super::Numbering;
 use crate::{
     Context,
     logs::LiveMount,
-    origin::{Claims, ReclaimError, Writer, video_check::VideoCheck},
+    origin::{ReclaimError, Writer, video_check::VideoCheck},
 };
 
 /// The stream that a source plays. When the source goes back on air, its stream starts with this header and title.
@@ -164,16 +164,16 @@ impl Output {
     }
 
     /// Writes the queued frames that are due.
-    pub(super) async fn play(&mut self, claims: &Claims, numbering: &mut Option<Numbering>) {
+    pub(super) async fn play(&mut self, ctx: &Context, numbering: &mut Option<Numbering>) {
         if !self.regulator.has_queued() {
             return;
         }
-        self.update_buffer(claims.context());
+        self.update_buffer(ctx);
         while let Some(step) =
             self.live.playout().with_clock(|clock, now| self.regulator.step(now, clock, self.last_buffer))
         {
             match step {
-                Step::Fill(gap) => self.fill(claims, gap, numbering).await,
+                Step::Fill(gap) => self.fill(ctx, gap, numbering).await,
                 step => self.perform(step, numbering),
             }
         }
@@ -201,10 +201,10 @@ impl Output {
     }
 
     /// Fills a gap in the source's stream with audio from the mount's fallback or a waiting source.
-    async fn fill(&mut self, claims: &Claims, gap: Duration, numbering: &mut Option<Numbering>) {
+    async fn fill(&mut self, ctx: &Context, gap: Duration, numbering: &mut Option<Numbering>) {
         let Some(writer) = &mut self.writer else { return };
         let gap = gap.min(self.last_buffer.max);
-        let cuts = if writer.continues_stream() { claims.gap_filler().fill(&self.live, gap).await } else { Vec::new() };
+        let cuts = if writer.continues_stream() { ctx.gap_filler.fill(&self.live, gap).await } else { Vec::new() };
         if cuts.is_empty() {
             // If the source has not played yet, keep the deficit, because the source's initial burst may still make it
             // up. Short gaps add up until they are filled.

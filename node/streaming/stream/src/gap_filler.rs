@@ -1,4 +1,4 @@
-//! The interface for filling gaps in a source's audio. The fallback code implements it, so this crate does not depend
+//! The interface for filling gaps in a mount's audio. The fallback code implements it, so this crate does not depend
 //! on fallbacks.
 
 use std::time::Duration;
@@ -7,7 +7,7 @@ use autoradio_media::Cut;
 
 use crate::logs::LiveMount;
 
-/// Provides audio for a gap in a source's stream.
+/// Provides audio for a gap in a mount's log.
 #[async_trait::async_trait]
 pub trait GapFiller: Send + Sync + 'static {
     /// Returns about `gap` of audio that all of the mount's players can decode, with its headers. The result is empty
