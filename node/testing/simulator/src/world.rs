@@ -34,6 +34,11 @@ const JOIN_MS: u64 = 6_000;
 /// The time after the last episode in which recordings and plays are written and copied.
 const WRITE_OUT_MS: u64 = 70_000;
 const RADIOCTL_TIMEOUT_MS: u64 = 120_000;
+/// Log messages that show a fault, each with its finding. No link that carries video is ever full.
+const UNEXPECTED_MESSAGES: [(&str, &str); 2] = [
+    ("replication of video is paused", "needless video pause"),
+    ("pending-accept streams reached limit", "cancelled requests closed a connection between nodes"),
+];
 
 /// The state of a run.
 pub(crate) struct World<'a> {
@@ -105,11 +110,11 @@ impl<'a> World<'a> {
         self.remove_listeners();
         self.hls_players.drain(..).for_each(|mut player| player.disconnect(&mut self.machines));
         self.run_until(self.machines.now_ms() + WRITE_OUT_MS)?;
-        // No link that carries video is ever full.
-        let pauses =
-            self.machines.trace.lines.iter().filter(|(_, line)| line.contains("replication of video is paused"));
-        for at_ms in Vec::from_iter(pauses.map(|(at_ms, _)| *at_ms)) {
-            self.report(at_ms, "needless video pause".into());
+        for (message, finding) in UNEXPECTED_MESSAGES {
+            let lines = self.machines.trace.lines.iter().filter(|(_, line)| line.contains(message));
+            for at_ms in Vec::from_iter(lines.map(|(at_ms, _)| *at_ms)) {
+                self.report(at_ms, finding.into());
+            }
         }
         self.check_records()
     }

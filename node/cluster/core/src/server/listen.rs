@@ -92,6 +92,9 @@ pub fn serve(
                 .http2_keepalive_interval(Some(KeepAlive::DEFAULT.interval))
                 .http2_keepalive_timeout(Some(KeepAlive::DEFAULT.timeout_max()))
                 .max_concurrent_streams(streams)
+                // After a partition or a pause, many requests arrive together with their cancellation. By default,
+                // more than 20 would close the connection just as it recovers.
+                .http2_max_pending_accept_reset_streams(Some(streams as usize))
                 .initial_stream_window_size(stream)
                 .initial_connection_window_size(connection)
                 .add_service(peer.clone())
