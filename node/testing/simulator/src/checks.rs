@@ -33,10 +33,6 @@ pub(crate) fn splits(kind: &FaultKind) -> bool {
     matches!(kind, FaultKind::Pause(_) | FaultKind::Partition(_) | FaultKind::OneWay(..))
 }
 
-fn is_of_source(kind: &FaultKind) -> bool {
-    matches!(kind, FaultKind::Stall(..) | FaultKind::Absence(_))
-}
-
 /// The length of the longest fault. Faults count as one if connections have no time to recover between them.
 fn longest_ms<'a>(faults: impl Iterator<Item = &'a Fault>) -> u64 {
     let mut times = Vec::from_iter(faults.map(|it| (it.from_ms, it.until_ms)));
@@ -114,7 +110,7 @@ impl Situation<'_> {
     /// Whether a node has just failed while the default buffers were low, because of another fault shortly before.
     fn is_second_fault(&self) -> bool {
         let is_soon_after = |first: &Fault, at_ms: u64| (first.from_ms..first.from_ms + RECOVERY_MS).contains(&at_ms);
-        let mut recent = self.outages(0).filter(|it| !is_of_source(&it.kind) && is_soon_after(it, self.now_ms));
+        let mut recent = self.outages(0).filter(|it| !it.kind.is_of_source() && is_soon_after(it, self.now_ms));
         self.mount.burst_s.is_none()
             && recent.any(|second| {
                 self.outages(LONG_FAULT_MS).any(|it| !std::ptr::eq(it, second) && is_soon_after(it, second.from_ms))

@@ -48,6 +48,8 @@ pub struct Options {
     pub low_latency: bool,
     /// Whether the origin of an audio mount has too little bandwidth, while another node sends video.
     pub slow_link: bool,
+    /// If set, every episode is a variation of the one at this virtual time.
+    pub vary_ms: Option<u64>,
 }
 
 impl Options {
@@ -64,6 +66,7 @@ impl Options {
             shows: false,
             low_latency: false,
             slow_link: false,
+            vary_ms: None,
         }
     }
 }
@@ -160,7 +163,10 @@ pub fn simulate(seed: u64, options: &Options) -> anyhow::Result<Report> {
         _ if options.low_latency => Plan::with_low_latency(&mut rng, seed, options.episodes),
         _ if options.slow_link => Plan::with_slow_link(&mut rng, options.episodes),
         true => Plan::with_playout(&mut rng, seed, options.episodes),
-        false => Plan::new(&mut rng, options.episodes),
+        false => match options.vary_ms {
+            Some(at_ms) => Plan::new(&mut rng, options.episodes).vary(at_ms, &mut rng),
+            None => Plan::new(&mut rng, options.episodes),
+        },
     };
     let Plan { nodes, round_trip_ms, loss_per_mille, .. } = plan;
     let folder = tempfile::tempdir()?;

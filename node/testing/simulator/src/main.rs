@@ -41,6 +41,10 @@ struct Arguments {
     /// Limit the bandwidth of a node with audio, and check that another node's video continues
     #[arg(long, conflicts_with_all = ["playout", "shows", "low_latency"])]
     slow_link: bool,
+    /// Make every episode a variation of the one at this virtual time, such as the time of a finding. At most one day
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(..=86_400_000))]
+    #[arg(conflicts_with_all = ["playout", "shows", "low_latency", "slow_link"])]
+    vary: Option<u64>,
 }
 
 #[derive(Default)]
@@ -84,6 +88,7 @@ fn main() -> anyhow::Result<ExitCode> {
     options.log_level = arguments.trace.clone().unwrap_or(options.log_level);
     (options.episodes, options.playout, options.shows) = (arguments.episodes, arguments.playout, arguments.shows);
     (options.low_latency, options.slow_link) = (arguments.low_latency, arguments.slow_link);
+    options.vary_ms = arguments.vary;
     let cpus = thread::available_parallelism()?.get().min(usize::try_from(arguments.seeds)?);
     thread::scope(|scope| {
         let (arguments, options, totals) = (&arguments, &options, &totals);

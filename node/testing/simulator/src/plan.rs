@@ -6,6 +6,8 @@ use crate::{machine::links::Host, media::Format};
 
 /// The time after an episode's last fault in which everything must heal.
 const HEALING_MS: u64 = 22_000;
+/// How far a variation of an episode moves a source's fault against the faults of nodes.
+const VARIATION_MS: u64 = 300;
 /// The time before the first fault, in which listeners connect and fallback files are converted.
 pub(crate) const WARM_UP_MS: u64 = 45_000;
 /// When a mount gets its playlists.
@@ -76,6 +78,12 @@ pub(crate) enum FaultKind {
     Absence(char),
     /// A source takes over from playout.
     Show,
+}
+
+impl FaultKind {
+    pub(crate) fn is_of_source(&self) -> bool {
+        matches!(self, Self::Stall(..) | Self::Absence(_))
+    }
 }
 
 /// A fault and when it lasts.
@@ -154,6 +162,31 @@ impl Plan {
             plan.add_episode(rng);
         }
         plan
+    }
+
+    /// Replaces the episodes with variations of the one that contains `at_ms`. Each hits any node, at another phase of the
+    /// streams, and moves the faults of sources a little. `rng` must be the one that has made this plan.
+    pub(crate) fn vary(mut self, at_ms: u64, rng: &mut Rng) -> Self {
+        let count = self.episodes.len();
+        while self.end_ms() < at_ms {
+            self.add_episode(rng);
+        }
+        let Some(model) = self.episodes.drain(..).find(|episode| episode.end_ms >= at_ms) else { return self };
+        let first_ms = model.faults.iter().map(|fault| fault.from_ms).min().unwrap_or(0);
+        // The variations must not depend on the number of episodes.
+        let mut rng = Rng::with_seed(at_ms);
+        for _ in 0..count {
+            let (mut episode, start_ms) = (model.clone(), self.end_ms() + rng.u64(1_000..4_000));
+            episode.aim_at(rng.u8(1..=self.nodes));
+            for fault in &mut episode.faults {
+                let shift_ms = if fault.kind.is_of_source() { rng.u64(..=2 * VARIATION_MS) } else { VARIATION_MS };
+                [fault.from_ms, fault.until_ms] =
+                    [fault.from_ms, fault.until_ms].map(|ms| start_ms + shift_ms + ms - first_ms);
+            }
+            episode.end_ms = start_ms + 2 * VARIATION_MS + model.end_ms - first_ms;
+            self.episodes.push(episode);
+        }
+        self
     }
 
     /// One mount that plays its playlists. The seed's last digit selects the shape of the run.
@@ -354,5 +387,30 @@ impl MountPlan {
     pub(crate) fn is_protected(&self) -> bool {
         (self.fallback != Fallback::None || self.playout.is_some())
             && self.fallback_after_s.is_none_or(|after_s| after_s * 1_000 < self.burst_ms())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn variations_keep_the_faults_of_the_episode_however_many_there_are() {
+        let model = Plan::new(&mut Rng::with_seed(3), 10).episodes.remove(6);
+        let [few, many] = [2, 20].map(|count| {
+            let mut rng = Rng::with_seed(3);
+            Plan::new(&mut rng, count).vary(model.end_ms, &mut rng).episodes
+        });
+        assert_eq!(format!("{few:?}"), format!("{:?}", &many[..2]));
+        let lengths_ms = |episode: &Episode| Vec::from_iter(episode.faults.iter().map(|it| it.until_ms - it.from_ms));
+        for (before, episode) in many.iter().zip(&many[1..]) {
+            assert_eq!(lengths_ms(episode), lengths_ms(&model));
+            assert!(
+                episode
+                    .faults
+                    .iter()
+                    .all(|it| before.end_ms < it.from_ms && it.until_ms + HEALING_MS <= episode.end_ms)
+            );
+        }
     }
 }

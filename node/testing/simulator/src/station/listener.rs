@@ -186,7 +186,7 @@ impl Listener {
         for part in parts {
             match part {
                 Part::Audio(audio) => {
-                    self.pending.extend(audio);
+                    self.pending.extend_from_slice(&audio);
                     found.extend(self.decoder.decode(&mut self.pending));
                 }
                 Part::Block(block) => {
