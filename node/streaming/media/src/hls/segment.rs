@@ -172,7 +172,7 @@ fn video_content(
     mark: &SegmentMark,
     next: &SegmentMark,
 ) -> Option<Content> {
-    let frames = log.frames_between(mark, Some(next))?;
+    let frames = log.video_between(mark, Some(next))?;
     let [first, middle @ .., last] = &frames[..] else { return None };
     let mut samples = demuxer.push(first.0, &first.1);
     let tracks = demuxer.tracks()?.clone();

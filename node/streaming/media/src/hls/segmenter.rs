@@ -97,12 +97,14 @@ impl Segmenter {
     }
 
     /// The marks of `frames` that fill a gap after `log`, until the Unix time `end_ms`.
-    /// Empty if the frames would begin another timeline.
+    /// Empty for video, and if the frames would begin another timeline.
     #[must_use]
     pub fn marks_after(log: &MountLog, frames: &[Frame], end_ms: u64) -> Vec<SegmentMark> {
         let Some((open, epoch)) = log.open_mark().zip(log.newest_epoch()) else { return Vec::new() };
-        let mut marks = Self::new(log, &epoch.content_type, open.length, 0, false).push(frames, end_ms);
-        marks.retain(|mark| mark.discontinuity == open.discontinuity);
+        let mut segmenter = Self::new(log, &epoch.content_type, open.length, 0, false);
+        let mut marks = segmenter.push(frames, end_ms);
+        let is_audio = matches!(segmenter.open, Some((_, SegmentTracks::Audio(_))));
+        marks.retain(|mark| is_audio && mark.discontinuity == open.discontinuity);
         marks
     }
 
@@ -126,7 +128,7 @@ impl Segmenter {
     fn resume_video(&mut self, log: &MountLog, mark: &SegmentMark) -> Option<(u64, SegmentTracks)> {
         let (mut video, mut keys) = (video::Demuxer::at_segment(log, mark.frame, &mark.video), Vec::new());
         keys.extend((!mark.video.is_empty()).then_some((0, 0)));
-        for (container, frame) in log.frames_between(mark, None)? {
+        for (container, frame) in log.video_between(mark, None)? {
             keys.extend(video.key_frame_time(container, &frame).map(|time| (time, time - video.start_flicks())));
         }
         let tracks = SegmentTracks::Video(video.tracks()?.clone());

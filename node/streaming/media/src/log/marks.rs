@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::MountLog;
 use crate::{
-    Container, Frame, FrameKind, Position, Track,
+    Container, EpochKind, Frame, FrameKind, Position, Track,
     demux::Demuxer,
     hls::SegmentMark,
     track::{Packet, flicks_of, rescale},
@@ -158,6 +158,20 @@ impl MountLog {
         };
         let frames = joined(false).or_else(|| joined(true))?.into_iter();
         frames.map(|frame| Some((self.container(frame.position.epoch)?, frame.clone()))).collect()
+    }
+
+    /// Like [`Self::frames_between`], without the fallback that this node has inserted at a fork. That video has other
+    /// decoder parameters, and only an origin can give it a segment of its own.
+    pub(crate) fn video_between(
+        &self,
+        from: &SegmentMark,
+        to: Option<&SegmentMark>,
+    ) -> Option<Vec<(Container, Frame)>> {
+        let is_inserted =
+            |at: Position| self.epoch_start(at.epoch).is_some_and(|it| it.source.kind == EpochKind::Silence);
+        let mut frames = self.frames_between(from, to)?;
+        frames.retain(|(_, frame)| !is_inserted(frame.position));
+        Some(frames)
     }
 
     /// Returns the audio packets between two marks, or from one mark to the end. Returns `None` if frames are missing,

@@ -4,7 +4,7 @@ use autoradio_skip::require_program;
 
 use super::*;
 use crate::{
-    AudioCodec, Container, Cut, Detector, EpochStart, FLICKS_PER_S, Format, FrameKind, Splicer,
+    AudioCodec, Container, Cut, Detector, EpochKind, EpochSource, EpochStart, FLICKS_PER_S, Format, FrameKind, Splicer,
     hls::{SegmentLength, SegmentTracks, Segmenter, playlist},
     video_testing::*,
 };
@@ -135,6 +135,32 @@ fn another_h264_encoder_continues_the_stream() {
         assert!(run(count, &plain(&log)).starts_with(b"300"));
         let media = playlist::media("tv", &segments(&log));
         assert_eq!(media.matches("#EXT-X-DISCONTINUITY\n#EXT-X-MAP").count(), 1, "{media}");
+    }
+}
+
+#[test]
+fn fallback_that_a_copy_inserts_is_only_in_the_plain_stream() {
+    if !require_program("ffmpeg") {
+        return;
+    }
+    for (content_type, muxer, other) in [(TS, "mpegts", "-s 96x64"), (MATROSKA, "matroska", "")] {
+        let source = cuts(content_type, &clip(&format!("{H264} -f {muxer}")));
+        let fallback = cuts(content_type, &clip(&format!("{H264} -profile:v baseline {other} -f {muxer}")));
+        let (origin, mut copy) = (log_of(content_type, &[&source, &[], &source]), log_of(content_type, &[&source]));
+        let mut splicer = Splicer::new(2, content_type, &copy);
+        let inserted = Vec::from_iter(fallback.iter().chain(&source[..1]).flat_map(|cut| splicer.push(cut.clone())));
+        assert_eq!(Segmenter::marks_after(&copy, &inserted, 0), []);
+        let filler = EpochSource { kind: EpochKind::Silence, ..EpochSource::default() };
+        copy.begin_epoch(copy.next_epoch(2, content_type, filler, false)).unwrap();
+        copy.begin_epoch(EpochStart::new(3, content_type, None)).unwrap();
+        for frame in inserted.into_iter().chain(origin.frames().filter(|frame| frame.position.epoch == 3)) {
+            copy.append(frame).unwrap();
+            origin.marks().for_each(|mark| copy.push_mark(mark.clone()));
+        }
+        let [own, theirs] = [&copy, &origin].map(|log| log.header_for(log.newest().unwrap()).unwrap().data);
+        assert_eq!(own, theirs, "{muxer}");
+        assert!(plain(&copy).len() > plain(&origin).len());
+        assert!(mp4(&segments(&copy)) == mp4(&segments(&origin)), "{muxer}");
     }
 }
 

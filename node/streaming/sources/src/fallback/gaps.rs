@@ -6,8 +6,9 @@ use autoradio_media::{
     Cut, Format, Silence,
     playout::{DEFICIT_MIN_US, TOLERANCE_US, duration},
 };
-use autoradio_placement::fallback::has_waiting_source;
+use autoradio_placement::{deadline::CHECK_INTERVAL, fallback::has_waiting_source};
 use autoradio_stream::{GapFiller, logs::LiveMount};
+use tokio::time::timeout;
 
 use super::feed::{Choice, FeedItem};
 use crate::Context;
@@ -38,7 +39,9 @@ impl GapFiller for FallbackFiller {
         else {
             return silence;
         };
-        feed.seek(live, gap).await;
+        if timeout(CHECK_INTERVAL, feed.seek(live, gap)).await.is_err() {
+            tracing::debug!(mount = %live.name(), "seeking in the fallback's file takes too long; filling the gap from its start");
+        }
         let (mut cuts, mut left) = (Vec::new(), gap);
         while left >= duration(TOLERANCE_US / 2)
             && let Some(items) = feed.take(left).filter(|items| items.iter().any(|item| !item.length().is_zero()))

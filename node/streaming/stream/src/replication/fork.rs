@@ -1,10 +1,13 @@
 //! Rejoins logs that have forked, as after a partition (`docs/architecture/continuity.md`).
 
+use std::time::Duration;
+
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::FALLBACK_PRIORITY;
 use autoradio_media::{
-    Container, CopyEnd, EpochKind, EpochSource, FrameKind, Position, Resume, Silence, Splicer, hls::Segmenter,
-    playout::micros,
+    CopyEnd, Cut, EpochKind, EpochSource, Format, FrameKind, Position, Resume, Silence, Splicer,
+    hls::Segmenter,
+    playout::{is_timed, micros},
 };
 use autoradio_placement::{epoch, fallback::has_waiting_source};
 use autoradio_proto::peer::{HeadRequest, SubscribeRequest};
@@ -81,8 +84,8 @@ pub(super) async fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, s
     let gap = gap.filter(|_| may_fill())?;
     let cuts = match live.with_log(Silence::after) {
         Some(mut silence) => silence.next(gap),
-        // Video has no silence. A source or another subscription may continue the log while its fallback is read.
-        None => Some(ctx.gap_filler.fill(live, gap).await).filter(|_| may_fill())?,
+        // A source or another subscription may continue the log while the fallback is read.
+        None => video_filler(ctx, live, gap).await.filter(|_| may_fill())?,
     };
     // A claim of this node that came to nothing may have chosen an epoch above `next`.
     let highest = Some(live.highest_epoch()).filter(|highest| *highest < next).unwrap_or(newest.epoch);
@@ -92,11 +95,6 @@ pub(super) async fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, s
         let content_type = &log.newest_epoch()?.content_type;
         let mut splicer = Splicer::new(epoch, content_type, log);
         let frames: Vec<_> = cuts.into_iter().flat_map(|cut| splicer.push(cut)).collect();
-        // The other side's frames need the log's present headers. Only Ogg continues with new ones.
-        let is_ogg = Container::of_mime(content_type) == Container::Ogg;
-        if frames.is_empty() || (!is_ogg && frames.iter().any(|frame| frame.kind == FrameKind::Header)) {
-            return None;
-        }
         let (kind, node) = (EpochKind::Silence, Some(view.me));
         let source = EpochSource { kind, node, priority: FALLBACK_PRIORITY, ..EpochSource::default() };
         Some((log.next_epoch(epoch, content_type, source, false), Segmenter::marks_after(log, &frames, end_ms), frames))
@@ -112,4 +110,19 @@ pub(super) async fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, s
         }
     }
     Some(())
+}
+
+/// About `gap` of the fallback of a video mount, which has no silence.
+async fn video_filler(ctx: &Context, live: &LiveMount, gap: Duration) -> Option<Vec<Cut>> {
+    live.with_log(Format::of).filter(|format| format.picture_size().is_some() && is_timed(&format.describe()))?;
+    let header = live.with_log(|log| log.header_for(log.newest()?))?;
+    // This may be a part of fetching a tail, which has the whole timeout.
+    let filled = timeout(ctx.deadline(live).timeout() / 2, ctx.gap_filler.fill(live, gap)).await;
+    let Some(mut cuts) = filled.ok().filter(|cuts| !cuts.is_empty()) else {
+        tracing::debug!(mount = %live.name(), ?gap, "no fallback fills the gap in the video after a network partition");
+        return None;
+    };
+    // The other side's frames need the present header. The splicer drops it unless the fallback has replaced it.
+    cuts.push(Cut { kind: FrameKind::Header, duration_us: 0, data: header.data });
+    Some(cuts)
 }
