@@ -5,7 +5,10 @@ use autoradio_media::{
     hls::{Segment, playlist::Entry},
 };
 
-use crate::block::{Block, RecordedMark};
+use crate::{
+    block::{Block, RecordedMark},
+    rules::clock::GAP_MS,
+};
 
 /// A block ends with the frame that exceeds this size. Only video or a backlog reaches it.
 const BLOCK_BYTES: usize = 256 << 10;
@@ -48,6 +51,14 @@ pub(super) fn before_break(captured: &[Captured]) -> &[Captured] {
         before.or(epoch.predecessor()) != two[0].block.frames.last().map(|frame| frame.position)
     };
     &captured[..captured.windows(2).position(is_break).map_or(0, |last| last + 1)]
+}
+
+/// The first blocks, if they are short and end their epoch. Such a remainder was sent before its source left, even if a
+/// paused node has read it much later. `has_stopped` means that no further frames arrive.
+pub(super) fn remainder(captured: &[Captured], has_stopped: bool) -> Option<&[Captured]> {
+    let blocks = captured.chunk_by(|one, next| one.epoch.epoch == next.epoch.epoch).next()?;
+    let is_short = blocks.iter().map(|it| it.block.duration_us).sum::<u64>() < GAP_MS * 1_000;
+    (is_short && (has_stopped || blocks.len() < captured.len())).then_some(blocks)
 }
 
 /// When consecutive blocks began according to the date of their first HLS segment, in microseconds since 1970.

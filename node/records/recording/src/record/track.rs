@@ -10,7 +10,7 @@ use autoradio_machine::{MountName, UniqueId};
 use autoradio_media::{EpochSource, EpochStart, Position};
 use autoradio_stream::logs::LiveMount;
 
-use super::capture::{Bookmark, Captured, before_break, capture, marked_start_us};
+use super::capture::{Bookmark, Captured, before_break, capture, marked_start_us, remainder};
 use crate::{
     block::{Block, Description},
     disk::{OpenFile, Store},
@@ -76,7 +76,10 @@ impl Track {
         }
         self.deferred_since = None;
         let mut written = 0;
-        let earlier = before_break(&captured);
+        let earlier = match before_break(&captured) {
+            [] => remainder(&captured, idle >= CATCH_UP_TIMEOUT).unwrap_or_default(),
+            blocks => blocks,
+        };
         let (earlier_blocks, skipped_us) = (earlier.len(), self.skipped_us(earlier, start_us).unwrap_or(0));
         for (index, Captured { epoch, block, is_untimed }) in captured.into_iter().enumerate() {
             let EpochSource { node, priority, slot_start_ms, resends, .. } = epoch.source;
@@ -198,6 +201,10 @@ mod tests {
     /// Appends frames to the log, and records them `at_s` seconds after the start.
     fn write(track: &mut Track, live: &LiveMount, frames: RangeInclusive<u64>, at_s: u64) -> Result<u64, DataError> {
         live.append(frames.map(frame).collect(), None).unwrap();
+        record(track, live, at_s)
+    }
+
+    fn record(track: &mut Track, live: &LiveMount, at_s: u64) -> Result<u64, DataError> {
         let settings = Settings { record_s: 60, ..Settings::default() };
         track.write(
             live,
@@ -247,6 +254,24 @@ mod tests {
         write(&mut track, &live, 2..=3, 4).unwrap();
         track.finish().unwrap();
         assert_complete(&store, 3);
+    }
+
+    #[test]
+    fn late_remainder_of_an_epoch_keeps_its_earlier_time() {
+        let ((_folder, store), live) = (store(), live());
+        let mut track = Track::new(store.clone(), mount());
+        write(&mut track, &live, 0..=1, 2).unwrap();
+        let (last, mut next) = (frame(2), frame(0));
+        next.position.epoch += 1;
+        let start =
+            EpochStart { epoch: next.position.epoch, continues: Some(last.position), ..contents(0).description.epoch };
+        live.begin_epoch(start).unwrap();
+        live.append(vec![last, next], None).unwrap();
+        record(&mut track, &live, 20).unwrap();
+        track.finish().unwrap();
+        let [.., before, after] = files(&store)[..] else { panic!("there are two files") };
+        assert_eq!((before.last_seq, after.first_seq), (2, 0));
+        assert!((after.start_ms - before.end_ms).abs_diff(16_000) < 3_000, "{before} {after}");
     }
 
     #[test]
