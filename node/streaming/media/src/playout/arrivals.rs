@@ -15,6 +15,8 @@ pub(super) const PAUSE: Duration = Duration::from_millis(1_500);
 /// Arrival times, used to detect the end of a backlog.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Arrivals {
+    /// The first arrival of all.
+    opened: Duration,
     /// The first arrival since the source's last stall.
     pub(super) first: Duration,
     pub(super) last: Duration,
@@ -29,13 +31,28 @@ pub(super) struct Arrivals {
 impl Arrivals {
     pub(super) fn new(now: Duration, audio_us: i64) -> Self {
         let frame = duration(audio_us);
-        Self { first: now, last: now, frame, steady_since: now, steady_audio_us: 0, delivery: (now, audio_us) }
+        Self {
+            opened: now,
+            first: now,
+            last: now,
+            frame,
+            steady_since: now,
+            steady_audio_us: 0,
+            delivery: (now, audio_us),
+        }
+    }
+
+    /// How long the first frame has waited, as during a pause of the node. The usual time for a claim does not count,
+    /// because a skip would disturb more than that delay.
+    pub(super) fn held_us(self, now: Duration) -> i64 {
+        now.checked_sub(self.opened).filter(|held| *held >= PAUSE).map_or(0, micros)
     }
 
     /// Records a frame. Returns the pause before it, and whether that was expected because the source sends in large
     /// chunks or was being throttled.
     pub(super) fn record(&mut self, now: Duration, audio_us: i64, was_throttled: bool) -> (Duration, bool) {
-        let (before, new, frame) = (*self, Self::new(now, audio_us), duration(audio_us));
+        let (before, new, frame) =
+            (*self, Self { opened: self.opened, ..Self::new(now, audio_us) }, duration(audio_us));
         let pause = now.saturating_sub(before.last).saturating_sub(frame.max(before.frame));
         let steady_audio_us = before.steady_audio_us + audio_us;
         let allowed_us = micros(now.saturating_sub(before.steady_since) * 5 / 4 + SETTLE + frame);

@@ -419,7 +419,7 @@ impl Regulator {
         let is_filled = gap_us > TOLERANCE_US;
         match self.is_covered {
             true => (self.drift, self.has_started_late) = Default::default(),
-            false => self.drift.add_wait(clock.lead_us(now).unwrap_or(0).max(0)),
+            false => self.drift.add_wait(clock.lead_us(now).map_or(0, |us| us + arrivals.held_us(now)).max(0)),
         }
         // After missed air time or a filled gap, the queued audio belongs to a period that has passed. It does not
         // count as a reserve.

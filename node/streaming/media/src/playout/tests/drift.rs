@@ -114,3 +114,19 @@ fn surplus_is_dropped_in_one_step_ten_seconds_after_it_arrives() {
         assert_eq!((station.played.len(), station.unplayed_s()), (2, 0), "{delay_s}");
     }
 }
+
+#[test]
+fn backlog_from_a_long_claim_is_no_reserve() {
+    for (claim_s, runs) in [(1, 1), (5, 2)] {
+        let mut station = Station::new(SourceKind::Live, 25);
+        station.regulator = Regulator::new(SourceKind::Live);
+        station.send(4);
+        station.now += Duration::from_secs(claim_s);
+        station.clock.set_lead(station.now, 300_000);
+        station.regulator.go_on_air();
+        station.send(0);
+        station.send(station.frames_in(claim_s));
+        station.live(30);
+        assert_eq!((station.played.len(), station.unplayed_s()), (runs, 0), "{claim_s}");
+    }
+}
