@@ -67,6 +67,13 @@ impl CopyState<'_> {
         is_alive(self.view, node) && self.view.log(node, self.mount).is_some_and(|log| log.position() > self.newest)
     }
 
+    /// Whether `node` holds a claim under which no node has frames yet. It fetches the earlier frames itself.
+    fn is_about_to_play(&self, node: NodeId) -> bool {
+        let Some(claim) = self.view.catalog.origins.get(self.mount) else { return false };
+        claim.origin.node == node
+            && lag::furthest(self.view, self.mount, None).is_some_and(|(_, (epoch, _))| epoch < claim.epoch)
+    }
+
     /// Whether the origin is sending, but `node` receives no frames.
     fn is_dormant(&self, node: NodeId) -> bool {
         let is_live = |node| self.view.log(node, self.mount).is_some_and(|log| log.live);
@@ -147,9 +154,11 @@ impl UpstreamChoice {
         let may_retry =
             |node: &NodeId| self.has_waited(*node, copy.now_ms, |failed| backoff_ms(RETRY_MS, failed.in_a_row));
         let others = upstreams(copy.view, copy.mount, copy.view.me);
+        // A late report may be the first sign of a partition.
+        let has_alternative = others.iter().any(|node| has_fresh_report(copy.view, *node) && copy.is_ahead(*node));
         in_tree.iter().chain(&others).copied().filter(may_retry).min_by_key(|&node| {
-            let is_usable = can_supply(copy.view, node);
-            (!is_usable, needs_more && !copy.is_ahead(node), !self.may_return_to(copy, node), !in_tree.contains(&node))
+            let doubts = (!can_supply(copy.view, node), has_alternative && !has_fresh_report(copy.view, node));
+            (doubts, needs_more && !copy.is_ahead(node), !self.may_return_to(copy, node), !in_tree.contains(&node))
         })
     }
 
@@ -173,6 +182,11 @@ impl UpstreamChoice {
         // former upstream has them: the nodes that left it together may now be waiting for each other.
         let has_left_them = self.failed.keys().any(|node| !self.may_return_to(copy, *node) && copy.is_ahead(*node));
         let lacks_frames = has_fresh_report(copy.view, upstream) && !copy.is_ahead(upstream);
+        let repair_end_ms = since_ms + 2 * link::timeout_ms(STALL_MS, round_trip, STALL_ROUND_TRIPS);
+        // The time without frames before a takeover does not count against the new origin.
+        if lacks_frames && copy.now_ms < repair_end_ms && copy.is_about_to_play(upstream) {
+            return false;
+        }
         let doublings =
             u32::from(lacks_frames && !has_left_them) + (self.stalls / STALLS_PER_DOUBLING).min(DOUBLINGS_MAX);
         // Listeners cannot wait for two whole stalls in a row.

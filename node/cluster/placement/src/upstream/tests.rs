@@ -131,3 +131,31 @@ fn parent_that_receives_nothing_is_passed_over() {
     assert!(!at(&it, 0, |copy| choice.may_return_to(copy, 3)));
     assert_eq!(at(&it, 0, |copy| choice.choose(copy, &IN_TREE)), Some(4));
 }
+
+#[test]
+fn new_origin_gets_time_to_fetch_the_tail_after_a_long_silence() {
+    let stall_ms = |it: &Example| {
+        let mut choice = UpstreamChoice::default();
+        (0..9_000).step_by(250).find(|ms| at(it, *ms, |copy| choice.has_stalled(copy, 3, 4_000 + ms, false)))
+    };
+    let mut it = cluster();
+    it.on_air("/live", 3, 9, 0, &[]);
+    it.log("/live", 3, 7, 100);
+    it.log("/live", 4, 8, 50);
+    assert_eq!(stall_ms(&it), Some(3_000));
+    it.report(3).age_ms = 2_500;
+    assert_eq!(stall_ms(&it), Some(500), "it may be dead");
+    it.report(3).age_ms = 0;
+    it.log("/live", 4, 9, 1);
+    assert_eq!(stall_ms(&it), Some(500), "it is playing");
+}
+
+#[test]
+fn node_that_failed_is_preferred_to_one_with_a_late_report_if_it_has_the_frames() {
+    let (mut it, mut choice) = (cluster(), UpstreamChoice::default());
+    choice.fail(2, Failure::TimedOut, true, 0);
+    (3..=5).for_each(|node| it.report(node).age_ms = 2_500);
+    assert_eq!(at(&it, 1_000, |copy| choice.choose(copy, &IN_TREE)), Some(3));
+    it.log("/live", 2, 7, 150);
+    assert_eq!(at(&it, 1_000, |copy| choice.choose(copy, &IN_TREE)), Some(2));
+}
