@@ -10,6 +10,7 @@ use autoradio_machine::Origin;
 use autoradio_media::{
     Cut, Detector, FormatTracker, FrameKind, NumberedItem, StreamItem, UnplayableError, icy::Part, playout::SourceKind,
 };
+use autoradio_placement::deadline::SENDING_WITHIN;
 use autoradio_runtime::{aligned, pace::Pacer};
 use autoradio_text::Title;
 use bytes::Bytes;
@@ -226,8 +227,8 @@ impl Pump {
         self.output.writer().inspect(|writer| writer.handle().received());
     }
 
-    /// Processes one read. If reads are batched, also processes all other data that has arrived. Returns the time of
-    /// the next read, or the end reason.
+    /// Processes one read. If reads are batched or the source follows a gap, also processes all other data that has
+    /// arrived. Returns the time of the next read, or the end reason.
     async fn process_reads(
         &mut self,
         mut read: Result<Option<Bytes>, BodyError>,
@@ -238,6 +239,11 @@ impl Pump {
         let due = read_interval(self.ctx().logs.running_sources(), self.output.player_buffer().min)
             .filter(|_| !body.is_unbatched && !self.output.is_video())
             .map(aligned::next);
+        // The gap before a new source is measured once. Any backlog that is read later would become delay.
+        let has_gap = || {
+            self.live.playout().deficit() >= Some(SENDING_WITHIN) && !self.live.has_run_out(self.output.player_buffer())
+        };
+        let reads_all = due.is_some() || (self.is_on_air() && !self.output.is_playing() && has_gap());
         for reads in 1.. {
             match read {
                 Ok(Some(data)) => match self.push_bytes(&data) {
@@ -252,7 +258,7 @@ impl Pump {
                 Ok(None) => return Err(self.finish(EndReason::Closed).await),
                 Err(error) => return Err(self.finish(EndReason::ReadFailed(error)).await),
             }
-            if due.is_none() || reads == READS_MAX || !self.pause().is_zero() {
+            if !reads_all || reads == READS_MAX || !self.pause().is_zero() {
                 break;
             }
             let Some(next) = body.next(stream).now_or_never() else { return Ok(due) };
