@@ -11,6 +11,7 @@ use autoradio_machine::MountName;
 use autoradio_media::{
     FLICKS_PER_S, MountLog, Position,
     hls::{SEGMENT_S, Segment, playlist},
+    playout::micros,
 };
 use autoradio_placement::{ClusterView, deadline::CHECK_INTERVAL, followers::is_replicated};
 use autoradio_runtime::memory_file::MemoryFile;
@@ -134,6 +135,7 @@ impl Window {
                 self.live.with_log(|log| cache.follow(log, now));
             }
             cache.list(now, is_behind, |end, is_overdue| {
+                let is_overdue = is_overdue || self.live.with_log(|log| has_ended_long_ago(log, end));
                 is_replicated(view, self.live.name(), (end.epoch, end.seq), is_overdue)
             });
         }
@@ -227,6 +229,11 @@ impl SegmentCache {
             self.listed = Arc::new(MediaPlaylist { segments, is_behind, is_changing_codec, playlist });
         }
     }
+}
+
+/// Whether a segment is overdue although it was only just built, as after a pause of this node.
+fn has_ended_long_ago(log: &MountLog, end: Position) -> bool {
+    log.audio_us_after(end) >= micros(OVERDUE_AFTER)
 }
 
 fn target_s(segment: &Segment) -> u64 {
