@@ -9,7 +9,7 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use autoradio_cluster::peer::{Client, Lane};
 use autoradio_machine::NodeId;
-use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError, MountLog, playout::Transit};
+use autoradio_media::{Container, EpochStart, Frame, FrameKind, Joint, LogError, MountLog, Position, playout::Transit};
 use autoradio_placement::{
     deadline::{CHECK_INTERVAL, WAIT_MAX},
     link::{self, LOSSY_ROUND_TRIPS},
@@ -71,6 +71,8 @@ pub(super) struct Feed {
     compact: Compact,
     began: Instant,
     transit: Transit,
+    /// Where the upstream assumes that the copy ends.
+    end: Option<Position>,
     /// The headers and the title for the next frame that is appended. They arrive with the first batch, whose frames
     /// are dropped if it has no join point.
     header: Option<Frame>,
@@ -107,10 +109,11 @@ impl Feed {
         request: SubscribeRequest,
     ) -> Result<Self, Status> {
         let limit = link::timeout(WAIT_MAX, ctx.peers.round_trip(node), LOSSY_ROUND_TRIPS);
+        let end = request.after.map(position_from_wire);
         let opened = tokio::time::timeout(limit, Box::pin(client.subscribe(request))).await;
         let stream = opened.map_err(|_| Status::deadline_exceeded("no response"))??.into_inner();
         let (compact, transit, header, title) = Default::default();
-        Ok(Self { stream, compact, began: Instant::now(), transit, header, title })
+        Ok(Self { stream, compact, began: Instant::now(), transit, end, header, title })
     }
 
     pub(super) async fn next(&mut self, ctx: &Context) -> Result<Option<FrameBatch>, Status> {
@@ -141,10 +144,15 @@ impl Feed {
         self.title = batch.title.take().or(self.title.take());
         let progress = batch.progress.first().copied().and_then(progress_from_wire);
         let joint = live.with_log(|log| log.joint(&start, &frames, self.header.as_ref(), progress));
+        let is_ogg = Container::of_mime(&start.content_type) == Container::Ogg;
         match joint {
             Joint::Seamless => {}
             Joint::At(_) if live.newest().is_some_and(|newest| newest.epoch == start.epoch) && refuses_hole() => {
                 return Err(Status::out_of_range("the upstream lacks the next frames"));
+            }
+            // Only the upstream can request the new chain that a forked Ogg copy needs, so it must know of the fork.
+            Joint::At(_) if is_ogg && live.newest().is_some_and(|it| it.epoch < start.epoch && Some(it) > self.end) => {
+                return Err(Status::aborted("the copy has forked since the subscription began"));
             }
             Joint::At(index) => {
                 tracing::debug!(mount = %live.name(), after = ?live.newest(), epoch = start.epoch, batch.lead_us, "the copy has a break");
@@ -162,6 +170,7 @@ impl Feed {
             Joint::OtherHeaders => return Err(reject_headers(ctx, live, &start)),
         }
         let last = frames.last().map(|frame| frame.position);
+        self.end = self.end.max(last);
         match self.append(ctx, live, (start, frames), batch, joint != Joint::Seamless) {
             // The log is past these frames. Newer ones must be requested again, because a fence may be removed.
             Err(LogError::StaleEpoch { .. }) if last <= live.newest() => Ok(()),
