@@ -43,21 +43,23 @@ pub struct SenderOptions {
     /// Whether the sender wants this connection only if the node is part of the majority. The sender sets this while it
     /// is still connected to another node, which has lost contact with the majority.
     pub needs_majority: bool,
+    /// Whether the stream began some seconds ago, so that it has a backlog even if it was never on air.
+    pub is_late: bool,
 }
 
 impl SenderOptions {
-    const TOKENS: [&str; 3] = ["live", "resumed", "majority"];
+    const TOKENS: [&str; 4] = ["live", "resumed", "majority", "late"];
 
     /// The options of a request.
     #[must_use]
     pub fn from_head(head: &RequestHead) -> Self {
-        let [is_live, is_resumed, needs_majority] =
+        let [is_live, is_resumed, needs_majority, is_late] =
             Self::TOKENS.map(|token| head.has_token("autoradio-options", token));
-        Self { is_live, is_resumed, needs_majority }
+        Self { is_live, is_resumed, needs_majority, is_late }
     }
 
     fn header_value(self) -> String {
-        let tokens = Self::TOKENS.into_iter().zip([self.is_live, self.is_resumed, self.needs_majority]);
+        let tokens = Self::TOKENS.into_iter().zip([self.is_live, self.is_resumed, self.needs_majority, self.is_late]);
         tokens.filter_map(|(token, is_set)| is_set.then_some(token)).collect::<Vec<_>>().join(", ")
     }
 }
@@ -202,7 +204,7 @@ mod tests {
         let (mount, sender) = (MountName::parse("/live.mp3").unwrap(), (u64::MAX - 1, 3));
         let ice = BTreeMap::from([("name".to_owned(), "Night\r\nHost: other".to_owned())]);
         let login = ("anna", "pass:word");
-        let options = SenderOptions { is_live: true, is_resumed: false, needs_majority: true };
+        let options = SenderOptions { is_live: true, is_resumed: false, needs_majority: true, is_late: true };
         let text =
             Request { mount: &mount, host: "a", login, sender, options, content_type: "audio/aac", ice: &ice }.head();
         let head = |text: &str| match parse_head(text.as_bytes()) {

@@ -18,6 +18,7 @@ const STREAMS_MAX: usize = 4;
 pub(crate) struct Stream {
     pub(crate) station: StreamInfo,
     pub(crate) backlog: Backlog,
+    pub(crate) began: Instant,
     /// When the last frame, title or end marker arrived.
     pub(crate) last_input: Instant,
     pub(crate) has_ended: bool,
@@ -51,7 +52,7 @@ impl Streams {
             (Event::Begin(station), _) => {
                 let mut backlog = Backlog::new(self.all.back().map_or(self.next, |last| last.backlog.end()));
                 self.title.take().into_iter().for_each(|title| backlog.push(title));
-                self.all.push_back(Stream { station, backlog, last_input, has_ended: false });
+                self.all.push_back(Stream { station, backlog, began: last_input, last_input, has_ended: false });
                 self.problem.clear();
             }
             (Event::Piece(piece), Some(stream)) => {

@@ -37,7 +37,7 @@ pub(super) fn deferral(
     }
     match newcomer.sender {
         None => Some(Deferral::UntilFirstFrame),
-        Some(_) if options.is_live && options.is_resumed => Some(Deferral::Covered),
+        Some(_) if options.is_live && (options.is_resumed || options.is_late) => Some(Deferral::Covered),
         // Any other sender claims at once: it needs the log's position, and connects only when it has frames.
         Some(_) => None,
     }
@@ -79,6 +79,7 @@ mod tests {
     fn priorities_decide_when_a_newcomer_claims() {
         let plain = SenderOptions::default();
         let resumed_live = SenderOptions { is_live: true, is_resumed: true, ..plain };
+        let late_live = SenderOptions { is_live: true, is_late: true, ..plain };
         for (holder, newcomer, options, may_return, expected) in [
             (origin(0, None), origin(0, None), plain, false, None),
             (origin(1, None), origin(0, None), plain, false, Some(Deferral::Covered)),
@@ -86,6 +87,7 @@ mod tests {
             (origin(0, None), origin(1, None), plain, false, Some(Deferral::UntilFirstFrame)),
             (origin(0, None), origin(1, Some(7)), plain, false, None),
             (origin(0, None), origin(1, Some(7)), resumed_live, false, Some(Deferral::Covered)),
+            (origin(0, None), origin(1, Some(7)), late_live, false, Some(Deferral::Covered)),
             (origin(0, Some(7)), origin(1, Some(7)), resumed_live, false, None),
         ] {
             assert_eq!(deferral(&holder, &newcomer, options, || may_return), expected, "{holder:?} {newcomer:?}");
