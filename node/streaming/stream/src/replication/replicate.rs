@@ -71,7 +71,7 @@ pub(super) struct Feed {
     compact: Compact,
     began: Instant,
     transit: Transit,
-    /// Where the upstream assumes that the copy ends.
+    /// The newest frame of this subscription, or the position after which it began.
     end: Option<Position>,
     /// The headers and the title for the next frame that is appended. They arrive with the first batch, whose frames
     /// are dropped if it has no join point.
@@ -144,14 +144,16 @@ impl Feed {
         self.title = batch.title.take().or(self.title.take());
         let progress = batch.progress.first().copied().and_then(progress_from_wire);
         let joint = live.with_log(|log| log.joint(&start, &frames, self.header.as_ref(), progress));
-        let is_ogg = Container::of_mime(&start.content_type) == Container::Ogg;
+        let is_ogg = || Container::of_mime(&start.content_type) == Container::Ogg;
         match joint {
             Joint::Seamless => {}
             Joint::At(_) if live.newest().is_some_and(|newest| newest.epoch == start.epoch) && refuses_hole() => {
                 return Err(Status::out_of_range("the upstream lacks the next frames"));
             }
             // Only the upstream can request the new chain that a forked Ogg copy needs, so it must know of the fork.
-            Joint::At(_) if is_ogg && live.newest().is_some_and(|it| it.epoch < start.epoch && Some(it) > self.end) => {
+            Joint::At(_)
+                if is_ogg() && live.newest().is_some_and(|it| it.epoch < start.epoch && Some(it) > self.end) =>
+            {
                 return Err(Status::aborted("the copy has forked since the subscription began"));
             }
             Joint::At(index) => {
