@@ -31,8 +31,7 @@ pub const SWITCHING_PROTOCOLS: &[u8] =
 pub const ADDRESSES_MAX: usize = 16;
 const PROTOCOL: &str = "autoradio-send/1";
 
-/// Details of a sender's request, as tokens in `Autoradio-Options`. Older senders omit the header, and their input is
-/// treated as a file.
+/// Details of a sender's request. Older senders omit these headers, and their input is treated as a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SenderOptions {
     /// Whether the input is live. If so, the node drops the audio for any period in which a fallback or another source
@@ -43,24 +42,26 @@ pub struct SenderOptions {
     /// Whether the sender wants this connection only if the node is part of the majority. The sender sets this while it
     /// is still connected to another node, which has lost contact with the majority.
     pub needs_majority: bool,
-    /// Whether the stream began some seconds ago, so that it has a backlog even if it was never on air.
-    pub is_late: bool,
+    /// How long a live stream has waited for its first node, in milliseconds. It has a backlog of this length.
+    pub waited_ms: u32,
 }
 
 impl SenderOptions {
-    const TOKENS: [&str; 4] = ["live", "resumed", "majority", "late"];
+    const TOKENS: [&str; 3] = ["live", "resumed", "majority"];
 
     /// The options of a request.
     #[must_use]
     pub fn from_head(head: &RequestHead) -> Self {
-        let [is_live, is_resumed, needs_majority, is_late] =
+        let [is_live, is_resumed, needs_majority] =
             Self::TOKENS.map(|token| head.has_token("autoradio-options", token));
-        Self { is_live, is_resumed, needs_majority, is_late }
+        let waited_ms = head.header("autoradio-waited-ms").and_then(|ms| ms.parse().ok()).unwrap_or(0);
+        Self { is_live, is_resumed, needs_majority, waited_ms }
     }
 
-    fn header_value(self) -> String {
-        let tokens = Self::TOKENS.into_iter().zip([self.is_live, self.is_resumed, self.needs_majority, self.is_late]);
-        tokens.filter_map(|(token, is_set)| is_set.then_some(token)).collect::<Vec<_>>().join(", ")
+    fn header_lines(self) -> String {
+        let tokens = Self::TOKENS.into_iter().zip([self.is_live, self.is_resumed, self.needs_majority]);
+        let tokens: Vec<_> = tokens.filter_map(|(token, is_set)| is_set.then_some(token)).collect();
+        format!("Autoradio-Options: {}\r\nAutoradio-Waited-Ms: {}\r\n", tokens.join(", "), self.waited_ms)
     }
 }
 
@@ -100,7 +101,7 @@ impl Request<'_> {
             clean(self.content_type),
         );
         if self.options != SenderOptions::default() {
-            head += &format!("Autoradio-Options: {}\r\n", self.options.header_value());
+            head += &self.options.header_lines();
         }
         for (name, value) in self.ice {
             let _infallible = write!(head, "Ice-{}: {}\r\n", clean(name), clean(value));
@@ -204,7 +205,7 @@ mod tests {
         let (mount, sender) = (MountName::parse("/live.mp3").unwrap(), (u64::MAX - 1, 3));
         let ice = BTreeMap::from([("name".to_owned(), "Night\r\nHost: other".to_owned())]);
         let login = ("anna", "pass:word");
-        let options = SenderOptions { is_live: true, is_resumed: false, needs_majority: true, is_late: true };
+        let options = SenderOptions { is_live: true, is_resumed: false, needs_majority: true, waited_ms: 1_234 };
         let text =
             Request { mount: &mount, host: "a", login, sender, options, content_type: "audio/aac", ice: &ice }.head();
         let head = |text: &str| match parse_head(text.as_bytes()) {

@@ -24,7 +24,7 @@ use crate::{
     link::{Connection, Link},
     paced_input::StreamInfo,
     probe::{ProbeResult, Probes},
-    timeouts::{RoundTrip, SOURCE_STALLED},
+    timeouts::RoundTrip,
 };
 
 /// How much of an error response's body is read.
@@ -65,8 +65,8 @@ pub(crate) struct Dialer {
     is_outdated: Arc<AtomicBool>,
     /// The options that are sent with each source request.
     pub(crate) sender_options: SenderOptions,
-    /// When the stream began, if it is live. It may become late during a dial, while a dead node does not respond.
-    pub(crate) live_since: Option<Instant>,
+    /// When the stream began, if it is live and no node has accepted it yet.
+    pub(crate) waiting_since: Option<Instant>,
     /// The round-trip time of the last connection.
     pub(crate) round_trip: RoundTrip,
 }
@@ -80,7 +80,7 @@ impl Dialer {
             turn: Arc::default(),
             is_outdated: Arc::default(),
             sender_options,
-            live_since: None,
+            waiting_since: None,
             round_trip,
         }
     }
@@ -181,8 +181,8 @@ impl Dialer {
         let head = |password: &str| {
             let sender = (self.id, self.turn.fetch_add(1, Ordering::Relaxed));
             let (host, login) = (&node.authority(), (user.as_str(), password));
-            let is_late = self.live_since.is_some_and(|since| since.elapsed() >= SOURCE_STALLED);
-            let options = SenderOptions { is_late, ..self.sender_options };
+            let waited_ms = self.waiting_since.map_or(0, |at| at.elapsed().as_millis().try_into().unwrap_or(u32::MAX));
+            let options = SenderOptions { waited_ms, ..self.sender_options };
             Request { mount, host, login, sender, options, content_type, ice }.head()
         };
         let (response, rest) = self.log_in(&mut connection, &node, head).await?;

@@ -254,8 +254,8 @@ impl SendLoop {
         let (is_live, needs_majority) = (self.kind != InputKind::File, working.is_some());
         let is_link_silent = self.link.is_some() && working.is_none();
         self.dialer.sender_options =
-            SenderOptions { is_live, is_resumed: self.has_begun, needs_majority, is_late: false };
-        self.dialer.live_since = (is_live && !stream.has_ended).then_some(stream.began);
+            SenderOptions { is_live, is_resumed: self.has_begun, needs_majority, waited_ms: 0 };
+        self.dialer.waiting_since = (is_live && !self.has_begun && !stream.has_ended).then_some(stream.began);
         self.requests_before = self.dialer.requests();
         if let Some(link) = &self.link {
             self.nodes.preferred = is_link_silent.then(|| link.address.clone());

@@ -98,6 +98,8 @@ pub struct Regulator {
     /// Whether playing stops before the next join point.
     stops_at_join_point: bool,
     start_period_end: Duration,
+    /// How long the source waited before its frames were read.
+    admission: Duration,
     trend: LeadTrend,
     /// A constant shortage of audio, which is filled at the next point where a decoder can join the stream.
     shortfall: Option<Duration>,
@@ -122,6 +124,7 @@ impl Regulator {
             has_started_late: false,
             stops_at_join_point: false,
             start_period_end: Duration::ZERO,
+            admission: Duration::ZERO,
             trend: LeadTrend::default(),
             shortfall: None,
             drift: Drift::default(),
@@ -249,6 +252,11 @@ impl Regulator {
     #[must_use]
     pub fn opening_title(&self, newest: Option<&Title>) -> Option<Title> {
         self.queue.opening_title(newest)
+    }
+
+    /// Records how long the source waited to be admitted. Its audio of that time is a backlog, and not a reserve.
+    pub fn note_admission(&mut self, wait: Duration) {
+        self.admission = wait;
     }
 
     /// Records a stall before the source first goes on air. Its backlog is dropped once the source proves to be live.
@@ -417,9 +425,10 @@ impl Regulator {
             }
         }
         let is_filled = gap_us > TOLERANCE_US;
+        let held_us = arrivals.held_us(now + self.admission);
         match self.is_covered {
             true => (self.drift, self.has_started_late) = Default::default(),
-            false => self.drift.add_wait(clock.lead_us(now).map_or(0, |us| us + arrivals.held_us(now)).max(0)),
+            false => self.drift.add_wait(clock.lead_us(now).map_or(0, |us| us + held_us).max(0)),
         }
         // After missed air time or a filled gap, the queued audio belongs to a period that has passed. It does not
         // count as a reserve.

@@ -1,6 +1,6 @@
 //! Admits a source: runs the admission checks in order, then claims the mount.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use autoradio_icy::sender_messages::SenderOptions;
 use autoradio_machine::{MountName, Origin};
@@ -12,7 +12,7 @@ use autoradio_placement::{
 use autoradio_runtime::connection_limits::ConnectionPermit;
 use autoradio_schedule::Access;
 use autoradio_text::sanitize;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::{
     Credentials, Identity, Ingest, IngestError, PublishRequest, Publisher,
@@ -42,7 +42,7 @@ impl Ingest {
     }
 
     async fn admit(&self, request: PublishRequest, permit: &ConnectionPermit) -> Result<Publisher, IngestError> {
-        let ctx = self.context();
+        let (ctx, requested) = (self.context(), Instant::now());
         let is_transcoder = request.credentials.is_transcoder();
         if !is_transcoder {
             self.check_majority(request.sender_options).await?;
@@ -66,7 +66,9 @@ impl Ingest {
             self.claim_or_defer(&live, (&origin, &control), request.sender_options).await?
         };
         let (claims, from, user_agent) = (self.claims().clone(), request.from, request.user_agent);
-        Ok(Publisher { claims, live, control, titles, origin, login, start, kind, from, user_agent })
+        let waited = Duration::from_millis(request.sender_options.waited_ms.into());
+        let began = requested.checked_sub(waited).unwrap_or(requested);
+        Ok(Publisher { claims, live, control, titles, origin, login, start, kind, began, from, user_agent })
     }
 
     /// Checks in advance whether a source would be rejected. For protocols that must respond to the client before they

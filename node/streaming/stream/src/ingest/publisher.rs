@@ -9,6 +9,7 @@ use autoradio_text::Title;
 use tokio::{
     io::AsyncRead,
     sync::{mpsc, watch},
+    time::Instant,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -45,6 +46,8 @@ pub struct Publisher {
     pub(super) login: Login,
     pub(super) start: Start,
     pub(super) kind: SourceKind,
+    /// When the source first tried to go on air.
+    pub(super) began: Instant,
     pub(super) from: SocketAddr,
     pub(super) user_agent: String,
 }
@@ -59,7 +62,7 @@ impl Publisher {
 
     /// Prepares the mount log for the source's audio. Call this after the handshake, because it may wait for other nodes.
     pub async fn start(self) -> Publication {
-        let Self { claims, live, control, titles, origin, login, start, kind, from, user_agent } = self;
+        let Self { claims, live, control, titles, origin, login, start, kind, began, from, user_agent } = self;
         let (mount, agent) = (live.name().clone(), user_agent.as_str());
         let (on_air, is_covered) = match start {
             Start::OnAir(handle, held) => {
@@ -79,7 +82,8 @@ impl Publisher {
                 (None, false)
             }
         };
-        let pump = Pump::start(claims.clone(), live, control, (origin, login), on_air, kind).await;
+        let mut pump = Pump::start(claims.clone(), live, control, (origin, login), on_air, kind).await;
+        pump.note_admission(began.elapsed());
         Publication { claims, mount, from, pump: if is_covered { pump.covered() } else { pump }, titles }
     }
 }

@@ -3,7 +3,7 @@
 use autoradio_icy::sender_messages::SenderOptions;
 use autoradio_machine::{Catalog, MountName, Origin};
 use autoradio_media::playout::SourceKind;
-use autoradio_placement::takeover::is_same_sender;
+use autoradio_placement::takeover::{SOURCE_STALLED_MS, is_same_sender};
 
 /// The keys of a stream's description that describe the station rather than the encoding.
 const STATION_KEYS: [&str; 5] = ["name", "description", "genre", "url", "public"];
@@ -35,9 +35,10 @@ pub(super) fn deferral(
     if holder.rank() >= newcomer.rank() || is_same_sender(holder, newcomer) {
         return None;
     }
+    let is_late = u64::from(options.waited_ms) >= SOURCE_STALLED_MS;
     match newcomer.sender {
         None => Some(Deferral::UntilFirstFrame),
-        Some(_) if options.is_live && (options.is_resumed || options.is_late) => Some(Deferral::Covered),
+        Some(_) if options.is_live && (options.is_resumed || is_late) => Some(Deferral::Covered),
         // Any other sender claims at once: it needs the log's position, and connects only when it has frames.
         Some(_) => None,
     }
@@ -79,7 +80,7 @@ mod tests {
     fn priorities_decide_when_a_newcomer_claims() {
         let plain = SenderOptions::default();
         let resumed_live = SenderOptions { is_live: true, is_resumed: true, ..plain };
-        let late_live = SenderOptions { is_live: true, is_late: true, ..plain };
+        let late_live = SenderOptions { is_live: true, waited_ms: 3_000, ..plain };
         for (holder, newcomer, options, may_return, expected) in [
             (origin(0, None), origin(0, None), plain, false, None),
             (origin(1, None), origin(0, None), plain, false, Some(Deferral::Covered)),
@@ -88,6 +89,7 @@ mod tests {
             (origin(0, None), origin(1, Some(7)), plain, false, None),
             (origin(0, None), origin(1, Some(7)), resumed_live, false, Some(Deferral::Covered)),
             (origin(0, None), origin(1, Some(7)), late_live, false, Some(Deferral::Covered)),
+            (origin(0, None), origin(1, Some(7)), SenderOptions { waited_ms: 2_999, ..late_live }, false, None),
             (origin(0, Some(7)), origin(1, Some(7)), resumed_live, false, None),
         ] {
             assert_eq!(deferral(&holder, &newcomer, options, || may_return), expected, "{holder:?} {newcomer:?}");

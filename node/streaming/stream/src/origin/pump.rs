@@ -138,6 +138,11 @@ impl Pump {
         self
     }
 
+    /// Records how long the source has waited to be admitted.
+    pub(crate) fn note_admission(&mut self, wait: Duration) {
+        self.output.regulator().note_admission(wait);
+    }
+
     /// Converts the source even if its format matches, and even if the mount does not have `--convert-sources`.
     pub fn always_converted(mut self) -> Self {
         self.conversion.force();

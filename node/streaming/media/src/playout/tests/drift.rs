@@ -130,3 +130,17 @@ fn backlog_from_a_long_claim_is_no_reserve() {
         assert_eq!((station.played.len(), station.unplayed_s()), (runs, 0), "{claim_s}");
     }
 }
+
+#[test]
+fn backlog_from_a_slow_admission_is_dropped_only_if_other_audio_has_played() {
+    for (lead_us, runs) in [(0, 2), (-3_000_000, 1)] {
+        let mut station = Station::new(SourceKind::LiveSender, 25);
+        station.regulator = Regulator::new(SourceKind::LiveSender);
+        station.regulator.note_admission(Duration::from_secs(3));
+        station.clock.set_lead(station.now, lead_us);
+        station.regulator.go_on_air();
+        station.send(station.frames_in(3));
+        station.live(30);
+        assert_eq!((station.played.len(), station.unplayed_s()), (runs, 0));
+    }
+}
