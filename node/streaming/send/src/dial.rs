@@ -23,7 +23,7 @@ use crate::{
     http::{connect, is_node, request},
     link::{Connection, Link},
     paced_input::StreamInfo,
-    probe::{ProbeResult, Probes},
+    probe::{ProbeResult, Probes, until_dead},
     timeouts::RoundTrip,
 };
 
@@ -106,13 +106,22 @@ impl Dialer {
         is_link_silent: bool,
     ) -> Result<(Link, Report), DialError> {
         let linked = nodes.first().filter(|_| is_link_silent).map(|node| node.at);
-        let (mut probes, mut worst) = (Probes::new(self.options.clone(), nodes, self.round_trip), None::<DialError>);
+        let mut probes = Probes::new(self.options.clone(), nodes.clone(), self.round_trip);
+        let mut worst = None::<DialError>;
         while let Some((node, reached)) = probes.next().await {
             if Some(node.at) == linked {
                 probes.during(sleep(self.round_trip.silent_after())).await;
             }
-            let (host, limit) = (node.host.clone(), reached.round_trip.admission_timeout());
-            let failure = match probes.during(timeout(limit, self.request_stream(node, reached, &station))).await {
+            let (host, limit) = (&node.host, reached.round_trip.admission_timeout());
+            let request = async {
+                let death = until_dead(&self.options, &node, &nodes, reached.round_trip);
+                tokio::select! {
+                    biased;
+                    result = self.request_stream(node.clone(), reached, &station) => result,
+                    () = death => Ok(Err(DialError::Busy(format!("{host}: stopped responding")))),
+                }
+            };
+            let failure = match probes.during(timeout(limit, request)).await {
                 Ok(Ok(Ok(linked))) => return Ok(linked),
                 Ok(Ok(Err(failure))) => failure,
                 Ok(Err(error)) => DialError::Unreachable(format!("{host}: {error}")),

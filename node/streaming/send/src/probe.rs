@@ -4,7 +4,7 @@ use std::{io, sync::Arc, time::Duration};
 
 use autoradio_icy::sender_messages::Address;
 use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::{
     Options,
@@ -19,6 +19,8 @@ const PER_ROUND: usize = 4;
 /// How many probes are sent to an address that has not responded. Only the first address may get more. Sending a new
 /// probe is faster than waiting for TCP, which retransmits a lost first packet only after a second.
 const ATTEMPTS: u32 = 3;
+/// A node that admits the sender counts as dead after missing this many probes in a row. One miss may be a lost packet.
+const MISSES_MAX: u32 = 2;
 /// The shortest time between two rounds of probes.
 const ROUND_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -147,6 +149,19 @@ impl Probes {
                 timeout(self.round_trip.probe_timeout(), probe(self.options.clone(), candidate.address.clone()));
             self.running.push(Box::pin(async move { (index, probe.await.unwrap_or_else(|late| Err(late.into()))) }));
         }
+    }
+}
+
+/// Waits until `node` no longer responds while another of the `nodes` does. A node sends no reports while it admits a
+/// sender, so only probes can tell a slow admission from a power cut.
+pub(crate) async fn until_dead(options: &Arc<Options>, node: &Address, nodes: &[Address], round_trip: RoundTrip) {
+    let in_order = Vec::from_iter([node].into_iter().chain(nodes.iter().filter(|it| it.at != node.at)).cloned());
+    let mut misses = 0;
+    while misses < MISSES_MAX {
+        sleep(round_trip.silent_after()).await;
+        let first = Probes::new(options.clone(), in_order.clone(), round_trip).next().await;
+        let is_miss = first.is_some_and(|(address, result)| address.at != node.at && result.is_node);
+        misses = if is_miss { misses + 1 } else { 0 };
     }
 }
 

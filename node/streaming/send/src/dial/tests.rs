@@ -1,6 +1,6 @@
 //! Tests the choice of node, with servers that respond late, incorrectly or not at all.
 
-use std::time::Duration;
+use std::{cell::Cell, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::{
@@ -20,30 +20,40 @@ enum Server {
     /// A frozen process: the kernel accepts connections, but the server never responds.
     Frozen,
     Router,
+    /// Responds to probes, and takes this many milliseconds to accept the stream.
+    Slow(u64),
+    /// Freezes when it receives the source request.
+    Dying,
 }
 
 impl Server {
-    async fn respond(self, stream: TcpStream, began: Instant) -> io::Result<()> {
+    async fn respond(self, stream: TcpStream, began: Instant, was_asked: &Cell<bool>) -> io::Result<()> {
         let (mut stream, mut head) = (BufReader::new(stream), String::new());
         while !head.ends_with("\r\n\r\n") && stream.read_line(&mut head).await? > 0 {}
         if let Self::Node(stall_ms) = self {
             sleep_until(began + Duration::from_millis(stall_ms)).await;
         }
+        was_asked.set(was_asked.get() || head.starts_with("PUT"));
+        if let (Self::Slow(admission_ms), true) = (self, head.starts_with("PUT")) {
+            sleep(Duration::from_millis(admission_ms)).await;
+        }
         let response = match self {
+            Self::Dying if was_asked.get() => std::future::pending().await,
             Self::Frozen => std::future::pending().await,
             Self::Router => "HTTP/1.0 200 OK\r\nServer: router\r\n\r\n",
             _ if head.starts_with("OPTIONS") => "HTTP/1.0 204 No Content\r\nServer: autoradio\r\n\r\n",
             Self::Lagging => "HTTP/1.1 101 Switching Protocols\r\n\r\n",
-            Self::Node(_) => "HTTP/1.1 101 Switching Protocols\r\n\r\n{}\n",
+            Self::Node(_) | Self::Slow(_) | Self::Dying => "HTTP/1.1 101 Switching Protocols\r\n\r\n{}\n",
         };
         stream.write_all(response.as_bytes()).await
     }
 
     async fn serve(self, listener: TcpListener, began: Instant) {
+        let was_asked = Cell::new(false);
         let mut connections = FuturesUnordered::new();
         loop {
             tokio::select! {
-                accepted = listener.accept() => connections.push(self.respond(accepted.unwrap().0, began)),
+                accepted = listener.accept() => connections.push(self.respond(accepted.unwrap().0, began, &was_asked)),
                 Some(_abandoned_probe) = connections.next() => {}
             }
         }
@@ -92,6 +102,19 @@ async fn node_is_kept_when_all_respond_after_a_stall() {
 async fn node_that_lags_is_followed_by_the_next() {
     let (result, requests) = dial(&[Server::Lagging, Server::Node(0)], 500, false).await;
     assert_eq!((result.unwrap().as_str(), requests), ("1", 2));
+}
+
+#[tokio::test]
+async fn node_that_dies_during_admission_is_left_before_the_timeout() {
+    let (result, requests) = dial(&[Server::Dying, Server::Lagging], 500, false).await;
+    assert!(matches!(&result, Err(DialError::Busy(why)) if why == "0: stopped responding"), "{result:?}");
+    assert_eq!(requests, 2);
+}
+
+#[tokio::test]
+async fn slow_admission_is_awaited_while_the_node_responds() {
+    let (result, requests) = dial(&[Server::Slow(2_000), Server::Node(0)], 500, false).await;
+    assert_eq!((result.unwrap().as_str(), requests), ("0", 1));
 }
 
 #[tokio::test]
