@@ -27,6 +27,8 @@ const MERGED_WITHIN_MS: u64 = 60_000;
 const PLAY_MS_MIN: u64 = 1_000;
 /// How far a play's time may differ from the time at which the encoder recorded its audio.
 const PLAY_TOLERANCE_MS: u64 = 3_000;
+/// A node fills the gap of a stall after at most three of its measurement windows. Until then, audio plays early.
+const GAP_FILLED_WITHIN_MS: u64 = 4_500;
 
 /// A finding, and the time of the programme that it concerns.
 pub(crate) type Difference = (u64, String);
@@ -173,7 +175,11 @@ fn check_songs(plan: &Plan, mount: &MountPlan, source: &Source, plays: &[Play<'_
             }
             _ => None,
         };
-        let at_start = |it: &&Fault| (it.from_ms..it.until_ms + PLAY_TOLERANCE_MS).contains(&(song * SONG_MS));
+        let lasts_ms = |it: &Fault| match it.kind {
+            FaultKind::Stall(_, false) => GAP_FILLED_WITHIN_MS,
+            _ => PLAY_TOLERANCE_MS,
+        };
+        let at_start = |it: &&Fault| (it.from_ms..it.until_ms + lasts_ms(it)).contains(&(song * SONG_MS));
         let earliest_ms = faults(plan).filter(at_start).filter_map(gap_start_ms).fold(song * SONG_MS, u64::min);
         if is_late || time.start + PLAY_TOLERANCE_MS < earliest_ms {
             found.push((time.start, format!("play log length: {text} lasts until {} ms", time.end)));
