@@ -101,7 +101,7 @@ impl Dialer {
     /// drops this future if the connection recovers.
     pub(crate) async fn dial(
         self,
-        nodes: Vec<Address>,
+        mut nodes: Vec<Address>,
         station: StreamInfo,
         is_link_silent: bool,
     ) -> Result<(Link, Report), DialError> {
@@ -113,19 +113,22 @@ impl Dialer {
                 probes.during(sleep(self.round_trip.silent_after())).await;
             }
             let (host, limit) = (&node.host, reached.round_trip.admission_timeout());
-            let request = async {
-                let death = until_dead(&self.options, &node, &nodes, reached.round_trip);
-                tokio::select! {
-                    biased;
-                    result = self.request_stream(node.clone(), reached, &station) => result,
-                    () = death => Ok(Err(DialError::Busy(format!("{host}: stopped responding")))),
+            nodes.retain(|untried| untried.at != node.at);
+            let death = until_dead(&self.options, &node, &nodes, reached.round_trip);
+            let request = timeout(limit, self.request_stream(node.clone(), reached, &station));
+            let failure = tokio::select! {
+                biased;
+                result = probes.during(request) => match result {
+                    Ok(Ok(Ok(linked))) => return Ok(linked),
+                    Ok(Ok(Err(failure))) => failure,
+                    Ok(Err(error)) => DialError::Unreachable(format!("{host}: {error}")),
+                    Err(_) => DialError::Busy(format!("{host}: no response within {} s", limit.as_secs())),
+                },
+                () = death => {
+                    // Another address of the dead node may have responded earlier.
+                    probes = Probes::new(self.options.clone(), nodes.clone(), self.round_trip);
+                    DialError::Busy(format!("{host}: stopped responding"))
                 }
-            };
-            let failure = match probes.during(timeout(limit, request)).await {
-                Ok(Ok(Ok(linked))) => return Ok(linked),
-                Ok(Ok(Err(failure))) => failure,
-                Ok(Err(error)) => DialError::Unreachable(format!("{host}: {error}")),
-                Err(_) => DialError::Busy(format!("{host}: no response within {} s", limit.as_secs())),
             };
             worst = worst.into_iter().chain([failure]).max_by_key(DialError::rank);
             if self.is_outdated.load(Ordering::Relaxed) {

@@ -19,8 +19,6 @@ const PER_ROUND: usize = 4;
 /// How many probes are sent to an address that has not responded. Only the first address may get more. Sending a new
 /// probe is faster than waiting for TCP, which retransmits a lost first packet only after a second.
 const ATTEMPTS: u32 = 3;
-/// A node that admits the sender counts as dead after missing this many probes in a row. One miss may be a lost packet.
-const MISSES_MAX: u32 = 2;
 /// The shortest time between two rounds of probes.
 const ROUND_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -152,16 +150,20 @@ impl Probes {
     }
 }
 
-/// Waits until `node` no longer responds while another of the `nodes` does. A node sends no reports while it admits a
+/// Waits until `node` no longer responds while one of the `others` does. A node sends no reports while it admits a
 /// sender, so only probes can tell a slow admission from a power cut.
-pub(crate) async fn until_dead(options: &Arc<Options>, node: &Address, nodes: &[Address], round_trip: RoundTrip) {
-    let in_order = Vec::from_iter([node].into_iter().chain(nodes.iter().filter(|it| it.at != node.at)).cloned());
-    let mut misses = 0;
-    while misses < MISSES_MAX {
+pub(crate) async fn until_dead(options: &Arc<Options>, node: &Address, others: &[Address], round_trip: RoundTrip) {
+    let probes = |others: &[Address]| {
+        Probes::new(options.clone(), [node].into_iter().chain(others).cloned().collect(), round_trip)
+    };
+    loop {
         sleep(round_trip.silent_after()).await;
-        let first = Probes::new(options.clone(), in_order.clone(), round_trip).next().await;
-        let is_miss = first.is_some_and(|(address, result)| address.at != node.at && result.is_node);
-        misses = if is_miss { misses + 1 } else { 0 };
+        if !others.is_empty()
+            && !matches!(timeout(round_trip.dead_after(), probes(&[]).next()).await, Ok(Some(_)))
+            && probes(others).next().await.is_some_and(|(first, result)| first.at != node.at && result.is_node)
+        {
+            return;
+        }
     }
 }
 

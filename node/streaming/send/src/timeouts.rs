@@ -36,6 +36,12 @@ impl RoundTrip {
         SILENT + self.0.min(FAILOVER_ROUND_TRIP_MAX)
     }
 
+    /// How long a node may leave probes without a response while it admits the sender. This allows for a lost probe,
+    /// and for the three round trips of one with TLS.
+    pub(crate) fn dead_after(self) -> Duration {
+        self.silent_after() + self.0 * 3
+    }
+
     /// How long the current node may report that it has no majority before the sender moves to another node.
     pub(crate) fn cut_off_after(self) -> Duration {
         ISOLATION + self.0 * 2
