@@ -42,7 +42,7 @@ pub struct SenderOptions {
     /// Whether the sender wants this connection only if the node is part of the majority. The sender sets this while it
     /// is still connected to another node, which has lost contact with the majority.
     pub needs_majority: bool,
-    /// How long a live stream has waited for its first node, in milliseconds. It has a backlog of this length.
+    /// How long a live stream has waited for its first node, in milliseconds.
     pub waited_ms: u32,
 }
 

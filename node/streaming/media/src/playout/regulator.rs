@@ -425,7 +425,7 @@ impl Regulator {
             }
         }
         let is_filled = gap_us > TOLERANCE_US;
-        let held_us = arrivals.held_us(now + self.admission);
+        let held_us = arrivals.held_us(now + if resends { Duration::ZERO } else { self.admission });
         match self.is_covered {
             true => (self.drift, self.has_started_late) = Default::default(),
             false => self.drift.add_wait(clock.lead_us(now).map_or(0, |us| us + held_us).max(0)),

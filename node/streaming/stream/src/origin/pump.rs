@@ -138,9 +138,11 @@ impl Pump {
         self
     }
 
-    /// Records how long the source has waited to be admitted.
+    /// Records how long the source has waited to be admitted, unless the mount has played nothing in that time.
     pub(crate) fn note_admission(&mut self, wait: Duration) {
-        self.output.regulator().note_admission(wait);
+        if self.live.playout().deficit() < Some(wait) {
+            self.output.regulator().note_admission(wait);
+        }
     }
 
     /// Converts the source even if its format matches, and even if the mount does not have `--convert-sources`.

@@ -133,14 +133,17 @@ fn backlog_from_a_long_claim_is_no_reserve() {
 
 #[test]
 fn backlog_from_a_slow_admission_is_dropped_only_if_other_audio_has_played() {
-    for (lead_us, runs) in [(0, 2), (-3_000_000, 1)] {
+    for (lead_us, is_resumed, expected) in [(0, false, (2, 0)), (-3_000_000, false, (1, 0)), (0, true, (1, 2))] {
         let mut station = Station::new(SourceKind::LiveSender, 25);
         station.regulator = Regulator::new(SourceKind::LiveSender);
         station.regulator.note_admission(Duration::from_secs(3));
+        if is_resumed {
+            station.regulator.expect_backlog();
+        }
         station.clock.set_lead(station.now, lead_us);
         station.regulator.go_on_air();
         station.send(station.frames_in(3));
         station.live(30);
-        assert_eq!((station.played.len(), station.unplayed_s()), (runs, 0));
+        assert_eq!((station.played.len(), station.unplayed_s()), expected);
     }
 }
