@@ -27,7 +27,7 @@ const MERGED_WITHIN_MS: u64 = 60_000;
 const PLAY_MS_MIN: u64 = 1_000;
 /// How far a play's time may differ from the time at which the encoder recorded its audio.
 const PLAY_TOLERANCE_MS: u64 = 3_000;
-/// A node fills the gap of a stall after at most three of its measurement windows. Until then, audio plays early.
+/// The time that a node gets to measure and fill a gap that the buffers have covered. Until then, audio plays early.
 const GAP_FILLED_WITHIN_MS: u64 = 4_500;
 
 /// A finding, and the time of the programme that it concerns.
@@ -176,7 +176,7 @@ fn check_songs(plan: &Plan, mount: &MountPlan, source: &Source, plays: &[Play<'_
             _ => None,
         };
         let lasts_ms = |it: &Fault| match it.kind {
-            FaultKind::Stall(_, false) => GAP_FILLED_WITHIN_MS,
+            FaultKind::Stall(_, false) if it.until_ms - it.from_ms <= mount.burst_ms() => GAP_FILLED_WITHIN_MS,
             _ => PLAY_TOLERANCE_MS,
         };
         let at_start = |it: &&Fault| (it.from_ms..it.until_ms + lasts_ms(it)).contains(&(song * SONG_MS));
