@@ -157,9 +157,11 @@ impl Vacancy {
             (None, Some(claim)) if claim.origin.node == view.me => Cause::Interrupted,
             (None, Some(claim)) => {
                 let node = claim.origin.node;
+                // A stalled holder cannot merge a fork, and its own listeners may have more audio left than these.
+                let has_forked = || current.and_then(|live| live.newest()).is_some_and(|end| end.epoch > claim.epoch);
                 let is_gone = match deficit {
                     Some(_) if claim.origin.is_fallback() && buffer.min < SHORT_BUFFER => true,
-                    Some(_) => is_behind || fallback::is_holder_suspect(view, name, claim),
+                    Some(_) => is_behind || has_forked() || fallback::is_holder_suspect(view, name, claim),
                     None => !can_supply(view, node) && !fallback::is_received(view, name, claim.epoch),
                 };
                 is_gone.then_some(if claim.origin.is_fallback() {
