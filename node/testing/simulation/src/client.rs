@@ -1,4 +1,4 @@
-//! Simulated encoders, and clients that read and write keys and record the results.
+//! Clients that read and write keys and record the results.
 
 use std::{
     collections::BTreeMap,
@@ -11,8 +11,8 @@ use std::{
 
 use autoradio_check::{Action, LockHold, Op, Outcome, Value};
 use autoradio_machine::{
-    Command, Compare, CompareResult, CompareTarget, DeleteRequest, MountName, NodeId, Op as TxnOp, PutRequest,
-    RangeRequest, Response, TxnRequest,
+    Command, Compare, CompareResult, CompareTarget, DeleteRequest, NodeId, Op as TxnOp, PutRequest, RangeRequest,
+    Response, TxnRequest,
 };
 use bytes::Bytes;
 use tokio::time::{sleep, timeout};
@@ -32,11 +32,6 @@ const KEYS_FOR_MS: u64 = 2_500;
 /// A client's request timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(1_500);
 const THINK_MS: std::ops::RangeInclusive<u64> = 0..=12;
-/// The interval between an encoder's chunks.
-const CHUNK_MS: u64 = 80;
-/// The chance, per chunk, that an encoder moves to another node although nothing has failed.
-const ENCODER_LEAVES_PER_MILLE: u64 = 20;
-const ENCODER_TIMEOUT: Duration = Duration::from_millis(600);
 
 /// Parses a value that a client wrote.
 pub(crate) fn value(bytes: &[u8]) -> Option<Value> {
@@ -146,24 +141,6 @@ impl Clients {
             70..75 => Action::Write(None),
             _ => Action::Swap { from: last_seen.get(key).copied(), to: fresh() },
         }
-    }
-
-    /// Runs an encoder that sends chunks to a node. The encoder moves to another node if a chunk is rejected.
-    pub(crate) async fn encoder(self, mount: MountName, number: u64, mut rng: Rng) {
-        let mut guess = LeaderGuess { place: self.random_node(&mut rng) };
-        let mut piece = 0u64;
-        while !self.stopped() {
-            sleep(Duration::from_millis(CHUNK_MS)).await;
-            piece += 1;
-            let data = Bytes::from(format!("{number}-{piece}"));
-            let request = Request::Source { mount: mount.clone(), piece: data };
-            let answer = timeout(ENCODER_TIMEOUT, self.net.call(Address::Clients, guess.place, request)).await;
-            if !matches!(answer, Ok(Ok(Reply::Source(true)))) || rng.chance(ENCODER_LEAVES_PER_MILLE) {
-                guess.place = self.random_node(&mut rng);
-                sleep(Duration::from_millis(rng.within(100..=500))).await;
-            }
-        }
-        self.running.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

@@ -59,8 +59,6 @@ pub struct Report {
     pub snapshots_taken: usize,
     /// Members added and removed.
     pub membership_changes: usize,
-    /// The number of mount epochs that had an origin.
-    pub epochs: usize,
     /// How often a client held a lock.
     pub holds: usize,
     /// The longest write outage after a single fault, in milliseconds.

@@ -10,7 +10,6 @@
 //!
 //! The crate `autoradio-simulator` runs the whole daemon, and checks what listeners hear.
 
-mod air;
 mod alone;
 mod client;
 mod disk;

@@ -5,9 +5,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_machine::{
-    Command, InitRequest, Member, MemberAdd, MemberUpdate, Mount, MountName, NodeId, PutRequest, Refusal, Response,
-};
+use autoradio_machine::{Command, InitRequest, Member, MemberAdd, MemberUpdate, NodeId, Refusal, Response};
 use tokio::time::sleep;
 
 use crate::{
@@ -59,13 +57,10 @@ impl Admin {
         self.orders.lock().expect(UNPOISONED).push(order);
     }
 
-    /// Initializes the cluster with its members, and creates the mount.
-    pub(crate) async fn make(mut self, members: Vec<(NodeId, usize)>, mount: MountName) {
+    /// Initializes the cluster with its members.
+    pub(crate) async fn make(mut self, members: Vec<(NodeId, usize)>) {
         let members = members.into_iter().map(|(id, place)| started(id, place)).collect();
         self.propose_with_retries(Command::Init(InitRequest { cluster_id: CLUSTER, members })).await;
-        let settings = br#"{"username":"source","password_hash":"$argon2id$v=19$m=1$x"}"#;
-        let value = Mount::from_json(settings).map(|mount| mount.to_json()).unwrap_or_default();
-        self.propose_with_retries(Command::Put(PutRequest { key: mount.key(), value, ..PutRequest::default() })).await;
         self.order(Order::Made);
     }
 

@@ -10,7 +10,6 @@ use tokio::{
 };
 
 use crate::{
-    air::{Mounts, SharedLedger, push},
     disk::SimDisk,
     findings::Findings,
     leases::{Leases, keep_leases},
@@ -34,7 +33,6 @@ pub(crate) struct Shared {
     pub(crate) disks: Disks,
     pub(crate) findings: Findings,
     pub(crate) applied: SharedHistory,
-    pub(crate) air: SharedLedger,
     pub(crate) planted: Planted,
 }
 
@@ -171,13 +169,12 @@ impl Slot {
             last_seen: heard.clone(),
             planted: shared.planted,
         });
-        let witness = Arc::new(ApplyObserver::new(name.clone(), shared.applied.clone(), shared.findings.clone()));
+        let witness = Arc::new(ApplyObserver::new(name, shared.applied.clone(), shared.findings.clone()));
         driven.spawn(disk.clone().serve());
         let storage = Storage { disk: Arc::new(disk.clone()), files: Arc::new(disk) };
         let identity = Identity { cluster_id: CLUSTER, node_id: id };
         let consensus =
             driven.runtime.block_on(async { Consensus::start(options, identity, storage, wire, witness).await })?;
-        let air = Mounts::new(name, id, shared.air.clone(), shared.findings.clone(), shared.planted);
         let server = Arc::new(Server {
             id,
             place: self.place,
@@ -187,12 +184,10 @@ impl Slot {
             disks: shared.disks.clone(),
             findings: shared.findings.clone(),
             planted: shared.planted,
-            air,
             leases: Leases::default(),
             gate: tokio::sync::Mutex::default(),
         });
         driven.spawn(reconcile_membership(server.clone()));
-        driven.spawn(push(server.clone()));
         driven.spawn(keep_leases(server.clone()));
         self.process = Some(Process { driven, server });
         Ok(())

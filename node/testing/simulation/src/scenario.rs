@@ -14,8 +14,6 @@ pub struct Planted {
     pub stale_keep_alive: bool,
     /// Appends of any size time out after one heartbeat interval and are resent.
     pub short_append_timeout: bool,
-    /// Nodes accept frames of an epoch that is older than one they know.
-    pub no_fence: bool,
     /// Disables the checks of internal state, so that only the clients' histories count.
     pub histories_only: bool,
 }

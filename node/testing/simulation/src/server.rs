@@ -12,7 +12,6 @@ use bytes::Bytes;
 use tokio::time::{Instant, timeout};
 
 use crate::{
-    air::Mounts,
     client::value,
     disk::SimDisk,
     findings::Findings,
@@ -91,7 +90,6 @@ pub(crate) struct Server {
     pub(crate) disks: Disks,
     pub(crate) findings: Findings,
     pub(crate) planted: Planted,
-    pub(crate) air: Mounts,
     pub(crate) leases: Leases,
     /// Serializes waits for the applied index, because tokio wakes several waiters in an unpredictable order.
     pub(crate) gate: tokio::sync::Mutex<()>,
@@ -113,21 +111,12 @@ impl Server {
                 Ok(()) => self.consensus.read_index(REQUEST_TIMEOUT).await.map_or_else(failed, Reply::Index),
                 Err(failure) => Reply::Failed(failure),
             },
-            Request::Frames { envelope, mount, starts, frames } => match self.check(envelope) {
-                Ok(()) => self.air.take(&mount, starts, frames),
-                Err(failure) => Reply::Failed(failure),
-            },
-            Request::HasSource { envelope, mount } => match self.check(envelope) {
-                Ok(()) => Reply::Source(self.air.has_source(&mount)),
-                Err(failure) => Reply::Failed(failure),
-            },
             Request::Propose(command) => match self.propose_here(&command).await {
                 Ok(ProposalResult { revision, response, .. }) => Reply::Proposed { revision, response },
                 Err(error) => failed(error),
             },
             Request::KeepAlive { lease } => self.keep_alive(lease).await,
             Request::Read { key } => self.read(key).await.unwrap_or_else(Reply::Failed),
-            Request::Source { mount, piece } => crate::air::source(self, &mount, piece).await,
             Request::MemberAt { url } => {
                 let members = self.consensus.read(|machine| machine.catalog().members);
                 let found = members.values().find(|member| member.peer_urls.contains(&url));
@@ -162,21 +151,6 @@ impl Server {
         if have <= of / 2 {
             self.findings.add_internal(format!("entry {index} was acknowledged with {have} of {of} disks having it"));
         }
-    }
-
-    /// Proposes a command at the current leader.
-    pub(crate) async fn propose(&self, command: Command) -> Result<Reply, Failure> {
-        let status = self.consensus.status();
-        let leader = status.leader.ok_or(Failure::NotLeader(None))?;
-        if leader == self.id {
-            return Ok(self.propose_here(&command).await.map_or_else(failed, |proposed| Reply::Proposed {
-                revision: proposed.revision,
-                response: proposed.response,
-            }));
-        }
-        let to = status.addresses.get(&leader).and_then(|a| place_of(a)).ok_or(Failure::NotLeader(None))?;
-        let answer = self.net.call(Address::Node(self.place), to, Request::Propose(Box::new(command)));
-        timeout(REQUEST_TIMEOUT, answer).await.map_err(|_| Failure::Unknown)?.map_err(|_| Failure::Unknown)
     }
 
     /// Reads a key as the product does: gets a read index from the leader, waits until it is applied, then reads

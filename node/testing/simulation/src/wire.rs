@@ -1,7 +1,6 @@
 //! The messages between nodes and clients.
 
-use autoradio_machine::{ClusterId, Command, LeaseId, LogIndex, MountName, NodeId, Refusal, Response, Revision};
-use autoradio_media::{EpochStart, Frame, Position};
+use autoradio_machine::{ClusterId, Command, LeaseId, LogIndex, NodeId, Refusal, Response, Revision};
 use autoradio_store::RpcKind;
 use bytes::Bytes;
 
@@ -27,18 +26,12 @@ pub(crate) enum Request {
     Raft { envelope: Envelope, kind: RpcKind, payload: Bytes },
     /// Requests the index that a node must have applied before a linearizable read.
     ReadIndex { envelope: Envelope },
-    /// Frames from a node that believes it is the mount's origin.
-    Frames { envelope: Envelope, mount: MountName, starts: Vec<EpochStart>, frames: Vec<Frame> },
-    /// Asks whether the node has a source for the mount.
-    HasSource { envelope: Envelope, mount: MountName },
     /// A client's change.
     Propose(Box<Command>),
     /// A client's lease renewal.
     KeepAlive { lease: LeaseId },
     /// A client's read.
     Read { key: String },
-    /// A source's next chunk.
-    Source { mount: MountName, piece: Bytes },
     /// Requests the id of the member with this peer URL.
     MemberAt { url: String },
 }
@@ -59,12 +52,6 @@ pub(crate) enum Reply {
     },
     /// The renewed TTL in seconds, or 0 if the lease has expired.
     Alive(i64),
-    /// The newest frame in the receiver's log.
-    Frames {
-        newest: Option<Position>,
-    },
-    /// Whether the node has a source.
-    Source(bool),
     Member(Option<NodeId>),
     Failed(Failure),
 }
@@ -82,8 +69,6 @@ pub(crate) enum Failure {
     NoQuorum,
     /// The state machine refused the command.
     Refused(Refusal),
-    /// The frames belong to an old epoch.
-    Stale,
     /// The request may or may not have been applied.
     Unknown,
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::atomic::Ordering};
 use autoradio_check::{
     FinalState, Verdict, check_final_states, check_locks, check_revisions, check_watches, linearizable,
 };
-use autoradio_machine::{MountName, NodeId, RangeRequest};
+use autoradio_machine::{NodeId, RangeRequest};
 use autoradio_store::Role;
 
 use crate::{
@@ -28,7 +28,6 @@ const TICK_MS: u64 = 4;
 /// The number of node addresses in the network.
 const SLOTS: usize = 7;
 const CLIENTS: u32 = 5;
-const ENCODERS: u64 = 2;
 /// The number of clients that compete for locks.
 const HOLDERS: u32 = 4;
 /// The number of extra writers: one for probe writes and one for large values.
@@ -73,7 +72,6 @@ impl World {
             disks: crate::server::Disks::default(),
             findings: Findings::new(scenario.planted.histories_only),
             applied: crate::observer::SharedHistory::default(),
-            air: crate::air::SharedLedger::default(),
             planted: scenario.planted,
         };
         Self {
@@ -117,7 +115,6 @@ impl World {
             faults: nemesis.faults,
             snapshots_taken: self.shared.applied.snapshots_taken(),
             membership_changes: nemesis.membership_changes,
-            epochs: self.shared.air.epochs(),
             holds: self.crowd.holds.lock().expect(UNPOISONED).len(),
             longest_outage_ms: nemesis.longest_outage_ms,
             events,
@@ -135,9 +132,8 @@ impl World {
         }
         let addresses: BTreeMap<_, _> = voters.iter().map(|(id, place)| (*id, address(*place))).collect();
         self.slots[0].bootstrap(addresses, &self.shared.findings);
-        let mount = MountName::parse("/live.mp3").expect("a good name");
         let admin = self.admin();
-        self.clients.spawn(admin.make(voters, mount.clone()));
+        self.clients.spawn(admin.make(voters));
         while !self.made && self.now_ms < BOOTSTRAP_TIMEOUT_MS && !self.shared.findings.any() {
             self.tick();
         }
@@ -145,7 +141,7 @@ impl World {
             self.shared.findings.add(format!("the cluster was not created within {BOOTSTRAP_TIMEOUT_MS} ms"));
             return false;
         }
-        self.crowd.running.store(u64::from(CLIENTS + HOLDERS) + ENCODERS + WRITERS, Ordering::Relaxed);
+        self.crowd.running.store(u64::from(CLIENTS + HOLDERS) + WRITERS, Ordering::Relaxed);
         for number in 0..CLIENTS {
             let rng = Rng::of(self.shared.seed, "client", number.into());
             self.clients.spawn(self.crowd.clone().client(number, rng));
@@ -156,10 +152,6 @@ impl World {
         }
         self.clients.spawn(self.crowd.clone().probe());
         self.clients.spawn(self.crowd.clone().write_large_values(Rng::of(self.shared.seed, "heavy", 0)));
-        for number in 0..ENCODERS {
-            let rng = Rng::of(self.shared.seed, "encoder", number);
-            self.clients.spawn(self.crowd.clone().encoder(mount.clone(), number, rng));
-        }
         true
     }
 

@@ -57,8 +57,3 @@ fn appends_that_must_be_answered_within_a_heartbeat_are_caught() {
     let planted = Planted { short_append_timeout: true, ..Planted::default() };
     caught_under(Some(SingleFault::SlowLinks), planted, "no write for", 1..=10);
 }
-
-#[test]
-fn a_lease_without_fencing_is_caught() {
-    caught(Planted { no_fence: true, ..Planted::default() }, "when it knew of epoch", 20);
-}

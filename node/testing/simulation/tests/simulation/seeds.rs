@@ -17,13 +17,12 @@ fn passes(from: u64) {
         total.faults += report.faults;
         total.snapshots_taken += report.snapshots_taken;
         total.membership_changes += report.membership_changes;
-        total.epochs += report.epochs;
         total.holds += report.holds;
         total.longest_outage_ms = total.longest_outage_ms.max(report.longest_outage_ms);
     }
     // Make sure that the runs exercised the cluster.
     assert!(total.answered > 1_000 && total.faults > 40, "{total:?}");
-    assert!(total.snapshots_taken > 0 && total.membership_changes > 0 && total.epochs > 10, "{total:?}");
+    assert!(total.snapshots_taken > 0 && total.membership_changes > 0, "{total:?}");
     assert!(total.holds > 10 && total.longest_outage_ms > 0, "{total:?}");
 }
 
