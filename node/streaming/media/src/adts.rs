@@ -1,12 +1,6 @@
 //! Parses AAC in ADTS framing.
 
-use bytes::Bytes;
-use serde::{Deserialize, Serialize};
-
-use crate::{
-    Cut,
-    sync::{Codec, FrameScanner, Header, HeaderMatch, channels_name},
-};
+use crate::sync::{Codec, FrameScanner, Header, HeaderMatch, channels_name};
 
 #[cfg(test)]
 mod tests;
@@ -54,29 +48,12 @@ fn parse([sync, flags, codec, upper, middle, lower, blocks]: [u8; HEADER_BYTES])
 }
 
 /// Splits an ADTS stream into frames.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct AdtsParser(FrameScanner<Adts>);
+pub(crate) type AdtsParser = FrameScanner<Adts>;
 
 impl AdtsParser {
-    pub(crate) fn push(&mut self, bytes: &Bytes) -> Vec<Cut> {
-        self.0.push(bytes)
-    }
-
-    pub(crate) fn finish(&mut self) -> Vec<Cut> {
-        self.0.finish()
-    }
-
     /// Describes the core codec, such as `aac 44100 Hz stereo`. The header does not show HE-AAC's doubled sample rate.
     pub(crate) fn describe(&self) -> String {
-        let Some(header) = self.0.last() else { return String::new() };
+        let Some(header) = self.last() else { return String::new() };
         format!("aac {} Hz{}", header.rate_hz, channels_name(header.channels))
-    }
-
-    pub(crate) fn is_in_tag(&self) -> bool {
-        self.0.is_in_tag()
-    }
-
-    pub(crate) fn skipped_bytes(&self) -> u64 {
-        self.0.skipped_bytes()
     }
 }

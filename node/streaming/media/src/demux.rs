@@ -9,7 +9,7 @@ use crate::{
     adts::Adts,
     mp3::MpegAudio,
     ogg::{self, Codec},
-    sync::{Codec as _, HeaderMatch},
+    sync::{Codec as _, Header, HeaderMatch},
     track::Packet,
     webm::{
         cluster,
@@ -87,13 +87,10 @@ impl Demuxer {
     }
 
     fn packed(&mut self, container: Container, data: &Bytes) -> Option<(Arc<Track>, Vec<Packet>)> {
-        let is_aac = container == Container::Adts;
-        let HeaderMatch::Header(header) = (if is_aac { Adts::header(data) } else { MpegAudio::header(data) }) else {
-            return None;
-        };
+        let header = frame_header(container, data)?;
         let (codec, config) = match data[..] {
             // Build the `AudioSpecificConfig`: object type, sample rate index and channels (ISO 14496-3 §1.6.2.1).
-            [_, _, third, fourth, ..] if is_aac => {
+            [_, _, third, fourth, ..] if container == Container::Adts => {
                 let [object, rate, channels] =
                     [(third >> 6) + 1, third >> 2 & 15, (third & 1) << 2 | fourth >> 6].map(u16::from);
                 (AudioCodec::Aac, (object << 11 | rate << 7 | channels << 3).to_be_bytes().to_vec().into())
@@ -104,6 +101,14 @@ impl Demuxer {
         self.packed.take_if(|known| **known != track);
         let track = self.packed.get_or_insert_with(|| track.into()).clone();
         Some((track, vec![Packet { data: data.clone(), samples: header.samples }]))
+    }
+}
+
+/// Parses the header of the MP3 or AAC frame at the start of `frames`.
+pub(crate) fn frame_header(container: Container, frames: &[u8]) -> Option<Header> {
+    match if container == Container::Adts { Adts::header(frames) } else { MpegAudio::header(frames) } {
+        HeaderMatch::Header(header) => Some(header),
+        _ => None,
     }
 }
 
@@ -123,9 +128,7 @@ impl Stream {
         match container {
             Container::Flac => Self::flac(header.get(AT_STREAMINFO.0..)?, 0),
             Container::Ogg => {
-                let mut streams = ogg::streams(header);
-                streams.retain(|stream| stream.codec != Codec::Skeleton);
-                let [only] = &streams[..] else { return None };
+                let only = ogg::only_stream(header)?;
                 match (&only.codec, only.headers(), only.serial.into()) {
                     (Codec::Opus { .. }, [head, ..], id) => Self::opus(head, id),
                     (Codec::Flac { .. }, [first, ..], id) => Self::flac(first.get(AT_STREAMINFO.1..)?, id),

@@ -6,10 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Container, FrameKind, MountLog, Position,
-    adts::Adts,
-    mp3::MpegAudio,
+    demux::frame_header,
     ogg::{Codec, streams},
-    sync::{Codec as _, HeaderMatch},
     ts,
     webm::setup::Setup,
 };
@@ -62,11 +60,8 @@ impl Change {
 
 /// Returns a frame's sample rate and, for AAC, its channel count.
 pub(crate) fn frame_format(container: Container, frame: &[u8]) -> Option<(u32, u8)> {
-    let is_aac = container == Container::Adts;
-    let HeaderMatch::Header(header) = (if is_aac { Adts::header(frame) } else { MpegAudio::header(frame) }) else {
-        return None;
-    };
-    Some((header.rate_hz, if is_aac { header.channels } else { 0 }))
+    let header = frame_header(container, frame)?;
+    Some((header.rate_hz, if container == Container::Adts { header.channels } else { 0 }))
 }
 
 /// A fingerprint of a stream's decoder setup. Comparing fingerprints shows whether the format changed in a part of the

@@ -39,6 +39,13 @@ pub enum FrameKind {
     Title,
 }
 
+impl FrameKind {
+    /// Whether the frame holds audio or video.
+    pub(crate) fn is_media(self) -> bool {
+        matches!(self, Self::Join | Self::Continue)
+    }
+}
+
 /// One numbered frame. Cheap to clone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Frame {

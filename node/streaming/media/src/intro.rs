@@ -22,14 +22,11 @@ pub use self::retimer::Retimer;
 use self::{ogg_shift::OggShift, retimer::StreamEnd};
 use crate::{
     AudioCodec, Change, Container, Cut, FrameKind, MountLog, Parser, Silence,
-    adts::Adts,
-    demux::Demuxer,
+    demux::{Demuxer, frame_header},
     flac::FrameHeader,
     he_aac,
-    mp3::MpegAudio,
-    ogg::{Stream, packet_heads, pages},
+    ogg::{Stream, only_stream, packet_heads, pages},
     ogg_splice::OggSplice,
-    sync::{Codec as _, Header, HeaderMatch},
     track::Packet,
     webm::{cluster, setup::Setup},
     webm_splice,
@@ -133,7 +130,7 @@ impl Intro {
     fn end_of(&self, cut: &Cut) -> Option<StreamEnd> {
         let at = |time| StreamEnd { time, ..StreamEnd::default() };
         match self.container {
-            Container::Ogg => StreamEnd::of_ogg(&ogg_shift::audio_stream(&self.header)?, &cut.data),
+            Container::Ogg => StreamEnd::of_ogg(&only_stream(&self.header)?, &cut.data),
             Container::WebM => {
                 let setup = Setup::of_header(&self.header)?;
                 Some(at(webm_splice::end(cluster::time(&cut.data)?, &cut.data, cut.duration_us, &setup)))
@@ -234,7 +231,7 @@ impl IntroCursor {
         // A new chain resets the decoder. The chain starts with silence, so that the live audio still fades in.
         let last_page = self.ogg.map(|shift| shift.last_page(self.end));
         let silence = Silence::first_ogg_page(&header);
-        let stream = ogg_shift::audio_stream(&header);
+        let stream = only_stream(&header);
         let end = stream.map(|stream| {
             let after_headers = StreamEnd { sequence: stream.sequence, ..StreamEnd::default() };
             silence.as_ref().and_then(|page| StreamEnd::of_ogg(&stream, page)).unwrap_or(after_headers)
@@ -272,13 +269,5 @@ pub(crate) fn fade_in(codec: AudioCodec, packets: &mut [Packet]) {
             }
         }
         _ => {}
-    }
-}
-
-/// Parses the header of the MP3 or AAC frame at the start of `frames`.
-fn frame_header(container: Container, frames: &[u8]) -> Option<Header> {
-    match if container == Container::Adts { Adts::header(frames) } else { MpegAudio::header(frames) } {
-        HeaderMatch::Header(header) => Some(header),
-        _ => None,
     }
 }

@@ -1,12 +1,6 @@
 //! MPEG audio: layers I to III of MPEG 1, 2 and 2.5.
 
-use bytes::Bytes;
-use serde::{Deserialize, Serialize};
-
-use crate::{
-    Cut,
-    sync::{Codec, FrameScanner, Header, HeaderMatch, channels_name},
-};
+use crate::sync::{Codec, FrameScanner, Header, HeaderMatch, channels_name};
 
 #[cfg(test)]
 mod tests;
@@ -46,15 +40,7 @@ impl Codec for MpegAudio {
     /// Detects the silent Xing, Info or VBRI frame that LAME and other encoders put first. It holds the file's length
     /// and seek table.
     fn is_file_metadata(header: &Header, frame: &[u8]) -> bool {
-        if layer(header.key) != 3 {
-            return false;
-        }
-        let side_info_bytes = match (version(header.key), header.channels) {
-            (Version::Mpeg1, 1) => 17,
-            (Version::Mpeg1, _) => 32,
-            (_, 1) => 9,
-            _ => 17,
-        };
+        let Some(side_info_bytes) = side_info_bytes(header) else { return false };
         // Look for the tag at several offsets, because encoders disagree on whether a checksum after the header shifts
         // the tag.
         let layouts = [(side_info_bytes, 0), (side_info_bytes, 2), (32, 0)];
@@ -86,6 +72,17 @@ fn version(header: u32) -> Version {
 /// Returns the MPEG audio layer (1 to 3) that a header or key specifies, or 4 for the reserved value.
 fn layer(header: u32) -> u32 {
     4 - (header >> 17 & 3)
+}
+
+/// The size of a frame's side information. `None` for layers I and II, which have none.
+pub(crate) fn side_info_bytes(header: &Header) -> Option<usize> {
+    match (version(header.key), header.channels) {
+        _ if layer(header.key) != 3 => None,
+        (Version::Mpeg1, 1) => Some(17),
+        (Version::Mpeg1, _) => Some(32),
+        (_, 1) => Some(9),
+        _ => Some(17),
+    }
 }
 
 fn parse(header: u32) -> Option<Header> {
@@ -122,31 +119,14 @@ fn parse(header: u32) -> Option<Header> {
 }
 
 /// Splits MPEG audio into frames.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Mp3Parser(FrameScanner<MpegAudio>);
+pub(crate) type Mp3Parser = FrameScanner<MpegAudio>;
 
 impl Mp3Parser {
-    pub(crate) fn push(&mut self, bytes: &Bytes) -> Vec<Cut> {
-        self.0.push(bytes)
-    }
-
-    pub(crate) fn finish(&mut self) -> Vec<Cut> {
-        self.0.finish()
-    }
-
     /// Returns a description such as `mp3 44100 Hz stereo 128 kbit/s`. A variable bit rate is omitted.
     pub(crate) fn describe(&self) -> String {
-        let Some(header) = self.0.last() else { return String::new() };
+        let Some(header) = self.last() else { return String::new() };
         let channels = channels_name(header.channels);
-        let bit_rate = self.0.constant_kbit_per_s().map(|rate| format!(" {rate} kbit/s")).unwrap_or_default();
+        let bit_rate = self.constant_kbit_per_s().map(|rate| format!(" {rate} kbit/s")).unwrap_or_default();
         format!("mp{} {} Hz{channels}{bit_rate}", layer(header.key), header.rate_hz)
-    }
-
-    pub(crate) fn is_in_tag(&self) -> bool {
-        self.0.is_in_tag()
-    }
-
-    pub(crate) fn skipped_bytes(&self) -> u64 {
-        self.0.skipped_bytes()
     }
 }

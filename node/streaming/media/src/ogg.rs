@@ -3,7 +3,6 @@
 mod chain;
 mod codec;
 mod comments;
-mod crc;
 mod modes;
 mod page;
 #[cfg(test)]
@@ -17,11 +16,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Cut, FrameKind};
 
-pub(crate) use self::crc::POLYNOMIAL;
-pub(crate) use chain::{STREAMS_MAX, Stream, streams};
+pub(crate) use chain::{STREAMS_MAX, Stream, only_stream, streams};
 pub(crate) use codec::Codec;
 pub(crate) use comments::title_of;
-pub(crate) use page::{Page, PageFields, packet_heads, packets, page_id, pages};
+pub(crate) use page::{CRC_32_OGG, Page, PageFields, packet_heads, packets, page_id, pages};
 
 use page::{PageMatch, find};
 
@@ -288,14 +286,9 @@ impl OggParser {
         self.skipped
     }
 
-    /// The title in the current chain's comment header.
-    pub(crate) fn title(&self) -> Option<Title> {
-        self.title.clone()
-    }
-
     /// Returns the title if it has changed since the last call.
     pub(crate) fn take_title(&mut self) -> Option<Title> {
-        std::mem::take(&mut self.title_changed).then(|| self.title()).flatten()
+        std::mem::take(&mut self.title_changed).then(|| self.title.clone()).flatten()
     }
 }
 

@@ -15,11 +15,11 @@ mod tests;
 use std::collections::VecDeque;
 
 use autoradio_text::Title;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Cut, Frame, FrameKind, MountLog,
+    Cut, FrameKind, MountLog,
     ogg::{Page, Stream, pages, streams},
     splice::SpliceKind,
 };
@@ -70,9 +70,7 @@ impl OggSplice {
             let streams = streams(&header.data);
             splice.title = streams.iter().find_map(Stream::title).unwrap_or_default().without_url();
             splice.lanes = streams.into_iter().map(LogicalStream::in_log).collect();
-            let after = |frame: &Frame| frame.position > header.position;
-            let is_audio = |frame: &Frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue);
-            for frame in log.frames().filter(after).filter(is_audio) {
+            for frame in log.frames().filter(|frame| frame.position > header.position && frame.kind.is_media()) {
                 splice.for_each_stream(&pages(&frame.data), LogicalStream::observe);
             }
         }
@@ -260,7 +258,5 @@ fn joined(mut parts: Vec<Bytes>) -> Bytes {
     if parts.len() == 1 {
         return parts.pop().unwrap_or_default();
     }
-    let mut data = BytesMut::with_capacity(parts.iter().map(Bytes::len).sum());
-    parts.iter().for_each(|part| data.extend_from_slice(part));
-    data.freeze()
+    parts.concat().into()
 }

@@ -56,7 +56,7 @@ impl Overlap {
     pub fn new(content_type: &str, log: &MountLog) -> Self {
         let container = Container::of_mime(content_type);
         let mut overlap = Self { container, ..Self::default() };
-        for frame in log.frames().filter(|frame| is_audio(frame.kind)) {
+        for frame in log.frames().filter(|frame| frame.kind.is_media()) {
             let start = log.epoch_start(frame.position.epoch);
             if start.is_none_or(|start| Container::of_mime(&start.content_type) != container) {
                 // Forget the packets before a codec change. That audio cannot be continued, because decoders have
@@ -123,7 +123,7 @@ impl Overlap {
 
     /// Buffers a frame. Returns whether the frame ends with the last of the packets that occur only once in the log.
     fn find_last(&mut self, cut: Cut, at: Duration) -> bool {
-        let packet = is_audio(cut.kind).then(|| unspliced_packets(self.container, &cut.data).pop()).flatten();
+        let packet = cut.kind.is_media().then(|| unspliced_packets(self.container, &cut.data).pop()).flatten();
         self.buffered_bytes += cut.data.len();
         self.buffered.push(cut);
         let Some(packet) = packet.filter(|packet| self.unique_packets.contains_key(packet)) else { return false };
@@ -134,7 +134,7 @@ impl Overlap {
     /// Drops incoming frames that duplicate the end of the log, after the last packet that occurs only once. That part
     /// of the log is usually silence.
     fn after_last(&mut self, cut: Cut) -> Option<Cut> {
-        if !is_audio(cut.kind) {
+        if !cut.kind.is_media() {
             return Some(cut);
         }
         let packets = unspliced_packets(self.container, &cut.data);
@@ -156,10 +156,6 @@ impl Overlap {
         (self.unique_packets, self.buffered_bytes) = (BTreeMap::new(), 0);
         buffered.into_iter().rfind(|cut| cut.kind == FrameKind::Header).into_iter().chain(new).collect()
     }
-}
-
-fn is_audio(kind: FrameKind) -> bool {
-    matches!(kind, FrameKind::Join | FrameKind::Continue)
 }
 
 /// Returns the parts of a frame that splicing does not change.

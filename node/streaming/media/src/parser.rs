@@ -70,7 +70,7 @@ impl Parser {
             Inner::Webm(parser) => parser.finish(),
             Inner::Ts(parser) => parser.finish(),
             Inner::Flac(parser) => parser.finish(),
-            Inner::Raw(parser) => parser.finish(),
+            Inner::Raw(_) => Vec::new(),
         }
     }
 

@@ -19,9 +19,4 @@ impl RawParser {
         let cut = |data| Cut { kind: FrameKind::Join, duration_us: 0, data };
         (0..bytes.len()).step_by(FRAME_BYTES_MAX).map(|at| cut(chunk(at))).collect()
     }
-
-    #[allow(clippy::unused_self, reason = "same signature as the other parsers")]
-    pub(crate) fn finish(&mut self) -> Vec<Cut> {
-        Vec::new()
-    }
 }

@@ -127,24 +127,12 @@ impl Splicer {
             (time, Codec::Ts(splice)) => splice.skip(time),
             (time, Codec::Webm(splice)) => splice.skip(time),
         }
-        let (joint, cuts) = match &mut self.codec {
-            Codec::Plain { joint } => (Some(*joint), vec![cut]),
-            Codec::Ogg(splice) => {
-                let cuts = splice.push(cut);
-                (splice.joint(), cuts)
-            }
-            Codec::Flac(splice) => {
-                let cuts = splice.push(cut).into_iter().collect();
-                (Some(splice.joint()), cuts)
-            }
-            Codec::Ts(splice) => {
-                let cuts = splice.push(cut);
-                (Some(splice.joint()), cuts)
-            }
-            Codec::Webm(splice) => {
-                let cuts = splice.push(cut);
-                (splice.joint(), cuts)
-            }
+        let (cuts, joint) = match &mut self.codec {
+            Codec::Plain { joint } => (vec![cut], Some(*joint)),
+            Codec::Ogg(splice) => (splice.push(cut), splice.joint()),
+            Codec::Flac(splice) => (Vec::from_iter(splice.push(cut)), Some(splice.joint())),
+            Codec::Ts(splice) => (splice.push(cut), Some(splice.joint())),
+            Codec::Webm(splice) => (splice.push(cut), splice.joint()),
         };
         self.joint = self.joint.or(joint);
         cuts.into_iter().map(|cut| self.number(cut.kind, cut.duration_us, cut.data)).collect()

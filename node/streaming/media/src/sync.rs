@@ -172,15 +172,15 @@ impl<C: Codec> FrameScanner<C> {
         };
         match step {
             // The stream has ended, so this frame will never be complete.
-            Step::Wait if at_end => self.lose_sync(1),
-            Step::Skip(1) => self.lose_sync(1),
+            Step::Wait if at_end => self.lose_sync(),
+            Step::Skip(1) => self.lose_sync(),
             step => step,
         }
     }
 
-    fn lose_sync(&mut self, bytes: usize) -> Step {
+    fn lose_sync(&mut self) -> Step {
         self.in_sync = false;
-        Step::Skip(bytes)
+        Step::Skip(1)
     }
 
     /// Checks a header found while out of sync against the header that follows its frame.

@@ -58,7 +58,7 @@ impl BlockAligner {
             }
         } else if setup.audio().is_some_and(|(number, ..)| number == block.track) {
             self.layout = self.layout.take().or_else(|| Layout::of_matroska(setup));
-            let cluster: Bytes = Cluster::new(block.at(0), None).finish();
+            let cluster: Bytes = Cluster::new(block.at(0)).finish();
             let samples = self.layout.iter().flat_map(|layout| layout.samples(&cluster, 0));
             Role::Sound(ticks(setup, samples.map(|sample| sample.duration_flicks).sum()))
         } else {

@@ -99,8 +99,7 @@ impl WebmSplice {
 /// Returns the end time of the log's last cluster, in ticks of the current chain. If the current chain has only a
 /// header so far, the last cluster belongs to the previous chain.
 fn end_of_log(log: &MountLog, chain: &Setup) -> Option<i64> {
-    let mut audio = log.frames().rev().filter(|frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue));
-    let last = audio.next()?;
+    let last = log.frames().rfind(|frame| frame.kind.is_media())?;
     let time = cluster::time(&last.data)?;
     let setup = log.header_for(last.position).and_then(|header| Setup::of_header(&header.data))?;
     Some(chain.ticks_of(end(time, &last.data, last.duration_us, &setup), &setup))

@@ -1,6 +1,8 @@
+use bytes::Bytes;
 use proptest::prelude::*;
 
 use super::*;
+use crate::Cut;
 
 /// Builds an AAC-LC frame, 44100 Hz stereo, whose payload contains no sync word.
 fn frame(len: usize, fill: u8) -> Vec<u8> {

@@ -3,7 +3,7 @@
 use super::Muxer;
 use crate::{
     Track,
-    mp3::MpegAudio,
+    mp3::{MpegAudio, side_info_bytes},
     sync::{Codec, HeaderMatch},
     track::Packet,
 };
@@ -34,20 +34,13 @@ impl Mp3 {
     /// Returns `None` for layers I and II, which have no Xing frame, and for a file that is too large for its fields.
     fn xing_frame(&self) -> Option<Vec<u8>> {
         let [sync, version_and_layer, rates, mode] = self.first_header?;
-        let (is_mpeg1, is_layer3, is_mono) =
-            (version_and_layer & 0x18 == 0x18, version_and_layer & 6 == 2, mode >> 6 == 3);
         // No checksum and no padding. The bit rate with index 9 leaves room for the tag at every sample rate.
         let header = [sync, version_and_layer | 1, 9 << 4 | rates & 0x0c, mode];
-        let (HeaderMatch::Header(parsed), true) = (MpegAudio::header(&header), is_layer3) else { return None };
-        let side_info_bytes = match (is_mpeg1, is_mono) {
-            (true, false) => 32,
-            (true, true) | (false, false) => 17,
-            (false, true) => 9,
-        };
+        let HeaderMatch::Header(parsed) = MpegAudio::header(&header) else { return None };
+        let side_info = vec![0; side_info_bytes(&parsed)?];
         let file_bytes = self.bytes + parsed.len as u64;
         let fields = [XING_FLAGS, u32::try_from(self.frames).ok()?, u32::try_from(file_bytes).ok()?];
-        let mut frame =
-            [&header[..], &vec![0; side_info_bytes], b"Xing", &fields.map(u32::to_be_bytes).concat()].concat();
+        let mut frame = [&header[..], &side_info, b"Xing", &fields.map(u32::to_be_bytes).concat()].concat();
         // Each entry is the offset of one per cent of the play time, in 256ths of the file.
         let offsets =
             (0..SEEK_POINTS).filter_map(|percent| self.offsets.get(percent * self.offsets.len() / SEEK_POINTS));

@@ -13,6 +13,7 @@ const LACING_MAX: usize = 255;
 /// The granule position of a page on which no packet ends.
 const NO_GRANULE: i64 = -1;
 
+#[derive(Default)]
 pub(super) struct Ogg {
     head: Vec<u8>,
     sequence: u32,
@@ -45,16 +46,7 @@ fn header_packets(track: &Track) -> Vec<Vec<u8>> {
 
 impl Ogg {
     pub(super) fn new(track: &Track) -> Self {
-        let mut ogg = Self {
-            head: Vec::new(),
-            sequence: 0,
-            lacing: Vec::new(),
-            data: Vec::new(),
-            granule: NO_GRANULE,
-            is_continued: false,
-            page_start_samples: 0,
-            first_packet_samples: None,
-        };
+        let mut ogg = Self { granule: NO_GRANULE, ..Self::default() };
         let mut head = Vec::new();
         for packet in header_packets(track) {
             ogg.add(&packet, 0, &mut head);

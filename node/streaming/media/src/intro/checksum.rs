@@ -11,7 +11,7 @@ pub(super) struct Polynomial {
 }
 
 impl Polynomial {
-    pub(super) const OGG: Self = Self { terms: crate::ogg::POLYNOMIAL, bits: 32 };
+    pub(super) const OGG: Self = Self { terms: crate::ogg::CRC_32_OGG.poly, bits: 32 };
     /// The CRC-16 of a FLAC frame (RFC 9639 §9.3).
     pub(super) const FLAC: Self = Self { terms: 0x8005, bits: 16 };
 

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{checksum::Polynomial, retimer::StreamEnd};
-use crate::ogg::{Codec, Page, PageFields, Stream, packet_heads, pages, streams};
+use crate::ogg::{Page, PageFields, Stream, only_stream, packet_heads, pages};
 
 /// The difference between a stream's pages and the pages that one listener receives.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -15,17 +15,11 @@ pub(super) struct OggShift {
     granule: i64,
 }
 
-/// The chain's only logical stream, not counting a Skeleton index. `None` if the chain has several streams.
-pub(super) fn audio_stream(header: &Bytes) -> Option<Stream> {
-    let mut streams = streams(header).into_iter().filter(|stream| stream.codec != Codec::Skeleton);
-    streams.next().filter(|_| streams.next().is_none())
-}
-
 impl OggShift {
     /// Creates a shift that renumbers the pages of one Ogg stream so that they fit into another. `from` and `to` are
     /// the headers of the two streams.
     pub(super) fn between_headers(from: &Bytes, to: &Bytes) -> Option<Self> {
-        let (from, to) = (audio_stream(from)?, audio_stream(to)?);
+        let (from, to) = (only_stream(from)?, only_stream(to)?);
         let sequence = to.sequence.wrapping_sub(from.sequence);
         Some(Self { serial_in: from.serial, serial_out: to.serial, sequence, granule: 0 })
     }

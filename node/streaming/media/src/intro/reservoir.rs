@@ -6,8 +6,7 @@
 use bytes::Bytes;
 use crc::{CRC_16_CMS, Crc};
 
-use super::frame_header;
-use crate::Container;
+use crate::{Container, demux::frame_header, mp3::side_info_bytes};
 
 const HEADER_BYTES: usize = 4;
 static CHECKSUM: Crc<u16> = Crc::<u16>::new(&CRC_16_CMS);
@@ -29,16 +28,12 @@ pub(super) fn mute_incomplete_frames(audio: &Bytes) -> Vec<Bytes> {
 fn mute(frames: &[u8], reservoir_bytes: usize) -> Option<(Vec<u8>, usize)> {
     let header = frame_header(Container::Mp3, frames)?;
     let [_, flags, third, fourth] = *frames.first_chunk()?;
-    let (is_mpeg1, is_layer3, has_checksum) = (flags >> 3 & 3 == 3, flags >> 1 & 3 == 1, flags & 1 == 0);
-    let side_bytes = match (is_mpeg1, header.channels) {
-        (true, 1) | (false, 2) => 17,
-        (true, _) => 32,
-        (false, _) => 9,
-    };
+    let (is_mpeg1, has_checksum) = (flags >> 3 & 3 == 3, flags & 1 == 0);
+    let side_bytes = side_info_bytes(&header)?;
     let side_at = HEADER_BYTES + if has_checksum { size_of::<u16>() } else { 0 };
     // `main_data_begin` is the first field of the side information. It has 9 bits in MPEG 1, and 8 bits otherwise.
     let needed_bytes = u16::from_be_bytes(*frames.get(side_at..)?.first_chunk()?) >> if is_mpeg1 { 7 } else { 8 };
-    if !is_layer3 || usize::from(needed_bytes) <= reservoir_bytes {
+    if usize::from(needed_bytes) <= reservoir_bytes {
         return None;
     }
     let mut frame = frames.get(..header.len)?.to_vec();

@@ -6,15 +6,11 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    checksum::Polynomial,
-    fade,
-    ogg_shift::{OggShift, audio_stream},
-    reservoir,
-};
+use super::{checksum::Polynomial, fade, ogg_shift::OggShift, reservoir};
 use crate::{
     Container,
     flac::{CRC_16, FrameHeader},
+    ogg::only_stream,
     webm::cluster::{self, CLUSTER_HEAD},
 };
 
@@ -96,7 +92,7 @@ fn join(container: Container, header: &Bytes, end: StreamEnd, audio: &Bytes) -> 
     match container {
         Container::Mp3 => Some((State::Finished, reservoir::mute_incomplete_frames(audio))),
         Container::Ogg => {
-            let stream = audio_stream(header)?;
+            let stream = only_stream(header)?;
             let parts = fade::ogg_flac(&stream, audio).unwrap_or_else(unchanged);
             Some((State::Ogg(OggShift::continuing(&stream, end, parts.first()?)?), parts))
         }

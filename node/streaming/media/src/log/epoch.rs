@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::EpochStart;
-use crate::{Container, Frame, FrameKind};
+use crate::{Container, Frame};
 
 /// Bit rate assumed for frames without durations. At this rate a burst equals Icecast's 64 KiB.
 const NOMINAL_BITS_PER_S: u64 = 128_000;
@@ -67,6 +67,5 @@ fn nominal_us(bytes: u64) -> u64 {
 
 /// Returns the duration and size of an audio frame, or `None` for other frames.
 fn audio(frame: &Frame) -> Option<(u64, u64)> {
-    let is_audio = matches!(frame.kind, FrameKind::Join | FrameKind::Continue);
-    is_audio.then(|| (frame.duration_us.into(), frame.data.len() as u64))
+    frame.kind.is_media().then(|| (frame.duration_us.into(), frame.data.len() as u64))
 }

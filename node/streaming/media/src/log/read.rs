@@ -186,9 +186,7 @@ impl MountLog {
     #[must_use]
     pub fn burst_us(&self, upto: Position, min_us: u64, min_bytes: usize) -> u64 {
         let (mut after_us, mut us, mut bytes) = (0, 0, 0);
-        for frame in
-            self.frames.iter().rev().filter(|frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue))
-        {
+        for frame in self.frames.iter().rev().filter(|frame| frame.kind.is_media()) {
             if frame.position <= upto && us >= min_us && bytes >= min_bytes {
                 break;
             }
@@ -227,10 +225,8 @@ impl MountLog {
         let content_type = self.epochs_with_frames().next_back().map(|epoch| &epoch.start.content_type);
         let epochs =
             self.epochs_with_frames().rev().take_while(|epoch| Some(&epoch.start.content_type) == content_type);
-        let (bytes, us) = epochs.fold((0, 0), |(bytes, us), epoch| match epoch.timed() {
-            Some((more_bytes, more_us)) => (bytes + more_bytes, us + more_us),
-            None => (bytes, us),
-        });
+        let (bytes, us): (u64, u64) =
+            epochs.filter_map(Epoch::timed).fold((0, 0), |sum, (bytes, us)| (sum.0 + bytes, sum.1 + us));
         (bytes * 8_000_000).checked_div(us).unwrap_or(0)
     }
 

@@ -1,6 +1,8 @@
+use bytes::Bytes;
 use proptest::prelude::*;
 
 use super::*;
+use crate::Cut;
 
 /// Builds an MPEG 1 layer III frame at 44100 Hz whose payload contains no sync word.
 fn frame(kbit_index: u32, padding: u32, fill: u8) -> Vec<u8> {

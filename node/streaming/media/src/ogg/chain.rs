@@ -192,3 +192,9 @@ pub(crate) fn streams(header: &Bytes) -> Vec<Stream> {
     }
     streams
 }
+
+/// The chain's only logical stream, not counting a Skeleton index. `None` if the chain has several streams.
+pub(crate) fn only_stream(header: &Bytes) -> Option<Stream> {
+    let mut streams = streams(header).into_iter().filter(|stream| stream.codec != Codec::Skeleton);
+    streams.next().filter(|_| streams.next().is_none())
+}

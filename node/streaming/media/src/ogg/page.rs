@@ -1,9 +1,12 @@
 //! Ogg pages (RFC 3533 §6).
 
 use bytes::{Bytes, BytesMut};
+use crc::{Algorithm, CRC_32_CKSUM, Crc};
 use serde::{Deserialize, Serialize};
 
-use super::crc;
+/// The checksum of a page: polynomial `0x04c11db7`, initial value 0, no reflection and no final inversion.
+pub(crate) const CRC_32_OGG: Algorithm<u32> = Algorithm { xorout: 0, check: 0x89a1_897f, residue: 0, ..CRC_32_CKSUM };
+static CRC: Crc<u32> = Crc::<u32>::new(&CRC_32_OGG);
 
 const CAPTURE: &[u8] = b"OggS";
 /// Bytes of a page before its segment table.
@@ -74,8 +77,11 @@ fn measure(data: &[u8]) -> Option<usize> {
 }
 
 fn checksum(page: &[u8]) -> Option<u32> {
-    let (before, after) = (page.get(..AT_CRC)?, page.get(AT_SEGMENTS..)?);
-    Some(crc::update(crc::update(crc::update(0, before), &[0; 4]), after))
+    let mut digest = CRC.digest();
+    digest.update(page.get(..AT_CRC)?);
+    digest.update(&[0; 4]);
+    digest.update(page.get(AT_SEGMENTS..)?);
+    Some(digest.finalize())
 }
 
 /// A page's serial number and sequence number, as one value.
@@ -85,26 +91,22 @@ pub(crate) fn page_id(page: &[u8]) -> Option<u64> {
 
 /// Looks for a page at the start of `data`. A page with a wrong checksum counts as junk up to the next capture pattern.
 pub(crate) fn find(data: &[u8]) -> PageMatch {
-    let prefix = data.len().min(CAPTURE.len());
-    if data.get(..prefix) != CAPTURE.get(..prefix) {
-        return PageMatch::Junk(junk(data, 1));
-    }
     let version = data.get(CAPTURE.len());
-    if version.is_some_and(|version| *version != 0) {
-        return PageMatch::Junk(junk(data, 1));
+    if !starts_page(data) || version.is_some_and(|version| *version != 0) {
+        return PageMatch::Junk(junk(data));
     }
     let Some(len) = measure(data) else { return PageMatch::Incomplete };
     let Some(page) = data.get(..len) else { return PageMatch::Incomplete };
     if checksum(page) == field(page, AT_CRC).map(u32::from_le_bytes) {
         PageMatch::Page(len)
     } else {
-        PageMatch::Junk(junk(data, 1))
+        PageMatch::Junk(junk(data))
     }
 }
 
-/// Returns the offset of the next possible page start at or after `from`.
-fn junk(data: &[u8], from: usize) -> usize {
-    (from..data.len()).find(|at| data.get(*at..).is_some_and(starts_page)).unwrap_or(data.len())
+/// Returns the offset of the next possible page start after the first byte.
+fn junk(data: &[u8]) -> usize {
+    (1..data.len()).find(|at| data.get(*at..).is_some_and(starts_page)).unwrap_or(data.len())
 }
 
 fn starts_page(data: &[u8]) -> bool {
@@ -212,7 +214,7 @@ impl Page {
         let (granule, serial, sequence) =
             (marks.granule.to_le_bytes(), marks.serial.to_le_bytes(), marks.sequence.to_le_bytes());
         let mut head = [old.get(..AT_GRANULE)?, &granule, &serial, &sequence].concat();
-        let change = patch(crc::update(0, old) ^ crc::update(0, &head), self.data.len() - AT_CRC);
+        let change = patch(CRC.checksum(old) ^ CRC.checksum(&head), self.data.len() - AT_CRC);
         head.extend((u32::from_le_bytes(field(&self.data, AT_CRC)?) ^ change).to_le_bytes());
         Some([head.into(), self.data.slice(AT_SEGMENTS..)])
     }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use super::packet::{self, BitRate};
 use crate::{
     Cut, FrameKind,
-    ogg::{Codec, Page, Stream, streams},
+    ogg::{Codec, Page, Stream, only_stream},
 };
 
 /// Maximum number of packets per page.
@@ -28,8 +28,7 @@ impl OggSilence {
     /// Creates a generator for the chain that `header` begins. Returns `None` unless the chain has exactly one stream,
     /// of a known audio codec.
     pub(super) fn after(header: &Bytes, rate: BitRate) -> Option<Self> {
-        let mut streams = streams(header).into_iter().filter(|stream| stream.codec != Codec::Skeleton);
-        let (stream, None) = (streams.next()?, streams.next()) else { return None };
+        let stream = only_stream(header)?;
         let packet = match &stream.codec {
             Codec::Opus { .. } => packet::opus(&stream.setup()?, rate),
             Codec::Vorbis { .. } => packet::vorbis(&stream.codec, rate),

@@ -53,7 +53,7 @@ impl WebmSilence {
         self.count += (CLUSTER_US / self.packet.us(1).max(1)).clamp(1, BLOCKS_MAX);
         // Times come from the packet count, so that rounding to time codes does not add up.
         let block = |number| self.block.at(self.setup.ticks(self.packet.us(number)));
-        let mut cluster = Cluster::new(block(first), None);
+        let mut cluster = Cluster::new(block(first));
         (first + 1..self.count).for_each(|number| cluster.push(block(number)));
         let duration_us = u32::try_from(self.packet.us(self.count) - self.packet.us(first)).unwrap_or(u32::MAX);
         Cut { kind: FrameKind::Join, duration_us, data: cluster.finish() }

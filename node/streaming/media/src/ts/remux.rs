@@ -227,7 +227,7 @@ impl Remuxer {
             match header(&self.audio) {
                 HeaderMatch::Header(header) if header.len > self.audio.len() => break,
                 HeaderMatch::NeedMore => break,
-                HeaderMatch::Header(header) if header.len > 0 => {
+                HeaderMatch::Header(header) => {
                     let packet = Bytes::copy_from_slice(&self.audio.split_to(header.len));
                     let Some(stamp) = self.audio_time else { continue };
                     let ticks = f64::from(header.samples) * TICKS_PER_S as f64 / f64::from(header.rate_hz);
@@ -237,7 +237,7 @@ impl Remuxer {
                     let time = self.unwrapped(stamp);
                     self.later_sound.push(Item::new(Role::Sound(ticks), time, packet));
                 }
-                _ => self.audio.advance(1),
+                HeaderMatch::Nothing => self.audio.advance(1),
             }
         }
     }

@@ -98,8 +98,7 @@ impl Demuxer {
         if frame.kind == FrameKind::Header {
             self.layout = Layout::of(container, &frame.data);
         }
-        let is_media = matches!(frame.kind, FrameKind::Join | FrameKind::Continue);
-        let Some(layout) = self.layout.as_ref().filter(|_| is_media) else { return false };
+        let Some(layout) = self.layout.as_ref().filter(|_| frame.kind.is_media()) else { return false };
         let Some(start) = layout.start(&frame.data) else { return false };
         let step = self.previous.replace(start).map(|previous| layout.flicks(layout.elapsed(previous, start)));
         let step = step.filter(|step| (-OVERLAP_FLICKS_MAX..=GAP_FLICKS_MAX).contains(&(step - self.duration_flicks)));

@@ -115,7 +115,7 @@ impl Encoder {
                         let (head, mut block) =
                             ([0x82 - u8::from(sample.is_video), 0, 0, u8::from(sample.is_key) << 7], vec![]);
                         ebml::put(&mut block, id::SIMPLE_BLOCK, &[&head, data].concat());
-                        Cluster::new(Block::of(&block, pts).unwrap(), None).finish().into()
+                        Cluster::new(Block::of(&block, pts).unwrap()).finish().into()
                     }
                 });
             }

@@ -65,7 +65,7 @@ impl Timeline {
     pub(crate) fn after(log: &MountLog) -> Option<Self> {
         let newest = log.newest()?;
         let mut timeline = Self::new(log.container(newest.epoch)?, log.header_for(newest)?.data, None)?;
-        let media = log.frames().rev().filter(|frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue));
+        let media = log.frames().rev().filter(|frame| frame.kind.is_media());
         let layout = timeline.layout.as_ref()?;
         for frame in media.take(RECENT_FRAMES) {
             let Some(start) = layout.start(&frame.data) else { break };

@@ -122,10 +122,9 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// A cluster that begins with this block.
-    pub(crate) fn new(block: Block, video_track: Option<u64>) -> Self {
-        let join = video_track.is_none_or(|video| block.key && block.track == video);
-        let mut cluster = Self::empty(block.time, join);
+    /// A join point that begins with this block.
+    pub(crate) fn new(block: Block) -> Self {
+        let mut cluster = Self::empty(block.time, true);
         cluster.push(block);
         cluster
     }

@@ -148,9 +148,8 @@ pub(crate) struct Child<'a> {
 pub(crate) fn children(mut payload: &[u8]) -> impl Iterator<Item = Child<'_>> {
     std::iter::from_fn(move || {
         let Head::Element(element) = head(payload) else { return None };
-        let size = element.size.and_then(|size| usize::try_from(size).ok());
         let end = match element.size {
-            Some(_) => element.header_len.checked_add(size?)?,
+            Some(size) => element.header_len.checked_add(usize::try_from(size).ok()?)?,
             None => payload.len(),
         };
         let (whole, rest) = payload.split_at_checked(end)?;

@@ -295,12 +295,11 @@ impl Private {
 /// Returns the first and third header in a Vorbis CodecPrivate. Its layout is the header count minus one, the
 /// Xiph-laced sizes of the first two headers, and then the headers.
 pub(crate) fn vorbis_headers(private: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (2, mut rest) = private.split_first().map(|(&count, rest)| (count, rest))? else { return None };
+    let mut rest = private.strip_prefix(&[2])?;
     let mut sizes = [0usize; 2];
     for size in &mut sizes {
         loop {
-            let (&byte, after) = rest.split_first()?;
-            rest = after;
+            let byte = *rest.split_off_first()?;
             *size += usize::from(byte);
             if byte < u8::MAX {
                 break;
