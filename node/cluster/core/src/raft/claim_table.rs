@@ -81,6 +81,12 @@ impl ClaimTable {
         self.0.is_informed.value()
     }
 
+    /// Like [`Self::is_informed`], but also holds once most members have reported, so that a dead one causes no wait.
+    #[must_use]
+    pub fn is_mostly_informed(&self) -> bool {
+        self.is_informed() || self.with_inputs(|inputs| 2 * inputs.reported.reports.len() > inputs.stored.members.len())
+    }
+
     /// Waits until [`Self::is_informed`] holds.
     pub async fn until_informed(&self) {
         // `self` owns the sender, so the channel cannot close.
@@ -253,9 +259,22 @@ pub fn follow_claim_reports(raft: RaftHandle, loads: Loads, stop: CancellationTo
 
 #[cfg(test)]
 mod tests {
-    use autoradio_machine::Origin;
+    use autoradio_machine::{Member, Origin};
 
     use super::*;
+
+    #[test]
+    fn started_node_needs_the_reports_of_most_members() {
+        let is_informed = |size: NodeId, reporting: NodeId| {
+            let table = ClaimTable::new(1);
+            let members = (1..=size).map(|id| (id, Arc::new(Member::default()))).collect();
+            table.set_stored(Catalog { members, ..Catalog::default() });
+            let reports = (1..=reporting).map(|id| (id, Arc::default())).collect();
+            table.set_reported(ClaimInputs { reports, ..ClaimInputs::default() });
+            table.is_mostly_informed()
+        };
+        assert_eq!([is_informed(2, 1), is_informed(2, 2), is_informed(3, 2)], [false, true, true]);
+    }
 
     #[test]
     fn own_claim_is_in_force_at_once_and_only_changes_wake_readers() {

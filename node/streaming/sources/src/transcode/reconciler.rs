@@ -128,6 +128,8 @@ impl Reconciler {
     }
 
     fn fill_vacancies(&mut self, ctx: &Context, claims: &Claims, stop: &CancellationToken) {
+        // After a start, another node may hold a provisional lease that it has not reported yet.
+        let is_informed = ctx.raft.claims().is_mostly_informed();
         // Read `stored` first. If a lease is stored between the two reads, the comparison with `stored` then fails. The
         // view's own catalog is replaced, because it may be older than both reads.
         let stored = ctx.raft.claims().stored();
@@ -144,7 +146,8 @@ impl Reconciler {
             holder => holder.is_none_or(|node| self.holders.is_gone(&view, node)),
         };
         let is_isolated = |name: &MountName| self.isolated.contains(name);
-        let vacant = if self.has_input(&view) { vacancies(&view, is_vacant, is_isolated) } else { Vec::new() };
+        let vacant =
+            if is_informed && self.has_input(&view) { vacancies(&view, is_vacant, is_isolated) } else { Vec::new() };
         let before = std::mem::take(&mut self.vacant_since);
         for vacancy in vacant {
             let names = || vacancy.job.outputs.keys();
