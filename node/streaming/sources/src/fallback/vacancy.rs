@@ -34,6 +34,9 @@ pub(super) enum Cause {
     Interrupted,
     DeadAir,
     Unreachable(NodeId),
+    /// This node's copy has forked, and the source on that node sends nothing that could end the fork. The listeners
+    /// there may have more audio left, so that node would start the fallback too late.
+    Forked(NodeId),
     /// The node that played the fallback has stopped, or may have died.
     FallbackEnded(Option<NodeId>),
     /// A show's content outranks the source.
@@ -46,7 +49,7 @@ impl Cause {
         Some(match self {
             Self::NeverConnected => "no source has connected",
             Self::Disconnected | Self::Interrupted => "the source disconnected",
-            Self::Stalled => "the source stalled",
+            Self::Stalled | Self::Forked(_) => "the source stalled",
             Self::DeadAir => "the source is silent",
             Self::Unreachable(_) => "the source's node is unreachable",
             Self::ShowBegan => "a show has begun",
@@ -60,10 +63,10 @@ impl Cause {
         matches!(self, Self::Stalled | Self::Interrupted | Self::DeadAir)
     }
 
-    /// The node that may have died. It is not considered when choosing a node to play the fallback.
+    /// The node that may have died or cannot help. It is not considered when choosing a node to play the fallback.
     pub(super) fn suspect(self) -> Option<NodeId> {
         match self {
-            Self::Unreachable(node) | Self::FallbackEnded(Some(node)) => Some(node),
+            Self::Unreachable(node) | Self::Forked(node) | Self::FallbackEnded(Some(node)) => Some(node),
             _ => None,
         }
     }
@@ -74,7 +77,7 @@ impl Cause {
         match self {
             Self::NeverConnected | Self::Disconnected => after.unwrap_or(fallback::DEFAULT_DELAY.min(stall_limit)),
             Self::Stalled | Self::Interrupted => stall_limit,
-            Self::Unreachable(_) => stall_limit.saturating_sub(deadline.dead_holder_time()),
+            Self::Unreachable(_) | Self::Forked(_) => stall_limit.saturating_sub(deadline.dead_holder_time()),
             // A fallback writes ahead of real time, so it is never late by itself.
             Self::FallbackEnded(Some(_)) if buffer.min < SHORT_BUFFER => {
                 FRAME_INTERVAL_MAX + deadline.round_trip + buffer.frame
@@ -157,17 +160,17 @@ impl Vacancy {
             (None, Some(claim)) if claim.origin.node == view.me => Cause::Interrupted,
             (None, Some(claim)) => {
                 let node = claim.origin.node;
-                // A stalled holder cannot merge a fork, and its own listeners may have more audio left than these.
-                let has_forked = || current.and_then(|live| live.newest()).is_some_and(|end| end.epoch > claim.epoch);
+                let has_forked =
+                    || deficit.and(current).and_then(|live| live.newest()).is_some_and(|end| end.epoch > claim.epoch);
                 let is_gone = match deficit {
                     Some(_) if claim.origin.is_fallback() && buffer.min < SHORT_BUFFER => true,
-                    Some(_) => is_behind || has_forked() || fallback::is_holder_suspect(view, name, claim),
+                    Some(_) => is_behind || fallback::is_holder_suspect(view, name, claim),
                     None => !can_supply(view, node) && !fallback::is_received(view, name, claim.epoch),
                 };
-                is_gone.then_some(if claim.origin.is_fallback() {
-                    Cause::FallbackEnded(Some(node))
-                } else {
-                    Cause::Unreachable(node)
+                (is_gone || has_forked()).then_some(match is_gone {
+                    _ if claim.origin.is_fallback() => Cause::FallbackEnded(Some(node)),
+                    true => Cause::Unreachable(node),
+                    false => Cause::Forked(node),
                 })?
             }
         };
