@@ -24,7 +24,7 @@ const UNPOISONED: &str = "the mount registry lock is not poisoned";
 pub struct MountLogs {
     mounts: Arc<RwLock<BTreeMap<MountName, Arc<LiveMount>>>>,
     changed: watch::Sender<()>,
-    maintained: Arc<watch::Sender<BTreeSet<MountName>>>,
+    maintained: watch::Sender<BTreeSet<MountName>>,
     indirect_listeners: Arc<RwLock<BTreeMap<MountName, u32>>>,
     recorded: Arc<RwLock<BTreeSet<MountName>>>,
     sealed: watch::Sender<()>,
@@ -236,7 +236,7 @@ impl MountLogs {
         let mut mounts = self.mounts.write().expect(UNPOISONED);
         // The map holds one reference and the caller holds another. No new reference can be taken while the map is
         // locked.
-        let unused = Arc::strong_count(live) <= 2;
+        let unused = Arc::strong_count(live) <= 2 && mounts.get(live.name()).is_some_and(|it| Arc::ptr_eq(it, live));
         if unused {
             mounts.remove(live.name());
             self.changed.send_replace(());
@@ -248,6 +248,15 @@ impl MountLogs {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn replaced_log_does_not_remove_its_successor() {
+        let (logs, name) = (MountLogs::default(), MountName::parse("/live").unwrap());
+        let old = logs.open(&name, &Catalog::default());
+        logs.remove(&old);
+        let _new = logs.open(&name, &Catalog::default());
+        assert!(!logs.remove_unused(&old) && logs.get(&name).is_some());
+    }
 
     #[test]
     fn referenced_log_is_not_removed() {

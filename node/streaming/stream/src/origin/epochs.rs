@@ -5,7 +5,7 @@ use std::{
     fs::{self, File},
     io::{self, Write},
     path::{Path, PathBuf},
-    sync::atomic::{AtomicU64, Ordering},
+    sync::Arc,
     time::Duration,
 };
 
@@ -25,10 +25,8 @@ pub(super) struct EpochGenerator {
     path: PathBuf,
     /// The upper limit on epochs that the previous process saved on disk.
     inherited: u64,
-    /// The epoch limit that is stored on disk.
-    limit: AtomicU64,
-    /// Serializes writes to the limit file.
-    writing: Mutex<()>,
+    /// The epoch limit that is stored on disk. The lock serializes writes to the file.
+    limit: Arc<Mutex<u64>>,
 }
 
 impl EpochGenerator {
@@ -38,7 +36,7 @@ impl EpochGenerator {
             tracing::warn!(path = %path.display(), %error, "cannot read the file that stores the highest reserved epoch; new epochs will be based only on the clock");
             0
         });
-        Self { path, inherited, limit: inherited.into(), writing: Mutex::default() }
+        Self { path, inherited, limit: Arc::new(Mutex::new(inherited)) }
     }
 
     /// Returns an epoch above every epoch of the mount that this node knows.
@@ -61,11 +59,11 @@ impl EpochGenerator {
     }
 
     async fn raise_limit(&self, epoch: u64) -> io::Result<()> {
-        let _one_writer = self.writing.lock().await;
-        if epoch > self.limit.load(Ordering::Relaxed) {
+        let mut stored = self.limit.clone().lock_owned().await;
+        if epoch > *stored {
             let (path, limit) = (self.path.clone(), epoch::later(epoch, RESERVE_S));
-            spawn_blocking(move || write_limit(&path, limit)).await??;
-            self.limit.store(limit, Ordering::Relaxed);
+            // The write holds the lock, because it continues after the caller's timeout.
+            spawn_blocking(move || write_limit(&path, limit).map(|()| *stored = limit)).await??;
         }
         Ok(())
     }
@@ -102,6 +100,8 @@ fn write_limit(path: &Path, limit: u64) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
+
     use super::*;
 
     #[tokio::test]
@@ -110,6 +110,22 @@ mod tests {
         let first = EpochGenerator::open(folder.path());
         assert_eq!(first.inherited, 0);
         first.raise_limit(1 << 50).await.unwrap();
+        assert!(EpochGenerator::open(folder.path()).inherited >= 1 << 50);
+    }
+
+    #[test]
+    fn abandoned_write_excludes_the_next_one() {
+        let runtime = tokio::runtime::Builder::new_current_thread().max_blocking_threads(1).build().unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let generator = EpochGenerator::open(folder.path());
+        runtime.block_on(async {
+            let (release, released) = std::sync::mpsc::channel();
+            let slow_disk = spawn_blocking(move || released.recv().unwrap());
+            assert!(generator.raise_limit(1 << 50).now_or_never().is_none());
+            release.send(()).unwrap();
+            generator.raise_limit(1 << 40).await.unwrap();
+            slow_disk.await.unwrap();
+        });
         assert!(EpochGenerator::open(folder.path()).inherited >= 1 << 50);
     }
 
