@@ -86,6 +86,11 @@ pub fn is_alive(view: &ClusterView, node: NodeId) -> bool {
     view.loads.get(&node).is_some_and(|report| report.is_within(LIVENESS_TIMEOUT_MS, view.me))
 }
 
+/// The load of each node that is alive, in id order.
+pub(crate) fn alive_loads(view: &ClusterView) -> impl Iterator<Item = (NodeId, &Load)> {
+    view.loads.iter().filter(|(node, _)| is_alive(view, **node)).map(|(node, report)| (*node, &*report.load))
+}
+
 /// Whether the node is alive, and this node can open connections to it. Audio travels only on such connections.
 #[must_use]
 pub fn can_supply(view: &ClusterView, node: NodeId) -> bool {

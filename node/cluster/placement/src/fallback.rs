@@ -7,7 +7,7 @@ use autoradio_text::{InvalidValue, invalid};
 
 use crate::{
     ClusterView,
-    eligibility::{can_supply, eligibility, has_fresh_report, is_alive},
+    eligibility::{alive_loads, can_supply, eligibility, has_fresh_report, is_alive},
     seeded_hash::{hash, mix},
     settings::ClusterSettings,
     task_assignment,
@@ -85,8 +85,7 @@ pub fn is_holder_suspect(view: &ClusterView, mount: &MountName, claim: &Claim) -
 /// Whether a source waits for this mount at any reachable node.
 #[must_use]
 pub fn has_waiting_source(view: &ClusterView, mount: &MountName) -> bool {
-    let mut loads = view.loads.iter().filter(|(node, _)| is_alive(view, **node));
-    loads.any(|(_, report)| report.load.mounts.get(mount).is_some_and(|log| log.has_waiting_source))
+    alive_loads(view).any(|(_, load)| load.mounts.get(mount).is_some_and(|log| log.has_waiting_source))
 }
 
 /// Whether other mounts can use this claim's audio as their fallback. They can use any audio except a silence fallback.
@@ -129,11 +128,10 @@ pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), 
         if other == name {
             return Err(invalid!("{name} cannot be its own fallback"));
         }
-        if !view.catalog.mounts.contains_key(other) {
+        let Some(settings) = view.catalog.mounts.get(other) else {
             return Err(invalid!("there is no mount {other}; create it first, or use `silence` as the fallback"));
-        }
-        let settings = view.catalog.mounts.get(other);
-        if settings.and_then(|other| other.relay.as_ref()).is_some_and(|relay| relay.on_demand) {
+        };
+        if settings.relay.as_ref().is_some_and(|relay| relay.on_demand) {
             return Err(invalid!("{other} is an on-demand relay, but a fallback must be available at all times"));
         }
         if is_transcoded_from(&view.catalog, other, name) {
@@ -162,7 +160,7 @@ fn is_transcoded_from(catalog: &Catalog, mount: &MountName, other: &MountName) -
 /// A mount's audio format, as its origin reports it.
 fn format(view: &ClusterView, mount: &MountName) -> Option<String> {
     let claim = view.catalog.origins.get(mount)?;
-    let log = view.loads.get(&claim.origin.node)?.load.mounts.get(mount)?;
+    let log = view.log(claim.origin.node, mount)?;
     (!log.codec.is_empty()).then(|| without_bit_rate(&log.codec).to_owned())
 }
 

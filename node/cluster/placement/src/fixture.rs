@@ -18,20 +18,15 @@ pub fn view() -> ClusterView {
         let mut load = Load { ready: true, listeners: 5, uptime_s: 60, icecast: "off".into(), ..Load::default() };
         if id < 3 {
             let log = MountLoad {
-                file: String::new(),
-                has_waiting_source: false,
-                is_leftover: false,
-                has_hls_players: false,
-                song: crate::song::Song::default(),
                 epoch: 7,
                 seq: 100 - id,
                 live: true,
                 listeners: 5,
                 listener_peak: 10,
                 codec: "ogg vorbis".into(),
-                content_type: String::new(),
                 title: format!("as host{id} has it").as_str().into(),
                 bitrate_bits_per_s: 128_000,
+                ..MountLoad::default()
             };
             load.mounts.insert(name.clone(), log);
         }
@@ -49,7 +44,6 @@ pub fn view() -> ClusterView {
         content_type: "application/ogg".into(),
         source: "192.0.2.9:4000".into(),
         user_agent: "Lavf".into(),
-        ice: std::collections::BTreeMap::default(),
         ..Origin::default()
     };
     view.catalog.origins.insert(name, Claim { epoch: 7, origin: Arc::new(origin) });

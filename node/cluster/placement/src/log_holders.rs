@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::{Claim, MountName, NodeId};
 
-use crate::{ClusterView, MountLoad, eligibility::is_alive};
+use crate::{ClusterView, MountLoad, eligibility::alive_loads};
 
 /// A mount's log, and the node that holds it.
 pub type NodeLog<'a> = (NodeId, &'a MountLoad);
@@ -18,8 +18,8 @@ impl<'a> LogHolders<'a> {
     #[must_use]
     pub fn of(view: &'a ClusterView) -> Self {
         let mut by_mount: BTreeMap<&MountName, Vec<NodeLog<'_>>> = BTreeMap::new();
-        for (&id, report) in view.loads.iter().filter(|(id, _)| is_alive(view, **id)) {
-            for (mount, log) in &report.load.mounts {
+        for (id, load) in alive_loads(view) {
+            for (mount, log) in &load.mounts {
                 by_mount.entry(mount).or_default().push((id, log));
             }
         }
@@ -29,8 +29,7 @@ impl<'a> LogHolders<'a> {
     /// Indexes only the given mounts.
     #[must_use]
     pub fn of_mounts(view: &'a ClusterView, mounts: &'a [MountName]) -> Self {
-        let reachable = || view.loads.iter().filter(|(id, _)| is_alive(view, **id));
-        let held = |mount| reachable().filter_map(|(id, report)| Some((*id, report.load.mounts.get(mount)?))).collect();
+        let held = |mount| alive_loads(view).filter_map(|(id, load)| Some((id, load.mounts.get(mount)?))).collect();
         Self(mounts.iter().map(|mount| (mount, held(mount))).collect())
     }
 

@@ -6,7 +6,13 @@ use autoradio_machine::{Mount, MountName, Origin};
 use autoradio_text::redact;
 use serde::Serialize;
 
-use crate::{ClusterView, eligibility::is_alive, fallback::DEAD_AIR, label::sorted_labels, log_holders::LogHolders};
+use crate::{
+    ClusterView,
+    eligibility::{alive_loads, is_alive},
+    fallback::DEAD_AIR,
+    label::sorted_labels,
+    log_holders::LogHolders,
+};
 
 /// The longest time that a node needs to notice a change in what a mount plays. If a node notices a change within this
 /// time after the mount was claimed, it dates the change to the claim, so that all nodes show the same time.
@@ -162,8 +168,7 @@ pub fn of_active_mounts<'a>(view: &'a ClusterView, logs: &LogHolders<'_>) -> BTr
 
 /// The error from the last failed attempt by a reachable node to fetch this relay's stream.
 fn relay_failure<'a>(view: &'a ClusterView, name: &MountName) -> Option<&'a String> {
-    let mut reachable = view.loads.iter().filter(|(id, _)| is_alive(view, **id));
-    reachable.find_map(|(_, report)| report.load.relay_failures.get(name))
+    alive_loads(view).find_map(|(_, load)| load.relay_failures.get(name))
 }
 
 impl Playing {

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterView, eligibility::is_alive, label::node_label};
+use crate::{ClusterView, eligibility::alive_loads, label::node_label};
 
 /// The maximum number of rejections that the status lists for the whole cluster. Older rejections appear only in the
 /// nodes' logs.
@@ -29,9 +29,8 @@ pub struct RejectedSource {
 /// One sentence for each recent rejection on any reachable node, newest first.
 #[must_use]
 pub fn sentences(view: &ClusterView) -> Vec<String> {
-    let reports = view.loads.iter().filter(|(id, _)| is_alive(view, **id));
     let mut all: Vec<_> =
-        reports.flat_map(|(id, report)| report.load.rejected_sources.iter().map(move |it| (*id, it))).collect();
+        alive_loads(view).flat_map(|(id, load)| load.rejected_sources.iter().map(move |it| (id, it))).collect();
     all.sort_by_key(|(_, rejected)| rejected.age_s);
     all.into_iter().take(LISTED_MAX).map(|(id, rejected)| sentence(&node_label(view, id), rejected)).collect()
 }

@@ -204,10 +204,8 @@ pub fn may_return(view: &ClusterView, mount: &MountName, claim: Option<&Claim>, 
 pub enum Decision {
     /// The mount is unclaimed: claim it, provided that its key does not exist.
     Free,
-    /// Replace the old claim, provided that it is still at this revision.
+    /// Replace the old claim.
     TakeOver {
-        /// The mod revision that the claim's key must have.
-        expected_mod_revision: Revision,
         /// The reason, for the log.
         why: String,
     },
@@ -250,8 +248,8 @@ pub fn decide(claim: Option<&Claim>, me: NodeId, report_age_ms: Option<u64>, ans
 }
 
 /// `None` if the claim must be left alone, because its epoch is outside the range of etcd revisions.
-fn take_over(present: &Claim, why: String) -> Option<Decision> {
-    Some(Decision::TakeOver { expected_mod_revision: Revision::try_from(present.epoch).ok()?, why })
+pub(crate) fn take_over(present: &Claim, why: String) -> Option<Decision> {
+    Revision::try_from(present.epoch).is_ok().then_some(Decision::TakeOver { why })
 }
 
 /// Decides whether a fallback or a waiting source takes over when listeners' buffers are running out. The timeouts are
@@ -373,8 +371,7 @@ mod tests {
             let found = match decide(Some(&claim), 1, age, answer) {
                 Decision::Busy => busy,
                 Decision::Retry => again,
-                Decision::TakeOver { expected_mod_revision, why } => {
-                    assert_eq!(expected_mod_revision, 17);
+                Decision::TakeOver { why } => {
                     assert!(why.contains("node 2"), "{why}");
                     over
                 }
@@ -408,7 +405,7 @@ mod tests {
     fn a_senders_latest_connection_has_the_mount_at_once() {
         let of = |id, turn| Origin { sender: Some(autoradio_machine::SenderTurn { id, turn }), ..Origin::default() };
         let present = Claim { epoch: 7, origin: of(1, 5).into() };
-        assert!(matches!(by_turn(&present, &of(1, 6)), Some(Decision::TakeOver { expected_mod_revision: 7, .. })));
+        assert!(matches!(by_turn(&present, &of(1, 6)), Some(Decision::TakeOver { .. })));
         assert_eq!(by_turn(&present, &of(1, 4)), Some(Decision::Busy));
         for other in [of(1, 5), of(2, 6), Origin { dj: "anna".into(), ..of(1, 6) }, Origin::default()] {
             assert_eq!(by_turn(&present, &other), None, "{other:?}");

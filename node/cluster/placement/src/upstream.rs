@@ -9,7 +9,7 @@ use autoradio_machine::{MountName, NodeId};
 
 use crate::{
     ClusterView,
-    deadline::{Deadline, request_time},
+    deadline::{Deadline, millis, request_time},
     eligibility::{can_supply, has_fresh_report, is_alive, is_reached},
     followers::upstreams,
     lag::{self, LagDetector, LogPosition},
@@ -81,6 +81,11 @@ impl CopyState<'_> {
     }
 }
 
+/// Adapts a LAN's wait for frames to the link to an upstream.
+fn stall_timeout(wait_ms: u64, round_trip: Duration) -> Duration {
+    link::timeout(Duration::from_millis(wait_ms), round_trip, STALL_ROUND_TRIPS)
+}
+
 /// Whether to leave an `upstream` that lacks the next frames, as it does if it joined their epoch later than this node.
 /// The origin has those frames, so it must be reachable. The listeners must also outlast a stall of the next upstream.
 #[must_use]
@@ -88,7 +93,7 @@ pub fn can_avoid_hole(view: &ClusterView, mount: &MountName, upstream: NodeId, d
     let origin = view.catalog.origins.get(mount).map(|claim| claim.origin.node);
     let is_usable =
         |node| ![upstream, view.me].contains(&node) && has_fresh_report(view, node) && can_supply(view, node);
-    let stall = link::timeout(Duration::from_millis(STALL_MS), deadline.round_trip, STALL_ROUND_TRIPS);
+    let stall = stall_timeout(STALL_MS, deadline.round_trip);
     origin.is_some_and(is_usable) && deadline.left > stall + request_time(deadline.round_trip)
 }
 
@@ -182,7 +187,7 @@ impl UpstreamChoice {
         // former upstream has them: the nodes that left it together may now be waiting for each other.
         let has_left_them = self.failed.keys().any(|node| !self.may_return_to(copy, *node) && copy.is_ahead(*node));
         let lacks_frames = has_fresh_report(copy.view, upstream) && !copy.is_ahead(upstream);
-        let repair_end_ms = since_ms + 2 * link::timeout_ms(STALL_MS, round_trip, STALL_ROUND_TRIPS);
+        let repair_end_ms = since_ms + 2 * millis(stall_timeout(STALL_MS, round_trip));
         // The time without frames before a takeover does not count against the new origin.
         if lacks_frames && copy.now_ms < repair_end_ms && copy.is_about_to_play(upstream) {
             return false;
@@ -191,7 +196,7 @@ impl UpstreamChoice {
             u32::from(lacks_frames && !has_left_them) + (self.stalls / STALLS_PER_DOUBLING).min(DOUBLINGS_MAX);
         // Listeners cannot wait for two whole stalls in a row.
         let wait_ms = if lacks_frames && has_left_them && self.stalls == 1 { IN_FLIGHT_MS } else { STALL_MS };
-        let has_stalled = idle_ms >= link::timeout_ms(wait_ms, round_trip, STALL_ROUND_TRIPS) << doublings
+        let has_stalled = idle_ms >= millis(stall_timeout(wait_ms, round_trip)) << doublings
             && copy.now_ms >= since_ms + link::timeout_ms(IN_FLIGHT_MS, round_trip, 1);
         self.stalls = self.stalls.saturating_add(has_stalled.into());
         has_stalled

@@ -283,11 +283,10 @@ impl SendLoop {
             let settle_time = link.round_trip.settle_time();
             match link.ended {
                 Some(at) if at.elapsed() >= link.round_trip.close_timeout() => self.close_stream(),
-                Some(_) => {}
                 None if link.last_report() >= *self.delivered_since.get_or_insert_with(Instant::now) + settle_time => {
                     link.end()
                 }
-                None => {}
+                _ => {}
             }
         }
         Ok(())

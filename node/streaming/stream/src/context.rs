@@ -45,8 +45,7 @@ pub struct Context {
 impl Context {
     /// How much audio a mount's players have buffered while it plays normally.
     pub fn player_buffer(&self, live: &LiveMount) -> PlayerBuffer {
-        let settings = self.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
-        live.player_buffer(settings.as_deref())
+        live.player_buffer(self.known_mount(live.name()).as_deref())
     }
 
     /// How much time there is to bring a mount new audio, if any node may be involved.

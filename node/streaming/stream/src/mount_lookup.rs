@@ -11,14 +11,18 @@ use crate::Context;
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Context {
+    /// The mount's settings in this node's catalog, which may be behind the leader's.
+    pub(crate) fn known_mount(&self, name: &MountName) -> Option<Arc<Mount>> {
+        self.raft.with_catalog(|catalog| catalog.mounts.get(name).cloned())
+    }
+
     /// Returns the mount's settings. If this node does not know the mount, it first catches up with the leader.
     pub async fn find_mount(&self, name: &MountName) -> Option<Arc<Mount>> {
-        let known = || self.raft.with_catalog(|catalog| catalog.mounts.get(name).cloned());
-        if let Some(mount) = known() {
+        if let Some(mount) = self.known_mount(name) {
             return Some(mount);
         }
         self.catch_up().await;
-        known()
+        self.known_mount(name)
     }
 
     /// Waits briefly for this node to apply all committed changes. Without a majority, the node keeps its last known

@@ -8,7 +8,7 @@ use autoradio_machine::NodeId;
 use super::Finding;
 use crate::{
     ClusterView,
-    eligibility::is_alive,
+    eligibility::alive_loads,
     label::{node_label, node_labels},
     link::{ALLOW_BBR, LOSSY_PPM, Link, describe, peer_status},
 };
@@ -44,9 +44,8 @@ pub(super) fn check(view: &ClusterView) -> Vec<Finding> {
 
 fn lossy_without_bbr(view: &ClusterView) -> Option<Finding> {
     let needs_bbr = |link: &Link| link.loss_ppm >= LOSSY_PPM && !link.uses_bbr;
-    let nodes =
-        view.loads.iter().filter(|(node, report)| is_alive(view, **node) && report.load.links.values().any(needs_bbr));
-    let nodes: Vec<NodeId> = nodes.map(|(node, _)| *node).collect();
+    let nodes = alive_loads(view).filter(|(_, load)| load.links.values().any(needs_bbr));
+    let nodes: Vec<NodeId> = nodes.map(|(node, _)| node).collect();
     (!nodes.is_empty()).then(|| {
         let text = format!("Links from {} lose packets, and BBR is not allowed there.", node_labels(view, &nodes));
         Finding::note(

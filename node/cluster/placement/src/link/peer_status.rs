@@ -3,7 +3,10 @@
 use autoradio_machine::NodeId;
 
 use super::{Link, reported};
-use crate::{ClusterView, eligibility::is_alive};
+use crate::{
+    ClusterView,
+    eligibility::{alive_loads, is_alive},
+};
 
 /// A node as this node sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,8 +26,7 @@ pub fn peer_status(view: &ClusterView, node: NodeId) -> Option<PeerStatus> {
     let load = &view.loads.get(&node).filter(|_| is_alive(view, node))?.load;
     let (outbound, inbound) = (reported(view, view.me, node), reported(view, node, view.me));
     let loss_ppm = [outbound, inbound].iter().flatten().map(|link| link.loss_ppm).max().unwrap_or(0);
-    let reachable = view.loads.iter().filter(|(node, _)| is_alive(view, **node));
-    let newest = reachable.map(|(_, report)| report.load.applied_index).max().unwrap_or(0);
+    let newest = alive_loads(view).map(|(_, load)| load.applied_index).max().unwrap_or(0);
     Some(PeerStatus {
         link: outbound.or(inbound).map(|link| Link { loss_ppm, ..link }),
         replication_lag_ms: load.replication_lag_ms.values().copied().max().unwrap_or(0),

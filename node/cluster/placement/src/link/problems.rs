@@ -7,7 +7,7 @@ use autoradio_machine::{MountName, NodeId};
 use super::{Link, describe, reported};
 use crate::{
     ClusterView, MountLoad,
-    eligibility::is_alive,
+    eligibility::{alive_loads, is_alive},
     followers::{FOLLOWERS, FollowerPool},
     label::node_label,
     log_holders::LogHolders,
@@ -52,8 +52,8 @@ type Ends = (NodeId, NodeId);
 #[must_use]
 pub fn problems(view: &ClusterView, closed: &[BlockedPort]) -> Vec<Problem> {
     let mut found: BTreeMap<Ends, Shortfall<'_>> = BTreeMap::new();
-    for (&to, report) in view.loads.iter().filter(|(node, _)| is_alive(view, **node)) {
-        for (&from, &lag_ms) in &report.load.replication_lag_ms {
+    for (to, load) in alive_loads(view) {
+        for (&from, &lag_ms) in &load.replication_lag_ms {
             if lag_ms >= LAG_MAX_MS && is_alive(view, from) {
                 found.entry((from, to)).or_default().lag_ms = lag_ms;
             }

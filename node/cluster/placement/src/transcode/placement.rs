@@ -17,7 +17,7 @@ use crate::{
     deadline::RESPONSE_TIME,
     eligibility::{IneligibleReason, eligibility, is_alive},
     seeded_hash::{hash, mix},
-    takeover::{Decision, HolderResponse, response_timeout_ms},
+    takeover::{Decision, HolderResponse, response_timeout_ms, take_over},
     task_assignment::turn,
 };
 
@@ -101,10 +101,8 @@ pub fn vacancies(
 pub fn by_lease(catalog: &Catalog, mount: &MountName, present: &Claim, newcomer: &Origin) -> Option<Decision> {
     let are_both = [present.origin.priority, newcomer.priority] == [TRANSCODER_PRIORITY; 2];
     let has_lease = catalog.transcoders.get(mount).is_some_and(|claim| claim.node == newcomer.node);
-    let expected_mod_revision = Revision::try_from(present.epoch).ok()?;
-    let why = || "another node has the transcoding lease".to_owned();
-    (are_both && has_lease && present.origin.node != newcomer.node)
-        .then(|| Decision::TakeOver { expected_mod_revision, why: why() })
+    take_over(present, "another node has the transcoding lease".into())
+        .filter(|_| are_both && has_lease && present.origin.node != newcomer.node)
 }
 
 /// Whether the node that holds a lease is dead. The decision uses the age of the node's last report (`None` if it has

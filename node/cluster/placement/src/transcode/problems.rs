@@ -1,26 +1,24 @@
 //! Explains why a transcoding mount has no audio, and how to fix it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use autoradio_machine::{Codec, MountName};
 
-use crate::{ClusterView, eligibility::is_alive, mount_warnings::MountWarning};
+use crate::{ClusterView, eligibility::alive_loads, mount_warnings::MountWarning};
 
 /// One warning for each required codec that no node can encode.
 pub(crate) fn missing_encoders(view: &ClusterView) -> Vec<MountWarning> {
-    let reachable = || view.loads.iter().filter(|(node, _)| is_alive(view, **node));
     let mut unsupported: BTreeMap<&str, Vec<&MountName>> = BTreeMap::new();
     for (name, mount) in view.catalog.mounts.iter() {
         let Some(codec) = mount.transcode.as_ref().map(|transcode| transcode.codec) else { continue };
-        if !reachable().any(|(_, report)| report.load.transcoder.has(codec)) {
+        if !alive_loads(view).any(|(_, load)| load.transcoder.has(codec)) {
             unsupported.entry(codec.name()).or_default().push(name);
         }
     }
     let describe_missing = |(codec, mounts): (&str, Vec<&MountName>)| {
         let more = if mounts.len() > 1 { format!(" and {} more", mounts.len() - 1) } else { String::new() };
         let first = mounts.first().map(ToString::to_string).unwrap_or_default();
-        let found: BTreeSet<&str> = reachable().map(|(_, report)| report.load.transcoder.program.as_str()).collect();
-        let advice = match found.iter().any(|program| !program.is_empty()) {
+        let advice = match alive_loads(view).any(|(_, load)| !load.transcoder.program.is_empty()) {
             true => format!("the installed liquidsoap lacks this encoder{}", ffmpeg_hint(codec)),
             false => {
                 "install liquidsoap on a node (apt install liquidsoap); the node detects it within a minute".to_owned()

@@ -1,9 +1,6 @@
 //! Limits concurrent transcoding of fallback files.
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicUsize, Ordering},
-};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -13,11 +10,8 @@ const RUNS_MAX: usize = 4;
 /// A file up to this size counts as short. Short files are transcoded within seconds, and never wait for long files.
 const SHORT_BYTES_MAX: usize = 4 << 20;
 
-/// The transcoding permits and the reserved storage. Clones share them.
-#[derive(Clone)]
-pub(super) struct RenderSlots(Arc<Shared>);
-
-struct Shared {
+/// The transcoding permits and the reserved storage.
+pub(super) struct RenderSlots {
     short: Semaphore,
     long: Semaphore,
     reserved_bytes: AtomicUsize,
@@ -31,8 +25,7 @@ pub(super) struct Reservation<'a> {
 
 impl Default for RenderSlots {
     fn default() -> Self {
-        let (short, long) = (Semaphore::new(RUNS_MAX), Semaphore::new(RUNS_MAX));
-        Self(Arc::new(Shared { short, long, reserved_bytes: AtomicUsize::new(0) }))
+        Self { short: Semaphore::new(RUNS_MAX), long: Semaphore::new(RUNS_MAX), reserved_bytes: AtomicUsize::new(0) }
     }
 }
 
@@ -40,19 +33,19 @@ impl RenderSlots {
     /// Waits for a permit to transcode a file of this size. The wait is bounded, because every ffmpeg run has a
     /// timeout.
     pub(super) async fn acquire(&self, file_bytes: usize) -> SemaphorePermit<'_> {
-        let slots = if file_bytes <= SHORT_BYTES_MAX { &self.0.short } else { &self.0.long };
+        let slots = if file_bytes <= SHORT_BYTES_MAX { &self.short } else { &self.long };
         slots.acquire().await.expect("the semaphores are never closed")
     }
 
     /// Counts bytes towards the file quota before they are stored, so that two renditions cannot use the same free
     /// space.
     pub(super) fn reserve(&self, bytes: usize) -> Reservation<'_> {
-        self.0.reserved_bytes.fetch_add(bytes, Ordering::SeqCst);
-        Reservation { total: &self.0.reserved_bytes, bytes }
+        self.reserved_bytes.fetch_add(bytes, Ordering::SeqCst);
+        Reservation { total: &self.reserved_bytes, bytes }
     }
 
     pub(super) fn reserved_bytes(&self) -> usize {
-        self.0.reserved_bytes.load(Ordering::SeqCst)
+        self.reserved_bytes.load(Ordering::SeqCst)
     }
 }
 

@@ -5,6 +5,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -47,7 +48,7 @@ struct Attempts {
 #[derive(Default)]
 pub(super) struct Renditions {
     pending: BTreeMap<(MountName, FileName, FileUse), Attempts>,
-    slots: RenderSlots,
+    slots: Arc<RenderSlots>,
 }
 
 impl Renditions {
@@ -93,7 +94,7 @@ impl Attempts {
 
     /// Collects the result of a finished attempt, or starts an attempt that is due. Does not wait for a running
     /// attempt.
-    async fn poll(&mut self, ctx: &Context, slots: &RenderSlots) {
+    async fn poll(&mut self, ctx: &Context, slots: &Arc<RenderSlots>) {
         if let Some(task) = self.task.take_if(|task| task.is_finished()) {
             let result = task.await.unwrap_or_else(|error| Err(error.to_string()));
             let wait = if result == Ok(RenderOutcome::InOtherFormat) { BACK_OFF.1 } else { self.backoff.next_delay() };

@@ -30,18 +30,16 @@ fn problem(mount: &MountName, log: &MountLog) -> Option<String> {
         return None;
     }
     let format = Format::of(log)?;
-    if format.picture_size().is_some() {
-        return Some(format!(
-            "the fallback silence cannot play on {mount}: autoradio cannot generate silence in {}. Use a file or another \
-             video mount as the fallback (radioctl edit-mount {mount} --fallback file:NAME)",
-            format.name()
-        ));
-    }
-    Some(format!(
-        "the fallback silence cannot play on {mount}: autoradio cannot generate silence in {}. Use a mount in that format as \
-         the fallback (radioctl edit-mount {mount} --fallback /OTHER), or send MP3, AAC, Ogg, WebM or FLAC without video",
-        format.name()
-    ))
+    let fix = if format.picture_size().is_some() {
+        format!("Use a file or another video mount as the fallback (radioctl edit-mount {mount} --fallback file:NAME)")
+    } else {
+        format!(
+            "Use a mount in that format as the fallback (radioctl edit-mount {mount} --fallback /OTHER), or send MP3, \
+             AAC, Ogg, WebM or FLAC without video"
+        )
+    };
+    let name = format.name();
+    Some(format!("the fallback silence cannot play on {mount}: autoradio cannot generate silence in {name}. {fix}"))
 }
 
 #[cfg(test)]

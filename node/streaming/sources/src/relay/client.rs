@@ -23,13 +23,12 @@ use hyper::{Method, header};
 use tokio::sync::Semaphore;
 use url::Url;
 
-pub(super) use super::response::UpstreamResponse;
 use super::{
     cookies::CookieJar,
     error::FetchError,
     icy_adapter::adapt,
     played_files::PlayedFiles,
-    response::{CharsetSetting, in_time},
+    response::{CharsetSetting, UpstreamResponse, in_time},
     rules::AddressError,
     stalled_playlists::StalledPlaylists,
 };

@@ -35,9 +35,8 @@ impl Puller<'_> {
     /// Copies a stream into the mount's log until it ends or a better one is found.
     pub(super) async fn copy_stream(&mut self, (at, fetch): OpenStream) -> NextStep {
         let Fetch { station, mut bytes, titles, title_sender: told, mut failure, copy_task: _copying } = fetch;
-        let ctx = self.ctx().clone();
         let control = SourceControl::new(self.job.rank().0, told, self.stop.child_token());
-        let origin = Origin { slot_start_ms: self.job.start_ms(), ..origin_of(&ctx, &station) };
+        let origin = Origin { slot_start_ms: self.job.start_ms(), ..origin_of(self.ctx(), &station) };
         // If a fallback is playing, let it continue until new frames arrive, because a stalled station sends its old
         // audio to each new connection.
         let is_covered = self.is_covered();
@@ -75,23 +74,21 @@ impl Puller<'_> {
         if began.elapsed() < HEALTHY_AFTER {
             self.failed_url = Some(at);
         }
-        match after {
-            Ok(after) => after,
-            Err(ended) => {
-                tracing::info!(mount = %self.name, epoch = pump.epoch(), url = station.url, "relay disconnected: {ended}");
-                if matches!(ended, EndReason::Overtaken | EndReason::Deleted) {
-                    self.claimed = None;
-                }
-                let should_retry = matches!(
-                    ended,
-                    EndReason::Closed | EndReason::ReadFailed(_) | EndReason::TimedOut | EndReason::Unplayable(_)
-                );
-                if !should_retry {
-                    return NextStep::Stop;
-                }
+        let ended = match after {
+            Ok(after) => return after,
+            Err(ended) => ended,
+        };
+        tracing::info!(mount = %self.name, epoch = pump.epoch(), url = station.url, "relay disconnected: {ended}");
+        match ended {
+            EndReason::Closed | EndReason::ReadFailed(_) | EndReason::TimedOut | EndReason::Unplayable(_) => {
                 self.report_end(&station, &ended, failure.try_recv().ok(), began.elapsed());
                 NextStep::Retry
             }
+            EndReason::Overtaken | EndReason::Deleted => {
+                self.claimed = None;
+                NextStep::Stop
+            }
+            _ => NextStep::Stop,
         }
     }
 

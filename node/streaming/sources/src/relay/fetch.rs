@@ -12,15 +12,15 @@ use tokio::{
 use tokio_util::task::{AbortOnDropHandle, TaskTracker};
 use url::Url;
 
-pub(super) use super::sink::FetchSink;
 use super::{
     audio::Audio,
-    client::{Client, UpstreamResponse},
+    client::Client,
     error::FetchError,
     hls::{Hls, StartAt},
     played_files::{EntryId, EntryIds, Played},
-    response::in_time,
+    response::{UpstreamResponse, in_time},
     rules::{BodyKind, PlaylistContents},
+    sink::FetchSink,
 };
 
 /// The maximum number of URLs requested for one stream, including nested playlists and entries that fail.

@@ -115,17 +115,9 @@ impl Puller<'_> {
         self.claims.context()
     }
 
-    async fn run(&mut self, first: Result<OpenStream, String>) {
+    async fn run(&mut self, mut found: Result<OpenStream, String>) {
         let (mut retry, mut last_logged) = (Backoff::new(RETRY_BACKOFF.0, RETRY_BACKOFF.1), String::new());
-        let mut next = Some(first);
         loop {
-            let found = match next.take() {
-                Some(found) => found,
-                None => match self.stop.clone().run_until_cancelled(self.find(self.url_order())).await {
-                    Some(found) => found,
-                    None => return,
-                },
-            };
             let began = Instant::now();
             let failure = found.as_ref().err().map(String::as_str);
             if failure.is_some() || !self.has_stream_failed {
@@ -153,27 +145,28 @@ impl Puller<'_> {
                 self.failback.reset();
             }
             match after {
-                NextStep::Switch(found) => {
+                NextStep::Switch(stream) => {
                     // Back off further each time a connection stalls or fails early.
                     let was_healthy = began.elapsed() >= HEALTHY_AFTER;
                     self.stall_timeout =
                         if was_healthy { STALL_TIMEOUT.0 } else { (self.stall_timeout * 2).min(STALL_TIMEOUT.1) };
                     self.failback.next_delay();
-                    next = Some(Ok(found));
+                    found = Ok(stream);
+                    continue;
                 }
                 NextStep::Retry if began.elapsed() >= HEALTHY_AFTER => {
                     retry.reset();
                     (self.failed_url, self.stall_timeout) = (None, STALL_TIMEOUT.0);
                 }
-                NextStep::Retry if self.stop.clone().run_until_cancelled(sleep(retry.next_delay())).await.is_none() => {
-                    return;
-                }
+                NextStep::Retry if self.stop.run_until_cancelled(sleep(retry.next_delay())).await.is_none() => return,
                 NextStep::Retry => {}
                 NextStep::Stop => return,
             }
-            if next.is_none() && !self.is_wanted() {
+            if !self.is_wanted() {
                 return;
             }
+            let Some(next) = self.stop.run_until_cancelled(self.find(self.url_order())).await else { return };
+            found = next;
         }
     }
 

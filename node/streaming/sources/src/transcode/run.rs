@@ -10,10 +10,7 @@ use tokio::time::{MissedTickBehavior, interval, sleep};
 
 use super::{job::Outputs, liquidsoap::Liquidsoap, titles};
 use crate::Context;
-use crate::transcode::{
-    script::{Endpoint, script},
-    transcoders::USER,
-};
+use crate::transcode::script::{Endpoint, script};
 
 /// The first and the longest delay before a restart.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
@@ -91,7 +88,7 @@ async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
         Err(error) => return Some(format!("needs a password, which could not be generated: {error}")),
     };
     let registration = ctx.transcoders.register(password, job.source.clone(), outputs.tokens());
-    let endpoint = Endpoint { address: reachable(*endpoint), user: USER, password: registration.password().reveal() };
+    let endpoint = Endpoint { address: reachable(*endpoint), password: registration.password().reveal() };
     let mut running = match liquidsoap.start(&script(&endpoint, &job)).await {
         Ok(running) => running,
         Err(error) => return Some(format!("failed to start: {error}")),
@@ -101,26 +98,23 @@ async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
     polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let clock = ctx.logs.clock();
     let mut sent = clock.now();
-    loop {
+    let failure = loop {
         tokio::select! {
             why = running.wait() => return Some(why),
-            () = stop.cancelled() => {
-                running.kill().await;
-                return None;
-            }
+            () = stop.cancelled() => break None,
             _ = polls.tick() => {}
         }
         if lacks_audio(ctx, outputs) {
-            running.kill().await;
-            return Some("received no audio".into());
+            break Some("received no audio".into());
         }
         titles::copy_titles(ctx, &outputs.job());
         let source_sends = ctx.logs.get(&job.source).is_some_and(|live| live.live());
         if registration.sending() > 0 || !source_sends {
             sent = clock.now();
         } else if clock.now().saturating_sub(sent) >= OUTPUT_TIMEOUT {
-            running.kill().await;
-            return Some(format!("sent nothing for {OUTPUT_TIMEOUT:?} although its source was live"));
+            break Some(format!("sent nothing for {OUTPUT_TIMEOUT:?} although its source was live"));
         }
-    }
+    };
+    running.kill().await;
+    failure
 }

@@ -1,14 +1,13 @@
 //! Generates liquidsoap scripts. They avoid the standard library, which takes three seconds to load. They also avoid
 //! callbacks and settings, which differ between versions (tested with 2.1.3 and 2.3.2).
 
-use std::{
-    fmt::Write,
-    net::{IpAddr, SocketAddr},
-};
+use std::{fmt::Write, net::SocketAddr};
 
 use autoradio_icy::target::percent_encode;
 use autoradio_machine::{Codec, MountName, StereoMode, Transcode};
 use autoradio_placement::transcode::Job;
+
+use super::transcoders::USER;
 
 /// The valid MP3 bit rates in kbit/s. The first list is for sample rates of at least 32 kHz, and the second for lower
 /// sample rates. liquidsoap exits on any other bit rate.
@@ -26,8 +25,6 @@ const INPUT_TIMEOUT_S: u32 = 86_400;
 pub(super) struct Endpoint<'a> {
     /// The HTTP server's address.
     pub address: SocketAddr,
-    /// The user that the transcoder logs in as.
-    pub user: &'a str,
     /// The transcoder's password. When the transcoder reads its input as a listener, it sends the password as its user
     /// agent, because no other method works in every liquidsoap version.
     pub password: &'a str,
@@ -52,10 +49,7 @@ pub(super) fn script(endpoint: &Endpoint<'_>, job: &Job) -> String {
             );
         }
     }
-    let host = match endpoint.address.ip() {
-        IpAddr::V4(ip) => ip.to_string(),
-        IpAddr::V6(ip) => ip.to_string(),
-    };
+    let host = endpoint.address.ip().to_string();
     for (mount, transcode) in &job.outputs {
         let _ = writeln!(
             text,
@@ -63,7 +57,7 @@ pub(super) fn script(endpoint: &Endpoint<'_>, job: &Job) -> String {
             encoder(transcode),
             literal(&host),
             endpoint.address.port(),
-            literal(endpoint.user),
+            literal(USER),
             literal(endpoint.password),
             literal(&encoded(mount.as_str())),
             literal(content_type(transcode.codec)),
@@ -97,10 +91,10 @@ fn encoder(transcode: &Transcode) -> String {
     match (transcode.codec, bitrate, transcode.quality) {
         (Codec::Mp3, bitrate, quality) => {
             let channels = match (channels, transcode.stereo_mode) {
-                (1, _) => "mono".to_owned(),
-                (_, None) => "stereo".to_owned(),
-                (_, Some(StereoMode::Stereo)) => r#"stereo, stereo_mode="stereo""#.to_owned(),
-                (_, Some(StereoMode::JointStereo)) => r#"stereo, stereo_mode="joint_stereo""#.to_owned(),
+                (1, _) => "mono",
+                (_, None) => "stereo",
+                (_, Some(StereoMode::Stereo)) => r#"stereo, stereo_mode="stereo""#,
+                (_, Some(StereoMode::JointStereo)) => r#"stereo, stereo_mode="joint_stereo""#,
             };
             match quality.filter(|_| bitrate.is_none()) {
                 Some(quality) => format!("%mp3.vbr(quality={quality}, samplerate={rate}, {channels})"),

@@ -15,7 +15,7 @@ fn made(codec: Codec) -> Transcode {
 }
 
 fn script_of(source: &str, outputs: impl IntoIterator<Item = (MountName, Transcode)>) -> String {
-    let endpoint = Endpoint { address: ([127, 0, 0, 1], 80).into(), user: "autoradio", password: "5ec2e7" };
+    let endpoint = Endpoint { address: ([127, 0, 0, 1], 80).into(), password: "5ec2e7" };
     script(&endpoint, &Job { source: MountName::parse(source).unwrap(), outputs: outputs.into_iter().collect() })
 }
 

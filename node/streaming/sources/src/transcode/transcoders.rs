@@ -88,8 +88,7 @@ impl Transcoders {
         head: &RequestHead,
         from: IpAddr,
     ) -> Option<TranscoderOutput> {
-        let (user, password) = head.basic_auth().filter(|(user, _)| user == USER && is_local(http_listen, from))?;
-        drop(user);
+        let (_, password) = head.basic_auth().filter(|(user, _)| user == USER && is_local(http_listen, from))?;
         let transcoder = self.find(&password)?;
         let retired = transcoder.outputs.get(mount)?.clone();
         transcoder.sending.fetch_add(1, Ordering::Relaxed);

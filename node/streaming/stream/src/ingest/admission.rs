@@ -87,8 +87,7 @@ impl Ingest {
         if self.is_drained() {
             return Err(IngestError::Drained);
         }
-        let is_rival = |holder: &Origin| identity.ties_with(holder) && holder.source != from.to_string();
-        let is_other = ctx.raft.catalog().origins.get(mount).is_some_and(|claim| is_rival(&claim.origin));
+        let is_other = ctx.raft.catalog().origins.get(mount).is_some_and(|it| identity.is_rival_of(&it.origin, from));
         let local = ctx.logs.get(mount).and_then(|live| live.slot().source());
         if is_other
             && local
@@ -112,9 +111,8 @@ impl Ingest {
         let ctx = self.context();
         let catalog = ctx.raft.catalog();
         let live = ctx.logs.open(mount, &catalog);
-        // Ignore a holder with the same address, because it may be this encoder's own broken connection.
         let holder = catalog.origins.get(mount).map(|claim| &claim.origin);
-        if let Some(rival) = holder.filter(|it| identity.ties_with(it) && it.source != from.to_string())
+        if let Some(rival) = holder.filter(|it| identity.is_rival_of(it, from))
             && rival.node != ctx.raft.node_id()
             && let HolderResponse::Responded { has_source: true, source_idle_ms: ..SOURCE_STALLED_MS, .. } =
                 self.claims().elsewhere().query_holder(rival.node, &live).await

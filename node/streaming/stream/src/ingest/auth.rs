@@ -49,8 +49,10 @@ impl Identity {
     }
 
     /// Whether this source would compete with `holder` for the mount, instead of replacing it or waiting.
-    pub(super) fn ties_with(&self, holder: &Origin) -> bool {
-        self.access != Access::Early && holder.rank() == (self.priority, self.access.slot_start_ms())
+    pub(super) fn is_rival_of(&self, holder: &Origin, from: IpAddr) -> bool {
+        let ties = self.access != Access::Early && holder.rank() == (self.priority, self.access.slot_start_ms());
+        // Ignore a holder with the same address, because it may be this encoder's own broken connection.
+        ties && holder.source != from.to_string()
     }
 }
 

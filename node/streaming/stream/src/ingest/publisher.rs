@@ -142,8 +142,7 @@ impl Publication {
             pump.drain_conversion().await;
             pump.flush();
         }
-        let (epoch, is_on_air) = (pump.epoch(), pump.is_on_air());
-        StoppedSource { claims, mount, from, epoch, is_on_air, reason, saved: pump.save() }
+        StoppedSource { claims, mount, from, reason, saved: pump.save() }
     }
 }
 
@@ -154,8 +153,6 @@ pub struct StoppedSource {
     claims: Claims,
     mount: MountName,
     from: SocketAddr,
-    epoch: u64,
-    is_on_air: bool,
     reason: Option<EndReason>,
     saved: SavedPump,
 }
@@ -168,8 +165,8 @@ impl StoppedSource {
 
     /// Whether an operator disconnected the source.
     pub fn is_kicked(&self) -> bool {
-        let catalog = self.claims.context().raft.catalog();
-        self.is_on_air && catalog.mounts.get(&self.mount).is_some_and(|mount| mount.kicked_epoch == self.epoch)
+        let mount = self.claims.context().known_mount(&self.mount);
+        self.saved.is_on_air && mount.is_some_and(|mount| mount.kicked_epoch == self.saved.epoch)
     }
 
     /// Whether the next process can continue this source. A transcoder cannot be continued: it exits with this process.
@@ -184,7 +181,7 @@ impl StoppedSource {
 
     /// Releases the claim, and logs why the source ended.
     pub fn finish(self) {
-        let Self { claims, mount, from, epoch, is_on_air, reason, .. } = self;
+        let Self { claims, mount, from, reason, saved: SavedPump { epoch, is_on_air, .. } } = self;
         let (ctx, reason) = (claims.context(), reason.unwrap_or(EndReason::Stopped));
         if let EndReason::Unplayable(why) = &reason {
             ctx.metrics.rejections.record(mount.as_str(), from.ip(), &why.to_string());

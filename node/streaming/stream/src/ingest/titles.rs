@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::MountName;
 use autoradio_media::Container;
-use autoradio_placement::deadline::{RETRY_BACKOFF, WAIT_MAX};
+use autoradio_placement::deadline::{RETRY_BACKOFF, WAIT_MAX, millis};
 use autoradio_proto::peer::SetTitleRequest;
 use autoradio_runtime::backoff::Backoff;
 use autoradio_schedule::{DjTimes, EARLY_MS};
@@ -122,8 +122,7 @@ fn is_on_air(ctx: &Context, mount: &MountName, dj: Option<&str>) -> Option<bool>
 fn cannot_carry_titles(ctx: &Context, mount: &MountName) -> bool {
     let view = ctx.view.now();
     let Some(claim) = view.catalog.origins.get(mount) else { return false };
-    let log = view.loads.get(&claim.origin.node).and_then(|report| report.load.mounts.get(mount));
-    let log = log.filter(|log| log.epoch == claim.epoch);
+    let log = view.log(claim.origin.node, mount).filter(|log| log.epoch == claim.epoch);
     Container::of_mime(log.map_or(&claim.origin.content_type, |log| &log.content_type)) == Container::WebM
         || log.is_some_and(|log| log.codec.contains("theora"))
 }
@@ -141,7 +140,7 @@ async fn set_at_origin(ctx: &Context, mount: &MountName, title: &Title, age: Dur
     }
     let forward = async {
         let mut client = ctx.peers.client_on(origin, Lane::Data).ok()?;
-        let age_ms = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
+        let age_ms = millis(age);
         let request = SetTitleRequest { mount: mount.to_string(), title: title.encoded().to_owned(), epoch, age_ms };
         Some(client.set_title(request).await.ok()?.into_inner().done)
     };

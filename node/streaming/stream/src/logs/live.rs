@@ -456,8 +456,8 @@ impl LiveMount {
     /// Whether the mount carries video. Without a report from its origin, the other nodes' reports decide.
     pub(crate) fn is_video(&self, view: &ClusterView) -> bool {
         let name = self.name();
-        let origin = view.catalog.origins.get(name).and_then(|claim| view.loads.get(&claim.origin.node));
-        match origin.and_then(|report| report.load.mounts.get(name)).filter(|log| !log.codec.is_empty()) {
+        let at_origin = view.catalog.origins.get(name).and_then(|claim| view.log(claim.origin.node, name));
+        match at_origin.filter(|log| !log.codec.is_empty()) {
             Some(log) => is_video(log),
             None => view.loads.values().filter_map(|report| report.load.mounts.get(name)).any(is_video),
         }

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Instant};
 use autoradio_machine::{Catalog, NodeId};
 use autoradio_placement::{
     ClusterView,
+    deadline::millis,
     readiness::{CatchUp, catch_up},
 };
 use tracing_mutex::stdsync::Mutex;
@@ -63,10 +64,9 @@ impl MountLogs {
     }
 
     fn evaluate(&self, view: &ClusterView, catalog: &Catalog, since: Instant) -> (Phase, bool) {
-        let for_ms = u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX);
         let is_current =
             |mount: &_| self.get(mount).is_some_and(|live| live.newest().is_some() && !live.is_behind(view));
-        match catch_up(view, catalog, for_ms, is_current) {
+        match catch_up(view, catalog, millis(since.elapsed()), is_current) {
             CatchUp::Done => (Phase::Current, false),
             state => (Phase::CatchingUp(since), state == CatchUp::Behind),
         }

@@ -138,7 +138,7 @@ pub async fn claim_if(
         }
         match decision(claims, live, present.as_ref(), (origin, urgency)).await {
             Decision::Free => {}
-            Decision::TakeOver { why, .. } => tracing::info!(%mount, "taking the mount over: {why}"),
+            Decision::TakeOver { why } => tracing::info!(%mount, "taking the mount over: {why}"),
             Decision::Busy => return Err(ClaimError::MountInUse),
             // The claim has changed while its holder was queried.
             Decision::Retry => continue,
@@ -308,9 +308,8 @@ fn may_be_sending_silence(
 ) -> bool {
     let HolderResponse::Responded { has_source: true, source_idle_ms, .. } = answer else { return false };
     let view = ctx.view.now();
-    let log = view.loads.get(&holder.node).and_then(|heard| heard.load.mounts.get(mount));
     let is_rival = !may_be_reconnect(holder, newcomer) && !newcomer.is_fallback();
-    is_rival && log.is_some_and(|log| source_idle_ms < stalled_ms(&log.codec, false))
+    is_rival && view.log(holder.node, mount).is_some_and(|log| source_idle_ms < stalled_ms(&log.codec, false))
 }
 
 fn is_restarting(raft: &RaftHandle, node: NodeId) -> bool {

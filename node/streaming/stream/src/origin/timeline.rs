@@ -60,6 +60,5 @@ pub(super) fn missed(ctx: &Context, live: &LiveMount, other_ms: Option<u64>) -> 
 
 /// The segment length that the mount's settings select.
 pub(super) fn segment_length(ctx: &Context, live: &LiveMount) -> SegmentLength {
-    ctx.raft
-        .with_catalog(|catalog| LatencyProfile::of(catalog.mounts.get(live.name()).map(AsRef::as_ref)).segment_length)
+    LatencyProfile::of(ctx.known_mount(live.name()).as_deref()).segment_length
 }

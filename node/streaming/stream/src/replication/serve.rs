@@ -49,7 +49,7 @@ impl ReplicationService for Replication {
             .live(&request.mount)?
             .filter(is_same_mount)
             .ok_or_else(|| Status::not_found("this node has no audio log for the requested mount"))?;
-        let settings = self.ctx.raft.with_catalog(|catalog| catalog.mounts.get(live.name()).cloned());
+        let settings = self.ctx.known_mount(live.name());
         // Find the start position inside the stream, so that the subscriber receives the response headers without
         // waiting for it.
         let ctx = self.ctx.clone();

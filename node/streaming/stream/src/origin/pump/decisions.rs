@@ -107,9 +107,8 @@ impl Pump {
     fn idle_timeout(&self) -> Duration {
         // Read the catalog rather than the view. The view may lack a mount that was just created, and the timeout would
         // not be computed again.
-        let catalog = self.ctx().raft.catalog();
-        let mount = catalog.mounts.get(self.live.name()).map(AsRef::as_ref);
-        self.intake.idle_timeout(self.origin.priority, mount, &self.output.stream().codec)
+        let mount = self.ctx().known_mount(self.live.name());
+        self.intake.idle_timeout(self.origin.priority, mount.as_deref(), &self.output.stream().codec)
     }
 
     /// Plays the frames that are due, and reacts to changes of the mount's claim. If the source must be disconnected,

@@ -16,16 +16,15 @@ pub(super) struct Numbering {
     /// `written` up to the last item written to the log.
     received: u64,
     written: u64,
-    report: Report,
     reports: watch::Sender<Report>,
 }
 
 impl Numbering {
     /// `next` is the item number at which the sender resumes, if the log has some of its items.
     pub(super) fn new(sender: u64, next: Option<u64>, waits: bool) -> (Self, watch::Receiver<Report>) {
-        let (report, written) = (Report { next, waits, ..Report::default() }, next.unwrap_or(0));
-        let (reports, receiver) = watch::channel(report.clone());
-        (Self { sender, read: BytesMut::new(), received: written, written, report, reports }, receiver)
+        let written = next.unwrap_or(0);
+        let (reports, receiver) = watch::channel(Report { next, waits, ..Report::default() });
+        (Self { sender, read: BytesMut::new(), received: written, written, reports }, receiver)
     }
 
     /// Returns the complete items, and the end reason if the bytes end the stream or are invalid.
@@ -61,12 +60,12 @@ impl Numbering {
     /// Reports the sender's progress. Frames that arrive while the sender is waiting to go on air count as delivered,
     /// so that the sender does not resend them.
     pub(super) fn report(&mut self, waits: bool) {
-        let Self { report, reports, received, written, .. } = self;
-        if waits {
-            (report.passed, *written) = (*received, *received);
-        }
-        let next = report.passed.max(*written);
-        (report.waits, report.next) = (waits, report.next.max((next > 0).then_some(next)));
-        reports.send_replace(report.clone());
+        self.reports.send_modify(|report| {
+            if waits {
+                (report.passed, self.written) = (self.received, self.received);
+            }
+            let next = report.passed.max(self.written);
+            (report.waits, report.next) = (waits, report.next.max((next > 0).then_some(next)));
+        });
     }
 }

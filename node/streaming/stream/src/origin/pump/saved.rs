@@ -19,8 +19,8 @@ pub struct SavedPump {
     /// The source's description, as it appears in its claim.
     pub origin: Origin,
     login: Login,
-    epoch: u64,
-    is_on_air: bool,
+    pub(crate) epoch: u64,
+    pub(crate) is_on_air: bool,
     detector: Detector,
     parser: Option<Parser>,
     splicer: Option<Splicer>,
@@ -37,8 +37,8 @@ pub struct SavedPump {
 
 impl Pump {
     /// Saves the pump's state. Frees the source slot on this node, but keeps the claim.
-    pub fn save(mut self) -> SavedPump {
-        let (joins, is_on_air) = (self.output.regulator().is_covered(), self.is_on_air());
+    pub fn save(self) -> SavedPump {
+        let (joins, is_on_air) = (self.output.is_covered(), self.is_on_air());
         let Self { origin, login, intake, conversion, output, .. } = self;
         let awaits_format = output.awaits_format();
         let (StreamState { epoch, header, title, codec }, splicer) = output.save();
