@@ -99,6 +99,13 @@ impl Situation<'_> {
         runs.any(|(first, count)| first.is_some_and(|(other, number)| displaces(other) && number + count > since))
     }
 
+    /// Whether a sender can have lost these frames when it took the mount back from a fallback, which it does at a join
+    /// point. Listeners beyond a partition may not have heard that fallback.
+    fn may_await_join(&self, source: &Source, frames: u64) -> bool {
+        let format = self.mount.format;
+        source.plan.is_sender && self.has_played_fallback && format.ms(frames) < format.join_interval_ms()
+    }
+
     /// Whether the node's listeners had no audio for longer than the burst, so that they may skip this much.
     fn may_skip(&self, node: Host, skipped_ms: u64) -> bool {
         let is_uncovered = |it: &Fault| it.kind == FaultKind::Pause(node) || !self.mount.is_protected();
@@ -152,7 +159,7 @@ impl Situation<'_> {
                 source.interrupted_ms >= self.episode_start_ms
                     || self.has(|kind| *kind == FaultKind::Stall(*letter, false))
                     || (is_split
-                        && self.was_displaced(*letter)
+                        && (self.was_displaced(*letter) || self.may_await_join(source, *frames))
                         && self.mount.format.ms(*frames) < self.longest_outage_ms())
                     || self.may_skip(node, self.mount.format.ms(*frames))
                     || listener.was_dry_ms >= Some(self.episode_start_ms)
