@@ -288,6 +288,11 @@ impl Regulator {
         self.needs_splice = true;
     }
 
+    /// Call this if nothing can fill a gap. The clock keeps only the deficit that the queued audio makes up.
+    pub fn give_up_gap(&self, now: Duration, clock: &mut PlayoutClock) {
+        clock.limit_deficit(now, duration(self.queue.audio_us() - self.kept_us()));
+    }
+
     /// Sets whether playing stops before the next join point, so that a new epoch can begin there.
     pub fn stop_at_join_point(&mut self, stops: bool) {
         self.stops_at_join_point = stops;

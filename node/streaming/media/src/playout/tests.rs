@@ -11,7 +11,7 @@ use crate::{Cut, FrameKind, NumberedItem, StreamItem};
 const BUFFER: PlayerBuffer =
     PlayerBuffer { min: Duration::from_secs(5), max: Duration::from_secs(5), frame: Duration::ZERO };
 
-/// One source on one mount, with a fallback that always has audio.
+/// One source on one mount, by default with a fallback that always has audio.
 struct Station {
     regulator: Regulator,
     clock: PlayoutClock,
@@ -20,13 +20,15 @@ struct Station {
     sent: u64,
     played: Vec<Range<u64>>,
     filled: Duration,
+    has_fallback: bool,
 }
 
 impl Station {
     fn new(kind: SourceKind, frame_ms: u64) -> Self {
         let (regulator, frame) = (Regulator::new(kind), Duration::from_millis(frame_ms));
         let (clock, now, filled) = (PlayoutClock::default(), Duration::ZERO, Duration::ZERO);
-        let mut station = Self { regulator, clock, now, frame, sent: 0, played: Vec::new(), filled };
+        let mut station =
+            Self { regulator, clock, now, frame, sent: 0, played: Vec::new(), filled, has_fallback: true };
         station.regulator.go_on_air();
         station.live(5);
         station
@@ -42,6 +44,7 @@ impl Station {
             match step {
                 Step::Play(pieces) => pieces.iter().for_each(|piece| self.play(piece.next)),
                 Step::Splice(_) => {}
+                Step::Fill(_) if !self.has_fallback => self.regulator.give_up_gap(self.now, &mut self.clock),
                 Step::Fill(gap) => {
                     self.filled += gap;
                     self.clock.advance(self.now, micros(gap));
@@ -104,6 +107,19 @@ fn encoder_resumes_live_after_a_long_stall_and_a_file_where_it_stopped() {
         station.live(60);
         assert_eq!((station.played.len(), station.unplayed_s()), (runs, unplayed_s), "{kind:?}");
         assert!(station.lead_ms().abs() <= 500, "{kind:?}: {}", station.lead_ms());
+    }
+}
+
+#[test]
+fn short_backlog_without_a_fallback_plays_at_once_unless_it_is_a_reserve() {
+    for (kind, unplayed_s) in [(SourceKind::Live, 0), (SourceKind::Segmented, 2)] {
+        let mut station = Station { has_fallback: false, ..Station::new(kind, 25) };
+        station.now += Duration::from_secs(12);
+        station.send(station.frames_in(3));
+        station.live(1);
+        assert_eq!(station.unplayed_s(), unplayed_s, "{kind:?}");
+        station.live(60);
+        assert_eq!(station.played.len(), 1, "{kind:?}");
     }
 }
 

@@ -209,7 +209,7 @@ impl Output {
             // If the source has not played yet, keep the deficit, because the source's initial burst may still make it
             // up. Short gaps add up until they are filled.
             if self.has_played && gap >= duration(DEFICIT_MIN_US) {
-                self.live.playout().set_lead_us(0);
+                self.live.playout().with_clock(|clock, now| self.regulator.give_up_gap(now, clock));
             }
             return;
         }
