@@ -50,6 +50,12 @@ impl AwakeClock {
         self.read().total
     }
 
+    /// The sum of all pauses.
+    pub(crate) fn paused(&self) -> Duration {
+        let reading = self.read();
+        reading.total.saturating_sub(reading.awake)
+    }
+
     fn read(&self) -> Reading {
         let mut reading = self.0.lock().expect("the clock lock is not poisoned");
         *reading = reading.advance(Instant::now());

@@ -58,7 +58,14 @@ pub(super) async fn copy(
     (client, node): (Client, NodeId),
     request: SubscribeRequest,
 ) -> Result<Infallible, Status> {
-    let mut feed = Feed::subscribe(ctx, client, node, request).await?;
+    let (paused, may_skip, is_heard) = (ctx.logs.clock().paused(), request.may_skip, request.is_heard);
+    let mut feed = Feed::subscribe(ctx, client.clone(), node, request).await?;
+    // `Transit` counts from the response. If that has waited for this process, it cannot tell how old the batches are.
+    if ctx.logs.clock().paused() > paused {
+        drop(feed);
+        feed =
+            Feed::subscribe(ctx, client, node, SubscribeRequest { may_skip, is_heard, ..self::request(live) }).await?;
+    }
     let refuses_hole = || !live.is_stale() && can_avoid_hole(&ctx.view.now(), live.name(), node, ctx.deadline(live));
     loop {
         feed.copy_batch(ctx, live, refuses_hole).await?;
