@@ -1,8 +1,9 @@
 //! A listener of HLS on the testbed's client host.
 
-use std::{path::PathBuf, time::Duration};
+use std::{path::PathBuf, process::Command, time::Duration};
 
 use crate::{
+    TIMEOUT,
     testbed::{Host, Job, Testbed},
     wait_until,
 };
@@ -13,8 +14,18 @@ const NAME: &str = "radio.test";
 /// An ffmpeg process that logs the hash of each packet it receives.
 #[derive(Debug)]
 pub struct HlsListener {
-    _job: Job,
+    job: Job,
     path: PathBuf,
+}
+
+/// Guard for a suspended [`HlsListener`]. Dropping it resumes the listener.
+#[derive(Debug)]
+pub struct Suspension<'a>(&'a Job);
+
+impl Drop for Suspension<'_> {
+    fn drop(&mut self) {
+        self.0.signal("-CONT");
+    }
 }
 
 impl HlsListener {
@@ -28,7 +39,28 @@ impl HlsListener {
              -live_start_index 0 -i http://{NAME}{mount}.m3u8 -map 0:a -c copy -flush_packets 1 -f framemd5 {}",
             path.display()
         );
-        Self { _job: testbed.spawn(Host::Client, &format!("{name}.log"), &["sh", "-c", &line]), path }
+        Self { job: testbed.spawn(Host::Client, &format!("{name}.log"), &["sh", "-c", &line]), path }
+    }
+
+    /// Suspends the listener between two requests, so that a test can end its node.
+    ///
+    /// ffmpeg does not repeat a request that a node's death interrupts: it hangs, exits or loses the rest of the segment.
+    #[must_use]
+    pub fn suspend(&self) -> Suspension<'_> {
+        let suspend_if_idle = || {
+            self.job.signal("-STOP");
+            Some(Suspension(&self.job)).filter(|_| !self.has_open_request())
+        };
+        wait_until("the end of an HLS request", TIMEOUT, suspend_if_idle).0
+    }
+
+    /// A node closes the connection after each HLS response.
+    fn has_open_request(&self) -> bool {
+        let pid = self.job.pid();
+        let options = format!("--target {pid} --net ss --tcp --numeric --processes state established state syn-sent");
+        let output = Command::new("nsenter").args(options.split(' ')).output().expect("nsenter runs");
+        assert!(output.status.success(), "cannot list the connections of ffmpeg, which may have exited: {output:?}");
+        String::from_utf8_lossy(&output.stdout).contains(&format!("pid={pid},"))
     }
 
     /// The hashes of the packets received so far, in the format of [`crate::Packet`].

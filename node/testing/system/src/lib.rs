@@ -30,7 +30,7 @@ pub use autoradio_launcher::{TIMEOUT, wait_until};
 pub use cluster::{Cluster, Hosts};
 pub use decode::{Packet, decoder_complaints, mpv_complaints, packets};
 pub use encoder::{Encoding, FfmpegLoop, RawSource};
-pub use hls_listener::HlsListener;
+pub use hls_listener::{HlsListener, Suspension};
 pub use listener::Recording;
 pub use numbered_mp3::{NumberedListener, NumberedSource, ReconnectingSource, Run, Symptom, frame_numbers};
 pub use own_ca::OwnCa;

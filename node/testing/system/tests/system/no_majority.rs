@@ -50,7 +50,9 @@ fn two_nodes_lose_no_frame_when_each_loses_its_power_in_turn() {
         let mut listener = listen(&cluster, &format!("{death}at{survivor}.mp3"), survivor, "/live");
         let continued = |cluster: &Cluster| cluster.log(survivor).matches("the stream goes on mount=/live").count();
         let before = continued(&cluster);
+        let suspension = by_hls.suspend();
         cluster.testbed.script(&["unplug", &dead.to_string()]);
+        drop(suspension);
         let (_, after) = wait_until("the sender moves", STEP_TIMEOUT, || (continued(&cluster) > before).then_some(()));
         took.entry(if leads { "the leader" } else { "the follower" }).or_default().push(after.as_millis());
         cluster.kill(dead);

@@ -110,16 +110,20 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
         let (dead, fault) = (origin(&cluster, LOG), ["cut", "kill", "unplug"][death % 3]);
         let logs = [1, 2, 3].map(|n| cluster.log(n).matches("the stream goes on").count());
         let leads = cluster.member(dead, &format!("host{dead}"))["role"] == "leader";
+        let suspension = by_hls.suspend();
         match fault {
             "kill" => cluster.kill(dead),
             silent => drop(cluster.testbed.script(&[silent, &dead.to_string()])),
         }
+        // A node that is cut off still accepts requests, and may hold them until it is killed.
+        let suspension = (fault == "cut").then_some(suspension);
         let goes_on = |n: &usize| cluster.log(*n).matches("the stream goes on").count() > logs[n - 1];
         let (_, after) = wait_until("another origin", STEP_TIMEOUT, || (1..=3).filter(|n| *n != dead).find(goes_on));
         took.entry((fault, if leads { "the leader" } else { "a follower" })).or_default().push(after.as_millis());
         if cluster.is_running(dead) {
             cluster.kill(dead);
         }
+        drop(suspension);
         recordings.extend(listeners.remove(&dead).map(|listener| listener.finish(encoding)));
         let lengths: Vec<_> = listeners.values().map(|listener| listener.len() + PROGRESS_BYTES).collect();
         cluster.testbed.script(&["heal", &dead.to_string()]);
@@ -285,7 +289,7 @@ fn every_format_is_lossless_after_a_studio_outage_and_origin_death() {
 fn hls_is_lossless_in_every_format_when_its_node_loses_power() {
     let cluster = Cluster::up(3);
     let studio = cluster.testbed.folder("studio");
-    make_each_format(&studio, 50);
+    make_each_format(&studio, 70);
     let mut streams = Vec::new();
     for (_, ending) in formats().into_iter().filter(|(_, ending)| *ending != Encoding::Vorbis.ending()) {
         let (mount, log, made) = (format!("/{ending}"), format!("{ending}.log"), studio.join(format!("made.{ending}")));
@@ -300,13 +304,15 @@ fn hls_is_lossless_in_every_format_when_its_node_loses_power() {
     wait_until("all hear", STEP_TIMEOUT, || {
         listeners.iter().all(|listener| !listener.received().is_empty()).then_some(())
     });
+    let suspensions: Vec<_> = listeners.iter().map(HlsListener::suspend).collect();
     cluster.testbed.script(&["unplug", "1"]);
+    drop(suspensions);
     let had: Vec<_> = listeners.iter().map(|listener| listener.received().len()).collect();
     for ((listener, (.., made)), had) in listeners.iter().zip(&streams).zip(had) {
-        // Continue well past the audio that the dead node had.
-        let (heard, _) =
-            wait_until("twice as much", STEP_TIMEOUT, || Some(listener.received()).filter(|it| it.len() > 2 * had));
-        let (_, lost, doubled) = count(made, &[heard]);
+        // Continue well past the audio that the dead node had: a fifth of the file is more than two segments.
+        let sent = hashes(made);
+        listener.wait_for(&sent[had + sent.len() / 5], STEP_TIMEOUT);
+        let (_, lost, doubled) = count(made, &[listener.received()]);
         assert_eq!((lost, doubled), (0, 0), "{}", made.display());
     }
 }
