@@ -21,6 +21,7 @@ EXIT_SKIPPED = "77"
 BENCHMARK_PART = "timing"
 SKIPPED = re.compile(r"^SKIPPED\b[:,]? *(.*)", re.MULTILINE)
 RETRIED = re.compile(r"^RETRIED: (.*)", re.MULTILINE)
+PANIC = re.compile(r" panicked at .*:\n(.{1,200})")
 TIMING = re.compile(r"^TIMING: (\d+) ms, goal (\d+) ms: (.*)", re.MULTILINE)
 
 
@@ -49,9 +50,11 @@ class Part:
         for case in cases:
             test = f"{case.get('classname')} {case.get('name')}"
             tags = {child.tag for child in case}
+            output = "\n".join(case.findtext(stream, "") for stream in ("system-out", "system-err"))
             if tags & {"failure", "error"}:
-                self.failed.append(test)
-            self.read_output(test, "\n".join(case.findtext(stream, "") for stream in ("system-out", "system-err")))
+                panic = PANIC.search(output)
+                self.failed.append(f"{test}: {panic[1]}" if panic else test)
+            self.read_output(test, output)
 
     def verdict(self) -> str:
         if self.failed:

@@ -74,6 +74,10 @@ class Summary(Case):
         self.expect(summary("doc", None), 1, "doc did not finish")
         self.expect(summary(cases=[]), 1, "no test matches")
 
+    def test_a_failure_has_its_panic_message(self):
+        case = "<failure/><system-err>thread 'a' panicked at a.rs:2:9:\ntimed out\nstack backtrace:</system-err>"
+        self.expect(summary(code=100, cases=[("broken", case)]), 1, "  crate broken: timed out\n")
+
     def test_a_missed_goal_fails_only_the_benchmark(self):
         fast, slow = ([("a", f"<system-out>TIMING: {ms} ms, goal 300 ms: pause</system-out>")] for ms in (300, 301))
         self.expect(summary("timing", cases=fast), 0, "300 ms (goal 300 ms): pause")
