@@ -24,6 +24,8 @@ pub(crate) struct Airing {
     pub is_fallback: bool,
     /// Whether the part is the first of its source session.
     pub is_first: bool,
+    /// The start of that session.
+    pub since_ms: Option<i64>,
     /// For a fallback, the latest time after which another source was on air for long.
     pub replaced_ms: Option<i64>,
 }
@@ -75,6 +77,7 @@ impl Airings {
         let holds_part = |session: &&Session| session.writer == part.first_part.0 && session.end_ms >= middle_ms;
         earlier.iter().rev().take(RECENT).find(holds_part).map_or_else(Airing::default, |session| Airing {
             is_first: part.start_ms - session.start_ms <= FIRST_TITLE_MS,
+            since_ms: Some(session.start_ms),
             // A source on the other side of a partition replaces a fallback without beginning a new session.
             replaced_ms: session.source_ms.map(|(from_ms, until_ms)| {
                 (from_ms + MAX_SKEW_MS).max(until_ms.min(part.start_ms) - MAX_BRIEF_SOURCE_MS)

@@ -72,6 +72,13 @@ impl<T> Entry<T> {
     pub(super) fn is_empty(&self) -> bool {
         self.end_ms <= self.start_ms && !self.open
     }
+
+    /// Whether the entry began while the other source of `part` was on air, which means a partition.
+    fn is_parallel_to(&self, part: &Self) -> bool {
+        self.airing.source.is_some_and(|source| Some(source) != part.airing.source)
+            && part.airing.since_ms.is_some_and(|since_ms| since_ms < self.start_ms)
+            && !self.open
+    }
 }
 
 /// An entry, with the state of its merging.
@@ -81,6 +88,9 @@ struct Merged<T> {
     is_resumed: bool,
     /// Whether a source session began with this entry, and went back to an older title with it.
     is_repetition: bool,
+    /// The entry's end before a part from the other side of a partition cut it. `separates` uses the cut end, so that
+    /// a short play does not split the other side's play in two.
+    uncut_end_ms: Option<i64>,
 }
 
 impl<T: Subject> Merged<T> {
@@ -102,10 +112,23 @@ impl<T: Subject> Merged<T> {
         (entry.start_ms < start_ms && entry.end_ms - start_ms <= MAX_SKEW_MS).then(|| entry.end_ms.min(start_ms))
     }
 
-    fn end_at(&mut self, start_ms: i64) {
-        if let Some(end_ms) = self.end_before(start_ms) {
-            (self.entry.end_ms, self.entry.open) = (end_ms, false);
+    fn end_at(&mut self, part: &Entry<T>) {
+        let Some(end_ms) = self.end_before(part.start_ms) else { return };
+        if self.entry.is_parallel_to(part) {
+            self.uncut_end_ms = self.uncut_end_ms.max(Some(self.entry.end_ms));
         }
+        (self.entry.end_ms, self.entry.open) = (end_ms, false);
+    }
+
+    /// The entry's end, including its overlap with the other side of a partition.
+    fn full_end_ms(&self) -> i64 {
+        self.uncut_end_ms.map_or(self.entry.end_ms, |end_ms| end_ms.max(self.entry.end_ms))
+    }
+
+    /// Returns the entry, unless it is too short.
+    fn finish(self) -> Option<Entry<T>> {
+        let end_ms = self.full_end_ms();
+        (self.entry.open || !self.is_spurious(end_ms)).then_some(Entry { end_ms, ..self.entry })
     }
 }
 
@@ -123,7 +146,7 @@ fn has_restarted<T>(part: &Entry<T>, entry: &Entry<T>) -> bool {
 /// Whether a part continues the entry at `index`, which is one of the `recent` ones.
 fn continues<T: Subject>(entries: &[Merged<T>], recent: &[usize], index: usize, part: &Entry<T>) -> bool {
     let entry = &entries[index].entry;
-    let gap_ms = part.start_ms - entry.end_ms;
+    let gap_ms = part.start_ms - entries[index].full_end_ms();
     let is_separated = || {
         let mut others = recent.iter().map(|other| (*other, &entries[*other]));
         has_restarted(part, entry)
@@ -168,15 +191,15 @@ impl<T: Subject> Timeline<T> {
         }
         let is_repetition = continued.is_none() && is_repetition(&self.entries, recent, &part);
         // A part that overlaps its entry repeats what another origin has recorded, and ends no other entry.
-        let follows_others = continued.is_none_or(|index| self.entries[index].entry.end_ms <= part.start_ms);
+        let follows_others = continued.is_none_or(|index| self.entries[index].full_end_ms() <= part.start_ms);
         for index in recent.iter().copied().filter(|index| follows_others && Some(*index) != continued) {
             if Some(index) == last || self.entries[index].is_resumed {
-                self.entries[index].end_at(part.start_ms);
+                self.entries[index].end_at(&part);
             }
         }
         let Some(index) = continued else {
             indexes.push(self.entries.len());
-            self.entries.push(Merged { entry: part, is_resumed: false, is_repetition });
+            self.entries.push(Merged { entry: part, is_resumed: false, is_repetition, uncut_end_ms: None });
             return self.entries.last().map(|merged| &merged.entry);
         };
         let Merged { entry, is_resumed, .. } = &mut self.entries[index];
@@ -192,8 +215,8 @@ impl<T: Subject> Timeline<T> {
     pub(crate) fn can_change_before(&self, part: &Entry<T>, time_ms: i64) -> bool {
         let recent = self.mounts.get(&part.mount).into_iter().flatten().rev().take(RECENT);
         recent
-            .map(|index| &self.entries[*index].entry)
-            .any(|entry| entry.start_ms < time_ms && part.start_ms <= entry.end_ms + MAX_GAP_MS)
+            .map(|index| &self.entries[*index])
+            .any(|it| it.entry.start_ms < time_ms && part.start_ms <= it.full_end_ms() + MAX_GAP_MS)
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -202,10 +225,6 @@ impl<T: Subject> Timeline<T> {
 
     /// Returns the merged entries in order of start time.
     pub(crate) fn finish(self) -> Vec<Entry<T>> {
-        self.entries
-            .into_iter()
-            .filter(|it| it.entry.open || !it.is_spurious(it.entry.end_ms))
-            .map(|it| it.entry)
-            .collect()
+        self.entries.into_iter().filter_map(Merged::finish).collect()
     }
 }

@@ -110,6 +110,33 @@ fn play_is_not_shortened_by_the_other_side_of_a_short_partition() {
 }
 
 #[test]
+fn next_title_on_the_other_side_of_a_partition_does_not_end_a_play() {
+    let (mut near, mut far) = (Node::new(1), Node::new(2));
+    near.add([show("ann", T0, 62 * SECOND), play("Live", T0 + MINUTE, 2 * SECOND)], T0 + HOUR);
+    let (split_ms, next_ms) = (T0 + 58 * SECOND, T0 + MINUTE + 20);
+    far.add([show("", split_ms, HOUR), play("One", split_ms, 2_020), play("Two", next_ms, MINUTE)], T0 + 2 * HOUR);
+    near.fetch(&far);
+    let expected = [("One", 58, 60), ("Live", 60, 62), ("Two", 60, 120)];
+    assert_eq!(timeline(&near.plays(T0, T0 + HOUR)), expected);
+
+    let mut next_origin = Node::new(3);
+    next_origin.add([play("Live", T0 + MINUTE + 50, 1_950)], T0 + HOUR);
+    near.fetch(&next_origin);
+    assert_eq!(timeline(&near.plays(T0, T0 + HOUR)), expected);
+}
+
+#[test]
+fn short_play_in_a_partition_does_not_split_the_play_on_the_other_side() {
+    let (mut near, mut far) = (Node::new(1), Node::new(2));
+    near.add([show("ann", T0, 62 * SECOND), play("Live", T0 + MINUTE, 2 * SECOND)], T0 + HOUR);
+    let (split_ms, next_ms) = (T0 + 58 * SECOND, T0 + MINUTE + 20);
+    far.add([show("", split_ms, HOUR), play("One", split_ms, 2_020), play("One", next_ms, MINUTE)], T0 + 2 * HOUR);
+    far.add([play("One", T0 + 125 * SECOND, 5 * SECOND)], T0 + 2 * HOUR);
+    near.fetch(&far);
+    assert_eq!(timeline(&near.plays(T0, T0 + HOUR)), [("One", 58, 130), ("Live", 60, 62)]);
+}
+
+#[test]
 fn repeated_title_is_a_new_play_after_another_title_or_a_long_gap() {
     let starts = [("One", 0), ("Two", 10), ("One", 20), ("One", 90), ("One", 161)];
     let node = Node::with(starts.map(|(title, second)| play(title, T0 + second * SECOND, 10 * SECOND)));
