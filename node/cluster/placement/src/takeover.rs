@@ -254,16 +254,19 @@ pub(crate) fn take_over(present: &Claim, why: String) -> Option<Decision> {
 
 /// Decides whether a fallback or a waiting source takes over when listeners' buffers are running out. The timeouts are
 /// shorter than in [`decide`]. That is safe because a source that was merely slow stays connected, and its priority
-/// lets it take the mount back.
+/// lets it take the mount back. `log_epoch` is the epoch of this node's newest frame.
 #[must_use]
-pub fn by_urgency(present: &Claim, newcomer: &Origin, answer: HolderResponse) -> Option<Decision> {
+pub fn by_urgency(present: &Claim, newcomer: &Origin, log_epoch: u64, answer: HolderResponse) -> Option<Decision> {
+    // The holder starts the fallback for a stalled source. After a fork, this node's listeners may run dry before that.
+    // A fallback ends a fork even without audio, and a relay of HLS is idle between segments.
+    let is_encoder = !present.origin.is_fallback() && !present.origin.is_relay();
+    let is_stranded = |holder_epoch| is_encoder && holder_epoch == present.epoch && log_epoch > holder_epoch;
     let why = match answer {
         HolderResponse::NoResponse { waited_ms } if waited_ms >= millis(RESPONSE_TIME) => {
             format!("its node did not respond for {waited_ms} ms")
         }
-        // The holder's own node starts the fallback for a stalled source.
-        HolderResponse::Responded { has_source: true, source_idle_ms, .. }
-            if source_idle_ms >= millis(SENDING_WITHIN) && !newcomer.is_fallback() =>
+        HolderResponse::Responded { has_source: true, source_idle_ms, epoch, .. }
+            if source_idle_ms >= millis(SENDING_WITHIN) && (!newcomer.is_fallback() || is_stranded(epoch)) =>
         {
             format!("its source sent nothing for {source_idle_ms} ms")
         }
@@ -396,9 +399,15 @@ mod tests {
             HolderResponse::NoResponse { waited_ms: 20 },
             HolderResponse::NoResponse { waited_ms: 500 },
         ];
-        let takes_over = |newcomer| answers.map(|answer| by_urgency(&present, newcomer, answer).is_some());
-        assert_eq!(takes_over(&waiting), [false, true, false, true]);
-        assert_eq!(takes_over(&fallback), [false, false, false, true]);
+        let takes_over =
+            |newcomer, epoch| answers.map(|answer| by_urgency(&present, newcomer, epoch, answer).is_some());
+        assert_eq!(takes_over(&waiting, present.epoch), [false, true, false, true]);
+        assert_eq!(takes_over(&fallback, present.epoch), [false, false, false, true]);
+        assert_eq!(takes_over(&fallback, present.epoch + 1), [false, true, false, true], "after a fork");
+        for (epoch, priority) in [(6, 0), (7, FALLBACK_PRIORITY), (7, RELAY_PRIORITY)] {
+            let present = Claim { epoch, origin: Origin { priority, ..Origin::default() }.into() };
+            assert_eq!(by_urgency(&present, &fallback, 8, idle(1_000)), None, "{present:?}");
+        }
     }
 
     #[test]

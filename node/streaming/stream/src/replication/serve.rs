@@ -73,7 +73,7 @@ impl ReplicationService for Replication {
             live.slot().set_needs_merge(true);
         }
         let will_contest = |source: &SourceState| {
-            let is_working = !source.is_dead_air && source.idle < SENDING_WITHIN;
+            let is_working = !source.is_dead_air && source.idle < SENDING_WITHIN + self.ctx.player_buffer(&live).frame;
             is_working && request.priority.is_some_and(|rival| rival < source.priority)
         };
         if source.is_some_and(|source| source.epoch < request.epoch && !will_contest(&source)) {
