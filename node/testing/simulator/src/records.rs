@@ -29,6 +29,8 @@ const PLAY_MS_MIN: u64 = 1_000;
 const PLAY_TOLERANCE_MS: u64 = 3_000;
 /// The time that a node gets to measure and fill a gap that the buffers have covered. Until then, audio plays early.
 const GAP_FILLED_WITHIN_MS: u64 = 4_500;
+/// The manual allows this long for the skip that removes the delay of an encoder's first backlog.
+const BACKLOG_SKIPPED_WITHIN_MS: u64 = 10_000;
 
 /// A finding, and the time of the programme that it concerns.
 pub(crate) type Difference = (u64, String);
@@ -143,6 +145,17 @@ pub(crate) fn check_play_log(
     found
 }
 
+/// How late an encoder's audio of this time may play, because the encoder has just gone on air with a backlog.
+fn backlog_ms(plan: &Plan, source: &Source, at_ms: u64) -> u64 {
+    let Some(connected_ms) = source.connected_ms(at_ms) else { return 0 };
+    faults(plan)
+        .filter(|it| it.kind == FaultKind::Stall(source.plan.letter, true))
+        .find(|it| (it.from_ms..it.until_ms).contains(&connected_ms))
+        .map_or(0, |it| {
+            (it.until_ms - connected_ms).min((it.until_ms + BACKLOG_SKIPPED_WITHIN_MS).saturating_sub(at_ms))
+        })
+}
+
 /// Finds the plays that exceed their song, and the songs that are split although no other title came between.
 fn check_songs(plan: &Plan, mount: &MountPlan, source: &Source, plays: &[Play<'_>]) -> Vec<Difference> {
     let song_of = |title: &str| title.strip_prefix(source.plan.letter)?.parse::<u64>().ok();
@@ -159,7 +172,8 @@ fn check_songs(plan: &Plan, mount: &MountPlan, source: &Source, plays: &[Play<'_
                     && faults(plan).any(|it| is_cut_off(it, back.until_ms))
             })
         };
-        let is_late = next.is_some_and(|(set_ms, _)| time.end > set_ms + TITLE_DELAY_MS && !fills_gap(*set_ms));
+        let delay_ms = |set_ms| TITLE_DELAY_MS.max(backlog_ms(plan, source, set_ms) + PLAY_TOLERANCE_MS);
+        let is_late = next.is_some_and(|(set_ms, _)| time.end > set_ms + delay_ms(*set_ms) && !fills_gap(*set_ms));
         // A title takes another connection than the audio, so it can overtake audio that was held back. If that audio
         // never comes, listeners get the next song directly after the last audio before the stall.
         let ends_before_fallback = |it: &Fault| {

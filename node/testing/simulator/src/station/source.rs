@@ -87,6 +87,11 @@ impl Source {
             || self.nodes.iter().rfind(|(since_ms, _)| *since_ms <= at_ms).is_some_and(|it| it.1 == node)
     }
 
+    /// When the newest connection up to this time began.
+    pub(crate) fn connected_ms(&self, at_ms: u64) -> Option<u64> {
+        self.nodes.iter().map(|(since_ms, _)| *since_ms).rfind(|since_ms| *since_ms <= at_ms)
+    }
+
     /// Switches the encoder on or off.
     pub(crate) fn switch(&mut self, machines: &mut Machines, is_on: bool) {
         (self.connect_at_ms, self.interrupted_ms) =
