@@ -13,6 +13,7 @@ use autoradio_media::Position;
 use autoradio_placement::{
     ClusterView,
     deadline::{FRAME_INTERVAL_MAX, REVIEW_INTERVAL, millis},
+    eligibility::is_alive,
     tree::Topology,
     upstream::{CopyState, Failure, UpstreamChoice},
 };
@@ -90,6 +91,8 @@ struct Subscription {
     task: AbortHandle,
     began_ms: u64,
     after: Option<Position>,
+    /// Whether the node was reachable during this subscription. Attempts during an outage keep sharing connections.
+    was_reachable: bool,
 }
 
 impl Drop for Subscription {
@@ -213,11 +216,18 @@ impl Follower {
     }
 
     fn check_for_stall(&mut self, copy: &CopyState<'_>) {
-        let Some(subscription) = &self.subscription else { return };
+        let Some(subscription) = &mut self.subscription else { return };
         let silent_ms = self.live.idle_for().map_or(u64::MAX, millis).min(copy.now_ms - subscription.began_ms);
-        if silent_ms >= millis(FRAME_INTERVAL_MAX)
-            && self.choice.has_stalled(copy, subscription.node, silent_ms, self.live.catching_up())
-        {
+        let is_reachable = is_alive(copy.view, subscription.node);
+        subscription.was_reachable |= is_reachable;
+        if silent_ms < millis(FRAME_INTERVAL_MAX) {
+            return;
+        }
+        // After an outage, TCP delays its retransmissions for seconds. Other mounts must not wait for this connection.
+        if !is_reachable && subscription.was_reachable {
+            subscription.share.retire();
+        }
+        if self.choice.has_stalled(copy, subscription.node, silent_ms, self.live.catching_up()) {
             tracing::debug!(mount = %copy.mount, node = %hex_id(subscription.node), silent_ms, "upstream stalled");
             subscription.share.retire();
             self.fail(Failure::Stalled, copy.now_ms);
@@ -275,7 +285,8 @@ impl Follower {
             (live.name().clone(), status)
         });
         self.upstream = Some(node);
-        self.subscription = Some(Subscription { node, share, task, began_ms: copy.now_ms, after });
+        self.subscription =
+            Some(Subscription { node, share, task, began_ms: copy.now_ms, after, was_reachable: false });
     }
 }
 
