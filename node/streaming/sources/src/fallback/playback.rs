@@ -148,8 +148,14 @@ async fn play(
     mut choice: Choice,
 ) -> EndReason {
     let begun = async {
+        let follows_own = matches!(takeover, Takeover::From(_));
         let held = takeover.claim(claims, live, &origin).await?;
-        let mut writer = Writer::start(claims, live, handle, origin.clone(), held, false).await;
+        let has_end = held.previous_holder == Some(origin.node) && live.reported_end(&ctx.view.now()) <= live.newest();
+        // The previous fallback may have played nothing, so listeners cannot wait for an unreachable node again.
+        let mut writer = match follows_own && has_end {
+            true => Writer::follow(claims, live, handle, origin.clone(), held),
+            false => Writer::start(claims, live, handle, origin.clone(), held, false).await,
+        };
         begin(ctx, live, &mut writer, &mut choice).await;
         Ok::<_, ClaimError>(writer)
     };

@@ -12,7 +12,7 @@ use super::{
     epoch_source::epoch_source,
     timeline,
 };
-use crate::logs::{LiveMount, SourceHandle};
+use crate::logs::{LiveMount, SourceHandle, Tail};
 
 /// The status of a writer's claim, as this node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,7 +48,7 @@ pub struct Writer {
     origin: Origin,
     held: HeldClaim,
     would_repeat: bool,
-    /// See [`Tail::timeline_ms`](crate::logs::Tail::timeline_ms).
+    /// See [`Tail::timeline_ms`].
     other_timeline_ms: Option<u64>,
     /// Set once the stream's format is known.
     splicer: Option<Splicer>,
@@ -82,6 +82,28 @@ impl Writer {
         is_lossless: bool,
     ) -> Self {
         let tail = claims.elsewhere().fetch_tail(live, (held.epoch, &origin), held.previous_holder, is_lossless).await;
+        Self::new(claims, live, handle, origin, held, tail)
+    }
+
+    /// Creates a writer that directly follows another writer on this node, without querying other nodes.
+    pub fn follow(
+        claims: &Claims,
+        live: &Arc<LiveMount>,
+        handle: SourceHandle,
+        origin: Origin,
+        held: HeldClaim,
+    ) -> Self {
+        Self::new(claims, live, handle, origin, held, Tail { is_complete: true, timeline_ms: None })
+    }
+
+    fn new(
+        claims: &Claims,
+        live: &Arc<LiveMount>,
+        handle: SourceHandle,
+        origin: Origin,
+        held: HeldClaim,
+        tail: Tail,
+    ) -> Self {
         // A sender that reconnects to the same node has found no node with a longer log.
         let has_moved_here =
             origin.sender.is_some_and(|sender| sender.turn > 0) && held.previous_holder != Some(origin.node);
