@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 use autoradio_events::history::{Observer, PartGuard, Play, Source, SourceKind};
 use autoradio_machine::{Catalog, MountName};
 use autoradio_media::{EpochKind, EpochSource, FrameKind, MountLog, Position};
+use autoradio_placement::deadline::millis;
 use autoradio_runtime::aligned;
 use autoradio_text::{Title, redact, sanitize};
 
@@ -88,7 +89,10 @@ impl Tracker {
         }
         // Late audio fills a short gap, because the listeners' buffers covered it.
         let is_continued = audio_ms.abs_diff(self.audio_ms) <= INTERRUPTION_MS_MAX;
-        let earliest_ms = if is_continued { self.audio_ms } else { poll.previous_ms };
+        // An Ogg page arrives when it is complete, so its audio may have begun before the previous poll. The limit
+        // keeps a burst from being dated far back.
+        let period_start_ms = poll.previous_ms.min(audio_ms.saturating_sub(millis(POLL_INTERVAL)));
+        let earliest_ms = if is_continued { self.audio_ms } else { period_start_ms };
         let has_frames = !segments.is_empty();
         for (content, age_ms) in segments {
             if !self.is_on_air || content != self.content {
@@ -355,6 +359,17 @@ mod tests {
     fn partial_backlog_after_a_pause_is_dated_after_the_pause() {
         let (plays, _) = record(&[(101, &[("A", 400)], true), (115, &[("A", 5_000)], true), (118, &[], true)]);
         assert_eq!(plays, [row("A", 100_600, Some(101_000)), row("A", 110_000, Some(115_000))]);
+    }
+
+    #[test]
+    fn first_audio_may_begin_one_poll_interval_before_it_arrives() {
+        let (history, mount) = (Observer::default(), MountName::parse("/a").unwrap());
+        let poll = Poll { history: &history, mount: &mount, previous_ms: 100_000, now_ms: 101_000 };
+        for age_ms in [1_000, 5_000] {
+            let mut tracker = Tracker::default();
+            tracker.update(&poll, 100_300, vec![(Content::default(), age_ms)]);
+            assert_eq!(tracker.since_ms, 99_300);
+        }
     }
 
     #[test]
