@@ -258,7 +258,7 @@ pub(crate) fn take_over(present: &Claim, why: String) -> Option<Decision> {
 #[must_use]
 pub fn by_urgency(present: &Claim, newcomer: &Origin, log_epoch: u64, answer: HolderResponse) -> Option<Decision> {
     // The holder starts the fallback for a stalled source. After a fork, this node's listeners may run dry before that.
-    // A fallback ends a fork even without audio, and a relay of HLS is idle between segments.
+    // Two holders are exempt: a fallback ends a fork even without audio, and an HLS relay is idle between segments.
     let is_encoder = !present.origin.is_fallback() && !present.origin.is_relay();
     let is_stranded = |holder_epoch| is_encoder && holder_epoch == present.epoch && log_epoch > holder_epoch;
     let why = match answer {
