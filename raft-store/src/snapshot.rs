@@ -12,8 +12,12 @@ use crc32c::{Crc32cReader, Crc32cWriter};
 use tokio::{sync::watch, time::timeout};
 
 use crate::{
-    StoreError, content_file::ContentFile, disk::Files, snapshot_data::SnapshotData, threads::Mutex,
-    types::SnapshotMeta,
+    StoreError,
+    content_file::ContentFile,
+    disk::Files,
+    snapshot_data::SnapshotData,
+    threads::Mutex,
+    types::{LogId, SnapshotMeta},
 };
 
 /// The format that this program writes, and the newest that it reads.
@@ -34,7 +38,8 @@ const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_
 pub(crate) struct Snapshots {
     files: Arc<dyn Files>,
     /// Serializes access to the files, because a local snapshot and a received one may be written at the same time.
-    file_lock: Arc<Mutex<()>>,
+    /// Holds the end of the newest snapshot that was read or written, which openraft expects to remain available.
+    file_lock: Arc<Mutex<Option<LogId>>>,
     closed: Arc<watch::Sender<bool>>,
     /// Stores the content of audio files when the state is loaded from a snapshot.
     pub(crate) content: ContentFile,
@@ -117,7 +122,7 @@ impl Snapshots {
         let meta = postcard::to_stdvec(&state.meta).map_err(io::Error::other)?;
         let meta_length = u32::try_from(meta.len()).map_err(io::Error::other)?.to_be_bytes();
         let head = [&MAGIC[..], &[FORMAT], &meta_length, &meta].concat();
-        let _guard = self.file_lock.lock().expect(UNPOISONED);
+        let mut expected = self.file_lock.lock().expect(UNPOISONED);
         let (index, term) = state.meta.last_log_id.map_or((0, 0), |id| (id.index, id.leader_id.term));
         let name = format!("{}-{term:010}.snap", name_prefix(index));
         self.files.replace_with(&name, &mut |out| {
@@ -127,6 +132,7 @@ impl Snapshots {
             let checksum = out.crc32c();
             out.write_all(&checksum.to_be_bytes())
         })?;
+        *expected = state.meta.last_log_id.max(*expected);
         let file = SnapshotData::new(self.files.open(&name)?)?;
         // The new snapshot may sort behind damaged ones, if it was fetched from another node to replace them.
         for old in self.names()?.into_iter().skip(RETAINED_SNAPSHOTS).filter(|old| *old != name) {
@@ -160,20 +166,28 @@ impl Snapshots {
         Ok(SnapshotState { meta, machine: Machine::read_snapshot(&mut data, Some(&self.content))? })
     }
 
-    /// Returns the newest readable snapshot, and an error message for each newer snapshot that is unreadable.
+    /// Returns the newest readable snapshot, and an error message for each newer snapshot that is damaged or deleted.
     pub(crate) fn newest(&self) -> Result<(Option<StoredSnapshot>, Vec<String>), StoreError> {
         let dir = self.files.folder();
         let listing = |source| StoreError::Io { what: format!("listing {}", dir.display()), source };
-        let _guard = self.file_lock.lock().expect(UNPOISONED);
-        let mut problems = Vec::new();
+        let mut expected = self.file_lock.lock().expect(UNPOISONED);
+        let (mut newest, mut problems) = (None, Vec::new());
         for name in self.names().map_err(listing)? {
             match self.files.open(&name).and_then(SnapshotData::new).map_err(VerifyError::from).and_then(verify) {
-                Ok(stored) => return Ok((Some(stored), problems)),
+                Ok(stored) => {
+                    newest = Some(stored);
+                    break;
+                }
                 Err(VerifyError::Newer(found)) => return Err(StoreError::Newer { dir, found, known: FORMAT }),
                 Err(VerifyError::Damaged(reason)) => problems.push(format!("{}: {reason}", dir.join(name).display())),
             }
         }
-        Ok((None, problems))
+        let end = newest.as_ref().and_then(|stored| stored.meta.last_log_id);
+        if end < *expected && problems.is_empty() {
+            problems.push(format!("the file was deleted from {}", dir.display()));
+        }
+        *expected = end.max(*expected);
+        Ok((newest, problems))
     }
 }
 

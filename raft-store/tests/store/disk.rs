@@ -1,9 +1,11 @@
 //! Tests of node folders: reopening, locking, corruption and newer formats.
 
+use std::path::{Path, PathBuf};
+
 use autoradio_machine::{Command, PutRequest};
 use autoradio_store::{Consensus, StoreError};
 
-use crate::{Cluster, TIMEOUT};
+use crate::{Cluster, TIMEOUT, eventually};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restart_keeps_small_and_large_values() {
@@ -29,6 +31,7 @@ async fn a_killed_node_has_its_last_configuration_without_a_leader() {
     cluster.put(KEY, "7s").await;
     for id in [1, 2] {
         cluster.wait_value(id, KEY, "7s").await;
+        eventually("the peers file", || async { cluster.folder(id).join("peers").exists().then_some(()) }).await;
         let mut alone = Cluster::empty(5_000);
         let copied = std::process::Command::new("cp").arg("-a").arg(cluster.folder(id)).arg(alone.folder(id)).status();
         assert!(copied.unwrap().success());
@@ -93,8 +96,8 @@ async fn corrupt_identity_or_log_is_refused_with_recovery_steps() {
 }
 
 /// Flips a bit in each snapshot of a node, and returns their paths.
-fn corrupt_snapshots(cluster: &Cluster, id: u64) -> Vec<std::path::PathBuf> {
-    let files: Vec<_> = cluster.folder(id).join("snapshots").read_dir().unwrap().map(|it| it.unwrap().path()).collect();
+fn corrupt_snapshots(cluster: &Cluster, id: u64) -> Vec<PathBuf> {
+    let files = snapshot_files(&cluster.folder(id).join("snapshots"));
     for file in &files {
         let mut bytes = std::fs::read(file).unwrap();
         let middle = bytes.len() / 2;
@@ -162,16 +165,48 @@ async fn failed_snapshot_write_is_retried_and_not_fatal() {
     cluster.stop(1).await;
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn leader_without_snapshot_folder_sends_snapshot_from_memory() {
+/// Checks that a follower catches up from a leader whose snapshot folder was damaged after a purge of the log.
+async fn follower_catches_up_after(damage: fn(&Path)) {
     let cluster = Cluster::with(3, 20).await;
     let leader = cluster.leader().await;
     let behind = (1..=3).find(|id| *id != leader).unwrap();
     cluster.isolate(behind);
     cluster.put_numbers("a", 60).await;
     cluster.node(leader).snapshot_now(TIMEOUT).await.unwrap();
-    std::fs::remove_dir_all(cluster.folder(leader).join("snapshots")).unwrap();
+    cluster.put("b", "1").await;
+    cluster.node(leader).snapshot_now(TIMEOUT).await.unwrap();
+    eventually("the log to be purged", || async { (cluster.node(leader).status().purged_index > 40).then_some(()) })
+        .await;
+    let folder = cluster.folder(leader).join("snapshots");
+    let newest = snapshot_files(&folder).pop();
+    damage(&folder);
     cluster.heal();
-    cluster.wait_value(behind, "a", "59").await;
+    cluster.wait_value(behind, "b", "1").await;
     assert_eq!(cluster.node(leader).status().fatal, None);
+    if folder.exists() {
+        assert!(snapshot_files(&folder).pop() >= newest, "the newest snapshot is on disk again");
+    }
+}
+
+/// The finished snapshots, oldest first.
+pub(crate) fn snapshot_files(folder: &Path) -> Vec<PathBuf> {
+    let mut files: Vec<_> = folder.read_dir().unwrap().map(|entry| entry.unwrap().path()).collect();
+    files.retain(|file| file.extension().is_some_and(|extension| extension == "snap"));
+    files.sort();
+    files
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leader_without_snapshot_folder_sends_snapshot_from_memory() {
+    follower_catches_up_after(|folder| std::fs::rename(folder, folder.with_file_name("away")).unwrap()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leader_replaces_deleted_snapshots() {
+    follower_catches_up_after(|folder| snapshot_files(folder).iter().try_for_each(std::fs::remove_file).unwrap()).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn leader_does_not_send_an_older_snapshot_for_a_deleted_one() {
+    follower_catches_up_after(|folder| std::fs::remove_file(snapshot_files(folder).pop().unwrap()).unwrap()).await;
 }
