@@ -67,7 +67,7 @@ async fn assert_permissions_enforced(cluster: &Cluster, value: &str) {
 /// Waits until all nodes have caught up with the leader, and asserts that their states are equal, including auth.
 async fn assert_states_equal(cluster: &Cluster) {
     let leader = cluster.leader().await;
-    let index = cluster.node(leader).read_index(TIMEOUT).await.unwrap();
+    let index = cluster.read_index(leader).await;
     let mut states = Vec::new();
     for id in cluster.running_ids() {
         cluster.node(id).wait_applied(index, TIMEOUT).await.unwrap();

@@ -213,21 +213,17 @@ impl Cluster {
         }))
     }
 
-    /// Starts voters 1 to `voters` and waits for a leader.
+    /// Starts voters 1 to `voters` and waits for a leader, which stays until the test removes it.
     pub(crate) async fn of(voters: NodeId) -> Self {
         Self::with(voters, 5_000).await
     }
 
-    /// Like `of`, with [`STEADY_ELECTION`] as the election timeout.
-    pub(crate) async fn steady(voters: NodeId) -> Self {
-        let mut cluster = Self::empty(5_000);
-        cluster.adjust = |options| options.election = STEADY_ELECTION;
-        cluster.bootstrap(voters).await;
-        cluster
-    }
-
+    /// Like `of`, with a snapshot after this many entries.
     pub(crate) async fn with(voters: NodeId, snapshot_every: u64) -> Self {
         let mut cluster = Self::empty(snapshot_every);
+        if voters > 1 {
+            cluster.adjust = |options| options.election = STEADY_ELECTION;
+        }
         cluster.bootstrap(voters).await;
         cluster
     }
@@ -239,7 +235,12 @@ impl Cluster {
         }
         let all = (1..=voters).map(|id| (id, format!("http://host{id}:2380"))).collect();
         self.node(1).bootstrap(all).await.unwrap();
-        self.leader().await;
+        // Until a node has seen a leader, it ignores the configured election timeout, and may depose the first leader.
+        eventually("every voter to follow the leader", || async {
+            let term = self.node(self.leader().await).status().term;
+            (1..=voters).all(|id| self.node(id).status().applied_term == term).then_some(())
+        })
+        .await;
     }
 
     /// Starts a node, unless its store cannot be opened.
@@ -306,6 +307,11 @@ impl Cluster {
             }
         })
         .await
+    }
+
+    /// Gets a read index from this node. It retries, because one round can time out on a busy machine.
+    pub(crate) async fn read_index(&self, id: NodeId) -> LogIndex {
+        eventually("a read index", || async { self.node(id).read_index(TIMEOUT).await.ok() }).await
     }
 
     /// Puts each number below `count` into the same key, one after the other.

@@ -19,7 +19,7 @@ async fn one_node_leads_itself_and_refuses_what_the_machine_refuses() {
     let start = std::time::Instant::now();
     let cluster = Cluster::of(1).await;
     println!("a cluster of one leads after {:?}", start.elapsed());
-    let proposed = cluster.put("a", "1").await;
+    let proposed = cluster.put_within("a", "1", TIMEOUT).await;
     assert_eq!(proposed.revision, 2);
     let refused = cluster.node(1).propose(&Command::LeaseRevoke { id: 9 }, TIMEOUT).await;
     assert!(matches!(refused, Err(ConsensusError::Refused(Refusal::LeaseNotFound))));
@@ -40,7 +40,7 @@ async fn follower_names_the_leader_and_reads_after_the_read_index() {
     assert!(matches!(refused, Err(ConsensusError::NotLeader { leader: Some(l) }) if l == leader));
     let refused = cluster.node(follower).read_index(SHORT_TIMEOUT).await;
     assert!(matches!(refused, Err(ConsensusError::NotLeader { .. })));
-    let index = cluster.node(leader).read_index(TIMEOUT).await.unwrap();
+    let index = cluster.read_index(leader).await;
     cluster.node(follower).wait_applied(index, TIMEOUT).await.unwrap();
     assert_eq!(cluster.get(follower, "a").as_deref(), Some("1"));
 }
@@ -55,12 +55,12 @@ async fn a_dead_leader_is_replaced_and_nothing_acknowledged_is_lost() {
     cluster.stop(old).await;
     let new = cluster.leader().await;
     assert_ne!(old, new);
-    cluster.put("after", "1").await;
+    cluster.put_within("after", "1", TIMEOUT).await;
     for i in 0..20 {
         assert_eq!(cluster.get(new, &format!("k{i}")).as_deref(), Some("v"), "k{i}");
     }
     cluster.start(old).await.unwrap();
-    cluster.wait_value(old, "after", "1").await;
+    cluster.wait_value_on_all("after", "1").await;
     let hashes: BTreeSet<_> = (1..=3).map(|id| cluster.node(id).read(|m| m.hash(0)).unwrap()).collect();
     assert_eq!(hashes.len(), 1);
 }
@@ -75,6 +75,7 @@ async fn a_leader_that_is_cut_off_acknowledges_nothing_and_serves_no_reads() {
     let refused = cluster.node(old).propose(&put, SHORT_TIMEOUT).await;
     assert!(matches!(refused, Err(ConsensusError::Timeout(_) | ConsensusError::NotLeader { .. })), "{refused:?}");
     assert!(cluster.node(old).read_index(SHORT_TIMEOUT).await.is_err());
+    eventually("the leader to notice", || async { (!cluster.node(old).leads()).then_some(()) }).await;
     let refused = cluster.node(old).propose(&put, SHORT_TIMEOUT).await;
     assert!(matches!(refused, Err(ConsensusError::NoQuorum | ConsensusError::NotLeader { .. })), "{refused:?}");
     cluster.put("a", "2").await;
@@ -167,7 +168,7 @@ async fn leadership_is_handed_over_while_writes_go_on_and_none_is_lost() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transfer_to_ineligible_node_fails() {
-    let mut cluster = Cluster::steady(3).await;
+    let mut cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     cluster.start(4).await.unwrap();
     cluster.node(leader).set_learner(4, "http://host4:2380".into(), TIMEOUT).await.unwrap();
@@ -215,15 +216,15 @@ async fn voter_with_longer_log_campaigns_at_once() {
 /// An append that timed out after one heartbeat interval would be resent forever, and block all later entries.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn large_value_on_slow_link_causes_no_election() {
-    let cluster = Cluster::steady(3).await;
-    // Commit an entry first, because a leader that no follower has seen yet may still be replaced.
-    cluster.put("a", "1").await;
+    let cluster = Cluster::of(3).await;
     let before = cluster.leader().await;
     let term = cluster.node(before).status().term;
     // The value takes longer to send than the longest election timeout.
     cluster.slow_down(STEADY_ELECTION.1);
     let large = "x".repeat(1_400_000);
-    cluster.node(before).propose(&put("large", &large), TIMEOUT).await.unwrap();
+    // On a busy machine, the leader stops waiting for the entry before it is committed.
+    let proposed = cluster.node(before).propose(&put("large", &large), TIMEOUT).await;
+    assert!(matches!(proposed, Ok(_) | Err(ConsensusError::Timeout(_))), "{proposed:?}");
     cluster.put("after", "1").await;
     cluster.wait_value_on_all("large", &large).await;
     assert_eq!(cluster.node(before).status().term, term);
@@ -232,9 +233,7 @@ async fn large_value_on_slow_link_causes_no_election() {
 /// Without a pre-vote, the unreachable node would keep starting elections with higher terms and depose the leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unreachable_node_does_not_depose_the_leader() {
-    let cluster = Cluster::steady(3).await;
-    // Commit an entry first, because a leader that no follower has seen yet may still be replaced.
-    cluster.put("a", "1").await;
+    let cluster = Cluster::of(3).await;
     let leader = cluster.leader().await;
     let before = cluster.node(leader).status().term;
     let closed = leader % 3 + 1;
@@ -259,7 +258,7 @@ async fn unreachable_node_does_not_depose_the_leader() {
 /// learns of that term and campaigns again, the two live nodes never elect a leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leader_deposed_by_failed_election_campaigns_again() {
-    let mut cluster = Cluster::steady(3).await;
+    let mut cluster = Cluster::of(3).await;
     cluster.put("a", "1").await;
     let old = cluster.leader().await;
     let before = cluster.node(old).status().term;

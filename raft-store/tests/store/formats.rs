@@ -144,8 +144,7 @@ async fn newer_snapshot_format_asks_for_upgrade() {
     cluster.put("a", "1").await;
     cluster.node(1).snapshot_now(crate::TIMEOUT).await.unwrap();
     cluster.stop(1).await;
-    for entry in fs::read_dir(cluster.folder(1).join("snapshots")).unwrap() {
-        let path = entry.unwrap().path();
+    for path in crate::disk::snapshot_files(&cluster.folder(1).join("snapshots")) {
         let mut bytes = fs::read(&path).unwrap();
         let body = bytes.len() - 4;
         bytes[7] += 1;

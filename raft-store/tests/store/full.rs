@@ -28,9 +28,14 @@ struct Disks {
     _mounts: Vec<(MountGuard, tempfile::TempDir)>,
 }
 
+/// Also keeps the leader steady, so that a follower whose disk a test fills is still a follower.
+fn reserve_space(options: &mut Options) {
+    (options.space_reserve_bytes, options.election) = (RESERVE_BYTES, STEADY_ELECTION);
+}
+
 impl Disks {
     async fn of(voters: NodeId) -> Option<Self> {
-        Self::with(voters, |options| options.space_reserve_bytes = RESERVE_BYTES).await
+        Self::with(voters, reserve_space).await
     }
 
     async fn with(voters: NodeId, adjust: fn(&mut Options)) -> Option<Self> {
@@ -137,9 +142,7 @@ async fn full_leader_transfers_and_full_majority_refuses_changes() {
 /// When too many disks are full, a new leader could not commit its first entry, so it could not serve reads.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn full_leader_without_successor_keeps_serving_reads() {
-    let adjust =
-        |options: &mut Options| (options.space_reserve_bytes, options.election) = (RESERVE_BYTES, STEADY_ELECTION);
-    let Some(mut all) = Disks::with(3, adjust).await else { return };
+    let Some(mut all) = Disks::of(3).await else { return };
     let leader = all.cluster.leader().await;
     let (follower, other) = (leader % 3 + 1, (leader + 1) % 3 + 1);
     // A write can commit before the full follower responds. Only a refusal shows that the leader has its response.
@@ -155,7 +158,7 @@ async fn full_leader_without_successor_keeps_serving_reads() {
     while begun.elapsed() < CALL_TIMEOUT {
         let refused = all.cluster.node(leader).propose(&put("a", "2"), TIMEOUT).await;
         assert!(matches!(refused, Err(ConsensusError::NoSpace(_))), "{refused:?}");
-        all.cluster.node(leader).read_index(TIMEOUT).await.expect("a read");
+        all.cluster.read_index(leader).await;
     }
     all.set_free_space(follower, ROOMY_BYTES).await;
     eventually("the leadership transfer", || async { (all.cluster.leader().await != leader).then_some(()) }).await;
@@ -168,7 +171,7 @@ async fn full_leader_without_successor_keeps_serving_reads() {
 async fn full_follower_does_not_block_log_purge() {
     let adjust = |options: &mut Options| {
         (options.snapshot_every_entries, options.keep_entries) = (40, 20);
-        options.space_reserve_bytes = RESERVE_BYTES;
+        reserve_space(options);
     };
     let Some(mut all) = Disks::with(3, adjust).await else { return };
     all.cluster.put("a", "0").await;
@@ -262,7 +265,7 @@ async fn checkpoint_on_full_disk_stops_the_node_and_loses_nothing() {
     let large = |number: u32| format!("{number} {}", "x".repeat(100_000));
     let mut acknowledged = 0;
     for number in 1..500 {
-        if all.cluster.node(1).propose(&put("a", &large(number)), CALL_TIMEOUT).await.is_err() {
+        if all.cluster.node(1).propose(&put("a", &large(number)), TIMEOUT).await.is_err() {
             break;
         }
         acknowledged = number;
