@@ -135,7 +135,13 @@ impl Follower {
     pub(super) fn lag(&self, view: &ClusterView, now_ms: u64) -> CopyLag {
         let lag_ms = self.lag_ms(view, now_ms);
         let is_arriving = lag_ms > 0 && is_arriving(&self.live, REVIEW_INTERVAL);
-        CopyLag { upstream: self.upstream, is_video: self.is_video(), lag_ms, is_arriving }
+        CopyLag {
+            upstream: self.upstream,
+            is_video: self.is_video(),
+            is_subscribed: self.subscription.is_some(),
+            lag_ms,
+            is_arriving,
+        }
     }
 
     /// How far the copy is behind its upstream. 0 for audio that video cannot have delayed: audio that stopped long ago,

@@ -12,7 +12,7 @@ use autoradio_placement::deadline::{REVIEW_INTERVAL, millis};
 const LAG_MS_MAX: u32 = 1_000;
 /// The lower limit that applies while video lags by [`LAG_MS_MAX`], which shows that the link is full.
 const FULL_LINK_LAG_MS_MAX: u32 = 400;
-/// Below this lag, the audio has caught up.
+/// Below this lag, a copy has caught up.
 const CAUGHT_UP_MS: u32 = 250;
 /// The first and the longest pause. Viewers' buffers outlast the first one. Each further pause is twice as long,
 /// until video has run for as long as the longest pause.
@@ -25,6 +25,7 @@ const TRIAL_MS: u64 = 7_500;
 pub(super) struct CopyLag {
     pub(super) upstream: Option<NodeId>,
     pub(super) is_video: bool,
+    pub(super) is_subscribed: bool,
     pub(super) lag_ms: u32,
     /// Whether frames still arrive. It is checked only for a copy that lags.
     pub(super) is_arriving: bool,
@@ -37,7 +38,8 @@ pub(super) struct Lags {
     audio_ms: u32,
     /// Of the audio from any peer. It counts only if the video lags too, which shows that this node's own link is full.
     any_audio_ms: u32,
-    video_ms: u32,
+    /// `None` between two subscriptions.
+    video_ms: Option<u32>,
     /// Whether all lagging audio has stopped arriving. That shows an outage, because a full link still carries some.
     is_audio_stalled: bool,
 }
@@ -51,9 +53,9 @@ impl Lags {
         let peers = copies.iter().filter(|copy| copy.is_video).filter_map(|copy| copy.upstream);
         let mut lags: BTreeMap<_, _> =
             peers.map(|peer| (peer, Self { any_audio_ms, is_audio_stalled, ..Self::default() })).collect();
-        for copy in copies {
+        for copy in copies.iter().filter(|copy| copy.is_subscribed) {
             let Some(lags) = copy.upstream.and_then(|peer| lags.get_mut(&peer)) else { continue };
-            let worst_ms = if copy.is_video { &mut lags.video_ms } else { &mut lags.audio_ms };
+            let worst_ms = if copy.is_video { lags.video_ms.get_or_insert(0) } else { &mut lags.audio_ms };
             *worst_ms = copy.lag_ms.max(*worst_ms);
         }
         lags
@@ -94,9 +96,13 @@ impl VideoPause {
     /// Takes the current lags. Call it several times a second. Lag is exact only when a load report has just arrived, so
     /// each decision uses the largest lag in the interval of the reports.
     pub(super) fn record(&mut self, now_ms: u64, lags: Lags) {
-        let audio_ms = if self.is_paused() || lags.video_ms >= LAG_MS_MAX { lags.any_audio_ms } else { lags.audio_ms };
+        let audio_ms =
+            if self.is_paused() || lags.video_ms >= Some(LAG_MS_MAX) { lags.any_audio_ms } else { lags.audio_ms };
         self.peak.audio_ms = self.peak.audio_ms.max(audio_ms);
-        self.peak.video_ms = self.peak.video_ms.max(lags.video_ms);
+        // Video that has caught up had enough bandwidth, so its earlier lag does not show a full link.
+        if let Some(lag_ms) = lags.video_ms {
+            self.peak.video_ms = self.peak.video_ms.max(lags.video_ms).filter(|_| lag_ms >= CAUGHT_UP_MS);
+        }
         // Audio that has made up this much within one interval was stalled. On a full link, it is slower than real time.
         let has_recovered = lags.any_audio_ms == 0 && self.peak.audio_ms >= LAG_MS_MAX;
         self.peak.is_audio_stalled |= lags.is_audio_stalled || has_recovered;
@@ -118,7 +124,7 @@ impl VideoPause {
         // A single sample may be a retransmission or a new copy. Soon after a pause, it is most likely the video again.
         let is_relapse = self.pause_ms > 0 && now_ms < self.resumed_ms + PAUSE_MS.1;
         let is_late = match video_ms {
-            LAG_MS_MAX.. => lag_ms >= FULL_LINK_LAG_MS_MAX,
+            Some(LAG_MS_MAX..) => lag_ms >= FULL_LINK_LAG_MS_MAX,
             _ => lag_ms >= LAG_MS_MAX && (is_relapse || before_ms >= CAUGHT_UP_MS),
         };
         // On a full link, the lag grows more slowly than time passes. A jump is the backlog of an outage.
@@ -144,7 +150,7 @@ mod tests {
     use super::*;
 
     fn lags(audio_ms: u32, video_ms: u32) -> Lags {
-        Lags { audio_ms, any_audio_ms: audio_ms, video_ms, is_audio_stalled: false }
+        Lags { audio_ms, any_audio_ms: audio_ms, video_ms: Some(video_ms), is_audio_stalled: false }
     }
 
     #[test]
@@ -215,6 +221,15 @@ mod tests {
     }
 
     #[test]
+    fn video_that_has_caught_up_does_not_lower_the_limit() {
+        let mut pause = VideoPause::default();
+        for (now_ms, audio_ms, video_ms) in [(0, 350, 3_500), (100, 450, 3_500), (200, 550, 40), (1_000, 250, 40)] {
+            pause.record(now_ms, lags(audio_ms, video_ms));
+        }
+        assert!(!pause.is_paused());
+    }
+
+    #[test]
     fn brief_stall_or_shrinking_backlog_causes_no_pause() {
         assert_eq!(pauses(&[0, 1_500, 0, 9_000, 5_000, 2_000, 0]), "-------");
     }
@@ -231,11 +246,16 @@ mod tests {
 
     #[test]
     fn audio_has_stalled_only_if_no_lagging_copy_arrives() {
-        let copy =
-            |peer, is_video, lag_ms, is_arriving| CopyLag { upstream: Some(peer), is_video, lag_ms, is_arriving };
+        let copy = |peer, is_video, lag_ms, is_arriving| CopyLag {
+            upstream: Some(peer),
+            is_video,
+            is_subscribed: true,
+            lag_ms,
+            is_arriving,
+        };
         let beside = |other| {
             let lags = Lags::by_video_upstream(&[copy(1, true, 300, true), copy(1, false, 500, false), other]);
-            assert_eq!((lags.len(), lags[&1].video_ms, lags[&1].audio_ms), (1, 300, 500));
+            assert_eq!((lags.len(), lags[&1].video_ms, lags[&1].audio_ms), (1, Some(300), 500));
             (lags[&1].any_audio_ms, lags[&1].is_audio_stalled)
         };
         assert_eq!(beside(copy(2, false, 0, true)), (500, true));
