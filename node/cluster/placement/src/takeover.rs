@@ -222,8 +222,7 @@ pub enum Decision {
 /// does not respond, a relay's claim times out sooner than an encoder's, because the next node can resume the relay
 /// where it stopped.
 #[must_use]
-pub fn decide(claim: Option<&Claim>, me: NodeId, report_age_ms: Option<u64>, answer: HolderResponse) -> Decision {
-    let Some(claim) = claim else { return Decision::Free };
+pub fn decide(claim: &Claim, me: NodeId, report_age_ms: Option<u64>, answer: HolderResponse) -> Decision {
     let holder = if claim.origin.node == me { "this node".to_owned() } else { format!("node {:x}", claim.origin.node) };
     let why = match answer {
         HolderResponse::Responded { .. } if claim.origin.is_relay() && claim.origin.node != me => {
@@ -327,7 +326,7 @@ mod tests {
     #[test]
     fn relay_is_taken_over_quickly_but_only_from_a_dead_node() {
         let claim = claim_of_node_2(RELAY_PRIORITY);
-        let decide = |me, answer| decide(Some(&claim), me, Some(100), answer);
+        let decide = |me, answer| decide(&claim, me, Some(100), answer);
         let answered =
             |has_source| HolderResponse::Responded { has_source, source_idle_ms: 9_000, epoch: 17, priority: None };
         assert_eq!((decide(1, answered(true)), decide(1, answered(false))), (Decision::Busy, Decision::Busy));
@@ -371,7 +370,7 @@ mod tests {
             (Some(9_000), no_response(1_000), over),
             (None, no_response(1_000), over),
         ] {
-            let found = match decide(Some(&claim), 1, age, answer) {
+            let found = match decide(&claim, 1, age, answer) {
                 Decision::Busy => busy,
                 Decision::Retry => again,
                 Decision::TakeOver { why } => {
@@ -382,9 +381,8 @@ mod tests {
             };
             assert_eq!(found, wanted, "{age:?} {answer:?}");
         }
-        assert_eq!(decide(None, 1, None, HolderResponse::Exited), Decision::Free);
         let endless = Claim { epoch: u64::MAX, ..claim };
-        assert_eq!(decide(Some(&endless), 1, None, HolderResponse::Exited), Decision::Busy);
+        assert_eq!(decide(&endless, 1, None, HolderResponse::Exited), Decision::Busy);
     }
 
     #[test]

@@ -176,7 +176,7 @@ impl Download {
     }
 
     fn push_video(&mut self, mut time_ms: u64, cuts: &[Cut]) -> io::Result<()> {
-        for cut in cuts.iter().filter(|cut| matches!(cut.kind, FrameKind::Join | FrameKind::Continue)) {
+        for cut in cuts.iter().filter(|cut| cut.kind.is_media()) {
             if time_ms >= self.range_ms.end {
                 break;
             }

@@ -41,7 +41,8 @@ pub enum FrameKind {
 
 impl FrameKind {
     /// Whether the frame holds audio or video.
-    pub(crate) fn is_media(self) -> bool {
+    #[must_use]
+    pub fn is_media(self) -> bool {
         matches!(self, Self::Join | Self::Continue)
     }
 }

@@ -12,8 +12,6 @@ use crate::record::{Source, Track, WriterId};
 const FALLBACKS: [&str; 2] = ["fallback", "playout"];
 /// A source that is on air for longer ends the fallback's play, even if it sends no title.
 const MAX_BRIEF_SOURCE_MS: i64 = 5_000;
-/// A source that has reconnected sends its first title within this time.
-const FIRST_TITLE_MS: i64 = 3_000;
 /// The number of a mount's sessions that are searched for a part. Sessions overlap only during a partition.
 const RECENT: usize = 16;
 
@@ -22,9 +20,7 @@ const RECENT: usize = 16;
 pub(crate) struct Airing {
     pub source: Option<Name>,
     pub is_fallback: bool,
-    /// Whether the part is the first of its source session.
-    pub is_first: bool,
-    /// The start of that session.
+    /// The start of the part's source session.
     pub since_ms: Option<i64>,
     /// For a fallback, the latest time after which another source was on air for long.
     pub replaced_ms: Option<i64>,
@@ -76,7 +72,6 @@ impl Airings {
         let earlier = &sessions[..sessions.partition_point(|session| session.start_ms <= middle_ms)];
         let holds_part = |session: &&Session| session.writer == part.first_part.0 && session.end_ms >= middle_ms;
         earlier.iter().rev().take(RECENT).find(holds_part).map_or_else(Airing::default, |session| Airing {
-            is_first: part.start_ms - session.start_ms <= FIRST_TITLE_MS,
             since_ms: Some(session.start_ms),
             // A source on the other side of a partition replaces a fallback without beginning a new session.
             replaced_ms: session.source_ms.map(|(from_ms, until_ms)| {

@@ -13,6 +13,8 @@ pub(crate) const MAX_GAP_MS: i64 = 60_000;
 pub(super) const MAX_SKEW_MS: i64 = 3_000;
 /// The number of a mount's latest entries that a part is compared with.
 const RECENT: usize = 8;
+/// A source that has reconnected sends its first title within this time.
+const FIRST_TITLE_MS: i64 = 3_000;
 /// A source that returns with an older title has corrected it after this time. Otherwise it plays that song again.
 const MAX_STALE_MS: i64 = 10_000;
 /// How long ago such a title may have ended. Every scan looks back further, so all scans agree.
@@ -166,7 +168,7 @@ fn is_repetition<T: Subject>(entries: &[Merged<T>], recent: &[usize], part: &Ent
             && part.start_ms - last.end_ms <= MAX_GAP_MS
             && !last.subject.is_same(&part.subject)
     };
-    part.airing.is_first
+    part.airing.since_ms.is_some_and(|since_ms| part.start_ms - since_ms <= FIRST_TITLE_MS)
         && peers().max_by_key(|entry| entry.end_ms).is_some_and(has_replaced)
         && peers().any(|older| older.subject.is_same(&part.subject) && part.start_ms - older.end_ms <= MAX_STALE_AGE_MS)
 }

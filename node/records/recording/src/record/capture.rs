@@ -73,7 +73,7 @@ pub(super) fn marked_start_us(captured: &[Captured]) -> Option<u64> {
 pub(super) fn capture(log: &MountLog, mut bookmark: Option<Bookmark>) -> Vec<Captured> {
     let after = bookmark.as_ref().map(|bookmark| bookmark.position);
     let frames: Vec<_> = log.frames_from(after.unwrap_or_default()).filter(|it| Some(it.position) > after).collect();
-    if !frames.iter().any(|frame| matches!(frame.kind, FrameKind::Join | FrameKind::Continue)) {
+    if !frames.iter().any(|frame| frame.kind.is_media()) {
         return Vec::new();
     }
     let (mut frames, mut captured) = (frames.into_iter().peekable(), Vec::new());

@@ -283,7 +283,7 @@ async fn decision(
         }
         let log_epoch = live.newest().unwrap_or_default().epoch;
         let urgent = by_urgency(present, newcomer, log_epoch, answer).filter(|_| urgency == Urgency::BuffersLow);
-        match urgent.unwrap_or_else(|| decide(claim, me, heard, answer.net_of(ctx.peers.round_trip(holder)))) {
+        match urgent.unwrap_or_else(|| decide(present, me, heard, answer.net_of(ctx.peers.round_trip(holder)))) {
             Decision::Retry => {}
             // Check this only after the wait, because a node that wakes from a pause has outdated reports.
             Decision::TakeOver { .. }
