@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 use crate::connection::{connect, until_closed};
 
-/// The timeout of every wait. It is generous even for a busy machine.
+/// The timeout of a request or a read. It is generous even for a busy machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The daemon's program.
@@ -68,9 +68,10 @@ pub(crate) fn config_with_socket(dir: &Path, name: &str) -> Config {
     Config { admin_socket: Some(dir.join(format!("{name}.sock"))), ..config(dir, name) }
 }
 
-/// Polls until `check` returns a value, and returns that value. Panics after [`TIMEOUT`].
+/// Polls until `check` returns a value, and returns that value. It waits longer than [`TIMEOUT`], because some
+/// checks depend on ffmpeg, which runs at a low priority.
 pub(crate) async fn eventually<T>(what: &str, check: impl AsyncFnMut() -> Option<T>) -> T {
-    eventually_within(what, TIMEOUT, check).await
+    eventually_within(what, autoradio_launcher::TIMEOUT, check).await
 }
 
 /// Hosts nodes in this process.

@@ -311,7 +311,13 @@ impl Cluster {
 
     /// Gets a read index from this node. It retries, because one round can time out on a busy machine.
     pub(crate) async fn read_index(&self, id: NodeId) -> LogIndex {
-        eventually("a read index", || async { self.node(id).read_index(TIMEOUT).await.ok() }).await
+        eventually("a read index", || async {
+            match self.node(id).read_index(TIMEOUT).await {
+                Err(ConsensusError::NoQuorum) => None,
+                result => Some(result.unwrap()),
+            }
+        })
+        .await
     }
 
     /// Puts each number below `count` into the same key, one after the other.

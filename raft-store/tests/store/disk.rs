@@ -180,12 +180,13 @@ async fn follower_catches_up_after(damage: fn(&Path)) {
     let folder = cluster.folder(leader).join("snapshots");
     let newest = snapshot_files(&folder).pop();
     damage(&folder);
+    if folder.exists() {
+        // Wait before healing, because the leader's current attempt may still have the deleted file open.
+        eventually("a new snapshot", || async { (snapshot_files(&folder).pop() >= newest).then_some(()) }).await;
+    }
     cluster.heal();
     cluster.wait_value(behind, "b", "1").await;
     assert_eq!(cluster.node(leader).status().fatal, None);
-    if folder.exists() {
-        assert!(snapshot_files(&folder).pop() >= newest, "the newest snapshot is on disk again");
-    }
 }
 
 /// The finished snapshots, oldest first.
