@@ -134,24 +134,19 @@ impl Follower {
 
     pub(super) fn lag(&self, view: &ClusterView, now_ms: u64) -> CopyLag {
         let lag_ms = self.lag_ms(view, now_ms);
-        let is_arriving = lag_ms > 0 && is_arriving(&self.live, REVIEW_INTERVAL);
-        CopyLag {
-            upstream: self.upstream,
-            is_video: self.is_video(),
-            is_subscribed: self.subscription.is_some(),
-            lag_ms,
-            is_arriving,
-        }
+        let is_arriving = lag_ms > Some(0) && is_arriving(&self.live, REVIEW_INTERVAL);
+        CopyLag { upstream: self.upstream, is_video: self.is_video(), lag_ms, is_arriving }
     }
 
     /// How far the copy is behind its upstream. 0 for audio that video cannot have delayed: audio that stopped long ago,
     /// and a subscription that waits for its first frame or for a merge with this node's own audio.
-    fn lag_ms(&self, view: &ClusterView, now_ms: u64) -> u32 {
-        let Some((subscription, newest)) = self.subscription.as_ref().zip(self.live.newest()) else { return 0 };
+    fn lag_ms(&self, view: &ClusterView, now_ms: u64) -> Option<u32> {
+        let subscription = self.subscription.as_ref()?;
+        let Some(newest) = self.live.newest() else { return Some(0) };
         let copy = CopyState { view, mount: self.live.name(), newest: (newest.epoch, newest.seq), now_ms };
         let has_own_end = self.live.with_log(|log| log.newest_epoch()?.source.node) == Some(view.me);
         let is_idle = self.live.is_stale() || has_own_end || subscription.after == Some(newest);
-        if is_idle && !self.is_video() { 0 } else { lag_ms(&self.live, &copy, subscription) }
+        Some(if is_idle && !self.is_video() { 0 } else { lag_ms(&self.live, &copy, subscription) })
     }
 
     /// Handles the end of a task that was not aborted.

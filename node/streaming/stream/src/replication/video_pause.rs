@@ -25,8 +25,8 @@ const TRIAL_MS: u64 = 7_500;
 pub(super) struct CopyLag {
     pub(super) upstream: Option<NodeId>,
     pub(super) is_video: bool,
-    pub(super) is_subscribed: bool,
-    pub(super) lag_ms: u32,
+    /// `None` between two subscriptions.
+    pub(super) lag_ms: Option<u32>,
     /// Whether frames still arrive. It is checked only for a copy that lags.
     pub(super) is_arriving: bool,
 }
@@ -47,16 +47,17 @@ pub(super) struct Lags {
 impl Lags {
     /// The lags that concern each peer from which this node copies video.
     pub(super) fn by_video_upstream(copies: &[CopyLag]) -> BTreeMap<NodeId, Self> {
-        let late_audio = || copies.iter().filter(|copy| !copy.is_video && copy.lag_ms > 0);
-        let any_audio_ms = late_audio().map(|copy| copy.lag_ms).max().unwrap_or(0);
+        let late_audio = || copies.iter().filter(|copy| !copy.is_video && copy.lag_ms > Some(0));
+        let any_audio_ms = late_audio().filter_map(|copy| copy.lag_ms).max().unwrap_or(0);
         let is_audio_stalled = any_audio_ms > 0 && !late_audio().any(|copy| copy.is_arriving);
         let peers = copies.iter().filter(|copy| copy.is_video).filter_map(|copy| copy.upstream);
         let mut lags: BTreeMap<_, _> =
             peers.map(|peer| (peer, Self { any_audio_ms, is_audio_stalled, ..Self::default() })).collect();
-        for copy in copies.iter().filter(|copy| copy.is_subscribed) {
-            let Some(lags) = copy.upstream.and_then(|peer| lags.get_mut(&peer)) else { continue };
+        for copy in copies {
+            let of_peer = copy.upstream.and_then(|peer| lags.get_mut(&peer));
+            let Some((lags, lag_ms)) = of_peer.zip(copy.lag_ms) else { continue };
             let worst_ms = if copy.is_video { lags.video_ms.get_or_insert(0) } else { &mut lags.audio_ms };
-            *worst_ms = copy.lag_ms.max(*worst_ms);
+            *worst_ms = lag_ms.max(*worst_ms);
         }
         lags
     }
@@ -249,8 +250,7 @@ mod tests {
         let copy = |peer, is_video, lag_ms, is_arriving| CopyLag {
             upstream: Some(peer),
             is_video,
-            is_subscribed: true,
-            lag_ms,
+            lag_ms: Some(lag_ms),
             is_arriving,
         };
         let beside = |other| {
