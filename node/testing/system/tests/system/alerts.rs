@@ -199,6 +199,8 @@ fn every_channel_delivers_and_failures_show_without_secrets() {
     let request = &received(&cluster, "/air")[0];
     assert_eq!([&request["method"], &request["path"]], ["GET", "/air?key=SECRET&artist=autoradio&title=Test"]);
     add(&cluster, "hook", &["source-up", &http_url("/broken/SECRET")]);
+    // A cluster announces no source in its first second. The first heartbeat comes later.
+    wait_for(&cluster, "/beat", 1);
     let _tone = Tone::start(&cluster.testbed, Encoding::Mp3, &mount, Host::Node(1), 400);
     assert_eq!(wait_for(&cluster, "/broken", 1)[0]["body"]["reason"], "connected");
 
