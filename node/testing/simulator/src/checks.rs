@@ -151,7 +151,8 @@ impl Situation<'_> {
             Symptom::Dry(length_ms) => {
                 self.has(|kind| *kind == FaultKind::Pause(node))
                     || (*length_ms < SECOND_FAULT_GAP_MS && self.is_second_fault())
-                    || (!self.mount.is_protected() && self.may_lack_source())
+                    || (!self.mount.is_protected()
+                        && (self.may_lack_source() || (listener.rebuffer_ms.is_some() && *length_ms < NEARLY_DRY_MS)))
             }
             // A fallback mount starts with older audio each time.
             Symptom::Repeated(letter, _) => self.own_source(*letter).is_none(),

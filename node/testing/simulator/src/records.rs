@@ -29,7 +29,7 @@ const PLAY_MS_MIN: u64 = 1_000;
 const PLAY_TOLERANCE_MS: u64 = 3_000;
 /// The time that a node gets to measure and fill a gap that the buffers have covered. Until then, audio plays early.
 const GAP_FILLED_WITHIN_MS: u64 = 4_500;
-/// The manual allows this long for the skip that removes the delay of an encoder's first backlog.
+/// The manual allows this long for the skip that removes the delay of an encoder's backlog.
 const BACKLOG_SKIPPED_WITHIN_MS: u64 = 10_000;
 
 /// A finding, and the time of the programme that it concerns.
@@ -145,15 +145,24 @@ pub(crate) fn check_play_log(
     found
 }
 
-/// How late an encoder's audio of this time may play, because the encoder has just gone on air with a backlog.
+/// How late an encoder's audio of this time may play. That happens if the encoder was holding audio back when it
+/// connected, or when its node woke from a pause.
 fn backlog_ms(plan: &Plan, source: &Source, at_ms: u64) -> u64 {
-    let Some(connected_ms) = source.connected_ms(at_ms) else { return 0 };
+    let Some((connected_ms, node)) = source.connection_at(at_ms) else { return 0 };
+    let late_ms = |stall: &Fault| {
+        let held = stall.from_ms..stall.until_ms;
+        if held.contains(&connected_ms) {
+            return Some(stall.until_ms - connected_ms);
+        }
+        let pause = faults(plan).find(|it| it.kind == FaultKind::Pause(node) && held.contains(&it.until_ms))?;
+        (pause.from_ms.max(connected_ms) < stall.from_ms && pause.until_ms <= at_ms)
+            .then_some(pause.until_ms - stall.from_ms)
+    };
     faults(plan)
         .filter(|it| it.kind == FaultKind::Stall(source.plan.letter, true))
-        .find(|it| (it.from_ms..it.until_ms).contains(&connected_ms))
-        .map_or(0, |it| {
-            (it.until_ms - connected_ms).min((it.until_ms + BACKLOG_SKIPPED_WITHIN_MS).saturating_sub(at_ms))
-        })
+        .filter_map(|it| Some(late_ms(it)?.min((it.until_ms + BACKLOG_SKIPPED_WITHIN_MS).saturating_sub(at_ms))))
+        .max()
+        .unwrap_or(0)
 }
 
 /// Finds the plays that exceed their song, and the songs that are split although no other title came between.

@@ -20,6 +20,11 @@ use crate::{
 /// some frames for rounding.
 const ICY_TOLERANCE_MS: u64 = 2_100;
 
+/// A player with this much audio outlasts the time between two writes, even if one of them lacks an Ogg page.
+const STEADY_BUFFER_MS: u64 = 2_000;
+/// How long a player with a nearly empty buffer may pause until it has that reserve.
+const REBUFFER_MS: u64 = 1_000;
+
 /// Something that a listener notices.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Symptom {
@@ -93,8 +98,10 @@ pub(crate) struct Listener {
     pub(crate) dry_at_ms: Option<u64>,
     /// The audio in the buffer after the last frame had arrived.
     pub(crate) buffered_ms: u64,
-    /// When the player last ran dry.
+    /// When the player last ran dry, not counting the pauses within `rebuffer_ms`.
     pub(crate) was_dry_ms: Option<u64>,
+    /// Set after lost audio has used up the buffer: how much longer the player may pause in total.
+    pub(crate) rebuffer_ms: Option<u64>,
     frames: u64,
     /// The undisturbed run of playout, which gives marks to its frames.
     reference: Option<Rc<Programme>>,
@@ -132,6 +139,7 @@ impl Listener {
             dry_at_ms: None,
             buffered_ms: 0,
             was_dry_ms: None,
+            rebuffer_ms: None,
             frames: 0,
             reference,
             received: Programme::default(),
@@ -216,13 +224,19 @@ impl Listener {
                     let (dry_at_ms, runs) = (self.dry_at_ms.unwrap_or(now_ms), self.sequence.runs.len());
                     if dry_at_ms < now_ms {
                         symptoms.push(Symptom::Dry(now_ms - dry_at_ms));
-                        self.was_dry_ms = Some(now_ms);
+                        self.rebuffer_ms = self.rebuffer_ms.and_then(|left_ms| left_ms.checked_sub(now_ms - dry_at_ms));
+                        if self.rebuffer_ms.is_none() {
+                            self.was_dry_ms = Some(now_ms);
+                        }
                     }
                     self.frames += 1;
                     let frame_ms = self.format.ms(self.frames) - self.format.ms(self.frames - 1);
                     self.buffered_ms = dry_at_ms.saturating_sub(now_ms) + frame_ms;
                     self.dry_at_ms = Some(now_ms + self.buffered_ms);
-                    symptoms.extend(self.sequence.push(mark));
+                    let jump = self.sequence.push(mark);
+                    let after_loss = matches!(jump, Some(Symptom::Lost(..))).then_some(REBUFFER_MS);
+                    self.rebuffer_ms = after_loss.or(self.rebuffer_ms).filter(|_| self.buffered_ms < STEADY_BUFFER_MS);
+                    symptoms.extend(jump);
                     symptoms.extend(self.check_title());
                     if self.sequence.runs.len() > runs {
                         symptoms.extend((self.reference.is_some() && mark.is_none()).then_some(Symptom::Foreign));

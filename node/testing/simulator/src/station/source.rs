@@ -83,13 +83,12 @@ impl Source {
 
     /// Whether the source's audio may have gone to `node` at that time. `radioctl send` chooses its node itself.
     pub(crate) fn may_be_at(&self, node: Host, at_ms: u64) -> bool {
-        self.plan.is_sender
-            || self.nodes.iter().rfind(|(since_ms, _)| *since_ms <= at_ms).is_some_and(|it| it.1 == node)
+        self.plan.is_sender || self.connection_at(at_ms).is_some_and(|(_, own)| own == node)
     }
 
-    /// When the newest connection up to this time began.
-    pub(crate) fn connected_ms(&self, at_ms: u64) -> Option<u64> {
-        self.nodes.iter().map(|(since_ms, _)| *since_ms).rfind(|since_ms| *since_ms <= at_ms)
+    /// When the newest connection up to this time began, and its node.
+    pub(crate) fn connection_at(&self, at_ms: u64) -> Option<(u64, Host)> {
+        self.nodes.iter().copied().rfind(|(since_ms, _)| *since_ms <= at_ms)
     }
 
     /// Switches the encoder on or off.
