@@ -168,3 +168,19 @@ async fn half_closed_listener_stays_until_the_source_leaves() {
     assert_eq!(read_to(&mut stream, "never").await, "", "let go with the source");
     cluster.shutdown().await;
 }
+
+/// A partition can begin between a rival's request for the end of the log and the report of its claim.
+#[tokio::test(flavor = "multi_thread")]
+async fn source_plays_again_after_a_fence_whose_claim_never_arrives() {
+    let cluster = Cluster::start(1).await;
+    let (context, name) = (cluster.context(0), MountName::parse("/a").unwrap());
+    let mounted = create(context, "/a", MountSettings::default()).await;
+    let stream = source_of_type(context, &mounted, "/a", "audio/mpeg", "").await;
+    let sending = tokio::spawn(keep_sending(stream, mp3("").repeat(4), 104));
+    let live = eventually("the mount has a log", async || context.http.logs.get(&name)).await;
+    let fence = eventually("the source plays", async || live.newest()).await.epoch + 1;
+    live.fence(fence);
+    eventually("the source plays again", async || live.newest().filter(|newest| newest.epoch > fence)).await;
+    sending.abort();
+    cluster.shutdown().await;
+}

@@ -34,7 +34,7 @@ const SKIPPED_RETRY_AFTER: Duration = Duration::from_secs(60);
 
 /// Why one fallback ended.
 enum EndReason {
-    /// A source has connected, or the mount was deleted.
+    /// A source or another node has taken over, or the mount was deleted.
     Source,
     /// The fallback ran out of audio, a better one is available, or a show needs another claim. The mount is still
     /// claimed, with this epoch.
@@ -208,9 +208,7 @@ async fn play(
         match writer.claim_status(&catalogs.latest(), leases.latest()) {
             ClaimStatus::Held => {}
             ClaimStatus::Lost | ClaimStatus::Forked if writer.claim_again().await.is_ok() => {}
-            ClaimStatus::Deleted | ClaimStatus::Overtaken(_) | ClaimStatus::Lost | ClaimStatus::Forked => {
-                return EndReason::Source;
-            }
+            _ => return EndReason::Source,
         }
     };
     // When another fallback follows, it replaces the claim, so the claim is not released.

@@ -151,8 +151,7 @@ impl LiveMount {
         let splicer = Splicer::new(epoch, content_type, &log);
         let start = log.next_epoch(epoch, content_type, source, is_merge);
         if let Err(error) = log.begin_epoch(start) {
-            // Frames of a newer claim have already arrived. This epoch's frames are rejected until the catalog shows
-            // the newer claim.
+            // Frames of a newer claim have already arrived. The writer stops when it next checks its claim.
             tracing::debug!(mount = %self.name, %error, "the new epoch is already superseded");
         }
         log.fence(epoch);
@@ -177,11 +176,14 @@ impl LiveMount {
         }
     }
 
-    /// The highest of three epochs: the log's newest epoch, the lowest epoch that the log still accepts, and the last
-    /// epoch that this node has chosen.
+    /// The log rejects the frames of lower epochs, because of its fence or its newest frame.
+    pub(crate) fn lowest_accepted_epoch(&self) -> u64 {
+        self.with_log(|log| log.fenced_below().max(log.newest().unwrap_or_default().epoch))
+    }
+
+    /// The highest epoch that the log knows, or that this node has chosen.
     pub fn highest_epoch(&self) -> u64 {
-        let logged = self.with_log(|log| log.fenced_below().max(log.newest().unwrap_or_default().epoch));
-        logged.max(self.slot.chosen_epoch())
+        self.lowest_accepted_epoch().max(self.slot.chosen_epoch())
     }
 
     /// Sets the stream headers and the title for the first frame that this node copies from another node. If the

@@ -23,6 +23,9 @@ pub enum ClaimStatus {
     Deleted,
     /// The given origin has claimed the mount with a higher epoch.
     Overtaken(Arc<Origin>),
+    /// The log rejects the writer's frames in favour of a claim that this node does not know. A partition can keep
+    /// that claim from arriving.
+    Fenced,
     /// The mount must be claimed again, because the claim is gone or the priority has risen.
     Lost,
     /// The mount must be claimed again, because another node needs a merge epoch.
@@ -271,6 +274,7 @@ impl Writer {
             Some(claim) if claim.epoch < self.held.epoch || claim.origin.priority < self.origin.priority => {
                 ClaimStatus::Lost
             }
+            Some(_) if self.live.lowest_accepted_epoch() > self.held.epoch => ClaimStatus::Fenced,
             Some(_) if self.live.slot().needs_merge() && self.claims.can_claim() => ClaimStatus::Forked,
             // Without a majority the node's lease is unknown, and the claim counts as held.
             Some(_) if self.held.lease.zip(lease).is_none_or(|(held, now)| held == now) => ClaimStatus::Held,
@@ -322,7 +326,7 @@ impl Writer {
             self.segmenter = None;
         }
         if let Err(error) = self.live.append_marked(frames, &marks, None, None) {
-            // The log has a newer epoch. The catalog will show that shortly, which ends this writer.
+            // The log has a newer epoch. The next check of the claim ends this writer.
             tracing::debug!(mount = %self.live.name(), %error, "the mount log rejected frames");
         }
     }

@@ -138,6 +138,7 @@ impl Pump {
         self.output.regulator().stop_at_join_point(false);
         let ended = match status {
             Some(ClaimStatus::Held) => return None,
+            Some(ClaimStatus::Fenced) => return self.fenced(),
             Some(ClaimStatus::Deleted) => Some(EndReason::Deleted),
             Some(ClaimStatus::Overtaken(rival)) => self.overtaken_by(&rival, contests).await,
             Some(ClaimStatus::Lost | ClaimStatus::Forked) => {
@@ -256,6 +257,19 @@ impl Pump {
         let is_fenced = self.live.with_log(|log| log.fenced_below()) > self.epoch();
         !has_moved(&self.origin, rival)
             && may_contest(&self.origin, rival, is_fenced, self.is_mount_flowing() && !self.health.is_dead_air())
+    }
+
+    /// Waits for the claim that has fenced the log, because its rank decides whether this source stays connected. Once
+    /// listeners lack audio that the source has, the source steps aside, so that it can claim the mount again.
+    fn fenced(&mut self) -> Option<EndReason> {
+        if self.is_mount_flowing() || !self.output.regulator().has_queued() {
+            return None;
+        }
+        if self.reconnects_by_itself() {
+            return Some(EndReason::Overtaken);
+        }
+        self.step_aside("another node has begun a newer epoch");
+        None
     }
 
     /// Reacts to a claim with a higher epoch. Returns the end reason if the source must end.
