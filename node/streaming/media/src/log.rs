@@ -169,6 +169,12 @@ impl MountLog {
         self.fence
     }
 
+    /// The log rejects the frames of lower epochs, because of its fence or its newest frame.
+    #[must_use]
+    pub fn lowest_accepted_epoch(&self) -> u64 {
+        self.fence.max(self.newest.unwrap_or_default().epoch)
+    }
+
     /// Prevents new listeners from starting in older epochs, whose audio is out of date.
     pub fn join_from(&mut self, epoch: u64) {
         self.joins_from = self.joins_from.max(epoch);
@@ -220,16 +226,11 @@ impl MountLog {
 
     fn check(&self, frame: &Frame) -> Result<(), LogError> {
         let position = frame.position;
-        if position.epoch < self.fence {
-            return Err(LogError::StaleEpoch { epoch: position.epoch, newest: self.fence });
+        if position.epoch < self.lowest_accepted_epoch() {
+            return Err(LogError::StaleEpoch { epoch: position.epoch, newest: self.lowest_accepted_epoch() });
         }
-        if let Some(newest) = self.newest {
-            if position.epoch < newest.epoch {
-                return Err(LogError::StaleEpoch { epoch: position.epoch, newest: newest.epoch });
-            }
-            if position <= newest {
-                return Err(LogError::Duplicate(position));
-            }
+        if Some(position) <= self.newest {
+            return Err(LogError::Duplicate(position));
         }
         if self.epoch_start(position.epoch).is_none() {
             return Err(LogError::NotBegun { epoch: position.epoch });

@@ -176,14 +176,9 @@ impl LiveMount {
         }
     }
 
-    /// The log rejects the frames of lower epochs, because of its fence or its newest frame.
-    pub(crate) fn lowest_accepted_epoch(&self) -> u64 {
-        self.with_log(|log| log.fenced_below().max(log.newest().unwrap_or_default().epoch))
-    }
-
     /// The highest epoch that the log knows, or that this node has chosen.
     pub fn highest_epoch(&self) -> u64 {
-        self.lowest_accepted_epoch().max(self.slot.chosen_epoch())
+        self.with_log(MountLog::lowest_accepted_epoch).max(self.slot.chosen_epoch())
     }
 
     /// Sets the stream headers and the title for the first frame that this node copies from another node. If the

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use autoradio_machine::{Catalog, LeaseId, Origin};
-use autoradio_media::{Container, Cut, EpochSource, Frame, Progress, SpliceKind, Splicer, hls::Segmenter};
+use autoradio_media::{Container, Cut, EpochSource, Frame, MountLog, Progress, SpliceKind, Splicer, hls::Segmenter};
 use autoradio_text::Title;
 
 use super::{
@@ -274,7 +274,7 @@ impl Writer {
             Some(claim) if claim.epoch < self.held.epoch || claim.origin.priority < self.origin.priority => {
                 ClaimStatus::Lost
             }
-            Some(_) if self.live.lowest_accepted_epoch() > self.held.epoch => ClaimStatus::Fenced,
+            Some(_) if self.live.with_log(MountLog::lowest_accepted_epoch) > self.held.epoch => ClaimStatus::Fenced,
             Some(_) if self.live.slot().needs_merge() && self.claims.can_claim() => ClaimStatus::Forked,
             // Without a majority the node's lease is unknown, and the claim counts as held.
             Some(_) if self.held.lease.zip(lease).is_none_or(|(held, now)| held == now) => ClaimStatus::Held,
