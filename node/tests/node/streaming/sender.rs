@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use autoradio_machine::MountName;
 use autoradio_runtime::watched::WatchExt;
 use autoradio_send::{Input, Options, SendError, State, Status, send};
 use futures_util::{StreamExt, stream::FuturesUnordered};
@@ -143,4 +144,22 @@ async fn sender_tries_the_other_readings_of_its_password() {
             send(options.with_other_passwords(&[other]), Input::File(audio.reopen().unwrap()), &status, &stop).await;
         assert!(if is_accepted { sent.is_ok() } else { matches!(sent, Err(SendError::Unauthorized(_))) }, "{sent:?}");
     }
+}
+
+/// Only a new connection resumes a file where the log ends. `select!` polls in a random order, so this needs many rounds.
+#[tokio::test(flavor = "multi_thread")]
+async fn displaced_sender_is_always_disconnected() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    for round in 0..40 {
+        let mount = format!("/live{round}");
+        let mut sender = untrusted::connect(context, &mount, "audio/mpeg", untrusted::SEND_PROTOCOL).await;
+        let settings = MountSettings { source_timeout_ms: Some(300_000), ..Default::default() };
+        edit(context, &mount, settings).await;
+        read_to(&mut sender, "\n").await;
+        let live = context.http.logs.get(&MountName::parse(&mount).unwrap()).unwrap();
+        assert!(live.slot().displace(|_| true));
+        until_closed(sender).await;
+    }
+    cluster.shutdown().await;
 }

@@ -3,10 +3,10 @@
 use super::*;
 
 const PAGE: &[u8] = b"<html><script>console.log(1)</script></html>;";
-const SEND_PROTOCOL: &str = "Connection: Upgrade\r\nUpgrade: autoradio-send/1\r\nAutoradio-Sender: 1.1\r\n";
+pub(super) const SEND_PROTOCOL: &str = "Connection: Upgrade\r\nUpgrade: autoradio-send/1\r\nAutoradio-Sender: 1.1\r\n";
 
 /// Connects a source with a PUT request. `headers` may select the protocol of `radioctl send`.
-async fn connect(context: &Context, mount: &str, content_type: &str, headers: &str) -> TcpStream {
+pub(super) async fn connect(context: &Context, mount: &str, content_type: &str, headers: &str) -> TcpStream {
     let login = create(context, mount, MountSettings::default()).await.login;
     let request = format!(
         "PUT /_stream{mount} HTTP/1.1\r\nHost: a\r\nAuthorization: {login}\r\nContent-Type: {content_type}\r\n{headers}\r\n"

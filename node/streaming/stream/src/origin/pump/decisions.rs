@@ -49,8 +49,9 @@ impl Pump {
                 converted = self.conversion.next() => converted.into_iter().for_each(|it| self.receive_converted(it)),
                 Some(title) = titles.recv() => self.set_title(&title),
                 () = stop.cancelled() => return EndReason::Stopped,
-                () = aside.cancelled(), if self.reconnects_by_itself() => return EndReason::Overtaken,
-                () = aside.cancelled() => self.step_aside("another source has connected to this node"),
+                () = aside.cancelled() => if let Some(ended) = self.displace("another source has connected to this node") {
+                    return ended;
+                },
                 () = sleep(poll.min(left)) => {
                     // A source is not idle while this node declines to read it.
                     if !pause.is_zero() {
@@ -222,11 +223,14 @@ impl Pump {
         Ok(())
     }
 
-    /// Whether to close the connection when the source is displaced. Returns true for `radioctl send`, which reconnects
-    /// and resumes a file where the log ends. The exception is a `radioctl send` whose audio is silent: it stays
-    /// connected, so that the silence is skipped.
-    fn reconnects_by_itself(&self) -> bool {
-        self.numbering.is_some() && !self.health.is_dead_air()
+    /// Takes the source off the air. Returns the end reason for `radioctl send`, which reconnects and resumes a file
+    /// where the log ends. If its audio is silent, it stays connected like any other source, so that the silence is skipped.
+    fn displace(&mut self, why: &str) -> Option<EndReason> {
+        if self.numbering.is_some() && !self.health.is_dead_air() {
+            return Some(EndReason::Overtaken);
+        }
+        self.step_aside(why);
+        None
     }
 
     /// Takes the source off the air in favour of another source or a fallback, and keeps its connection open.
@@ -265,11 +269,7 @@ impl Pump {
         if self.is_mount_flowing() || !self.output.regulator().has_queued() {
             return None;
         }
-        if self.reconnects_by_itself() {
-            return Some(EndReason::Overtaken);
-        }
-        self.step_aside("another node has begun a newer epoch");
-        None
+        self.displace("another node has begun a newer epoch")
     }
 
     /// Reacts to a claim with a higher epoch. Returns the end reason if the source must end.
@@ -286,11 +286,10 @@ impl Pump {
         // A working encoder that loses the mount after a partition stays connected, because the winning source's
         // password may turn out to be revoked.
         let stays = contests && self.login != Login::internal();
-        if (rival.rank() == self.origin.rank() && !stays) || self.reconnects_by_itself() {
+        if rival.rank() == self.origin.rank() && !stays {
             return Some(EndReason::Overtaken);
         }
-        self.step_aside("another source took the mount over");
-        None
+        self.displace("another source took the mount over")
     }
 
     /// Whether this is a relay that is off air because another source (not a fallback) holds the mount. Such a relay
