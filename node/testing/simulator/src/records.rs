@@ -23,8 +23,10 @@ const UNREPORTED_MS: u64 = 500;
 const PLAYS_LOST_WITH_NODE_MS: u64 = 6_000;
 /// The play log merges two plays of one title that are at most this far apart.
 const MERGED_WITHIN_MS: u64 = 60_000;
-/// The play log drops shorter plays.
-const PLAY_MS_MIN: u64 = 1_000;
+/// The play log drops plays of under a second. It measures them by the arrival of the encoder's writes.
+const PLAY_MS_MIN: u64 = 1_000 + source::WRITE_INTERVAL_MS;
+/// A recording leaves out a shorter part that only the other side of a partition played.
+const OTHER_SIDE_MS_MIN: u64 = 3_000;
 /// How far a play's time may differ from the time at which the encoder recorded its audio.
 const PLAY_TOLERANCE_MS: u64 = 3_000;
 /// The time that a node gets to measure and fill a gap that the buffers have covered. Until then, audio plays early.
@@ -45,6 +47,16 @@ fn faults(plan: &Plan) -> impl Iterator<Item = &Fault> {
 fn precedes_death(plan: &Plan, at_ms: u64, margin_ms: u64) -> bool {
     let mut deaths = faults(plan).filter(|it| matches!(it.kind, FaultKind::Kill(_) | FaultKind::PowerCut(_)));
     deaths.any(|death| (at_ms..at_ms + margin_ms).contains(&death.from_ms))
+}
+
+/// Whether this audio is the short end of a sender's stream, and the next stream begins during the same partition. The
+/// two can then be on different sides, and the silence before the second covers the same time as this end.
+fn may_end_on_other_side(plan: &Plan, source: &SourcePlan, from_ms: u64, length_ms: u64) -> bool {
+    let mut absences = faults(plan).filter(|it| source.is_sender && it.kind == FaultKind::Absence(source.letter));
+    absences.any(|absence| {
+        (from_ms + length_ms..from_ms + OTHER_SIDE_MS_MIN).contains(&absence.from_ms)
+            && faults(plan).any(|it| splits(&it.kind) && it.from_ms < from_ms && absence.until_ms < it.until_ms)
+    })
 }
 
 /// `heard` holds the numbers of the frames of the mount's first source that any listener received.
@@ -88,7 +100,11 @@ pub(crate) fn check_recording(
         matches!(mount.format, Format::Video(frames) if (run.len() as u64) < frames)
             && faults(plan).any(|it| splits(&it.kind) && is_near(it))
     };
-    for run in Vec::from_iter(missing).chunk_by(|one, next| one + 1 == *next).filter(|run| !precedes_key_frame(run)) {
+    let is_unexpected = |run: &&[u64]| {
+        !precedes_key_frame(run)
+            && !may_end_on_other_side(plan, &mount.sources[0], run[0] * frame_ms, run.len() as u64 * frame_ms)
+    };
+    for run in Vec::from_iter(missing).chunk_by(|one, next| one + 1 == *next).filter(is_unexpected) {
         found.push((
             run[0] * frame_ms,
             format!("recording incomplete: {} lacks {} frames of {letter}", mount.name, run.len()),
