@@ -23,8 +23,8 @@ const UNREPORTED_MS: u64 = 500;
 const PLAYS_LOST_WITH_NODE_MS: u64 = 6_000;
 /// The play log merges two plays of one title that are at most this far apart.
 const MERGED_WITHIN_MS: u64 = 60_000;
-/// The play log drops plays of under a second. It measures them by the arrival of the encoder's writes.
-const PLAY_MS_MIN: u64 = 1_000 + source::WRITE_INTERVAL_MS;
+/// The play log drops shorter plays. It measures them by arrival, so it may also drop one of exactly this length.
+const PLAY_MS_MIN: u64 = 1_000;
 /// A recording leaves out a shorter part that only the other side of a partition played.
 const OTHER_SIDE_MS_MIN: u64 = 3_000;
 /// How far a play's time may differ from the time at which the encoder recorded its audio.
@@ -49,13 +49,16 @@ fn precedes_death(plan: &Plan, at_ms: u64, margin_ms: u64) -> bool {
     deaths.any(|death| (at_ms..at_ms + margin_ms).contains(&death.from_ms))
 }
 
-/// Whether this audio is the short end of a sender's stream, and the next stream begins during the same partition. The
-/// two can then be on different sides, and the silence before the second covers the same time as this end.
-fn may_end_on_other_side(plan: &Plan, source: &SourcePlan, from_ms: u64, length_ms: u64) -> bool {
+/// Whether `run` is the short end of a sender's stream, and the next stream begins during the same partition. The two
+/// can then be on different sides, and the silence before the second covers the same time as this end.
+fn may_end_on_other_side(plan: &Plan, mount: &MountPlan, heard: &BTreeSet<u64>, run: &[u64]) -> bool {
+    let (source, from_ms) = (&mount.sources[0], mount.format.ms(run[0]));
+    let partitions = || faults(plan).filter(|it| matches!(it.kind, FaultKind::Partition(_) | FaultKind::OneWay(..)));
     let mut absences = faults(plan).filter(|it| source.is_sender && it.kind == FaultKind::Absence(source.letter));
     absences.any(|absence| {
-        (from_ms + length_ms..from_ms + OTHER_SIDE_MS_MIN).contains(&absence.from_ms)
-            && faults(plan).any(|it| splits(&it.kind) && it.from_ms < from_ms && absence.until_ms < it.until_ms)
+        absence.from_ms < from_ms + OTHER_SIDE_MS_MIN
+            && heard.range(..mount.format.frames(absence.from_ms)).next_back() == run.last()
+            && partitions().any(|it| it.from_ms < from_ms && absence.until_ms < it.until_ms)
     })
 }
 
@@ -100,10 +103,7 @@ pub(crate) fn check_recording(
         matches!(mount.format, Format::Video(frames) if (run.len() as u64) < frames)
             && faults(plan).any(|it| splits(&it.kind) && is_near(it))
     };
-    let is_unexpected = |run: &&[u64]| {
-        !precedes_key_frame(run)
-            && !may_end_on_other_side(plan, &mount.sources[0], run[0] * frame_ms, run.len() as u64 * frame_ms)
-    };
+    let is_unexpected = |run: &&[u64]| !precedes_key_frame(run) && !may_end_on_other_side(plan, mount, heard, run);
     for run in Vec::from_iter(missing).chunk_by(|one, next| one + 1 == *next).filter(is_unexpected) {
         found.push((
             run[0] * frame_ms,
@@ -261,5 +261,5 @@ fn check_gaps(
         (run[0] * frame_ms, format!("play log incomplete: {} lacks {length_ms} ms of {letter}", mount.name))
     };
     let runs = missing.chunk_by(|one, next| **one + 1 == **next);
-    runs.filter(|run| run.len() as u64 * frame_ms >= PLAY_MS_MIN).map(describe).collect()
+    runs.filter(|run| run.len() as u64 * frame_ms > PLAY_MS_MIN).map(describe).collect()
 }
