@@ -154,8 +154,6 @@ async fn displaced_sender_is_always_disconnected() {
     for round in 0..40 {
         let mount = format!("/live{round}");
         let mut sender = untrusted::connect(context, &mount, "audio/mpeg", untrusted::SEND_PROTOCOL).await;
-        let settings = MountSettings { source_timeout_ms: Some(300_000), ..Default::default() };
-        edit(context, &mount, settings).await;
         read_to(&mut sender, "\n").await;
         let live = context.http.logs.get(&MountName::parse(&mount).unwrap()).unwrap();
         assert!(live.slot().displace(|_| true));

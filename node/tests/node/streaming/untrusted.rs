@@ -7,7 +7,9 @@ pub(super) const SEND_PROTOCOL: &str = "Connection: Upgrade\r\nUpgrade: autoradi
 
 /// Connects a source with a PUT request. `headers` may select the protocol of `radioctl send`.
 pub(super) async fn connect(context: &Context, mount: &str, content_type: &str, headers: &str) -> TcpStream {
-    let login = create(context, mount, MountSettings::default()).await.login;
+    // The source timeout must not be what closes the connection.
+    let settings = MountSettings { source_timeout_ms: Some(300_000), ..Default::default() };
+    let login = create(context, mount, settings).await.login;
     let request = format!(
         "PUT /_stream{mount} HTTP/1.1\r\nHost: a\r\nAuthorization: {login}\r\nContent-Type: {content_type}\r\n{headers}\r\n"
     );
