@@ -17,7 +17,7 @@ mod trend;
 use std::time::Duration;
 
 pub use listener_clock::ListenerClock;
-pub use regulator::{Regulator, SourceKind, Step};
+pub use regulator::{Regulator, Step};
 pub use transit::Transit;
 pub use trend::{DEFICIT_MIN_US, LeadTrend};
 
@@ -117,6 +117,21 @@ impl PlayoutClock {
     fn raise_lead(&mut self, now: Duration, least_us: i64) {
         self.end_us = self.end_us.map(|end| end.max(micros(now).saturating_add(least_us)));
     }
+}
+
+/// How a source's backlog is treated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SourceKind {
+    /// An encoder or a relayed stream. After a stall that outlasts the players' buffers, playback skips to the source's
+    /// live audio.
+    Live,
+    /// `radioctl send` with a live input. Its audio is dropped only if it covers a period in which a fallback or
+    /// another source was on air.
+    LiveSender,
+    /// The source is `radioctl send` reading a file. After an interruption, playback resumes where it stopped.
+    File,
+    /// An HLS relay.
+    Segmented,
 }
 
 /// How much audio a mount's players have buffered when the stream is neither ahead of nor behind real time.

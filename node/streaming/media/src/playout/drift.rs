@@ -30,6 +30,11 @@ impl Drift {
         self.waited_us += waited_us;
     }
 
+    /// Whether the first window will find a surplus if the source has no reserve.
+    pub(super) fn has_pending_wait(&self) -> bool {
+        !self.knows_reserve() && self.waited_us >= SURPLUS_US_MIN
+    }
+
     pub(super) fn knows_reserve(&self) -> bool {
         self.reserve_us.is_some()
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use autoradio_text::Title;
 
 use super::{
-    LeadTrend, PlayerBuffer, PlayoutClock, TOLERANCE_US,
+    LeadTrend, PlayerBuffer, PlayoutClock, SourceKind, TOLERANCE_US,
     arrivals::{Arrivals, PAUSE, SETTLE, SETTLE_WAITING},
     drift::Drift,
     duration, micros,
@@ -32,21 +32,6 @@ const FRAME_US_MAX: i64 = 1_000_000;
 
 fn is_due(lead_us: i64, frame_us: i64) -> bool {
     lead_us + frame_us.min(FRAME_US_MAX) <= TOLERANCE_US
-}
-
-/// How a source's backlog is treated.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SourceKind {
-    /// An encoder or a relayed stream. After a stall that outlasts the players' buffers, playback skips to the source's
-    /// live audio.
-    Live,
-    /// `radioctl send` with a live input. Its audio is dropped only if it covers a period in which a fallback or
-    /// another source was on air.
-    LiveSender,
-    /// The source is `radioctl send` reading a file. After an interruption, playback resumes where it stopped.
-    File,
-    /// An HLS relay.
-    Segmented,
 }
 
 /// The next action for a source that is on air.
@@ -171,12 +156,18 @@ impl Regulator {
         self.is_covered && matches!(self.state, State::OffAir | State::Joining | State::Bridged)
     }
 
+    /// Whether a covered source is on air with only headers. The backlog that must be dropped is still to come.
+    fn awaits_audio(&self) -> bool {
+        self.is_covered && self.state != State::OffAir && self.is_timed && self.queue.audio_us() == 0
+    }
+
     fn is_too_large(&self) -> bool {
         self.queue.bytes() >= QUEUE_BYTES_MAX + bytes_for(self.queue.audio_us().min(QUEUE_US_MAX).unsigned_abs())
     }
 
     fn note_arrival(&mut self, now: Duration, audio_us: i64, buffer: PlayerBuffer) {
-        let Some(arrivals) = &mut self.arrivals else {
+        let awaits_audio = self.awaits_audio();
+        let Some(arrivals) = self.arrivals.as_mut().filter(|_| !awaits_audio) else {
             self.arrivals = Some(Arrivals::new(now, audio_us));
             return;
         };
@@ -373,7 +364,7 @@ impl Regulator {
     fn join(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
         let arrivals = self.arrivals.filter(|_| self.has_queued())?;
         let resends = self.will_resend();
-        let is_settled = now >= arrivals.steady_since + SETTLE;
+        let is_settled = now >= arrivals.steady_since + SETTLE && !self.awaits_audio();
         let has_backlog = self.queue.audio_us() > TOLERANCE_US + micros(arrivals.frame);
         if !resends || self.kind != SourceKind::LiveSender {
             // A sender's whole backlog counts against the deficit. The rest would otherwise stay queued.
@@ -391,7 +382,9 @@ impl Regulator {
             Some(_) if resends || !self.is_timed => {}
             // A source may send only headers for a long time. The gap is filled later, unless it would count as a stall.
             Some(deficit)
-                if self.queue.audio_us() == 0 && deficit + buffer.frame + SETTLE * 2 < buffer.stall_limit() => {}
+                if self.queue.audio_us() == 0
+                    && !self.awaits_audio()
+                    && deficit + buffer.frame + SETTLE * 2 < buffer.stall_limit() => {}
             Some(deficit) => {
                 // A source is not read while the node claims the mount for it or is paused. That audio is about to arrive.
                 let unread = now.saturating_sub(arrivals.last + arrivals.frame);
@@ -420,7 +413,7 @@ impl Regulator {
                     // Only the fallback's last frame is awaited. A longer wait would cost the source its opening.
                     let lead_us = clock.lead_us(now)?;
                     let is_early = !is_due(lead_us, micros(arrivals.frame)) && lead_us <= TOLERANCE_US + FRAME_US_MAX;
-                    if (has_unread_surplus || is_early) && self.kind != SourceKind::File {
+                    if self.awaits_audio() || ((has_unread_surplus || is_early) && self.kind != SourceKind::File) {
                         return None;
                     }
                     // The distance back to a join point stays queued. Listeners would notice if it were dropped later.
@@ -453,6 +446,11 @@ impl Regulator {
             return Some(Step::Fill(shortfall.min(clock.deficit(now)?)));
         }
         let queued_us = self.queue.audio_us();
+        // Overdue audio is about to be played. It would pass for a reserve, and hide the delay of a source that has waited.
+        // The wait of a late start includes that audio.
+        if self.drift.has_pending_wait() && !self.has_started_late && queued_us > 0 && clock.lead_us(now)? < 0 {
+            return None;
+        }
         let surplus_us = self.drift.record(now, queued_us, self.kept_us())?;
         let may_drop = self.kind != SourceKind::File && !self.is_full();
         (may_drop && self.queue.keep_newest(queued_us - surplus_us)).then(|| Step::Splice(self.queue.preamble()))

@@ -147,3 +147,48 @@ fn backlog_from_a_slow_admission_is_dropped_only_if_other_audio_has_played() {
         assert_eq!((station.played.len(), station.unplayed_s()), expected);
     }
 }
+
+#[test]
+fn backlog_that_fills_a_gap_is_no_reserve() {
+    let mut station = Station::new(SourceKind::LiveSender, 25);
+    station.regulator = Regulator::new(SourceKind::LiveSender);
+    station.regulator.note_admission(Duration::from_secs(5));
+    station.clock.set_lead(station.now, -2_000_000);
+    station.regulator.go_on_air();
+    station.send(station.frames_in(5));
+    station.live(30);
+    assert_eq!((station.played.len(), station.unplayed_s()), (2, 0));
+}
+
+#[test]
+fn covered_backlog_is_dropped_at_once_although_the_headers_come_first() {
+    for stall_ms in [200, 1_000, 2_000, 3_000] {
+        let mut station = Station::new(SourceKind::LiveSender, 25);
+        station.regulator = Regulator::new(SourceKind::LiveSender);
+        station.regulator.cover();
+        station.regulator.go_on_air();
+        let header = StreamItem::Cut(Cut { kind: FrameKind::Header, duration_us: 0, data: Bytes::new() });
+        station.regulator.push(station.now, NumberedItem { next: station.sent, item: header }, BUFFER);
+        station.send(0);
+        station.now += Duration::from_millis(stall_ms);
+        station.send(0);
+        station.send(4);
+        station.send(station.frames_in(5));
+        station.live(2);
+        assert_eq!(station.unplayed_s(), 0, "{stall_ms}");
+        station.live(30);
+        assert_eq!((station.played.len(), station.filled.is_zero()), (2, stall_ms < 3_000), "{stall_ms}");
+    }
+}
+
+#[test]
+fn late_start_that_only_fills_the_gap_keeps_its_reserve() {
+    let mut station = Station::new(SourceKind::Live, 25);
+    station.regulator = Regulator::new(SourceKind::Live);
+    station.regulator.note_late_start(Duration::from_secs(3));
+    station.clock.set_lead(station.now, -3_000_000);
+    station.regulator.go_on_air();
+    station.send(station.frames_in(7));
+    station.live(30);
+    assert_eq!((station.played.len(), station.unplayed_s()), (1, 3));
+}
