@@ -106,6 +106,21 @@ impl Situation<'_> {
         source.plan.is_sender && self.has_played_fallback && format.ms(frames) < format.join_interval_ms()
     }
 
+    /// Whether a sender can have lost these frames when it left the paused `node` for a node that was still playing the
+    /// fallback of a partition. It resumes with live audio there (`docs/streaming/sending.md`).
+    fn may_move_to_fallback(&self, source: &Source, node: Host, frames: u64) -> bool {
+        let follows_partition = |pause: &Fault| {
+            self.outages(LONG_FAULT_MS).any(|it| {
+                matches!(it.kind, FaultKind::Partition(_))
+                    && (it.until_ms..it.until_ms + LONG_FAULT_MS).contains(&pause.from_ms)
+            })
+        };
+        let mut pauses = self.outages(self.mount.format.ms(frames)).filter(|it| it.kind == FaultKind::Pause(node));
+        source.plan.is_sender
+            && self.has_played_fallback
+            && pauses.any(|it| self.now_ms < it.until_ms + LONG_FAULT_MS && follows_partition(it))
+    }
+
     /// Whether the node's listeners had no audio for longer than the burst, so that they may skip this much.
     fn may_skip(&self, node: Host, skipped_ms: u64) -> bool {
         let is_uncovered = |it: &Fault| it.kind == FaultKind::Pause(node) || !self.mount.is_protected();
@@ -162,6 +177,7 @@ impl Situation<'_> {
                     || (is_split
                         && (self.was_displaced(*letter) || self.may_await_join(source, *frames))
                         && self.mount.format.ms(*frames) < self.longest_outage_ms())
+                    || self.may_move_to_fallback(source, node, *frames)
                     || self.may_skip(node, self.mount.format.ms(*frames))
                     || listener.was_dry_ms >= Some(self.episode_start_ms)
             }),
@@ -184,13 +200,29 @@ impl Situation<'_> {
         self.has_hls_outage(nodes) || (has_other_format && split_ms >= LONG_FAULT_MS)
     }
 
-    /// Like [`Self::excuses`] for an HLS player, which can move to any of the cluster's `nodes`.
-    pub(crate) fn excuses_hls(&self, nodes: Host, symptom: &Symptom) -> bool {
+    /// Whether a video encoder has connected to the node just after it started, so that the node lacks the earlier
+    /// segments (`docs/reference/listening.md`).
+    fn lacks_earlier_video(&self, node: Host) -> bool {
+        let encoders = self.mount.sources.iter().filter(|it| !it.is_sender).filter_map(|it| self.own_source(it.letter));
+        let had_just_started = |at_ms: u64| {
+            let mut deaths =
+                self.faults.iter().filter(|it| [FaultKind::Kill(node), FaultKind::PowerCut(node)].contains(&it.kind));
+            deaths.any(|it| (it.from_ms..it.until_ms + LONG_FAULT_MS).contains(&at_ms))
+        };
+        matches!(self.mount.format, Format::Video(_))
+            && encoders
+                .filter_map(|it| it.connection_at(self.now_ms))
+                .any(|(at_ms, to)| to == node && self.now_ms < at_ms + RECOVERY_MS && had_just_started(at_ms))
+    }
+
+    /// Like [`Self::excuses`] for an HLS player on `node`, which can move to any of the cluster's `nodes`.
+    pub(crate) fn excuses_hls(&self, node: Host, nodes: Host, symptom: &Symptom) -> bool {
         let has_late_fallback =
             self.mount.burst_ms() > HLS_BURST_MS_MAX && self.longest_outage_ms() >= HLS_OUTAGE_MS_MAX;
         match symptom {
             Symptom::Undecodable(_) => false,
             Symptom::Dry(_) if has_late_fallback => true,
+            Symptom::Rejected(404) | Symptom::Skipped(1) if self.lacks_earlier_video(node) => true,
             Symptom::Dry(_) | Symptom::Skipped(_) => self.may_drain_hls(nodes),
             _ => self.has_hls_outage(nodes),
         }

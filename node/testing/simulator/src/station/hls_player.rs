@@ -50,7 +50,7 @@ pub(crate) struct HlsPlayer {
     path: String,
     /// Differs between sessions, because the nodes recognize a player by it.
     agent: String,
-    node: Host,
+    pub(crate) node: Host,
     node_count: Host,
     /// Fetches the first entry of `queue`, or the playlist if there is none.
     request: Option<Request>,

@@ -30,7 +30,7 @@ impl World<'_> {
                 continue;
             };
             player.disconnect(&mut self.machines);
-            let is_excused = self.situation(player.mount).excuses_hls(self.plan.nodes, &symptom);
+            let is_excused = self.situation(player.mount).excuses_hls(player.node, self.plan.nodes, &symptom);
             self.judge(&player.name, &symptom, is_excused);
         }
     }
