@@ -373,7 +373,9 @@ impl Regulator {
             if is_late && !is_settled && clock.deficit(now) > Some(limit) {
                 return None;
             }
-            clock.limit_deficit(now, limit);
+            // The deficit must grow during a wait for audio, because it starts the fallback.
+            let wait = if self.awaits_audio() { now.saturating_sub(arrivals.last) } else { Duration::ZERO };
+            clock.limit_deficit(now, limit + wait);
         }
         let (mut gap_us, mut rounding_us) = (0, 0);
         match clock.deficit(now) {

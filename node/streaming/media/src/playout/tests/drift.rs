@@ -160,16 +160,31 @@ fn backlog_that_fills_a_gap_is_no_reserve() {
     assert_eq!((station.played.len(), station.unplayed_s()), (2, 0));
 }
 
+fn covered_sender_with_only_a_header() -> Station {
+    let mut station = Station::new(SourceKind::LiveSender, 25);
+    station.regulator = Regulator::new(SourceKind::LiveSender);
+    station.regulator.cover();
+    station.regulator.go_on_air();
+    let header = StreamItem::Cut(Cut { kind: FrameKind::Header, duration_us: 0, data: Bytes::new() });
+    station.regulator.push(station.now, NumberedItem { next: station.sent, item: header }, BUFFER);
+    station.send(0);
+    station
+}
+
+#[test]
+fn deficit_grows_while_a_covered_source_has_only_headers() {
+    let mut station = covered_sender_with_only_a_header();
+    for _ in 0..200 {
+        station.now += Duration::from_millis(100);
+        station.send(0);
+    }
+    assert_eq!((station.lead_ms(), station.filled), (-20_000, Duration::ZERO));
+}
+
 #[test]
 fn covered_backlog_is_dropped_at_once_although_the_headers_come_first() {
     for stall_ms in [200, 1_000, 2_000, 3_000] {
-        let mut station = Station::new(SourceKind::LiveSender, 25);
-        station.regulator = Regulator::new(SourceKind::LiveSender);
-        station.regulator.cover();
-        station.regulator.go_on_air();
-        let header = StreamItem::Cut(Cut { kind: FrameKind::Header, duration_us: 0, data: Bytes::new() });
-        station.regulator.push(station.now, NumberedItem { next: station.sent, item: header }, BUFFER);
-        station.send(0);
+        let mut station = covered_sender_with_only_a_header();
         station.now += Duration::from_millis(stall_ms);
         station.send(0);
         station.send(4);
