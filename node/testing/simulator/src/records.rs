@@ -190,11 +190,17 @@ fn check_songs(plan: &Plan, mount: &MountPlan, source: &Source, plays: &[Play<'_
         let next = source.titles.iter().find(|(_, title)| song_of(title) > Some(song));
         // A node that has missed the next title keeps this one while it fills the gap before the encoder's return.
         let fills_gap = |set_ms: u64| {
-            let mut returns = faults(plan).filter(|it| it.kind == FaultKind::Absence(source.plan.letter));
             let is_cut_off = |it: &Fault, until_ms| splits(&it.kind) && it.from_ms < set_ms && until_ms < it.until_ms;
-            returns.any(|back| {
-                back.until_ms.abs_diff(time.end) < PLAY_TOLERANCE_MS
-                    && faults(plan).any(|it| is_cut_off(it, back.until_ms))
+            let mut returns = faults(plan).filter(|it| it.until_ms.abs_diff(time.end) < PLAY_TOLERANCE_MS);
+            returns.any(|back| match back.kind {
+                FaultKind::Absence(own) if own == source.plan.letter => {
+                    faults(plan).any(|it| is_cut_off(it, back.until_ms))
+                }
+                // The title went to the node of the encoder's previous connection.
+                FaultKind::Stall(own, false) if own == source.plan.letter => {
+                    source.connection_at(back.until_ms).is_some_and(|(since_ms, _)| since_ms > set_ms.max(back.from_ms))
+                }
+                _ => false,
             })
         };
         let delay_ms = |set_ms| TITLE_DELAY_MS.max(backlog_ms(plan, source, set_ms) + PLAY_TOLERANCE_MS);
