@@ -13,6 +13,8 @@ use self::listeners::{Group, MOUNT, listen_by_hls, listen_by_http};
 const HLS_END_MARGIN: Duration = Duration::from_secs(5);
 /// Lengthens the sessions, so that scheduling delays on a busy machine are a small part of the 1 % tolerance.
 const STEADY_LISTENING: Duration = Duration::from_secs(18);
+/// How far the cluster times of two nodes may differ on a busy machine. One node dates a play, and another its listeners.
+const CLOCK_MARGIN: Duration = Duration::from_secs(1);
 
 fn set_title(cluster: &Cluster, credentials: &Credentials, n: usize, query: &str) {
     let login = format!("{}:{}", credentials.username, credentials.password);
@@ -40,13 +42,16 @@ fn wait_for_audiences(cluster: &Cluster, n: usize, expected: &Value) {
     });
 }
 
-/// Sets a title, and waits until the play log has it. Listeners who join afterwards cannot have heard the previous one.
+/// Sets a title, and waits until the play log has it. Listeners who left before do not count for the new play, and those
+/// who join afterwards do not count for the previous one.
 fn start_play(cluster: &Cluster, credentials: &Credentials, query: &str, text: &str) {
+    sleep(CLOCK_MARGIN);
     set_title(cluster, credentials, 3, query);
     wait_until(&format!("a play of {text}"), TIMEOUT, || {
         sleep(Duration::from_millis(200));
         (audiences(cluster, 2).as_array()?.last()?[0] == text).then_some(())
     });
+    sleep(CLOCK_MARGIN);
 }
 
 #[test]
