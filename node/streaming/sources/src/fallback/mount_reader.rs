@@ -41,7 +41,7 @@ pub(super) struct MountReader {
 
 impl MountReader {
     /// Opens the log of the mount `other`, and waits until this node's copy is up to date. The caller must apply a
-    /// timeout.
+    /// timeout. `None` if the copy shows that the mount has stalled.
     pub(super) async fn open(ctx: &Context, other: &MountName) -> Option<(Self, Format)> {
         let catalog = ctx.raft.catalog();
         let (listening, live) = (ctx.logs.listen(other, &catalog).as_probe(), ctx.logs.open(other, &catalog));
@@ -59,6 +59,10 @@ impl MountReader {
                     Self { live, _listening: listening, appends, after, header: None, title: None, content_type },
                     format,
                 ));
+            }
+            // Load reports show a stall seconds later. A wait would use up the time that the next fallback needs.
+            if !live.live() && !live.is_behind(&ctx.view.now()) {
+                return None;
             }
             appends.changed().await.ok()?;
         }
