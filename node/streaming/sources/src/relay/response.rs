@@ -46,7 +46,7 @@ pub(super) struct UpstreamResponse {
     peeked: BytesMut,
     /// The number of bytes left in the requested range.
     range_left: Option<u64>,
-    charset: CharsetSetting,
+    pub(super) charset: CharsetSetting,
 }
 
 impl UpstreamResponse {
@@ -156,21 +156,19 @@ impl UpstreamResponse {
         in_time(what, read).await
     }
 
-    /// Reads the body as the text of a playlist.
-    pub(super) async fn text(&mut self) -> Result<String, FetchError> {
-        let bytes = self.read_all(PLAYLIST_BYTES_MAX, "the playlist").await?;
-        let charset = (self.charset)();
-        off_runtime(move || Ok(decode_text(&bytes, charset.as_deref()))).await
-    }
-
     /// Reads the body and parses it as a playlist.
     pub(super) async fn playlist(&mut self) -> Result<PlaylistContents, FetchError> {
-        let (text, url) = (self.text().await?, self.url.clone());
-        off_runtime(move || match is_playlist(&text) {
-            true => read_playlist(&text, &url).map_err(|error| FetchError::Playlist(error.to_string())),
-            false => Err(FetchError::NotAudio(describe_text(&text))),
-        })
-        .await
+        let bytes = self.read_all(PLAYLIST_BYTES_MAX, "the playlist").await?;
+        let (charset, url) = ((self.charset)(), self.url.clone());
+        // Parse on a blocking thread, because a long playlist takes tens of milliseconds.
+        let parsed = tokio::task::spawn_blocking(move || {
+            let text = decode_text(&bytes, charset.as_deref());
+            match is_playlist(&text) {
+                true => read_playlist(&text, &url).map_err(|error| FetchError::Playlist(error.to_string())),
+                false => Err(FetchError::NotAudio(describe_text(&text))),
+            }
+        });
+        parsed.await.map_err(|error| FetchError::Playlist(format!("cannot parse the playlist: {error}")))?
     }
 }
 
@@ -184,12 +182,4 @@ pub(super) async fn in_time<T>(
 
 fn at_most(wanted: u64, available: usize) -> usize {
     usize::try_from(wanted).map_or(available, |wanted| wanted.min(available))
-}
-
-/// Runs `parse` on a blocking thread, because a long playlist takes tens of milliseconds.
-async fn off_runtime<T: Send + 'static>(
-    parse: impl FnOnce() -> Result<T, FetchError> + Send + 'static,
-) -> Result<T, FetchError> {
-    let parsed = tokio::task::spawn_blocking(parse).await;
-    parsed.map_err(|error| FetchError::Playlist(format!("cannot parse the playlist: {error}")))?
 }
