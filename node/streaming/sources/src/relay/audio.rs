@@ -96,8 +96,8 @@ impl Audio {
                         }
                     }
                     Part::Block(block) => {
-                        if let Some(title) = parse_relayed_title(&self.response.head, &block, sink.charset().as_deref())
-                        {
+                        let charset = (self.response.charset)();
+                        if let Some(title) = parse_relayed_title(&self.response.head, &block, charset.as_deref()) {
                             sink.set_title(title);
                         }
                     }

@@ -79,11 +79,11 @@ pub(super) struct Fetch {
 /// A stream that is ready to be copied.
 enum Stream {
     Direct(Box<Audio>, EntryId),
-    Segmented(Box<Hls>, Station),
+    Segmented(Box<Hls>),
 }
 
 enum Step {
-    Stream(Stream),
+    Stream(Stream, Station),
     Urls(Vec<Url>),
 }
 
@@ -97,30 +97,29 @@ impl Fetch {
     ) -> Result<Self, FetchError> {
         let url = Url::parse(url).map_err(|error| FetchError::Url(error.to_string()))?;
         let client = client.for_attempt(&url);
-        Ok(match resolve(&client, &url, start).await? {
-            Stream::Segmented(hls, station) => Self::new(&client, tasks, station, |sink| hls.run(sink)),
-            Stream::Direct(audio, entry) => {
-                let station = Station::of(&audio.response, &audio.content_type, false);
-                Self::new(&client, tasks, station, |sink| copy(client.clone(), url, (audio, entry), sink))
-            }
-        })
-    }
-
-    fn new<F>(client: &Client, tasks: &TaskTracker, station: Station, copy: impl FnOnce(FetchSink) -> F) -> Self
-    where
-        F: Future<Output = ()> + Send + 'static,
-    {
+        let (stream, station) = resolve(&client, &url, start).await?;
         let (bytes, pipe) = duplex(if station.is_real_time { PIPE_BYTES } else { SHORT_PIPE_BYTES });
         let (title_sender, titles) = mpsc::channel(TITLES_MAX);
         let (failure_sender, failure) = oneshot::channel();
-        let sink = FetchSink::new(pipe, title_sender.clone(), failure_sender, client.charset.clone());
-        let copy_task = AbortOnDropHandle::new(tasks.spawn(copy(sink)));
-        Self { station, bytes, titles, title_sender, failure, copy_task }
+        let mut sink = FetchSink::new(pipe, title_sender.clone());
+        let copy_task = AbortOnDropHandle::new(tasks.spawn(async move {
+            let copied = match stream {
+                Stream::Segmented(hls) => hls.run(&mut sink).await,
+                Stream::Direct(audio, entry) => copy(&client, &url, (audio, entry), &mut sink).await,
+            };
+            // `sink` is still open here, so the reason arrives before `bytes` ends.
+            if let Err(error) = copied
+                && let Err(error) = failure_sender.send(error)
+            {
+                tracing::debug!(%error, "an upstream stream failed after the relay had left it");
+            }
+        }));
+        Ok(Self { station, bytes, titles, title_sender, failure, copy_task })
     }
 }
 
 /// Finds the first stream behind `url`. Entries that were played are skipped, until nothing playable follows them.
-async fn resolve(client: &Client, url: &Url, start: StartAt) -> Result<Stream, FetchError> {
+async fn resolve(client: &Client, url: &Url, start: StartAt) -> Result<(Stream, Station), FetchError> {
     let (deadline, mut skipped) = (Instant::now() + OPEN_TIMEOUT, Vec::new());
     match first_stream(client, url, start, deadline, &mut skipped).await {
         Ok(Some(stream)) => return Ok(stream),
@@ -142,7 +141,7 @@ async fn first_stream(
     start: StartAt,
     deadline: Instant,
     skipped: &mut Vec<Played>,
-) -> Result<Option<Stream>, FetchError> {
+) -> Result<Option<(Stream, Station)>, FetchError> {
     let (mut stack, mut ids, mut first_error, mut requests) = (vec![(url.clone(), 0)], EntryIds::default(), None, 0);
     while let Some((url, depth)) = stack.pop() {
         let entry = ids.assign(&url);
@@ -156,7 +155,7 @@ async fn first_stream(
         }
         requests += 1;
         match timeout_at(deadline, step(client, &url, entry, start)).await {
-            Ok(Ok(Step::Stream(stream))) => return Ok(Some(stream)),
+            Ok(Ok(Step::Stream(stream, station))) => return Ok(Some((stream, station))),
             Ok(Ok(Step::Urls(_))) if depth == NESTING_MAX => {
                 first_error = first_error.or(Some(FetchError::RedirectLoop));
             }
@@ -174,7 +173,8 @@ async fn step(client: &Client, url: &Url, entry: EntryId, start: StartAt) -> Res
     let kind = in_time("the first audio", response.kind()).await?;
     if kind != BodyKind::Text {
         let audio = in_time("the first audio", Audio::open(response, kind)).await?;
-        return Ok(Step::Stream(Stream::Direct(Box::new(audio), entry)));
+        let station = Station::of(&audio.response, &audio.content_type, false);
+        return Ok(Step::Stream(Stream::Direct(Box::new(audio), entry), station));
     }
     match response.playlist().await? {
         PlaylistContents::Urls(urls) => Ok(Step::Urls(urls)),
@@ -182,36 +182,36 @@ async fn step(client: &Client, url: &Url, entry: EntryId, start: StartAt) -> Res
             // Most HLS segments are AAC. The parser detects the real format.
             let station = Station::of(&response, "audio/aac", true);
             let hls = Hls::open(client.clone(), response.url.clone(), list, start).await?;
-            Ok(Step::Stream(Stream::Segmented(Box::new(hls), station)))
+            Ok(Step::Stream(Stream::Segmented(Box::new(hls)), station))
         }
     }
 }
 
 /// Copies a stream to `sink`. After a file, it continues with the next stream behind `url` if that has the same
 /// container. Otherwise the relay reconnects, and so reaches that stream.
-async fn copy(client: Client, url: Url, (mut audio, mut entry): (Box<Audio>, EntryId), mut sink: FetchSink) {
+async fn copy(
+    client: &Client,
+    url: &Url,
+    (mut audio, mut entry): (Box<Audio>, EntryId),
+    sink: &mut FetchSink,
+) -> Result<(), FetchError> {
     loop {
         let next_at = Instant::now() + FILE_INTERVAL;
-        let played = match audio.copy_to(&mut sink).await {
-            Ok(Some(played)) => played,
-            Ok(None) => return,
-            Err(error) => return sink.fail(error),
-        };
+        let Some(played) = audio.copy_to(sink).await? else { return Ok(()) };
         client.played_files.record(entry, played);
         if played == Played::FileOrStream {
             // Reconnect, because only a new connection skips the audio that a live server sends again.
-            return;
+            return Ok(());
         }
         sleep_until(next_at).await;
         let container = Container::of_mime(&audio.content_type);
-        match resolve(&client, &url, StartAt::Usual).await {
-            Ok(Stream::Direct(next, next_entry))
+        match resolve(client, url, StartAt::Usual).await? {
+            (Stream::Direct(next, next_entry), _)
                 if Container::of_mime(&next.content_type) == container && next.is_always_timed() =>
             {
                 (audio, entry) = (next, next_entry);
             }
-            Ok(_) => return,
-            Err(error) => return sink.fail(error),
+            _ => return Ok(()),
         }
     }
 }

@@ -98,22 +98,21 @@ impl Hls {
     }
 
     /// Writes the audio of each segment to `sink` until the stream ends.
-    pub(super) async fn run(self, mut sink: FetchSink) {
+    pub(super) async fn run(self, sink: &mut FetchSink) -> Result<(), FetchError> {
         let Self { mut feed, first: mut audio } = self;
         loop {
             let format = audio.format;
             // Load the next segment while this one plays, so that a slow download leaves no gap.
-            let (is_open, next) = tokio::join!(write(audio, &mut sink), feed.next());
-            audio = match next {
-                _ if !is_open => return,
-                Ok(next) if next.format == format => next,
-                Ok(_) => {
-                    // A connection has one format. The next connection starts with this segment.
-                    feed.client.stalled_playlists.record_format_change(&feed.current);
-                    return sink.fail(FetchError::Playlist("the HLS stream changed its codec".into()));
-                }
-                Err(error) => return sink.fail(error),
-            };
+            let (is_open, next) = tokio::join!(write(audio, sink), feed.next());
+            if !is_open {
+                return Ok(());
+            }
+            audio = next?;
+            if audio.format != format {
+                // A connection has one format. The next connection starts with this segment.
+                feed.client.stalled_playlists.record_format_change(&feed.current);
+                return Err(FetchError::Playlist("the HLS stream changed its codec".into()));
+            }
         }
     }
 }
