@@ -18,7 +18,6 @@ mod variants;
 
 pub use decrypt::{KEY_BYTES, decrypt};
 pub use demux::{Audio, Demuxer, is_clear_init};
-pub use elementary::Format;
 pub use error::SegmentError;
 pub use media_playlist::{Encryption, KeySource, MediaPlaylist, Resource, Segment};
 pub(super) use variants::variants;

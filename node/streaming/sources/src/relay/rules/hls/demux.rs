@@ -1,11 +1,12 @@
 //! Recognizes an HLS segment by its bytes, and extracts its audio and titles.
 
+use autoradio_media::Container;
 use autoradio_text::Title;
 use bytes::Bytes;
 
 use super::{
-    Format, SegmentError,
-    elementary::StreamWriter,
+    SegmentError,
+    elementary::{StreamWriter, container_of},
     mp4::{self, Mp4Reader},
     titles,
     transport_stream::{self, TransportStreamReader},
@@ -18,7 +19,7 @@ const TAGS_MAX: usize = 16;
 #[derive(Debug)]
 pub struct Audio {
     /// The format of `data`.
-    pub format: Format,
+    pub format: Container,
     /// Audio that continues the audio of the previous segment.
     pub data: Bytes,
     /// The titles in the segment's ID3 tags, each with the offset in `data` at which it starts.
@@ -73,13 +74,13 @@ impl Demuxer {
                 Some(codec) => self.writer.write(codec, &transport_stream::opus_packets(&payload.audio), &mut out),
                 None => {
                     out.extend_from_slice(&payload.audio);
-                    Format::of(&out)?
+                    container_of(&out)?
                 }
             };
             (format, titles_of(&payload.tags, payload.audio.len(), out.len(), charset))
         } else {
             let tags = split_tags(data, &mut out);
-            (Format::of(&out)?, titles_of(&tags, out.len(), out.len(), charset))
+            (container_of(&out)?, titles_of(&tags, out.len(), out.len(), charset))
         };
         Ok(Audio { format, data: out.into(), titles })
     }

@@ -1,7 +1,7 @@
 //! Turns the samples of a container into a stream that a mount can carry: ADTS, MPEG audio, Ogg Opus or native FLAC.
 
 use autoradio_media::{
-    Parser,
+    Container, Parser,
     hls::OpusWriter,
     sniff::{Magic, magic},
     video::AacConfig,
@@ -12,39 +12,24 @@ use super::SegmentError;
 /// How much of a segment is parsed to recognize its frames.
 const PROBE_BYTES: usize = 16 * 1024;
 
-/// The format of the audio that is taken from a segment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Format {
-    /// AAC in ADTS frames.
-    Adts,
-    /// MP3 or MP2.
-    Mpeg,
-    /// Ogg pages.
-    Ogg,
-    /// Native FLAC.
-    Flac,
-}
-
-impl Format {
-    /// Recognizes audio that needs no conversion. It may start in the middle of a frame.
-    pub(super) fn of(audio: &[u8]) -> Result<Self, SegmentError> {
-        let probe = bytes::Bytes::copy_from_slice(audio.get(..PROBE_BYTES).unwrap_or(audio));
-        let is_mostly = |content_type| {
-            let mut parser = Parser::new(content_type);
-            let cuts = [parser.push(&probe), parser.finish()];
-            cuts.iter().flatten().map(|cut| cut.data.len()).sum::<usize>() > probe.len() / 2
-        };
-        match audio {
-            [] => Err(SegmentError::NotAudio("empty")),
-            _ if magic(audio) == Some(Magic::Ogg) => Ok(Self::Ogg),
-            _ if magic(audio) == Some(Magic::Flac) => Ok(Self::Flac),
-            _ if is_mostly("audio/aac") => Ok(Self::Adts),
-            _ if is_mostly("audio/mpeg") => Ok(Self::Mpeg),
-            [0x0b, 0x77, ..] => Err(SegmentError::Codec("AC-3 or E-AC-3".into())),
-            _ if probe.trim_ascii_start().starts_with(b"<") => Err(SegmentError::NotAudio("a web page")),
-            _ if probe.starts_with(b"#EXTM3U") => Err(SegmentError::NotAudio("a playlist")),
-            _ => Err(SegmentError::NotAudio("not MPEG-TS, MP4, AAC or MP3")),
-        }
+/// Recognizes audio that needs no conversion. It may start in the middle of a frame.
+pub(super) fn container_of(audio: &[u8]) -> Result<Container, SegmentError> {
+    let probe = bytes::Bytes::copy_from_slice(audio.get(..PROBE_BYTES).unwrap_or(audio));
+    let is_mostly = |content_type| {
+        let mut parser = Parser::new(content_type);
+        let cuts = [parser.push(&probe), parser.finish()];
+        cuts.iter().flatten().map(|cut| cut.data.len()).sum::<usize>() > probe.len() / 2
+    };
+    match audio {
+        [] => Err(SegmentError::NotAudio("empty")),
+        _ if magic(audio) == Some(Magic::Ogg) => Ok(Container::Ogg),
+        _ if magic(audio) == Some(Magic::Flac) => Ok(Container::Flac),
+        _ if is_mostly("audio/aac") => Ok(Container::Adts),
+        _ if is_mostly("audio/mpeg") => Ok(Container::Mp3),
+        [0x0b, 0x77, ..] => Err(SegmentError::Codec("AC-3 or E-AC-3".into())),
+        _ if probe.trim_ascii_start().starts_with(b"<") => Err(SegmentError::NotAudio("a web page")),
+        _ if probe.starts_with(b"#EXTM3U") => Err(SegmentError::NotAudio("a playlist")),
+        _ => Err(SegmentError::NotAudio("not MPEG-TS, MP4, AAC or MP3")),
     }
 }
 
@@ -96,16 +81,16 @@ pub(super) struct StreamWriter {
 
 impl StreamWriter {
     /// Appends the samples to `out`, and returns their format.
-    pub(super) fn write(&mut self, codec: &Codec, samples: &[&[u8]], out: &mut Vec<u8>) -> Format {
+    pub(super) fn write(&mut self, codec: &Codec, samples: &[&[u8]], out: &mut Vec<u8>) -> Container {
         let is_new = self.codec.replace(codec.clone()).as_ref() != Some(codec);
         match *codec {
             Codec::Aac(config) => {
                 samples.iter().filter_map(|sample| config.adts(sample)).for_each(|frame| out.extend(frame));
-                Format::Adts
+                Container::Adts
             }
             Codec::Mpeg => {
                 out.extend(samples.concat());
-                Format::Mpeg
+                Container::Mp3
             }
             Codec::Opus(ref head) => {
                 if is_new {
@@ -113,7 +98,7 @@ impl StreamWriter {
                     self.opus = None;
                 }
                 self.opus.get_or_insert_with(|| OpusWriter::start(head, self.serial, out)).write(samples, out);
-                Format::Ogg
+                Container::Ogg
             }
             Codec::Flac(info) => {
                 if is_new {
@@ -121,7 +106,7 @@ impl StreamWriter {
                     out.extend(b"fLaC\x80\0\0\x22".iter().chain(&info));
                 }
                 out.extend(samples.concat());
-                Format::Flac
+                Container::Flac
             }
         }
     }

@@ -1,3 +1,4 @@
+use autoradio_media::Container;
 use id3::{Tag, TagLike, Version};
 use proptest::prelude::*;
 use url::Url;
@@ -114,7 +115,7 @@ fn extinf_titles_are_plain_text_or_attributes() {
 fn titles_are_read_from_packed_audio() {
     let tags = [id3_tag(Version::Id3v23, "Björk", "Jóga"), id3_tag(Version::Id3v24, "", "Ð¯")];
     let audio = Demuxer::default().read(&[&tags[0][..], &mp3(1), &tags[1], &mp3(2)].concat(), 0).unwrap();
-    assert_eq!((audio.format, titles(&audio)), (Format::Mpeg, vec![(0, "Björk - Jóga"), (mp3(1).len(), "Я")]));
+    assert_eq!((audio.format, titles(&audio)), (Container::Mp3, vec![(0, "Björk - Jóga"), (mp3(1).len(), "Я")]));
     assert!(audio.data == [mp3(1), mp3(2)].concat());
 }
 
@@ -142,7 +143,7 @@ fn titles_are_read_from_mp4_events() {
         let segment = [&size.to_be_bytes()[..], b"emsg", &fields, &tag].concat();
         assert_eq!(Demuxer::default().read(&segment, 0).unwrap_err(), SegmentError::NoInit);
         let audio = Demuxer::default().read(&[&segment[..], MP4].concat(), 0).unwrap();
-        assert_eq!((audio.format, titles(&audio)), (Format::Adts, vec![(0, "A - B")]));
+        assert_eq!((audio.format, titles(&audio)), (Container::Adts, vec![(0, "A - B")]));
     }
 }
 
