@@ -9,14 +9,6 @@ use super::{super::playlist::join, attributes::attribute};
 /// The maximum number of variants, and separately of audio renditions, that are considered.
 const ENTRIES_MAX: usize = 256;
 
-/// A media playlist that has audio.
-#[derive(Clone, Copy)]
-struct Choice<'a> {
-    uri: &'a str,
-    is_default: bool,
-    language: Option<&'a str>,
-}
-
 /// Returns the URLs to try, the best first. Renditions in other languages than the best one are left out, so that a
 /// failure never switches the language.
 pub(in super::super) fn variants(text: &str, base: &Url) -> Vec<Url> {
@@ -39,16 +31,18 @@ pub(in super::super) fn variants(text: &str, base: &Url) -> Vec<Url> {
 
     let best_of = |group| renditions.iter().find(|it| it.group == group);
     let unused = renditions.iter().filter(|it| variants.iter().all(|(group, _)| *group != it.group));
-    let mut choices: Vec<_> = unused.filter_map(|it| best_of(it.group)?.choice(None)).collect();
-    choices.extend(variants.iter().filter_map(|&(group, uri)| match group.and_then(|_| best_of(group)) {
-        Some(rendition) => rendition.choice(Some(uri)),
-        None => Some(Choice { uri, is_default: false, language: None }),
+    let mut choices: Vec<_> =
+        unused.filter_map(|it| best_of(it.group).copied()).filter(|it| it.uri.is_some()).collect();
+    choices.extend(variants.iter().map(|&(group, uri)| {
+        let rendition = group.and_then(|_| best_of(group)).copied().unwrap_or_default();
+        // A rendition without a URI is part of the variant's own segments.
+        Rendition { uri: rendition.uri.or(Some(uri)), ..rendition }
     }));
     choices.sort_by_key(|choice| !choice.is_default);
     let language = choices.first().and_then(|choice| choice.language);
     choices.retain(|choice| choice.language.zip(language).is_none_or(|(its, best)| its.eq_ignore_ascii_case(best)));
     let mut urls = Vec::new();
-    for url in choices.iter().filter_map(|choice| join(base, choice.uri)) {
+    for url in choices.iter().filter_map(|choice| join(base, choice.uri?)) {
         if !urls.contains(&url) {
             urls.push(url);
         }
@@ -56,7 +50,8 @@ pub(in super::super) fn variants(text: &str, base: &Url) -> Vec<Url> {
     urls
 }
 
-/// An `#EXT-X-MEDIA` tag of type `AUDIO`.
+/// An `#EXT-X-MEDIA` tag of type `AUDIO`. The default stands for a variant that has no such tag.
+#[derive(Clone, Copy, Default)]
 struct Rendition<'a> {
     group: Option<&'a str>,
     uri: Option<&'a str>,
@@ -71,11 +66,6 @@ impl<'a> Rendition<'a> {
         let is_yes = |name| value(name).is_some_and(|it| it.eq_ignore_ascii_case("YES"));
         let (is_default, is_automatic) = (is_yes("DEFAULT"), is_yes("AUTOSELECT"));
         Self { group: value("GROUP-ID"), uri: value("URI"), language: value("LANGUAGE"), is_default, is_automatic }
-    }
-
-    /// A rendition without a URI is part of the variant's own segments.
-    fn choice(&self, variant_uri: Option<&'a str>) -> Option<Choice<'a>> {
-        Some(Choice { uri: self.uri.or(variant_uri)?, is_default: self.is_default, language: self.language })
     }
 }
 
