@@ -4,7 +4,7 @@
 use std::{
     collections::BTreeSet,
     fs, io,
-    path::{Path, PathBuf},
+    path::Path,
     time::{Duration, UNIX_EPOCH},
 };
 
@@ -108,13 +108,12 @@ async fn detect(found: Option<Liquidsoap>) -> TranscoderLoad {
 
 /// Returns the codecs for which liquidsoap produced output.
 async fn probe(liquidsoap: &Liquidsoap, codecs: &[Codec]) -> BTreeSet<String> {
-    let files: Vec<_> =
-        codecs.iter().map(|codec| (codec.name().to_owned(), liquidsoap.dir.join(codec.name()))).collect();
+    let dir = &liquidsoap.dir;
     let tried = async {
-        remove(&files)?;
+        remove_outputs(dir, codecs)?;
         let mut running = liquidsoap.start(&probe_script(codecs)).await?;
         let all = async {
-            while encoded(&files).len() < files.len() {
+            while encoded(dir, codecs).len() < codecs.len() {
                 sleep(CHECK_INTERVAL).await;
             }
         };
@@ -128,8 +127,8 @@ async fn probe(liquidsoap: &Liquidsoap, codecs: &[Codec]) -> BTreeSet<String> {
             tracing::debug!(?codecs, %why, "liquidsoap lacks an encoder for at least one of the probed codecs");
         }
         running.kill().await;
-        let found = encoded(&files);
-        remove(&files)?;
+        let found = encoded(dir, codecs);
+        remove_outputs(dir, codecs)?;
         Ok::<_, io::Error>(found)
     };
     tried.await.unwrap_or_else(|error| {
@@ -138,13 +137,13 @@ async fn probe(liquidsoap: &Liquidsoap, codecs: &[Codec]) -> BTreeSet<String> {
     })
 }
 
-fn encoded(files: &[(String, PathBuf)]) -> BTreeSet<String> {
-    let has_output = |path: &PathBuf| fs::metadata(path).is_ok_and(|file| file.len() > 0);
-    files.iter().filter(|(_, path)| has_output(path)).map(|(codec, _)| codec.clone()).collect()
+fn encoded(dir: &Path, codecs: &[Codec]) -> BTreeSet<String> {
+    let has_output = |name: &&str| fs::metadata(dir.join(name)).is_ok_and(|file| file.len() > 0);
+    codecs.iter().map(|codec| codec.name()).filter(has_output).map(str::to_owned).collect()
 }
 
-fn remove(files: &[(String, PathBuf)]) -> io::Result<()> {
-    files.iter().try_for_each(|(_, path)| match fs::remove_file(path) {
+fn remove_outputs(dir: &Path, codecs: &[Codec]) -> io::Result<()> {
+    codecs.iter().try_for_each(|codec| match fs::remove_file(dir.join(codec.name())) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         other => other,
     })

@@ -27,10 +27,10 @@ const SOURCE_GONE_MAX: Duration = Duration::from_secs(60);
 
 /// The state that a job's task shares with the reconciler.
 pub(super) struct Outputs {
-    source: MountName,
+    pub(super) source: MountName,
     all: BTreeMap<MountName, Output>,
     /// Ends the job, and retires all its outputs.
-    stop: CancellationToken,
+    pub(super) stop: CancellationToken,
 }
 
 struct Output {
@@ -49,14 +49,6 @@ impl Outputs {
         };
         let all = job.outputs.iter().map(|(name, settings)| (name.clone(), output(settings))).collect();
         Self { source: job.source.clone(), all, stop }
-    }
-
-    pub(super) fn stop(&self) -> &CancellationToken {
-        &self.stop
-    }
-
-    pub(super) fn source(&self) -> &MountName {
-        &self.source
     }
 
     fn active(&self) -> impl Iterator<Item = (&MountName, &Output)> {

@@ -29,7 +29,7 @@ const OUTPUT_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) async fn run(ctx: &Context, outputs: &Outputs) -> Result<(), String> {
     let (mut backoff, mut failures) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), 0);
     loop {
-        outputs.stop().run_until_cancelled(wait_for_audio(ctx, outputs)).await;
+        outputs.stop.run_until_cancelled(wait_for_audio(ctx, outputs)).await;
         let began = Instant::now();
         let Some(why) = run_once(ctx, outputs).await else { return Ok(()) };
         if lacks_audio(ctx, outputs) {
@@ -45,15 +45,15 @@ pub(super) async fn run(ctx: &Context, outputs: &Outputs) -> Result<(), String> 
             return Err(why);
         }
         let wait = backoff.next_delay();
-        tracing::warn!(source = %outputs.source(), %why, wait_ms = wait.as_millis(), "the transcoder exited; restarting it");
-        if outputs.stop().run_until_cancelled(sleep(wait)).await.is_none() {
+        tracing::warn!(source = %outputs.source, %why, wait_ms = wait.as_millis(), "the transcoder exited; restarting it");
+        if outputs.stop.run_until_cancelled(sleep(wait)).await.is_none() {
             return Ok(());
         }
     }
 }
 
 fn lacks_audio(ctx: &Context, outputs: &Outputs) -> bool {
-    ctx.view.now().codec(outputs.source()).is_some_and(is_video_only)
+    ctx.view.now().codec(&outputs.source).is_some_and(is_video_only)
 }
 
 /// Shows a problem for as long as the source is video without audio.
@@ -62,10 +62,10 @@ async fn wait_for_audio(ctx: &Context, outputs: &Outputs) {
         return;
     }
     let _problem = ctx.problems.raise(
-        Scope::Mount(outputs.source().clone()),
+        Scope::Mount(outputs.source.clone()),
         &format!(
             "cannot transcode {}: its source sends video without audio; add an audio track in the encoder",
-            outputs.source()
+            outputs.source
         ),
     );
     while lacks_audio(ctx, outputs) {
@@ -75,7 +75,7 @@ async fn wait_for_audio(ctx: &Context, outputs: &Outputs) {
 
 /// Runs liquidsoap once. Returns why it failed, or `None` if the job was stopped.
 async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
-    let (job, stop) = (outputs.job(), outputs.stop());
+    let (job, stop) = (outputs.job(), &outputs.stop);
     if stop.is_cancelled() {
         return None;
     }
@@ -87,8 +87,8 @@ async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
         Ok(password) => password,
         Err(error) => return Some(format!("needs a password, which could not be generated: {error}")),
     };
-    let registration = ctx.transcoders.register(password, job.source.clone(), outputs.tokens());
-    let endpoint = Endpoint { address: reachable(*endpoint), password: registration.password().reveal() };
+    let registration = ctx.transcoders.register(password.clone(), job.source.clone(), outputs.tokens());
+    let endpoint = Endpoint { address: reachable(*endpoint), password: password.reveal() };
     let mut running = match liquidsoap.start(&script(&endpoint, &job)).await {
         Ok(running) => running,
         Err(error) => return Some(format!("failed to start: {error}")),

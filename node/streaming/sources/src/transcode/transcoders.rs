@@ -135,11 +135,6 @@ impl Registration {
     pub fn sending(&self) -> u32 {
         self.transcoder.sending.load(Ordering::Relaxed)
     }
-
-    /// The password that the transcoder logs in with.
-    pub fn password(&self) -> &Password {
-        &self.transcoder.password
-    }
 }
 
 impl Drop for Registration {
