@@ -8,6 +8,7 @@ use std::{
     },
 };
 
+use autoradio_http_client::Connection;
 use autoradio_icy::{
     response::ResponseHead,
     sender_messages::{Address, OUTSIDE_SLOT, Report, Request, SenderOptions, login_check},
@@ -21,7 +22,7 @@ use tokio::{
 use crate::{
     Options, SendError,
     http::{connect, is_node, request},
-    link::{Connection, Link},
+    link::Link,
     paced_input::StreamInfo,
     probe::{ProbeResult, Probes, until_dead},
     timeouts::RoundTrip,

@@ -2,7 +2,7 @@
 
 use std::{io, time::Duration};
 
-use autoradio_http_client::tls;
+use autoradio_http_client::{Connection, tls};
 use autoradio_icy::{
     response::{ResponseHead, ResponseHeadResult, parse_response},
     sender_messages::Address,
@@ -14,7 +14,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::{Options, link::Connection};
+use crate::Options;
 
 /// Returns the connection, and how long its TCP handshake took.
 pub(crate) async fn connect(options: &Options, node: &Address) -> io::Result<(Box<dyn Connection>, Duration)> {

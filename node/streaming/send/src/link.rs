@@ -2,11 +2,12 @@
 
 use std::{io, time::Duration};
 
+use autoradio_http_client::Connection;
 use autoradio_icy::sender_messages::{Address, REPORT_BYTES_MAX, Report};
 use autoradio_media::{Backlog, NumberedItem, StreamItem};
 use bytes::BytesMut;
 use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf},
+    io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf},
     time::Instant,
 };
 
@@ -16,10 +17,6 @@ use crate::timeouts::RoundTrip;
 const STALL_WINDOW: Duration = Duration::from_secs(2);
 /// How many bytes are encoded in advance and buffered until the socket accepts them.
 const OUT_BYTES: usize = 64 * 1024;
-
-/// A TCP or TLS stream.
-pub(crate) trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
 /// A connection to a node that has accepted the sender.
 pub(crate) struct Link {

@@ -2,6 +2,7 @@
 
 use std::{io, sync::Arc, time::Duration};
 
+use autoradio_http_client::Connection;
 use autoradio_icy::sender_messages::Address;
 use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -9,7 +10,6 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::{
     Options,
     http::{connect, is_node, request},
-    link::Connection,
     timeouts::RoundTrip,
 };
 
