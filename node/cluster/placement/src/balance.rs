@@ -187,13 +187,6 @@ pub fn explain(view: &ClusterView, policy: &LbPolicy, mount: &MountName) -> Vec<
     ratings.collect()
 }
 
-/// The URL at which a node serves a mount. The host is the node's name in the domain, or else its first address (IPv4
-/// preferred). `None` if the node has neither.
-#[must_use]
-pub fn listen_url(member: &Member, domain: &str, mount: &MountName) -> Option<String> {
-    url_at(member, domain, member.public.http_port, mount)
-}
-
 /// The cluster's base URL. It uses the first member's HTTP port, so that every node announces the same URL.
 #[must_use]
 pub fn cluster_url(view: &ClusterView) -> Option<String> {
@@ -204,18 +197,14 @@ pub fn cluster_url(view: &ClusterView) -> Option<String> {
     })
 }
 
-/// The scheme, host and port of a node's [`listen_url`], without the path.
-#[must_use]
-pub fn base_url(member: &Member, domain: &str) -> Option<String> {
-    base_url_at(member, domain, member.public.http_port)
-}
-
-/// The URL at which a node serves a mount on the given port. The host is chosen as in [`listen_url`].
+/// The URL at which a node serves a mount on the given port. The host is the node's name in the domain, or else its
+/// first address (IPv4 preferred). `None` if the node has neither.
 pub fn url_at(member: &Member, domain: &str, port: u16, mount: &MountName) -> Option<String> {
-    Some(base_url_at(member, domain, port)? + &url_path(mount))
+    Some(base_url(member, domain, port)? + &url_path(mount))
 }
 
-fn base_url_at(member: &Member, domain: &str, port: u16) -> Option<String> {
+/// The scheme, host and port of [`url_at`], without the path.
+pub(crate) fn base_url(member: &Member, domain: &str, port: u16) -> Option<String> {
     let ips = || member.public.ips.iter();
     let host = node_host(member, domain).or_else(|| {
         let ip = ips().find(|ip| ip.is_ipv4()).or_else(|| ips().next())?;

@@ -113,7 +113,7 @@ pub fn base_url_for(view: &ClusterView, member: &Member, is_secure: bool, extra_
     let base = if is_secure {
         Some(load?.https.url.clone()).filter(|base| !base.is_empty())?
     } else {
-        base_url(member, &view.settings.domain)?
+        base_url(member, &view.settings.domain, member.public.http_port)?
     };
     let Some(port) = extra_port.filter(|port| load.is_some_and(|load| load.extra_ports.contains(port))) else {
         return Some(base);

@@ -142,11 +142,6 @@ impl Tree {
         self.members.iter().position(|member| member.node == node)
     }
 
-    /// The origin and the nodes that copy the mount.
-    pub fn nodes(&self) -> impl Iterator<Item = NodeId> {
-        self.members.iter().map(|member| member.node)
-    }
-
     /// The node that `node` copies from. `None` for the origin, and for a node that is not in the tree.
     #[must_use]
     pub fn parent(&self, node: NodeId) -> Option<NodeId> {

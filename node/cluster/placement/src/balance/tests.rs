@@ -106,7 +106,10 @@ fn full_and_dead_nodes() {
 #[test]
 fn listen_url_prefers_name_then_ipv4() {
     let mut cluster = Example::nodes(1);
-    let url = |cluster: &mut Example, domain: &str| listen_url(cluster.member(1), domain, &name("/a+b/ü.ogg"));
+    let url = |cluster: &mut Example, domain: &str| {
+        let member = cluster.member(1);
+        url_at(member, domain, member.public.http_port, &name("/a+b/ü.ogg"))
+    };
     assert_eq!(url(&mut cluster, "radio.test").as_deref(), Some("http://host1.radio.test/a+b/%C3%BC.ogg"));
     cluster.member(1).public.http_port = 8080;
     assert_eq!(url(&mut cluster, "").as_deref(), Some("http://192.0.2.1:8080/a+b/%C3%BC.ogg"));

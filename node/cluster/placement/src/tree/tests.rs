@@ -23,7 +23,7 @@ fn tree(it: &Example) -> Tree {
 fn fifty_nodes_get_a_flat_tree_with_few_children_each() {
     let it = cluster(50, |a, b| ((a * b) % 9) as u32);
     let tree = tree(&it);
-    assert_eq!(tree.nodes().count(), 50);
+    assert_eq!(tree.members.len(), 50);
     assert!((1..=50).all(|node| tree.children(node).len() <= CHILDREN_MAX));
     assert!((2..=50).all(|node| (1..=3).contains(&tree.depth(node))));
     let followers = FollowerPool::of(&it.view).followers(&name("/live"), 1);
