@@ -2,7 +2,11 @@
 
 use autoradio_machine::{Member, NodeId};
 
-use crate::{ClusterView, Load, bandwidth::used_bytes_per_s, own_address::is_behind_nat};
+use crate::{
+    ClusterView, Load,
+    bandwidth::{Limit, used_bytes_per_s},
+    own_address::is_behind_nat,
+};
 
 /// A node counts as dead after this long without a report. Reports are sent every second, so two may be lost. The value
 /// is for a LAN; other links add [`crate::link::Link::grace_ms`].
@@ -65,10 +69,10 @@ pub fn eligibility(view: &ClusterView, node: NodeId) -> Result<(), IneligibleRea
     if is_behind_nat(view, member) {
         return Err(IneligibleReason::BehindNat);
     }
-    if clients_percent(member, &report.load) >= FULL_PERCENT {
+    if is_full(report.load.listeners.into(), member.public.max_clients.into()) {
         return Err(IneligibleReason::ClientsFull);
     }
-    if bandwidth_percent(member, &report.load) >= FULL_PERCENT {
+    if is_full(used_bytes_per_s(&report.load), Limit::of(member, &report.load).bytes_per_s().unwrap_or(0)) {
         return Err(IneligibleReason::BandwidthFull);
     }
     Ok(())
@@ -109,20 +113,9 @@ pub fn has_fresh_report(view: &ClusterView, node: NodeId) -> bool {
     view.loads.get(&node).is_some_and(|report| report.is_within(FRESH_REPORT_TIMEOUT_MS, view.me))
 }
 
-/// A node's listeners as a percentage of `--max-clients`; 0 if there is no limit.
-#[must_use]
-pub fn clients_percent(member: &Member, load: &Load) -> u64 {
-    percent(u64::from(load.listeners), u64::from(member.public.max_clients))
-}
-
-/// A node's bandwidth use as a percentage of `--bwlimit`; 0 if the limit is unknown.
-#[must_use]
-pub fn bandwidth_percent(member: &Member, load: &Load) -> u64 {
-    percent(used_bytes_per_s(load).saturating_mul(8), u64::from(member.public.bwlimit_mbit_per_s) * 1_000_000)
-}
-
-fn percent(part: u64, whole: u64) -> u64 {
-    part.saturating_mul(100).checked_div(whole).unwrap_or(0)
+/// Whether `used` has reached [`FULL_PERCENT`] of `limit`. A limit of 0 means that there is none.
+fn is_full(used: u64, limit: u64) -> bool {
+    used.saturating_mul(100).checked_div(limit).is_some_and(|percent| percent >= FULL_PERCENT)
 }
 
 /// The members to send listeners to, in id order. Only members that `wanted` accepts are considered.
