@@ -5,7 +5,7 @@ use std::time::Duration;
 use autoradio_machine::NodeId;
 use autoradio_text::duration;
 
-use crate::{ClusterView, eligibility::is_alive, running_time::RunningTime};
+use crate::{ClusterView, eligibility::alive_report, running_time::RunningTime};
 
 /// Two clocks count as agreeing if they differ by at most this much. Certificates tolerate this skew, because they are
 /// backdated by one day.
@@ -41,7 +41,7 @@ pub fn offset_ms(own_ms: u64, others_ms: &[u64]) -> i64 {
 /// The estimated current reading of a node's clock; `None` if the node is unreachable or does not report its clock.
 #[must_use]
 pub fn reading_ms(view: &ClusterView, node: NodeId) -> Option<u64> {
-    let report = view.loads.get(&node).filter(|_| is_alive(view, node))?;
+    let report = alive_report(view, node)?;
     (report.load.clock_ms > 0).then(|| report.load.clock_ms.saturating_add(report.age_ms))
 }
 

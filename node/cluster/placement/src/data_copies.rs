@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterView, eligibility::is_alive, history::HistoryRole};
+use crate::{ClusterView, eligibility::alive_report, history::HistoryRole};
 
 /// The number of nodes that keep each file.
 pub const FILE_COPIES: usize = 2;
@@ -47,7 +47,7 @@ pub struct DataCopies {
 #[must_use]
 pub fn data_copies(view: &ClusterView) -> Vec<DataCopies> {
     let members = &view.catalog.members;
-    let loads = || members.keys().filter(|id| is_alive(view, **id)).filter_map(|id| Some(&view.loads.get(id)?.load));
+    let loads = || members.keys().filter_map(|id| Some(&alive_report(view, *id)?.load));
     let mut reports = BTreeMap::<&String, Vec<FileCopies>>::new();
     loads().flat_map(|load| &load.files).for_each(|(name, files)| reports.entry(name).or_default().push(*files));
     let wanted = FILE_COPIES.min(members.len());

@@ -3,7 +3,7 @@
 use autoradio_machine::{Member, NodeId};
 
 use crate::{
-    ClusterView, Load,
+    ClusterView, Load, LoadReport,
     bandwidth::{Limit, used_bytes_per_s},
     own_address::is_behind_nat,
 };
@@ -87,12 +87,18 @@ pub fn is_in_service(view: &ClusterView, node: NodeId) -> bool {
 /// Whether the node has reported recently, eligible or not.
 #[must_use]
 pub fn is_alive(view: &ClusterView, node: NodeId) -> bool {
-    view.loads.get(&node).is_some_and(|report| report.is_within(LIVENESS_TIMEOUT_MS, view.me))
+    alive_report(view, node).is_some()
+}
+
+/// The node's last report, if the node is alive.
+pub(crate) fn alive_report(view: &ClusterView, node: NodeId) -> Option<&LoadReport> {
+    view.loads.get(&node).filter(|report| report.is_within(LIVENESS_TIMEOUT_MS, view.me))
 }
 
 /// The load of each node that is alive, in id order.
 pub(crate) fn alive_loads(view: &ClusterView) -> impl Iterator<Item = (NodeId, &Load)> {
-    view.loads.iter().filter(|(node, _)| is_alive(view, **node)).map(|(node, report)| (*node, &*report.load))
+    let alive = view.loads.iter().filter(|(_, report)| report.is_within(LIVENESS_TIMEOUT_MS, view.me));
+    alive.map(|(node, report)| (*node, &*report.load))
 }
 
 /// Whether the node is alive, and this node can open connections to it. Audio travels only on such connections.

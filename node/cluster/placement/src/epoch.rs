@@ -62,7 +62,7 @@ pub fn later(epoch: u64, seconds: u64) -> u64 {
 #[must_use]
 pub fn highest(view: &ClusterView, mount: &MountName) -> u64 {
     let catalog = &view.catalog;
-    let logs = view.loads.values().filter_map(|report| Some(report.load.mounts.get(mount)?.epoch));
+    let logs = view.logs(mount).map(|(_, log)| log.epoch);
     let claims = view.loads.values().filter_map(|report| Some(report.load.claims.get(mount)?.highest()));
     let stored = catalog.origins.get(mount).map(|claim| claim.epoch);
     let kicked = catalog.mounts.get(mount).map(|mount| mount.kicked_epoch);

@@ -68,8 +68,7 @@ pub fn rank(view: &ClusterView, mount: &MountName, node: NodeId) -> impl Ord + u
 /// that holds the claim, other nodes may still receive its frames and forward them.
 #[must_use]
 pub fn is_received(view: &ClusterView, mount: &MountName, epoch: u64) -> bool {
-    let mut logs = view.loads.iter().filter(|(node, _)| can_supply(view, **node));
-    logs.any(|(_, report)| report.load.mounts.get(mount).is_some_and(|log| log.live && log.epoch >= epoch))
+    view.logs(mount).any(|(node, log)| log.live && log.epoch >= epoch && can_supply(view, node))
 }
 
 /// Whether another node holds this claim and may have died: it cannot be reached, or its report is late or no longer
@@ -101,8 +100,8 @@ pub fn is_programme(claim: &Claim) -> bool {
 pub fn has_audio_for(view: &ClusterView, catalog: &Catalog, other: &MountName, mount: &MountName) -> bool {
     let Some(claim) = catalog.origins.get(other).filter(|claim| is_programme(claim)) else { return false };
     // The last report of a node that has just died still says that it has audio.
-    let mut logs = view.loads.iter().filter(|(node, _)| has_fresh_report(view, **node) && can_supply(view, **node));
-    logs.any(|(_, report)| report.load.mounts.get(other).is_some_and(|log| log.live && log.epoch >= claim.epoch))
+    let is_trusted = |node| has_fresh_report(view, node) && can_supply(view, node);
+    view.logs(other).any(|(node, log)| log.live && log.epoch >= claim.epoch && is_trusted(node))
         && !(claim.origin.is_fallback() && may_lead_to(catalog, other, mount))
         && catalog.permit_audio(AudioCaller::Fallback(mount), Audio::Live(other)).is_ok()
 }

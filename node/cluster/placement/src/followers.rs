@@ -129,8 +129,7 @@ pub fn upstreams(view: &ClusterView, mount: &MountName, me: NodeId) -> Vec<NodeI
 /// not delay players. An overdue segment also ignores nodes in an earlier epoch, which may be unable to copy this log.
 #[must_use]
 pub fn is_replicated(view: &ClusterView, mount: &MountName, upto: (u64, u64), is_overdue: bool) -> bool {
-    let others = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(view, **id));
-    let logs = others.filter_map(|(id, report)| report.load.mounts.get(mount).map(|log| (*id, log)));
+    let logs = view.logs(mount).filter(|(id, _)| *id != view.me && is_alive(view, *id));
     let (mut has_copy, mut is_being_copied, mut is_awaited) = (false, false, false);
     for (node, log) in logs {
         let has = log.position() >= upto;

@@ -9,7 +9,7 @@ use serde::Serialize;
 use crate::{
     ClusterView, clocks,
     data_copies::{DataCopies, data_copies, nodes_to_spare},
-    eligibility::{IneligibleReason, eligibility, is_alive},
+    eligibility::{IneligibleReason, alive_report, eligibility},
     host::node_host,
     isolation,
     label::{members_by_name, node_label, node_labels},
@@ -90,7 +90,7 @@ pub fn health(view: &ClusterView) -> Health {
     // List configuration mistakes without marking the cluster as degraded, because a node ignores the invalid lines and
     // keeps running.
     for id in members_by_name(view) {
-        let Some(report) = view.loads.get(id).filter(|_| is_alive(view, *id)) else { continue };
+        let Some(report) = alive_report(view, *id) else { continue };
         let name = node_label(view, *id);
         let mistakes = report.load.config_mistakes.iter();
         health.problems.extend(mistakes.map(|mistake| redact::urls_in(&format!("{name}: {mistake}."))));
@@ -207,7 +207,7 @@ fn node_problems(view: &ClusterView, id: NodeId, problems: &mut Vec<String>) {
         })),
         Err(IneligibleReason::Drained | IneligibleReason::Unknown) | Ok(()) => {}
     }
-    let Some(report) = view.loads.get(&id).filter(|_| is_alive(view, id)) else { return };
+    let Some(report) = alive_report(view, id) else { return };
     if report.load.disk_full {
         problems.push(format!(
             "{name}'s disk is full: the node refuses changes until its data folder has free space. Its streams continue."

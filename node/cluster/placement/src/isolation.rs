@@ -10,7 +10,7 @@ use autoradio_machine::{Catalog, Fallback, MountName, NodeId};
 
 use crate::{
     ClusterView,
-    eligibility::{eligibility, is_alive},
+    eligibility::{alive_loads, eligibility, is_alive},
     fallback::{START_TIME, delay, has_waiting_source, is_received},
     senders::may_be_cut_off,
 };
@@ -93,9 +93,9 @@ pub fn fails_health_check(view: &ClusterView) -> bool {
 /// The other reachable nodes that receive a mount's audio, eligible ones first.
 #[must_use]
 pub fn nodes_with_audio(view: &ClusterView, mount: &MountName) -> Vec<NodeId> {
-    let others = view.loads.iter().filter(|(id, peer)| **id != view.me && peer.load.ready && is_alive(view, **id));
-    let with_audio = others.filter(|(_, peer)| peer.load.mounts.get(mount).is_some_and(|log| log.live));
-    let mut nodes: Vec<NodeId> = with_audio.map(|(id, _)| *id).collect();
+    let others = alive_loads(view).filter(|(id, load)| *id != view.me && load.ready);
+    let with_audio = others.filter(|(_, load)| load.mounts.get(mount).is_some_and(|log| log.live));
+    let mut nodes: Vec<NodeId> = with_audio.map(|(id, _)| id).collect();
     nodes.sort_by_key(|id| eligibility(view, *id).is_err());
     nodes
 }

@@ -18,8 +18,8 @@ const LATE_CHECKS_MAX: u32 = 60;
 
 /// The end of the mount's log that each other reachable node has reported.
 pub fn reported_ends(view: &ClusterView, mount: &MountName) -> impl Iterator<Item = (NodeId, LogPosition)> {
-    let others = view.loads.iter().filter(|(id, _)| **id != view.me && can_supply(view, **id));
-    others.filter_map(|(id, report)| Some((*id, report.load.mounts.get(mount)?.position())))
+    let others = view.logs(mount).filter(|(id, _)| *id != view.me && can_supply(view, *id));
+    others.map(|(id, log)| (id, log.position()))
 }
 
 /// The reachable node that reported the newest frame of the mount, excluding this node and `except`.

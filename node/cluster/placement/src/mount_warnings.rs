@@ -7,7 +7,7 @@ use autoradio_text::{redact, shell};
 
 use crate::{
     ClusterView,
-    eligibility::is_alive,
+    eligibility::alive_report,
     label::{members_by_name, node_label},
     transcode,
 };
@@ -39,8 +39,8 @@ pub struct MountWarning {
 #[must_use]
 pub fn all(view: &ClusterView) -> Vec<MountWarning> {
     let mut warnings = Vec::new();
-    for &id in members_by_name(view).filter(|id| is_alive(view, **id)) {
-        let Some(report) = view.loads.get(&id) else { continue };
+    for &id in members_by_name(view) {
+        let Some(report) = alive_report(view, id) else { continue };
         let load = &report.load;
         let current = load.mount_warnings.iter().map(|(mount, text)| (Some(mount.clone()), text));
         let earlier = load.problems.iter().filter(|text| concerns_a_mount(text));

@@ -7,7 +7,7 @@ use crate::{
     ClusterView,
     clocks::{SKEW_MAX_MS, SKEW_WARNING_MS, agreed_ms},
     deadline::REVIEW_INTERVAL,
-    eligibility::{LIVENESS_TIMEOUT_MS, is_alive},
+    eligibility::{LIVENESS_TIMEOUT_MS, alive_report},
 };
 
 /// A node keeps its own time if the time that it follows is this close. The difference is then mostly the report's delay.
@@ -37,7 +37,7 @@ impl RunningTime {
     /// The current time of a node; `None` if the node is unreachable or runs an earlier release.
     #[must_use]
     pub fn of(view: &ClusterView, node: NodeId) -> Option<Self> {
-        let report = view.loads.get(&node).filter(|_| is_alive(view, node))?;
+        let report = alive_report(view, node)?;
         let time = report.load.cluster_time?;
         let [now_ms, age_ms] = [time.now_ms, time.age_ms].map(|ms| ms.saturating_add(report.age_ms));
         Some(Self { now_ms, age_ms, ..time })

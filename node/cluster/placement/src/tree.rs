@@ -9,7 +9,7 @@ use autoradio_machine::{MountName, NodeId};
 
 use crate::{
     ClusterView, Load,
-    eligibility::is_alive,
+    eligibility::alive_loads,
     followers::FollowerPool,
     link::NOISE_MS,
     seeded_hash::{hash, mix},
@@ -66,9 +66,7 @@ impl<'a> Topology<'a> {
     /// Computes the topology of a view.
     #[must_use]
     pub fn of(view: &'a ClusterView) -> Self {
-        let is_living = |id: &NodeId| view.catalog.members.contains_key(id) && is_alive(view, *id);
-        let nodes: Vec<_> =
-            view.loads.iter().filter(|(id, _)| is_living(id)).map(|(id, it)| (*id, &*it.load)).collect();
+        let nodes: Vec<_> = alive_loads(view).filter(|(id, _)| view.catalog.members.contains_key(id)).collect();
         let distance = |(a, at_a): &(NodeId, &Load), (b, at_b): &(NodeId, &Load)| {
             if at_a.unreached.contains_key(b) {
                 return UNREACHABLE;

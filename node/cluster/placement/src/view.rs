@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     claims::ClaimReports,
+    eligibility::alive_loads,
     history::HistoryLoad,
     https::HttpsLoad,
     lag::LogPosition,
@@ -55,19 +56,22 @@ impl ClusterView {
         self.loads.get(&node)?.load.mounts.get(mount)
     }
 
+    /// Each node's log of a mount, as of that node's last report, in id order. Includes unreachable nodes.
+    pub(crate) fn logs(&self, mount: &MountName) -> impl Iterator<Item = (NodeId, &MountLoad)> {
+        self.loads.iter().filter_map(|(node, report)| Some((*node, report.load.mounts.get(mount)?)))
+    }
+
     /// The description of a mount's format, from the newest log that has one.
     #[must_use]
     pub fn codec(&self, mount: &MountName) -> Option<&str> {
-        let logs = self.loads.values().filter_map(|report| report.load.mounts.get(mount));
+        let logs = self.logs(mount).map(|(_, log)| log);
         logs.filter(|log| !log.codec.is_empty()).max_by_key(|log| log.position()).map(|log| log.codec.as_str())
     }
 
     /// Why the mount's last source was refused, if that happened recently.
     #[must_use]
     pub fn refused(&self, mount: &MountName) -> Option<&String> {
-        self.loads
-            .iter()
-            .find_map(|(id, report)| report.load.refused.get(mount).filter(|_| crate::eligibility::is_alive(self, *id)))
+        alive_loads(self).find_map(|(_, load)| load.refused.get(mount))
     }
 
     /// Whether the source that holds the mount's claim has been silent or frozen for longer than the mount allows.

@@ -5,7 +5,7 @@ use autoradio_machine::NodeId;
 use super::{Link, reported};
 use crate::{
     ClusterView,
-    eligibility::{alive_loads, is_alive},
+    eligibility::{alive_loads, alive_report},
 };
 
 /// A node as this node sees it.
@@ -23,7 +23,7 @@ pub struct PeerStatus {
 /// The status of `node`; `None` if it is unreachable.
 #[must_use]
 pub fn peer_status(view: &ClusterView, node: NodeId) -> Option<PeerStatus> {
-    let load = &view.loads.get(&node).filter(|_| is_alive(view, node))?.load;
+    let load = &alive_report(view, node)?.load;
     let (outbound, inbound) = (reported(view, view.me, node), reported(view, node, view.me));
     let loss_ppm = [outbound, inbound].iter().flatten().map(|link| link.loss_ppm).max().unwrap_or(0);
     let newest = alive_loads(view).map(|(_, load)| load.applied_index).max().unwrap_or(0);

@@ -15,7 +15,7 @@ use super::TranscoderLoad;
 use crate::{
     ClusterView,
     deadline::RESPONSE_TIME,
-    eligibility::{IneligibleReason, eligibility, is_alive},
+    eligibility::{IneligibleReason, alive_report, eligibility},
     seeded_hash::{hash, mix},
     takeover::{Decision, HolderResponse, response_timeout_ms, take_over},
     task_assignment::turn,
@@ -65,10 +65,8 @@ pub fn vacancies(
     is_isolated: impl Fn(&MountName) -> bool,
 ) -> Vec<Vacancy> {
     let catalog = &view.catalog;
-    let is_live = |source: &MountName| {
-        let logs = view.loads.values().filter_map(|report| report.load.mounts.get(source));
-        catalog.mounts.contains_key(source) && logs.into_iter().any(|log| log.live)
-    };
+    let is_live =
+        |source: &MountName| catalog.mounts.contains_key(source) && view.logs(source).any(|(_, log)| log.live);
     let mut found: BTreeMap<(&MountName, Option<&MountName>), Vacancy> = BTreeMap::new();
     for (name, mount) in catalog.mounts.iter() {
         let has_input =
@@ -128,9 +126,7 @@ fn can_encode(load: &TranscoderLoad, job: &Job) -> bool {
 #[must_use]
 pub fn claim_delay(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
     let job = &vacancy.job;
-    let is_capable = |node: NodeId| {
-        is_alive(view, node) && view.loads.get(&node).is_some_and(|report| can_encode(&report.load.transcoder, job))
-    };
+    let is_capable = |node| alive_report(view, node).is_some_and(|report| can_encode(&report.load.transcoder, job));
     if !is_capable(view.me) || !view.catalog.members.contains_key(&view.me) {
         return None;
     }
