@@ -81,19 +81,16 @@ pub fn problems(view: &ClusterView) -> Vec<String> {
              radioctl dns add {host} A ADDRESS."
         ));
     }
-    let conflicts = view.catalog.dns_records.iter().flat_map(|(name, records)| {
-        records
-            .iter()
-            .filter_map(|record| Some((name.as_str(), record, own.conflict(name, &record.data)?)))
-            .collect::<Vec<_>>()
-    });
-    let mut reported = BTreeSet::new();
-    for (name, record, conflict) in conflicts {
-        let (full, kind) = (dns::absolute(name, domain), record.data.kind());
-        if reported.insert((name, kind.to_string())) {
-            problems.push(format!(
-                "The {kind} record of {full} is not served: {conflict}. Delete it with: radioctl dns delete '{name}' {kind}."
-            ));
+    for (name, records) in &view.catalog.dns_records {
+        let mut reported = BTreeSet::new();
+        for record in records.iter() {
+            let Some(conflict) = own.conflict(name, &record.data) else { continue };
+            let (full, kind) = (dns::absolute(name, domain), record.data.kind());
+            if reported.insert(kind.to_string()) {
+                problems.push(format!(
+                    "The {kind} record of {full} is not served: {conflict}. Delete it with: radioctl dns delete '{name}' {kind}."
+                ));
+            }
         }
     }
     let caa = view.catalog.dns_records.get(APEX).and_then(|records| own.caa_conflict(records));
