@@ -1,6 +1,6 @@
 //! Parses AAC in ADTS framing.
 
-use crate::sync::{Codec, FrameScanner, Header, HeaderMatch, channels_name};
+use crate::sync::{Codec, FrameScanner, Header, channels_name};
 
 #[cfg(test)]
 mod tests;
@@ -20,15 +20,12 @@ pub(crate) const CHANNELS: [u8; 8] = [0, 1, 2, 3, 4, 5, 6, 8];
 pub(crate) struct Adts;
 
 impl Codec for Adts {
-    fn header(bytes: &[u8]) -> HeaderMatch {
-        if let Some(header) = bytes.first_chunk::<HEADER_BYTES>() {
-            return parse(*header).map_or(HeaderMatch::Nothing, HeaderMatch::Header);
-        }
-        match bytes {
-            [] | [0xff] => HeaderMatch::NeedMore,
-            [0xff, second, ..] if second & 0xf6 == 0xf0 => HeaderMatch::NeedMore,
-            _ => HeaderMatch::Nothing,
-        }
+    fn header(bytes: &[u8]) -> Option<Header> {
+        parse(*bytes.first_chunk()?)
+    }
+
+    fn is_partial_header(bytes: &[u8]) -> bool {
+        bytes.len() < HEADER_BYTES && matches!(bytes, [] | [0xff] | [0xff, 0xf0 | 0xf1 | 0xf8 | 0xf9, ..])
     }
 }
 

@@ -9,7 +9,7 @@ use crate::{
     adts::Adts,
     mp3::MpegAudio,
     ogg::{self, Codec},
-    sync::{Codec as _, Header, HeaderMatch},
+    sync::{Codec as _, Header},
     track::Packet,
     webm::{
         cluster,
@@ -106,10 +106,7 @@ impl Demuxer {
 
 /// Parses the header of the MP3 or AAC frame at the start of `frames`.
 pub(crate) fn frame_header(container: Container, frames: &[u8]) -> Option<Header> {
-    match if container == Container::Adts { Adts::header(frames) } else { MpegAudio::header(frames) } {
-        HeaderMatch::Header(header) => Some(header),
-        _ => None,
-    }
+    if container == Container::Adts { Adts::header(frames) } else { MpegAudio::header(frames) }
 }
 
 impl Track {

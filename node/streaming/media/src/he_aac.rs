@@ -1,10 +1,7 @@
 //! Recognizes HE-AAC in ADTS. Its headers describe only the AAC-LC core, at half the sample rate. The data for spectral
 //! band replication (SBR) is in a fill element near the end of each frame (ISO 14496-3 §4.4.2.7).
 
-use crate::{
-    adts::Adts,
-    sync::{Codec, HeaderMatch},
-};
+use crate::{adts::Adts, sync::Codec};
 
 /// How many frames are examined. One frame is not enough, because about one AAC-LC frame in fifty looks like HE-AAC by
 /// chance.
@@ -26,7 +23,7 @@ const ELEMENTS_MAX: usize = 3;
 pub(crate) fn is_he_aac(mut frames: &[u8]) -> bool {
     let (mut count, mut with_sbr) = (0, 0);
     while count < FRAMES
-        && let HeaderMatch::Header(header) = Adts::header(frames)
+        && let Some(header) = Adts::header(frames)
         && header.rate_hz <= CORE_RATE_HZ_MAX
         && let Some((frame, rest)) = frames.split_at_checked(header.len)
     {

@@ -1,6 +1,6 @@
 //! MPEG audio: layers I to III of MPEG 1, 2 and 2.5.
 
-use crate::sync::{Codec, FrameScanner, Header, HeaderMatch, channels_name};
+use crate::sync::{Codec, FrameScanner, Header, channels_name};
 
 #[cfg(test)]
 mod tests;
@@ -26,15 +26,12 @@ const KEY_MASK: u32 = 0x001e_0c00;
 pub(crate) struct MpegAudio;
 
 impl Codec for MpegAudio {
-    fn header(bytes: &[u8]) -> HeaderMatch {
-        if let Some(header) = bytes.first_chunk::<HEADER_BYTES>() {
-            return parse(u32::from_be_bytes(*header)).map_or(HeaderMatch::Nothing, HeaderMatch::Header);
-        }
-        match bytes {
-            [] | [0xff] => HeaderMatch::NeedMore,
-            [0xff, second, ..] if second & 0xe0 == 0xe0 => HeaderMatch::NeedMore,
-            _ => HeaderMatch::Nothing,
-        }
+    fn header(bytes: &[u8]) -> Option<Header> {
+        parse(u32::from_be_bytes(*bytes.first_chunk()?))
+    }
+
+    fn is_partial_header(bytes: &[u8]) -> bool {
+        bytes.len() < HEADER_BYTES && matches!(bytes, [] | [0xff] | [0xff, 0xe0..=0xff, ..])
     }
 
     /// Detects the silent Xing, Info or VBRI frame that LAME and other encoders put first. It holds the file's length

@@ -37,19 +37,13 @@ pub(crate) struct Header {
     pub(crate) kbit_per_s: u32,
 }
 
-/// The result of looking for a frame header at one offset.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum HeaderMatch {
-    Header(Header),
-    /// The bytes could be the start of a header.
-    NeedMore,
-    Nothing,
-}
-
 /// Recognizes the frame headers of one codec.
 pub(crate) trait Codec {
-    /// Looks for a header at the start of arbitrary bytes.
-    fn header(bytes: &[u8]) -> HeaderMatch;
+    /// Parses the header at the start of arbitrary bytes.
+    fn header(bytes: &[u8]) -> Option<Header>;
+
+    /// Whether the bytes are too few for a header, but could be the start of one.
+    fn is_partial_header(bytes: &[u8]) -> bool;
 
     /// Whether a frame holds file metadata instead of audio.
     fn is_file_metadata(_header: &Header, _frame: &[u8]) -> bool {
@@ -159,16 +153,12 @@ impl<C: Codec> FrameScanner<C> {
             return Step::Wait;
         }
         let step = match C::header(rest) {
-            HeaderMatch::Header(header) if self.in_sync && self.last.is_none_or(|last| last.key == header.key) => {
-                if rest.len() < header.len {
-                    Step::Wait
-                } else {
-                    Step::Frame(header)
-                }
+            Some(header) if self.in_sync && self.last.is_none_or(|last| last.key == header.key) => {
+                if rest.len() < header.len { Step::Wait } else { Step::Frame(header) }
             }
-            HeaderMatch::Header(header) => self.confirm(header, rest, at_end),
-            HeaderMatch::NeedMore => Step::Wait,
-            HeaderMatch::Nothing => tag(rest),
+            Some(header) => self.confirm(header, rest, at_end),
+            None if C::is_partial_header(rest) => Step::Wait,
+            None => tag(rest),
         };
         match step {
             // The stream has ended, so this frame will never be complete.
@@ -187,12 +177,11 @@ impl<C: Codec> FrameScanner<C> {
     fn confirm(&self, header: Header, rest: &[u8], at_end: bool) -> Step {
         let Some(after) = rest.get(header.len..) else { return Step::Wait };
         match C::header(after) {
-            HeaderMatch::Header(next) if next.key == header.key => Step::Frame(header),
+            Some(next) if next.key == header.key => Step::Frame(header),
+            _ if !C::is_partial_header(after) => Step::Skip(1),
+            _ if !at_end => Step::Wait,
             // Accept the stream's last frame without confirmation, because no header follows it.
-            HeaderMatch::NeedMore if at_end && self.last.is_none_or(|last| last.key == header.key) => {
-                Step::Frame(header)
-            }
-            HeaderMatch::NeedMore if !at_end => Step::Wait,
+            _ if self.last.is_none_or(|last| last.key == header.key) => Step::Frame(header),
             _ => Step::Skip(1),
         }
     }

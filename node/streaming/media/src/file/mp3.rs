@@ -4,7 +4,7 @@ use super::Muxer;
 use crate::{
     Track,
     mp3::{MpegAudio, side_info_bytes},
-    sync::{Codec, HeaderMatch},
+    sync::Codec,
     track::Packet,
 };
 
@@ -16,10 +16,7 @@ const SEEK_POINTS: usize = 100;
 
 /// Whether two frames have the same MPEG version, layer and sample rate.
 pub(super) fn is_same_format(one: &[u8], other: &[u8]) -> bool {
-    match (MpegAudio::header(one), MpegAudio::header(other)) {
-        (HeaderMatch::Header(one), HeaderMatch::Header(other)) => one.key == other.key,
-        _ => false,
-    }
+    MpegAudio::header(one).zip(MpegAudio::header(other)).is_some_and(|(one, other)| one.key == other.key)
 }
 
 #[derive(Default)]
@@ -36,7 +33,7 @@ impl Mp3 {
         let [sync, version_and_layer, rates, mode] = self.first_header?;
         // No checksum and no padding. The bit rate with index 9 leaves room for the tag at every sample rate.
         let header = [sync, version_and_layer | 1, 9 << 4 | rates & 0x0c, mode];
-        let HeaderMatch::Header(parsed) = MpegAudio::header(&header) else { return None };
+        let parsed = MpegAudio::header(&header)?;
         let side_info = vec![0; side_info_bytes(&parsed)?];
         let file_bytes = self.bytes + parsed.len as u64;
         let fields = [XING_FLAGS, u32::try_from(self.frames).ok()?, u32::try_from(file_bytes).ok()?];

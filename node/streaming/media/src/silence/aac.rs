@@ -6,7 +6,7 @@ use super::packet::{BitRate, Packet};
 use crate::{
     adts::{Adts, BLOCK_SAMPLES, HEADER_BYTES, RATES_HZ},
     bits::{BitReader, BitWriter},
-    sync::{Codec as _, HeaderMatch},
+    sync::Codec as _,
 };
 
 /// The ids of syntactic elements.
@@ -28,11 +28,11 @@ type Element = (u32, u32);
 pub(super) fn adts<'a>(recent: impl Iterator<Item = &'a Bytes>, rate: BitRate) -> Option<Packet> {
     let mut recent = recent.peekable();
     let last = *recent.peek()?;
-    let HeaderMatch::Header(header) = Adts::header(last) else { return None };
+    let header = Adts::header(last)?;
     let mut head = *last.first_chunk::<HEADER_BYTES>()?;
     let (config, elements) = match (head[2] & 1) << 2 | head[3] >> 6 {
         0 => recent
-            .take_while(|frame| matches!(Adts::header(frame), HeaderMatch::Header(other) if other.key == header.key))
+            .take_while(|frame| Adts::header(frame).is_some_and(|other| other.key == header.key))
             // Skip the header, and the two-byte checksum that follows it if the `protection_absent` bit is clear.
             .find_map(|frame| program_config(frame.get(HEADER_BYTES + if frame[1] & 1 == 0 { 2 } else { 0 }..)?))?,
         layout => (&[][..], standard_elements(layout.into())?),

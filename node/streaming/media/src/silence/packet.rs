@@ -8,7 +8,7 @@ use crate::{
     flac::{CRC_8, CRC_16},
     mp3::MpegAudio,
     ogg::Codec,
-    sync::{Codec as _, HeaderMatch},
+    sync::Codec as _,
 };
 
 /// Maximum bit rate to which silence is padded. At this rate, a burst of the minimum size (64 KiB, or 80 KiB in Ogg and
@@ -67,7 +67,7 @@ impl Packet {
 /// Builds a silent MPEG audio frame with the header of `frame` and a body of zeros. Zeros mean "no data" in layer III
 /// and "no bits allocated" in layers I and II (ISO 11172-3 §2.4.1).
 pub(super) fn mpeg(frame: &[u8]) -> Option<Packet> {
-    let HeaderMatch::Header(header) = MpegAudio::header(frame) else { return None };
+    let header = MpegAudio::header(frame)?;
     let mut head = *frame.first_chunk::<4>()?;
     // Set the header bit that means "no checksum".
     head[1] |= 1;

@@ -18,9 +18,10 @@ use crate::{
     adts::Adts,
     align::{Aligner, Item, Role},
     blank,
+    demux::frame_header,
     h264::{self, Slice},
     mp3::MpegAudio,
-    sync::{Codec, HeaderMatch},
+    sync::Codec,
 };
 
 /// Added to all time stamps, so that the PCR of a stream that starts at time 0 does not start by wrapping.
@@ -216,7 +217,8 @@ impl Remuxer {
     }
 
     fn push_audio(&mut self, container: Container, unit: &Unit) {
-        let header = if container == Container::Adts { Adts::header } else { MpegAudio::header };
+        let is_partial =
+            if container == Container::Adts { Adts::is_partial_header } else { MpegAudio::is_partial_header };
         let mut stated_time = unit.is_timed.then_some(unit.pts);
         self.audio.extend_from_slice(&unit.data);
         while !self.audio.is_empty() {
@@ -224,10 +226,9 @@ impl Remuxer {
             if self.audio.len() <= unit.data.len() {
                 self.audio_time = stated_time.take().or(self.audio_time);
             }
-            match header(&self.audio) {
-                HeaderMatch::Header(header) if header.len > self.audio.len() => break,
-                HeaderMatch::NeedMore => break,
-                HeaderMatch::Header(header) => {
+            match frame_header(container, &self.audio) {
+                Some(header) if header.len > self.audio.len() => break,
+                Some(header) => {
                     let packet = Bytes::copy_from_slice(&self.audio.split_to(header.len));
                     let Some(stamp) = self.audio_time else { continue };
                     let ticks = f64::from(header.samples) * TICKS_PER_S as f64 / f64::from(header.rate_hz);
@@ -237,7 +238,8 @@ impl Remuxer {
                     let time = self.unwrapped(stamp);
                     self.later_sound.push(Item::new(Role::Sound(ticks), time, packet));
                 }
-                HeaderMatch::Nothing => self.audio.advance(1),
+                None if is_partial(&self.audio) => break,
+                None => self.audio.advance(1),
             }
         }
     }
