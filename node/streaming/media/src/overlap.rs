@@ -11,7 +11,7 @@ use std::{
 
 use bytes::Bytes;
 
-use crate::{Container, Cut, FrameKind, MountLog, ogg, webm};
+use crate::{Container, Cut, FrameKind, MountLog, ogg, webm::cluster};
 
 #[cfg(test)]
 mod tests;
@@ -171,7 +171,7 @@ pub fn unspliced_packets(container: Container, data: &Bytes) -> Vec<Bytes> {
             packets.collect()
         }
         Container::WebM => {
-            let blocks = webm::blocks(data).into_iter();
+            let blocks = cluster::block_elements(data);
             blocks.map(|block| data.slice_ref(&block[block.len().saturating_sub(BLOCK_END_BYTES)..])).collect()
         }
         // FLAC frames are renumbered, so compare only their subframes.

@@ -24,7 +24,7 @@ mod tests;
 
 use cluster::Block;
 use cutter::Cutter;
-use ebml::{Element, Head, id};
+use ebml::{Element, ReadError, id};
 use header::Header;
 
 /// Limit on each header element. A Vorbis setup takes a few KiB, and fonts and pictures are stored elsewhere.
@@ -103,9 +103,9 @@ impl WebmParser {
             return self.resync();
         }
         match ebml::head(&self.held) {
-            Head::Incomplete => false,
-            Head::Bad => self.lose_sync(),
-            Head::Element(element) => self.element(element, cuts),
+            Err(ReadError::Incomplete) => false,
+            Err(ReadError::Bad) => self.lose_sync(),
+            Ok(element) => self.element(element, cuts),
         }
     }
 
@@ -153,7 +153,7 @@ impl WebmParser {
                 self.cluster_time = time.and_then(|time| i64::try_from(time).ok());
                 self.cluster_time.is_some()
             }
-            id::SIMPLE_BLOCK | id::BLOCK_GROUP => self.block(&whole, element, cuts),
+            id::SIMPLE_BLOCK | id::BLOCK_GROUP => self.block(&whole, cuts),
             _ => {
                 if let Some(header) = &mut self.header {
                     header.push(element.id, &whole);
@@ -184,9 +184,9 @@ impl WebmParser {
     }
 
     /// Adds a block. Returns false if the header or time code is missing, or the track is unknown.
-    fn block(&mut self, whole: &[u8], element: Element, cuts: &mut Vec<Cut>) -> bool {
+    fn block(&mut self, whole: &[u8], cuts: &mut Vec<Cut>) -> bool {
         let (Some(cutter), Some(time)) = (&mut self.cutter, self.cluster_time) else { return false };
-        let Some(block) = Block::parse(whole, element, time) else { return false };
+        let Some(block) = Block::parse(whole, time) else { return false };
         if !cutter.setup().has_track(block.track) {
             return false;
         }
@@ -234,13 +234,4 @@ impl WebmParser {
         self.held.advance(len);
         self.skipped += len as u64;
     }
-}
-
-/// Returns the block elements of a rebuilt cluster.
-pub(crate) fn blocks(cluster: &[u8]) -> Vec<&[u8]> {
-    let children = ebml::children(cluster.get(cluster::CLUSTER_HEAD..).unwrap_or(&[]));
-    children
-        .filter(|child| [ebml::id::SIMPLE_BLOCK, ebml::id::BLOCK_GROUP].contains(&child.id))
-        .map(|child| child.whole)
-        .collect()
 }

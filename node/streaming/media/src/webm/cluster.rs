@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    ebml::{self, Element, Vint, id},
+    ebml::{self, id},
     lacing::unlace,
 };
 
@@ -35,8 +35,8 @@ pub(crate) struct Block {
 
 impl Block {
     /// Parses a complete element from a cluster whose time code is `cluster_time`.
-    pub(crate) fn parse(whole: &[u8], element: Element, cluster_time: i64) -> Option<Self> {
-        let BlockInfo { time_at, track, relative, key, .. } = BlockInfo::find(whole, element)?;
+    pub(crate) fn parse(whole: &[u8], cluster_time: i64) -> Option<Self> {
+        let BlockInfo { time_at, track, relative, key, .. } = BlockInfo::find(whole)?;
         Some(Self { data: whole.to_vec(), time_at, track, time: cluster_time + i64::from(relative), key })
     }
 
@@ -66,8 +66,7 @@ impl Block {
 
     /// Parses the result of [`Self::into_bytes`].
     pub(crate) fn of(whole: &[u8], time: i64) -> Option<Self> {
-        let ebml::Head::Element(element) = ebml::head(whole) else { return None };
-        Some(Self { time, ..Self::parse(whole, element, 0)? })
+        Some(Self { time, ..Self::parse(whole, 0)? })
     }
 
     /// Returns a copy of the block with its time set to `time`.
@@ -93,7 +92,8 @@ pub(crate) struct BlockInfo {
 
 impl BlockInfo {
     /// Parses a complete SimpleBlock or BlockGroup (RFC 9559 §10.1, §10.2).
-    fn find(whole: &[u8], element: Element) -> Option<Self> {
+    fn find(whole: &[u8]) -> Option<Self> {
+        let element = ebml::head(whole).ok()?;
         let payload = whole.get(element.header_len..)?;
         let (at, block, key) = if element.id == id::BLOCK_GROUP {
             let before = ebml::children(payload).take_while(|child| child.id != id::BLOCK);
@@ -104,7 +104,7 @@ impl BlockInfo {
         } else {
             (element.header_len, payload, None)
         };
-        let Vint::Value { value: track, len } = ebml::vint(block) else { return None };
+        let (track, len) = ebml::vint(block).ok()?;
         let &[high, low, flags] = block.get(len..len + 3)? else { return None };
         let key = key.unwrap_or(flags & FLAG_KEY != 0);
         Some(Self { time_at: at + len, end: at + block.len(), track, relative: i16::from_be_bytes([high, low]), key })
@@ -193,31 +193,33 @@ pub(crate) fn with_time(cluster: &Bytes, time: i64) -> Bytes {
 /// the form that this module writes.
 pub(crate) fn len(data: &[u8]) -> Option<usize> {
     time(data)?;
-    let Vint::Value { value, len } = ebml::vint(data.get(4..)?) else { return None };
+    let (value, len) = ebml::vint(data.get(4..)?).ok()?;
     usize::try_from(value).ok()?.checked_add(4 + len).filter(|len| (CLUSTER_HEAD..=data.len()).contains(len))
 }
 
 /// Returns the times of a cluster's earliest and latest blocks, relative to its time code.
 pub(crate) fn time_range(cluster: &[u8]) -> (i64, i64) {
     let blocks = ebml::children(cluster.get(CLUSTER_HEAD..).unwrap_or(&[]));
-    let times = blocks.filter_map(|child| {
-        let ebml::Head::Element(element) = ebml::head(child.whole) else { return None };
-        BlockInfo::find(child.whole, element).map(|place| i64::from(place.relative))
-    });
+    let times = blocks.filter_map(|child| BlockInfo::find(child.whole)).map(|block| i64::from(block.relative));
     times.fold((0, 0), |(earliest, latest), time| (earliest.min(time), latest.max(time)))
 }
 
 /// Parses a SimpleBlock or a BlockGroup into its header fields and its packets.
 fn read_block(whole: &[u8]) -> Option<(BlockInfo, Vec<&[u8]>)> {
-    let ebml::Head::Element(element) = ebml::head(whole) else { return None };
-    let info = BlockInfo::find(whole, element).filter(|_| matches!(element.id, id::SIMPLE_BLOCK | id::BLOCK_GROUP))?;
+    let info = BlockInfo::find(whole)?;
     let [_, _, flags, data @ ..] = whole.get(info.time_at..info.end)? else { return None };
     Some((info, unlace(*flags, data)?))
 }
 
+/// Returns the block elements of a rebuilt cluster.
+pub(crate) fn block_elements(cluster: &[u8]) -> impl Iterator<Item = &[u8]> {
+    let children = ebml::children(cluster.get(CLUSTER_HEAD..).unwrap_or(&[]));
+    children.filter(|child| matches!(child.id, id::SIMPLE_BLOCK | id::BLOCK_GROUP)).map(|child| child.whole)
+}
+
 /// Returns the blocks of a rebuilt cluster, each with its packets.
 pub(crate) fn blocks(cluster: &[u8]) -> impl Iterator<Item = (BlockInfo, Vec<&[u8]>)> {
-    ebml::children(cluster.get(CLUSTER_HEAD..).unwrap_or(&[])).filter_map(|child| read_block(child.whole))
+    block_elements(cluster).filter_map(read_block)
 }
 
 /// Returns the packets of one track in a rebuilt cluster.

@@ -56,15 +56,13 @@ pub(crate) mod id {
 /// Maximum length of a Matroska element id (RFC 9559 §4.4: EBMLMaxIDLength is 4).
 const ID_BYTES_MAX: usize = 4;
 
-/// The result of parsing an element header.
+/// Why an element header or a variable-length integer cannot be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Head {
+pub(crate) enum ReadError {
     /// More bytes are needed to tell.
     Incomplete,
-    /// No element starts here.
+    /// No valid one starts here.
     Bad,
-    /// An element's identifier and size.
-    Element(Element),
 }
 
 /// An element's identifier and size.
@@ -78,41 +76,24 @@ pub(crate) struct Element {
 }
 
 /// Reads an element's identifier and size (RFC 8794 §5, §6).
-pub(crate) fn head(bytes: &[u8]) -> Head {
-    let Some(&first) = bytes.first() else { return Head::Incomplete };
-    let id_len = first.leading_zeros() as usize + 1;
-    if id_len > ID_BYTES_MAX {
-        return Head::Bad;
-    }
-    let Some((id_bytes, rest)) = bytes.split_at_checked(id_len) else { return Head::Incomplete };
-    match vint(rest) {
-        Vint::Incomplete => Head::Incomplete,
-        Vint::Bad => Head::Bad,
-        Vint::Value { value, len } => {
-            // A size with all bits set means that the size is unknown.
-            let size = (value != (1 << (7 * len)) - 1).then_some(value);
-            Head::Element(Element { id: be(id_bytes) as u32, header_len: id_len + len, size })
-        }
-    }
+pub(crate) fn head(bytes: &[u8]) -> Result<Element, ReadError> {
+    let id_bytes = vint_bytes(bytes, ID_BYTES_MAX)?;
+    let (value, len) = vint(&bytes[id_bytes.len()..])?;
+    // A size with all bits set means that the size is unknown.
+    let size = (value != (1 << (7 * len)) - 1).then_some(value);
+    Ok(Element { id: be(id_bytes) as u32, header_len: id_bytes.len() + len, size })
 }
 
-/// The result of parsing a variable-length integer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Vint {
-    Incomplete,
-    Bad,
-    Value { value: u64, len: usize },
+/// Reads a variable-length integer (RFC 8794 §4). Returns its value and its length.
+pub(crate) fn vint(bytes: &[u8]) -> Result<(u64, usize), ReadError> {
+    let bytes = vint_bytes(bytes, size_of::<u64>())?;
+    Ok((be(bytes) & ((1 << (7 * bytes.len())) - 1), bytes.len()))
 }
 
-/// Reads a variable-length integer (RFC 8794 §4).
-pub(crate) fn vint(bytes: &[u8]) -> Vint {
-    let Some(&first) = bytes.first() else { return Vint::Incomplete };
-    let len = first.leading_zeros() as usize + 1;
-    if len > 8 {
-        return Vint::Bad;
-    }
-    let Some(bytes) = bytes.get(..len) else { return Vint::Incomplete };
-    Vint::Value { value: be(bytes) & ((1 << (7 * len)) - 1), len }
+/// The bytes of the variable-length integer at the start of `bytes`. Its leading zeros give its length.
+fn vint_bytes(bytes: &[u8], len_max: usize) -> Result<&[u8], ReadError> {
+    let len = bytes.first().ok_or(ReadError::Incomplete)?.leading_zeros() as usize + 1;
+    if len > len_max { Err(ReadError::Bad) } else { bytes.get(..len).ok_or(ReadError::Incomplete) }
 }
 
 fn be(bytes: &[u8]) -> u64 {
@@ -147,7 +128,7 @@ pub(crate) struct Child<'a> {
 /// the end of the payload.
 pub(crate) fn children(mut payload: &[u8]) -> impl Iterator<Item = Child<'_>> {
     std::iter::from_fn(move || {
-        let Head::Element(element) = head(payload) else { return None };
+        let element = head(payload).ok()?;
         let end = match element.size {
             Some(size) => element.header_len.checked_add(usize::try_from(size).ok()?)?,
             None => payload.len(),
@@ -156,6 +137,11 @@ pub(crate) fn children(mut payload: &[u8]) -> impl Iterator<Item = Child<'_>> {
         payload = rest;
         Some(Child { id: element.id, whole, payload: whole.get(element.header_len..)? })
     })
+}
+
+/// The payload of a master element's first child with this id.
+pub(crate) fn child(payload: &[u8], id: u32) -> Option<&[u8]> {
+    children(payload).find(|child| child.id == id).map(|child| child.payload)
 }
 
 /// The eight-byte size field that means "unknown size" (RFC 8794 §6.2).

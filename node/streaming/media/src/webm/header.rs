@@ -20,9 +20,8 @@ pub(crate) struct Header {
 impl Header {
     /// Starts from an EBML header. Returns `None` unless the document type is WebM or Matroska (RFC 8794 §11.2).
     pub(crate) fn new(whole: &[u8]) -> Option<Self> {
-        let ebml = ebml::children(whole).find(|child| child.id == id::EBML)?;
-        let kind = ebml::children(ebml.payload).find(|child| child.id == id::DOC_TYPE)?;
-        let known = kind.payload.starts_with(b"webm") || kind.payload.starts_with(b"matroska");
+        let kind = ebml::child(ebml::child(whole, id::EBML)?, id::DOC_TYPE)?;
+        let known = kind.starts_with(b"webm") || kind.starts_with(b"matroska");
         known.then(|| Self { ebml: whole.to_vec(), ..Self::default() })
     }
 

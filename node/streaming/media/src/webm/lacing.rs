@@ -1,6 +1,6 @@
 //! Splits laced blocks, which hold several packets (RFC 9559 §10.3).
 
-use super::ebml::{Vint, vint};
+use super::ebml::vint;
 
 /// Splits the data after a block's flags into packets. Returns `None` if the sizes are inconsistent.
 pub(super) fn unlace(flags: u8, data: &[u8]) -> Option<Vec<&[u8]>> {
@@ -19,8 +19,8 @@ pub(super) fn unlace(flags: u8, data: &[u8]) -> Option<Vec<&[u8]>> {
             }
             (2, ..) => (rest.len() / (usize::from(more) + 1), 0),
             // EBML lacing: the first size, then signed differences stored with a bias.
-            (_, Vint::Value { value, len }, None) => (usize::try_from(value).ok()?, len),
-            (_, Vint::Value { value, len }, Some(before)) => {
+            (_, Ok((value, len)), None) => (usize::try_from(value).ok()?, len),
+            (_, Ok((value, len)), Some(before)) => {
                 let size = (*before as u64).checked_add(value)?.checked_sub((1 << (7 * len - 1)) - 1)?;
                 (usize::try_from(size).ok()?, len)
             }

@@ -69,22 +69,16 @@ enum Private {
 }
 
 impl Setup {
-    /// Parses the payloads of Info, if present, and Tracks. Returns `None` if no track is usable.
-    pub(crate) fn new(info: Option<&[u8]>, tracks: &[u8]) -> Option<Self> {
-        let scale = info.and_then(|info| ebml::children(info).find(|child| child.id == id::TIMECODE_SCALE));
-        let scale_ns = scale.and_then(|scale| ebml::uint(scale.payload)).filter(|&scale| scale > 0);
-        let entries = ebml::children(tracks).filter(|child| child.id == id::TRACK_ENTRY).take(TRACKS_MAX);
+    /// Parses a header frame. Returns `None` if no track is usable.
+    pub(crate) fn of_header(header: &[u8]) -> Option<Self> {
+        let segment = ebml::child(header, id::SEGMENT)?;
+        let scale = ebml::child(segment, id::INFO).and_then(|info| ebml::child(info, id::TIMECODE_SCALE));
+        let scale_ns = scale.and_then(ebml::uint).filter(|&scale| scale > 0);
+        let entries = ebml::children(ebml::child(segment, id::TRACKS)?).filter(|child| child.id == id::TRACK_ENTRY);
         let mut tracks: Vec<_> =
-            entries.map(|entry| Track::new(entry.payload)).filter(|track| track.number > 0).collect();
+            entries.take(TRACKS_MAX).map(|entry| Track::new(entry.payload)).filter(|track| track.number > 0).collect();
         tracks.sort_by_key(|track| track.number);
         (!tracks.is_empty()).then_some(Self { scale_ns: scale_ns.unwrap_or(TIMECODE_SCALE), tracks })
-    }
-
-    /// Parses a header frame.
-    pub(crate) fn of_header(header: &[u8]) -> Option<Self> {
-        let segment = ebml::children(header).find(|child| child.id == id::SEGMENT)?;
-        let payload = |id| ebml::children(segment.payload).find(|child| child.id == id).map(|child| child.payload);
-        Self::new(payload(id::INFO), payload(id::TRACKS)?)
     }
 
     /// Whether a track with this number exists.
@@ -274,8 +268,7 @@ impl Audio {
 
 impl Video {
     fn new(payload: &[u8]) -> Self {
-        let number = |id| ebml::children(payload).find(|child| child.id == id);
-        let number = |id| number(id).and_then(|child| ebml::uint(child.payload)).unwrap_or(0);
+        let number = |id| ebml::child(payload, id).and_then(ebml::uint).unwrap_or(0);
         Self { width: number(id::PIXEL_WIDTH), height: number(id::PIXEL_HEIGHT), settings: payload.to_vec() }
     }
 }
