@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::{AudioCodec, Container, Cut, FrameKind, MountLog, Track, ogg::Codec, webm::setup::vorbis_headers};
+use crate::{AudioCodec, Container, Cut, FrameKind, MountLog, Track, ogg::Codec, webm::lacing::vorbis_headers};
 
 use ogg::OggSilence;
 use packet::{BitRate, Packet};
@@ -33,7 +33,7 @@ pub(crate) fn packet_like(track: &Track, example: &[u8]) -> Option<(Bytes, i64)>
         AudioCodec::Opus => packet::opus(&track.config, unpadded)?,
         AudioCodec::Flac => packet::flac(&track.config, unpadded)?,
         AudioCodec::Vorbis => {
-            let (identification, setup) = vorbis_headers(&track.config)?;
+            let [identification, _, setup] = vorbis_headers(&track.config)?;
             packet::vorbis(&Codec::of_vorbis(identification, setup), unpadded)?
         }
     };

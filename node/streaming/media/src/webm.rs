@@ -14,7 +14,7 @@ pub(crate) mod cluster;
 mod cutter;
 pub(crate) mod ebml;
 mod header;
-mod lacing;
+pub(crate) mod lacing;
 pub(crate) mod mux;
 pub(crate) mod setup;
 #[cfg(test)]

@@ -5,6 +5,7 @@ use crate::{
     AudioCodec, Track,
     ogg::{Page, PageFields},
     track::Packet,
+    webm::lacing::vorbis_headers,
 };
 
 const SERIAL: u32 = 1;
@@ -29,18 +30,14 @@ pub(super) struct Ogg {
 /// The codec's header packets.
 fn header_packets(track: &Track) -> Vec<Vec<u8>> {
     let comments = [&(WRITER_NAME.len() as u32).to_le_bytes(), WRITER_NAME.as_bytes(), &[0; 4]].concat();
-    match (track.codec, &track.config[..]) {
-        (AudioCodec::Vorbis, [2, first_bytes, second_bytes, packets @ ..]) => {
-            let (first, rest) = packets.split_at_checked((*first_bytes).into()).unwrap_or_default();
-            let (second, third) = rest.split_at_checked((*second_bytes).into()).unwrap_or_default();
-            vec![first.to_vec(), second.to_vec(), third.to_vec()]
-        }
+    match track.codec {
+        AudioCodec::Vorbis => vorbis_headers(&track.config).unwrap_or_default().map(Vec::from).into(),
         // Mapping version 1.0, followed by one more header: the last metadata block, which has type 4.
-        (AudioCodec::Flac, _) => vec![
+        AudioCodec::Flac => vec![
             [b"\x7fFLAC\x01\0\0\x01", &flac::stream_head(track, 0, false)[..]].concat(),
             [&[0x84, 0, 0, comments.len() as u8], &comments[..]].concat(),
         ],
-        (_, head) => vec![head.to_vec(), [b"OpusTags", &comments[..]].concat()],
+        _ => vec![track.config.to_vec(), [b"OpusTags", &comments[..]].concat()],
     }
 }
 

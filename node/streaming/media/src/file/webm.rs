@@ -6,7 +6,7 @@ use crate::{
     track::Packet,
     webm::{
         ebml::{self, id},
-        mux::{element, tracks, uint},
+        mux::{audio_entry, element, uint},
     },
 };
 
@@ -60,10 +60,10 @@ impl Muxer for WebM {
 
     fn finish(&mut self, track: &Track, samples: u64) -> (Vec<u8>, Vec<u8>) {
         let tail = self.close_cluster();
-        let (doc_type, tracks) = match track.codec {
-            AudioCodec::Flac => ("matroska", tracks(track, "A_FLAC", &flac::stream_head(track, samples, true))),
-            AudioCodec::Opus => ("webm", tracks(track, "A_OPUS", &track.config)),
-            _ => ("webm", tracks(track, "A_VORBIS", &track.config)),
+        let (doc_type, entry) = match track.codec {
+            AudioCodec::Flac => ("matroska", audio_entry(1, track, "A_FLAC", &flac::stream_head(track, samples, true))),
+            AudioCodec::Opus => ("webm", audio_entry(1, track, "A_OPUS", &track.config)),
+            _ => ("webm", audio_entry(1, track, "A_VORBIS", &track.config)),
         };
         let duration_ms = samples as f64 * 1_000.0 / f64::from(track.rate_hz);
         let info = [
@@ -72,7 +72,7 @@ impl Muxer for WebM {
             element(id::MUXING_APP, &[WRITER_NAME.as_bytes()]),
             element(id::WRITING_APP, &[WRITER_NAME.as_bytes()]),
         ];
-        let mut start = [element(id::INFO, &[&info.concat()]), tracks].concat();
+        let mut start = [element(id::INFO, &[&info.concat()]), element(id::TRACKS, &[&entry])].concat();
         start.extend(self.cues((start.len() + self.cues(0).len()) as u64));
         let versions = [uint(id::DOC_TYPE_VERSION, 4), uint(id::DOC_TYPE_READ_VERSION, 2)].concat();
         let mut head = element(id::EBML, &[&element(id::DOC_TYPE, &[doc_type.as_bytes()]), &versions]);

@@ -6,14 +6,15 @@ use crate::{
     video::{Sample, Tracks, VideoCodec},
     webm::{
         ebml::{self, id},
-        mux::{element, uint},
+        mux::{audio_entry, element, stream_head, track_entry, uint},
+        setup::TYPE_VIDEO,
     },
 };
 
 const TICKS_PER_S: u32 = 1_000;
 /// A block's time within its cluster has 15 bits.
 const CLUSTER_TICKS: u64 = 1 << 15;
-/// Each track's number is also its Matroska track type.
+/// The track numbers.
 const VIDEO: u8 = 1;
 const AUDIO: u8 = 2;
 /// The marker of a one-byte variable-length integer.
@@ -43,24 +44,12 @@ pub(super) fn can_carry(tracks: &Tracks) -> bool {
 
 /// Builds the initialization segment. Returns `None` unless [`can_carry`] is true.
 pub(super) fn init(Tracks { video, audio }: &Tracks) -> Option<Vec<u8>> {
-    let entry = |number: u8, codec_id: &str, settings: &[u8]| {
-        let numbers = [id::TRACK_NUMBER, id::TRACK_UID, id::TRACK_TYPE].map(|id| uint(id, number.into())).concat();
-        element(id::TRACK_ENTRY, &[&numbers, &element(id::CODEC_ID, &[codec_id.as_bytes()]), settings])
-    };
     let size = [uint(id::PIXEL_WIDTH, video.width.into()), uint(id::PIXEL_HEIGHT, video.height.into())].concat();
-    let mut entries = entry(VIDEO, video_id(video.codec)?, &element(id::VIDEO, &[&size]));
+    let mut entries = track_entry(VIDEO.into(), TYPE_VIDEO, video_id(video.codec)?, &element(id::VIDEO, &[&size]));
     if let Some(audio) = audio {
-        let rate = element(id::SAMPLING_FREQUENCY, &[&f64::from(audio.rate_hz).to_be_bytes()]);
-        let format = element(id::AUDIO, &[&rate, &uint(id::CHANNELS, audio.channels.into())]);
-        let settings = [element(id::CODEC_PRIVATE, &[&audio.config]), format].concat();
-        entries.extend(entry(AUDIO, audio_id(audio.codec)?, &settings));
+        entries.extend(audio_entry(AUDIO.into(), audio, audio_id(audio.codec)?, &audio.config));
     }
-    let mut out = element(id::EBML, &[&element(id::DOC_TYPE, &[b"webm"])]);
-    ebml::put_id(&mut out, id::SEGMENT);
-    out.extend(ebml::SIZE_UNKNOWN);
-    out.extend(element(id::INFO, &[&uint(id::TIMECODE_SCALE, (1_000_000_000 / TICKS_PER_S).into())]));
-    out.extend(element(id::TRACKS, &[&entries]));
-    Some(out)
+    Some(stream_head(TICKS_PER_S, &entries))
 }
 
 /// Builds clusters whose last picture lasts until `end_flicks`. `shown` converts a sample's time to the output's.

@@ -2,6 +2,12 @@
 
 use super::ebml::vint;
 
+/// Splits a Vorbis CodecPrivate into its identification, comment and setup headers. They are stored with Xiph lacing.
+pub(crate) fn vorbis_headers(private: &[u8]) -> Option<[&[u8]; 3]> {
+    const XIPH_FLAGS: u8 = 1 << 1;
+    unlace(XIPH_FLAGS, private)?.try_into().ok()
+}
+
 /// Splits the data after a block's flags into packets. Returns `None` if the sizes are inconsistent.
 pub(super) fn unlace(flags: u8, data: &[u8]) -> Option<Vec<&[u8]>> {
     let kind = flags >> 1 & 3;

@@ -4,6 +4,7 @@ use super::ebml::{self, id};
 use crate::{
     Track,
     track::{Packet, rescale},
+    webm::setup::TYPE_AUDIO,
 };
 
 /// Time codes are in microseconds. Rounding to milliseconds would make packets overlap, and browsers discard
@@ -22,26 +23,28 @@ pub(crate) fn uint(id: u32, value: u64) -> Vec<u8> {
 
 /// The initialization segment.
 pub(crate) fn init(track: &Track) -> Vec<u8> {
+    stream_head(TICKS_PER_S, &audio_entry(1, track, "A_VORBIS", &track.config))
+}
+
+/// Everything before the first cluster of a live stream with these track entries.
+pub(crate) fn stream_head(ticks_per_s: u32, entries: &[u8]) -> Vec<u8> {
     let mut out = element(id::EBML, &[&element(id::DOC_TYPE, &[b"webm"])]);
     ebml::put_id(&mut out, id::SEGMENT);
     out.extend(ebml::SIZE_UNKNOWN);
-    out.extend(element(id::INFO, &[&uint(id::TIMECODE_SCALE, (1_000_000_000 / TICKS_PER_S).into())]));
-    out.extend(tracks(track, "A_VORBIS", &track.config));
+    out.extend(element(id::INFO, &[&uint(id::TIMECODE_SCALE, (1_000_000_000 / ticks_per_s).into())]));
+    out.extend(element(id::TRACKS, &[entries]));
     out
 }
 
-/// The `Tracks` element for a single audio track with the number 1.
-pub(crate) fn tracks(track: &Track, codec_id: &str, codec_private: &[u8]) -> Vec<u8> {
+pub(crate) fn track_entry(number: u64, kind: u64, codec_id: &str, settings: &[u8]) -> Vec<u8> {
+    let numbers = [uint(id::TRACK_NUMBER, number), uint(id::TRACK_UID, number), uint(id::TRACK_TYPE, kind)].concat();
+    element(id::TRACK_ENTRY, &[&numbers, &element(id::CODEC_ID, &[codec_id.as_bytes()]), settings])
+}
+
+pub(crate) fn audio_entry(number: u64, track: &Track, codec_id: &str, codec_private: &[u8]) -> Vec<u8> {
     let rate = element(id::SAMPLING_FREQUENCY, &[&f64::from(track.rate_hz).to_be_bytes()]);
-    let entry = [
-        uint(id::TRACK_NUMBER, 1),
-        uint(id::TRACK_UID, 1),
-        uint(id::TRACK_TYPE, 2),
-        element(id::CODEC_ID, &[codec_id.as_bytes()]),
-        element(id::CODEC_PRIVATE, &[codec_private]),
-        element(id::AUDIO, &[&rate, &uint(id::CHANNELS, track.channels.into())]),
-    ];
-    element(id::TRACKS, &[&element(id::TRACK_ENTRY, &[&entry.concat()])])
+    let format = element(id::AUDIO, &[&rate, &uint(id::CHANNELS, track.channels.into())]);
+    track_entry(number, TYPE_AUDIO, codec_id, &[element(id::CODEC_PRIVATE, &[codec_private]), format].concat())
 }
 
 /// Builds clusters that start at `start_flicks`. A new cluster begins when a block's relative time would overflow 16

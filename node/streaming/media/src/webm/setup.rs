@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::ebml::{self, id};
+use super::{
+    ebml::{self, id},
+    lacing::vorbis_headers,
+};
 use crate::{aac_config::AacConfig, h264::AvcConfig, ogg::Codec};
 
 /// Default length of a tick in nanoseconds (RFC 9559 §5.1.2.9).
@@ -10,9 +13,9 @@ const TIMECODE_SCALE: u64 = 1_000_000;
 /// Maximum number of tracks that are read, which bounds the per-track state. Live streams have far fewer.
 const TRACKS_MAX: usize = 32;
 /// A video track's type (RFC 9559 §5.1.4.1.3).
-const TYPE_VIDEO: u64 = 1;
+pub(crate) const TYPE_VIDEO: u64 = 1;
 /// The WebM track type value for audio.
-const TYPE_AUDIO: u64 = 2;
+pub(crate) const TYPE_AUDIO: u64 = 2;
 
 /// A track's number, codec id and private data. For Vorbis, the private data is the identification and setup headers.
 pub(crate) type TrackEntry<'a> = (u64, &'a str, [&'a [u8]; 2]);
@@ -276,29 +279,11 @@ impl Video {
 impl Private {
     fn new(codec: &str, bytes: &[u8]) -> Self {
         match vorbis_headers(bytes).filter(|_| codec == "A_VORBIS") {
-            Some((identification, setup)) => {
+            Some([identification, _, setup]) => {
                 Self::Vorbis { identification: identification.to_vec(), setup: setup.to_vec() }
             }
             None if bytes.is_empty() => Self::None,
             None => Self::Whole(bytes.to_vec()),
         }
     }
-}
-
-/// Returns the first and third header in a Vorbis CodecPrivate. Its layout is the header count minus one, the
-/// Xiph-laced sizes of the first two headers, and then the headers.
-pub(crate) fn vorbis_headers(private: &[u8]) -> Option<(&[u8], &[u8])> {
-    let mut rest = private.strip_prefix(&[2])?;
-    let mut sizes = [0usize; 2];
-    for size in &mut sizes {
-        loop {
-            let byte = *rest.split_off_first()?;
-            *size += usize::from(byte);
-            if byte < u8::MAX {
-                break;
-            }
-        }
-    }
-    let (identification, rest) = rest.split_at_checked(sizes[0])?;
-    Some((identification, rest.get(sizes[1]..)?))
 }
