@@ -88,33 +88,24 @@ impl Chain {
             Container::Ogg | Container::WebM | Container::Flac | Container::Ts => log.header_for(position),
             Container::Mp3 | Container::Adts | Container::Bytes => None,
         };
-        let setup = match (&header, container) {
-            (Some(header), _) if self.header == Some(header.position) => self.setup,
-            (Some(header), Container::Ogg) => CRC.checksum(
-                &stream_formats(&header.data)
-                    .into_iter()
-                    .filter_map(|stream_format| stream_format.setup)
-                    .flatten()
-                    .collect::<Vec<_>>(),
-            ),
-            (Some(header), Container::Ts) => {
-                CRC.checksum(&ts::Header::decode(&header.data).unwrap_or_default().setup())
+        let (setup, format) = match (&header, container) {
+            (Some(header), _) if self.header == Some(header.position) => (self.setup, self.format),
+            (Some(header), Container::Ogg) => {
+                let streams = stream_formats(&header.data);
+                let setups: Vec<u8> = streams.iter().filter_map(|it| it.setup.as_ref()).flatten().copied().collect();
+                let formats: String = streams.iter().map(StreamFormat::format).collect();
+                (CRC.checksum(&setups), Some(CRC.checksum(formats.as_bytes())))
             }
-            (Some(header), _) => CRC.checksum(&header.data),
+            (Some(header), Container::Ts) => {
+                (CRC.checksum(&ts::Header::decode(&header.data).unwrap_or_default().setup()), None)
+            }
+            (Some(header), _) => (CRC.checksum(&header.data), None),
             (None, Container::Mp3 | Container::Adts) => {
                 let frame = log.frames().rfind(|frame| frame.position <= position && frame.kind == FrameKind::Join);
-                frame
-                    .and_then(|frame| frame_format(container, &frame.data))
-                    .map_or(0, |(rate, channels)| rate << 8 | u32::from(channels))
+                let format = frame.and_then(|frame| frame_format(container, &frame.data));
+                (format.map_or(0, |(rate, channels)| rate << 8 | u32::from(channels)), None)
             }
-            (None, _) => 0,
-        };
-        let format = match &header {
-            Some(header) if self.header == Some(header.position) => self.format,
-            Some(header) if container == Container::Ogg => Some(CRC.checksum(
-                stream_formats(&header.data).iter().map(StreamFormat::format).collect::<String>().as_bytes(),
-            )),
-            _ => None,
+            (None, _) => (0, None),
         };
         Self { header: header.map(|header| header.position), setup, format }
     }

@@ -19,7 +19,7 @@ use crate::{Cut, FrameKind};
 pub(crate) use chain::{STREAMS_MAX, Stream, only_stream, streams};
 pub(crate) use codec::Codec;
 pub(crate) use comments::title_of;
-pub(crate) use page::{CRC_32_OGG, Page, PageFields, packet_heads, packets, page_id, pages};
+pub(crate) use page::{CRC_32_OGG, Page, PageFields, joined, packet_heads, packets, page_id, pages};
 
 use page::{PageMatch, find};
 
@@ -126,13 +126,7 @@ impl Audio {
     fn cut(&mut self) -> Option<Cut> {
         let kind = if self.is_join_point(self.held.front()?) { FrameKind::Join } else { FrameKind::Continue };
         let duration_us = self.duration_us();
-        let data = if self.held.len() == 1 {
-            self.held.pop_front().map(|page| page.data).unwrap_or_default()
-        } else {
-            let mut data = BytesMut::with_capacity(self.held_bytes);
-            self.held.drain(..).for_each(|page| data.extend_from_slice(&page.data));
-            data.freeze()
-        };
+        let data = joined(self.held.drain(..).map(|page| page.data).collect());
         self.held_bytes = 0;
         Some(Cut { kind, duration_us, data })
     }
@@ -165,11 +159,11 @@ impl OggParser {
                     let page = Page::new(self.buffer.split_to(len).freeze());
                     self.page(page.expect("find() has validated the page"), &mut cuts);
                 }
-                PageMatch::Junk(len) if len > 0 => {
+                PageMatch::Junk(len) => {
                     self.skipped += len as u64;
                     drop(self.buffer.split_to(len));
                 }
-                PageMatch::Junk(_) | PageMatch::Incomplete => return cuts,
+                PageMatch::Incomplete => return cuts,
             }
         }
     }

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Cut, FrameKind, MountLog,
-    ogg::{Page, Stream, pages, streams},
+    ogg::{Codec, Page, Stream, joined, pages, streams},
     splice::SpliceKind,
 };
 
@@ -69,7 +69,7 @@ impl OggSplice {
         if let Some(header) = header.filter(|_| joint == SpliceKind::Continued && !splice.has_ended) {
             let streams = streams(&header.data);
             splice.title = streams.iter().find_map(Stream::title).unwrap_or_default().without_url();
-            splice.lanes = streams.into_iter().map(LogicalStream::in_log).collect();
+            splice.lanes = streams.into_iter().map(|stream| LogicalStream::begin(stream.serial, stream)).collect();
             for frame in log.frames().filter(|frame| frame.position > header.position && frame.kind.is_media()) {
                 splice.for_each_stream(&pages(&frame.data), LogicalStream::observe);
             }
@@ -184,7 +184,7 @@ impl OggSplice {
         for stream in new {
             let serial = self.unused_serial(stream.serial);
             self.remember(serial);
-            self.lanes.push(LogicalStream::begin(stream, serial));
+            self.lanes.push(LogicalStream::begin(serial, stream));
         }
         self.lanes.iter_mut().filter(|_| from_zero).for_each(LogicalStream::restart_time);
         // Players fail on a chain without audio, so a pending title replaces the comments of these headers.
@@ -198,12 +198,11 @@ impl OggSplice {
     fn matched(&self, new: &[Stream], with_comments: bool) -> Option<Vec<LogicalStream>> {
         let mut old: Vec<_> = self.lanes.iter().filter(|lane| !lane.is_index()).collect();
         let mut lanes = Vec::new();
-        for stream in new.iter().filter(|stream| !LogicalStream::is_skeleton(stream)) {
+        for stream in new.iter().filter(|stream| stream.codec != Codec::Skeleton) {
             let at = old.iter().position(|lane| lane.continues(stream, with_comments))?;
             lanes.push(old.remove(at).continue_with(stream));
         }
-        let common = LogicalStream::common_end_us(&lanes);
-        lanes.iter_mut().for_each(|lane| lane.align(common));
+        LogicalStream::align(&mut lanes);
         (old.is_empty() && !lanes.is_empty()).then_some(lanes)
     }
 
@@ -232,10 +231,8 @@ impl OggSplice {
         }
         self.for_each_stream(&pages, LogicalStream::start);
         // The first stream with a known start time sets the time origin for all streams.
-        if let Some(start) = self.lanes.iter().find_map(LogicalStream::start_us) {
-            self.lanes.iter_mut().for_each(|lane| lane.set_origin(start));
-        }
-        self.lanes.iter_mut().for_each(LogicalStream::compute_offset);
+        let origin_us = self.lanes.iter().find_map(LogicalStream::start_us);
+        self.lanes.iter_mut().for_each(|lane| lane.compute_offset(origin_us));
         let page = |page: Page| match self.lanes.iter_mut().find(|lane| lane.serial_in == page.marks.serial) {
             Some(lane) => lane.page(&page),
             None => page.data,
@@ -252,11 +249,4 @@ fn is_last_page(data: &Bytes) -> bool {
 pub(crate) fn ends_other_stream(data: &Bytes, header: impl FnOnce() -> Option<Bytes>) -> bool {
     let serial = Page::new(data.clone()).filter(|_| is_last_page(data)).map(|page| page.marks.serial);
     serial.is_some_and(|serial| header().is_some_and(|it| pages(&it).iter().all(|page| page.marks.serial != serial)))
-}
-
-fn joined(mut parts: Vec<Bytes>) -> Bytes {
-    if parts.len() == 1 {
-        return parts.pop().unwrap_or_default();
-    }
-    parts.concat().into()
 }

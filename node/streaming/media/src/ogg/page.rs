@@ -1,6 +1,6 @@
 //! Ogg pages (RFC 3533 §6).
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use crc::{Algorithm, CRC_32_CKSUM, Crc};
 use serde::{Deserialize, Serialize};
 
@@ -29,7 +29,7 @@ const EOS: u8 = 4;
 pub(crate) enum PageMatch {
     /// A complete page of this length.
     Page(usize),
-    /// This many bytes that belong to no page.
+    /// This many bytes that belong to no page. Never 0.
     Junk(usize),
     /// A possible page that needs more bytes.
     Incomplete,
@@ -145,17 +145,9 @@ impl Page {
 
     /// Builds a page from lacing values and the bytes that they describe.
     pub(crate) fn laced(continued: bool, marks: PageFields, lacing: &[u8], body: &[&[u8]]) -> Self {
-        let mut data = BytesMut::zeroed(HEAD_BYTES);
-        data.get_mut(..CAPTURE.len()).expect("the field is within the header").copy_from_slice(CAPTURE);
-        *data.get_mut(AT_SEGMENTS).expect("the field is within the header") =
-            u8::try_from(lacing.len()).unwrap_or(u8::MAX);
-        data.extend_from_slice(lacing);
-        body.iter().for_each(|part| data.extend_from_slice(part));
-        // Pass `with` a page whose fields differ from `marks`. Otherwise `with` would skip writing the header and its
-        // checksum.
-        let unmarked = PageFields { bos: !marks.bos, ..marks };
-        let data = Self { data: data.freeze(), continued, marks: unmarked }.with(marks);
-        Self { data, continued, marks }
+        let segments = u8::try_from(lacing.len()).unwrap_or(u8::MAX);
+        let head: [&[u8]; 4] = [CAPTURE, &[0; AT_SEGMENTS - CAPTURE.len()], &[segments], lacing];
+        Self { data: with_fields([&head[..], body].concat().concat(), continued, marks), continued, marks }
     }
 
     /// The granule position, or `None` if it is negative. -1 means that no packet ends on the page.
@@ -221,22 +213,24 @@ impl Page {
 
     /// Returns the page's bytes with new header fields and checksum. Does not copy if the fields are unchanged.
     pub(crate) fn with(&self, marks: PageFields) -> Bytes {
-        if marks == self.marks {
-            return self.data.clone();
-        }
-        let mut data = BytesMut::from(&self.data[..]);
-        let flags = u8::from(self.continued) * CONTINUED + u8::from(marks.bos) * BOS + u8::from(marks.eos) * EOS;
-        let mut put = |at: usize, bytes: &[u8]| {
-            data.get_mut(at..at + bytes.len()).expect("a page has a complete header").copy_from_slice(bytes);
-        };
-        put(AT_FLAGS, &[flags]);
-        put(AT_GRANULE, &marks.granule.to_le_bytes());
-        put(AT_SERIAL, &marks.serial.to_le_bytes());
-        put(AT_SEQUENCE, &marks.sequence.to_le_bytes());
-        let crc = checksum(&data).expect("a page has a complete header");
-        data.get_mut(AT_CRC..AT_SEGMENTS).expect("a page has a complete header").copy_from_slice(&crc.to_le_bytes());
-        data.freeze()
+        if marks == self.marks { self.data.clone() } else { with_fields(self.data.to_vec(), self.continued, marks) }
     }
+}
+
+/// Writes the header fields and the checksum into a complete page.
+fn with_fields(mut page: Vec<u8>, continued: bool, marks: PageFields) -> Bytes {
+    page[AT_FLAGS] = u8::from(continued) * CONTINUED + u8::from(marks.bos) * BOS + u8::from(marks.eos) * EOS;
+    page[AT_GRANULE..AT_SERIAL].copy_from_slice(&marks.granule.to_le_bytes());
+    page[AT_SERIAL..AT_SEQUENCE].copy_from_slice(&marks.serial.to_le_bytes());
+    page[AT_SEQUENCE..AT_CRC].copy_from_slice(&marks.sequence.to_le_bytes());
+    let crc = checksum(&page).expect("a page has a complete header");
+    page[AT_CRC..AT_SEGMENTS].copy_from_slice(&crc.to_le_bytes());
+    page.into()
+}
+
+/// Concatenates the bytes of pages. A single page is not copied.
+pub(crate) fn joined(mut pages: Vec<Bytes>) -> Bytes {
+    if pages.len() == 1 { pages.pop().unwrap_or_default() } else { pages.concat().into() }
 }
 
 /// Parses the pages of a frame, stopping at the first invalid one.

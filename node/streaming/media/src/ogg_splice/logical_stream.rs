@@ -40,14 +40,8 @@ pub(super) struct LogicalStream {
 }
 
 impl LogicalStream {
-    /// Creates the state for a stream that is already in the log.
-    pub(super) fn in_log(stream: Stream) -> Self {
-        let serial = stream.serial;
-        Self::begin(stream, serial)
-    }
-
-    /// Creates the state for a new logical stream. The stream's headers are sent to listeners.
-    pub(super) fn begin(stream: Stream, serial_out: u32) -> Self {
+    /// Creates the state for a logical stream whose headers listeners receive, or have already received.
+    pub(super) fn begin(serial_out: u32, stream: Stream) -> Self {
         Self {
             serial_in: stream.serial,
             serial_out,
@@ -63,13 +57,9 @@ impl LogicalStream {
         }
     }
 
-    /// Whether a stream is a Skeleton index, which has no audio to continue.
-    pub(super) fn is_skeleton(stream: &Stream) -> bool {
-        stream.codec == Codec::Skeleton
-    }
-
+    /// Whether the stream is a Skeleton index, which has no audio to continue.
     pub(super) fn is_index(&self) -> bool {
-        Self::is_skeleton(&self.stream)
+        self.stream.codec == Codec::Skeleton
     }
 
     /// Whether a decoder of this stream can continue with the packets of `stream`.
@@ -133,14 +123,11 @@ impl LogicalStream {
         self.end.map_or(0, |end| self.stream.codec.units(end))
     }
 
-    /// Returns the end of the longest stream. All streams continue from there, to keep audio and video in sync.
-    pub(super) fn common_end_us(lanes: &[Self]) -> Option<i64> {
-        let ends = || lanes.iter().filter_map(|lane| lane.stream.codec.us_of(lane.end_units()));
-        ends().max().filter(|_| lanes.len() > 1)
-    }
-
-    pub(super) fn align(&mut self, common_end_us: Option<i64>) {
-        self.common_end_us = common_end_us;
+    /// Makes all streams continue from the end of the longest one, to keep audio and video in sync.
+    pub(super) fn align(lanes: &mut [Self]) {
+        let ends = lanes.iter().filter_map(|lane| lane.stream.codec.us_of(lane.end_units()));
+        let common_end_us = ends.max().filter(|_| lanes.len() > 1);
+        lanes.iter_mut().for_each(|lane| lane.common_end_us = common_end_us);
     }
 
     /// Updates the stream's end from its pages in the log.
@@ -176,14 +163,10 @@ impl LogicalStream {
         self.start.and_then(|start| self.stream.codec.us_of(start))
     }
 
-    /// Sets the time on the source's timeline that maps to `common_end_us` in the output. Only the first call has an
-    /// effect.
-    pub(super) fn set_origin(&mut self, us: i64) {
-        self.origin_us.get_or_insert(us);
-    }
-
-    /// Computes the granule offset as soon as the source's start time is known.
-    pub(super) fn compute_offset(&mut self) {
+    /// Computes the granule offset as soon as the source's start time is known. `origin_us` is the time on the source's
+    /// timeline that maps to `common_end_us` in the output. Only its first value counts.
+    pub(super) fn compute_offset(&mut self, origin_us: Option<i64>) {
+        self.origin_us = self.origin_us.or(origin_us);
         let (None, Some(start)) = (self.offset, self.start) else { return };
         let codec = &self.stream.codec;
         let own = self.end_units().saturating_sub(start);
