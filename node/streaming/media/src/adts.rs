@@ -1,6 +1,6 @@
 //! Parses AAC in ADTS framing.
 
-use crate::sync::{Codec, FrameScanner, Header, channels_name};
+use crate::sync::{Codec, FrameScanner, Header, channels_suffix};
 
 #[cfg(test)]
 mod tests;
@@ -51,6 +51,6 @@ impl AdtsParser {
     /// Describes the core codec, such as `aac 44100 Hz stereo`. The header does not show HE-AAC's doubled sample rate.
     pub(crate) fn describe(&self) -> String {
         let Some(header) = self.last() else { return String::new() };
-        format!("aac {} Hz{}", header.rate_hz, channels_name(header.channels))
+        format!("aac {} Hz{}", header.rate_hz, channels_suffix(header.channels))
     }
 }

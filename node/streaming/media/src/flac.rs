@@ -11,10 +11,10 @@ use autoradio_text::Title;
 use bytes::{Buf, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-use crate::{Cut, FrameKind, ogg::title_of, sync::channels_name};
+use crate::{Cut, FrameKind, ogg::title_of, sync::channels_suffix};
 
 use frame::HEADER_BYTES_MAX;
-pub(crate) use frame::{CRC_8, CRC_16, FrameHeader, subframes};
+pub(crate) use frame::{CRC_8, CRC_16, FrameHeader, block_size, subframes};
 pub(crate) use splice::FlacSplice;
 
 /// The first bytes of every FLAC stream.
@@ -55,7 +55,7 @@ impl FlacParser {
     }
 
     pub(crate) fn describe(&self) -> String {
-        self.format.map_or_else(String::new, |(rate, channels)| format!("flac {rate} Hz{}", channels_name(channels)))
+        self.format.map_or_else(String::new, |(rate, channels)| format!("flac {rate} Hz{}", channels_suffix(channels)))
     }
 
     pub(crate) fn skipped_bytes(&self) -> u64 {

@@ -1,6 +1,6 @@
 //! MPEG audio: layers I to III of MPEG 1, 2 and 2.5.
 
-use crate::sync::{Codec, FrameScanner, Header, channels_name};
+use crate::sync::{Codec, FrameScanner, Header, channels_suffix};
 
 #[cfg(test)]
 mod tests;
@@ -122,7 +122,7 @@ impl Mp3Parser {
     /// Returns a description such as `mp3 44100 Hz stereo 128 kbit/s`. A variable bit rate is omitted.
     pub(crate) fn describe(&self) -> String {
         let Some(header) = self.last() else { return String::new() };
-        let channels = channels_name(header.channels);
+        let channels = channels_suffix(header.channels);
         let bit_rate = self.constant_kbit_per_s().map(|rate| format!(" {rate} kbit/s")).unwrap_or_default();
         format!("mp{} {} Hz{channels}{bit_rate}", layer(header.key), header.rate_hz)
     }

@@ -9,7 +9,7 @@ use std::marker::PhantomData;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Cut, FrameKind};
+use crate::{Cut, FrameKind, text::channels_name};
 
 /// Buffer limit: the largest frame (ADTS has a 13-bit length) plus a header. The buffer can exceed this limit only
 /// through a bug, and is discarded if it does.
@@ -223,11 +223,6 @@ pub(crate) fn tag_bytes(header: &[u8; TAG_HEADER_BYTES]) -> Option<usize> {
 }
 
 /// Formats [`Header::channels`] with a leading space, such as `" stereo"`.
-pub(crate) fn channels_name(channels: u8) -> String {
-    match channels {
-        0 => String::new(),
-        1 => " mono".into(),
-        2 => " stereo".into(),
-        n => format!(" {n} channels"),
-    }
+pub(crate) fn channels_suffix(channels: u8) -> String {
+    if channels == 0 { String::new() } else { format!(" {}", channels_name(channels.into())) }
 }

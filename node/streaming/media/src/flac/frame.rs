@@ -32,14 +32,7 @@ impl FrameHeader {
         let number_end = AT_NUMBER + ones.max(1);
         let more = data.get(AT_NUMBER + 1..number_end)?.iter();
         let number = more.fold(u64::from(first & (0x7f >> ones)), |number, byte| number << 6 | u64::from(byte & 0x3f));
-        let (samples, size_bytes) = match (codes >> 4, data.get(number_end..)?) {
-            (1, _) => (192, 0),
-            (code @ 2..=5, _) => (144 << code, 0),
-            (6, [size, ..]) => (u32::from(*size) + 1, 1),
-            (7, [high, low, ..]) => (u32::from(u16::from_be_bytes([*high, *low])) + 1, 2),
-            (code @ 8.., _) => (1 << code, 0),
-            _ => return None,
-        };
+        let (samples, size_bytes) = block_size(codes, data.get(number_end..)?)?;
         let rate_bytes = match codes & 15 {
             12 => 1,
             13 | 14 => 2,
@@ -90,6 +83,19 @@ impl FrameHeader {
         out.push(CRC_8.checksum(&out));
         Some(out)
     }
+}
+
+/// Reads a frame's sample count from the header's third byte and the bytes after the frame number. Also returns how
+/// many of those bytes hold the count.
+pub(crate) fn block_size(codes: u8, after_number: &[u8]) -> Option<(u32, usize)> {
+    Some(match (codes >> 4, after_number) {
+        (1, _) => (192, 0),
+        (code @ 2..=5, _) => (144 << code, 0),
+        (6, [size, ..]) => (u32::from(*size) + 1, 1),
+        (7, [high, low, ..]) => (u32::from(u16::from_be_bytes([*high, *low])) + 1, 2),
+        (code @ 8.., _) => (1 << code, 0),
+        _ => return None,
+    })
 }
 
 /// Returns a frame's audio data, which renumbering does not change.

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::modes::Modes;
+use crate::{flac, text::channels_name};
 
 /// Opus counts granule positions at this rate, whatever the source's rate was (RFC 7845 §4).
 const OPUS_HZ: u32 = 48_000;
@@ -230,11 +231,8 @@ impl Codec {
 
     /// Returns a description such as `vorbis 44100 Hz stereo`.
     pub(crate) fn describe(&self) -> String {
-        let audio = |name: &str, rate: u32, channels: u32| match channels {
-            1 => format!("{name} {rate} Hz mono"),
-            2 => format!("{name} {rate} Hz stereo"),
-            n => format!("{name} {rate} Hz {n} channels"),
-        };
+        let audio =
+            |name: &str, rate: u32, channels: u32| format!("{name} {rate} Hz {}", channels_name(channels.into()));
         match self {
             Self::Vorbis { rate, channels, .. } => audio("vorbis", *rate, (*channels).into()),
             Self::Opus { channels } => audio("opus", OPUS_HZ, (*channels).into()),
@@ -268,15 +266,8 @@ fn opus_samples(head: &[u8]) -> i64 {
 
 /// Reads a FLAC frame's sample count from its header.
 fn flac_samples(head: &[u8]) -> i64 {
-    let Some(code) = head.get(2).map(|byte| byte >> 4) else { return 0 };
+    let Some(&codes) = head.get(2) else { return 0 };
     // The frame or sample number is coded like UTF-8, so its first byte gives its length.
     let number = head.get(4).map_or(1, |first| first.leading_ones().max(1) as usize);
-    match code {
-        1 => 192,
-        2..=5 => 576 << (code - 2),
-        6 => be(head, 4 + number, 1).map_or(0, |size| i64::from(size) + 1),
-        7 => be(head, 4 + number, 2).map_or(0, |size| i64::from(size) + 1),
-        8..=15 => 256 << (code - 8),
-        _ => 0,
-    }
+    flac::block_size(codes, head.get(4 + number..).unwrap_or_default()).map_or(0, |(samples, _)| samples.into())
 }

@@ -12,7 +12,7 @@ use super::{
     programme::{AAC, AUDIO, is_video_name, type_name},
 };
 use crate::{
-    AudioCodec, Change, Container, Cut, FrameKind, Track, aac_config::Extension, demux::Demuxer, sync::channels_name,
+    AudioCodec, Change, Container, Cut, FrameKind, Track, aac_config::Extension, demux::Demuxer, sync::channels_suffix,
 };
 
 const SIGNATURE: &[u8] = b"autoradio";
@@ -108,7 +108,7 @@ impl Header {
         match (self.audio, self.audio_name().filter(|_| self.has_unknown_audio())) {
             (Some(AudioFormat { rate_hz, channels, config }), _) => {
                 let codec = if self.is_aac() { "aac".into() } else { format!("mp{config}") };
-                format!("{video} + {codec} {rate_hz} Hz{}", channels_name(channels))
+                format!("{video} + {codec} {rate_hz} Hz{}", channels_suffix(channels))
             }
             (None, Some(name)) => format!("{video} + {name}"),
             (None, None) => video,

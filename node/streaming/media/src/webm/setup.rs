@@ -6,7 +6,7 @@ use super::{
     ebml::{self, id},
     lacing::vorbis_headers,
 };
-use crate::{aac_config::AacConfig, h264::AvcConfig, ogg::Codec};
+use crate::{aac_config::AacConfig, h264::AvcConfig, ogg::Codec, text::channels_name};
 
 /// Default length of a tick in nanoseconds (RFC 9559 §5.1.2.9).
 const TIMECODE_SCALE: u64 = 1_000_000;
@@ -241,12 +241,7 @@ impl Track {
         match (&self.video, &self.audio) {
             (Some(video), _) if self.kind == TYPE_VIDEO => format!("{codec} {}x{}", video.width, video.height),
             (_, Some(audio)) if self.kind == TYPE_AUDIO => {
-                let channels = match audio.channels {
-                    1 => "mono".to_owned(),
-                    2 => "stereo".to_owned(),
-                    more => format!("{more} channels"),
-                };
-                format!("{codec} {} Hz {channels}", audio.rate_hz as u64)
+                format!("{codec} {} Hz {}", audio.rate_hz as u64, channels_name(audio.channels))
             }
             _ => codec,
         }
