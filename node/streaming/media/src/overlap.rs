@@ -57,8 +57,7 @@ impl Overlap {
         let container = Container::of_mime(content_type);
         let mut overlap = Self { container, ..Self::default() };
         for frame in log.frames().filter(|frame| frame.kind.is_media()) {
-            let start = log.epoch_start(frame.position.epoch);
-            if start.is_none_or(|start| Container::of_mime(&start.content_type) != container) {
+            if log.container(frame.position.epoch) != Some(container) {
                 // Forget the packets before a codec change. That audio cannot be continued, because decoders have
                 // restarted since.
                 (overlap.unique_packets, overlap.rest) = Default::default();

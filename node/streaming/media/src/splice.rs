@@ -59,12 +59,10 @@ impl Splicer {
     #[must_use]
     pub fn new(epoch: u64, content_type: &str, log: &MountLog) -> Self {
         let container = Container::of_mime(content_type);
-        let before = log.newest().and_then(|newest| log.epoch_start(newest.epoch));
-        let same = before.map(|start| Container::of_mime(&start.content_type) == container);
-        let joint = match same {
+        let joint = match log.newest().and_then(|newest| log.container(newest.epoch)) {
             None => SpliceKind::First,
-            Some(true) => SpliceKind::Continued,
-            Some(false) => SpliceKind::NewChain,
+            Some(before) if before == container => SpliceKind::Continued,
+            Some(_) => SpliceKind::NewChain,
         };
         let codec = match container {
             Container::Ogg => Codec::Ogg(Box::new(OggSplice::new(joint, log))),

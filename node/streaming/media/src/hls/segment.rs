@@ -187,7 +187,7 @@ fn video_content(
     let duration_flicks = u64::try_from(end_flicks.saturating_sub(start_flicks)).unwrap_or(0);
     let origin = (!mark.video.is_empty() || !next.video.is_empty()).then_some(start_flicks);
     let times = (mark.start_flicks, duration_flicks);
-    let fragment = video::mp4::fragment_between(&tracks, mark.number, times, origin, &samples)?;
+    let fragment = video::mp4::fragment(&tracks, mark.number, times, origin, &samples)?;
     let data = with_title(mark, video::mp4::VIDEO_TICKS_PER_S, fragment);
     Some(Content { tracks: SegmentTracks::Video(tracks), duration_flicks, data, init })
 }

@@ -115,7 +115,7 @@ impl VideoChunker {
         let content_type = content_type(&tracks)?;
         self.count += 1;
         let mut data = if tracks.fit_mp4() {
-            mp4::fragment(&tracks, self.count, shown(first), shown(end).saturating_sub(shown(first)), &samples)?
+            mp4::fragment(&tracks, self.count, (shown(first), shown(end).saturating_sub(shown(first))), None, &samples)?
         } else {
             video_webm::clusters(&samples, end, shown)
         };

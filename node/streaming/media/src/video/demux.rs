@@ -29,7 +29,8 @@ impl Demuxer {
     #[must_use]
     pub fn at(log: &MountLog, position: Position) -> Self {
         let container = log.container(position.epoch).filter(|it| matches!(it, Container::Ts | Container::WebM));
-        container.and_then(|it| Some(Self::after_header(it, &log.header_for(position)?.data))).unwrap_or_default()
+        let layout = container.and_then(|container| Layout::of(container, &log.header_for(position)?.data));
+        Self { layout, ..Self::default() }
     }
 
     /// Creates a demuxer for a segment, which may start between two key frames. `video` comes from its mark.
@@ -37,12 +38,6 @@ impl Demuxer {
         let demuxer = Self::at(log, position);
         let tracks = demuxer.layout.as_ref().and_then(|layout| layout.tracks_of_encoded(video));
         Self { tracks: tracks.map(Arc::new), ..demuxer }
-    }
-
-    /// Creates a demuxer for the frames that follow this header.
-    #[must_use]
-    pub fn after_header(container: Container, header: &[u8]) -> Self {
-        Self { layout: Layout::of(container, header), ..Self::default() }
     }
 
     /// Whether the most recent header describes video, of any codec.

@@ -32,23 +32,12 @@ pub fn init(tracks: &Tracks) -> Option<Vec<u8>> {
     Some(boxes::init(&all))
 }
 
-/// Builds a fragment from whole groups of pictures. `number` must increase with each fragment.
+/// Builds a fragment. `number` must increase with each fragment.
 ///
 /// The first sample, a key frame, is shown at `start_flicks`. That must be at least a second, because decoding and the
-/// audio start a little earlier. The next fragment's key frame is shown `duration_flicks` later.
-#[must_use]
-pub fn fragment(
-    tracks: &Tracks,
-    number: u64,
-    start_flicks: u64,
-    duration_flicks: u64,
-    samples: &[Sample],
-) -> Option<Vec<u8>> {
-    fragment_between(tracks, number, (start_flicks, duration_flicks), None, samples)
-}
-
-/// Like [`fragment`]. If the fragment starts or ends between key frames, `origin` is its start in the samples' time.
-pub(crate) fn fragment_between(
+/// audio start a little earlier. The next fragment's key frame is shown `duration_flicks` later. If the fragment starts
+/// or ends between key frames, `origin` is its start in the samples' time.
+pub(crate) fn fragment(
     tracks: &Tracks,
     number: u64,
     (start_flicks, duration_flicks): (u64, u64),
