@@ -16,7 +16,7 @@ use autoradio_recording::Recordings;
 use autoradio_runtime::watched::WatchExt;
 use autoradio_runtime::{connection_limits::FairLimiter, supervisor::Supervisor};
 use autoradio_sources::FallbackFiller;
-use autoradio_stream::{Replication, ingest::Ingest, logs::MountLogs, origin::Claims};
+use autoradio_stream::{ingest::Ingest, logs::MountLogs, origin::Claims};
 use tokio::sync::watch;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -286,7 +286,7 @@ fn http_context(
     metrics: &Metrics,
 ) -> autoradio_http::Context {
     let plain_addresses = config.reporting.log_addresses == Addresses::Plain;
-    let claims = Claims::new(stream.clone(), Arc::new(Replication::new(stream.clone())));
+    let claims = Claims::new(stream.clone());
     autoradio_http::Context {
         library: sources.playout.library().clone(),
         config: Arc::new(config.http()),

@@ -13,7 +13,6 @@ mod listener_registry;
 mod live;
 #[cfg(test)]
 mod ogg_tests;
-mod peer_queries;
 mod registry;
 mod replication_state;
 mod shows;
@@ -29,7 +28,6 @@ pub use listener_registry::{AGENT_CHARS_MAX, Audience, ListenerCommand, Listener
 pub use live::{ChunkFeedId, CopyStatus, Cursor, Delivery, Feeds, Next, Playout, Subscriber, WaitingSource};
 pub(crate) use live::{Floor, TITLE_LEAD_MAX};
 pub use live::{ListenerHandle, LiveMount, SourceControl, SourceHandle, SourceSlot, SourceState};
-pub use peer_queries::{PeerQueries, Tail};
 pub use registry::MountLogs;
 pub use replication_state::ReplicationState;
 pub use shows::Shows;

@@ -25,10 +25,7 @@ use super::{
     epochs::EpochGenerator,
     stored_claim::{StoreError, delete, store},
 };
-use crate::{
-    context::Context,
-    logs::{LiveMount, PeerQueries},
-};
+use crate::{Replication, context::Context, logs::LiveMount};
 
 /// How many times a claim is attempted while the mount's claim keeps changing. Fallbacks that replace each other must not
 /// make an encoder give up.
@@ -67,13 +64,14 @@ pub struct HeldClaim {
 #[derive(Clone)]
 pub struct Claims {
     context: Context,
-    elsewhere: Arc<dyn PeerQueries>,
+    elsewhere: Arc<Replication>,
     epochs: Arc<EpochGenerator>,
 }
 
 impl Claims {
     /// Reads the epoch limit from the data directory. Create one per process and clone it.
-    pub fn new(context: Context, elsewhere: Arc<dyn PeerQueries>) -> Self {
+    pub fn new(context: Context) -> Self {
+        let elsewhere = Arc::new(Replication::new(context.clone()));
         Self { epochs: Arc::new(EpochGenerator::open(&context.data_dir)), context, elsewhere }
     }
 
@@ -94,8 +92,8 @@ impl Claims {
     }
 
     /// Queries other nodes about a mount.
-    pub fn elsewhere(&self) -> &dyn PeerQueries {
-        &*self.elsewhere
+    pub fn elsewhere(&self) -> &Replication {
+        &self.elsewhere
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use autoradio_machine::{Catalog, LeaseId, Origin};
 use autoradio_media::{Container, Cut, EpochSource, Frame, MountLog, Progress, SpliceKind, Splicer, hls::Segmenter};
 use autoradio_text::Title;
+use futures_util::FutureExt;
 
 use super::{
     Claims, HeldClaim, ReclaimError, Urgency,
@@ -12,7 +13,10 @@ use super::{
     epoch_source::epoch_source,
     timeline,
 };
-use crate::logs::{LiveMount, SourceHandle, Tail};
+use crate::{
+    logs::{LiveMount, SourceHandle},
+    replication::Tail,
+};
 
 /// The status of a writer's claim, as this node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,7 +88,9 @@ impl Writer {
         held: HeldClaim,
         is_lossless: bool,
     ) -> Self {
-        let tail = claims.elsewhere().fetch_tail(live, (held.epoch, &origin), held.previous_holder, is_lossless).await;
+        let fetch = claims.elsewhere().fetch_tail(live, (held.epoch, &origin), held.previous_holder, is_lossless);
+        // Box the large future, so that the task of every source does not reserve memory for it.
+        let tail = fetch.boxed().await;
         Self::new(claims, live, handle, origin, held, tail)
     }
 

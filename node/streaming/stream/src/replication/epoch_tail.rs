@@ -1,5 +1,5 @@
 //! The queries that a node makes before it begins an epoch: the state of the claim holder's source, and the end of the
-//! mount's log.
+//! mount's log. Each query has its own timeout.
 //!
 //! A new epoch must continue the longest log. If it continued a shorter log, `radioctl send` would resend frames that
 //! other nodes' listeners have already heard.
@@ -27,15 +27,21 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{Replication, replicate::Feed, wire::position_from_wire};
-use crate::{
-    context::Context,
-    logs::{LiveMount, PeerQueries, Tail},
-};
+use crate::{context::Context, logs::LiveMount};
 
 /// The shortest timeout for the holder of a claim, which may lose the mount if it responds too late.
 const HOLDER_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 /// The highest bit rate at which a whole log is fetched. The log then takes 1.5 s on a link of 100 Mbit/s.
 const WHOLE_LOG_BITS_PER_S_MAX: u64 = 3_000_000;
+
+/// The result of fetching the last frames of earlier epochs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Tail {
+    /// Whether no node has further frames, apart from a fork at the former holder. For a sender, only its own frames count.
+    pub(crate) is_complete: bool,
+    /// The latest time on the HLS timeline of a live log whose end this node lacks.
+    pub(crate) timeline_ms: Option<u64>,
+}
 
 /// The logs of the nodes that have responded so far.
 type LogEnds = watch::Sender<BTreeMap<NodeId, LogEnd>>;
@@ -44,9 +50,9 @@ fn longest(ends: &LogEnds) -> Option<(Position, NodeId)> {
     ends.with_value(|ends| ends.iter().map(|(node, end)| (end.position, *node)).max())
 }
 
-#[async_trait::async_trait]
-impl PeerQueries for Replication {
-    async fn query_holder(&self, node: NodeId, live: &LiveMount) -> HolderResponse {
+impl Replication {
+    /// Asks the holder of a mount's claim about its source.
+    pub async fn query_holder(&self, node: NodeId, live: &LiveMount) -> HolderResponse {
         let limit = request_time(self.ctx.peers.round_trip(node)).max(HOLDER_TIMEOUT_MIN);
         match head(&self.ctx, node, &request(live), limit).await {
             Ok(reply) => {
@@ -64,7 +70,10 @@ impl PeerQueries for Replication {
         }
     }
 
-    async fn fetch_tail(
+    /// Makes the other nodes reject frames of earlier epochs, and fetches any such frames that this node lacks. `epoch`
+    /// and `origin` describe the new claim. `former` is the previous holder, which may be dead. `is_lossless` means
+    /// that a sender resumes where the log ends.
+    pub(crate) async fn fetch_tail(
         &self,
         live: &Arc<LiveMount>,
         (epoch, origin): (u64, &Origin),

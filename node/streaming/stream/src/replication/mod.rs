@@ -16,5 +16,6 @@ mod spare_connections;
 mod video_pause;
 mod wire;
 
+pub(crate) use epoch_tail::Tail;
 pub(crate) use reconciler::start;
 pub use serve::Replication;
