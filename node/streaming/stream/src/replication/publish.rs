@@ -2,7 +2,6 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use autoradio_machine::Mount;
 use autoradio_media::{Frame, FrameKind, LogError, MountLog, Position, buffer_size::is_high_rate, playout::micros};
 use autoradio_placement::deadline::millis;
 use autoradio_proto::peer::{FrameBatch, SubscribeRequest};
@@ -52,11 +51,10 @@ impl Publisher {
         ctx: &Context,
         subscriber: Subscriber,
         request: &SubscribeRequest,
-        settings: Option<&Mount>,
     ) -> Result<Self, Status> {
         let began = Instant::now();
         let (live, after) = (subscriber.live(), request.after.map(position_from_wire));
-        let edge = if request.may_skip { live_edge(live, after, request.is_heard, settings).await } else { None };
+        let edge = if request.may_skip { live_edge(ctx, live, after, request.is_heard).await } else { None };
         let needs_history = edge.is_none() && !request.is_tail && after < live.with_log(MountLog::oldest);
         if needs_history
             && !live.copying().wait_for_history(ctx.deadline(live).timeout()).await
@@ -149,18 +147,13 @@ fn restart_after(log: &MountLog) -> Option<Position> {
 
 /// The position that is one burst length before the newest audio. `None` if starting there would skip too little audio
 /// to be worthwhile.
-async fn live_edge(
-    live: &LiveMount,
-    after: Option<Position>,
-    is_heard: bool,
-    settings: Option<&Mount>,
-) -> Option<Position> {
+async fn live_edge(ctx: &Context, live: &LiveMount, after: Option<Position>, is_heard: bool) -> Option<Position> {
     let mut appends = live.appends();
     // Wait for the first frame, because this node may itself have just begun to copy the mount.
     while live.newest().is_none() {
         appends.changed().await.ok()?;
     }
-    let buffer = live.player_buffer(settings);
+    let buffer = ctx.player_buffer(live);
     let burst = BURST_MARGIN + buffer.frame + if is_heard { buffer.max } else { buffer.min };
     live.with_log(|log| {
         let first = log.join_point(micros(burst).unsigned_abs())?.first;

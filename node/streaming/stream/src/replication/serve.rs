@@ -49,11 +49,10 @@ impl ReplicationService for Replication {
             .live(&request.mount)?
             .filter(is_same_mount)
             .ok_or_else(|| Status::not_found("this node has no audio log for the requested mount"))?;
-        let settings = self.ctx.known_mount(live.name());
         // Find the start position inside the stream, so that the subscriber receives the response headers without
         // waiting for it.
         let ctx = self.ctx.clone();
-        let started = async move { Publisher::start(&ctx, Subscriber::new(live), &request, settings.as_deref()).await };
+        let started = async move { Publisher::start(&ctx, Subscriber::new(live), &request).await };
         let batches = stream::once(started).map_ok(|publisher| {
             stream::try_unfold(Box::new(publisher), |mut it| async {
                 Ok::<_, Status>(it.next().await?.map(|batch| (batch, it)))
