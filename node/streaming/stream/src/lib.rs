@@ -28,6 +28,7 @@ pub use gap_filler::GapFiller;
 pub use memory_limit::shrink_for_handover;
 pub use metrics::Metrics;
 pub use replication::Replication;
+use replication::{reconciler, spare_connections::keep_open};
 
 /// Starts this crate's background tasks. They run until the node stops.
 pub fn start(ctx: &Context) {
@@ -37,5 +38,6 @@ pub fn start(ctx: &Context) {
     ctx.supervisor.supervise("isolation monitor", ctx.clone(), |ctx, stop| Box::pin(isolation_monitor::run(ctx, stop)));
     ctx.supervisor.supervise("claim sweeper", ctx.clone(), |ctx, _| Box::pin(origin::sweep(ctx.clone())));
     ctx.supervisor.supervise("memory limit", ctx.clone(), |ctx, stop| Box::pin(memory_limit::run(ctx, stop)));
-    replication::start(ctx);
+    ctx.supervisor.supervise("replication reconciler", ctx.clone(), |ctx, stop| Box::pin(reconciler::run(ctx, stop)));
+    ctx.supervisor.supervise("spare connections", ctx.clone(), |ctx, stop| Box::pin(keep_open(ctx, stop)));
 }

@@ -9,13 +9,12 @@ mod follower;
 mod fork;
 mod history;
 mod publish;
-mod reconciler;
+pub(crate) mod reconciler;
 mod replicate;
 mod serve;
-mod spare_connections;
+pub(crate) mod spare_connections;
 mod video_pause;
 mod wire;
 
 pub(crate) use epoch_tail::Tail;
-pub(crate) use reconciler::start;
 pub use serve::Replication;

@@ -24,7 +24,6 @@ use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
 use super::{
     follower::{Follower, Pass, Subscriptions},
     history,
-    spare_connections::keep_open,
     video_pause::{Lags, VideoPause},
 };
 use crate::{
@@ -42,16 +41,8 @@ const LAG_MS_MIN: u32 = 500;
 /// The tasks that fetch older frames for the mounts whose source is on this node.
 type HistoryFetches = BTreeMap<MountName, AbortOnDropHandle<()>>;
 
-pub(crate) fn start(context: &Context) {
-    context
-        .supervisor
-        .supervise("replication reconciler", context.clone(), |context, stop| Box::pin(run(context, stop)));
-    context
-        .supervisor
-        .supervise("spare connections", context.clone(), |context, stop| Box::pin(keep_open(context, stop)));
-}
-
-async fn run(ctx: &Context, stop: CancellationToken) {
+/// Runs until `stop` is cancelled.
+pub(crate) async fn run(ctx: &Context, stop: CancellationToken) {
     let (mut followers, mut followed) = (BTreeMap::<MountName, Follower>::new(), FollowedMounts::default());
     let (mut views, mut logs, mut subscriptions) = (ctx.view.watch(), ctx.logs.watch_logs(), Subscriptions::default());
     let (began, mut reviews, mut poll_at) = (Instant::now(), aligned::interval(TREE_REVIEW_INTERVAL), None);

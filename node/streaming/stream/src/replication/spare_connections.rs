@@ -18,7 +18,7 @@ use crate::context::Context;
 /// Interval of the request that checks each connection. The check also reopens lost connections.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
-pub(super) async fn keep_open(ctx: &Context, stop: CancellationToken) {
+pub(crate) async fn keep_open(ctx: &Context, stop: CancellationToken) {
     while stop.run_until_cancelled(sleep(CHECK_INTERVAL)).await.is_some() {
         let view = ctx.view.now();
         let is_distant = |node: &NodeId| is_alive(&view, *node) && ctx.peers.round_trip(*node) > NEAR_ROUND_TRIP_MAX;
