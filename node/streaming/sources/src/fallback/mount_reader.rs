@@ -60,11 +60,9 @@ impl MountReader {
                     format,
                 ));
             }
-            // Load reports show a stall seconds later. A wait would use up the time that the next fallback needs.
-            if !live.live() && !live.is_behind(&ctx.view.now()) {
-                return None;
-            }
-            appends.changed().await.ok()?;
+            // Load reports show a stall seconds later. A longer wait would use up the time that the next fallback needs.
+            let wait = if live.is_behind(&ctx.view.now()) { Duration::MAX } else { live.stalls_in()? };
+            timeout(wait, appends.changed()).await.ok()?.ok()?;
         }
     }
 
