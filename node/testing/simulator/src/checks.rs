@@ -7,6 +7,7 @@ use crate::{
     programme::PLAYOUT_LETTER,
     station::{
         listener::{Listener, Symptom},
+        nodes,
         source::Source,
     },
 };
@@ -55,6 +56,8 @@ pub(crate) struct Situation<'a> {
     pub(crate) episode_start_ms: u64,
     /// Whether a fallback of the mount has started in this episode.
     pub(crate) has_played_fallback: bool,
+    /// When a source of the mount last went on air in this episode, and the name of its node.
+    pub(crate) last_start: Option<(u64, &'a str)>,
     pub(crate) now_ms: u64,
 }
 
@@ -115,10 +118,13 @@ impl Situation<'_> {
                     && (it.until_ms..it.until_ms + LONG_FAULT_MS).contains(&pause.from_ms)
             })
         };
+        let has_left = |pause: &Fault| {
+            self.last_start.is_some_and(|(at_ms, name)| at_ms > pause.from_ms && name != nodes::name(node))
+        };
         let mut pauses = self.outages(self.mount.format.ms(frames)).filter(|it| it.kind == FaultKind::Pause(node));
         source.plan.is_sender
             && self.has_played_fallback
-            && pauses.any(|it| self.now_ms < it.until_ms + LONG_FAULT_MS && follows_partition(it))
+            && pauses.any(|it| self.now_ms < it.until_ms + LONG_FAULT_MS && follows_partition(it) && has_left(it))
     }
 
     /// Whether the node's listeners had no audio for longer than the burst, so that they may skip this much.

@@ -196,9 +196,10 @@ fn check_songs(plan: &Plan, mount: &MountPlan, source: &Source, plays: &[Play<'_
                 FaultKind::Absence(own) if own == source.plan.letter => {
                     faults(plan).any(|it| is_cut_off(it, back.until_ms))
                 }
-                // The title went to the node of the encoder's previous connection.
+                // The title went to another node, which had the encoder's previous connection.
                 FaultKind::Stall(own, false) if own == source.plan.letter => {
-                    source.connection_at(back.until_ms).is_some_and(|(since_ms, _)| since_ms > set_ms.max(back.from_ms))
+                    let node_at = |at_ms| source.connection_at(at_ms).map(|(_, node)| node);
+                    set_ms + TITLE_DELAY_MS >= back.from_ms && node_at(set_ms) != node_at(back.until_ms)
                 }
                 _ => false,
             })

@@ -25,6 +25,13 @@ impl Trace {
         }
     }
 
+    /// The time and the author of each line since `from_ms` that contains `text`, newest first.
+    pub(crate) fn find(&self, text: String, from_ms: u64) -> impl Iterator<Item = (u64, &str)> {
+        let lines = self.lines.iter().rev().take_while(move |(at_ms, _)| *at_ms >= from_ms);
+        let found = lines.filter(move |(_, line)| line.contains(&text));
+        found.filter_map(|(at_ms, line)| Some((*at_ms, line.split_whitespace().nth(1)?)))
+    }
+
     pub(crate) fn add_to_digest(&mut self, value: impl Hash) {
         value.hash(&mut self.digest);
     }

@@ -309,8 +309,10 @@ impl<'a> World<'a> {
     fn situation(&self, mount: usize) -> Situation<'_> {
         let (now_ms, faults) = (self.machines.now_ms(), self.episode.iter().flat_map(|(_, episode)| &episode.faults));
         let episode_start_ms = self.episode.as_ref().map_or(0, |(start_ms, _)| *start_ms);
+        let on_air = format!("on air mount={} ", self.plan.mounts[mount].name);
         Situation {
             mount: &self.plan.mounts[mount],
+            last_start: self.machines.trace.find(on_air, episode_start_ms).next(),
             sources: &self.sources,
             listeners: &self.listeners,
             faults: faults.filter(|fault| fault.from_ms <= now_ms).collect(),
@@ -322,9 +324,7 @@ impl<'a> World<'a> {
 
     /// When the mount's fallbacks have started since `from_ms`, newest first.
     fn fallback_starts_ms(&self, mount: &MountPlan, from_ms: u64) -> impl Iterator<Item = u64> {
-        let start = format!("is heard mount={} ", mount.name);
-        let lines = self.machines.trace.lines.iter().rev().take_while(move |(at_ms, _)| *at_ms >= from_ms);
-        lines.filter(move |(_, line)| line.contains(&start)).map(|(at_ms, _)| *at_ms)
+        self.machines.trace.find(format!("is heard mount={} ", mount.name), from_ms).map(|(at_ms, _)| at_ms)
     }
 
     fn run_until(&mut self, until_ms: u64) -> anyhow::Result<()> {
