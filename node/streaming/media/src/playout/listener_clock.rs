@@ -26,6 +26,14 @@ pub struct ListenerClock {
 }
 
 impl ListenerClock {
+    /// The clock of listeners with this [`Self::offset_us`], whom another process has served until now.
+    #[must_use]
+    pub fn with_offset(log: PlayoutClock, now: Duration, offset_us: i64) -> Self {
+        let mut own = log;
+        own.shift(offset_us);
+        Self { diverged: (offset_us != 0).then_some((own, now)), sent: log, ..Self::default() }
+    }
+
     /// Starts to count separately. Call this before appending frames that do not continue the log.
     pub fn diverge(&mut self, log: PlayoutClock, now: Duration) {
         self.diverged.get_or_insert((log, now));
@@ -57,7 +65,9 @@ impl ListenerClock {
         (self.unsent_us, self.sent) = (0, log);
     }
 
-    fn offset_us(self, log: PlayoutClock, now: Duration) -> i64 {
+    /// How much more audio the listeners have than the `log`'s clock shows, in microseconds.
+    #[must_use]
+    pub fn offset_us(self, log: PlayoutClock, now: Duration) -> i64 {
         let leads = self.diverged.and_then(|(own, _)| own.lead_us(now).zip(log.lead_us(now)));
         leads.map_or(0, |(own_us, log_us)| own_us.saturating_sub(log_us))
     }

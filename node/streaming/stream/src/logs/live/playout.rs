@@ -5,6 +5,7 @@ use std::time::Duration;
 use autoradio_machine::Mount;
 use autoradio_media::playout::{ListenerClock, PlayerBuffer, PlayoutClock, TOLERANCE_US, duration, micros};
 use autoradio_placement::fallback;
+use serde::{Deserialize, Serialize};
 use tracing_mutex::stdsync::Mutex;
 
 use super::{AwakeClock, UNPOISONED};
@@ -27,6 +28,13 @@ struct State {
     has_fallback: bool,
     /// Whether the fallback starts before the players run dry.
     has_timely_fallback: bool,
+}
+
+/// How late a mount's listeners are. The next process needs this, or their delay could grow with every restart.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct ListenerDelay {
+    offset_us: i64,
+    rounding_us: i64,
 }
 
 pub(super) fn buffer_of((burst_us, burst_bytes): (u64, usize), bits_per_s: u64, frame_us: u32) -> PlayerBuffer {
@@ -121,6 +129,24 @@ impl Playout {
             state.rounding_us = interval_us.map_or(0, |interval_us| interval_us.max(state.rounding_us));
             state.rounding_us
         })
+    }
+
+    /// `None` if the mount has no listeners here.
+    pub(super) fn listener_delay(&self) -> Option<ListenerDelay> {
+        let now = self.now();
+        self.with_state(|state| {
+            let offset_us = state.listeners?.0.offset_us(state.clock, now);
+            Some(ListenerDelay { offset_us, rounding_us: state.rounding_us })
+        })
+    }
+
+    /// Continues the listeners' clock of the previous process. Call this after the log's lead is set.
+    pub(super) fn restore_listeners(&self, ListenerDelay { offset_us, rounding_us }: ListenerDelay, buffer: Duration) {
+        let now = self.now();
+        self.with_state(|state| {
+            state.listeners = Some((ListenerClock::with_offset(state.clock, now, offset_us), buffer));
+            state.rounding_us = rounding_us;
+        });
     }
 
     pub(super) fn tracks_listeners(&self) -> bool {

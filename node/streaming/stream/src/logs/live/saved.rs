@@ -8,7 +8,7 @@ use autoradio_media::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{LiveMount, UNPOISONED};
+use super::{LiveMount, UNPOISONED, playout::ListenerDelay};
 use crate::logs::chunks::Chunks;
 
 /// All the state that determines which bytes a mount's listeners receive next.
@@ -26,6 +26,8 @@ pub struct SavedMount {
     /// For earlier releases, whose epochs do not describe their source.
     #[serde(default)]
     ends_with_fallback: bool,
+    #[serde(default)]
+    listener_delay: Option<ListenerDelay>,
 }
 
 /// The wall-clock time in microseconds. The wall clock is the only clock that the old and the new process share. If it
@@ -42,8 +44,9 @@ impl LiveMount {
         let (as_sent, one_chain, one) = self.feeds.save();
         let (log, lead_us) = self.with_log(|log| (log.clone(), self.playout.lead_us()));
         let playout_end_us = lead_us.map(|lead| wall_clock_us().saturating_add(lead));
-        let ends_with_fallback = log.ends_with_fallback();
-        SavedMount { created: self.created, as_sent, one_chain, one, log, playout_end_us, ends_with_fallback }
+        let (created, ends_with_fallback) = (self.created, log.ends_with_fallback());
+        let listener_delay = self.playout.listener_delay();
+        SavedMount { created, as_sent, one_chain, one, log, playout_end_us, ends_with_fallback, listener_delay }
     }
 
     /// Restores the mount from a snapshot. Call this before the mount has a source or listeners. Returns false if the
@@ -63,6 +66,9 @@ impl LiveMount {
         }
         *self.log.write().expect(UNPOISONED) = saved.log;
         self.feeds.restore(saved.as_sent, saved.one_chain, saved.one);
+        if let Some(delay) = saved.listener_delay {
+            self.playout.restore_listeners(delay, self.player_buffer(None).max);
+        }
         // The handover does not count as idle time.
         *self.last_frame.lock().expect(UNPOISONED) = Some(self.clock.now());
         self.appended.send_modify(|n| *n += 1);

@@ -60,6 +60,28 @@ fn tolerated_delay_is_not_skipped_when_join_points_become_more_frequent() {
 }
 
 #[test]
+fn listeners_keep_their_tolerated_delay_across_a_handover() {
+    let old = mount();
+    let _listening = old.listen();
+    old.append((0..4).map(|seq| Frame { duration_us: 2_000_000, ..frame(1, seq) }).collect(), None).unwrap();
+    old.playout().set_lead_us(0);
+    old.track_listeners(None);
+    old.playout().with_listener_clock(|listeners, log, now| listeners.diverge(log, now));
+    old.playout().set_lead_us(-2_100_000);
+    assert!(old.skip_surplus());
+    old.append((4..14).map(|seq| frame(1, seq)).collect(), None).unwrap();
+    let offset_us = |live: &LiveMount| live.playout().with_listener_clock(|it, log, now| it.offset_us(log, now));
+
+    let new = mount();
+    assert!(new.restore(old.save()));
+    let _listening = new.listen();
+    new.track_listeners(None);
+    assert!(new.skip_surplus());
+    assert!(offset_us(&old) > 2_000_000);
+    assert_eq!(offset_us(&new), offset_us(&old));
+}
+
+#[test]
 fn new_epoch_ends_the_wait_for_lost_frames() {
     let live = mount();
     live.catch_up(Some(Position { epoch: 1, seq: 30 }));
