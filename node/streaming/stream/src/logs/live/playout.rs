@@ -131,6 +131,15 @@ impl Playout {
         })
     }
 
+    /// Stops making up for the audio that earlier listeners lack. That would delay a new listener, whose buffer is full.
+    pub(super) fn note_new_listener(&self) {
+        self.with_listener_clock(|listeners, log, now| {
+            if listeners.offset_us(log, now) < -TOLERANCE_US {
+                *listeners = ListenerClock::with_offset(log, now, -TOLERANCE_US);
+            }
+        });
+    }
+
     /// `None` if the mount has no listeners here.
     pub(super) fn listener_delay(&self) -> Option<ListenerDelay> {
         let now = self.now();

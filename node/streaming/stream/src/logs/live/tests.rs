@@ -81,6 +81,23 @@ fn listeners_keep_their_tolerated_delay_across_a_handover() {
     assert_eq!(offset_us(&new), offset_us(&old));
 }
 
+#[tokio::test]
+async fn drained_listeners_do_not_hide_the_delay_of_a_new_one() {
+    let live = mount();
+    let _drained = live.listen();
+    append(&live, 0..=9);
+    live.track_listeners(None);
+    live.playout().set_lead_us(-3_000_000);
+    live.playout().with_listener_clock(|listeners, log, now| listeners.diverge(log, now));
+    live.playout().set_lead_us(0);
+
+    let mut new = live.listen();
+    new.join(Burst::Default).await.unwrap();
+    // A fork repeats 2.5 s.
+    live.playout().set_lead_us(-2_500_000);
+    assert!(live.playout().with_listener_clock(|listeners, log, now| listeners.surplus(log, now)).is_some());
+}
+
 #[test]
 fn new_epoch_ends_the_wait_for_lost_frames() {
     let live = mount();

@@ -88,6 +88,7 @@ impl ListenerHandle {
                 && let Some(joined) =
                     self.live.feeds.with_chunks(self.delivery, |chunks, log| chunks.join_at(log, minimum(log)))
             {
+                live.playout.note_new_listener();
                 return Some(joined);
             }
             if self.sealed.with_value(|sealed| sealed.ended) || appends.changed().await.is_err() {
