@@ -94,7 +94,7 @@ impl<'a> Port<'a> {
 
 #[allow(
     unsafe_code,
-    reason = "tokio's listener registers every connection with epoll; docs/benchmarks.md has the cost"
+    reason = "tokio's listener registers every connection with epoll, which a short response does not need"
 )]
 fn register(listener: BorrowedFd<'_>) -> io::Result<AsyncFd<BorrowedFd<'_>>> {
     // SAFETY: a borrowed descriptor stays open and refers to the same socket while it is borrowed.
