@@ -42,12 +42,15 @@ function showConsole() {
 }
 
 async function logOut() {
-  if (!await confirmLeaving()) return;
-  const message = await api.delete("session").then(() => undefined, error => {
-    // Without a majority, the node deletes the cookie, and its response explains what is left to do.
-    if (!(error instanceof ApiError && [401, 503].includes(error.status))) throw error;
-    return error.status === 503 ? errorText(error) : undefined;
-  });
+  if (!(await confirmLeaving())) return;
+  const message = await api.delete("session").then(
+    () => undefined,
+    error => {
+      // Without a majority, the node deletes the cookie, and its response explains what is left to do.
+      if (!(error instanceof ApiError && [401, 503].includes(error.status))) throw error;
+      return error.status === 503 ? errorText(error) : undefined;
+    },
+  );
   showLogin(loginPage(message));
   endSession();
 }
@@ -55,8 +58,13 @@ async function logOut() {
 /** @param {{secret: string, user: string}} invitation */
 async function showInvitation(invitation) {
   // Nobody must type a password on a connection on which the node refuses logins.
-  const error = await api.get("session").then(() => undefined, failure => failure);
-  showLogin(error instanceof ApiError && error.status === 403 ? refusalPage(errorText(error)) : invitationPage(invitation));
+  const error = await api.get("session").then(
+    () => undefined,
+    failure => failure,
+  );
+  showLogin(
+    error instanceof ApiError && error.status === 403 ? refusalPage(errorText(error)) : invitationPage(invitation),
+  );
 }
 
 /** Logs in with the secret in the address, or else with the cookie. */
@@ -78,7 +86,11 @@ async function start() {
     setSession(await api.get("session"));
   } catch (error) {
     const status = error instanceof ApiError ? error.status : 0;
-    showLogin(status === 403 ? refusalPage(errorText(error)) : loginPage(message ?? (status === 401 ? undefined : errorText(error))));
+    showLogin(
+      status === 403
+        ? refusalPage(errorText(error))
+        : loginPage(message ?? (status === 401 ? undefined : errorText(error))),
+    );
   }
 }
 

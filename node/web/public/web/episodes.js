@@ -111,14 +111,14 @@ export class EpisodeBar {
     /** @type {Chapter[]} */
     const chapters = (response?.ok && (await response.json().catch(() => null))?.chapters) || [];
     if (signal.aborted) return;
-    const options = chapters.map((it) => new Option(`${position(it.startTime)} ${it.title}`, String(it.startTime)));
+    const options = chapters.map(it => new Option(`${position(it.startTime)} ${it.title}`, String(it.startTime)));
     this.#chapters.replaceChildren(...options);
     this.#chapters.hidden = options.length === 0;
   }
 
   #markChapter() {
     // A browser may land slightly before the position that it was asked for.
-    const begun = [...this.#chapters.options].filter((option) => Number(option.value) <= this.#audio.currentTime + 0.1);
+    const begun = [...this.#chapters.options].filter(option => Number(option.value) <= this.#audio.currentTime + 0.1);
     if (this.#chapters.selectedIndex !== begun.length - 1) this.#chapters.selectedIndex = begun.length - 1;
   }
 }

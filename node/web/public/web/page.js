@@ -9,7 +9,11 @@ const TIMEOUT_MS = 8_000;
 const MESSAGE_MS = 4_000;
 const DEFAULT_COVER = "/static/public/cover.png";
 /** The server puts the messages into the page, in the listener's language. */
-const { unreachable: UNREACHABLE = "", copied: COPIED = "", selected: SELECTED = "" } = document.getElementById("status")?.dataset ?? {};
+const {
+  unreachable: UNREACHABLE = "",
+  copied: COPIED = "",
+  selected: SELECTED = "",
+} = document.getElementById("status")?.dataset ?? {};
 
 /** @type {Set<string>} */
 const brokenCovers = new Set();
@@ -70,9 +74,12 @@ function update(shown, fresh) {
     return;
   }
   for (const name of shown.getAttributeNames()) if (!fresh.hasAttribute(name)) shown.removeAttribute(name);
-  for (const { name, value } of fresh.attributes) if (shown.getAttribute(name) !== value) shown.setAttribute(name, value);
+  for (const { name, value } of fresh.attributes)
+    if (shown.getAttribute(name) !== value) shown.setAttribute(name, value);
   const [children, freshChildren] = [[...shown.childNodes], [...fresh.childNodes]];
-  freshChildren.forEach((child, index) => (index < children.length ? update(children[index], child) : shown.append(child)));
+  freshChildren.forEach((child, index) =>
+    index < children.length ? update(children[index], child) : shown.append(child),
+  );
   for (const child of children.slice(freshChildren.length)) child.remove();
 }
 
@@ -141,7 +148,7 @@ async function copy(code) {
   }
 }
 
-document.addEventListener("click", (event) => {
+document.addEventListener("click", event => {
   if (!(event.target instanceof Element)) return;
   const code = event.target.closest(".copy button")?.previousElementSibling;
   if (code) void copy(code);
@@ -158,7 +165,7 @@ document.addEventListener("click", (event) => {
   }
 });
 
-document.addEventListener("submit", (event) => {
+document.addEventListener("submit", event => {
   if (!(event.target instanceof HTMLFormElement)) return;
   event.preventDefault();
   const url = new URL(event.target.action);
@@ -167,7 +174,11 @@ document.addEventListener("submit", (event) => {
 });
 
 // Error events do not bubble, so they must be captured.
-document.addEventListener("error", ({ target }) => target instanceof HTMLImageElement && replaceBrokenCover(target), true);
+document.addEventListener(
+  "error",
+  ({ target }) => target instanceof HTMLImageElement && replaceBrokenCover(target),
+  true,
+);
 document.addEventListener("visibilitychange", refresh);
 addEventListener("popstate", () => navigate(new URL(location.href), false));
 

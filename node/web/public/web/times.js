@@ -4,7 +4,7 @@
 const locales = () => (new URLSearchParams(location.search).has("lang") ? [document.documentElement.lang] : []);
 
 /** @param {Intl.DateTimeFormatOptions} options */
-const formatter = (options) => new Intl.DateTimeFormat(locales(), options);
+const formatter = options => new Intl.DateTimeFormat(locales(), options);
 
 /** @param {Date} one @param {Date} other */
 const isSameDay = (one, other) => one.toDateString() === other.toDateString();
@@ -34,11 +34,18 @@ function regroup(week) {
 /** @param {Document} page */
 export function localizeTimes(page) {
   const clock = formatter({ hour: "numeric", minute: "2-digit" });
-  const dayAndClock = formatter({ weekday: "short", month: "short", day: "numeric", hour: "numeric", minute: "2-digit" });
+  const dayAndClock = formatter({
+    weekday: "short",
+    month: "short",
+    day: "numeric",
+    hour: "numeric",
+    minute: "2-digit",
+  });
   for (const time of page.querySelectorAll("time")) {
     const at = new Date(time.dateTime);
     time.textContent = (time.classList.contains("clock") || isSameDay(at, new Date()) ? clock : dayAndClock).format(at);
   }
-  for (const zone of page.querySelectorAll(".zone")) zone.textContent = clock.resolvedOptions().timeZone.replaceAll("_", " ");
+  for (const zone of page.querySelectorAll(".zone"))
+    zone.textContent = clock.resolvedOptions().timeZone.replaceAll("_", " ");
   for (const week of page.querySelectorAll(".week")) regroup(week);
 }

@@ -5,15 +5,31 @@ import { PHRASES, PLACES, settingPlace } from "./commands.js";
 
 /** The fields of responses that hold a node's messages, as a text or a list of texts. */
 const MESSAGE_FIELDS = new Set([
-  "advice", "cure", "delegation_reason", "detail", "error", "help", "link_problems", "loading_problem", "problem", "problems", "reason",
-  "rejected_sources", "text", "warning", "warnings",
+  "advice",
+  "cure",
+  "delegation_reason",
+  "detail",
+  "error",
+  "help",
+  "link_problems",
+  "loading_problem",
+  "problem",
+  "problems",
+  "reason",
+  "rejected_sources",
+  "text",
+  "warning",
+  "warnings",
 ]);
 
 /** A command ends at punctuation, or where the sentence goes on with one of these words. */
 const PROSE = "and|or|on|to|if|for|as|in|once|again|first|shows|lists|will";
 const WORD = String.raw`'[^']*'|[^\s,;()]*[^\s,;().](?:,[^\s,;()]*[^\s,;().])*`;
 /** The words that introduce a command, and the command. Users' text is quoted, and stays as it is. */
-const COMMAND = new RegExp(String.raw`(\b(?:[Rr]un|[Ss]ee|[Uu]se|[Cc]heck|with|from):? |: |\()?(?<!["“])\bradioctl((?: (?!(?:${PROSE})(?![\w-]))(?:${WORD}))+)`, "g");
+const COMMAND = new RegExp(
+  String.raw`(\b(?:[Rr]un|[Ss]ee|[Uu]se|[Cc]heck|with|from):? |: |\()?(?<!["“])\bradioctl((?: (?!(?:${PROSE})(?![\w-]))(?:${WORD}))+)`,
+  "g",
+);
 
 /** @param {string} text */
 const capitalize = text => text.charAt(0).toUpperCase() + text.slice(1);
@@ -61,7 +77,10 @@ function replaceCommand(whole, lead = "", command, offset, text) {
  */
 export function forConsole(text) {
   if (!text.includes("radioctl")) return text;
-  return PHRASES.reduce((result, [phrase, wording]) => result.replace(phrase, wording), text).replace(COMMAND, replaceCommand);
+  return PHRASES.reduce((result, [phrase, wording]) => result.replace(phrase, wording), text).replace(
+    COMMAND,
+    replaceCommand,
+  );
 }
 
 /**

@@ -1,7 +1,15 @@
 // The client for /api/v1/. Paths are relative to that prefix. The namespace `Api` is in ../../api.d.ts.
 
 import { reviveAdvice } from "../advice/rewrite.js";
-import { credentialsFor, failOver, isHomeNode, isReachable, nodeBase, nodeSignal, whileTransferring } from "./connection.js";
+import {
+  credentialsFor,
+  failOver,
+  isHomeNode,
+  isReachable,
+  nodeBase,
+  nodeSignal,
+  whileTransferring,
+} from "./connection.js";
 import { h } from "./dom.js";
 
 /** Longer than a node waits for a majority, so that the node's own explanation arrives first. */
@@ -73,7 +81,10 @@ export class ApiError extends Error {
  */
 export function errorText(error) {
   const text = (error instanceof Error ? error.message : String(error)).trim();
-  return text.replace(/^(?!radioctl|autoradio|ffmpeg)[a-z](?=[a-z]*[ :,])/, first => first.toUpperCase()) + (/[.!?]$/.test(text) ? "" : ".");
+  return (
+    text.replace(/^(?!radioctl|autoradio|ffmpeg)[a-z](?=[a-z]*[ :,])/, first => first.toUpperCase()) +
+    (/[.!?]$/.test(text) ? "" : ".")
+  );
 }
 
 /**
@@ -129,7 +140,10 @@ function send(method, path, { query, signal, etag, timeoutMs, body }) {
   if (body !== undefined) headers["Content-Type"] = isRaw ? "application/octet-stream" : "application/json";
   const timeout = AbortSignal.timeout(timeoutMs ?? TIMEOUT_MS);
   return fetch(url(path, query), {
-    method, credentials, headers, cache: "no-store",
+    method,
+    credentials,
+    headers,
+    cache: "no-store",
     body: isRaw ? body : JSON.stringify(body),
     signal: AbortSignal.any([nodeSignal(), timeout, ...(signal ? [signal] : [])]),
   });
@@ -160,9 +174,12 @@ async function exchange(method, path, options, read) {
       }
       await failOver();
       if (mayRetry && isReachable()) continue;
-      throw new ApiError(0, method === "GET" || path === "session"
-        ? "The server did not respond. Check your network connection, and try again."
-        : "The server did not respond, so the change may not have been saved. Check the result, and try again.");
+      throw new ApiError(
+        0,
+        method === "GET" || path === "session"
+          ? "The server did not respond. Check your network connection, and try again."
+          : "The server did not respond, so the change may not have been saved. Check the result, and try again.",
+      );
     }
   }
 }
@@ -187,8 +204,10 @@ async function readJson(response) {
 const get = (path, options = {}) => exchange("GET", path, options, readJson);
 
 /** @type {<Method extends string>(method: Method) => CallWithBody<Method>} */
-const withBody = method => (path, body, options = {}) =>
-  (body instanceof Blob ? transfer : exchange)(method, path, { ...options, body }, readJson);
+const withBody =
+  method =>
+  (path, body, options = {}) =>
+    (body instanceof Blob ? transfer : exchange)(method, path, { ...options, body }, readJson);
 
 /**
  * The items of all pages.
@@ -202,7 +221,9 @@ async function all(path, options = {}) {
   let cursor = /** @type {string | null} */ (null);
   do {
     const query = { limit: PAGE_ITEMS, ...options.query, cursor };
-    const page = /** @type {{items: unknown[], next_cursor: string | null}} */ (await exchange("GET", path, { ...options, query }, readJson));
+    const page = /** @type {{items: unknown[], next_cursor: string | null}} */ (
+      await exchange("GET", path, { ...options, query }, readJson)
+    );
     items.push(...page.items);
     cursor = page.next_cursor;
   } while (cursor);
@@ -226,7 +247,10 @@ function download(path, options = {}) {
 }
 
 export const api = {
-  url, get, all, download,
+  url,
+  get,
+  all,
+  download,
   post: withBody("POST"),
   put: withBody("PUT"),
   patch: withBody("PATCH"),
@@ -234,7 +258,10 @@ export const api = {
   delete: (path, options = {}) => exchange("DELETE", path, options, readJson),
   /** @type {<Path extends Paths<"GET">>(path: Path, options?: OptionsOf<"GET", Path>) => Promise<{data: Operation<"GET", Path>["reply"], etag: string | null}>} */
   read: (path, options = {}) =>
-    exchange("GET", path, options, async response => ({ data: await readJson(response), etag: response.headers.get("ETag") })),
+    exchange("GET", path, options, async response => ({
+      data: await readJson(response),
+      etag: response.headers.get("ETag"),
+    })),
   /** @type {<Path extends Paths<"GET">>(path: Path, options?: OptionsOf<"GET", Path>) => Promise<Blob>} */
   blob: (path, options = {}) => transfer("GET", path, options, response => response.blob()),
   /**
@@ -242,5 +269,7 @@ export const api = {
    * @type {<Path extends Paths<"GET">>(path: Path, options?: OptionsOf<"GET", Path>) => Promise<string>}
    */
   mediaUrl: async (path, options = {}) =>
-    (isHomeNode() ? url(path, options.query) : URL.createObjectURL(await transfer("GET", path, options, response => response.blob()))),
+    isHomeNode()
+      ? url(path, options.query)
+      : URL.createObjectURL(await transfer("GET", path, options, response => response.blob())),
 };

@@ -1,7 +1,16 @@
 // Charts: lines over time in SVG, and horizontal bars.
 
 import { fill, h, patch, svg } from "./dom.js";
-import { addDays, formatDateTime, formatDay, formatNumber, formatTime, fromLocalInput, toLocalInput, zonedParts } from "./format.js";
+import {
+  addDays,
+  formatDateTime,
+  formatDay,
+  formatNumber,
+  formatTime,
+  fromLocalInput,
+  toLocalInput,
+  zonedParts,
+} from "./format.js";
 
 /** @typedef {readonly (number | null)[]} Point A time in milliseconds and a value. A null value is a gap. */
 /** @typedef {{name: string, points: readonly Point[]}} Series */
@@ -44,11 +53,16 @@ function timeTicks(fromMs, toMs, count) {
     const strideMs = (minutes < 15 ? 1 : 15) * MINUTE_MS;
     for (let ms = Math.ceil(fromMs / strideMs) * strideMs; ms <= toMs; ms += strideMs) {
       const { hour, minute } = zonedParts(ms);
-      if ((hour * 60 + minute) % minutes === 0) ticks.push({ ms, text: hour + minute === 0 ? formatDay(ms) : formatTime(ms) });
+      if ((hour * 60 + minute) % minutes === 0)
+        ticks.push({ ms, text: hour + minute === 0 ? formatDay(ms) : formatTime(ms) });
     }
     return ticks;
   }
-  for (let date = toLocalInput(fromMs).slice(0, 10); fromLocalInput(date) <= toMs; date = addDays(date, Math.ceil(roughMs / DAY_MS))) {
+  for (
+    let date = toLocalInput(fromMs).slice(0, 10);
+    fromLocalInput(date) <= toMs;
+    date = addDays(date, Math.ceil(roughMs / DAY_MS))
+  ) {
     const ms = fromLocalInput(date);
     if (ms >= fromMs) ticks.push({ ms, text: formatDay(ms) });
   }
@@ -71,8 +85,12 @@ function drawSeries({ points }, index, { x, y }) {
   // "h0" makes a lone point visible, as a round line cap.
   const line = drawn.map(run => `M${run.join("L")}h0`).join("");
   const area = drawn.map(run => `M${run[0][0]},${y(0)}L${run.join("L")}V${y(0)}z`).join("");
-  return svg("g", { class: `series-${index + 1}` },
-    index === 0 && svg("path", { class: "chart-area", d: area }), svg("path", { class: "chart-line", d: line }));
+  return svg(
+    "g",
+    { class: `series-${index + 1}` },
+    index === 0 && svg("path", { class: "chart-area", d: area }),
+    svg("path", { class: "chart-line", d: line }),
+  );
 }
 
 class TimeChart {
@@ -95,14 +113,24 @@ class TimeChart {
   constructor(options) {
     this.#options = options;
     this.#picture.setAttribute("height", String(options.height));
-    this.element = h("div", {
-      class: "chart", tabindex: 0, role: "group", "aria-label": `${options.label}. The arrow keys move through the values.`,
-      onpointermove: event => this.#point(event),
-      onpointerdown: event => this.#point(event),
-      onpointerleave: event => event.pointerType === "mouse" && this.#select(undefined),
-      onblur: () => this.#select(undefined),
-      onkeydown: event => this.#step(event),
-    }, this.#picture, this.#tooltip, this.#legend, this.#spoken);
+    this.element = h(
+      "div",
+      {
+        class: "chart",
+        tabindex: 0,
+        role: "group",
+        "aria-label": `${options.label}. The arrow keys move through the values.`,
+        onpointermove: event => this.#point(event),
+        onpointerdown: event => this.#point(event),
+        onpointerleave: event => event.pointerType === "mouse" && this.#select(undefined),
+        onblur: () => this.#select(undefined),
+        onkeydown: event => this.#step(event),
+      },
+      this.#picture,
+      this.#tooltip,
+      this.#legend,
+      this.#spoken,
+    );
     // Drawing in the next frame avoids a resize loop.
     new ResizeObserver(() => requestAnimationFrame(() => this.#draw())).observe(this.element);
   }
@@ -111,34 +139,49 @@ class TimeChart {
   update(data) {
     this.#data = data;
     this.#times = [...new Set(data.series.flatMap(series => series.points.map(timeOf)))].sort((a, b) => a - b);
-    const names = data.series.map((series, index) => h("span", { class: `chart-key series-${index + 1}` }, series.name));
+    const names = data.series.map((series, index) =>
+      h("span", { class: `chart-key series-${index + 1}` }, series.name),
+    );
     patch(this.#legend, names.length > 1 && names);
     this.#draw();
   }
 
   #draw() {
     const { label, height, format } = this.#options;
-    const { series, fromMs = this.#times[0] ?? Date.now() - DAY_MS, toMs = this.#times.at(-1) ?? Date.now() } = this.#data;
-    const maximum = series.flatMap(({ points }) => points).reduce((highest, point) => Math.max(highest, point[1] ?? 0), 0);
-    this.#picture.setAttribute("aria-label", `${label}, ${formatDateTime(fromMs)} to ${formatDateTime(toMs)}. Highest value: ${format(maximum)}.`);
+    const {
+      series,
+      fromMs = this.#times[0] ?? Date.now() - DAY_MS,
+      toMs = this.#times.at(-1) ?? Date.now(),
+    } = this.#data;
+    const maximum = series
+      .flatMap(({ points }) => points)
+      .reduce((highest, point) => Math.max(highest, point[1] ?? 0), 0);
+    this.#picture.setAttribute(
+      "aria-label",
+      `${label}, ${formatDateTime(fromMs)} to ${formatDateTime(toMs)}. Highest value: ${format(maximum)}.`,
+    );
     const width = this.element.clientWidth;
     if (width === 0) return;
     const values = valueTicks(maximum);
     const left = 12 + CHARACTER_PX * Math.max(...values.map(value => format(value).length));
     const [right, bottom] = [width - MARGIN_PX.right, height - MARGIN_PX.bottom];
-    const { x, y } = this.#scales = {
-      x: ms => left + (right - left) * (ms - fromMs) / Math.max(1, toMs - fromMs),
-      y: value => bottom - (bottom - MARGIN_PX.top) * value / values[values.length - 1],
-    };
+    const { x, y } = (this.#scales = {
+      x: ms => left + ((right - left) * (ms - fromMs)) / Math.max(1, toMs - fromMs),
+      y: value => bottom - ((bottom - MARGIN_PX.top) * value) / values[values.length - 1],
+    });
     const times = timeTicks(fromMs, toMs, Math.max(2, (right - left) / TICK_SPACING_PX));
-    fill(this.#picture,
+    fill(
+      this.#picture,
       values.map(value => [
         svg("line", { class: "chart-grid", x1: left, x2: right, y1: y(value), y2: y(value) }),
         svg("text", { x: left - 8, y: y(value) + 4, "text-anchor": "end" }, format(value)),
       ]),
-      times.map(({ ms, text }) => svg("text", { x: Math.min(x(ms), width - 20), y: height - 6, "text-anchor": "middle" }, text)),
+      times.map(({ ms, text }) =>
+        svg("text", { x: Math.min(x(ms), width - 20), y: height - 6, "text-anchor": "middle" }, text),
+      ),
       series.map((one, index) => drawSeries(one, index, this.#scales)),
-      this.#cursor);
+      this.#cursor,
+    );
     this.#select(this.#selectedMs);
   }
 
@@ -167,13 +210,30 @@ class TimeChart {
     this.#tooltip.hidden = this.#selectedMs === undefined;
     if (ms === undefined || this.#tooltip.hidden) return fill(this.#cursor);
     const { x, y } = this.#scales;
-    const values = this.#data.series.map(({ name, points }, index) =>
-      ({ name, colour: `series-${index + 1}`, value: points.find(point => point[0] === ms)?.[1] ?? null }));
-    fill(this.#cursor,
+    const values = this.#data.series.map(({ name, points }, index) => ({
+      name,
+      colour: `series-${index + 1}`,
+      value: points.find(point => point[0] === ms)?.[1] ?? null,
+    }));
+    fill(
+      this.#cursor,
       svg("line", { class: "chart-cursor", x1: x(ms), x2: x(ms), y1: MARGIN_PX.top, y2: y(0) }),
-      values.map(({ colour, value }) => value !== null && svg("circle", { class: colour, cx: x(ms), cy: y(value), r: 4 })));
-    fill(this.#tooltip, h("div", { class: "muted" }, formatDateTime(ms)), values.map(({ name, colour, value }) =>
-      h("div", { class: `chart-key ${colour}` }, `${name}: `, h("strong", {}, value === null ? "no data" : this.#options.format(value)))));
+      values.map(
+        ({ colour, value }) => value !== null && svg("circle", { class: colour, cx: x(ms), cy: y(value), r: 4 }),
+      ),
+    );
+    fill(
+      this.#tooltip,
+      h("div", { class: "muted" }, formatDateTime(ms)),
+      values.map(({ name, colour, value }) =>
+        h(
+          "div",
+          { class: `chart-key ${colour}` },
+          `${name}: `,
+          h("strong", {}, value === null ? "no data" : this.#options.format(value)),
+        ),
+      ),
+    );
     const width = this.#tooltip.offsetWidth;
     this.#tooltip.style.left = `${Math.max(0, x(ms) + width + 12 > this.element.clientWidth ? x(ms) - width - 12 : x(ms) + 12)}px`;
   }
@@ -195,9 +255,18 @@ export function timeChart({ label, height = 220, format = value => formatNumber(
  */
 export function barList(label, rows) {
   const maximum = rows.reduce((highest, row) => Math.max(highest, row.value), 0);
-  return h("ul", { class: "bars", "aria-label": label }, rows.map(row => {
-    const item = h("li", {}, h("span", {}, row.label), h("span", { class: "nowrap" }, row.text ?? formatNumber(row.value)));
-    item.style.setProperty("--share", `${maximum ? 100 * row.value / maximum : 0}%`);
-    return item;
-  }));
+  return h(
+    "ul",
+    { class: "bars", "aria-label": label },
+    rows.map(row => {
+      const item = h(
+        "li",
+        {},
+        h("span", {}, row.label),
+        h("span", { class: "nowrap" }, row.text ?? formatNumber(row.value)),
+      );
+      item.style.setProperty("--share", `${maximum ? (100 * row.value) / maximum : 0}%`);
+      return item;
+    }),
+  );
 }

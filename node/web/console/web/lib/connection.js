@@ -73,8 +73,11 @@ export function whileTransferring(transfer) {
 
 /** The origins of the other nodes. A page that was loaded securely never sends its ticket in plain text. */
 export function otherNodes() {
-  const isSecure = (/** @type {URL} */ url) => url.protocol === "https:" || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
-  const urls = [location.origin, ...session().nodes].map(text => new URL(text)).filter(url => !isSecureContext || isSecure(url) || url.origin === location.origin);
+  const isSecure = (/** @type {URL} */ url) =>
+    url.protocol === "https:" || /^(localhost|127(\.\d+){3}|\[::1\])$/.test(url.hostname);
+  const urls = [location.origin, ...session().nodes]
+    .map(text => new URL(text))
+    .filter(url => !isSecureContext || isSecure(url) || url.origin === location.origin);
   return [...new Set(urls.map(url => url.origin))].filter(origin => origin !== base);
 }
 
@@ -98,7 +101,10 @@ async function search() {
   const signal = AbortSignal.any([finished.signal, AbortSignal.timeout(SEARCH_TIMEOUT_MS)]);
   const headStart = new Promise(resolve => setTimeout(resolve, HEAD_START_MS));
   try {
-    return await Promise.any([probe(base, signal), ...otherNodes().map(node => headStart.then(() => probe(node, signal)))]);
+    return await Promise.any([
+      probe(base, signal),
+      ...otherNodes().map(node => headStart.then(() => probe(node, signal))),
+    ]);
   } finally {
     finished.abort();
   }
@@ -139,7 +145,9 @@ async function check() {
 /** Checks the node in use now, and switches to another node if it does not respond. */
 export async function failOver() {
   if (!isLoggedIn()) return;
-  checking ??= check().finally(() => { checking = undefined; });
+  checking ??= check().finally(() => {
+    checking = undefined;
+  });
   await checking;
 }
 

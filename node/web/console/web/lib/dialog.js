@@ -19,17 +19,26 @@ import { button } from "./ui.js";
 function open(title, content) {
   const id = uniqueId();
   const dialog = h("dialog", { "aria-labelledby": id });
-  dialog.append(h("div", { class: "stack" }, h("h2", { id }, title), content(() => dialog.close())));
+  dialog.append(
+    h(
+      "div",
+      { class: "stack" },
+      h("h2", { id }, title),
+      content(() => dialog.close()),
+    ),
+  );
   // Closing would hide the result of a request that is in flight.
   dialog.addEventListener("cancel", event => {
     if (dialog.querySelector("[type=submit][aria-busy]")) event.preventDefault();
   });
   document.body.append(dialog);
   dialog.showModal();
-  return new Promise(resolve => dialog.addEventListener("close", () => {
-    dialog.remove();
-    resolve();
-  }));
+  return new Promise(resolve =>
+    dialog.addEventListener("close", () => {
+      dialog.remove();
+      resolve();
+    }),
+  );
 }
 
 /**
@@ -46,16 +55,21 @@ export async function formDialog({ title, submit, onSubmit, danger, dismiss = "C
     const cancel = button(dismiss, close);
     // Enter must not confirm a destructive action by accident.
     cancel.autofocus = Boolean(danger);
-    const element = form({
-      submit, danger, actions: cancel,
-      onSubmit: async (values, formElement) => {
-        const attempt = (async () => (await onSubmit(values, formElement)) ?? true)();
-        // The form shows the error. A success counts even if the dialog was closed meanwhile.
-        outcome = attempt.catch(() => undefined);
-        await attempt;
-        close();
+    const element = form(
+      {
+        submit,
+        danger,
+        actions: cancel,
+        onSubmit: async (values, formElement) => {
+          const attempt = (async () => (await onSubmit(values, formElement)) ?? true)();
+          // The form shows the error. A success counts even if the dialog was closed meanwhile.
+          outcome = attempt.catch(() => undefined);
+          await attempt;
+          close();
+        },
       },
-    }, ...children);
+      ...children,
+    );
     if (element.querySelector("input, select, textarea")) cancel.autofocus = false;
     return element;
   });
@@ -67,7 +81,9 @@ export async function formDialog({ title, submit, onSubmit, danger, dismiss = "C
  * @param {{title: string, text: Child, confirm: string, action?: () => unknown}} options
  */
 export async function confirmDialog({ title, text, confirm, action }) {
-  const onSubmit = async () => { await action?.(); };
+  const onSubmit = async () => {
+    await action?.();
+  };
   return Boolean(await formDialog({ title, submit: confirm, danger: true, onSubmit }, h("p", {}, text)));
 }
 
@@ -76,7 +92,9 @@ export async function confirmDialog({ title, text, confirm, action }) {
  * @param {Child[]} children
  */
 export function showDialog(title, ...children) {
-  return open(title, close => h("div", { class: "stack" }, ...children, h("div", { class: "row" }, button("Done", close, { kind: "primary" }))));
+  return open(title, close =>
+    h("div", { class: "stack" }, ...children, h("div", { class: "row" }, button("Done", close, { kind: "primary" }))),
+  );
 }
 
 /**
@@ -88,12 +106,30 @@ export function showDialog(title, ...children) {
 export async function actionDialog(title, actions, ...children) {
   /** @type {() => unknown} */
   let chosen = () => {};
-  await open(title, close => h("div", { class: "stack" }, ...children, h("div", { class: "row" },
-    actions.map(action => action && button(action.label, () => {
-      chosen = action.run;
-      close();
-    }, { kind: action.kind })),
-    button("Close", close, { kind: "quiet" }))));
+  await open(title, close =>
+    h(
+      "div",
+      { class: "stack" },
+      ...children,
+      h(
+        "div",
+        { class: "row" },
+        actions.map(
+          action =>
+            action &&
+            button(
+              action.label,
+              () => {
+                chosen = action.run;
+                close();
+              },
+              { kind: action.kind },
+            ),
+        ),
+        button("Close", close, { kind: "quiet" }),
+      ),
+    ),
+  );
   await chosen();
 }
 

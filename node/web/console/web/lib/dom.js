@@ -76,7 +76,8 @@ export function fill(element, ...children) {
  */
 export function patch(element, ...children) {
   const focused = document.activeElement;
-  const position = focused && element.contains(focused) ? [...element.querySelectorAll(FOCUSABLE)].indexOf(focused) : -1;
+  const position =
+    focused && element.contains(focused) ? [...element.querySelectorAll(FOCUSABLE)].indexOf(focused) : -1;
   const wanted = toNodes(children);
   wanted.forEach((node, index) => {
     const present = element.childNodes[index];

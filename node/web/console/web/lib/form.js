@@ -62,10 +62,14 @@ export function textarea(name, { value, ...attributes } = {}) {
  * @param {string | null} [selected]
  */
 export function select(name, choices, selected) {
-  return h("select", { name }, choices.map(choice => {
-    const [value, label] = typeof choice === "string" ? [choice, choice] : choice;
-    return h("option", { value, selected: value === selected }, label);
-  }));
+  return h(
+    "select",
+    { name },
+    choices.map(choice => {
+      const [value, label] = typeof choice === "string" ? [choice, choice] : choice;
+      return h("option", { value, selected: value === selected }, label);
+    }),
+  );
 }
 
 /**
@@ -94,7 +98,9 @@ export function checkboxList(label, choices, { hint, none } = {}) {
   /** @param {readonly string[]} choice */
   const item = ([value, text]) => {
     const box = checkbox("", text, { checked: chosen.includes(value) });
-    box.addEventListener("change", () => { chosen = [...chosen.filter(other => other !== value), ...(box.matches(":has(:checked)") ? [value] : [])]; });
+    box.addEventListener("change", () => {
+      chosen = [...chosen.filter(other => other !== value), ...(box.matches(":has(:checked)") ? [value] : [])];
+    });
     return box;
   };
   /** @param {string[] | null | undefined} values */
@@ -123,9 +129,14 @@ export function showFields(group, isShown) {
  * @returns {Mistake[]}
  */
 function brokenConstraints(element) {
-  const controls = /** @type {NodeListOf<HTMLInputElement>} */ (element.querySelectorAll(":is(input, select, textarea):invalid"));
+  const controls = /** @type {NodeListOf<HTMLInputElement>} */ (
+    element.querySelectorAll(":is(input, select, textarea):invalid")
+  );
   return [...controls].map(control => {
-    const [label, { customError, valueMissing }] = [control.labels?.[0]?.textContent ?? control.ariaLabel, control.validity];
+    const [label, { customError, valueMissing }] = [
+      control.labels?.[0]?.textContent ?? control.ariaLabel,
+      control.validity,
+    ];
     if (customError) return { control, message: control.validationMessage };
     return { control, message: valueMissing ? `${label} is required.` : `${label}: ${control.validationMessage}` };
   });
@@ -141,7 +152,9 @@ function markFields(element, mistakes) {
   for (const control of element.querySelectorAll("[aria-invalid]")) control.removeAttribute("aria-invalid");
   for (const { control, message } of mistakes) {
     control?.setAttribute("aria-invalid", "true");
-    (control?.closest("fieldset.field") ?? control?.closest(".field"))?.append(h("p", { class: "field-error" }, message));
+    (control?.closest("fieldset.field") ?? control?.closest(".field"))?.append(
+      h("p", { class: "field-error" }, message),
+    );
     control?.closest("details")?.setAttribute("open", "");
   }
   /** @type {HTMLElement | null} */ (element.querySelector("[aria-invalid]"))?.focus();
@@ -150,7 +163,15 @@ function markFields(element, mistakes) {
 /** @param {unknown} error */
 function errorNotice(error) {
   if (!(error instanceof InvalidFields) || error.mistakes.length < 2) return notice("bad", errorText(error));
-  return notice("bad", h("strong", {}, `Correct these ${error.mistakes.length} fields:`), h("ul", { tabindex: 0 }, error.mistakes.map(({ message }) => h("li", {}, message))));
+  return notice(
+    "bad",
+    h("strong", {}, `Correct these ${error.mistakes.length} fields:`),
+    h(
+      "ul",
+      { tabindex: 0 },
+      error.mistakes.map(({ message }) => h("li", {}, message)),
+    ),
+  );
 }
 
 /**
@@ -158,7 +179,9 @@ function errorNotice(error) {
  * @returns {Values}
  */
 export function formValues(element) {
-  return Object.fromEntries([...new FormData(element)].map(([name, value]) => [name, typeof value === "string" ? value : value.name]));
+  return Object.fromEntries(
+    [...new FormData(element)].map(([name, value]) => [name, typeof value === "string" ? value : value.name]),
+  );
 }
 
 /**
@@ -176,9 +199,17 @@ export function formValues(element) {
  */
 export function form({ submit, onSubmit, actions, danger, guard = true }, ...children) {
   const errors = h("div", { class: "form-error", role: "alert" });
-  const submitButton = h("button", { type: "submit", class: danger ? "button danger solid" : "button primary" }, submit);
-  const element = h("form", { class: "form", novalidate: true }, ...children,
-    h("div", { class: "form-footer" }, errors, h("div", { class: "row" }, submitButton, actions)));
+  const submitButton = h(
+    "button",
+    { type: "submit", class: danger ? "button danger solid" : "button primary" },
+    submit,
+  );
+  const element = h(
+    "form",
+    { class: "form", novalidate: true },
+    ...children,
+    h("div", { class: "form-footer" }, errors, h("div", { class: "row" }, submitButton, actions)),
+  );
   /** @param {boolean} isUnsaved */
   const markUnsaved = isUnsaved => element.toggleAttribute("data-unsaved", guard && isUnsaved);
   element.addEventListener("input", () => markUnsaved(true));

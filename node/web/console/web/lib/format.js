@@ -6,7 +6,13 @@ const WEEKDAYS = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 const MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
 const DAY_MS = 86_400_000;
 /** @type {[string, number][]} */
-const UNITS_MS = [["d", DAY_MS], ["h", 3_600_000], ["m", 60_000], ["s", 1000], ["ms", 1]];
+const UNITS_MS = [
+  ["d", DAY_MS],
+  ["h", 3_600_000],
+  ["m", 60_000],
+  ["s", 1000],
+  ["ms", 1],
+];
 
 /** Formatters are slow to create. @type {Map<number, Intl.NumberFormat>} */
 const numberFormats = new Map();
@@ -59,7 +65,10 @@ export function formatDuration(ms) {
   const first = amounts.findIndex(amount => amount > 0);
   if (first < 0) return "0 s";
   const parts = ["d", "h", "min", "s"].map((unit, index) => (amounts[index] ? `${amounts[index]} ${unit}` : ""));
-  return parts.slice(first, first + 2).join(" ").trim();
+  return parts
+    .slice(first, first + 2)
+    .join(" ")
+    .trim();
 }
 
 /**
@@ -74,7 +83,15 @@ export function durationText(ms) {
 /** @param {string} zone */
 function clockFormat(zone) {
   /** @type {Intl.DateTimeFormatOptions} */
-  const fields = { year: "numeric", month: "numeric", day: "numeric", hour: "numeric", minute: "numeric", second: "numeric", hourCycle: "h23" };
+  const fields = {
+    year: "numeric",
+    month: "numeric",
+    day: "numeric",
+    hour: "numeric",
+    minute: "numeric",
+    second: "numeric",
+    hourCycle: "h23",
+  };
   try {
     return new Intl.DateTimeFormat("en", { ...fields, timeZone: zone });
   } catch (error) {
@@ -101,7 +118,11 @@ export function timeZone() {
  * @param {number} ms
  */
 export function zonedParts(ms) {
-  const parts = Object.fromEntries(currentClock().format.formatToParts(ms).map(part => [part.type, Number(part.value)]));
+  const parts = Object.fromEntries(
+    currentClock()
+      .format.formatToParts(ms)
+      .map(part => [part.type, Number(part.value)]),
+  );
   const { year, month, day, hour, minute, second } = parts;
   const weekday = (new Date(Date.UTC(year, month - 1, day)).getUTCDay() + 6) % 7;
   return { year, month, day, hour, minute, second, weekday };

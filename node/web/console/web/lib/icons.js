@@ -3,7 +3,8 @@
 import { svg } from "./dom.js";
 
 /** @type {(x: number, y: number, radius: number) => string} */
-const circle = (x, y, radius) => `M${x - radius} ${y}a${radius} ${radius} 0 1 0 ${2 * radius} 0a${radius} ${radius} 0 1 0 ${-2 * radius} 0`;
+const circle = (x, y, radius) =>
+  `M${x - radius} ${y}a${radius} ${radius} 0 1 0 ${2 * radius} 0a${radius} ${radius} 0 1 0 ${-2 * radius} 0`;
 const RING = circle(12, 12, 9);
 
 /** @type {Record<string, string>} */

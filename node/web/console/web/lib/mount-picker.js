@@ -17,7 +17,10 @@ export const mountChoice = ({ name, stream_name }) => [name, stream_name ? `${st
  * @param {string} [all] The label of a first choice, whose value is the empty string.
  */
 export function mountPicker(mounts, selected, onChange, all) {
-  const choices = [...mounts, ...(selected && !mounts.some(mount => mount.name === selected) ? [{ name: selected }] : [])].map(mountChoice);
+  const choices = [
+    ...mounts,
+    ...(selected && !mounts.some(mount => mount.name === selected) ? [{ name: selected }] : []),
+  ].map(mountChoice);
   const control = select("mount", all ? [["", all], ...choices] : choices, selected);
   control.addEventListener("change", () => onChange(control.value));
   return field("Mount", control);

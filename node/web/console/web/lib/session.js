@@ -2,8 +2,18 @@
 
 /** @type {Api.Session} */
 const ANONYMOUS = {
-  kind: "", name: "", role: "", prefixes: [], mount: null, csrf_token: "", ticket: "", expires_ms: null,
-  nodes: [], is_self_signed: false, timezone: "UTC", station_name: "",
+  kind: "",
+  name: "",
+  role: "",
+  prefixes: [],
+  mount: null,
+  csrf_token: "",
+  ticket: "",
+  expires_ms: null,
+  nodes: [],
+  is_self_signed: false,
+  timezone: "UTC",
+  station_name: "",
 };
 let current = ANONYMOUS;
 

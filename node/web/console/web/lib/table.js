@@ -66,10 +66,29 @@ class Table {
       this.#draw();
     });
     this.#empty = h("div", {}, options.empty);
-    this.#table = h("table", { "aria-label": options.label },
-      h("thead", {}, h("tr", {}, options.columns.map(column => this.#heading(column)))), this.#body);
-    this.element = h("div", { class: "table", tabindex: -1, hidden: true },
-      options.search && this.#search, h("div", { class: "scroll-x" }, this.#table), this.#empty, this.#noMatch, this.#pager);
+    this.#table = h(
+      "table",
+      { "aria-label": options.label },
+      h(
+        "thead",
+        {},
+        h(
+          "tr",
+          {},
+          options.columns.map(column => this.#heading(column)),
+        ),
+      ),
+      this.#body,
+    );
+    this.element = h(
+      "div",
+      { class: "table", tabindex: -1, hidden: true },
+      options.search && this.#search,
+      h("div", { class: "scroll-x" }, this.#table),
+      this.#empty,
+      this.#noMatch,
+      this.#pager,
+    );
   }
 
   /** @param {Row[]} rows */
@@ -129,7 +148,10 @@ class Table {
     this.#pager.hidden = lastPage === 0;
     this.#previous.setAttribute("aria-disabled", String(this.#page === 0));
     this.#next.setAttribute("aria-disabled", String(this.#page === lastPage));
-    setText(this.#range, `${formatNumber(start + 1)} to ${formatNumber(start + visible.length)} of ${formatNumber(rows.length)}`);
+    setText(
+      this.#range,
+      `${formatNumber(start + 1)} to ${formatNumber(start + visible.length)} of ${formatNumber(rows.length)}`,
+    );
   }
 
   /** @param {Row[]} rows */
@@ -143,8 +165,13 @@ class Table {
       this.#shown.delete(id);
     }
     rows.forEach((row, index) => {
-      const element = this.#shown.get(key(row))
-        ?? h("tr", {}, columns.map(column => h("td", { class: classOf(column), "data-label": column.label })));
+      const element =
+        this.#shown.get(key(row)) ??
+        h(
+          "tr",
+          {},
+          columns.map(column => h("td", { class: classOf(column), "data-label": column.label })),
+        );
       this.#shown.set(key(row), element);
       columns.forEach((column, position) => patch(element.cells[position], column.cell(row)));
       if (this.#body.rows[index] !== element) this.#body.insertBefore(element, this.#body.rows[index] ?? null);

@@ -17,7 +17,13 @@ document.body.append(toasts, announcements);
  */
 export function toast(text, tone = "ok") {
   const dismiss = h("button", { type: "button", class: "button quiet small", "aria-label": "Dismiss" }, icon("close"));
-  const element = h("div", { class: `toast tone-${tone}` }, icon(tone === "ok" ? "check" : "alert"), h("p", {}, text), dismiss);
+  const element = h(
+    "div",
+    { class: `toast tone-${tone}` },
+    icon(tone === "ok" ? "check" : "alert"),
+    h("p", {}, text),
+    dismiss,
+  );
   dismiss.addEventListener("click", () => element.remove());
   toasts.append(element);
   if (toasts.childElementCount > TOASTS_MAX) toasts.firstElementChild?.remove();

@@ -16,9 +16,12 @@ const COPIED_SHOWN_MS = 2500;
  * @param {{description?: Child, actions?: Child}} [options]
  */
 export function pageHeader(title, { description, actions } = {}) {
-  return h("div", { class: "page-header" },
+  return h(
+    "div",
+    { class: "page-header" },
     h("div", {}, h("h1", { tabindex: -1 }, title), description && h("p", { class: "muted" }, description)),
-    actions && h("div", { class: "row" }, actions));
+    actions && h("div", { class: "row" }, actions),
+  );
 }
 
 /**
@@ -29,11 +32,17 @@ export function card(heading, ...children) {
   if (heading === null) return h("div", { class: "card" }, ...children);
   const { title, description, actions } = typeof heading === "string" ? { title: heading } : heading;
   const id = uniqueId();
-  return h("section", { class: "card", "aria-labelledby": id },
-    h("div", { class: "card-header" },
+  return h(
+    "section",
+    { class: "card", "aria-labelledby": id },
+    h(
+      "div",
+      { class: "card-header" },
       h("div", {}, h("h2", { id }, title), description && h("p", { class: "muted" }, description)),
-      actions && h("div", { class: "row" }, actions)),
-    ...children);
+      actions && h("div", { class: "row" }, actions),
+    ),
+    ...children,
+  );
 }
 
 /**
@@ -42,9 +51,12 @@ export function card(heading, ...children) {
  * @param {Child[]} children
  */
 export function fold({ title, summary, open }, ...children) {
-  return h("details", { class: "fold", open },
+  return h(
+    "details",
+    { class: "fold", open },
     h("summary", {}, icon("right"), h("strong", {}, title), " ", h("span", { class: "muted small" }, summary)),
-    h("div", { class: "form" }, ...children));
+    h("div", { class: "form" }, ...children),
+  );
 }
 
 /** @param {ButtonOptions} options */
@@ -79,7 +91,12 @@ export function showError(error) {
  * @param {ButtonOptions} [options]
  */
 export function button(label, onClick, options = {}) {
-  const element = h("button", { type: "button", ...buttonAttributes(options) }, options.icon && icon(options.icon), label);
+  const element = h(
+    "button",
+    { type: "button", ...buttonAttributes(options) },
+    options.icon && icon(options.icon),
+    label,
+  );
   element.addEventListener("click", event => whileBusy(element, () => onClick(event)).catch(showError));
   return element;
 }
@@ -112,11 +129,14 @@ export function notice(tone, ...children) {
 
 /** @param {{icon?: string, title: string, text?: Child, action?: Child}} content */
 export function emptyState({ icon: name = "info", title, text, action }) {
-  return h("div", { class: "empty" },
+  return h(
+    "div",
+    { class: "empty" },
     h("span", { class: "empty-icon" }, icon(name)),
     h("p", { class: "empty-title" }, title),
     text && h("p", { class: "muted" }, text),
-    action);
+    action,
+  );
 }
 
 /**
@@ -126,7 +146,13 @@ export function emptyState({ icon: name = "info", title, text, action }) {
  * @param {Child} [hint]
  */
 export function stat(label, value, hint) {
-  return h("dl", { class: "stat" }, h("dt", {}, label), h("dd", { class: "stat-value" }, value), hint && h("dd", { class: "muted small" }, hint));
+  return h(
+    "dl",
+    { class: "stat" },
+    h("dt", {}, label),
+    h("dd", { class: "stat-value" }, value),
+    hint && h("dd", { class: "muted small" }, hint),
+  );
 }
 
 /**
@@ -135,7 +161,11 @@ export function stat(label, value, hint) {
  */
 export function facts(rows) {
   const shown = rows.filter(([, value]) => value || value === 0);
-  return h("dl", { class: "facts" }, shown.flatMap(([label, value]) => [h("dt", {}, label), h("dd", {}, value)]));
+  return h(
+    "dl",
+    { class: "facts" },
+    shown.flatMap(([label, value]) => [h("dt", {}, label), h("dd", {}, value)]),
+  );
 }
 
 /**
@@ -143,8 +173,11 @@ export function facts(rows) {
  * @param {{label: string, href: string, current?: boolean}[]} links
  */
 export function tabs(label, links) {
-  return h("nav", { class: "tabs", "aria-label": label },
-    links.map(link => h("a", { href: link.href, "aria-current": link.current && "page" }, link.label)));
+  return h(
+    "nav",
+    { class: "tabs", "aria-label": label },
+    links.map(link => h("a", { href: link.href, "aria-current": link.current && "page" }, link.label)),
+  );
 }
 
 /**
@@ -168,7 +201,10 @@ async function copyText(element) {
   getSelection()?.selectAllChildren(element);
   // Browsers offer the Clipboard API only over HTTPS and on loopback.
   if (!navigator.clipboard) return document.execCommand("copy");
-  return navigator.clipboard.writeText(element.textContent ?? "").then(() => true, () => document.execCommand("copy"));
+  return navigator.clipboard.writeText(element.textContent ?? "").then(
+    () => true,
+    () => document.execCommand("copy"),
+  );
 }
 
 /**
@@ -181,11 +217,18 @@ export function copyField(label, text, { multiline = false } = {}) {
   const id = uniqueId();
   const value = h("code", {}, text);
   const result = h("span", { class: "copy-result small", "aria-live": "polite" });
-  const copy = button("Copy", async () => {
-    setText(result, await copyText(value) ? "Copied" : "Press Ctrl+C to copy");
-    setTimeout(() => setText(result, ""), COPIED_SHOWN_MS);
-  }, { kind: "quiet", icon: "copy", small: true, ariaLabel: `Copy ${label}` });
-  return h("div", { class: multiline ? "copy-field multiline" : "copy-field", role: "group", "aria-labelledby": id },
+  const copy = button(
+    "Copy",
+    async () => {
+      setText(result, (await copyText(value)) ? "Copied" : "Press Ctrl+C to copy");
+      setTimeout(() => setText(result, ""), COPIED_SHOWN_MS);
+    },
+    { kind: "quiet", icon: "copy", small: true, ariaLabel: `Copy ${label}` },
+  );
+  return h(
+    "div",
+    { class: multiline ? "copy-field multiline" : "copy-field", role: "group", "aria-labelledby": id },
     h("div", { class: "copy-label" }, h("span", { id, class: "label" }, label), result),
-    h("div", { class: "copy-box" }, value, copy));
+    h("div", { class: "copy-box" }, value, copy),
+  );
 }

@@ -24,10 +24,12 @@ const REFRESH_MS = 2000;
  */
 function describeState(status, { state, silence }) {
   if (state === "on_air") return ["On air", silence ? `From this browser, but ${silence}` : "From this browser"];
-  if (state === "waiting" && status.may_send && silence) return ["Silent", `Listeners do not hear you, because ${silence}`];
+  if (state === "waiting" && status.may_send && silence)
+    return ["Silent", `Listeners do not hear you, because ${silence}`];
   if (state === "connecting") return ["Connecting", "Listeners do not hear you yet"];
   if (state === "reconnecting") return ["Reconnecting", "Listeners do not hear you now"];
-  if (state === "waiting") return ["Waiting", status.may_send ? "Until the mount is free for you" : "You go on air when your slot starts"];
+  if (state === "waiting")
+    return ["Waiting", status.may_send ? "Until the mount is free for you" : "You go on air when your slot starts"];
   if (status.on_air) return ["On air", "From an encoder or another browser"];
   if (status.may_send) return ["Off air", "You can go on air now"];
   return ["Off air", status.may_connect ? "You can connect now, and wait for your slot" : "Outside your slots"];
@@ -43,7 +45,8 @@ function titleForm(broadcast, refresh) {
   // A title that was set just before a node died may not have reached the other nodes.
   broadcast.addEventListener("change", () => {
     if (broadcast.state === "on_air" && wasInterrupted && lastTitle) {
-      failOver().then(() => api.put("dj/title", { title: lastTitle }))
+      failOver()
+        .then(() => api.put("dj/title", { title: lastTitle }))
         .catch(error => toast(`The title could not be set again. ${errorText(error)}`, "warn"));
     }
     wasInterrupted = broadcast.state === "reconnecting";
@@ -55,15 +58,22 @@ function titleForm(broadcast, refresh) {
     toast("Title set.");
     await refresh();
   };
-  return form({ submit: "Set title", onSubmit, guard: false },
-    field("Title", input("title", { required: true, placeholder: "Artist - Song", autocapitalize: "words" }),
-      { hint: "Listeners see it in their players while you are on air." }));
+  return form(
+    { submit: "Set title", onSubmit, guard: false },
+    field("Title", input("title", { required: true, placeholder: "Artist - Song", autocapitalize: "words" }), {
+      hint: "Listeners see it in their players while you are on air.",
+    }),
+  );
 }
 
 /** @param {Api.DjStatus} status */
 function showEncoderSettings({ mount, name, codec, listen_urls, rtmp_urls, node_url }) {
   const settings = encoderSettings({ name: mount, codec, listen_urls, rtmp_urls, node_url }, name, "");
-  return showDialog("Encoder settings", h("p", { class: "muted" }, "The password is the one with which you logged in."), settings.element);
+  return showDialog(
+    "Encoder settings",
+    h("p", { class: "muted" }, "The password is the one with which you logged in."),
+    settings.element,
+  );
 }
 
 /** @param {import("../lib/page.js").Page} page */
@@ -78,10 +88,20 @@ export default async function render(page) {
   function update() {
     const [state, explanation] = describeState(status, broadcast);
     figures.toggleAttribute("data-live", state === "On air");
-    patch(figures, stat("Status", state, explanation),
-      stat("Listeners", status.on_air ? formatNumber(status.listeners) : "–", status.on_air ? "Listening now" : "Shown while you are on air"),
-      nextSlotStat(status));
-    patch(playing, status.title && h("p", {}, h("span", { class: "muted" }, "Now playing: "), h("strong", {}, status.title)));
+    patch(
+      figures,
+      stat("Status", state, explanation),
+      stat(
+        "Listeners",
+        status.on_air ? formatNumber(status.listeners) : "–",
+        status.on_air ? "Listening now" : "Shown while you are on air",
+      ),
+      nextSlotStat(status),
+    );
+    patch(
+      playing,
+      status.title && h("p", {}, h("span", { class: "muted" }, "Now playing: "), h("strong", {}, status.title)),
+    );
     patch(slots, slotList(status));
     shows.update(status);
     if (shownState && state !== shownState) announce(`${state}. ${explanation}.`);
@@ -110,9 +130,18 @@ export default async function render(page) {
       actions: button("Encoder settings", () => showEncoderSettings(status), { icon: "settings" }),
     }),
     figures,
-    h("div", { class: "dj-layout" },
+    h(
+      "div",
+      { class: "dj-layout" },
       studio(page, broadcast),
-      h("div", { class: "stack" }, card("Song title", playing, titleForm(broadcast, refresh)), card("Your slots", slots))),
+      h(
+        "div",
+        { class: "stack" },
+        card("Song title", playing, titleForm(broadcast, refresh)),
+        card("Your slots", slots),
+      ),
+    ),
     ...shows.elements,
-    recorded.element);
+    recorded.element,
+  );
 }

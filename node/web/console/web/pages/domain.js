@@ -18,10 +18,21 @@ const RECORD_TTL_S = 3600;
 
 /** @param {string} current */
 function chooseDomain(current) {
-  const hint = "A subdomain of a domain that you own. The servers become its name servers, so it must not be in use for anything else.";
-  return formDialog({ title: "Choose the station's domain", submit: "Save", onSubmit: ({ domain }) => saveSettings({ domain: domain.trim() }, { domain: current }) },
-    field("Domain", input("domain", { value: current, required: true, placeholder: "radio.example.org", spellcheck: "false" }), { hint }),
-    current && notice("warn", `Stream addresses with ${current} will stop working.`));
+  const hint =
+    "A subdomain of a domain that you own. The servers become its name servers, so it must not be in use for anything else.";
+  return formDialog(
+    {
+      title: "Choose the station's domain",
+      submit: "Save",
+      onSubmit: ({ domain }) => saveSettings({ domain: domain.trim() }, { domain: current }),
+    },
+    field(
+      "Domain",
+      input("domain", { value: current, required: true, placeholder: "radio.example.org", spellcheck: "false" }),
+      { hint },
+    ),
+    current && notice("warn", `Stream addresses with ${current} will stop working.`),
+  );
 }
 
 function recordTable() {
@@ -32,7 +43,11 @@ function recordTable() {
     { label: "Name", cell: record => code(record.name) },
     { label: "Type", cell: record => record.type },
     { label: "Value", cell: record => code(record.value) },
-    { label: "In DNS", cell: ({ found }) => (found === null ? badge("Unknown") : found ? badge("Found", "ok") : badge("Missing", "warn")) },
+    {
+      label: "In DNS",
+      cell: ({ found }) =>
+        found === null ? badge("Unknown") : found ? badge("Found", "ok") : badge("Missing", "warn"),
+    },
   ];
   const empty = notice("warn", "No server has a name that is valid in DNS. Set the name servers on the Settings page.");
   return table({ label: "DNS records", columns, empty, key: record => `${record.name} ${record.value}` });
@@ -40,12 +55,19 @@ function recordTable() {
 
 /** @param {Api.DomainRecord[]} records */
 function zoneText(records) {
-  return records.map(({ name, type, value }) => `${name}. ${RECORD_TTL_S} IN ${type} ${value}${type === "NS" ? "." : ""}`).join("\n");
+  return records
+    .map(({ name, type, value }) => `${name}. ${RECORD_TTL_S} IN ${type} ${value}${type === "NS" ? "." : ""}`)
+    .join("\n");
 }
 
 /** @param {AbortSignal} signal */
 function recordsCard(signal) {
-  const [records, zone, findings, checked] = [recordTable(), h("div"), h("div", { class: "notices" }), h("p", { class: "muted small" })];
+  const [records, zone, findings, checked] = [
+    recordTable(),
+    h("div"),
+    h("div", { class: "notices" }),
+    h("p", { class: "muted small" }),
+  ];
   /** The list of records on screen. A check of an earlier list is ignored. */
   let shown = "";
   async function check() {
@@ -55,16 +77,30 @@ function recordsCard(signal) {
       if (zoneText(result.records) !== shown) return;
       records.update(result.records);
       // The table already lists the records that a finding asks to add.
-      patch(findings, result.findings.map(finding => findingNotice(finding.cure.startsWith("Add these records") ? { ...finding, cure: "" } : finding)));
-      patch(checked, `Checked at ${formatTime(Date.now())}. The check repeats by itself. New records can take an hour to appear.`);
+      patch(
+        findings,
+        result.findings.map(finding =>
+          findingNotice(finding.cure.startsWith("Add these records") ? { ...finding, cure: "" } : finding),
+        ),
+      );
+      patch(
+        checked,
+        `Checked at ${formatTime(Date.now())}. The check repeats by itself. New records can take an hour to appear.`,
+      );
     } catch (error) {
       if (!isAbort(error)) patch(findings, notice("bad", errorText(error)));
     }
   }
   const again = button("Check now", check, { icon: "refresh" });
-  const description = "Create these records at the provider that manages the DNS of the domain above yours. Port 53 of each server must be open.";
-  const element = card({ title: "DNS records", description, actions: again },
-    records.element, h("details", {}, h("summary", {}, "As lines for a zone file"), zone), findings, checked);
+  const description =
+    "Create these records at the provider that manages the DNS of the domain above yours. Port 53 of each server must be open.";
+  const element = card(
+    { title: "DNS records", description, actions: again },
+    records.element,
+    h("details", {}, h("summary", {}, "As lines for a zone file"), zone),
+    findings,
+    checked,
+  );
   /** @param {Api.Domain} domain */
   const update = domain => {
     element.hidden = !domain.domain;
@@ -83,14 +119,27 @@ function recordsCard(signal) {
 export default async function render({ root, signal, every }) {
   const [name, records, https] = [h("div"), recordsCard(signal), httpsCard(signal, refresh)];
   async function refresh() {
-    const [domain, certificate] = await Promise.all([api.get("domain", { signal }), api.get("certificate", { signal })]);
+    const [domain, certificate] = await Promise.all([
+      api.get("domain", { signal }),
+      api.get("certificate", { signal }),
+    ]);
     const choose = () => chooseDomain(domain.domain).then(refresh);
-    patch(name, domain.domain
-      ? h("div", { class: "row" }, h("strong", { class: "domain-text" }, domain.domain), button("Change", choose, { small: true, icon: "edit", ariaLabel: "Change the domain" }))
-      : emptyState({
-        icon: "link", title: "No domain yet", action: button("Choose a domain", choose, { kind: "primary" }),
-        text: "With a domain, listeners use one address that keeps working when a server fails. HTTPS needs a domain too.",
-      }));
+    patch(
+      name,
+      domain.domain
+        ? h(
+            "div",
+            { class: "row" },
+            h("strong", { class: "domain-text" }, domain.domain),
+            button("Change", choose, { small: true, icon: "edit", ariaLabel: "Change the domain" }),
+          )
+        : emptyState({
+            icon: "link",
+            title: "No domain yet",
+            action: button("Choose a domain", choose, { kind: "primary" }),
+            text: "With a domain, listeners use one address that keeps working when a server fails. HTTPS needs a domain too.",
+          }),
+    );
     records.update(domain);
     https.update(domain, certificate);
   }
@@ -99,5 +148,8 @@ export default async function render({ root, signal, every }) {
   every(CHECK_INTERVAL_MS, records.check);
   root.append(
     pageHeader("Domain and HTTPS", { description: "The station's address, and the certificate that secures it." }),
-    card("Domain", name), records.element, https.element);
+    card("Domain", name),
+    records.element,
+    https.element,
+  );
 }

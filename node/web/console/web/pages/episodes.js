@@ -30,7 +30,11 @@ async function editPublishing(show) {
   const dialog = formDialog({ title: `Publish ${show.settings.name}`, submit: "Save", onSubmit }, elements);
   const before = read(formValues(/** @type {HTMLFormElement} */ (elements[0].closest("form"))));
   const reply = await dialog;
-  if (reply?.warnings.length) await showDialog("Saved, with a warning", reply.warnings.map(text => notice("warn", errorText(text))));
+  if (reply?.warnings.length)
+    await showDialog(
+      "Saved, with a warning",
+      reply.warnings.map(text => notice("warn", errorText(text))),
+    );
   else if (reply) toast(`Saved ${show.settings.name}.`);
 }
 
@@ -44,33 +48,66 @@ function publishingRow({ id, settings, feed_path, feed_problems }, mount, edit) 
   const period = expireS % DAY_S === 0 ? plural(expireS / DAY_S, "day") : formatDuration(1000 * expireS);
   const expiry = (settings.listen_again || settings.podcast) && `, for ${period} after each broadcast`;
   const scheduleHref = `#/schedule?${new URLSearchParams({ mount: mount.name })}`;
-  return h("li", { "data-show": id },
-    h("div", { class: "card-header" },
+  return h(
+    "li",
+    { "data-show": id },
+    h(
+      "div",
+      { class: "card-header" },
       h("div", {}, h("h3", {}, settings.name), h("p", { class: "muted" }, publishingText(settings), expiry)),
-      canEdit(mount.name) && button("Change", () => edit(id), { small: true, ariaLabel: `Change the publishing of ${settings.name}` })),
+      canEdit(mount.name) &&
+        button("Change", () => edit(id), { small: true, ariaLabel: `Change the publishing of ${settings.name}` }),
+    ),
     feed_path && copyField(`Feed of ${settings.name}`, publicOrigin(mount) + feed_path),
-    feed_problems.length > 0 && notice("warn", h("strong", {}, "Podcast directories would reject this feed."),
-      feed_problems.map(text => h("p", {}, errorText(text))),
-      h("p", {}, "The show's description and cover are on the ", h("a", { href: scheduleHref }, "Schedule page"), ".")));
+    feed_problems.length > 0 &&
+      notice(
+        "warn",
+        h("strong", {}, "Podcast directories would reject this feed."),
+        feed_problems.map(text => h("p", {}, errorText(text))),
+        h(
+          "p",
+          {},
+          "The show's description and cover are on the ",
+          h("a", { href: scheduleHref }, "Schedule page"),
+          ".",
+        ),
+      ),
+  );
 }
 
 /** @param {import("../lib/page.js").Page} page */
 export default async function render(page) {
   const { signal, query } = page;
-  const [mounts, first] = await Promise.all([api.all("mounts", { signal }), api.get("shows", { query: { limit: 1 }, signal }), awaitStatus(signal)]);
+  const [mounts, first] = await Promise.all([
+    api.all("mounts", { signal }),
+    api.get("shows", { query: { limit: 1 }, signal }),
+    awaitStatus(signal),
+  ]);
   const name = query.get("mount") ?? first.items[0]?.mount ?? mounts[0]?.name;
   const header = pageHeader("Episodes", { description: "Past broadcasts, for listening again and as podcasts." });
   if (!name) return page.root.append(header, noMounts("Episodes come from the shows of a mount."));
   let shows = await loadShows(name, signal);
-  const toolbar = h("div", { class: "toolbar" }, mountPicker(mounts, name, mount => navigate(`#/episodes?${new URLSearchParams({ mount })}`)));
+  const toolbar = h(
+    "div",
+    { class: "toolbar" },
+    mountPicker(mounts, name, mount => navigate(`#/episodes?${new URLSearchParams({ mount })}`)),
+  );
   page.root.append(header, toolbar);
   if (shows.length === 0) {
-    const action = linkButton("Open the schedule", `#/schedule?${new URLSearchParams({ mount: name })}`, { kind: "primary" });
-    return page.root.append(card(null, emptyState({ icon: "headphones", title: "No shows yet", text: EMPTY_TEXT, action })));
+    const action = linkButton("Open the schedule", `#/schedule?${new URLSearchParams({ mount: name })}`, {
+      kind: "primary",
+    });
+    return page.root.append(
+      card(null, emptyState({ icon: "headphones", title: "No shows yet", text: EMPTY_TEXT, action })),
+    );
   }
 
   const mount = await api.get(mountPath(name), { signal });
-  const chosen = select("show", [["", "All shows"], ...shows.map(show => [show.id, show.settings.name])], query.get("show"));
+  const chosen = select(
+    "show",
+    [["", "All shows"], ...shows.map(show => [show.id, show.settings.name])],
+    query.get("show"),
+  );
   const publishing = h("ul", { class: "divided" });
   const episodes = episodeTable({ mayEdit: canEdit(name), refresh, emptyText: EMPTY_TEXT });
   /** @param {string} id */
@@ -83,10 +120,16 @@ export default async function render(page) {
     // Somebody may have deleted the chosen show.
     if (!shows.some(show => show.id === chosen.value)) chosen.value = "";
     const show = chosen.value;
-    const items = await api.all("episodes", { query: { mount: name, show: show || null, limit: EPISODES_PAGE }, signal });
+    const items = await api.all("episodes", {
+      query: { mount: name, show: show || null, limit: EPISODES_PAGE },
+      signal,
+    });
     if (show !== chosen.value) return;
     episodes.update(items);
-    patch(publishing, shows.filter(it => !show || it.id === show).map(it => publishingRow(it, mount, edit)));
+    patch(
+      publishing,
+      shows.filter(it => !show || it.id === show).map(it => publishingRow(it, mount, edit)),
+    );
   }
   chosen.addEventListener("change", () => {
     page.setQuery({ mount: name, show: chosen.value || null });
@@ -95,6 +138,14 @@ export default async function render(page) {
   await refresh();
   page.every(REFRESH_MS, refresh);
   toolbar.append(field("Show", chosen));
-  page.root.append(card(null, episodes.element),
-    card({ title: "Publishing", description: "It is off until you turn it on for a show, because streaming licences do not cover podcasts." }, publishing));
+  page.root.append(
+    card(null, episodes.element),
+    card(
+      {
+        title: "Publishing",
+        description: "It is off until you turn it on for a show, because streaming licences do not cover podcasts.",
+      },
+      publishing,
+    ),
+  );
 }

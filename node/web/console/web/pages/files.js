@@ -16,8 +16,14 @@ const REFRESH_MS = 5000;
 /** @param {Api.FileInfo} file */
 function usedBy({ name, mounts, ready }) {
   if (mounts.length === 0) return h("span", { class: "muted" }, "Not in use");
-  return mounts.map(mount => h("div", {}, h("a", { href: mountHref(mount) }, mount),
-    !ready.includes(mount) && !isPicture(name) && h("span", { class: "muted small" }, " not converted yet")));
+  return mounts.map(mount =>
+    h(
+      "div",
+      {},
+      h("a", { href: mountHref(mount) }, mount),
+      !ready.includes(mount) && !isPicture(name) && h("span", { class: "muted small" }, " not converted yet"),
+    ),
+  );
 }
 
 /** @param {import("../lib/page.js").Page} page */
@@ -32,14 +38,24 @@ export default async function render(page) {
   /** @param {string} name */
   const remove = async name => {
     const text = "The file is removed from every node. This cannot be undone.";
-    if (!await confirmDialog({ title: `Delete ${name}?`, text, confirm: "Delete file", action: () => api.delete(filePath(name)) })) return;
+    if (
+      !(await confirmDialog({
+        title: `Delete ${name}?`,
+        text,
+        confirm: "Delete file",
+        action: () => api.delete(filePath(name)),
+      }))
+    )
+      return;
     toast(`Deleted ${name}.`);
     await refresh();
   };
   /** @type {import("../lib/table.js").Column<Api.FileInfo>} */
   const actions = {
-    label: "Actions", actions: true,
-    cell: ({ name }) => button("Delete", () => remove(name), { kind: "danger", small: true, ariaLabel: `Delete ${name}` }),
+    label: "Actions",
+    actions: true,
+    cell: ({ name }) =>
+      button("Delete", () => remove(name), { kind: "danger", small: true, ariaLabel: `Delete ${name}` }),
   };
   /** @type {{element: HTMLElement, update: (rows: Api.FileInfo[]) => void}} */
   const files = table({
@@ -67,5 +83,6 @@ export default async function render(page) {
       description: "Fallbacks, intros and covers. Every node stores a copy.",
       actions: isOwner() && button("Upload file", upload, { kind: "primary", icon: "upload" }),
     }),
-    card(null, files.element));
+    card(null, files.element),
+  );
 }

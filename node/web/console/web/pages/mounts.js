@@ -38,7 +38,10 @@ async function renderList(page) {
   const refresh = async () => mounts.update(await api.all("mounts", { signal: page.signal }));
   await refresh();
   page.every(MOUNTS_REFRESH_MS, refresh);
-  page.root.append(pageHeader("Mounts", { description: "Each mount is one stream.", actions: newMountButton() }), card(null, mounts.element));
+  page.root.append(
+    pageHeader("Mounts", { description: "Each mount is one stream.", actions: newMountButton() }),
+    card(null, mounts.element),
+  );
 }
 
 /**
@@ -49,11 +52,14 @@ async function loadView(page, name) {
   /** @type {((mount: Mount) => void)[]} */
   const listeners = [];
   // The API describes each nested message as nullable, but a node always sends a mount's state and settings.
-  const read = () => /** @type {Promise<{data: Mount, etag: string | null}>} */ (api.read(mountPath(name), { signal: page.signal }));
+  const read = () =>
+    /** @type {Promise<{data: Mount, etag: string | null}>} */ (api.read(mountPath(name), { signal: page.signal }));
   const { data, etag } = await read();
   /** @type {MountView} */
   const view = {
-    page, etag, mount: data,
+    page,
+    etag,
+    mount: data,
     async refresh() {
       ({ data: view.mount, etag: view.etag } = await read());
       for (const listener of listeners) listener(view.mount);
@@ -77,7 +83,13 @@ async function renderMount(page, name) {
   });
   if (!view) {
     const action = linkButton("Show all mounts", "#/mounts");
-    return page.root.append(pageHeader(name), card(null, emptyState({ icon: "radio", title: "This mount does not exist", text: "It may have been deleted.", action })));
+    return page.root.append(
+      pageHeader(name),
+      card(
+        null,
+        emptyState({ icon: "radio", title: "This mount does not exist", text: "It may have been deleted.", action }),
+      ),
+    );
   }
   const shown = TABS.filter(tab => tab.isShown?.(view.mount) ?? true);
   const current = shown.find(tab => tab.name === page.params[1]) ?? shown[0];
@@ -85,18 +97,29 @@ async function renderMount(page, name) {
   const header = pageHeader(name, { description });
   view.watch(mount => {
     setText(/** @type {HTMLElement} */ (header.querySelector("h1")), streamName(mount));
-    patch(description, stateBadge(mount.playing.kind, mount.playing.impaired), streamName(mount) !== name && h("span", { class: "mounts-name" }, name));
+    patch(
+      description,
+      stateBadge(mount.playing.kind, mount.playing.impaired),
+      streamName(mount) !== name && h("span", { class: "mounts-name" }, name),
+    );
   });
   const warnings = h("div", { class: "notices" });
   view.watch(mount => {
     warnings.hidden = !mount.warnings?.length;
-    patch(warnings, mount.warnings?.map(text => notice("warn", text)));
+    patch(
+      warnings,
+      mount.warnings?.map(text => notice("warn", text)),
+    );
   });
   page.root.append(
     header,
     warnings,
-    tabs("Mount", shown.map(tab => ({ label: tab.label, href: mountHref(name, tab.name), current: tab === current }))),
-    ...await current.render(view));
+    tabs(
+      "Mount",
+      shown.map(tab => ({ label: tab.label, href: mountHref(name, tab.name), current: tab === current })),
+    ),
+    ...(await current.render(view)),
+  );
 }
 
 /** @param {Page} page */

@@ -15,10 +15,14 @@ const TABS = [
 /** @param {import("../lib/page.js").Page} page */
 export default async function render(page) {
   const mounts = (await api.all("mounts", { signal: page.signal })).map(mount => mount.name).filter(canEdit);
-  if (page.params[0] === "playlist") return page.root.append(...await playlistEditor(page, mounts));
+  if (page.params[0] === "playlist") return page.root.append(...(await playlistEditor(page, mounts)));
   const shown = TABS[page.params[0] === "playlists" ? 1 : 0];
   page.root.append(
     pageHeader("Music", { description: "A mount plays its playlists whenever no encoder, DJ or relay is on air." }),
-    tabs("Music", TABS.map(tab => ({ ...tab, current: tab === shown }))),
-    ...await shown.content(page, mounts));
+    tabs(
+      "Music",
+      TABS.map(tab => ({ ...tab, current: tab === shown })),
+    ),
+    ...(await shown.content(page, mounts)),
+  );
 }

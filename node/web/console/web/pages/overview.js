@@ -12,7 +12,15 @@ import { badge, card, linkButton, meter, notice, pageHeader, stat } from "../lib
 import { checklist } from "./overview/checklist.js";
 import { listenerChart } from "./parts/listener-chart.js";
 import { MOUNTS_REFRESH_MS, mountTable, newMountButton } from "./parts/mount-table.js";
-import { backupText, copiesText, dataName, faultTolerance, isUnreachable, roleText, stateBadge } from "./servers/wording.js";
+import {
+  backupText,
+  copiesText,
+  dataName,
+  faultTolerance,
+  isUnreachable,
+  roleText,
+  stateBadge,
+} from "./servers/wording.js";
 
 /** Further problems are behind a disclosure, so that they do not push the rest off the screen. */
 const PROBLEMS_SHOWN = 4;
@@ -24,7 +32,9 @@ function figures(status) {
   const running = status.nodes.filter(node => !isUnreachable(node));
   const bytesPerS = running.reduce((sum, node) => sum + node.sent_bytes_per_s, 0);
   const { tone, value, hint } = faultTolerance(status);
-  const mountsHint = status.mounts_impaired ? `${formatNumber(status.mounts_impaired)} without a working source` : "With audio now";
+  const mountsHint = status.mounts_impaired
+    ? `${formatNumber(status.mounts_impaired)} without a working source`
+    : "With audio now";
   return [
     stat("Listeners now", formatNumber(status.listeners), "On all mounts"),
     stat("Mounts playing", `${formatNumber(status.mounts_playing)} of ${formatNumber(status.mounts)}`, mountsHint),
@@ -35,12 +45,23 @@ function figures(status) {
 
 /** @param {Api.NodeInfo} node */
 function nodeLoad(node) {
-  if (isUnreachable(node)) return node.heard_ms !== null && h("span", { class: "muted small" }, `Last seen ${formatDuration(node.heard_ms)} ago`);
+  if (isUnreachable(node))
+    return (
+      node.heard_ms !== null && h("span", { class: "muted small" }, `Last seen ${formatDuration(node.heard_ms)} ago`)
+    );
   const bitsPerS = 8 * node.sent_bytes_per_s;
-  const shares = [node.max_clients && node.listeners / node.max_clients, node.bwlimit_mbit_per_s && bitsPerS / (node.bwlimit_mbit_per_s * 1e6)];
+  const shares = [
+    node.max_clients && node.listeners / node.max_clients,
+    node.bwlimit_mbit_per_s && bitsPerS / (node.bwlimit_mbit_per_s * 1e6),
+  ];
   const share = Math.max(...shares);
   return [
-    h("div", { class: "small nowrap" }, formatBitrate(bitsPerS), h("span", { class: "muted" }, ` · ${formatNumber(100 * share)} %`)),
+    h(
+      "div",
+      { class: "small nowrap" },
+      formatBitrate(bitsPerS),
+      h("span", { class: "muted" }, ` · ${formatNumber(100 * share)} %`),
+    ),
     meter(share, `Capacity in use on ${node.name}`),
   ];
 }
@@ -52,10 +73,7 @@ function nodeLoad(node) {
 function storedData({ data, last_backup }) {
   /** @param {string} label @param {string} text */
   const line = (label, text) => h("p", { class: "small" }, h("strong", {}, `${label}: `), text);
-  return [
-    ...data.map(kind => line(dataName(kind), copiesText(kind))),
-    line("Last backup", backupText(last_backup)),
-  ];
+  return [...data.map(kind => line(dataName(kind), copiesText(kind))), line("Last backup", backupText(last_backup))];
 }
 
 function nodeTable() {
@@ -64,10 +82,19 @@ function nodeTable() {
     pageSize: 6,
     key: (/** @type {Api.NodeInfo} */ node) => node.id,
     columns: [
-      { label: "Node", sort: node => node.name, cell: node => [h("strong", {}, node.name), h("div", { class: "muted small" }, roleText(node))] },
+      {
+        label: "Node",
+        sort: node => node.name,
+        cell: node => [h("strong", {}, node.name), h("div", { class: "muted small" }, roleText(node))],
+      },
       { label: "State", cell: stateBadge },
       { label: "Load", cell: nodeLoad },
-      { label: "Listeners", numeric: true, sort: node => node.listeners, cell: node => !isUnreachable(node) && formatNumber(node.listeners) },
+      {
+        label: "Listeners",
+        numeric: true,
+        sort: node => node.listeners,
+        cell: node => !isUnreachable(node) && formatNumber(node.listeners),
+      },
     ],
   });
 }
@@ -79,14 +106,27 @@ function nodeTable() {
 function problemNotices(status, mounts) {
   const impaired = mounts.filter(mount => mount.impaired);
   const unnamed = impaired.length - IMPAIRED_MOUNTS_NAMED;
-  const named = impaired.slice(0, IMPAIRED_MOUNTS_NAMED).map(({ name, playing, reason }) => notice("warn",
-    h("a", { href: mountHref(name) }, name), ` ${playing === "fallback" ? "plays its fallback" : "has no audio"}: ${reason}. `,
-    reason.includes("relay") ? "Check the relay's URLs in the mount's settings." : "Start its encoder, or check the encoder's connection."));
+  const named = impaired
+    .slice(0, IMPAIRED_MOUNTS_NAMED)
+    .map(({ name, playing, reason }) =>
+      notice(
+        "warn",
+        h("a", { href: mountHref(name) }, name),
+        ` ${playing === "fallback" ? "plays its fallback" : "has no audio"}: ${reason}. `,
+        reason.includes("relay")
+          ? "Check the relay's URLs in the mount's settings."
+          : "Start its encoder, or check the encoder's connection.",
+      ),
+    );
   return [
     ...status.problems.map(problem => notice(status.quorum ? "warn" : "bad", problem)),
     ...named,
-    ...(unnamed > 0 ? [notice("warn", `The table below lists ${plural(unnamed, "more mount")} without a working source.`)] : []),
-    ...status.rejected_sources.map(rejection => notice("info", `${rejection} Compare the encoder's settings with the mount's page.`)),
+    ...(unnamed > 0
+      ? [notice("warn", `The table below lists ${plural(unnamed, "more mount")} without a working source.`)]
+      : []),
+    ...status.rejected_sources.map(rejection =>
+      notice("info", `${rejection} Compare the encoder's settings with the mount's page.`),
+    ),
   ];
 }
 
@@ -122,7 +162,14 @@ export default async function render(page) {
     if (!status) return;
     setup?.update(status, rows);
     patch(stats, figures(status));
-    patch(health, status.health === "healthy" ? badge("Healthy", "ok") : status.quorum ? badge("Degraded", "warn") : badge("No majority", "bad"));
+    patch(
+      health,
+      status.health === "healthy"
+        ? badge("Healthy", "ok")
+        : status.quorum
+          ? badge("Degraded", "warn")
+          : badge("No majority", "bad"),
+    );
     nodes.update(status.nodes.toSorted((a, b) => Number(isUnreachable(b)) - Number(isUnreachable(a))));
     patch(stored, storedData(status));
     problems.update(problemNotices(status, rows));
@@ -144,5 +191,18 @@ export default async function render(page) {
     stats,
     problems.element,
     card("Mounts", mounts.element),
-    h("div", { class: "columns level" }, chart, card({ title: "Nodes", actions: [health, linkButton("Manage", "#/servers", { small: true, ariaLabel: "Manage the servers" })] }, nodes.element, stored)));
+    h(
+      "div",
+      { class: "columns level" },
+      chart,
+      card(
+        {
+          title: "Nodes",
+          actions: [health, linkButton("Manage", "#/servers", { small: true, ariaLabel: "Manage the servers" })],
+        },
+        nodes.element,
+        stored,
+      ),
+    ),
+  );
 }

@@ -14,9 +14,14 @@ const TABS = [
 /** @param {import("../lib/page.js").Page} page */
 export default async function render(page) {
   const shown = TABS.find(tab => tab.path === page.params[0]) ?? TABS[0];
-  const links = TABS.map(tab => ({ label: tab.label, href: tab.path ? `#/people/${tab.path}` : "#/people", current: tab === shown }));
+  const links = TABS.map(tab => ({
+    label: tab.label,
+    href: tab.path ? `#/people/${tab.path}` : "#/people",
+    current: tab === shown,
+  }));
   page.root.append(
     pageHeader("People", { description: "The people and programs that manage the station, and their changes." }),
     tabs("People", links),
-    ...await shown.content(page));
+    ...(await shown.content(page)),
+  );
 }

@@ -23,15 +23,24 @@ const dateOf = ms => toLocalInput(ms).slice(0, 10);
  */
 function nothingStored(mount, { spans, keep_s: keepS, warnings }, showDate) {
   const newest = spans.at(-1);
-  const content = newest ? {
-    title: "No audio on this day", text: `The newest recording is from ${formatDate(newest.until_ms - 1)}.`,
-    action: button("Show the newest recording", () => showDate(dateOf(newest.until_ms - 1))),
-  } : keepS > 0 ? {
-    title: "Nothing recorded yet", text: `Recording starts when ${mount} goes on air. The audio is kept for ${formatDuration(keepS * 1000)}.`,
-  } : {
-    title: "This mount is not recorded", text: `To record ${mount}, set “Record” in its settings to how long the audio should be kept.`,
-    action: canEdit(mount) && linkButton("Open the mount's settings", mountHref(mount, "settings"), { kind: "primary" }),
-  };
+  const content = newest
+    ? {
+        title: "No audio on this day",
+        text: `The newest recording is from ${formatDate(newest.until_ms - 1)}.`,
+        action: button("Show the newest recording", () => showDate(dateOf(newest.until_ms - 1))),
+      }
+    : keepS > 0
+      ? {
+          title: "Nothing recorded yet",
+          text: `Recording starts when ${mount} goes on air. The audio is kept for ${formatDuration(keepS * 1000)}.`,
+        }
+      : {
+          title: "This mount is not recorded",
+          text: `To record ${mount}, set “Record” in its settings to how long the audio should be kept.`,
+          action:
+            canEdit(mount) &&
+            linkButton("Open the mount's settings", mountHref(mount, "settings"), { kind: "primary" }),
+        };
   return [warnings.map(text => notice("warn", errorText(text))), card(null, emptyState({ icon: "disc", ...content }))];
 }
 
@@ -39,7 +48,11 @@ function nothingStored(mount, { spans, keep_s: keepS, warnings }, showDate) {
 export default async function render(page) {
   const mounts = await api.all("mounts", { signal: page.signal });
   let mount = page.query.get("mount") ?? (mounts.find(row => row.recorded) ?? mounts[0])?.name;
-  if (!mount) return page.root.append(pageHeader("Recordings"), noMounts("The cluster can record everything that a mount plays."));
+  if (!mount)
+    return page.root.append(
+      pageHeader("Recordings"),
+      noMounts("The cluster can record everything that a mount plays."),
+    );
 
   const date = input("date", { type: "date", value: page.query.get("date") });
   const content = h("div", { class: "stack" });
@@ -70,7 +83,16 @@ export default async function render(page) {
       await load();
       if (!view) fill(content, nothingStored(mount, await list({}), showDate));
     } catch (error) {
-      if (!isAbort(error)) fill(content, notice("bad", errorText(error)), h("div", {}, button("Try again", () => showDate(date.value), { icon: "refresh" })));
+      if (!isAbort(error))
+        fill(
+          content,
+          notice("bad", errorText(error)),
+          h(
+            "div",
+            {},
+            button("Try again", () => showDate(date.value), { icon: "refresh" }),
+          ),
+        );
     }
   }
 
@@ -81,9 +103,22 @@ export default async function render(page) {
   await showDate(date.value);
   page.root.append(
     pageHeader("Recordings", { description: `Play or download what was on air. Times are in ${timeZone()}.` }),
-    h("div", { class: "toolbar" },
-      mountPicker(mounts, mount, name => { mount = name; showDate(date.value); }), field("Day", date),
-      h("div", { class: "row" }, button("Previous day", () => step(-1), { icon: "left" }), button("Next day", () => step(1), { icon: "right" }))),
-    content);
+    h(
+      "div",
+      { class: "toolbar" },
+      mountPicker(mounts, mount, name => {
+        mount = name;
+        showDate(date.value);
+      }),
+      field("Day", date),
+      h(
+        "div",
+        { class: "row" },
+        button("Previous day", () => step(-1), { icon: "left" }),
+        button("Next day", () => step(1), { icon: "right" }),
+      ),
+    ),
+    content,
+  );
   page.every(REFRESH_MS, () => refresh());
 }

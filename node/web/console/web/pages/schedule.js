@@ -11,8 +11,12 @@ const REFRESH_MS = 5000;
 
 /** @param {import("../lib/page.js").Page} page */
 export default async function render(page) {
-  const [mounts, shows] = await Promise.all([api.all("mounts", { signal: page.signal }), api.get("shows", { query: { limit: 1 }, signal: page.signal })]);
-  const mount = page.query.get("mount") ?? shows.items[0]?.mount ?? (mounts.find(row => row.djs > 0) ?? mounts[0])?.name;
+  const [mounts, shows] = await Promise.all([
+    api.all("mounts", { signal: page.signal }),
+    api.get("shows", { query: { limit: 1 }, signal: page.signal }),
+  ]);
+  const mount =
+    page.query.get("mount") ?? shows.items[0]?.mount ?? (mounts.find(row => row.djs > 0) ?? mounts[0])?.name;
   if (!mount) return page.root.append(pageHeader("Schedule"), noMounts("Each mount has its own shows and DJs."));
 
   const [actions, content] = [h("div", { class: "row" }), h("div", { class: "stack" })];
@@ -30,6 +34,10 @@ export default async function render(page) {
     schedule = new MountSchedule(name, page);
     show().catch(() => page.reload());
   });
-  page.root.append(pageHeader("Schedule", { description: `Times are in ${timeZone()}.`, actions }), h("div", { class: "toolbar" }, picker), content);
+  page.root.append(
+    pageHeader("Schedule", { description: `Times are in ${timeZone()}.`, actions }),
+    h("div", { class: "toolbar" }, picker),
+    content,
+  );
   page.every(REFRESH_MS, () => schedule.refresh());
 }

@@ -20,9 +20,14 @@ export default async function render(page) {
   const shown = allowed.find(tab => tab.path === page.params[0]) ?? TABS[0];
   await awaitStatus(page.signal);
   if (!clusterStatus()) throw new Error(errorText(statusFailure()));
-  const links = allowed.map(tab => ({ label: tab.label, href: tab.path ? `#/servers/${tab.path}` : "#/servers", current: tab === shown }));
+  const links = allowed.map(tab => ({
+    label: tab.label,
+    href: tab.path ? `#/servers/${tab.path}` : "#/servers",
+    current: tab === shown,
+  }));
   page.root.append(
     pageHeader("Servers", { description: "The machines that run the station. Each of them is a node of the cluster." }),
     tabs("Servers", links),
-    ...await shown.content(page));
+    ...(await shown.content(page)),
+  );
 }

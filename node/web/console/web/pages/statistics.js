@@ -19,7 +19,10 @@ export default async function render(page) {
   const mounts = await api.all("mounts", { signal: page.signal });
   const current = VIEWS.find(view => view.path === page.params[0]) ?? VIEWS[0];
   const { query } = page;
-  const navigation = tabs("Statistics", VIEWS.map(view => ({ label: view.label, href: "#", current: view === current })));
+  const navigation = tabs(
+    "Statistics",
+    VIEWS.map(view => ({ label: view.label, href: "#", current: view === current })),
+  );
   /** Keeps the mount and the period in the address, and carries them over to the other tabs. @param {Record<string, string>} changes */
   const remember = changes => {
     for (const [name, value] of Object.entries(changes)) page.setQuery({ [name]: value || null });
@@ -31,5 +34,6 @@ export default async function render(page) {
   page.root.append(
     pageHeader("Statistics", { description: `Figures cover all nodes. Times are in ${timeZone()}.` }),
     navigation,
-    h("div", { class: "stack" }, await current.create({ mounts, query, remember, signal: page.signal })));
+    h("div", { class: "stack" }, await current.create({ mounts, query, remember, signal: page.signal })),
+  );
 }

@@ -24,15 +24,27 @@ export function reportRefresh(source, error) {
 function connectionNotice() {
   if (!isReachable()) {
     // After a long sleep, the ticket has expired, and the other nodes need a new login.
-    const others = otherNodes().slice(0, LINKED_NODES_MAX).map(origin => new URL("/admin/", origin));
-    return notice("bad", h("strong", {}, "The console cannot reach the cluster. "),
+    const others = otherNodes()
+      .slice(0, LINKED_NODES_MAX)
+      .map(origin => new URL("/admin/", origin));
+    return notice(
+      "bad",
+      h("strong", {}, "The console cannot reach the cluster. "),
       "This page shows the last known state, and reconnects by itself. Check your network connection",
-      others.map((url, index) => [index === 0 ? ", or log in at " : ", ", h("a", { href: url.href }, url.host)]), ".");
+      others.map((url, index) => [index === 0 ? ", or log in at " : ", ", h("a", { href: url.href }, url.host)]),
+      ".",
+    );
   }
   const failure = [...refreshFailures.values()][0] ?? statusFailure();
   if (failure) return notice("warn", h("strong", {}, "This page may be out of date. "), errorText(failure));
-  return !isHomeNode() && notice("info", h("strong", {}, `${location.host} stopped responding. `),
-    `The console now uses ${new URL(nodeBase()).host}, and you can carry on.`);
+  return (
+    !isHomeNode() &&
+    notice(
+      "info",
+      h("strong", {}, `${location.host} stopped responding. `),
+      `The console now uses ${new URL(nodeBase()).host}, and you can carry on.`,
+    )
+  );
 }
 
 function majorityNotice() {
@@ -40,10 +52,13 @@ function majorityNotice() {
   if (!status || status.quorum || !isReachable()) return null;
   const needed = Math.floor(status.voters / 2) + 1;
   const unreachable = status.nodes.filter(node => node.state === "silent").map(node => node.name);
-  return notice("warn", h("strong", {}, "Changes must wait: the cluster has no majority. "),
+  return notice(
+    "warn",
+    h("strong", {}, "Changes must wait: the cluster has no majority. "),
     `A change needs ${needed} of the ${status.voters} nodes that confirm changes. `,
     unreachable.length > 0 && `Start or reconnect ${unreachable.join(", ")}. `,
-    "Streams stay on air, and you can still read every page.");
+    "Streams stay on air, and you can still read every page.",
+  );
 }
 
 /** @param {AbortSignal} signal */

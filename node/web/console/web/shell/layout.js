@@ -33,7 +33,9 @@ function menuItems() {
 function roleText() {
   const { role, prefixes, mount } = session();
   if (isDj()) return `DJ on ${mount}`;
-  return role === "operator" ? `Operator of ${prefixes.join(", ")}` : { owner: "Owner", viewer: "Viewer" }[role ?? ""] ?? "No console role";
+  return role === "operator"
+    ? `Operator of ${prefixes.join(", ")}`
+    : ({ owner: "Owner", viewer: "Viewer" }[role ?? ""] ?? "No console role");
 }
 
 /**
@@ -50,19 +52,38 @@ export function layout({ banner, logOut, signal }) {
   logOutButton.className = "nav-item";
   const passwordButton = button("Change password", changePassword, { icon: "key" });
   passwordButton.className = "nav-item";
-  const toggle = h("button", { type: "button", class: "button quiet menu-toggle", "aria-controls": "menu" }, icon("menu"), "Menu");
+  const toggle = h(
+    "button",
+    { type: "button", class: "button quiet menu-toggle", "aria-controls": "menu" },
+    icon("menu"),
+    "Menu",
+  );
   /** @param {boolean} isOpen */
   const setMenuOpen = isOpen => toggle.setAttribute("aria-expanded", String(isOpen));
   const isMenuOpen = () => toggle.getAttribute("aria-expanded") === "true";
   toggle.addEventListener("click", () => setMenuOpen(!isMenuOpen()));
   nav.addEventListener("click", () => setMenuOpen(false));
-  const sidebar = h("header", { class: "sidebar" },
+  const sidebar = h(
+    "header",
+    { class: "sidebar" },
     h("button", { type: "button", class: "button skip-link", onclick: () => main.focus() }, "Skip to the content"),
     h("a", { href: "#/", class: "brand" }, logo(), station),
     toggle,
-    h("div", { id: "menu" }, nav, h("div", { class: "sidebar-footer" },
-      h("a", { href: "/", target: "_blank", class: "nav-item" }, icon("link"), "Public page"),
-      themeButton(), session().kind === "user" && passwordButton, logOutButton, h("p", { class: "user" }, user, role, zone))));
+    h(
+      "div",
+      { id: "menu" },
+      nav,
+      h(
+        "div",
+        { class: "sidebar-footer" },
+        h("a", { href: "/", target: "_blank", class: "nav-item" }, icon("link"), "Public page"),
+        themeButton(),
+        session().kind === "user" && passwordButton,
+        logOutButton,
+        h("p", { class: "user" }, user, role, zone),
+      ),
+    ),
+  );
   sidebar.addEventListener("keydown", event => {
     if (event.key !== "Escape" || !isMenuOpen()) return;
     setMenuOpen(false);

@@ -16,19 +16,40 @@ async function logIn({ username, password, mount }) {
 
 /** @param {string} [message] */
 export function loginPage(message) {
-  return h("main", { class: "login stack" },
+  return h(
+    "main",
+    { class: "login stack" },
     h("p", { class: "brand" }, logo(), "autoradio"),
-    h("div", { class: "card" },
+    h(
+      "div",
+      { class: "card" },
       h("h1", {}, "Log in"),
       message && h("div", { role: "alert" }, notice("warn", message)),
-      form({ submit: "Log in", onSubmit: logIn, guard: false },
+      form(
+        { submit: "Log in", onSubmit: logIn, guard: false },
         field("User name", input("username", { autocomplete: "username", spellcheck: "false", required: true })),
         field("Password", input("password", { type: "password", autocomplete: "current-password", required: true })),
-        h("details", {}, h("summary", {}, "DJ on several mounts?"),
-          field("Mount", input("mount", { placeholder: "/live.mp3" }), { hint: "Choose the mount to log in to." })))),
-    h("p", { class: "muted small" },
-      "DJs log in with the name and password of their encoder. If you have no account or forgot your password, ask an owner for an invitation."),
-    h("p", { class: "muted small" }, "If no owner can log in, ", h("code", {}, "radioctl console"), " on a server prints a login link."));
+        h(
+          "details",
+          {},
+          h("summary", {}, "DJ on several mounts?"),
+          field("Mount", input("mount", { placeholder: "/live.mp3" }), { hint: "Choose the mount to log in to." }),
+        ),
+      ),
+    ),
+    h(
+      "p",
+      { class: "muted small" },
+      "DJs log in with the name and password of their encoder. If you have no account or forgot your password, ask an owner for an invitation.",
+    ),
+    h(
+      "p",
+      { class: "muted small" },
+      "If no owner can log in, ",
+      h("code", {}, "radioctl console"),
+      " on a server prints a login link.",
+    ),
+  );
 }
 
 /** Removes an invitation from the address and the history, and returns it. */
@@ -42,15 +63,26 @@ export function takeInvitation() {
 /** @param {{secret: string, user: string}} invitation */
 export function invitationPage({ secret, user }) {
   /** @param {import("../lib/form.js").Values} values */
-  const onSubmit = async values => setSession(await api.post("session", { invitation: secret, password: chosenPassword(values) }));
-  return h("main", { class: "login stack" },
+  const onSubmit = async values =>
+    setSession(await api.post("session", { invitation: secret, password: chosenPassword(values) }));
+  return h(
+    "main",
+    { class: "login stack" },
     h("p", { class: "brand" }, logo(), "autoradio"),
-    h("div", { class: "card" },
+    h(
+      "div",
+      { class: "card" },
       h("h1", {}, "Choose your password"),
-      form({ submit: "Save and log in", onSubmit, guard: false },
-        field("User name", input("username", { value: user, autocomplete: "username", readonly: true }), { hint: "From now on, log in with this name." }),
-        newPasswordFields())),
-    h("p", { class: "muted small" }, "Already chose one? ", h("a", { href: location.pathname }, "Log in"), "."));
+      form(
+        { submit: "Save and log in", onSubmit, guard: false },
+        field("User name", input("username", { value: user, autocomplete: "username", readonly: true }), {
+          hint: "From now on, log in with this name.",
+        }),
+        newPasswordFields(),
+      ),
+    ),
+    h("p", { class: "muted small" }, "Already chose one? ", h("a", { href: location.pathname }, "Log in"), "."),
+  );
 }
 
 /**
@@ -58,7 +90,10 @@ export function invitationPage({ secret, user }) {
  * @param {string} reason
  */
 export function refusalPage(reason) {
-  return h("main", { class: "login stack" },
+  return h(
+    "main",
+    { class: "login stack" },
     h("p", { class: "brand" }, logo(), "autoradio"),
-    h("div", { class: "card" }, h("h1", {}, "Logins are refused here"), notice("warn", reason)));
+    h("div", { class: "card" }, h("h1", {}, "Logins are refused here"), notice("warn", reason)),
+  );
 }

@@ -31,13 +31,16 @@ export function chosenPassword({ password, repeated }) {
 
 export async function changePassword() {
   /** @param {import("../lib/form.js").Values} values */
-  const onSubmit = values => api.put("session/password", { current_password: values.current, password: chosenPassword(values) });
-  const renewed = await formDialog({ title: "Change your password", submit: "Change password", onSubmit },
+  const onSubmit = values =>
+    api.put("session/password", { current_password: values.current, password: chosenPassword(values) });
+  const renewed = await formDialog(
+    { title: "Change your password", submit: "Change password", onSubmit },
     h("p", { class: "muted" }, "You stay logged in here. Your other sessions will end."),
     // Password managers need the name to update the right entry.
     input("username", { value: session().name, autocomplete: "username", hidden: true }),
     field("Current password", input("current", { type: "password", autocomplete: "current-password", required: true })),
-    newPasswordFields());
+    newPasswordFields(),
+  );
   if (!renewed) return;
   setSession(renewed);
   toast("Changed your password.");

@@ -27,8 +27,9 @@ class LoadError extends Error {}
 
 /** @param {string} href */
 function loadStylesheet(href) {
-  const loading = stylesheets.get(href)
-    ?? new Promise((onload, onerror) => document.head.append(h("link", { rel: "stylesheet", href, onload, onerror })));
+  const loading =
+    stylesheets.get(href) ??
+    new Promise((onload, onerror) => document.head.append(h("link", { rel: "stylesheet", href, onload, onerror })));
   stylesheets.set(href, loading);
   return loading;
 }
@@ -41,7 +42,10 @@ async function loadPage({ module, hasStylesheet }) {
   const base = new URL(`../pages/${module}`, import.meta.url).href;
   const timeout = new Promise((_, reject) => setTimeout(reject, LOAD_TIMEOUT_MS));
   try {
-    const [loaded] = await Promise.race([Promise.all([import(`${base}.js`), hasStylesheet && loadStylesheet(`${base}.css`)]), timeout]);
+    const [loaded] = await Promise.race([
+      Promise.all([import(`${base}.js`), hasStylesheet && loadStylesheet(`${base}.css`)]),
+      timeout,
+    ]);
     return loaded.default;
   } catch (cause) {
     await failOver();
@@ -64,12 +68,17 @@ function messagePage(title, text, action = linkButton("Go to the overview", "#/"
  */
 async function render(route, page) {
   if (!route) return fill(page.root, messagePage("Page not found", "The console has no page at this address."));
-  if (!route.isAllowed()) return fill(page.root, messagePage("No access", "Your role does not allow this page. Ask an owner for access."));
+  if (!route.isAllowed())
+    return fill(page.root, messagePage("No access", "Your role does not allow this page. Ask an owner for access."));
   try {
-    await (await loadPage(route))(page);
+    await (
+      await loadPage(route)
+    )(page);
   } catch (error) {
     if (page.signal.aborted) return;
-    const retry = button("Try again", error instanceof LoadError ? () => location.reload() : page.reload, { icon: "refresh" });
+    const retry = button("Try again", error instanceof LoadError ? () => location.reload() : page.reload, {
+      icon: "refresh",
+    });
     fill(page.root, messagePage("This page could not be shown", errorText(error), retry));
   }
 }
@@ -111,7 +120,7 @@ class Router {
     const wanted = location.hash;
     if (holdReason()) {
       history.replaceState(null, "", this.#shownHash || "#/");
-      if (!await confirmLeaving()) return;
+      if (!(await confirmLeaving())) return;
       history.pushState(null, "", wanted || "#/");
     }
     // The node that served the console can no longer serve the next page's script.
@@ -122,8 +131,8 @@ class Router {
   /** @param {{isNew: boolean}} options A new page starts at the top. */
   async show({ isNew }) {
     this.stop();
-    const { signal } = this.#current = new AbortController();
-    const { route, params, query } = parseRoute(this.#shownHash = location.hash);
+    const { signal } = (this.#current = new AbortController());
+    const { route, params, query } = parseRoute((this.#shownHash = location.hash));
     const { content } = this.#frame;
     const root = h("div", { class: "page stack" });
     const attach = () => signal.aborted || root.isConnected || fill(content, root);
@@ -136,9 +145,14 @@ class Router {
       if (!signal.aborted) content.inert = false;
     }, PREVIOUS_PAGE_MS);
     await render(route, {
-      root, params, query, signal,
+      root,
+      params,
+      query,
+      signal,
       every: (intervalMs, refresh) => every(intervalMs, signal, refresh),
-      reload: async () => { if (!signal.aborted) await this.show({ isNew: false }); },
+      reload: async () => {
+        if (!signal.aborted) await this.show({ isNew: false });
+      },
       setQuery: changes => signal.aborted || this.#setQuery(query, changes),
       hold: reason => addHold(reason, signal),
     });
@@ -148,7 +162,9 @@ class Router {
     content.inert = false;
     const heading = root.querySelector("h1");
     const tab = root.querySelector(".tabs [aria-current]");
-    document.title = [tab?.textContent, heading?.textContent, session().station_name || "autoradio"].filter(Boolean).join(" · ");
+    document.title = [tab?.textContent, heading?.textContent, session().station_name || "autoradio"]
+      .filter(Boolean)
+      .join(" · ");
     const target = wasInTabs && tab instanceof HTMLElement ? tab : heading;
     if (!root.contains(document.activeElement)) target?.focus({ preventScroll: true });
     scrollTo(0, isNew && !wasInTabs ? 0 : scrolledPx);

@@ -7,6 +7,6 @@
  */
 // eslint-disable-next-line no-unused-vars -- The node joins this file with element.js, which calls the function.
 function chooseLanguage(known, requested) {
-  const codes = [requested ?? "", ...navigator.languages].map((tag) => tag.split("-")[0].toLowerCase());
-  return codes.find((code) => known.includes(code)) ?? "en";
+  const codes = [requested ?? "", ...navigator.languages].map(tag => tag.split("-")[0].toLowerCase());
+  return codes.find(code => known.includes(code)) ?? "en";
 }

@@ -39,14 +39,14 @@ class Shows {
     while (!signal.aborted) {
       /** @type {ShowsReply | null} */
       const reply = await fetch(url, { credentials: "omit", signal: AbortSignal.timeout?.(SHOWS_RETRY_MS) })
-        .then((response) => (response.ok ? response.json() : null))
+        .then(response => (response.ok ? response.json() : null))
         .catch(() => null);
       if (signal.aborted) return;
       // Without a reply, the shows may be over, but the colour stays.
       this.reply = reply ?? (this.reply && { ...this.reply, now: null, next: null });
       this.#onChange();
       const delayMs = (reply?.refresh_ms ?? SHOWS_RETRY_MS) + Math.random() * SHOWS_SPREAD_MS;
-      await new Promise((resolve) => setTimeout(resolve, delayMs));
+      await new Promise(resolve => setTimeout(resolve, delayMs));
     }
   }
 

@@ -14,7 +14,7 @@ const CONNECT_TIMEOUT_MS = 8000;
 /** A node sends a message every second. A dead machine closes no connection, so only this timeout detects it. */
 const MESSAGE_TIMEOUT_MS = 4000;
 /** Three seconds of unsent audio show that the uplink is too slow. */
-const CONGESTED_BYTES = 3 * BITS_PER_S / 8;
+const CONGESTED_BYTES = (3 * BITS_PER_S) / 8;
 /** A show that has never started is given up after this many attempts. One that has started is never given up. */
 const FIRST_ATTEMPTS = 3;
 /** A connection that has lasted for this many messages has passed the node's checks of its audio. */
@@ -56,7 +56,7 @@ export class Broadcast extends EventTarget {
    * @param {MediaStream} audio
    */
   async run(audio) {
-    const { signal } = this.#stopped = new AbortController();
+    const { signal } = (this.#stopped = new AbortController());
     [this.#hasStarted, this.#failures] = [false, 0];
     this.#update("connecting", "");
     for (let node = nodeBase(); !signal.aborted; node = this.#nodeAfter(node)) {
@@ -108,7 +108,10 @@ export class Broadcast extends EventTarget {
   async #connect(node, audio, signal) {
     // Each connection needs its own recorder, because a stream must begin with its headers.
     const recorder = new MediaRecorder(audio, { mimeType: recordingFormat(), audioBitsPerSecond: BITS_PER_S });
-    const socket = new WebSocket(`${node.replace(/^http/, "ws")}/api/v1/dj/live`, ["autoradio", `ticket.${session().ticket}`]);
+    const socket = new WebSocket(`${node.replace(/^http/, "ws")}/api/v1/dj/live`, [
+      "autoradio",
+      `ticket.${session().ticket}`,
+    ]);
     const finished = new AbortController();
     const options = { signal: finished.signal };
     let [timer, messages] = [0, 0];
@@ -125,18 +128,30 @@ export class Broadcast extends EventTarget {
       expectMessage(CONNECT_TIMEOUT_MS);
       signal.addEventListener("abort", () => resolve({ reason: "", retry: false }), options);
       recorder.addEventListener("error", () => fail("the browser stopped recording"), options);
-      socket.addEventListener("close", () => fail(messages ? "the connection to the server broke"
-        : "the server did not accept the connection; a proxy or firewall may block WebSockets"), options);
-      socket.addEventListener("message", ({ data }) => {
-        const message = JSON.parse(data);
-        if (message.state === "ended") return resolve(message);
-        expectMessage(MESSAGE_TIMEOUT_MS);
-        if (++messages === 1) recorder.start(CHUNK_MS);
-        // Do not show the short wait in which the first audio is converted.
-        if (message.state === "waiting" && messages < ESTABLISHED_MESSAGES) return;
-        [this.#hasStarted, this.#failures] = [true, 0];
-        this.#update(message.state, "", socket.bufferedAmount > CONGESTED_BYTES);
-      }, options);
+      socket.addEventListener(
+        "close",
+        () =>
+          fail(
+            messages
+              ? "the connection to the server broke"
+              : "the server did not accept the connection; a proxy or firewall may block WebSockets",
+          ),
+        options,
+      );
+      socket.addEventListener(
+        "message",
+        ({ data }) => {
+          const message = JSON.parse(data);
+          if (message.state === "ended") return resolve(message);
+          expectMessage(MESSAGE_TIMEOUT_MS);
+          if (++messages === 1) recorder.start(CHUNK_MS);
+          // Do not show the short wait in which the first audio is converted.
+          if (message.state === "waiting" && messages < ESTABLISHED_MESSAGES) return;
+          [this.#hasStarted, this.#failures] = [true, 0];
+          this.#update(message.state, "", socket.bufferedAmount > CONGESTED_BYTES);
+        },
+        options,
+      );
     });
     finished.abort();
     clearTimeout(timer);

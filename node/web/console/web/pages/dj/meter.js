@@ -25,7 +25,11 @@ function adviceFor(peakDb) {
  */
 export function levelMeter(read, report, signal) {
   const cover = h("span");
-  const bar = h("div", { class: "dj-meter", role: "meter", "aria-label": "Input level", "aria-valuemin": FLOOR_DB, "aria-valuemax": 0 }, cover);
+  const bar = h(
+    "div",
+    { class: "dj-meter", role: "meter", "aria-label": "Input level", "aria-valuemin": FLOOR_DB, "aria-valuemax": 0 },
+    cover,
+  );
   const advice = h("p", { class: "muted small" });
   /** @type {number[]} */
   let recent = [];
@@ -46,6 +50,10 @@ export function levelMeter(read, report, signal) {
   step();
   const timer = setInterval(step, INTERVAL_MS);
   signal.addEventListener("abort", () => clearInterval(timer));
-  const scale = h("div", { class: "dj-scale muted", "aria-hidden": "true" }, SCALE_DB.map(db => h("span", {}, db ? `−${-db}` : "0 dB")));
+  const scale = h(
+    "div",
+    { class: "dj-scale muted", "aria-hidden": "true" },
+    SCALE_DB.map(db => h("span", {}, db ? `−${-db}` : "0 dB")),
+  );
   return h("div", { class: "dj-level" }, bar, scale, advice);
 }

@@ -73,7 +73,9 @@ export class Microphone extends EventTarget {
     const audio = {
       deviceId: deviceId ? { exact: deviceId } : undefined,
       channelCount: { ideal: 2 },
-      echoCancellation: voiceFilters, noiseSuppression: voiceFilters, autoGainControl: voiceFilters,
+      echoCancellation: voiceFilters,
+      noiseSuppression: voiceFilters,
+      autoGainControl: voiceFilters,
     };
     const mediaStream = await navigator.mediaDevices.getUserMedia({ audio }).catch(cause => {
       throw new Error(ERRORS[cause.name] ?? `The microphone cannot be opened: ${cause.message}`, { cause });

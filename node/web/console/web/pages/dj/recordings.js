@@ -22,7 +22,11 @@ function showPlayer(signal) {
   const clock = h("span");
   const position = h("input", { type: "range", step: 1000, "aria-label": "Position in the show" });
   const resume = () => player.play(position.valueAsNumber);
-  const toggle = h("button", { type: "button", class: "button", onclick: () => (player.isPlaying ? player.stop() : resume()) });
+  const toggle = h("button", {
+    type: "button",
+    class: "button",
+    onclick: () => (player.isPlaying ? player.stop() : resume()),
+  });
   /** @param {number} [ms] */
   const update = ms => {
     // Progress must not move the slider while it is being dragged.
@@ -58,10 +62,16 @@ function download(show, signal) {
     const until_ms = Math.min(show.until_ms, from_ms + Number(length) * MINUTE_MS);
     return api.download(AUDIO_PATH, { signal, query: { from_ms, until_ms, download: true } });
   };
-  return formDialog({ title: `Show of ${formatDateTime(show.from_ms)}`, submit: "Download", onSubmit },
-    field("Start at minute", input("start", { type: "number", required: true, min: "0", max: String(minutes - 1), value: "0" })),
-    field("Length in minutes", input("minutes", { type: "number", required: true, min: "1", value: String(minutes) }),
-      { hint: "A file can have at most 512 MiB. Download a long video in parts." }));
+  return formDialog(
+    { title: `Show of ${formatDateTime(show.from_ms)}`, submit: "Download", onSubmit },
+    field(
+      "Start at minute",
+      input("start", { type: "number", required: true, min: "0", max: String(minutes - 1), value: "0" }),
+    ),
+    field("Length in minutes", input("minutes", { type: "number", required: true, min: "1", value: String(minutes) }), {
+      hint: "A file can have at most 512 MiB. Download a long video in parts.",
+    }),
+  );
 }
 
 /** @param {import("../../lib/page.js").Page} page */
@@ -72,10 +82,21 @@ export function recordings({ signal, every }) {
   /** A show that is on air grows, so its end is looked up at the click. @param {Api.RecordedShow} show */
   const latest = show => shows.get(show.from_ms) ?? show;
   /** @param {Api.RecordedShow} show */
-  const actions = show => h("div", { class: "row" },
-    button("Play", () => player.play(latest(show)), { icon: "play", small: true, ariaLabel: `Play the show of ${formatDateTime(show.from_ms)}` }),
-    button("Download", () => download(latest(show), signal),
-      { icon: "download", small: true, ariaLabel: `Download the show of ${formatDateTime(show.from_ms)}` }));
+  const actions = show =>
+    h(
+      "div",
+      { class: "row" },
+      button("Play", () => player.play(latest(show)), {
+        icon: "play",
+        small: true,
+        ariaLabel: `Play the show of ${formatDateTime(show.from_ms)}`,
+      }),
+      button("Download", () => download(latest(show), signal), {
+        icon: "download",
+        small: true,
+        ariaLabel: `Download the show of ${formatDateTime(show.from_ms)}`,
+      }),
+    );
   const list = table({
     label: "Your recordings",
     columns: [
@@ -85,7 +106,11 @@ export function recordings({ signal, every }) {
     ],
     key: show => String(show.from_ms),
     pageSize: 10,
-    empty: emptyState({ icon: "disc", title: "No recordings yet", text: "Your shows appear here if the station records this mount." }),
+    empty: emptyState({
+      icon: "disc",
+      title: "No recordings yet",
+      text: "Your shows appear here if the station records this mount.",
+    }),
   });
   // A failure here must not keep the DJ from going on air, so it stays inside the card.
   const refresh = async () => {

@@ -18,11 +18,18 @@ const REFRESH_MS = 15_000;
 function fileActions(broadcast, refresh) {
   const { has_upload, state, start_ms, show_name } = broadcast;
   /** @type {(label: string, run: (broadcast: Api.BroadcastInfo) => Promise<void>) => HTMLElement} */
-  const action = (label, run) => button(label, () => run(broadcast).then(refresh), { small: true, ariaLabel: `${label}: ${show_name}, ${formatDateTime(start_ms)}` });
-  return h("div", { class: "row" },
+  const action = (label, run) =>
+    button(label, () => run(broadcast).then(refresh), {
+      small: true,
+      ariaLabel: `${label}: ${show_name}, ${formatDateTime(start_ms)}`,
+    });
+  return h(
+    "div",
+    { class: "row" },
     has_upload && action("Play file", playUpload),
     state !== "cancelled" && action(has_upload ? "Replace file" : "Upload file", uploadForBroadcast),
-    has_upload && action("Remove file", removeUpload));
+    has_upload && action("Remove file", removeUpload),
+  );
 }
 
 /**
@@ -31,25 +38,44 @@ function fileActions(broadcast, refresh) {
  * @param {() => Promise<void>} refreshStatus Leads to a call of `update`.
  */
 export function ownShows({ signal, every }, refreshStatus) {
-  let own = { broadcasts: /** @type {Api.BroadcastInfo[]} */ ([]), uploads: /** @type {Api.UploadInfo[]} */ ([]), episodes: 0 };
+  let own = {
+    broadcasts: /** @type {Api.BroadcastInfo[]} */ ([]),
+    uploads: /** @type {Api.UploadInfo[]} */ ([]),
+    episodes: 0,
+  };
   /** @param {Api.BroadcastInfo} broadcast */
   const fileCell = ({ show_id, regular_start, has_upload }) => {
     const upload = own.uploads.find(it => it.show_id === show_id && it.regular_start === regular_start);
     return has_upload && (upload ? `${upload.name} (${formatDuration(upload.length_ms)})` : "Uploaded");
   };
   const broadcasts = table({
-    label: "Your broadcasts", pageSize: 5, key: (/** @type {Api.BroadcastInfo} */ it) => `${it.show_id} ${it.regular_start}`,
+    label: "Your broadcasts",
+    pageSize: 5,
+    key: (/** @type {Api.BroadcastInfo} */ it) => `${it.show_id} ${it.regular_start}`,
     columns: [
       { label: "Show", cell: it => [h("strong", {}, it.show_name), " ", changeBadge(it)] },
-      { label: "Time", cell: it => [periodText(it), overlapText(it) && h("div", { class: "muted small" }, overlapText(it))] },
+      {
+        label: "Time",
+        cell: it => [periodText(it), overlapText(it) && h("div", { class: "muted small" }, overlapText(it))],
+      },
       { label: "File", cell: fileCell },
       { label: "Actions", actions: true, cell: it => fileActions(it, () => refresh().then(refreshStatus)) },
     ],
   });
-  const episodes = episodeTable({ mayEdit: true, refresh, emptyText: "If the station publishes or repeats your show, each broadcast appears here soon after it ends." });
+  const episodes = episodeTable({
+    mayEdit: true,
+    refresh,
+    emptyText: "If the station publishes or repeats your show, each broadcast appears here soon after it ends.",
+  });
   const problem = h("div");
   const cards = [
-    card({ title: "Your shows", description: "If you cannot be there, upload a file in advance. It plays unless you are on air." }, broadcasts.element),
+    card(
+      {
+        title: "Your shows",
+        description: "If you cannot be there, upload a file in advance. It plays unless you are on air.",
+      },
+      broadcasts.element,
+    ),
     card("Your episodes", problem, episodes.element),
   ];
   function draw() {
@@ -60,7 +86,10 @@ export function ownShows({ signal, every }, refreshStatus) {
   // A failure here must not keep the DJ from going on air, so it stays inside the card.
   async function refresh() {
     try {
-      const [items, uploads] = await Promise.all([api.all("dj/episodes", { query: { limit: EPISODES_PAGE }, signal }), api.all("dj/uploads", { signal })]);
+      const [items, uploads] = await Promise.all([
+        api.all("dj/episodes", { query: { limit: EPISODES_PAGE }, signal }),
+        api.all("dj/uploads", { signal }),
+      ]);
       own = { ...own, uploads, episodes: items.length };
       episodes.update(items);
       fill(problem);

@@ -20,7 +20,8 @@ function describe({ from_ms, until_ms }) {
 
 /** @param {Api.DjStatus} status */
 export function nextSlotStat({ next_slots: [next], now_ms, may_send }) {
-  if (next && next.from_ms > now_ms) return stat("Next slot in", inMinutes(next.from_ms - now_ms), formatDateTime(next.from_ms));
+  if (next && next.from_ms > now_ms)
+    return stat("Next slot in", inMinutes(next.from_ms - now_ms), formatDateTime(next.from_ms));
   if (next?.until_ms) return stat("Slot ends in", inMinutes(next.until_ms - now_ms), formatDateTime(next.until_ms));
   return stat("Next slot", may_send ? "Any time" : "None");
 }
@@ -28,11 +29,22 @@ export function nextSlotStat({ next_slots: [next], now_ms, may_send }) {
 /** @param {Api.DjStatus} status */
 export function slotList({ next_slots, now_ms, may_send, timezone }) {
   if (!next_slots.length) {
-    return h("p", { class: "muted" }, may_send ? "You have no fixed slots, and can go on air at any time." : "You have no more slots. Ask the station for one.");
+    return h(
+      "p",
+      { class: "muted" },
+      may_send
+        ? "You have no fixed slots, and can go on air at any time."
+        : "You have no more slots. Ask the station for one.",
+    );
   }
   return [
-    h("ul", { class: "dj-slots" },
-      next_slots.slice(0, SHOWN_MAX).map(period => h("li", {}, describe(period), period.from_ms <= now_ms && badge("Now", "ok")))),
+    h(
+      "ul",
+      { class: "dj-slots" },
+      next_slots
+        .slice(0, SHOWN_MAX)
+        .map(period => h("li", {}, describe(period), period.from_ms <= now_ms && badge("Now", "ok"))),
+    ),
     h("p", { class: "muted small" }, `Times are in the station's time zone, ${timezone}.`),
   ];
 }

@@ -16,7 +16,8 @@ const TITLE = "Broadcast from this browser";
 
 /** Why this browser cannot go on air, or "". */
 function obstacle() {
-  if (!navigator.mediaDevices) return "Browsers allow the microphone only over HTTPS. Open this page with https://, or use an encoder.";
+  if (!navigator.mediaDevices)
+    return "Browsers allow the microphone only over HTTPS. Open this page with https://, or use an encoder.";
   return recordingFormat() ? "" : "This browser cannot record Opus audio. Update it, or use an encoder.";
 }
 
@@ -29,8 +30,15 @@ function warnings({ state, problem, isCongested, silence }, microphone) {
   return [
     problem && state === "off" && notice("bad", h("strong", {}, "You are not on air. "), reason),
     state === "reconnecting" && notice("warn", h("strong", {}, "Reconnecting. "), `${reason} Keep this page open.`),
-    state === "waiting" && silence && notice("warn", h("strong", {}, "You are sending silence. "), "Other audio keeps playing until there is sound from you."),
-    isCongested && notice("warn", "Your internet connection is too slow, so listeners may hear gaps. Stop other uploads."),
+    state === "waiting" &&
+      silence &&
+      notice(
+        "warn",
+        h("strong", {}, "You are sending silence. "),
+        "Other audio keeps playing until there is sound from you.",
+      ),
+    isCongested &&
+      notice("warn", "Your internet connection is too slow, so listeners may hear gaps. Stop other uploads."),
     microphone?.isLost && notice("bad", "The microphone was disconnected. Connect it again, or choose another."),
   ];
 }
@@ -47,7 +55,7 @@ function keepScreenOn(broadcast, signal) {
     const isWanted = broadcast.state !== "off" && !document.hidden;
     if (!isWanted) lock?.then(held => held?.release());
     // A browser may refuse, for example to save its battery. The show works without the lock.
-    lock = isWanted ? lock ?? navigator.wakeLock?.request("screen").catch(() => undefined) : undefined;
+    lock = isWanted ? (lock ?? navigator.wakeLock?.request("screen").catch(() => undefined)) : undefined;
   };
   broadcast.addEventListener("change", update);
   document.addEventListener("visibilitychange", update, { signal });
@@ -55,10 +63,13 @@ function keepScreenOn(broadcast, signal) {
 
 /** @param {HTMLSelectElement} devices */
 function inputForm(devices) {
-  return h("form", { class: "dj-input" },
+  return h(
+    "form",
+    { class: "dj-input" },
     field("Microphone", devices),
     checkbox("stereo", "Stereo", { hint: "For a mixer or music. Leave it off for a single microphone." }),
-    checkbox("voice_filters", "Reduce echo and noise", { hint: "Helps a laptop's microphone, but distorts music." }));
+    checkbox("voice_filters", "Reduce echo and noise", { hint: "Helps a laptop's microphone, but distorts music." }),
+  );
 }
 
 /**
@@ -77,12 +88,19 @@ export function studio({ signal, hold }, broadcast) {
     const inputs = await listInputs();
     if (inputs.length === 0) return;
     fill(devices, [...select("device", inputs).options]);
-    devices.selectedIndex = Math.max(0, inputs.findIndex(([id]) => id === microphone?.deviceId));
+    devices.selectedIndex = Math.max(
+      0,
+      inputs.findIndex(([id]) => id === microphone?.deviceId),
+    );
   };
   const open = async () => {
     if (!microphone) (microphone = new Microphone()).addEventListener("change", update);
     const values = formValues(settings);
-    await microphone.open({ deviceId: values.device, stereo: "stereo" in values, voiceFilters: "voice_filters" in values });
+    await microphone.open({
+      deviceId: values.device,
+      stereo: "stereo" in values,
+      voiceFilters: "voice_filters" in values,
+    });
     await showDevices();
     return microphone;
   };
@@ -96,7 +114,7 @@ export function studio({ signal, hold }, broadcast) {
       toast(errorText(error), "bad");
     });
   });
-  const test = button("", () => microphone?.isOpen ? microphone.isMuted = !microphone.isMuted : open());
+  const test = button("", () => (microphone?.isOpen ? (microphone.isMuted = !microphone.isMuted) : open()));
 
   function update() {
     const isOff = broadcast.state === "off";
@@ -113,7 +131,11 @@ export function studio({ signal, hold }, broadcast) {
   };
   /** @param {boolean} isSilent */
   const reportSilence = isSilent => {
-    broadcast.silence = microphone?.isMuted ? "your microphone is muted" : isSilent ? "your microphone picks up no sound" : "";
+    broadcast.silence = microphone?.isMuted
+      ? "your microphone is muted"
+      : isSilent
+        ? "your microphone picks up no sound"
+        : "";
   };
 
   update();
@@ -121,11 +143,16 @@ export function studio({ signal, hold }, broadcast) {
   broadcast.addEventListener("change", update);
   navigator.mediaDevices.addEventListener("devicechange", showDevices, { signal });
   keepScreenOn(broadcast, signal);
-  hold(() => broadcast.state === "off" ? "" : "Your broadcast will end.");
+  hold(() => (broadcast.state === "off" ? "" : "Your broadcast will end."));
   signal.addEventListener("abort", () => {
     broadcast.stop();
     microphone?.close();
   });
-  return card({ title: TITLE, description: "Wear headphones, and keep this page open during your show." },
-    alerts, levelMeter(readLevel, reportSilence, signal), h("div", { class: "row dj-controls" }, toggle, test), settings);
+  return card(
+    { title: TITLE, description: "Wear headphones, and keep this page open during your show." },
+    alerts,
+    levelMeter(readLevel, reportSilence, signal),
+    h("div", { class: "row dj-controls" }, toggle, test),
+    settings,
+  );
 }

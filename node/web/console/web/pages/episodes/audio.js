@@ -15,12 +15,14 @@ import { MEDIA_TYPES } from "../parts/upload.js";
 
 /** @param {Api.EpisodeInfo} episode */
 export const episodePath = ({ mount, show_id, id }) =>
-  (isDj() ? apiPath("dj", "shows", show_id, "episodes", id) : mountPath(mount, "shows", show_id, "episodes", id));
+  isDj() ? apiPath("dj", "shows", show_id, "episodes", id) : mountPath(mount, "shows", show_id, "episodes", id);
 /** @param {Api.EpisodeInfo} episode */
 export const audioPath = episode => /** @type {const} */ (`${episodePath(episode)}/audio`);
 /** @param {Pick<Api.BroadcastInfo, "mount" | "show_id" | "regular_start">} broadcast */
 const uploadPath = ({ mount, show_id, regular_start }) =>
-  (isDj() ? apiPath("dj", "shows", show_id, "broadcasts", regular_start, "upload") : mountPath(mount, "shows", show_id, "broadcasts", regular_start, "upload"));
+  isDj()
+    ? apiPath("dj", "shows", show_id, "broadcasts", regular_start, "upload")
+    : mountPath(mount, "shows", show_id, "broadcasts", regular_start, "upload");
 
 /**
  * The browser's own player, for a dialog. Call `close` when the dialog has closed.
@@ -34,7 +36,9 @@ export function audioPlayer(path, { label, autoplay, untrimmed }) {
   /** @param {unknown} error */
   const report = error => closed.signal.aborted || fill(problem, notice("bad", errorText(error)));
   audio.addEventListener("error", () => report("The audio could not be loaded. Close this dialog, and try again."));
-  api.mediaUrl(path, { query: { untrimmed }, signal: closed.signal }).then(url => { audio.src = url; }, report);
+  api.mediaUrl(path, { query: { untrimmed }, signal: closed.signal }).then(url => {
+    audio.src = url;
+  }, report);
   const close = () => {
     closed.abort();
     URL.revokeObjectURL(audio.src);
@@ -55,20 +59,28 @@ export async function uploadAudio(path, { title, text, done }) {
     const [file] = chooser.files ?? [];
     Object.assign(bar, { hidden: false, max: file.size, value: 0 });
     try {
-      return await sendInChunks({ file, path: file.name },
+      return await sendInChunks(
+        { file, path: file.name },
         (chunk, query) => api.post(path, chunk, { query: { ...query, name: file.name }, signal: closed.signal }),
         (progress, sentBytes = bar.value) => {
           setText(state, progress);
           bar.value = sentBytes;
-        });
+        },
+      );
     } finally {
       bar.hidden = true;
       setText(state, "");
     }
   };
   const status = h("div", {}, bar, state);
-  const dialog = formDialog({ title, submit: "Upload", onSubmit }, h("p", {}, text),
-    field("File", chooser, { hint: "MP3, AAC, M4A, Ogg, FLAC, WAV or AIFF. If the upload is interrupted, choose the same file again, and it resumes." }), status);
+  const dialog = formDialog(
+    { title, submit: "Upload", onSubmit },
+    h("p", {}, text),
+    field("File", chooser, {
+      hint: "MP3, AAC, M4A, Ogg, FLAC, WAV or AIFF. If the upload is interrupted, choose the same file again, and it resumes.",
+    }),
+    status,
+  );
   status.closest("dialog")?.addEventListener("close", () => closed.abort());
   const reply = await dialog;
   if (reply?.warning) await showDialog(done, notice("warn", errorText(reply.warning)));
@@ -78,7 +90,11 @@ export async function uploadAudio(path, { title, text, done }) {
 /** @param {Api.BroadcastInfo} broadcast */
 export function uploadForBroadcast(broadcast) {
   const text = `The file goes on air on ${formatDateTime(broadcast.start_ms)}, unless a DJ of the show is live.${broadcast.has_upload ? " It replaces the earlier file." : ""}`;
-  return uploadAudio(uploadPath(broadcast), { title: `Upload a file for ${broadcast.show_name}`, text, done: "The file is uploaded" });
+  return uploadAudio(uploadPath(broadcast), {
+    title: `Upload a file for ${broadcast.show_name}`,
+    text,
+    done: "The file is uploaded",
+  });
 }
 
 /** @param {Api.BroadcastInfo} broadcast */
@@ -92,5 +108,8 @@ export async function playUpload(broadcast) {
 export async function removeUpload(broadcast) {
   const text = `The file for ${formatDateTime(broadcast.start_ms)} is deleted, and does not go on air.`;
   const action = () => api.delete(uploadPath(broadcast));
-  if (await confirmDialog({ title: `Remove the file for ${broadcast.show_name}?`, text, confirm: "Remove file", action })) toast("Removed the file.");
+  if (
+    await confirmDialog({ title: `Remove the file for ${broadcast.show_name}?`, text, confirm: "Remove file", action })
+  )
+    toast("Removed the file.");
 }

@@ -17,7 +17,7 @@ const TRIM_TIMEOUT_MS = 70_000;
  */
 function positionText(ms) {
   const tenths = Math.floor(ms / 100);
-  const [hours, minutes, seconds] = [Math.floor(tenths / 36_000), Math.floor(tenths / 600) % 60, tenths % 600 / 10];
+  const [hours, minutes, seconds] = [Math.floor(tenths / 36_000), Math.floor(tenths / 600) % 60, (tenths % 600) / 10];
   return `${hours ? `${hours}:${String(minutes).padStart(2, "0")}` : minutes}:${seconds < 10 ? "0" : ""}${seconds}`;
 }
 
@@ -33,20 +33,44 @@ function parsePosition(text) {
 /** @param {Api.EpisodeInfo} episode */
 export async function playEpisode(episode) {
   const { audio, element, close } = audioPlayer(audioPath(episode), { label: episode.title, autoplay: true });
-  const chapters = episode.chapters.map(({ start_ms, title }) => h("li", {},
-    button(positionText(start_ms - start_ms % 1000), () => { audio.currentTime = start_ms / 1000; }, { small: true, ariaLabel: `Go to ${title}` }), title));
-  await showDialog(episode.title, element, episode.description && h("p", { class: "lines" }, episode.description),
-    chapters.length > 0 && h("ol", { class: "chapters", "aria-label": "Chapters" }, chapters));
+  const chapters = episode.chapters.map(({ start_ms, title }) =>
+    h(
+      "li",
+      {},
+      button(
+        positionText(start_ms - (start_ms % 1000)),
+        () => {
+          audio.currentTime = start_ms / 1000;
+        },
+        { small: true, ariaLabel: `Go to ${title}` },
+      ),
+      title,
+    ),
+  );
+  await showDialog(
+    episode.title,
+    element,
+    episode.description && h("p", { class: "lines" }, episode.description),
+    chapters.length > 0 && h("ol", { class: "chapters", "aria-label": "Chapters" }, chapters),
+  );
   close();
 }
 
 /** @param {Api.EpisodeInfo} episode */
 export async function editEpisode(episode) {
   /** An unchanged default title must keep following the show's name. @param {import("../../lib/form.js").Values} values */
-  const onSubmit = ({ title, description }) => api.patch(episodePath(episode), { title: title === episode.title ? undefined : title, description });
-  const saved = await formDialog({ title: "Edit the episode", submit: "Save", onSubmit },
-    field("Title", input("title", { value: episode.title, autocapitalize: "sentences" }), { hint: "Leave it empty for the show's name and the date." }),
-    field("Description (optional)", textarea("description", { value: episode.description, rows: 4, autocapitalize: "sentences" })));
+  const onSubmit = ({ title, description }) =>
+    api.patch(episodePath(episode), { title: title === episode.title ? undefined : title, description });
+  const saved = await formDialog(
+    { title: "Edit the episode", submit: "Save", onSubmit },
+    field("Title", input("title", { value: episode.title, autocapitalize: "sentences" }), {
+      hint: "Leave it empty for the show's name and the date.",
+    }),
+    field(
+      "Description (optional)",
+      textarea("description", { value: episode.description, rows: 4, autocapitalize: "sentences" }),
+    ),
+  );
   if (saved) toast("Saved the episode.");
 }
 
@@ -55,13 +79,17 @@ export async function trimEpisode(episode) {
   const { audio, element, close } = audioPlayer(audioPath(episode), { label: "Untrimmed audio", untrimmed: true });
   const { trim_start_ms, trim_end_ms, untrimmed_length_ms: lengthMs } = episode;
   const start = input("start", { value: trim_start_ms > 0 && positionText(trim_start_ms), placeholder: "0:00" });
-  const end = input("end", { value: trim_end_ms > 0 && trim_end_ms < lengthMs && positionText(trim_end_ms), placeholder: positionText(lengthMs) });
+  const end = input("end", {
+    value: trim_end_ms > 0 && trim_end_ms < lengthMs && positionText(trim_end_ms),
+    placeholder: positionText(lengthMs),
+  });
   /** An empty field means no trim, which the API writes as 0. @param {HTMLInputElement} control */
   const read = control => (control.value.trim() ? parsePosition(control.value) : 0);
   const check = () => {
     const range = `must be a position from 0:00 to ${positionText(lengthMs)}, in minutes and seconds.`;
     start.setCustomValidity(read(start) < lengthMs ? "" : `The start ${range}`);
-    if (read(end) <= lengthMs) end.setCustomValidity(end.value.trim() && read(end) <= read(start) ? "The end must be after the start." : "");
+    if (read(end) <= lengthMs)
+      end.setCustomValidity(end.value.trim() && read(end) <= read(start) ? "The end must be after the start." : "");
     else end.setCustomValidity(`The end ${range}`);
   };
   /** @type {(label: string, control: HTMLInputElement) => HTMLElement} */
@@ -71,27 +99,46 @@ export async function trimEpisode(episode) {
       control.value = positionText(Math.min(lengthMs, audio.currentTime * 1000));
       check();
     };
-    return h("div", { class: "field" }, field(label, control), h("div", {}, button(`${label} at the player's position`, take, { small: true })));
+    return h(
+      "div",
+      { class: "field" },
+      field(label, control),
+      h("div", {}, button(`${label} at the player's position`, take, { small: true })),
+    );
   };
-  const onSubmit = () => api.patch(episodePath(episode), { trim_start_ms: read(start), trim_end_ms: read(end) }, { timeoutMs: TRIM_TIMEOUT_MS });
-  const saved = await formDialog({ title: `Trim ${episode.title}`, submit: "Save", onSubmit },
-    element, h("div", { class: "pair" }, position("Start", start), position("End", end)),
-    h("p", { class: "hint" }, "The player has the untrimmed audio. To undo a trim, empty both fields."));
+  const onSubmit = () =>
+    api.patch(
+      episodePath(episode),
+      { trim_start_ms: read(start), trim_end_ms: read(end) },
+      { timeoutMs: TRIM_TIMEOUT_MS },
+    );
+  const saved = await formDialog(
+    { title: `Trim ${episode.title}`, submit: "Save", onSubmit },
+    element,
+    h("div", { class: "pair" }, position("Start", start), position("End", end)),
+    h("p", { class: "hint" }, "The player has the untrimmed audio. To undo a trim, empty both fields."),
+  );
   close();
   if (saved) toast("Saved the trim.");
 }
 
 /** @param {Api.EpisodeInfo} episode */
 export function replaceAudio(episode) {
-  const text = "Listeners get this file instead, for example a version without music. The episode's present audio is deleted. This cannot be undone.";
-  return uploadAudio(audioPath(episode), { title: `Replace the audio of ${episode.title}`, text, done: "The audio is replaced" });
+  const text =
+    "Listeners get this file instead, for example a version without music. The episode's present audio is deleted. This cannot be undone.";
+  return uploadAudio(audioPath(episode), {
+    title: `Replace the audio of ${episode.title}`,
+    text,
+    done: "The audio is replaced",
+  });
 }
 
 /** @param {Api.EpisodeInfo} episode */
 export async function withdraw(episode) {
   const text = "It leaves the public page and the podcast feed, and is not repeated on air. You can restore it later.";
   const action = () => api.patch(episodePath(episode), { withdrawn: true });
-  if (await confirmDialog({ title: `Withdraw ${episode.title}?`, text, confirm: "Withdraw", action })) toast("Withdrew the episode.");
+  if (await confirmDialog({ title: `Withdraw ${episode.title}?`, text, confirm: "Withdraw", action }))
+    toast("Withdrew the episode.");
 }
 
 /** @param {Api.EpisodeInfo} episode */

@@ -9,7 +9,12 @@ import { editEpisode, playEpisode, replaceAudio, restore, trimEpisode, withdraw 
 /** The largest page of episodes that the API returns. */
 export const EPISODES_PAGE = 100;
 /** @type {Record<string, [string, import("../../lib/ui.js").Tone]>} */
-const STATES = { public: ["Public", "ok"], private: ["Not published", "neutral"], withdrawn: ["Withdrawn", "warn"], expired: ["Expired", "neutral"] };
+const STATES = {
+  public: ["Public", "ok"],
+  private: ["Not published", "neutral"],
+  withdrawn: ["Withdrawn", "warn"],
+  expired: ["Expired", "neutral"],
+};
 /** @type {Record<string, string>} */
 const SOURCES = { fallback: "No DJ came, so this is what played instead", replacement: "The audio was replaced" };
 
@@ -22,7 +27,11 @@ const detail = text => text && h("div", { class: "muted small" }, text);
 function stateCell({ state, expires_ms, kept_until_ms }) {
   const [label, tone] = STATES[state] ?? [state, "neutral"];
   const [words, untilMs] = state === "public" ? ["Until", expires_ms] : ["Kept until", kept_until_ms];
-  return [badge(label, tone), untilMs !== null && detail([`${words} `, h("span", { class: "nowrap", title: formatDateTime(untilMs) }, formatDate(untilMs))])];
+  return [
+    badge(label, tone),
+    untilMs !== null &&
+      detail([`${words} `, h("span", { class: "nowrap", title: formatDateTime(untilMs) }, formatDate(untilMs))]),
+  ];
 }
 
 /**
@@ -36,23 +45,48 @@ export function episodeTable({ mayEdit, refresh, emptyText }) {
   function actions(episode) {
     /** A button outlasts updates of its row, so it looks the episode up. @type {(label: string, run: (episode: Api.EpisodeInfo) => Promise<void>) => HTMLElement} */
     const action = (label, run) =>
-      button(label, () => run(latest.get(keyOf(episode)) ?? episode).then(refresh), { small: true, ariaLabel: `${label}: ${episode.title}` });
-    return h("div", { class: "row" },
-      action("Play", playEpisode), action("Edit", editEpisode), action("Trim", trimEpisode), action("Replace audio", replaceAudio),
-      episode.state === "withdrawn" ? action("Restore", restore) : action("Withdraw", withdraw));
+      button(label, () => run(latest.get(keyOf(episode)) ?? episode).then(refresh), {
+        small: true,
+        ariaLabel: `${label}: ${episode.title}`,
+      });
+    return h(
+      "div",
+      { class: "row" },
+      action("Play", playEpisode),
+      action("Edit", editEpisode),
+      action("Trim", trimEpisode),
+      action("Replace audio", replaceAudio),
+      episode.state === "withdrawn" ? action("Restore", restore) : action("Withdraw", withdraw),
+    );
   }
   /** @type {import("../../lib/table.js").Column<Api.EpisodeInfo>[]} */
   const columns = [
     {
-      label: "Episode", wide: true,
-      cell: ({ title, show_name, start_ms, source }) => [h("strong", {}, title), detail(`${show_name} · ${formatDateTime(start_ms)}`), detail(SOURCES[source])],
+      label: "Episode",
+      wide: true,
+      cell: ({ title, show_name, start_ms, source }) => [
+        h("strong", {}, title),
+        detail(`${show_name} · ${formatDateTime(start_ms)}`),
+        detail(SOURCES[source]),
+      ],
     },
-    { label: "Length", numeric: true, cell: ({ length_ms, untrimmed_length_ms }) => [formatDuration(length_ms), detail(length_ms < untrimmed_length_ms && "Trimmed")] },
+    {
+      label: "Length",
+      numeric: true,
+      cell: ({ length_ms, untrimmed_length_ms }) => [
+        formatDuration(length_ms),
+        detail(length_ms < untrimmed_length_ms && "Trimmed"),
+      ],
+    },
     { label: "State", cell: stateCell },
   ];
   if (mayEdit) columns.push({ label: "Actions", actions: true, cell: actions });
   const list = table({
-    label: "Episodes", columns, key: keyOf, pageSize: 20, search: episode => `${episode.title} ${episode.show_name} ${formatDateTime(episode.start_ms)}`,
+    label: "Episodes",
+    columns,
+    key: keyOf,
+    pageSize: 20,
+    search: episode => `${episode.title} ${episode.show_name} ${formatDateTime(episode.start_ms)}`,
     empty: emptyState({ icon: "headphones", title: "No episodes yet", text: emptyText }),
   });
   return {

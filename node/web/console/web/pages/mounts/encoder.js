@@ -14,8 +14,18 @@ import { streamName } from "./mount.js";
 /** @param {import("./mount.js").MountView} view */
 async function replacePassword({ page, mount }) {
   const reply = await formDialog(
-    { title: `Replace the password of ${streamName(mount)}?`, submit: "Replace password", danger: true, onSubmit: () => api.post(mountPath(mount.name, "password")) },
-    h("p", {}, "The old password stops working, and an encoder that uses it is disconnected. DJs keep their own passwords."));
+    {
+      title: `Replace the password of ${streamName(mount)}?`,
+      submit: "Replace password",
+      danger: true,
+      onSubmit: () => api.post(mountPath(mount.name, "password")),
+    },
+    h(
+      "p",
+      {},
+      "The old password stops working, and an encoder that uses it is disconnected. DJs keep their own passwords.",
+    ),
+  );
   if (!reply) return;
   handOverPassword(mount.name, reply.password);
   await page.reload();
@@ -27,14 +37,27 @@ export async function encoderTab(view) {
   const password = takePassword(mount.name);
   const settings = encoderSettings(mount, mount.username, password ?? "");
   const connected = h("div", { "aria-live": "polite" });
-  view.watch(({ playing }) => patch(connected, playing.kind === "source"
-    && notice("ok", "An encoder is on air. ", h("a", { href: mountHref(mount.name) }, "Listen to it"), ".")));
+  view.watch(({ playing }) =>
+    patch(
+      connected,
+      playing.kind === "source" &&
+        notice("ok", "An encoder is on air. ", h("a", { href: mountHref(mount.name) }, "Listen to it"), "."),
+    ),
+  );
   const known = input("password", { spellcheck: "false", oninput: event => settings.setPassword(event.target.value) });
-  const actions = canEdit(mount.name) && button("New password", () => replacePassword(view), { icon: "key", small: true });
-  const element = card({ title: "Encoder settings", description: "Any program that can send to Icecast works.", actions },
+  const actions =
+    canEdit(mount.name) && button("New password", () => replacePassword(view), { icon: "key", small: true });
+  const element = card(
+    { title: "Encoder settings", description: "Any program that can send to Icecast works.", actions },
     password
       ? h("div", { "data-in-use": true }, passwordNotice())
-      : h("div", { class: "fields" }, field("Your password (optional)", known, { hint: "Fills in the settings below. It stays in this browser." })),
-    settings.element, connected);
+      : h(
+          "div",
+          { class: "fields" },
+          field("Your password (optional)", known, { hint: "Fills in the settings below. It stays in this browser." }),
+        ),
+    settings.element,
+    connected,
+  );
   return [element];
 }

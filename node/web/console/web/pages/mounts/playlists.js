@@ -8,7 +8,15 @@ import { plural } from "../../lib/format.js";
 import { canEdit } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { button, card, emptyState, linkButton } from "../../lib/ui.js";
-import { canManage, jingleText, parseEntry, playlistHref, playlistKind, setWeight, weightField } from "../parts/mount-playlists.js";
+import {
+  canManage,
+  jingleText,
+  parseEntry,
+  playlistHref,
+  playlistKind,
+  setWeight,
+  weightField,
+} from "../parts/mount-playlists.js";
 import { isUsable } from "../parts/tracks.js";
 import { streamName } from "./mount.js";
 import { queueCard } from "./queue.js";
@@ -33,9 +41,13 @@ async function change(view, name, weight) {
 async function add(view, playlists) {
   const present = view.mount.settings.playlist.map(entry => parseEntry(entry).name);
   const names = playlists.map(playlist => playlist.name).filter(name => !present.includes(name));
-  if (names.length === 0) throw new Error("The mount already has every playlist. Create another one on the Music page.");
-  await formDialog({ title: "Add a playlist", submit: "Add playlist", onSubmit: ({ name, weight }) => change(view, name, weight) },
-    field("Playlist", select("name", names)), weightField(1));
+  if (names.length === 0)
+    throw new Error("The mount already has every playlist. Create another one on the Music page.");
+  await formDialog(
+    { title: "Add a playlist", submit: "Add playlist", onSubmit: ({ name, weight }) => change(view, name, weight) },
+    field("Playlist", select("name", names)),
+    weightField(1),
+  );
 }
 
 /**
@@ -43,26 +55,43 @@ async function add(view, playlists) {
  * @param {Row} row
  */
 function rowActions(view, { name, weight, info }) {
-  const reweigh = () => formDialog({ title: `Weight of ${name}`, submit: "Save", onSubmit: values => change(view, name, values.weight) }, weightField(weight));
-  const remove = () => confirmDialog({
-    title: `Take ${name} off ${streamName(view.mount)}?`, confirm: "Remove", action: () => change(view, name, 0),
-    text: view.mount.settings.playlist.length > 1 ? "The other playlists continue." : "It is the mount's last playlist, so the music stops.",
-  });
+  const reweigh = () =>
+    formDialog(
+      { title: `Weight of ${name}`, submit: "Save", onSubmit: values => change(view, name, values.weight) },
+      weightField(weight),
+    );
+  const remove = () =>
+    confirmDialog({
+      title: `Take ${name} off ${streamName(view.mount)}?`,
+      confirm: "Remove",
+      action: () => change(view, name, 0),
+      text:
+        view.mount.settings.playlist.length > 1
+          ? "The other playlists continue."
+          : "It is the mount's last playlist, so the music stops.",
+    });
   // The attribute makes the table replace these buttons when the weight changes.
-  return h("div", { class: "row", "data-weight": weight },
-    !(info && jingleText(info)) && button("Change weight", reweigh, { small: true, ariaLabel: `Change weight of ${name}` }),
-    button("Remove", remove, { small: true, kind: "danger", ariaLabel: `Remove ${name}` }));
+  return h(
+    "div",
+    { class: "row", "data-weight": weight },
+    !(info && jingleText(info)) &&
+      button("Change weight", reweigh, { small: true, ariaLabel: `Change weight of ${name}` }),
+    button("Remove", remove, { small: true, kind: "danger", ariaLabel: `Remove ${name}` }),
+  );
 }
 
 /** @param {MountView} view */
 export async function playlistsTab(view) {
   const { name: mount } = view.mount;
   const mayEdit = canEdit(mount);
-  const playlists = (await api.all("playlists", { signal: view.page.signal })).filter(playlist => isUsable(playlist, mount));
+  const playlists = (await api.all("playlists", { signal: view.page.signal })).filter(playlist =>
+    isUsable(playlist, mount),
+  );
   /** @type {import("../../lib/table.js").Column<Row>[]} */
   const columns = [
     {
-      label: "Playlist", wide: true,
+      label: "Playlist",
+      wide: true,
       cell: ({ name, info }) => [
         info && canManage(info) ? h("a", { href: playlistHref(name) }, name) : h("strong", {}, name),
         info && h("div", { class: "muted small" }, `${playlistKind(info)} · ${plural(info.track_count, "track")}`),
@@ -73,7 +102,9 @@ export async function playlistsTab(view) {
   if (mayEdit) columns.push({ label: "Actions", actions: true, cell: row => rowActions(view, row) });
   const start = playlists.length > 0 ? "Add a playlist" : "Add music to the library and create a playlist";
   const list = table({
-    label: "Playlists", columns, key: row => row.name,
+    label: "Playlists",
+    columns,
+    key: row => row.name,
     empty: emptyState({
       icon: "music",
       title: "No playlists",
@@ -82,7 +113,19 @@ export async function playlistsTab(view) {
     }),
   });
   view.watch(({ settings }) =>
-    list.update(settings.playlist.map(parseEntry).map(entry => ({ ...entry, info: playlists.find(playlist => playlist.name === entry.name) }))));
-  const actions = mayEdit && playlists.length > 0 && button("Add playlist", () => add(view, playlists), { icon: "plus" });
-  return [card({ title: "Playlists", description: "They play whenever no encoder, DJ or relay is on air.", actions }, list.element), queueCard(view)];
+    list.update(
+      settings.playlist
+        .map(parseEntry)
+        .map(entry => ({ ...entry, info: playlists.find(playlist => playlist.name === entry.name) })),
+    ),
+  );
+  const actions =
+    mayEdit && playlists.length > 0 && button("Add playlist", () => add(view, playlists), { icon: "plus" });
+  return [
+    card(
+      { title: "Playlists", description: "They play whenever no encoder, DJ or relay is on air.", actions },
+      list.element,
+    ),
+    queueCard(view),
+  ];
 }

@@ -14,7 +14,10 @@ import { pickTracks, trackLabel, trackName } from "../parts/tracks.js";
 /** @param {Row} row */
 function startText({ isCurrent, starts_in_ms, length_ms }) {
   if (!isCurrent) return starts_in_ms > 0 ? `in ${formatDuration(starts_in_ms)}` : "Next";
-  return [badge("Playing", "ok"), h("div", { class: "muted small" }, `${formatDuration(length_ms + starts_in_ms)} left`)];
+  return [
+    badge("Playing", "ok"),
+    h("div", { class: "muted small" }, `${formatDuration(length_ms + starts_in_ms)} left`),
+  ];
 }
 
 /** @param {import("./mount.js").MountView} view */
@@ -29,11 +32,17 @@ export function queueCard(view) {
     const { is_on_air, current, upcoming } = await reply;
     if (request !== requests) return;
     patch(state, !is_on_air && notice("info", "The playlists are not on air now. The queue continues when they are."));
-    list.update([...(current ? [current] : []), ...upcoming].map(entry => ({ ...entry, isCurrent: entry === current })));
+    list.update(
+      [...(current ? [current] : []), ...upcoming].map(entry => ({ ...entry, isCurrent: entry === current })),
+    );
   };
   /** @param {Row} row */
   const drop = async row => {
-    await show(row.isCurrent ? api.post(mountPath(mount, "queue", "skip"), { entry: row.id }) : api.delete(mountPath(mount, "queue", row.id)));
+    await show(
+      row.isCurrent
+        ? api.post(mountPath(mount, "queue", "skip"), { entry: row.id })
+        : api.delete(mountPath(mount, "queue", row.id)),
+    );
     toast(`${row.isCurrent ? "Skipped" : "Removed"} ${trackName(row)}.`);
   };
   /** @type {import("../../lib/table.js").Column<Row>[]} */
@@ -43,20 +52,32 @@ export function queueCard(view) {
     { label: "Starts", numeric: true, cell: startText },
   ];
   /** @type {(row: Row, label?: string) => HTMLElement} */
-  const dropButton = (row, label = row.isCurrent ? "Skip" : "Remove") => button(label, () => drop(row), { small: true, ariaLabel: `${label} ${trackName(row)}` });
+  const dropButton = (row, label = row.isCurrent ? "Skip" : "Remove") =>
+    button(label, () => drop(row), { small: true, ariaLabel: `${label} ${trackName(row)}` });
   if (canEdit(mount)) columns.push({ label: "Actions", actions: true, cell: row => dropButton(row) });
   const list = table({
-    label: "Queue", columns, key: row => row.id,
+    label: "Queue",
+    columns,
+    key: row => row.id,
     empty: emptyState({ icon: "music", title: "Nothing is queued", text: "Check that the playlists have tracks." }),
   });
-  const add = () => pickTracks("Add to the queue", mount, signal, track => show(api.post(mountPath(mount, "queue"), { track: track.id })));
-  const element = card({ title: "Queue", actions: canEdit(mount) && button("Add track", add, { icon: "plus" }) }, state, list.element);
+  const add = () =>
+    pickTracks("Add to the queue", mount, signal, track =>
+      show(api.post(mountPath(mount, "queue"), { track: track.id })),
+    );
+  const element = card(
+    { title: "Queue", actions: canEdit(mount) && button("Add track", add, { icon: "plus" }) },
+    state,
+    list.element,
+  );
   let isLoading = false;
   view.watch(async ({ settings }) => {
     element.hidden = settings.playlist.length === 0;
     if (element.hidden || isLoading) return;
     isLoading = true;
-    await show(api.get(mountPath(mount, "queue"), { signal })).catch(error => patch(state, notice("warn", errorText(error))));
+    await show(api.get(mountPath(mount, "queue"), { signal })).catch(error =>
+      patch(state, notice("warn", errorText(error))),
+    );
     isLoading = false;
   });
   return element;

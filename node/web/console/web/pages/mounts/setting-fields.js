@@ -23,20 +23,39 @@ import { isPicture } from "../parts/upload.js";
 const U32_MAX = 2 ** 32 - 1;
 /** Settings that are not listed are labelled with their name. @type {Record<string, string>} */
 const LABELS = {
-  "title": "Stream name", "url": "Website", "public": "List in the directory", "max-listeners": "Maximum listeners", "sid": "SHOUTcast stream id",
-  "shortcode": "AzuraCast shortcode",
-  "hls-aac": "AAC for HLS", "variants": "HLS variants", "shoutcast": "Accept SHOUTcast sources", "shoutcast-port": "SHOUTcast port",
-  "auth-url": "Auth URL", "auth-remove-url": "Auth URL for leaving", "auth-timelimit-header": "Auth time limit header", "chain": "Chained Ogg",
-  "max-listen-time": "Maximum listening time", "record": "Keep recordings for", "relay": "Relay URLs", "source": "Mount to transcode",
-  "bitrate": "Bit rate", "samplerate": "Sample rate", "username": "User name", "allow-private": "Allow private addresses",
-  "playout-bitrate": "Playout bit rate", "public-queue": "Publish the next song", "hidden": "Keep it off the public page", "private": "Members only",
+  title: "Stream name",
+  url: "Website",
+  public: "List in the directory",
+  "max-listeners": "Maximum listeners",
+  sid: "SHOUTcast stream id",
+  shortcode: "AzuraCast shortcode",
+  "hls-aac": "AAC for HLS",
+  variants: "HLS variants",
+  shoutcast: "Accept SHOUTcast sources",
+  "shoutcast-port": "SHOUTcast port",
+  "auth-url": "Auth URL",
+  "auth-remove-url": "Auth URL for leaving",
+  "auth-timelimit-header": "Auth time limit header",
+  chain: "Chained Ogg",
+  "max-listen-time": "Maximum listening time",
+  record: "Keep recordings for",
+  relay: "Relay URLs",
+  source: "Mount to transcode",
+  bitrate: "Bit rate",
+  samplerate: "Sample rate",
+  username: "User name",
+  "allow-private": "Allow private addresses",
+  "playout-bitrate": "Playout bit rate",
+  "public-queue": "Publish the next song",
+  hidden: "Keep it off the public page",
+  private: "Members only",
 };
 /** Replaces the API's help where that is written for radioctl. @type {Record<string, string>} */
 const HELP = {
-  "cover": "Picture for the public page and for songs without a cover",
-  "intro": "Audio that each new listener hears first, for at most 60 s. Upload it on the Files page",
-  "hidden": "Anybody who knows its URL can still listen",
-  "private": "Listeners need a signed link that expires. The Share tab creates such links",
+  cover: "Picture for the public page and for songs without a cover",
+  intro: "Audio that each new listener hears first, for at most 60 s. Upload it on the Files page",
+  hidden: "Anybody who knows its URL can still listen",
+  private: "Listeners need a signed link that expires. The Share tab creates such links",
   "require-account": "Require a listener account to listen. The Listeners tab manages the accounts",
 };
 
@@ -67,7 +86,11 @@ export function valueText(setting, value) {
  */
 function parse({ kind, placeholder }, text) {
   // URLs may contain commas.
-  if (kind === "list") return text.split(placeholder === "URL" ? "\n" : /[\n,]/).map(item => item.trim()).filter(Boolean);
+  if (kind === "list")
+    return text
+      .split(placeholder === "URL" ? "\n" : /[\n,]/)
+      .map(item => item.trim())
+      .filter(Boolean);
   if (kind === "optional_bool") return text === "true";
   if (kind === "duration_ms" && Number.isFinite(Number(text))) return `${text}s`;
   return kind === "number" || kind === "integer" ? Number(text) : text;
@@ -79,9 +102,15 @@ function parse({ kind, placeholder }, text) {
  * @param {unknown} value
  */
 function numberProblem({ kind, min, max }, value) {
-  if (typeof value !== "number" || (Number.isInteger(value) && value >= (min ?? -Infinity) && value <= (max ?? Infinity))) return "";
+  if (
+    typeof value !== "number" ||
+    (Number.isInteger(value) && value >= (min ?? -Infinity) && value <= (max ?? Infinity))
+  )
+    return "";
   if (kind === "integer") return "must be a whole number.";
-  return max === U32_MAX && !(value > max) ? `must be a whole number of at least ${min}.` : `must be a whole number from ${min} to ${max}.`;
+  return max === U32_MAX && !(value > max)
+    ? `must be a whole number of at least ${min}.`
+    : `must be a whole number from ${min} to ${max}.`;
 }
 
 /**
@@ -89,9 +118,18 @@ function numberProblem({ kind, min, max }, value) {
  * @param {Lists} lists
  */
 function controlFor({ name, kind, choices = [] }, { files, mounts }) {
-  if (name === "intro") return select(name, [["", "None"], ...files.filter(file => !isPicture(file.name)).map(file => [`file:${file.name}`, file.name])]);
+  if (name === "intro")
+    return select(name, [
+      ["", "None"],
+      ...files.filter(file => !isPicture(file.name)).map(file => [`file:${file.name}`, file.name]),
+    ]);
   if (name === "source") return select(name, [["", "None"], ...mounts.map(mountChoice)]);
-  if (kind === "optional_bool") return select(name, [["", "Default"], ["true", "Yes"], ["false", "No"]]);
+  if (kind === "optional_bool")
+    return select(name, [
+      ["", "Default"],
+      ["true", "Yes"],
+      ["false", "No"],
+    ]);
   if (kind === "choice") return select(name, [["", "Not set"], ...choices]);
   if (kind === "list") return textarea(name, { rows: 2, spellcheck: "false" });
   return input(name, { inputmode: kind === "number" && "numeric" });
@@ -100,9 +138,18 @@ function controlFor({ name, kind, choices = [] }, { files, mounts }) {
 /** @param {Setting} setting */
 function hintFor(setting) {
   const { name, help, kind, limits } = setting;
-  const format = { list: name !== "variants" && "One per line", duration_ms: "Such as 30s or 2m", duration_s: "Such as 1h or 7d" }[kind];
+  const format = {
+    list: name !== "variants" && "One per line",
+    duration_ms: "Such as 30s or 2m",
+    duration_s: "Such as 1h or 7d",
+  }[kind];
   const defaultShowsFormat = /^\d/.test(setting.default ?? "");
-  const sentences = [HELP[name] ?? help, !defaultShowsFormat && format, setting.default && `Default: ${setting.default}`, isOwnerOnly(setting) && "Only an owner may set it"];
+  const sentences = [
+    HELP[name] ?? help,
+    !defaultShowsFormat && format,
+    setting.default && `Default: ${setting.default}`,
+    isOwnerOnly(setting) && "Only an owner may set it",
+  ];
   return `${sentences.filter(Boolean).join(". ").replaceAll("`", "")}.${kind === "number" && limits ? ` Limits: ${limits}.` : ""}`;
 }
 
@@ -139,17 +186,24 @@ export function readAll(editors) {
 function groupEditor(members, lists) {
   const editors = members.map(member => editorFor(member, lists));
   return {
-    element: h("div", { class: "fields" }, editors.map(editor => editor.element)),
+    element: h(
+      "div",
+      { class: "fields" },
+      editors.map(editor => editor.element),
+    ),
     write: value => editors.forEach((editor, index) => editor.write(value?.[members[index].field])),
     read() {
       const { values, mistakes } = readAll(editors);
       // Switches alone, such as "on demand" without a relay, mean nothing.
       if (values.every(value => value === null || typeof value === "boolean")) return null;
       members.forEach((member, index) => {
-        if (member.required && values[index] === null) mistakes.push({ control: controlOf(editors[index]), message: `${labelOf(member)} is required.` });
+        if (member.required && values[index] === null)
+          mistakes.push({ control: controlOf(editors[index]), message: `${labelOf(member)} is required.` });
       });
       if (mistakes.length > 0) throw new InvalidFields(...mistakes);
-      return Object.fromEntries(members.map((member, index) => [member.field, values[index]]).filter(([, value]) => value !== null));
+      return Object.fromEntries(
+        members.map((member, index) => [member.field, values[index]]).filter(([, value]) => value !== null),
+      );
     },
   };
 }
@@ -171,7 +225,13 @@ export function editorFor(setting, lists) {
     const element = checkbox(setting.name, label, { hint });
     const box = /** @type {HTMLInputElement} */ (element.querySelector("input"));
     box.disabled = isOwnerOnly(setting);
-    return { element, read: () => box.checked, write: value => { box.checked = Boolean(value); } };
+    return {
+      element,
+      read: () => box.checked,
+      write: value => {
+        box.checked = Boolean(value);
+      },
+    };
   }
   const control = controlFor(setting, lists);
   control.disabled = isOwnerOnly(setting);
@@ -186,7 +246,8 @@ export function editorFor(setting, lists) {
     write(value) {
       const text = valueText(setting, value);
       // Somebody else may have chosen a file or a mount that is newer than the list.
-      if (control instanceof HTMLSelectElement && ![...control.options].some(option => option.value === text)) control.add(new Option(text, text));
+      if (control instanceof HTMLSelectElement && ![...control.options].some(option => option.value === text))
+        control.add(new Option(text, text));
       control.value = text;
     },
   };

@@ -25,22 +25,30 @@ const BASIC = ["title", "description", "genre", "url", "cover", "record", "hidde
 /** The folded sections. A setting that none of them names appears under "Advanced". */
 const SECTIONS = Object.entries({
   "Intro and directory": ["intro", "public"],
-  "Source": ["username", "source-timeout", "charset", "convert-sources", "shoutcast", "shoutcast-port"],
-  "Playout": ["playout-bitrate", "public-queue"],
+  Source: ["username", "source-timeout", "charset", "convert-sources", "shoutcast", "shoutcast-port"],
+  Playout: ["playout-bitrate", "public-queue"],
   "Silence and outages": ["fallback-after", "silence-after", "hold"],
-  "Delay": ["latency", "burst"],
-  "HLS": ["rewind", "variants", "hls-aac"],
+  Delay: ["latency", "burst"],
+  HLS: ["rewind", "variants", "hls-aac"],
   "Listener limits": ["max-listeners", "max-listen-time", "allow-countries", "deny-countries", "require-account"],
-  "Authentication by URL": ["auth-url", "auth-remove-url", "auth-header", "auth-timelimit-header", "auth-forward-headers", "auth-header-prefix"],
-  "Relay": ["relay"],
-  "Transcoding": ["transcode"],
+  "Authentication by URL": [
+    "auth-url",
+    "auth-remove-url",
+    "auth-header",
+    "auth-timelimit-header",
+    "auth-forward-headers",
+    "auth-header-prefix",
+  ],
+  Relay: ["relay"],
+  Transcoding: ["transcode"],
 });
 
 /**
  * @param {Mount} mount
  * @param {Setting} setting
  */
-const storedValue = (mount, setting) => (setting === USERNAME ? mount.username : mount.settings[/** @type {keyof Api.MountSettings} */ (setting.field)]);
+const storedValue = (mount, setting) =>
+  setting === USERNAME ? mount.username : mount.settings[/** @type {keyof Api.MountSettings} */ (setting.field)];
 /** @type {(first: unknown, second: unknown) => boolean} */
 const isSame = (first, second) => JSON.stringify(first) === JSON.stringify(second);
 
@@ -118,7 +126,11 @@ class Draft {
     this.#view = view;
     this.#base = view.mount;
     this.#etag = view.etag;
-    this.fields = settings.map(setting => ({ setting, editor: editorFor(setting, lists), loaded: /** @type {unknown} */ (null) }));
+    this.fields = settings.map(setting => ({
+      setting,
+      editor: editorFor(setting, lists),
+      loaded: /** @type {unknown} */ (null),
+    }));
     this.#rebase([]);
   }
 
@@ -143,9 +155,16 @@ class Draft {
   /** The edited settings, and the mistakes that are known without a request. */
   #read() {
     const { values, mistakes } = readAll(this.fields.map(entry => entry.editor));
-    const changed = this.fields.map((entry, index) => ({ ...entry, value: values[index] })).filter(({ value, loaded }) => value !== undefined && !isSame(value, loaded));
+    const changed = this.fields
+      .map((entry, index) => ({ ...entry, value: values[index] }))
+      .filter(({ value, loaded }) => value !== undefined && !isSame(value, loaded));
     const emptied = changed.filter(({ setting, value }) => value === null && !setting.clearable);
-    mistakes.push(...emptied.map(({ setting, editor }) => ({ control: controlOf(editor), message: `${labelOf(setting)} cannot be removed from a mount. Enter a value.` })));
+    mistakes.push(
+      ...emptied.map(({ setting, editor }) => ({
+        control: controlOf(editor),
+        message: `${labelOf(setting)} cannot be removed from a mount. Enter a value.`,
+      })),
+    );
     return { edits: changed.filter(edit => !emptied.includes(edit)), mistakes };
   }
 
@@ -153,19 +172,26 @@ class Draft {
   async #merge() {
     await this.#view.refresh();
     const { mount } = this.#view;
-    const theirs = this.fields.map(entry => entry.setting).filter(setting => !isSame(storedValue(mount, setting), storedValue(this.#base, setting)));
+    const theirs = this.fields
+      .map(entry => entry.setting)
+      .filter(setting => !isSame(storedValue(mount, setting), storedValue(this.#base, setting)));
     const mine = this.#read().edits.map(edit => edit.setting);
     this.#rebase(mine);
     if (theirs.length === 0) return;
     const changes = theirs.map(setting => describe(setting, storedValue(mount, setting))).join("; ");
-    const replaced = theirs.filter(setting => mine.includes(setting)).map(labelOf).join(", ");
-    throw new Error(`Somebody else changed this mount while you were editing: ${changes}. Your edits are still in the form, but not saved yet. `
-      + (replaced ? `Saving again replaces their value of ${replaced} with yours.` : "Save again to add them."));
+    const replaced = theirs
+      .filter(setting => mine.includes(setting))
+      .map(labelOf)
+      .join(", ");
+    throw new Error(
+      `Somebody else changed this mount while you were editing: ${changes}. Your edits are still in the form, but not saved yet. ` +
+        (replaced ? `Saving again replaces their value of ${replaced} with yours.` : "Save again to add them."),
+    );
   }
 
   async #send() {
     const [{ edits, mistakes }, { name }] = [this.#read(), this.#base];
-    if (mistakes.length > 0) throw new InvalidFields(...mistakes, ...await rejections(name, edits));
+    if (mistakes.length > 0) throw new InvalidFields(...mistakes, ...(await rejections(name, edits)));
     try {
       await api.patch(mountPath(name), requestFor(edits), { etag: this.#etag });
     } catch (error) {
@@ -199,21 +225,33 @@ function sections({ fields }, view) {
   /** @param {string[]} names */
   const named = names => names.flatMap(name => fields.filter(entry => entry.setting.name === name));
   /** @param {typeof fields} entries */
-  const content = entries => (entries[0].setting.kind === "group"
-    ? [h("p", { class: "muted" }, `${entries[0].setting.help}.`), entries[0].editor.element]
-    : h("div", { class: "fields" }, entries.map(entry => entry.editor.element)));
+  const content = entries =>
+    entries[0].setting.kind === "group"
+      ? [h("p", { class: "muted" }, `${entries[0].setting.help}.`), entries[0].editor.element]
+      : h(
+          "div",
+          { class: "fields" },
+          entries.map(entry => entry.editor.element),
+        );
   const listed = [...BASIC, ...SECTIONS.flatMap(([, names]) => names)];
   const others = { title: "Advanced", entries: fields.filter(entry => !listed.includes(entry.setting.name)) };
-  const all = [...SECTIONS.map(([title, names]) => ({ title, entries: named(names) })), others].filter(({ entries }) => entries.length > 0);
+  const all = [...SECTIONS.map(([title, names]) => ({ title, entries: named(names) })), others].filter(
+    ({ entries }) => entries.length > 0,
+  );
   const own = all.filter(({ entries: [{ setting }] }) => setting.kind === "group" && storedValue(view.mount, setting));
-  const folds = all.filter(section => !own.includes(section)).map(({ title, entries }) => {
-    const summary = h("span");
-    view.watch(mount => {
-      const set = entries.filter(({ setting }) => setting !== USERNAME && !["", "false"].includes(valueText(setting, storedValue(mount, setting))));
-      setText(summary, set.length > 0 ? `Set: ${set.map(({ setting }) => labelOf(setting)).join(", ")}` : "");
+  const folds = all
+    .filter(section => !own.includes(section))
+    .map(({ title, entries }) => {
+      const summary = h("span");
+      view.watch(mount => {
+        const set = entries.filter(
+          ({ setting }) =>
+            setting !== USERNAME && !["", "false"].includes(valueText(setting, storedValue(mount, setting))),
+        );
+        setText(summary, set.length > 0 ? `Set: ${set.map(({ setting }) => labelOf(setting)).join(", ")}` : "");
+      });
+      return fold({ title, summary }, content(entries));
     });
-    return fold({ title, summary }, content(entries));
-  });
   return [
     card("Basics", content(named(BASIC))),
     own.map(({ title, entries }) => card(title, content(entries))),
@@ -232,9 +270,17 @@ async function deleteMount(mount, settingsForm) {
     if (path.trim() !== name) throw new Error(`Type ${name} to confirm.`);
     await api.delete(mountPath(name));
   };
-  const isDeleted = await formDialog({ title: `Delete ${streamName(mount)}?`, submit: "Delete mount", danger: true, onSubmit },
-    h("p", {}, "Its source and listeners are disconnected, and its settings, DJs, shows and episodes are deleted. This cannot be undone."),
-    field("Type the mount's path to confirm", input("path", { required: true, spellcheck: "false" }), { hint: `The path is ${name}` }));
+  const isDeleted = await formDialog(
+    { title: `Delete ${streamName(mount)}?`, submit: "Delete mount", danger: true, onSubmit },
+    h(
+      "p",
+      {},
+      "Its source and listeners are disconnected, and its settings, DJs, shows and episodes are deleted. This cannot be undone.",
+    ),
+    field("Type the mount's path to confirm", input("path", { required: true, spellcheck: "false" }), {
+      hint: `The path is ${name}`,
+    }),
+  );
   if (!isDeleted) return;
   settingsForm.reset();
   toast(`Deleted ${name}.`);
@@ -244,19 +290,32 @@ async function deleteMount(mount, settingsForm) {
 /** @param {MountView} view */
 export async function settingsTab(view) {
   const { signal } = view.page;
-  const [settings, files, mounts] = await Promise.all([api.all("mount-settings", { signal }), api.all("files", { signal }), api.all("mounts", { signal })]);
+  const [settings, files, mounts] = await Promise.all([
+    api.all("mount-settings", { signal }),
+    api.all("files", { signal }),
+    api.all("mounts", { signal }),
+  ]);
   const shown = [USERNAME, ...settings.filter(setting => !ON_OTHER_TABS.includes(setting.name))];
   const draft = new Draft(view, shown, { files, mounts: mounts.filter(mount => mount.name !== view.mount.name) });
   if (!canEdit(view.mount.name)) {
-    return [notice("info", "Your role can read these settings, but not change them."), h("fieldset", { class: "stack", disabled: true }, sections(draft, view))];
+    return [
+      notice("info", "Your role can read these settings, but not change them."),
+      h("fieldset", { class: "stack", disabled: true }, sections(draft, view)),
+    ];
   }
   const discard = button("Discard", () => {
     element.reset();
     draft.discard();
   });
   /** @type {HTMLFormElement} */
-  const element = form({ submit: "Save settings", onSubmit: () => draft.save(), actions: discard }, sections(draft, view));
+  const element = form(
+    { submit: "Save settings", onSubmit: () => draft.save(), actions: discard },
+    sections(draft, view),
+  );
   element.classList.add("mounts-settings");
   const actions = button("Delete mount", () => deleteMount(view.mount, element), { kind: "danger", icon: "trash" });
-  return [element, card({ title: "Delete this mount", description: "Its stream ends at once, for every listener.", actions })];
+  return [
+    element,
+    card({ title: "Delete this mount", description: "Its stream ends at once, for every listener.", actions }),
+  ];
 }

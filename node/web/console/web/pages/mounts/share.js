@@ -15,7 +15,12 @@ import { streamName } from "./mount.js";
 
 /** @typedef {import("./mount.js").Mount} Mount */
 
-const VALID_S = [["3600", "1 hour"], ["86400", "1 day"], ["604800", "1 week"], ["2592000", "30 days"]];
+const VALID_S = [
+  ["3600", "1 hour"],
+  ["86400", "1 day"],
+  ["604800", "1 week"],
+  ["2592000", "30 days"],
+];
 
 /**
  * Quotes an attribute's value for the HTML that the user copies.
@@ -24,7 +29,8 @@ const VALID_S = [["3600", "1 hour"], ["86400", "1 day"], ["604800", "1 week"], [
 const attribute = text => `"${text.replace(/[&<>"]/g, character => `&#${character.charCodeAt(0)};`)}"`;
 
 /** A frame shrinks to the width of a phone. @type {(url: string, title: string, size: string) => string} */
-const frame = (url, title, size) => `<iframe src=${attribute(url)} title=${attribute(title)} ${size} style="border: 0; max-width: 100%"></iframe>`;
+const frame = (url, title, size) =>
+  `<iframe src=${attribute(url)} title=${attribute(title)} ${size} style="border: 0; max-width: 100%"></iframe>`;
 
 /**
  * @param {Mount} mount
@@ -36,13 +42,27 @@ function cards(mount, query) {
   const isVideo = hasVideo(mount);
   const size = isVideo ? 'width="640" height="456" allowfullscreen' : 'width="400" height="96"';
   const playerUrl = `${origin}/player.html?mount=${urlPath(mount.name)}${isVideo ? "&video=1" : ""}${query && `&${query}`}`;
-  const script = `<script src=${attribute(`${origin}/static/player.js`)}></script>\n`
-    + `<autoradio-player mount=${attribute(mount.name)}${isVideo ? " video" : ""}${query && ` query=${attribute(query)}`}></autoradio-player>`;
+  const script =
+    `<script src=${attribute(`${origin}/static/player.js`)}></script>\n` +
+    `<autoradio-player mount=${attribute(mount.name)}${isVideo ? " video" : ""}${query && ` query=${attribute(query)}`}></autoradio-player>`;
   return [
-    card({ title: "Links", description: "For apps, smart speakers and directories." },
-      copyField("Stream", link("")), copyField("Playlist (M3U)", link(".m3u")), copyField("HLS", link(".m3u8")), copyField("Player page", playerUrl)),
-    card({ title: "Embed the player", description: "Paste one of these into your website. The player switches nodes by itself." },
-      copyField("Embed code", script, { multiline: true }), copyField("For sites that allow no scripts", frame(playerUrl, mount.settings.title || "Radio", size), { multiline: true })),
+    card(
+      { title: "Links", description: "For apps, smart speakers and directories." },
+      copyField("Stream", link("")),
+      copyField("Playlist (M3U)", link(".m3u")),
+      copyField("HLS", link(".m3u8")),
+      copyField("Player page", playerUrl),
+    ),
+    card(
+      {
+        title: "Embed the player",
+        description: "Paste one of these into your website. The player switches nodes by itself.",
+      },
+      copyField("Embed code", script, { multiline: true }),
+      copyField("For sites that allow no scripts", frame(playerUrl, mount.settings.title || "Radio", size), {
+        multiline: true,
+      }),
+    ),
   ];
 }
 
@@ -50,31 +70,55 @@ function cards(mount, query) {
 function scheduleCard(mount) {
   const { hidden, private: isPrivate, require_account, auth_url, title, transcode } = mount.settings;
   if (transcode) return null;
-  if (hidden || isPrivate || require_account || auth_url) return card("Schedule", h("p", { class: "muted" }, "The shows of hidden and private mounts stay private, so this mount has no public schedule."));
-  const url = (/** @type {string} */ type) => `${publicOrigin(mount)}/api/schedule.${type}?${new URLSearchParams({ mount: mount.name })}`;
-  return card({ title: "Schedule", description: "The week's shows, in each listener's time zone." },
+  if (hidden || isPrivate || require_account || auth_url)
+    return card(
+      "Schedule",
+      h(
+        "p",
+        { class: "muted" },
+        "The shows of hidden and private mounts stay private, so this mount has no public schedule.",
+      ),
+    );
+  const url = (/** @type {string} */ type) =>
+    `${publicOrigin(mount)}/api/schedule.${type}?${new URLSearchParams({ mount: mount.name })}`;
+  return card(
+    { title: "Schedule", description: "The week's shows, in each listener's time zone." },
     copyField("Calendar (iCalendar)", url("ics")),
-    copyField("Schedule for your website", frame(url("html"), title ? `Schedule of ${title}` : "Schedule", 'width="640" height="480"'), { multiline: true }));
+    copyField(
+      "Schedule for your website",
+      frame(url("html"), title ? `Schedule of ${title}` : "Schedule", 'width="640" height="480"'),
+      { multiline: true },
+    ),
+  );
 }
 
 /** @param {import("./mount.js").MountView} view */
 function membersCard({ mount, page }) {
   const makePrivate = async () => {
-    const text = "The links and players on this page stop working for new listeners, and the mount leaves the public page. To undo this, turn off “Members only” on the Settings tab.";
+    const text =
+      "The links and players on this page stop working for new listeners, and the mount leaves the public page. To undo this, turn off “Members only” on the Settings tab.";
     const action = () => api.patch(mountPath(mount.name), { settings: { private: true } });
-    if (await confirmDialog({ title: `Make ${streamName(mount)} private?`, text, confirm: "Make private", action })) await page.reload();
+    if (await confirmDialog({ title: `Make ${streamName(mount)} private?`, text, confirm: "Make private", action }))
+      await page.reload();
   };
-  return card({ title: "Links for members", description: "For a stream that not everybody should hear." },
-    h("p", {}, "To admit only members or subscribers, make the mount private. Listeners then need a signed link, which you create on this tab. "
-      + "Each link expires after the time that you choose."),
-    canEdit(mount.name) && h("div", {}, button("Make this mount private", makePrivate, { icon: "key" })));
+  return card(
+    { title: "Links for members", description: "For a stream that not everybody should hear." },
+    h(
+      "p",
+      {},
+      "To admit only members or subscribers, make the mount private. Listeners then need a signed link, which you create on this tab. " +
+        "Each link expires after the time that you choose.",
+    ),
+    canEdit(mount.name) && h("div", {}, button("Make this mount private", makePrivate, { icon: "key" })),
+  );
 }
 
 /** @param {import("./mount.js").MountView} view */
 export async function shareTab(view) {
   const { mount, page } = view;
   await awaitStatus(page.signal);
-  if (!mount.settings.private) return [h("div", { class: "columns level" }, cards(mount, ""), scheduleCard(mount), membersCard(view))];
+  if (!mount.settings.private)
+    return [h("div", { class: "columns level" }, cards(mount, ""), scheduleCard(mount), membersCard(view))];
   if (!canEdit(mount.name)) return [notice("info", "This mount is private. Ask an operator for a signed link.")];
   const [expiry, links] = [h("div", { "aria-live": "polite" }), h("div", { class: "columns level" })];
   /** @param {import("../../lib/form.js").Values} values */
@@ -84,8 +128,14 @@ export async function shareTab(view) {
     fill(links, cards(mount, query));
   };
   return [
-    card({ title: "Signed link", description: "This mount is private, so listeners need a signed link." },
-      form({ submit: "Create link", onSubmit, guard: false }, h("div", { class: "fields" }, field("Valid for", select("valid_s", VALID_S, "86400")))), expiry),
+    card(
+      { title: "Signed link", description: "This mount is private, so listeners need a signed link." },
+      form(
+        { submit: "Create link", onSubmit, guard: false },
+        h("div", { class: "fields" }, field("Valid for", select("valid_s", VALID_S, "86400"))),
+      ),
+      expiry,
+    ),
     links,
   ];
 }

@@ -11,7 +11,9 @@ import { Uploads } from "./uploads.js";
  */
 async function filesIn(entry) {
   if (entry.isFile) {
-    const file = await new Promise((resolve, reject) => /** @type {FileSystemFileEntry} */ (entry).file(resolve, reject));
+    const file = await new Promise((resolve, reject) =>
+      /** @type {FileSystemFileEntry} */ (entry).file(resolve, reject),
+    );
     return [{ file, path: entry.fullPath.replace(/^\//, "") }];
   }
   const reader = /** @type {FileSystemDirectoryEntry} */ (entry).createReader();
@@ -31,19 +33,27 @@ async function filesIn(entry) {
  * @param {(found: import("./uploads.js").Found[]) => void} add
  */
 function acceptDrops({ root, signal }, add) {
-  addEventListener("dragover", event => {
-    if (!event.dataTransfer?.types.includes("Files")) return;
-    event.preventDefault();
-    root.classList.add("music-dragging");
-  }, { signal });
+  addEventListener(
+    "dragover",
+    event => {
+      if (!event.dataTransfer?.types.includes("Files")) return;
+      event.preventDefault();
+      root.classList.add("music-dragging");
+    },
+    { signal },
+  );
   addEventListener("dragleave", () => root.classList.remove("music-dragging"), { signal });
-  addEventListener("drop", event => {
-    root.classList.remove("music-dragging");
-    const entries = [...event.dataTransfer?.items ?? []].flatMap(item => item.webkitGetAsEntry() ?? []);
-    if (entries.length === 0) return;
-    event.preventDefault();
-    Promise.all(entries.map(filesIn)).then(found => add(found.flat()), showError);
-  }, { signal });
+  addEventListener(
+    "drop",
+    event => {
+      root.classList.remove("music-dragging");
+      const entries = [...(event.dataTransfer?.items ?? [])].flatMap(item => item.webkitGetAsEntry() ?? []);
+      if (entries.length === 0) return;
+      event.preventDefault();
+      Promise.all(entries.map(filesIn)).then(found => add(found.flat()), showError);
+    },
+    { signal },
+  );
 }
 
 /**
@@ -58,15 +68,25 @@ export function dropCard(page, owner, onIdle) {
   const picker = (label, webkitdirectory) => {
     const chooser = h("input", { type: "file", multiple: true, webkitdirectory, hidden: true });
     chooser.addEventListener("change", () => {
-      uploads.add([...chooser.files ?? []].map(file => ({ file, path: file.webkitRelativePath || file.name })), owner.control.value);
+      uploads.add(
+        [...(chooser.files ?? [])].map(file => ({ file, path: file.webkitRelativePath || file.name })),
+        owner.control.value,
+      );
       // Choosing the same files again must fire another event.
       chooser.value = "";
     });
     return [button(label, () => chooser.click(), { icon: "upload" }), chooser];
   };
-  const description = "MP3, AAC, M4A, Ogg, FLAC, WAV and more. Duplicates are skipped, and an interrupted upload resumes when you add it again.";
-  return card({ title: "Add music", description, actions: owner.element },
-    h("div", { class: "music-drop" }, h("span", { class: "muted" }, "Drop files or folders here"),
-      h("div", { class: "row" }, picker("Choose files", false), picker("Choose folder", true))),
-    uploads.element);
+  const description =
+    "MP3, AAC, M4A, Ogg, FLAC, WAV and more. Duplicates are skipped, and an interrupted upload resumes when you add it again.";
+  return card(
+    { title: "Add music", description, actions: owner.element },
+    h(
+      "div",
+      { class: "music-drop" },
+      h("span", { class: "muted" }, "Drop files or folders here"),
+      h("div", { class: "row" }, picker("Choose files", false), picker("Choose folder", true)),
+    ),
+    uploads.element,
+  );
 }

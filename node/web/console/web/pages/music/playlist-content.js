@@ -35,7 +35,7 @@ async function loadChosen(playlist, signal) {
  */
 export async function contentFields(playlist, owner, signal) {
   const known = await loadChosen(playlist, signal);
-  const ids = [...playlist?.tracks ?? []];
+  const ids = [...(playlist?.tracks ?? [])];
   /** @param {number} index */
   const trackAt = index => known.get(ids[index]) ?? DELETED;
   /** @type {(index: number, count: number, ...added: string[]) => void} */
@@ -46,35 +46,78 @@ export async function contentFields(playlist, owner, signal) {
     chosen.element.dispatchEvent(new Event("input", { bubbles: true }));
   };
   const chosen = table({
-    label: "Chosen tracks", pageSize: 20, key: (/** @type {number} */ index) => index,
+    label: "Chosen tracks",
+    pageSize: 20,
+    key: (/** @type {number} */ index) => index,
     columns: [
       { label: "Chosen tracks", wide: true, cell: index => trackLabel(trackAt(index)) },
       {
-        label: "Actions", actions: true,
-        cell: index => h("div", { class: "row" },
-          index > 0 && button("Move up", () => splice(index - 1, 2, ids[index], ids[index - 1]), { small: true, ariaLabel: `Move up ${trackName(trackAt(index))}` }),
-          button("Remove", () => splice(index, 1), { small: true, kind: "danger", ariaLabel: `Remove ${trackName(trackAt(index))}` })),
+        label: "Actions",
+        actions: true,
+        cell: index =>
+          h(
+            "div",
+            { class: "row" },
+            index > 0 &&
+              button("Move up", () => splice(index - 1, 2, ids[index], ids[index - 1]), {
+                small: true,
+                ariaLabel: `Move up ${trackName(trackAt(index))}`,
+              }),
+            button("Remove", () => splice(index, 1), {
+              small: true,
+              kind: "danger",
+              ariaLabel: `Remove ${trackName(trackAt(index))}`,
+            }),
+          ),
       },
     ],
   });
   chosen.update([...ids.keys()]);
-  const pick = () => pickTracks("Add tracks", owner(), signal, track => {
-    known.set(track.id, track);
-    splice(ids.length, 0, track.id);
-  });
+  const pick = () =>
+    pickTracks("Add tracks", owner(), signal, track => {
+      known.set(track.id, track);
+      splice(ids.length, 0, track.id);
+    });
   // In this field, a slash stands for the whole library.
-  const folders = textarea("folders", { value: playlist?.folders.map(folder => folder || "/").join("\n"), placeholder: "Jazz", spellcheck: "false" });
+  const folders = textarea("folders", {
+    value: playlist?.folders.map(folder => folder || "/").join("\n"),
+    placeholder: "Jazz",
+    spellcheck: "false",
+  });
   const isWhole = !playlist || (ids.length === 0 && playlist.folders.includes(""));
   if (isWhole) folders.value = "";
-  const scope = select("scope", [["all", "The whole library"], ["some", "Folders or chosen tracks"]], isWhole ? "all" : "some");
-  const some = h("div", { class: "form", hidden: isWhole },
-    field("Folders", folders, { hint: "One per line, as in the library's File column. Tracks that you add to a folder later play too." }),
-    chosen.element, h("div", { class: "row" }, button("Add tracks", pick, { icon: "plus" })));
-  scope.addEventListener("change", () => { some.hidden = scope.value === "all"; });
+  const scope = select(
+    "scope",
+    [
+      ["all", "The whole library"],
+      ["some", "Folders or chosen tracks"],
+    ],
+    isWhole ? "all" : "some",
+  );
+  const some = h(
+    "div",
+    { class: "form", hidden: isWhole },
+    field("Folders", folders, {
+      hint: "One per line, as in the library's File column. Tracks that you add to a folder later play too.",
+    }),
+    chosen.element,
+    h("div", { class: "row" }, button("Add tracks", pick, { icon: "plus" })),
+  );
+  scope.addEventListener("change", () => {
+    some.hidden = scope.value === "all";
+  });
   return {
     elements: [field("Play", scope), some],
-    read: () => (scope.value === "all"
-      ? { tracks: [], folders: [""] }
-      : { tracks: [...ids], folders: folders.value.split("\n").map(line => line.trim()).filter(Boolean).map(line => line.replace(/^\/+|\/+$/g, "")) }),
+    read: () =>
+      scope.value === "all"
+        ? { tracks: [], folders: [""] }
+        : {
+            tracks: [...ids],
+            folders: folders.value
+              .split("\n")
+              .map(line => line.trim())
+              .filter(Boolean)
+              .map(line => line.replace(/^\/+|\/+$/g, "")),
+          },
   };
 }

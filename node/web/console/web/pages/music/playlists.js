@@ -25,13 +25,25 @@ async function putOnMount(name, mounts) {
     await setWeight(mount, name, Number(weight));
     toast(`Put ${name} on ${mount}.`);
   };
-  await formDialog({ title: `Put ${name} on a mount`, submit: "Put on mount", onSubmit }, field("Mount", select("mount", mounts)), weightField(1));
+  await formDialog(
+    { title: `Put ${name} on a mount`, submit: "Put on mount", onSubmit },
+    field("Mount", select("mount", mounts)),
+    weightField(1),
+  );
 }
 
 /** @param {string} name */
 async function remove(name) {
   const action = () => api.delete(apiPath("playlists", name));
-  if (await confirmDialog({ title: `Delete ${name}?`, text: "Its tracks stay in the library.", confirm: "Delete playlist", action })) toast(`Deleted ${name}.`);
+  if (
+    await confirmDialog({
+      title: `Delete ${name}?`,
+      text: "Its tracks stay in the library.",
+      confirm: "Delete playlist",
+      action,
+    })
+  )
+    toast(`Deleted ${name}.`);
 }
 
 /**
@@ -43,13 +55,30 @@ export async function playlistsTab(page, mounts) {
   const refresh = async () => list.update(await api.all("playlists", { signal: page.signal }));
   /** @type {import("../../lib/table.js").Column<Api.PlaylistInfo>} */
   const actions = {
-    label: "Actions", actions: true,
-    cell: ({ name, mount }) => h("div", { class: "row" },
-      button("Put on mount", () => putOnMount(name, mounts.filter(other => isUsable({ mount }, other))).then(refresh), { small: true, ariaLabel: `Put on mount: ${name}` }),
-      canManage({ mount }) && [
-        linkButton("Edit", playlistHref(name), { small: true, ariaLabel: `Edit ${name}` }),
-        button("Delete", () => remove(name).then(refresh), { small: true, kind: "danger", ariaLabel: `Delete ${name}` }),
-      ]),
+    label: "Actions",
+    actions: true,
+    cell: ({ name, mount }) =>
+      h(
+        "div",
+        { class: "row" },
+        button(
+          "Put on mount",
+          () =>
+            putOnMount(
+              name,
+              mounts.filter(other => isUsable({ mount }, other)),
+            ).then(refresh),
+          { small: true, ariaLabel: `Put on mount: ${name}` },
+        ),
+        canManage({ mount }) && [
+          linkButton("Edit", playlistHref(name), { small: true, ariaLabel: `Edit ${name}` }),
+          button("Delete", () => remove(name).then(refresh), {
+            small: true,
+            kind: "danger",
+            ariaLabel: `Delete ${name}`,
+          }),
+        ],
+      ),
   };
   /** @type {{element: HTMLElement, update: (rows: Api.PlaylistInfo[]) => void}} */
   const list = table({
@@ -58,17 +87,33 @@ export async function playlistsTab(page, mounts) {
     search: playlist => `${playlist.name} ${playlist.mounts.join(" ")}`,
     columns: [
       {
-        label: "Playlist", wide: true, sort: playlist => playlist.name,
-        cell: playlist => [h("strong", {}, playlist.name), h("div", { class: "muted small" }, playlistKind(playlist), playlist.mount && ` · only for ${playlist.mount}`)],
+        label: "Playlist",
+        wide: true,
+        sort: playlist => playlist.name,
+        cell: playlist => [
+          h("strong", {}, playlist.name),
+          h("div", { class: "muted small" }, playlistKind(playlist), playlist.mount && ` · only for ${playlist.mount}`),
+        ],
       },
       {
         label: "Plays on",
-        cell: playlist => (playlist.mounts.length === 0
-          ? h("span", { class: "muted" }, "No mount")
-          : playlist.mounts.map(mount => h("div", {}, h("a", { href: mountHref(mount, "playlists") }, mount)))),
+        cell: playlist =>
+          playlist.mounts.length === 0
+            ? h("span", { class: "muted" }, "No mount")
+            : playlist.mounts.map(mount => h("div", {}, h("a", { href: mountHref(mount, "playlists") }, mount))),
       },
-      { label: "Tracks", numeric: true, sort: playlist => playlist.track_count, cell: playlist => formatNumber(playlist.track_count) },
-      { label: "Length", numeric: true, sort: playlist => playlist.length_ms, cell: playlist => formatDuration(playlist.length_ms) },
+      {
+        label: "Tracks",
+        numeric: true,
+        sort: playlist => playlist.track_count,
+        cell: playlist => formatNumber(playlist.track_count),
+      },
+      {
+        label: "Length",
+        numeric: true,
+        sort: playlist => playlist.length_ms,
+        cell: playlist => formatDuration(playlist.length_ms),
+      },
       ...(mayCreate ? [actions] : []),
     ],
     empty: emptyState({
@@ -79,5 +124,13 @@ export async function playlistsTab(page, mounts) {
   });
   await refresh();
   page.every(REFRESH_MS, refresh);
-  return [card({ title: "Playlists", actions: mayCreate && linkButton("New playlist", "#/music/playlist", { kind: "primary", icon: "plus" }) }, list.element)];
+  return [
+    card(
+      {
+        title: "Playlists",
+        actions: mayCreate && linkButton("New playlist", "#/music/playlist", { kind: "primary", icon: "plus" }),
+      },
+      list.element,
+    ),
+  ];
 }

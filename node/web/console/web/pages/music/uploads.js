@@ -28,8 +28,19 @@ export class Uploads {
   #summary = h("p", { role: "status" });
   #cancel = button("Cancel", () => this.#stop(), { small: true });
   #active = h("div", { class: "stack" });
-  #problems = h("div", { class: "notices music-problems", tabindex: 0, role: "group", "aria-label": "Upload problems" });
-  element = h("div", { class: "stack", hidden: true }, h("div", { class: "row" }, this.#summary, this.#cancel), this.#active, this.#problems);
+  #problems = h("div", {
+    class: "notices music-problems",
+    tabindex: 0,
+    role: "group",
+    "aria-label": "Upload problems",
+  });
+  element = h(
+    "div",
+    { class: "stack", hidden: true },
+    h("div", { class: "row" }, this.#summary, this.#cancel),
+    this.#active,
+    this.#problems,
+  );
   #onIdle;
 
   /**
@@ -38,7 +49,9 @@ export class Uploads {
    */
   constructor(page, onIdle) {
     this.#onIdle = onIdle;
-    page.hold(() => (this.#workers > 0 ? "Music is still being uploaded. To resume later, add the same files again." : ""));
+    page.hold(() =>
+      this.#workers > 0 ? "Music is still being uploaded. To resume later, add the same files again." : "",
+    );
     page.signal.addEventListener("abort", () => this.#stop());
   }
 
@@ -83,13 +96,18 @@ export class Uploads {
     const state = h("span", { class: "muted small" }, "Starting…");
     const row = this.#active.appendChild(h("div", { class: "music-upload" }, upload.path, bar, state));
     /** @type {(tone: "warn" | "bad", text: string) => void} */
-    const showProblem = (tone, text) => this.#problems.append(notice(tone, h("strong", {}, upload.path), h("p", {}, text)));
+    const showProblem = (tone, text) =>
+      this.#problems.append(notice(tone, h("strong", {}, upload.path), h("p", {}, text)));
     try {
       const { mount, path } = upload;
-      const reply = await sendInChunks(upload, (chunk, query) => api.post("tracks", chunk, { query: { ...query, mount, path }, signal }), (text, sentBytes = bar.value) => {
-        setText(state, text);
-        bar.value = sentBytes;
-      });
+      const reply = await sendInChunks(
+        upload,
+        (chunk, query) => api.post("tracks", chunk, { query: { ...query, mount, path }, signal }),
+        (text, sentBytes = bar.value) => {
+          setText(state, text);
+          bar.value = sentBytes;
+        },
+      );
       this.#counts[reply.state === "added" ? "added" : "duplicate"]++;
       if (reply.warning) showProblem("warn", errorText(reply.warning));
     } catch (error) {

@@ -38,19 +38,59 @@ async function loadFacts(signal) {
  */
 function steps({ hasAccount, hasMusic, hasHttps, hasAlert }, status, mounts) {
   const [first] = mounts;
-  const music = hasMusic && first ? { label: "Choose a playlist", href: "#/music/playlists" } : { label: "Add music", href: "#/music" };
+  const music =
+    hasMusic && first
+      ? { label: "Choose a playlist", href: "#/music/playlists" }
+      : { label: "Add music", href: "#/music" };
   const isLiveOnly = first?.name.endsWith(".ts");
   return [
-    { title: "Create your account", text: "Your login link worked only once.", isDone: hasAccount, label: "Create account" },
-    { title: "Create a stream", text: "A mount is the address at which people listen.", isDone: Boolean(first), label: "Create a mount", href: "#/new-mount" },
     {
-      title: "Put music on air", text: "Upload tracks, and put a playlist on the mount. A live encoder counts too.", isDone: status.mounts_playing > 0,
+      title: "Create your account",
+      text: "Your login link worked only once.",
+      isDone: hasAccount,
+      label: "Create account",
+    },
+    {
+      title: "Create a stream",
+      text: "A mount is the address at which people listen.",
+      isDone: Boolean(first),
+      label: "Create a mount",
+      href: "#/new-mount",
+    },
+    {
+      title: "Put music on air",
+      text: "Upload tracks, and put a playlist on the mount. A live encoder counts too.",
+      isDone: status.mounts_playing > 0,
       ...(isLiveOnly ? { label: "Connect an encoder", href: mountHref(first.name, "encoder") } : music),
     },
-    { title: "Choose a domain", text: "One address keeps working when a server fails.", isDone: Boolean(status.domain), label: "Set up the domain", href: "#/domain" },
-    { title: "Turn on HTTPS", text: "Create the DNS records, and get a free certificate.", isDone: hasHttps, label: "Set up HTTPS", href: "#/domain" },
-    { title: "Add an alert", text: "Get a message when the station goes silent.", isDone: hasAlert, label: "Set up alerts", href: "#/settings/alerts" },
-    { title: "Make a backup", text: "Choose a place, and it repeats every night.", isDone: status.last_backup !== null, label: "Set up backups", href: "#/servers/backups" },
+    {
+      title: "Choose a domain",
+      text: "One address keeps working when a server fails.",
+      isDone: Boolean(status.domain),
+      label: "Set up the domain",
+      href: "#/domain",
+    },
+    {
+      title: "Turn on HTTPS",
+      text: "Create the DNS records, and get a free certificate.",
+      isDone: hasHttps,
+      label: "Set up HTTPS",
+      href: "#/domain",
+    },
+    {
+      title: "Add an alert",
+      text: "Get a message when the station goes silent.",
+      isDone: hasAlert,
+      label: "Set up alerts",
+      href: "#/settings/alerts",
+    },
+    {
+      title: "Make a backup",
+      text: "Choose a place, and it repeats every night.",
+      isDone: status.last_backup !== null,
+      label: "Set up backups",
+      href: "#/servers/backups",
+    },
   ];
 }
 
@@ -65,10 +105,17 @@ async function createAccount() {
  */
 function item({ title, text, isDone, label, href }, index, isNext) {
   const options = { small: true, kind: isNext ? /** @type {const} */ ("primary") : undefined };
-  return h("li", {},
-    h("span", { class: `checklist-mark tone-${isDone ? "ok" : "neutral"}` }, isDone ? [icon("check"), h("span", { class: "visually-hidden" }, "Done:")] : index + 1),
+  return h(
+    "li",
+    {},
+    h(
+      "span",
+      { class: `checklist-mark tone-${isDone ? "ok" : "neutral"}` },
+      isDone ? [icon("check"), h("span", { class: "visually-hidden" }, "Done:")] : index + 1,
+    ),
     h("div", {}, h(isDone ? "span" : "strong", {}, title), !isDone && h("p", { class: "muted small" }, text)),
-    !isDone && (href ? linkButton(label, href, options) : button(label, createAccount, options)));
+    !isDone && (href ? linkButton(label, href, options) : button(label, createAccount, options)),
+  );
 }
 
 /**
@@ -85,7 +132,14 @@ export async function checklist({ signal, every }) {
     withStorage(storage => storage.setItem(hiddenKey(), "true"));
     isClosed = element.hidden = true;
   };
-  const element = card({ title: "Set up your station", description: progress, actions: button("Hide", hide, { kind: "quiet", small: true, ariaLabel: "Hide the checklist" }) }, list);
+  const element = card(
+    {
+      title: "Set up your station",
+      description: progress,
+      actions: button("Hide", hide, { kind: "quiet", small: true, ariaLabel: "Hide the checklist" }),
+    },
+    list,
+  );
   every(REFRESH_MS, async () => {
     if (!isClosed) facts = await loadFacts(signal);
   });
@@ -100,7 +154,10 @@ export async function checklist({ signal, every }) {
     const next = all.findIndex(step => !step.isDone);
     if (next < 0) return hide();
     patch(progress, `${all.filter(step => step.isDone).length} of ${all.length} steps are done.`);
-    patch(list, all.map((step, index) => item(step, index, index === next)));
+    patch(
+      list,
+      all.map((step, index) => item(step, index, index === next)),
+    );
   };
   return { element, update };
 }

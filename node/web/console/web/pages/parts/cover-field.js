@@ -17,7 +17,8 @@ const COVER_BYTES_MAX = 2 << 20;
  */
 async function upload(file) {
   if (!isPicture(file.name)) throw new Error("A cover must be a PNG, JPEG or WebP file.");
-  if (file.size > COVER_BYTES_MAX) throw new Error("The picture is larger than 2 MiB. Save it as a JPEG, or make it smaller.");
+  if (file.size > COVER_BYTES_MAX)
+    throw new Error("The picture is larger than 2 MiB. Save it as a JPEG, or make it smaller.");
   const taken = (await api.all("files")).map(stored => stored.name);
   // A stored file's name has no commas, because commas separate fallbacks.
   const wanted = file.name.replaceAll(",", "");
@@ -34,18 +35,24 @@ async function upload(file) {
 export function coverField(files, hint) {
   const names = files.map(file => file.name).filter(isPicture);
   const choice = select("cover", []);
-  const address = input("cover_address", { inputmode: "url", placeholder: "https://example.org/cover.jpg", "aria-label": "Web address of the picture" });
+  const address = input("cover_address", {
+    inputmode: "url",
+    placeholder: "https://example.org/cover.jpg",
+    "aria-label": "Web address of the picture",
+  });
   const chooser = h("input", { type: "file", accept: ".png,.jpg,.jpeg,.webp", hidden: true });
   const result = h("span", { class: "small", role: "status" });
-  const showAddress = () => { address.hidden = choice.value !== ADDRESS; };
+  const showAddress = () => {
+    address.hidden = choice.value !== ADDRESS;
+  };
   /** @param {string | null | undefined} value */
   function write(value) {
     const name = value?.startsWith("file:") ? value.slice("file:".length) : "";
     if (name && !names.includes(name)) names.push(name);
     const choices = [["", "None"], ...names.map(file => [`file:${file}`, file]), [ADDRESS, "A web address…"]];
     fill(choice, [...select("cover", choices).options]);
-    choice.value = value && !name ? ADDRESS : value ?? "";
-    address.value = name ? "" : value ?? "";
+    choice.value = value && !name ? ADDRESS : (value ?? "");
+    address.value = name ? "" : (value ?? "");
     showAddress();
   }
   choice.addEventListener("change", showAddress);
@@ -66,6 +73,17 @@ export function coverField(files, hint) {
   });
   write(null);
   const element = field("Cover", choice, { hint: isOwner() ? hint : `${hint} An owner can upload more pictures.` });
-  choice.after(address, isOwner() ? h("div", { class: "row" }, button("Upload a picture", () => chooser.click(), { small: true, icon: "upload" }), result, chooser) : "");
+  choice.after(
+    address,
+    isOwner()
+      ? h(
+          "div",
+          { class: "row" },
+          button("Upload a picture", () => chooser.click(), { small: true, icon: "upload" }),
+          result,
+          chooser,
+        )
+      : "",
+  );
   return { element, write, read: () => (choice.value === ADDRESS ? address.value.trim() : choice.value) || null };
 }

@@ -16,7 +16,12 @@ const CODECS = {
   opus: { label: "Opus", encoder: "libopus -b:a 96k" },
   flac: { label: "FLAC", encoder: "flac" },
 };
-const ALIASES = new Map([["aacp", "aac"], ["ogg", "vorbis"], ["oga", "vorbis"], ["webm", "opus"]]);
+const ALIASES = new Map([
+  ["aacp", "aac"],
+  ["ogg", "vorbis"],
+  ["oga", "vorbis"],
+  ["webm", "opus"],
+]);
 const H264 = "-c:v libx264 -preset veryfast -pix_fmt yuv420p -b:v 2500k -g 60";
 /** The picture encoders, by the codec's name in a format. The default is H.264. @type {Record<string, string>} */
 const VIDEO_ENCODERS = {
@@ -66,7 +71,8 @@ function layout(mount) {
 
 /** @param {Mount} mount */
 function container(mount) {
-  if (mount.codec ? mount.codec.startsWith("webm") : extension(mount) === "webm") return "audio/webm -cluster_time_limit 1000 -live 1 -f webm";
+  if (mount.codec ? mount.codec.startsWith("webm") : extension(mount) === "webm")
+    return "audio/webm -cluster_time_limit 1000 -live 1 -f webm";
   return mount.codec.startsWith("flac") ? "audio/flac -f flac" : "application/ogg -f ogg";
 }
 
@@ -76,7 +82,8 @@ function videoOptions(mount) {
   const encoder = VIDEO_ENCODERS[words.find(word => Object.hasOwn(VIDEO_ENCODERS, word)) ?? ""];
   const size = words.find(word => /^\d+x\d+$/.test(word));
   const matroska = `video/${encoder ? "webm" : "x-matroska"} -cluster_time_limit 1000 -live 1 -f ${encoder ? "webm" : "matroska"}`;
-  const format = { webm: matroska, mkv: matroska, ogg: "video/ogg -f ogg" }[words[0] || extension(mount)] ?? "video/mp2t -f mpegts";
+  const format =
+    { webm: matroska, mkv: matroska, ogg: "video/ogg -f ogg" }[words[0] || extension(mount)] ?? "video/mp2t -f mpegts";
   return `-i show.mp4 ${encoder ?? H264} ${size ? `-s ${size} ` : ""}${layout(mount)}-c:a ${codecOf(mount).encoder} -content_type ${format}`;
 }
 
@@ -100,10 +107,13 @@ export function servers(mount) {
 export function ffmpegCommand(mount, user, password) {
   const codec = codecOf(mount);
   const login = `${encodeURIComponent(user)}:${encodeURIComponent(password)}`;
-  const urls = servers(mount).map(({ host, port }) => shellQuote(`icecast://${login}@${host}:${port}${urlPath(mount.name)}`));
+  const urls = servers(mount).map(({ host, port }) =>
+    shellQuote(`icecast://${login}@${host}:${port}${urlPath(mount.name)}`),
+  );
   // -vn drops cover art. Without -rw_timeout, ffmpeg takes minutes to notice that a machine has lost power.
   const audioOptions = `-i show.flac -vn ${layout(mount)}-c:a ${codec.encoder} -content_type ${codec.container ?? container(mount)}`;
   const send = `ffmpeg -re ${hasVideo(mount) ? videoOptions(mount) : audioOptions} -rw_timeout 4000000`;
-  const body = urls.length === 1 ? `${send} ${urls[0]}` : `for url in ${urls.join(" ")}; do\n    ${send} "$url"\n  done`;
+  const body =
+    urls.length === 1 ? `${send} ${urls[0]}` : `for url in ${urls.join(" ")}; do\n    ${send} "$url"\n  done`;
   return `while sleep 1; do\n  ${body}\ndone`;
 }

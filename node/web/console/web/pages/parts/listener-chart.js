@@ -34,7 +34,10 @@ export function listenerChart(page, mount) {
         ],
       });
       patch(description, summary(total));
-      patch(warnings, coverage?.warnings.map(warning => h("p", { class: "hint" }, warning)));
+      patch(
+        warnings,
+        coverage?.warnings.map(warning => h("p", { class: "hint" }, warning)),
+      );
     } catch (error) {
       if (page.signal.aborted) return;
       patch(description, "The statistics are not available.");

@@ -29,13 +29,20 @@ export async function setWeight(mount, name, weight) {
   const { data, etag } = await api.read(mountPath(mount));
   const stored = data.settings?.playlist ?? [];
   const position = stored.findIndex(entry => parseEntry(entry).name === name);
-  const playlist = stored.toSpliced(position < 0 ? stored.length : position, 1, ...(weight > 0 ? [`${name}:${weight}`] : []));
-  await api.patch(mountPath(mount), playlist.length > 0 ? { settings: { playlist } } : { clear: ["playlist"] }, { etag });
+  const playlist = stored.toSpliced(
+    position < 0 ? stored.length : position,
+    1,
+    ...(weight > 0 ? [`${name}:${weight}`] : []),
+  );
+  await api.patch(mountPath(mount), playlist.length > 0 ? { settings: { playlist } } : { clear: ["playlist"] }, {
+    etag,
+  });
 }
 
 /** @param {number} value */
 export function weightField(value) {
-  const hint = "A playlist with the weight 3 plays three times as many songs as one with the weight 1. Jingles ignore it.";
+  const hint =
+    "A playlist with the weight 3 plays three times as many songs as one with the weight 1. Jingles ignore it.";
   return field("Weight", input("weight", { type: "number", min: 1, max: 100, required: true, value }), { hint });
 }
 

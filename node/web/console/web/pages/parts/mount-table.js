@@ -26,7 +26,16 @@ export function stateBadge(kind, isImpaired) {
  */
 export function sourceText(kind, name) {
   const fallback = `Fallback: ${name.replace(/^file:/, "")}`;
-  return { source: "Encoder", dj: `DJ ${name}`, relay: "Relay", playout: "Playlists", fallback, transcoder: `Transcoded from ${name}` }[kind] ?? "";
+  return (
+    {
+      source: "Encoder",
+      dj: `DJ ${name}`,
+      relay: "Relay",
+      playout: "Playlists",
+      fallback,
+      transcoder: `Transcoded from ${name}`,
+    }[kind] ?? ""
+  );
 }
 
 /**
@@ -59,15 +68,31 @@ export function mountTable(pageSize) {
     key: (/** @type {Api.MountRow} */ row) => row.name,
     search: row => `${row.name} ${row.stream_name} ${row.title} ${row.playing_name}`,
     columns: [
-      { label: "Mount", sort: row => row.stream_name || row.name, cell: row => twoLines(h("a", { href: mountHref(row.name) }, row.stream_name || row.name), row.stream_name && row.name) },
+      {
+        label: "Mount",
+        sort: row => row.stream_name || row.name,
+        cell: row =>
+          twoLines(h("a", { href: mountHref(row.name) }, row.stream_name || row.name), row.stream_name && row.name),
+      },
       { label: "State", sort: rank, cell: row => stateBadge(row.playing, row.impaired) },
       {
-        label: "Now playing", wide: true,
-        cell: row => (row.playing === "nothing"
-          ? h("span", { class: "muted" }, row.reason.replace(/^./, first => first.toUpperCase()))
-          : twoLines(row.title || h("span", { class: "muted" }, "No title"), shortFormat(row))),
+        label: "Now playing",
+        wide: true,
+        cell: row =>
+          row.playing === "nothing"
+            ? h(
+                "span",
+                { class: "muted" },
+                row.reason.replace(/^./, first => first.toUpperCase()),
+              )
+            : twoLines(row.title || h("span", { class: "muted" }, "No title"), shortFormat(row)),
       },
-      { label: "From", cell: row => row.playing !== "nothing" && twoLines(sourceText(row.playing, row.playing_name), row.origin && `at ${row.origin}`) },
+      {
+        label: "From",
+        cell: row =>
+          row.playing !== "nothing" &&
+          twoLines(sourceText(row.playing, row.playing_name), row.origin && `at ${row.origin}`),
+      },
       { label: "Listeners", numeric: true, sort: row => row.listeners, cell: row => formatNumber(row.listeners) },
     ],
     empty: emptyState({
@@ -80,5 +105,8 @@ export function mountTable(pageSize) {
     }),
   });
   // The order ignores listener counts, so that rows do not move under the pointer.
-  return { element: mounts.element, update: (/** @type {Api.MountRow[]} */ rows) => mounts.update(rows.toSorted((a, b) => rank(a) - rank(b))) };
+  return {
+    element: mounts.element,
+    update: (/** @type {Api.MountRow[]} */ rows) => mounts.update(rows.toSorted((a, b) => rank(a) - rank(b))),
+  };
 }

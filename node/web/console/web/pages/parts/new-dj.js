@@ -13,8 +13,13 @@ export const DJ_PRIORITY = 10;
  * @param {{dj: Api.Dj, password: string}} reply
  */
 export function showDjPassword(mount, { dj, password }) {
-  return showDialog(`Settings for ${dj.name}`,
-    notice("warn", h("strong", {}, "Pass the password on now. "),
-      "It is shown only once. With it, the DJ can also log in to this console and go on air from the browser."),
-    encoderSettings(mount, dj.name, password).element);
+  return showDialog(
+    `Settings for ${dj.name}`,
+    notice(
+      "warn",
+      h("strong", {}, "Pass the password on now. "),
+      "It is shown only once. With it, the DJ can also log in to this console and go on air from the browser.",
+    ),
+    encoderSettings(mount, dj.name, password).element,
+  );
 }

@@ -8,7 +8,8 @@ import { clusterStatus } from "../../lib/status.js";
  * @param {Api.MountInfo} mount
  */
 export function publicOrigin(mount) {
-  if (location.protocol !== "https:" || session().is_self_signed) return new URL(mount.listen_urls[0] ?? location.href).origin;
+  if (location.protocol !== "https:" || session().is_self_signed)
+    return new URL(mount.listen_urls[0] ?? location.href).origin;
   const url = new URL(location.origin);
   const domain = clusterStatus()?.domain;
   // A single node's name would stop working when that node dies.

@@ -29,9 +29,19 @@ export const isUsable = (item, mount) => !item.mount || item.mount === mount;
  * @param {string} [album]
  */
 export function trackLabel({ artist, title, cover }, album) {
-  return h("div", { class: "track" },
-    cover ? h("img", { class: "cover", src: cover, alt: "", loading: "lazy" }) : h("span", { class: "cover" }, icon("music")),
-    h("div", {}, h("strong", {}, title || "Untitled"), h("div", { class: "muted small" }, [artist, album].filter(Boolean).join(" · "))));
+  return h(
+    "div",
+    { class: "track" },
+    cover
+      ? h("img", { class: "cover", src: cover, alt: "", loading: "lazy" })
+      : h("span", { class: "cover" }, icon("music")),
+    h(
+      "div",
+      {},
+      h("strong", {}, title || "Untitled"),
+      h("div", { class: "muted small" }, [artist, album].filter(Boolean).join(" · ")),
+    ),
+  );
 }
 
 /**
@@ -45,10 +55,18 @@ export function trackTable({ columns, pageSize, empty, signal, searchAction }) {
   /** @type {string | null} */
   let nextCursor = null;
   let [requests, timer] = [0, 0];
-  const search = h("input", { type: "search", placeholder: "Search", class: "table-search", "aria-label": "Search tracks" });
+  const search = h("input", {
+    type: "search",
+    placeholder: "Search",
+    class: "table-search",
+    "aria-label": "Search tracks",
+  });
   const [nothing, range] = [h("div"), h("span", { class: "muted small" })];
   const list = table({
-    label: "Tracks", pageSize, empty: nothing, key: (/** @type {Api.TrackInfo} */ track) => track.id,
+    label: "Tracks",
+    pageSize,
+    empty: nothing,
+    key: (/** @type {Api.TrackInfo} */ track) => track.id,
     columns: [{ label: "Track", wide: true, cell: track => trackLabel(track, track.album) }, ...columns],
   });
   /** @param {(string | null)[]} path */
@@ -57,7 +75,10 @@ export function trackTable({ columns, pageSize, empty, signal, searchAction }) {
     await refresh();
     announce(range.textContent ?? "");
   };
-  const previous = button("Previous", () => cursors.length > 1 && turn(cursors.slice(0, -1)), { small: true, icon: "left" });
+  const previous = button("Previous", () => cursors.length > 1 && turn(cursors.slice(0, -1)), {
+    small: true,
+    icon: "left",
+  });
   const next = button("Next", () => nextCursor && turn([...cursors, nextCursor]), { small: true, icon: "right" });
   const pager = h("div", { class: "pager" }, range, previous, next);
 
@@ -73,7 +94,10 @@ export function trackTable({ columns, pageSize, empty, signal, searchAction }) {
     const start = (cursors.length - 1) * pageSize;
     previous.hidden = next.hidden = page.total <= pageSize;
     const part = next.hidden ? "" : `${formatNumber(start + 1)} to ${formatNumber(start + page.items.length)} of `;
-    setText(range, `${part}${plural(page.total, "track")} · ${formatDuration(page.total_length_ms)} · ${formatBytes(page.total_bytes)}`);
+    setText(
+      range,
+      `${part}${plural(page.total, "track")} · ${formatDuration(page.total_length_ms)} · ${formatBytes(page.total_bytes)}`,
+    );
     previous.setAttribute("aria-disabled", String(start === 0));
     next.setAttribute("aria-disabled", String(!nextCursor));
     pager.hidden = page.total === 0;
@@ -84,7 +108,11 @@ export function trackTable({ columns, pageSize, empty, signal, searchAction }) {
     clearTimeout(timer);
     timer = window.setTimeout(() => turn([null]).catch(showError), SEARCH_DELAY_MS);
   });
-  return { element: h("div", {}, h("div", { class: "row track-search" }, search, searchAction), list.element, pager), refresh, search };
+  return {
+    element: h("div", {}, h("div", { class: "row track-search" }, search, searchAction), list.element, pager),
+    refresh,
+    search,
+  };
 }
 
 /**
@@ -107,14 +135,19 @@ export async function pickTracks(title, mount, signal, add) {
     }
   };
   const tracks = trackTable({
-    pageSize: 6, signal,
+    pageSize: 6,
+    signal,
     empty: emptyState({ icon: "music", title: "The library is empty", action: linkButton("Add music", "#/music") }),
-    columns: [{
-      label: "Actions", actions: true,
-      cell: track => (isUsable(track, mount)
-        ? button("Add", () => choose(track), { small: true, ariaLabel: `Add ${trackName(track)}` })
-        : h("span", { class: "muted small" }, `Only for ${track.mount}`)),
-    }],
+    columns: [
+      {
+        label: "Actions",
+        actions: true,
+        cell: track =>
+          isUsable(track, mount)
+            ? button("Add", () => choose(track), { small: true, ariaLabel: `Add ${trackName(track)}` })
+            : h("span", { class: "muted small" }, `Only for ${track.mount}`),
+      },
+    ],
   });
   await tracks.refresh();
   await showDialog(title, result, tracks.element);

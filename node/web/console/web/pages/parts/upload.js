@@ -22,17 +22,24 @@ export const isPicture = name => /\.(png|jpe?g|webp)$/i.test(name);
  * @returns {Promise<Api.FileInfo | undefined>}
  */
 export function uploadDialog(title, { pictures }) {
-  const chooser = input("file", { type: "file", required: true, accept: pictures ? `${MEDIA_TYPES},.png,.jpg,.jpeg,.webp` : MEDIA_TYPES });
+  const chooser = input("file", {
+    type: "file",
+    required: true,
+    accept: pictures ? `${MEDIA_TYPES},.png,.jpg,.jpeg,.webp` : MEDIA_TYPES,
+  });
   const nameInput = input("name", { required: true });
   const progress = h("div", { class: "muted", "aria-live": "polite" });
   // A stored file's name has no commas, because commas separate fallbacks.
-  chooser.addEventListener("change", () => { nameInput.value = chooser.files?.[0]?.name.replaceAll(",", "") ?? ""; });
+  chooser.addEventListener("change", () => {
+    nameInput.value = chooser.files?.[0]?.name.replaceAll(",", "") ?? "";
+  });
 
   /** @param {import("../../lib/form.js").Values} values */
   const onSubmit = async ({ name, replace }) => {
     const file = chooser.files?.[0];
     if (!file?.size) throw new Error("The file is empty. Choose another file.");
-    if (file.size > FILE_BYTES_MAX) throw new Error("The file is larger than 64 MiB. Shorten it, or encode it at a lower bit rate.");
+    if (file.size > FILE_BYTES_MAX)
+      throw new Error("The file is larger than 64 MiB. Shorten it, or encode it at a lower bit rate.");
     if (!replace && (await api.all("files")).some(stored => stored.name === name)) {
       throw new Error(`A file named ${name} exists. Choose another name, or allow replacing it.`);
     }
@@ -40,9 +47,11 @@ export function uploadDialog(title, { pictures }) {
     return api.put(filePath(name), file).finally(() => setText(progress, ""));
   };
   const hint = `MP3, AAC, M4A, Ogg, FLAC, WebM, WAV, AIFF, MP4, Matroska or MPEG-TS, up to 64 MiB.${pictures ? " Covers: PNG, JPEG or WebP, up to 2 MiB." : ""}`;
-  return formDialog({ title, submit: "Upload", onSubmit },
+  return formDialog(
+    { title, submit: "Upload", onSubmit },
     field("File", chooser, { hint }),
     field("Store as", nameInput, { hint: "While the file plays, listeners see this name as the title." }),
     checkbox("replace", "Replace a file of the same name"),
-    progress);
+    progress,
+  );
 }

@@ -29,7 +29,12 @@ function change(entry) {
   const action = entry.action.charAt(0).toUpperCase() + entry.action.slice(1);
   const summary = [h("strong", {}, action), entry.target && ` ${entry.target}`];
   if (!entry.old && !entry.new) return summary;
-  return h("details", { class: "people-change" }, h("summary", {}, summary), h("dl", {}, value("Before", entry.old), value("After", entry.new)));
+  return h(
+    "details",
+    { class: "people-change" },
+    h("summary", {}, summary),
+    h("dl", {}, value("Before", entry.old), value("After", entry.new)),
+  );
 }
 
 /** @param {import("../../lib/page.js").Page} page */
@@ -37,18 +42,36 @@ export async function auditTab({ signal }) {
   /** @type {import("../../lib/table.js").Column<Api.AuditEntry>[]} */
   const columns = [
     { label: "Change", cell: entry => h("div", { class: "people-text" }, change(entry)) },
-    { label: "By", cell: entry => [h("div", { class: "people-text" }, entry.who), h("div", { class: "small muted people-text" }, entry.from)] },
+    {
+      label: "By",
+      cell: entry => [
+        h("div", { class: "people-text" }, entry.who),
+        h("div", { class: "small muted people-text" }, entry.from),
+      ],
+    },
     { label: "Time", cell: entry => h("span", { class: "nowrap" }, formatDateTime(entry.at_ms)) },
   ];
   const entries = table({
-    label: "Audit log", columns, key: entry => entry.seq, pageSize: 25,
+    label: "Audit log",
+    columns,
+    key: entry => entry.seq,
+    pageSize: 25,
     search: entry => [entry.who, entry.from, entry.action, entry.target, entry.old, entry.new].join(" "),
-    empty: emptyState({ icon: "clock", title: "No changes yet", text: "Create a mount or change a setting, and the change appears here." }),
+    empty: emptyState({
+      icon: "clock",
+      title: "No changes yet",
+      text: "Create a mount or change a setting, and the change appears here.",
+    }),
   });
   // The log is not polled, because new entries would move the one that is being read.
   const refresh = async () => entries.update(await api.all("audit", { signal }));
   await refresh();
   entries.element.classList.add("people-audit");
   const description = "The last 1,000 changes, from the console, the API, radioctl and etcdctl.";
-  return [card({ title: "Audit log", description, actions: button("Refresh", refresh, { icon: "refresh" }) }, entries.element)];
+  return [
+    card(
+      { title: "Audit log", description, actions: button("Refresh", refresh, { icon: "refresh" }) },
+      entries.element,
+    ),
+  ];
 }

@@ -15,24 +15,44 @@ const BAD_REQUEST = 400;
 
 /** @param {string} [autocomplete] */
 export function nameField(autocomplete = "off") {
-  return field("User name", input("name", { required: true, maxlength: 64, spellcheck: "false", autocomplete }), { hint: "No spaces or colons." });
+  return field("User name", input("name", { required: true, maxlength: 64, spellcheck: "false", autocomplete }), {
+    hint: "No spaces or colons.",
+  });
 }
 
 /** @param {Api.InviteUserReply} reply */
 function showLink({ invitation, url, advice }) {
   // The nodes do not know the address of a proxy or a tunnel, so the link keeps the console's address unless it gains HTTPS.
-  const link = location.protocol === "http:" && url.startsWith("https:") ? url : `${location.origin}/admin/${new URL(url).hash}`;
-  return showDialog(`Invitation for ${invitation?.name}`,
-    h("p", {}, `Send them this link, at which they choose their password. It works once, until ${formatDateTime(invitation?.expires_ms ?? 0)}.`),
+  const link =
+    location.protocol === "http:" && url.startsWith("https:") ? url : `${location.origin}/admin/${new URL(url).hash}`;
+  return showDialog(
+    `Invitation for ${invitation?.name}`,
+    h(
+      "p",
+      {},
+      `Send them this link, at which they choose their password. It works once, until ${formatDateTime(invitation?.expires_ms ?? 0)}.`,
+    ),
     copyField("Invitation link", link, { multiline: true }),
-    advice && link.startsWith("http:") && notice("warn", "The station has no HTTPS yet, so the link works only for people who reach the console as you do now."));
+    advice &&
+      link.startsWith("http:") &&
+      notice(
+        "warn",
+        "The station has no HTTPS yet, so the link works only for people who reach the console as you do now.",
+      ),
+  );
 }
 
 /** @param {() => Promise<void>} refresh */
 export async function inviteUser(refresh) {
   const invited = await formDialog(
-    { title: "Invite a person", submit: "Create link", onSubmit: ({ name, role, prefix }) => api.post("invitations", { name, role, prefix }) },
-    nameField(), roleFields());
+    {
+      title: "Invite a person",
+      submit: "Create link",
+      onSubmit: ({ name, role, prefix }) => api.post("invitations", { name, role, prefix }),
+    },
+    nameField(),
+    roleFields(),
+  );
   if (invited) await Promise.all([showLink(invited), refresh()]);
 }
 
@@ -58,7 +78,11 @@ export async function createOwnAccount() {
       throw error;
     });
   };
-  const own = await formDialog({ title: "Create your account", submit: "Create account", onSubmit }, nameField("username"), newPasswordFields());
+  const own = await formDialog(
+    { title: "Create your account", submit: "Create account", onSubmit },
+    nameField("username"),
+    newPasswordFields(),
+  );
   if (!own) return;
   setSession(own);
   toast(`You are now logged in as ${own.name}.`);

@@ -14,21 +14,36 @@ import { roleBadges, roleFields } from "./roles.js";
 
 const REFRESH_MS = 10_000;
 const DAY_S = 86_400;
-const LIFETIMES = [["0", "Never"], ["7", "After 7 days"], ["30", "After 30 days"], ["90", "After 90 days"], ["365", "After a year"]];
+const LIFETIMES = [
+  ["0", "Never"],
+  ["7", "After 7 days"],
+  ["30", "After 30 days"],
+  ["90", "After 90 days"],
+  ["365", "After a year"],
+];
 
 /** @param {Refresh} refresh */
 async function createToken(refresh) {
   /** @param {Record<string, string>} values */
-  const onSubmit = ({ days, role, ...values }) => api.post("api-tokens", { ...values, role, valid_s: Number(days) * DAY_S });
-  const created = await formDialog({ title: "Create an API token", submit: "Create token", onSubmit },
-    field("Name", input("name", { required: true, maxlength: 64 }), { hint: "The program that uses the token. The audit log shows this name." }),
+  const onSubmit = ({ days, role, ...values }) =>
+    api.post("api-tokens", { ...values, role, valid_s: Number(days) * DAY_S });
+  const created = await formDialog(
+    { title: "Create an API token", submit: "Create token", onSubmit },
+    field("Name", input("name", { required: true, maxlength: 64 }), {
+      hint: "The program that uses the token. The audit log shows this name.",
+    }),
     roleFields(),
-    field("Expires", select("days", LIFETIMES, "0")));
+    field("Expires", select("days", LIFETIMES, "0")),
+  );
   if (!created) return;
   const example = `curl -H "Authorization: Bearer $TOKEN" ${api.url("status")}`;
   await Promise.all([
-    showDialog("Token created", h("p", {}, "Copy the token now. It is shown only once."),
-      copyField("Token", created.token), copyField("Example request", example, { multiline: true })),
+    showDialog(
+      "Token created",
+      h("p", {}, "Copy the token now. It is shown only once."),
+      copyField("Token", created.token),
+      copyField("Example request", example, { multiline: true }),
+    ),
     refresh(),
   ]);
 }
@@ -40,7 +55,7 @@ async function createToken(refresh) {
 async function revokeToken({ id, name }, refresh) {
   const text = "Programs that use this token will lose access at once. This cannot be undone.";
   const action = () => api.delete(apiPath("api-tokens", id));
-  if (!await confirmDialog({ title: `Revoke ${name || id}?`, text, confirm: "Revoke token", action })) return;
+  if (!(await confirmDialog({ title: `Revoke ${name || id}?`, text, confirm: "Revoke token", action }))) return;
   toast(`Revoked ${name || id}.`);
   await refresh();
 }
@@ -50,22 +65,51 @@ function tokensTable(refresh) {
   /** @type {import("../../lib/table.js").Column<Api.ApiTokenInfo>[]} */
   const columns = [
     {
-      label: "Name", sort: token => token.name,
-      cell: token => [h("strong", { class: "people-text" }, token.name || "Unnamed"), h("div", { class: "mono small muted" }, token.id)],
+      label: "Name",
+      sort: token => token.name,
+      cell: token => [
+        h("strong", { class: "people-text" }, token.name || "Unnamed"),
+        h("div", { class: "mono small muted" }, token.id),
+      ],
     },
-    { label: "Role", sort: token => token.role, cell: token => roleBadges([token.role], token.prefix ? [token.prefix] : []) },
     {
-      label: "Created", sort: token => token.created_ms,
-      cell: token => [formatDate(token.created_ms), h("div", { class: "small muted people-text" }, `by ${token.created_by}`)],
+      label: "Role",
+      sort: token => token.role,
+      cell: token => roleBadges([token.role], token.prefix ? [token.prefix] : []),
     },
-    { label: "Expires", cell: token => token.expires_ms ? formatDateTime(token.expires_ms) : "Never" },
     {
-      label: "Actions", actions: true,
-      cell: token => button("Revoke", () => revokeToken(token, refresh), { small: true, kind: "danger", icon: "trash", ariaLabel: `Revoke ${token.name || token.id}` }),
+      label: "Created",
+      sort: token => token.created_ms,
+      cell: token => [
+        formatDate(token.created_ms),
+        h("div", { class: "small muted people-text" }, `by ${token.created_by}`),
+      ],
+    },
+    { label: "Expires", cell: token => (token.expires_ms ? formatDateTime(token.expires_ms) : "Never") },
+    {
+      label: "Actions",
+      actions: true,
+      cell: token =>
+        button("Revoke", () => revokeToken(token, refresh), {
+          small: true,
+          kind: "danger",
+          icon: "trash",
+          ariaLabel: `Revoke ${token.name || token.id}`,
+        }),
     },
   ];
-  const empty = emptyState({ icon: "key", title: "No API tokens yet", text: "Create a token for each program that reads statistics or manages mounts and DJs." });
-  return table({ label: "API tokens", columns, key: token => token.id, search: token => `${token.name} ${token.id} ${token.role} ${token.prefix}`, empty });
+  const empty = emptyState({
+    icon: "key",
+    title: "No API tokens yet",
+    text: "Create a token for each program that reads statistics or manages mounts and DJs.",
+  });
+  return table({
+    label: "API tokens",
+    columns,
+    key: token => token.id,
+    search: token => `${token.name} ${token.id} ${token.role} ${token.prefix}`,
+    empty,
+  });
 }
 
 /** @param {import("../../lib/page.js").Page} page */
@@ -76,7 +120,11 @@ export async function tokensTab({ signal, every }) {
   }
   await refresh();
   every(REFRESH_MS, refresh);
-  const description = ["Programs use the HTTP API with a token. The ", h("a", { href: api.url("openapi.json") }, "OpenAPI description"), " lists all routes."];
+  const description = [
+    "Programs use the HTTP API with a token. The ",
+    h("a", { href: api.url("openapi.json") }, "OpenAPI description"),
+    " lists all routes.",
+  ];
   const create = button("Create token", () => createToken(refresh), { kind: "primary", icon: "plus" });
   return [card({ title: "API tokens", description, actions: create }, tokens.element)];
 }

@@ -25,17 +25,32 @@ const isMe = name => session().kind === "user" && session().name === name;
  * @param {Api.UserWithPassword} credentials
  */
 function showPassword(title, { user, password }) {
-  return showDialog(title,
+  return showDialog(
+    title,
     h("p", {}, "Copy the password now. It is shown only once."),
-    copyField("Console address", `${location.origin}/admin/`), copyField("User name", user.name), copyField("Password", password));
+    copyField("Console address", `${location.origin}/admin/`),
+    copyField("User name", user.name),
+    copyField("Password", password),
+  );
 }
 
 /** @param {Refresh} refresh */
 async function addUser(refresh) {
   /** @type {Api.UserWithPassword | undefined} */
-  const added = await formDialog({ title: "Add a user", submit: "Add user", onSubmit: ({ name, role, prefix }) => api.post("users", { name, role, prefix }) },
-    h("p", { class: "muted" }, "The password is generated, which suits a program. Invite a person instead, so that they choose their own."),
-    nameField(), roleFields());
+  const added = await formDialog(
+    {
+      title: "Add a user",
+      submit: "Add user",
+      onSubmit: ({ name, role, prefix }) => api.post("users", { name, role, prefix }),
+    },
+    h(
+      "p",
+      { class: "muted" },
+      "The password is generated, which suits a program. Invite a person instead, so that they choose their own.",
+    ),
+    nameField(),
+    roleFields(),
+  );
   if (added) await Promise.all([showPassword("User added", added), refresh()]);
 }
 
@@ -44,10 +59,14 @@ async function addUser(refresh) {
  * @param {Refresh} refresh
  */
 async function resetPassword(name, refresh) {
-  const text = "Their password and any invitation will stop working at once, and their sessions will end. You get a generated password.";
+  const text =
+    "Their password and any invitation will stop working at once, and their sessions will end. You get a generated password.";
   const onSubmit = () => api.post(apiPath("users", name, "password"));
   /** @type {Api.UserWithPassword | undefined} */
-  const reset = await formDialog({ title: `Reset the password of ${name}?`, submit: "Reset password", danger: true, onSubmit }, h("p", {}, text));
+  const reset = await formDialog(
+    { title: `Reset the password of ${name}?`, submit: "Reset password", danger: true, onSubmit },
+    h("p", {}, text),
+  );
   if (reset) await Promise.all([showPassword("Password reset", reset), refresh()]);
 }
 
@@ -59,7 +78,15 @@ async function deleteUser(name, refresh) {
   const text = isMe(name)
     ? "This is your own account, so you will be logged out. To get back in, you will need an invitation from another owner, or a shell on a server."
     : "They will be logged out everywhere. API tokens that they created keep working.";
-  if (!await confirmDialog({ title: `Delete ${name}?`, text, confirm: "Delete user", action: () => api.delete(apiPath("users", name)) })) return;
+  if (
+    !(await confirmDialog({
+      title: `Delete ${name}?`,
+      text,
+      confirm: "Delete user",
+      action: () => api.delete(apiPath("users", name)),
+    }))
+  )
+    return;
   toast(`Deleted ${name}.`);
   await refresh();
 }
@@ -73,13 +100,22 @@ async function setAuth(enabled, refresh) {
     ? "etcdctl, radioctl --server and other programs that use port 2379 will need a user name and password. The admin socket is not affected."
     : "Anyone who can reach port 2379 will have full access to the cluster.";
   const submit = enabled ? "Require a login" : "Allow access without a login";
-  const options = { title: `${submit} on port 2379?`, submit, danger: !enabled, onSubmit: () => api.put("auth", { enabled }) };
+  const options = {
+    title: `${submit} on port 2379?`,
+    submit,
+    danger: !enabled,
+    onSubmit: () => api.put("auth", { enabled }),
+  };
   if (await formDialog(options, h("p", {}, text))) await refresh();
 }
 
 /** @param {User} user */
 function loginText({ password, invitation }) {
-  if (invitation) return [badge("Invited", "info"), h("div", { class: "muted small nowrap" }, `until ${formatDate(invitation.expires_ms)}`)];
+  if (invitation)
+    return [
+      badge("Invited", "info"),
+      h("div", { class: "muted small nowrap" }, `until ${formatDate(invitation.expires_ms)}`),
+    ];
   return password ? "Password" : "Certificate only";
 }
 
@@ -87,25 +123,58 @@ function loginText({ password, invitation }) {
 function usersTable(refresh) {
   /** @type {import("../../lib/table.js").Column<User>[]} */
   const columns = [
-    { label: "Name", wide: true, sort: user => user.name, cell: user => [h("strong", {}, user.name), isMe(user.name) && h("span", { class: "muted" }, " (you)")] },
+    {
+      label: "Name",
+      wide: true,
+      sort: user => user.name,
+      cell: user => [h("strong", {}, user.name), isMe(user.name) && h("span", { class: "muted" }, " (you)")],
+    },
     { label: "Role", sort: user => user.roles.join(), cell: user => roleBadges(user.roles, user.prefixes) },
     { label: "Login", cell: loginText },
     {
-      label: "Actions", actions: true,
-      cell: ({ name, password }) => h("div", { class: "row" },
-        password && (isMe(name) ? button("Change password", changePassword, { small: true, icon: "key" }) : [
-          button("New link", () => inviteAgain(name, refresh), { small: true, icon: "link", ariaLabel: `New link for ${name}` }),
-          button("Reset password", () => resetPassword(name, refresh), { small: true, icon: "key", ariaLabel: `Reset password of ${name}` }),
-        ]),
-        button("Delete", () => deleteUser(name, refresh), { small: true, kind: "danger", icon: "trash", ariaLabel: `Delete ${name}` })),
+      label: "Actions",
+      actions: true,
+      cell: ({ name, password }) =>
+        h(
+          "div",
+          { class: "row" },
+          password &&
+            (isMe(name)
+              ? button("Change password", changePassword, { small: true, icon: "key" })
+              : [
+                  button("New link", () => inviteAgain(name, refresh), {
+                    small: true,
+                    icon: "link",
+                    ariaLabel: `New link for ${name}`,
+                  }),
+                  button("Reset password", () => resetPassword(name, refresh), {
+                    small: true,
+                    icon: "key",
+                    ariaLabel: `Reset password of ${name}`,
+                  }),
+                ]),
+          button("Delete", () => deleteUser(name, refresh), {
+            small: true,
+            kind: "danger",
+            icon: "trash",
+            ariaLabel: `Delete ${name}`,
+          }),
+        ),
     },
   ];
   const empty = emptyState({
-    icon: "users", title: "No users yet",
+    icon: "users",
+    title: "No users yet",
     text: "Your login link worked only once. With an account, you can log in again at any time.",
     action: button("Create your account", createOwnAccount),
   });
-  return table({ label: "Users", columns, key: user => user.name, search: user => [user.name, ...user.roles, ...user.prefixes].join(" "), empty });
+  return table({
+    label: "Users",
+    columns,
+    key: user => user.name,
+    search: user => [user.name, ...user.roles, ...user.prefixes].join(" "),
+    empty,
+  });
 }
 
 /** @param {import("../../lib/page.js").Page} page */
@@ -113,19 +182,46 @@ export async function usersTab({ signal, every }) {
   const users = usersTable(refresh);
   const auth = h("div", { class: "people-auth" });
   async function refresh() {
-    const [rows, invitations, { enabled }] = await Promise.all([api.all("users", { signal }), api.all("invitations", { signal }), api.get("auth", { signal })]);
+    const [rows, invitations, { enabled }] = await Promise.all([
+      api.all("users", { signal }),
+      api.all("invitations", { signal }),
+      api.get("auth", { signal }),
+    ]);
     const invited = new Map(invitations.map(invitation => [invitation.name, invitation]));
     users.update(rows.map(user => ({ ...user, invitation: invited.get(user.name) })));
-    patch(auth,
+    patch(
+      auth,
       enabled ? badge("Login required", "ok") : badge("No login required", "warn"),
-      h("span", {}, enabled ? "The roles above also apply on this port." : "Anyone who can reach this port has full access."),
-      button(enabled ? "Turn off" : "Require a login", () => setAuth(!enabled, refresh), { small: true }));
+      h(
+        "span",
+        {},
+        enabled ? "The roles above also apply on this port." : "Anyone who can reach this port has full access.",
+      ),
+      button(enabled ? "Turn off" : "Require a login", () => setAuth(!enabled, refresh), { small: true }),
+    );
   }
   await refresh();
   every(REFRESH_MS, refresh);
-  const add = [button("Add user", () => addUser(refresh)), button("Invite a person", () => inviteUser(refresh), { kind: "primary", icon: "plus" })];
+  const add = [
+    button("Add user", () => addUser(refresh)),
+    button("Invite a person", () => inviteUser(refresh), { kind: "primary", icon: "plus" }),
+  ];
   return [
-    card({ title: "Users", description: "DJs need no user. They log in with the name and password that they stream with.", actions: add }, users.element),
-    card({ title: "Port 2379", description: "etcdctl and radioctl --server use this port. The console and the HTTP API always require a login." }, auth),
+    card(
+      {
+        title: "Users",
+        description: "DJs need no user. They log in with the name and password that they stream with.",
+        actions: add,
+      },
+      users.element,
+    ),
+    card(
+      {
+        title: "Port 2379",
+        description:
+          "etcdctl and radioctl --server use this port. The console and the HTTP API always require a login.",
+      },
+      auth,
+    ),
   ];
 }

@@ -28,7 +28,11 @@ export function storedRanges({ spans, gaps }, day) {
     const range = { from_ms: Math.max(span.from_ms, day.from_ms), until_ms: Math.min(span.until_ms, day.until_ms) };
     const last = joined.at(-1);
     if (range.from_ms >= range.until_ms) continue;
-    if (last && !gaps.some(gap => gap.from_ms >= last.from_ms && gap.until_ms <= range.until_ms && gap.until_ms > last.until_ms)) last.until_ms = range.until_ms;
+    if (
+      last &&
+      !gaps.some(gap => gap.from_ms >= last.from_ms && gap.until_ms <= range.until_ms && gap.until_ms > last.until_ms)
+    )
+      last.until_ms = range.until_ms;
     else joined.push(range);
   }
   return joined;
@@ -48,7 +52,8 @@ function download(mount, { from_ms, until_ms }) {
  */
 function downloadCard(mount, stored) {
   /** @param {import("../../lib/form.js").Values} values */
-  const onSubmit = ({ from, until }) => download(mount, { from_ms: fromLocalInput(from), until_ms: fromLocalInput(until) });
+  const onSubmit = ({ from, until }) =>
+    download(mount, { from_ms: fromLocalInput(from), until_ms: fromLocalInput(until) });
   const from = input("from", { type: "datetime-local", required: true });
   const until = input("until", { type: "datetime-local", required: true });
   /** Suggests the hour that starts at `ms`, until the user enters times. @param {number} ms */
@@ -57,9 +62,16 @@ function downloadCard(mount, stored) {
     until.value = toLocalInput(Math.min(ms + HOUR_MS, stored.until_ms + MINUTE_MS));
   };
   suggest(stored.from_ms);
-  const element = card({ title: "Download", description: "One file of up to 25 hours and 512 MiB. Gaps are left out." },
-    form({ submit: "Download period", onSubmit, guard: false }, h("div", { class: "toolbar recordings-period" }, field("From", from), field("Until", until))));
-  element.addEventListener("input", () => { suggest = () => undefined; });
+  const element = card(
+    { title: "Download", description: "One file of up to 25 hours and 512 MiB. Gaps are left out." },
+    form(
+      { submit: "Download period", onSubmit, guard: false },
+      h("div", { class: "toolbar recordings-period" }, field("From", from), field("Until", until)),
+    ),
+  );
+  element.addEventListener("input", () => {
+    suggest = () => undefined;
+  });
   return { element, suggest: (/** @type {number} */ ms) => suggest(ms) };
 }
 
@@ -75,9 +87,20 @@ function showTable(mount, player, find) {
   const actions = show => {
     const latest = () => find(show.from_ms) ?? show;
     const label = `${name(show)} at ${formatTime(show.from_ms)}`;
-    return h("div", { class: "row" },
-      button("Play", () => player?.play(show.from_ms, latest().until_ms), { small: true, icon: "play", ariaLabel: `Play ${label}` }),
-      button("Download", () => download(mount, latest()), { small: true, icon: "download", ariaLabel: `Download ${label}` }));
+    return h(
+      "div",
+      { class: "row" },
+      button("Play", () => player?.play(show.from_ms, latest().until_ms), {
+        small: true,
+        icon: "play",
+        ariaLabel: `Play ${label}`,
+      }),
+      button("Download", () => download(mount, latest()), {
+        small: true,
+        icon: "download",
+        ariaLabel: `Download ${label}`,
+      }),
+    );
   };
   /** @type {import("../../lib/table.js").Column<Api.RecordedShow>[]} */
   const columns = [
@@ -103,8 +126,15 @@ export function dayView(mount, day, first, signal) {
   const summary = h("span", { class: "muted small" });
   const warnings = h("div");
   const initial = storedRanges(first, day);
-  const downloads = downloadCard(mount, { from_ms: initial[0].from_ms, until_ms: initial[initial.length - 1].until_ms });
-  const toggle = h("button", { type: "button", class: "button primary", onclick: () => (player.isPlaying ? player.stop() : player.play(timeline.timeMs)) });
+  const downloads = downloadCard(mount, {
+    from_ms: initial[0].from_ms,
+    until_ms: initial[initial.length - 1].until_ms,
+  });
+  const toggle = h("button", {
+    type: "button",
+    class: "button primary",
+    onclick: () => (player.isPlaying ? player.stop() : player.play(timeline.timeMs)),
+  });
   const timeline = new Timeline({
     onMove: ms => setText(clock, formatSecond(ms)),
     onSeek: ms => {
@@ -114,7 +144,9 @@ export function dayView(mount, day, first, signal) {
     },
   });
   const player = new Player(mountPath(mount, "recordings", "audio"), signal, showPosition);
-  const shows = showTable(mount, mayListen ? player : null, fromMs => listing.shows.find(show => show.from_ms === fromMs));
+  const shows = showTable(mount, mayListen ? player : null, fromMs =>
+    listing.shows.find(show => show.from_ms === fromMs),
+  );
   const showCard = card("Shows", shows.element);
 
   /** @param {number} [ms] */
@@ -136,15 +168,35 @@ export function dayView(mount, day, first, signal) {
     showCard.hidden = daysShows.length === 0;
     const gaps = spans.length > 1 ? `, with ${plural(spans.length - 1, "gap")}` : "";
     const storedMs = spans.reduce((total, span) => total + span.until_ms - span.from_ms, 0);
-    setText(summary, `${formatDuration(storedMs)} stored from ${formatTime(period.from_ms)} to ${formatTime(period.until_ms)}${gaps}`);
-    patch(warnings, latest.warnings.length > 0 && notice("warn", latest.warnings.map(text => h("p", {}, errorText(text)))));
+    setText(
+      summary,
+      `${formatDuration(storedMs)} stored from ${formatTime(period.from_ms)} to ${formatTime(period.until_ms)}${gaps}`,
+    );
+    patch(
+      warnings,
+      latest.warnings.length > 0 &&
+        notice(
+          "warn",
+          latest.warnings.map(text => h("p", {}, errorText(text))),
+        ),
+    );
   }
   update(first);
   showPosition(initial[0].from_ms);
 
-  const element = h("div", { class: "stack" }, warnings,
-    card({ title: formatDate(day.from_ms), description: summary }, timeline.element,
-      mayListen ? h("div", { class: "row" }, toggle, clock, player.elements) : notice("info", "Only owners and this mount's operators can play and download its recordings.")),
-    showCard, mayListen && downloads.element);
+  const element = h(
+    "div",
+    { class: "stack" },
+    warnings,
+    card(
+      { title: formatDate(day.from_ms), description: summary },
+      timeline.element,
+      mayListen
+        ? h("div", { class: "row" }, toggle, clock, player.elements)
+        : notice("info", "Only owners and this mount's operators can play and download its recordings."),
+    ),
+    showCard,
+    mayListen && downloads.element,
+  );
   return { element, update };
 }

@@ -111,7 +111,12 @@ export class Player {
       if (isAbort(error)) return;
       this.stop();
       const isUnsupported = error instanceof DOMException && error.name === "NotSupportedError";
-      toast(isUnsupported ? "This browser cannot play the mount's format. Download the recording instead." : errorText(error), "bad");
+      toast(
+        isUnsupported
+          ? "This browser cannot play the mount's format. Download the recording instead."
+          : errorText(error),
+        "bad",
+      );
     }
   }
 

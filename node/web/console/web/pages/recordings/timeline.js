@@ -44,7 +44,10 @@ export class Timeline {
       onMove(this.timeMs);
     });
     slider.addEventListener("change", () => onSeek(this.timeMs));
-    for (const type of ["change", "pointerup", "blur"]) slider.addEventListener(type, () => { this.#isDragged = false; });
+    for (const type of ["change", "pointerup", "blur"])
+      slider.addEventListener(type, () => {
+        this.#isDragged = false;
+      });
     slider.addEventListener("keydown", event => {
       const direction = { ArrowLeft: -1, ArrowDown: -1, ArrowRight: 1, ArrowUp: 1 }[event.key];
       if (!direction) return;
@@ -81,7 +84,14 @@ export class Timeline {
       element.style.width = `${percent(range.until_ms) - percent(range.from_ms)}%`;
       return element;
     };
-    patch(this.#track, spans.map(span => bar("recordings-span", span)), shows.filter(show => show.dj).map(show => bar("recordings-show", show, show.dj)));
-    patch(this.#axis, ticks(period).map(ms => bar("", { from_ms: ms, until_ms: ms }, formatTime(ms))));
+    patch(
+      this.#track,
+      spans.map(span => bar("recordings-span", span)),
+      shows.filter(show => show.dj).map(show => bar("recordings-show", show, show.dj)),
+    );
+    patch(
+      this.#axis,
+      ticks(period).map(ms => bar("", { from_ms: ms, until_ms: ms }, formatTime(ms))),
+    );
   }
 }

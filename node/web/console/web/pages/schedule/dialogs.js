@@ -31,8 +31,14 @@ async function changeSlots(mount, name, change) {
 function djFields(djs, selected) {
   const choice = select("dj", [...djs.map(dj => dj.name), ["", "New DJ…"]], selected);
   const name = input("name", { required: true });
-  const nameField = field("Name of the new DJ", name, { hint: "They log in with this name, in their encoder and here." });
-  const firstSlot = h("p", { class: "hint" }, "This DJ can send at any time so far. With a slot, they can send only in their slots.");
+  const nameField = field("Name of the new DJ", name, {
+    hint: "They log in with this name, in their encoder and here.",
+  });
+  const firstSlot = h(
+    "p",
+    { class: "hint" },
+    "This DJ can send at any time so far. With a slot, they can send only in their slots.",
+  );
   const showFields = () => {
     nameField.hidden = name.disabled = choice.value !== "";
     firstSlot.hidden = !djs.some(dj => dj.name === choice.value && dj.slots.length + dj.shows.length === 0);
@@ -55,11 +61,18 @@ export async function addSlot(mount, djs, { day, hour, dj }) {
     if (values.dj) return changeSlots(mount, values.dj, stored => [...stored, ...slots]);
     // Read the mount first, so that nothing can fail between creating the password and showing it.
     const mountInfo = await api.get(mountPath(mount));
-    return { mountInfo, ...await api.post(mountPath(mount, "djs"), { name: values.name.trim(), priority: DJ_PRIORITY, slots }) };
+    return {
+      mountInfo,
+      ...(await api.post(mountPath(mount, "djs"), { name: values.name.trim(), priority: DJ_PRIORITY, slots })),
+    };
   }
-  const result = await formDialog({ title: "Add slot", submit: "Add slot", onSubmit },
+  const result = await formDialog(
+    { title: "Add slot", submit: "Add slot", onSubmit },
     h("p", { class: "muted" }, "A slot lets a DJ go on air. Unlike a show, it has no public name and no episodes."),
-    djFields(djs, dj), times.element, zoneHint());
+    djFields(djs, dj),
+    times.element,
+    zoneHint(),
+  );
   if (typeof result === "object") {
     await showDjPassword(result.mountInfo, result);
   } else if (result) {
@@ -82,17 +95,28 @@ export async function editSlot(dj, text) {
         throw new Error("Someone else has changed this DJ's slots. Close this dialog, and check the schedule.");
       }
       const others = stored.filter(other => other !== text);
-      return remove ? others : [...others, formatSlot({ day: Number(day), start, end, endDay: endDay ? Number(endDay) : null })];
+      return remove
+        ? others
+        : [...others, formatSlot({ day: Number(day), start, end, endDay: endDay ? Number(endDay) : null })];
     });
     return remove ? "Slot removed." : "Slot saved.";
   }
-  const hint = isLast && dj.shows.length === 0 && `This is the only slot of ${dj.name}. Without it, they can send at any time. To prevent that, delete the DJ.`;
-  const times = h("fieldset", { class: "form" },
+  const hint =
+    isLast &&
+    dj.shows.length === 0 &&
+    `This is the only slot of ${dj.name}. Without it, they can send at any time. To prevent that, delete the DJ.`;
+  const times = h(
+    "fieldset",
+    { class: "form" },
     field("Day", select("day", DAY_CHOICES, String(slot.day))),
     slot.endDay !== null && field("Last day", select("endDay", DAY_CHOICES, String(slot.endDay))),
-    timeFields(slot).element, zoneHint());
+    timeFields(slot).element,
+    zoneHint(),
+  );
   const remove = checkbox("remove", "Remove this slot", { hint });
-  remove.addEventListener("change", () => { times.disabled = remove.matches(":has(:checked)"); });
+  remove.addEventListener("change", () => {
+    times.disabled = remove.matches(":has(:checked)");
+  });
   const message = await formDialog({ title: `Slot of ${dj.name}`, submit: "Save", onSubmit }, times, remove);
   if (message) toast(message);
   return Boolean(message);

@@ -36,13 +36,28 @@ function withProperties(element, values) {
  */
 function blockItem({ entry, day, start, end, lane, lanes }, open) {
   const times = `${clockOf(start)}–${clockOf(end)}`;
-  const content = [h("strong", {}, entry.name), " ", h("span", {}, times), entry.note && [" ", h("em", {}, entry.note)]];
+  const content = [
+    h("strong", {}, entry.name),
+    " ",
+    h("span", {}, times),
+    entry.note && [" ", h("em", {}, entry.note)],
+  ];
   const label = [`${entry.name} ${times}`, entry.note, DAYS[day]].filter(Boolean).join(", ");
   const attributes = { class: `schedule-slot ${entry.kind}`, title: label, "data-key": entry.key };
-  const item = h("li", {}, entry.open
-    ? h("button", { ...attributes, type: "button", "aria-label": label, onclick: () => open(entry.key) }, content)
-    : h("div", attributes, content));
-  return withProperties(item, { start: start / DAY_MINUTES, length: (end - start) / DAY_MINUTES, lane, lanes, hue: (165 + entry.colour * HUE_STEP) % 360 });
+  const item = h(
+    "li",
+    {},
+    entry.open
+      ? h("button", { ...attributes, type: "button", "aria-label": label, onclick: () => open(entry.key) }, content)
+      : h("div", attributes, content),
+  );
+  return withProperties(item, {
+    start: start / DAY_MINUTES,
+    length: (end - start) / DAY_MINUTES,
+    lane,
+    lanes,
+    hue: (165 + entry.colour * HUE_STEP) % 360,
+  });
 }
 
 /**
@@ -56,12 +71,21 @@ export function weekGrid(add) {
   const days = DAYS.map((name, day) => {
     const [heading, list] = [h("h3"), h("ul", { "aria-label": name })];
     list.addEventListener("click", event => {
-      if (event.target === list) add?.(addDays(shown.monday, day), Math.min(23, Math.floor(24 * event.offsetY / list.clientHeight)));
+      if (event.target === list)
+        add?.(addDays(shown.monday, day), Math.min(23, Math.floor((24 * event.offsetY) / list.clientHeight)));
     });
     return { heading, list, column: h("div", { class: "schedule-day" }, heading, list) };
   });
-  const element = h("div", { class: add ? "schedule-week editable" : "schedule-week" },
-    h("div", { class: "schedule-hours", "aria-hidden": true }, HOUR_LABELS.map(label => h("span", {}, label))), days.map(day => day.column));
+  const element = h(
+    "div",
+    { class: add ? "schedule-week editable" : "schedule-week" },
+    h(
+      "div",
+      { class: "schedule-hours", "aria-hidden": true },
+      HOUR_LABELS.map(label => h("span", {}, label)),
+    ),
+    days.map(day => day.column),
+  );
 
   /** @type {(monday: string, entries: Entry[]) => void} */
   function update(monday, entries) {
@@ -73,7 +97,10 @@ export function weekGrid(add) {
       const date = addDays(monday, day);
       setText(heading, `${DAYS[day].slice(0, 3)} ${formatDay(fromLocalInput(date))}`);
       column.classList.toggle("today", toLocalInput(Date.now()).startsWith(date));
-      patch(list, inLanes(blocks.filter(block => block.day === day)).map(block => blockItem(block, open)));
+      patch(
+        list,
+        inLanes(blocks.filter(block => block.day === day)).map(block => blockItem(block, open)),
+      );
     });
   }
   return { element, update };

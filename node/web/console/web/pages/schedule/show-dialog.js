@@ -19,7 +19,12 @@ import { showTimeFields } from "./time-fields.js";
 /** @typedef {import("./shows.js").Settings} Settings */
 /** @typedef {import("../../lib/form.js").Values} Values */
 
-const KINDS = [["live", "DJs, live or with an uploaded file"], ["playlist", "A playlist"], ["relay_urls", "Another station (relay)"], ["repeat_of", "A repeat of another show"]];
+const KINDS = [
+  ["live", "DJs, live or with an uploaded file"],
+  ["playlist", "A playlist"],
+  ["relay_urls", "Another station (relay)"],
+  ["repeat_of", "A repeat of another show"],
+];
 const COVER_HINT = "Podcast directories need a square JPEG or PNG of 1,400 to 3,000 pixels.";
 
 /**
@@ -29,13 +34,25 @@ const COVER_HINT = "Podcast directories need a square JPEG or PNG of 1,400 to 3,
  */
 function djFields(mount, djs, chosen) {
   const hint = "They may go on air during the show. A DJ who has a show can send only in their shows and slots.";
-  const list = checkboxList("DJs", djs.map(({ name }) => [name, name]), { hint, none: "This mount has no DJs yet." });
+  const list = checkboxList(
+    "DJs",
+    djs.map(({ name }) => [name, name]),
+    { hint, none: "This mount has no DJs yet." },
+  );
   list.write(chosen);
   const add = async () => {
     // Read the mount first, so that nothing can fail between creating the password and showing it.
     const info = await api.get(mountPath(mount));
-    const reply = await formDialog({ title: "Add a DJ", submit: "Add DJ", onSubmit: ({ name }) => api.post(mountPath(mount, "djs"), { name: name.trim(), priority: DJ_PRIORITY }) },
-      field("Login name", input("name", { required: true }), { hint: "They log in with this name, in their encoder and here. Listeners do not see it." }));
+    const reply = await formDialog(
+      {
+        title: "Add a DJ",
+        submit: "Add DJ",
+        onSubmit: ({ name }) => api.post(mountPath(mount, "djs"), { name: name.trim(), priority: DJ_PRIORITY }),
+      },
+      field("Login name", input("name", { required: true }), {
+        hint: "They log in with this name, in their encoder and here. Listeners do not see it.",
+      }),
+    );
     if (!reply) return;
     list.write([...list.read(), reply.dj.name]);
     await showDjPassword(info, reply);
@@ -50,27 +67,69 @@ function djFields(mount, djs, chosen) {
  * @param {string[]} originals The shows that this one may repeat.
  */
 function contentFields(settings, playlists, originals) {
-  const kind = select("kind", KINDS, KINDS.find(([name]) => !isUnset(settings[/** @type {keyof Settings} */ (name)]))?.[0]);
+  const kind = select(
+    "kind",
+    KINDS,
+    KINDS.find(([name]) => !isUnset(settings[/** @type {keyof Settings} */ (name)]))?.[0],
+  );
   /** @type {(name: "playlist" | "repeat_of", names: string[]) => HTMLSelectElement} */
-  const choice = (name, names) => Object.assign(select(name, [...new Set([...names, settings[name] ?? ""])].filter(Boolean), settings[name]), { required: true });
+  const choice = (name, names) =>
+    Object.assign(select(name, [...new Set([...names, settings[name] ?? ""])].filter(Boolean), settings[name]), {
+      required: true,
+    });
   const groups = {
-    playlist: h("fieldset", {}, field("Playlist", choice("playlist", playlists), { hint: playlists.length === 0 && "Create a playlist on the Music page first." })),
-    relay_urls: h("fieldset", { class: "form" },
-      field("URLs to relay", textarea("relay_urls", { value: settings.relay_urls?.join("\n"), rows: 2, required: true, spellcheck: "false", placeholder: "https://example.org/stream.mp3" }),
-        { hint: "One per line, in order of preference." }),
-      isOwner() && checkbox("relay_allow_private", "Allow private addresses", { checked: Boolean(settings.relay_allow_private), hint: "Needed for a server in the nodes' own network." })),
-    repeat_of: h("fieldset", {}, field("Show to repeat", choice("repeat_of", originals), { hint: originals.length > 0 ? "Its latest episode plays." : "Create that show first." })),
+    playlist: h(
+      "fieldset",
+      {},
+      field("Playlist", choice("playlist", playlists), {
+        hint: playlists.length === 0 && "Create a playlist on the Music page first.",
+      }),
+    ),
+    relay_urls: h(
+      "fieldset",
+      { class: "form" },
+      field(
+        "URLs to relay",
+        textarea("relay_urls", {
+          value: settings.relay_urls?.join("\n"),
+          rows: 2,
+          required: true,
+          spellcheck: "false",
+          placeholder: "https://example.org/stream.mp3",
+        }),
+        { hint: "One per line, in order of preference." },
+      ),
+      isOwner() &&
+        checkbox("relay_allow_private", "Allow private addresses", {
+          checked: Boolean(settings.relay_allow_private),
+          hint: "Needed for a server in the nodes' own network.",
+        }),
+    ),
+    repeat_of: h(
+      "fieldset",
+      {},
+      field("Show to repeat", choice("repeat_of", originals), {
+        hint: originals.length > 0 ? "Its latest episode plays." : "Create that show first.",
+      }),
+    ),
   };
   const update = () => Object.entries(groups).forEach(([name, group]) => showFields(group, name === kind.value));
   kind.addEventListener("change", update);
   update();
   return {
-    elements: [field("What plays", kind, { hint: "If that has no audio, the mount's playlists or fallback play." }), ...Object.values(groups)],
+    elements: [
+      field("What plays", kind, { hint: "If that has no audio, the mount's playlists or fallback play." }),
+      ...Object.values(groups),
+    ],
     /** @type {(values: Values) => Settings} */
     read: values => ({
       playlist: values.playlist ?? null,
       repeat_of: values.repeat_of ?? null,
-      relay_urls: values.relay_urls?.split("\n").map(url => url.trim()).filter(Boolean) ?? [],
+      relay_urls:
+        values.relay_urls
+          ?.split("\n")
+          .map(url => url.trim())
+          .filter(Boolean) ?? [],
       ...("relay_urls" in values && isOwner() && { relay_allow_private: "relay_allow_private" in values }),
     }),
   };
@@ -85,29 +144,68 @@ export async function editShow({ mount, shows, djs }, show, preset) {
   const [files, playlists] = await Promise.all([api.all("files"), api.all("playlists")]);
   /** @type {Settings} */
   const settings = show?.settings ?? {};
-  const originals = shows.filter(other => other.id !== show?.id && !other.settings.repeat_of).map(other => other.settings.name);
-  const content = contentFields(settings, playlists.filter(playlist => isUsable(playlist, mount)).map(playlist => playlist.name), originals);
+  const originals = shows
+    .filter(other => other.id !== show?.id && !other.settings.repeat_of)
+    .map(other => other.settings.name);
+  const content = contentFields(
+    settings,
+    playlists.filter(playlist => isUsable(playlist, mount)).map(playlist => playlist.name),
+    originals,
+  );
   const [times, people] = [showTimeFields(settings, preset), djFields(mount, djs, settings.djs ?? [])];
   const [cover, publishing] = [coverField(files, COVER_HINT), publishingFields(settings)];
   cover.write(settings.cover);
   /** @type {(values: Values) => Settings} */
   const read = values => ({
-    name: values.name, description: values.description.trim() || null, cover: cover.read(), djs: people.read(), finish_track: "finish_track" in values,
-    ...times.read(), ...content.read(values), ...publishing.read(values),
+    name: values.name,
+    description: values.description.trim() || null,
+    cover: cover.read(),
+    djs: people.read(),
+    finish_track: "finish_track" in values,
+    ...times.read(),
+    ...content.read(values),
+    ...publishing.read(values),
   });
   const name = input("name", { required: true, value: settings.name, autocapitalize: "words" });
   /** @param {Values} values */
-  const onSubmit = values => (show
-    ? saveShow(show, before, read(values))
-    : api.post(mountPath(mount, "shows"), Object.fromEntries(Object.entries(read(values)).filter(([, value]) => !isUnset(value)))));
-  const dialog = formDialog({ title: show ? `Edit ${settings.name}` : "New show", submit: show ? "Save" : "Create show", onSubmit },
-    field("Name", name, { hint: "Listeners see it in the schedule and the player." }), times.elements, content.elements, people.element,
-    h("div", {},
-      fold({ title: "Description and cover" },
-        field("Description (optional)", textarea("description", { value: settings.description, rows: 4, autocapitalize: "sentences" })), cover.element),
-      fold({ title: "Dates and start" }, times.dates,
-        checkbox("finish_track", "Let the last song finish", { checked: Boolean(settings.finish_track), hint: "Otherwise the mount's playlists fade out, and the show starts on time." })),
-      fold({ title: "Listen again and podcast", summary: settings.listen_again || settings.podcast ? "On" : "Off" }, publishing.elements)));
+  const onSubmit = values =>
+    show
+      ? saveShow(show, before, read(values))
+      : api.post(
+          mountPath(mount, "shows"),
+          Object.fromEntries(Object.entries(read(values)).filter(([, value]) => !isUnset(value))),
+        );
+  const dialog = formDialog(
+    { title: show ? `Edit ${settings.name}` : "New show", submit: show ? "Save" : "Create show", onSubmit },
+    field("Name", name, { hint: "Listeners see it in the schedule and the player." }),
+    times.elements,
+    content.elements,
+    people.element,
+    h(
+      "div",
+      {},
+      fold(
+        { title: "Description and cover" },
+        field(
+          "Description (optional)",
+          textarea("description", { value: settings.description, rows: 4, autocapitalize: "sentences" }),
+        ),
+        cover.element,
+      ),
+      fold(
+        { title: "Dates and start" },
+        times.dates,
+        checkbox("finish_track", "Let the last song finish", {
+          checked: Boolean(settings.finish_track),
+          hint: "Otherwise the mount's playlists fade out, and the show starts on time.",
+        }),
+      ),
+      fold(
+        { title: "Listen again and podcast", summary: settings.listen_again || settings.podcast ? "On" : "Off" },
+        publishing.elements,
+      ),
+    ),
+  );
   const before = read(formValues(/** @type {HTMLFormElement} */ (name.form)));
   const reply = await dialog;
   if (reply) toast(`${show ? "Saved" : "Created"} ${reply.show?.settings?.name}.`);
@@ -118,11 +216,24 @@ export async function editShow({ mount, shows, djs }, show, preset) {
 export async function deleteShow({ mount, id, settings: { name } }) {
   const query = { mount, show: id, limit: 1 };
   const [episodes, uploads] = await Promise.all([api.get("episodes", { query }), api.get("uploads", { query })]);
-  const lost = [episodes.total > 0 && plural(episodes.total, "episode"), uploads.total > 0 && plural(uploads.total, "uploaded file")].filter(Boolean).join(" and ");
+  const lost = [
+    episodes.total > 0 && plural(episodes.total, "episode"),
+    uploads.total > 0 && plural(uploads.total, "uploaded file"),
+  ]
+    .filter(Boolean)
+    .join(" and ");
   const onSubmit = () => api.delete(mountPath(mount, "shows", id), { query: { delete_episodes: Boolean(lost) } });
-  const reply = await formDialog({ title: `Delete ${name}?`, submit: "Delete show", danger: true, onSubmit },
+  const reply = await formDialog(
+    { title: `Delete ${name}?`, submit: "Delete show", danger: true, onSubmit },
     h("p", {}, "It leaves the schedule. This cannot be undone."),
-    lost && h("p", {}, h("strong", {}, `This also deletes ${lost}. `), "To keep the audio, give the show a last date instead."));
+    lost &&
+      h(
+        "p",
+        {},
+        h("strong", {}, `This also deletes ${lost}. `),
+        "To keep the audio, give the show a last date instead.",
+      ),
+  );
   if (reply) toast(`Deleted ${name}.`);
   return reply?.warnings;
 }

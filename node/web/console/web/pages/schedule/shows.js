@@ -9,9 +9,23 @@ import { groupSlots, groupText } from "./slots.js";
 /** @typedef {Partial<Api.ShowSettings>} Settings In a form, null and an empty list mean "not set". */
 
 const DAY_MS = 86_400_000;
-const CLEARABLE = ["description", "cover", "until", "djs", "playlist", "relay_urls", "repeat_of", "expire_s", "author", "language", "category"];
+const CLEARABLE = [
+  "description",
+  "cover",
+  "until",
+  "djs",
+  "playlist",
+  "relay_urls",
+  "repeat_of",
+  "expire_s",
+  "author",
+  "language",
+  "category",
+];
 export const RUNS = [
-  ["weekly", "Every week"], ["every-second-week", "Every second week"], ["once", "Once"],
+  ["weekly", "Every week"],
+  ["every-second-week", "Every second week"],
+  ["once", "Once"],
   ...["first", "second", "third", "fourth", "fifth", "last"].map(nth => [nth, `Monthly, on the ${nth} such weekday`]),
 ];
 
@@ -19,7 +33,8 @@ export const RUNS = [
  * @param {string} mount
  * @param {AbortSignal} signal
  */
-export const loadShows = (mount, signal) => /** @type {Promise<Show[]>} */ (api.all(mountPath(mount, "shows"), { signal }));
+export const loadShows = (mount, signal) =>
+  /** @type {Promise<Show[]>} */ (api.all(mountPath(mount, "shows"), { signal }));
 
 /** @param {unknown} value */
 export const isUnset = value => value === null || value === undefined || (Array.isArray(value) && value.length === 0);
@@ -31,21 +46,31 @@ export const isUnset = value => value === null || value === undefined || (Array.
  * @param {Settings} after
  */
 export async function saveShow(show, before, after) {
-  const changed = Object.entries(after).filter(([name, value]) => JSON.stringify(value) !== JSON.stringify(before[/** @type {keyof Settings} */ (name)]));
+  const changed = Object.entries(after).filter(
+    ([name, value]) => JSON.stringify(value) !== JSON.stringify(before[/** @type {keyof Settings} */ (name)]),
+  );
   const settings = Object.fromEntries(changed.filter(([, value]) => !isUnset(value)));
   const clear = changed.filter(([name, value]) => isUnset(value) && CLEARABLE.includes(name)).map(([name]) => name);
   try {
     return await api.patch(mountPath(show.mount, "shows", show.id), { settings, clear }, { etag: show.etag });
   } catch (error) {
     if (!(error instanceof ApiError && error.status === 412)) throw error;
-    throw new Error("Somebody else changed this show meanwhile, so nothing was saved. Cancel, and edit the show again.", { cause: error });
+    throw new Error(
+      "Somebody else changed this show meanwhile, so nothing was saved. Cancel, and edit the show again.",
+      { cause: error },
+    );
   }
 }
 
 /** @param {Show} show */
 export function contentText({ settings: { djs, playlist, relay_urls, repeat_of } }) {
-  const content = [playlist && `playlist ${playlist}`, relay_urls.length > 0 && `relay of ${relay_urls[0]}`, repeat_of && `repeat of ${repeat_of}`].find(Boolean);
-  const text = [djs.length > 0 && `live with ${djs.join(", ")}`, content].filter(Boolean).join(", or else ") || "uploaded files";
+  const content = [
+    playlist && `playlist ${playlist}`,
+    relay_urls.length > 0 && `relay of ${relay_urls[0]}`,
+    repeat_of && `repeat of ${repeat_of}`,
+  ].find(Boolean);
+  const text =
+    [djs.length > 0 && `live with ${djs.join(", ")}`, content].filter(Boolean).join(", or else ") || "uploaded files";
   return text[0].toUpperCase() + text.slice(1);
 }
 
@@ -55,7 +80,11 @@ export function contentText({ settings: { djs, playlist, relay_urls, repeat_of }
  */
 export function timesText({ settings: { slots, runs, from, until } }) {
   const date = (/** @type {string} */ text) => formatDate(fromLocalInput(text));
-  const weeks = [RUNS.find(([value]) => value === runs)?.[1] ?? runs, runs !== "once" && fromLocalInput(from) > Date.now() && `from ${date(from)}`, until && `until ${date(until)}`];
+  const weeks = [
+    RUNS.find(([value]) => value === runs)?.[1] ?? runs,
+    runs !== "once" && fromLocalInput(from) > Date.now() && `from ${date(from)}`,
+    until && `until ${date(until)}`,
+  ];
   return { times: groupSlots(slots).map(groupText), weeks: weeks.filter(Boolean).join(", ") };
 }
 
@@ -66,7 +95,9 @@ export function periodText({ start_ms, end_ms }) {
 
 /** @param {Api.BroadcastInfo} broadcast */
 export function overlapText({ loses_to }) {
-  return loses_to.length > 0 ? `${loses_to.join(" and ")} ${loses_to.length > 1 ? "take" : "takes"} some or all of this time.` : "";
+  return loses_to.length > 0
+    ? `${loses_to.join(" and ")} ${loses_to.length > 1 ? "take" : "takes"} some or all of this time.`
+    : "";
 }
 
 /** @param {Api.BroadcastInfo} broadcast */

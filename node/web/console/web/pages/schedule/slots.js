@@ -49,7 +49,7 @@ export function groupSlots(slots) {
   for (const { day, start, end, endDay } of slots.map(parseSlot)) {
     const laterDays = endDay === null ? null : (endDay - day + 7) % 7;
     const key = `${start} ${end} ${laterDays}`;
-    groups.set(key, { days: [...groups.get(key)?.days ?? [], day], start, end, laterDays });
+    groups.set(key, { days: [...(groups.get(key)?.days ?? []), day], start, end, laterDays });
   }
   return [...groups.values()];
 }

@@ -16,7 +16,12 @@ const detail = text => text && h("div", { class: "muted small" }, text);
 /** @param {Show} show */
 function nextCell({ next }) {
   if (!next) return h("span", { class: "muted" }, "None");
-  return [next.start_ms <= Date.now() ? badge("Now", "ok") : [h("div", { class: "nowrap" }, formatDate(next.start_ms)), formatTime(next.start_ms)], detail(next.loses_to.length > 0 && `Overlaps with ${next.loses_to.join(", ")}`)];
+  return [
+    next.start_ms <= Date.now()
+      ? badge("Now", "ok")
+      : [h("div", { class: "nowrap" }, formatDate(next.start_ms)), formatTime(next.start_ms)],
+    detail(next.loses_to.length > 0 && `Overlaps with ${next.loses_to.join(", ")}`),
+  ];
 }
 
 /**
@@ -28,22 +33,49 @@ export function showTable(actions, openChange) {
   const timesCell = show => {
     const { times, weeks } = timesText(show);
     const changes = show.changes.map(({ state, regular_start }) =>
-      button(`${formatDay(fromLocalInput(regular_start))} is ${state}`, () => openChange(show.id, regular_start), { small: true }));
-    return [h("div", { class: "schedule-list" }, times.map(text => h("span", {}, text))), detail(weeks), changes.length > 0 && h("div", { class: "row" }, changes)];
+      button(`${formatDay(fromLocalInput(regular_start))} is ${state}`, () => openChange(show.id, regular_start), {
+        small: true,
+      }),
+    );
+    return [
+      h(
+        "div",
+        { class: "schedule-list" },
+        times.map(text => h("span", {}, text)),
+      ),
+      detail(weeks),
+      changes.length > 0 && h("div", { class: "row" }, changes),
+    ];
   };
   /** @param {Show} show */
-  const actionsCell = ({ id, mount, settings: { name } }) => h("div", { class: "row" },
-    linkButton("Episodes", `#/episodes?${new URLSearchParams({ mount, show: id })}`, { small: true, ariaLabel: `Episodes of ${name}` }),
-    actions && [
-      button("Edit", () => actions.edit(id), { small: true, ariaLabel: `Edit ${name}` }),
-      button("Delete", () => actions.remove(id), { small: true, kind: "danger", ariaLabel: `Delete ${name}` }),
-    ]);
+  const actionsCell = ({ id, mount, settings: { name } }) =>
+    h(
+      "div",
+      { class: "row" },
+      linkButton("Episodes", `#/episodes?${new URLSearchParams({ mount, show: id })}`, {
+        small: true,
+        ariaLabel: `Episodes of ${name}`,
+      }),
+      actions && [
+        button("Edit", () => actions.edit(id), { small: true, ariaLabel: `Edit ${name}` }),
+        button("Delete", () => actions.remove(id), { small: true, kind: "danger", ariaLabel: `Delete ${name}` }),
+      ],
+    );
   return table({
-    label: "Shows", key: (/** @type {Show} */ show) => show.id, search: show => `${show.settings.name} ${contentText(show)}`,
+    label: "Shows",
+    key: (/** @type {Show} */ show) => show.id,
+    search: show => `${show.settings.name} ${contentText(show)}`,
     columns: [
       {
-        label: "Show", wide: true, sort: show => show.settings.name,
-        cell: show => [h("strong", {}, show.settings.name), " ", (show.settings.listen_again || show.settings.podcast) && badge(publishingText(show.settings), "info"), detail(contentText(show))],
+        label: "Show",
+        wide: true,
+        sort: show => show.settings.name,
+        cell: show => [
+          h("strong", {}, show.settings.name),
+          " ",
+          (show.settings.listen_again || show.settings.podcast) && badge(publishingText(show.settings), "info"),
+          detail(contentText(show)),
+        ],
       },
       { label: "Times", cell: timesCell },
       { label: "Next", sort: show => show.next?.start_ms ?? Number.MAX_SAFE_INTEGER, cell: nextCell },
@@ -55,13 +87,24 @@ export function showTable(actions, openChange) {
 /** @param {Api.Dj} dj */
 function dates({ from_ms: fromMs, until_ms: untilMs }) {
   if (untilMs !== null && untilMs <= Date.now()) return badge(`Ended ${formatDateTime(untilMs)}`, "warn");
-  return [fromMs !== null && `from ${formatDateTime(fromMs)}`, untilMs !== null && `until ${formatDateTime(untilMs)}`].filter(Boolean).join(" ") || "No end date";
+  return (
+    [fromMs !== null && `from ${formatDateTime(fromMs)}`, untilMs !== null && `until ${formatDateTime(untilMs)}`]
+      .filter(Boolean)
+      .join(" ") || "No end date"
+  );
 }
 
 /** @param {Api.Dj} dj */
 function slotList({ slots, shows }) {
   if (slots.length + shows.length === 0) return h("span", { class: "muted" }, "At any time");
-  return [shows.length > 0 && h("div", {}, `During ${shows.join(", ")}`), h("div", { class: "schedule-list" }, slots.map(slot => h("span", {}, slot)))];
+  return [
+    shows.length > 0 && h("div", {}, `During ${shows.join(", ")}`),
+    h(
+      "div",
+      { class: "schedule-list" },
+      slots.map(slot => h("span", {}, slot)),
+    ),
+  ];
 }
 
 /** @param {((dj: string) => unknown) | null} add */
@@ -73,6 +116,12 @@ export function djTable(add) {
     { label: "Dates", cell: dates },
     { label: "Priority", numeric: true, cell: dj => dj.priority },
   ];
-  if (add) columns.push({ label: "", actions: true, cell: ({ name }) => button("Add", () => add(name), { small: true, icon: "plus", ariaLabel: `Add a slot for ${name}` }) });
+  if (add)
+    columns.push({
+      label: "",
+      actions: true,
+      cell: ({ name }) =>
+        button("Add", () => add(name), { small: true, icon: "plus", ariaLabel: `Add a slot for ${name}` }),
+    });
   return table({ label: "DJs", columns, key: dj => dj.name, search: dj => dj.name });
 }

@@ -19,12 +19,20 @@ const ONCE_IN_A_WEEK = ["once-in-a-week", "Once, in the week from its first date
  * @param {number} hour
  * @returns {SlotGroup}
  */
-export const newGroup = (day, hour) => ({ days: [day], start: clockOf(hour * 60), end: clockOf((hour + NEW_SLOT_HOURS) % 24 * 60), laterDays: null });
+export const newGroup = (day, hour) => ({
+  days: [day],
+  start: clockOf(hour * 60),
+  end: clockOf(((hour + NEW_SLOT_HOURS) % 24) * 60),
+  laterDays: null,
+});
 export const zoneHint = () => h("p", { class: "hint" }, `Times are in ${timeZone()}. The end may be after midnight.`);
 
 /** @param {{start: string, end: string}} times */
 export function timeFields({ start, end }) {
-  const controls = [input("start", { type: "time", value: start, required: true }), input("end", { type: "time", value: end.replace("24:00", "00:00"), required: true })];
+  const controls = [
+    input("start", { type: "time", value: start, required: true }),
+    input("end", { type: "time", value: end.replace("24:00", "00:00"), required: true }),
+  ];
   return {
     element: h("div", { class: "schedule-pair" }, field("Start", controls[0]), field("End", controls[1])),
     read: () => ({ start: controls[0].value, end: controls[1].value }),
@@ -49,14 +57,32 @@ export function datedFields(date, times) {
  * @param {SlotGroup} group
  */
 export function groupFields(group) {
-  const [days, clock] = [checkboxList("Days", DAYS.map((name, day) => [String(day), name])), timeFields(group)];
+  const [days, clock] = [
+    checkboxList(
+      "Days",
+      DAYS.map((name, day) => [String(day), name]),
+    ),
+    timeFields(group),
+  ];
   days.write(group.days.map(String));
   days.element.classList.add("schedule-days");
-  days.element.addEventListener("change", () => days.element.querySelector("input")?.setCustomValidity(days.read().length > 0 ? "" : "Choose at least one day."));
-  const later = group.laterDays === null ? null : input("later_days", { type: "number", min: 0, max: 6, required: true, value: group.laterDays });
+  days.element.addEventListener("change", () =>
+    days.element.querySelector("input")?.setCustomValidity(days.read().length > 0 ? "" : "Choose at least one day."),
+  );
+  const later =
+    group.laterDays === null
+      ? null
+      : input("later_days", { type: "number", min: 0, max: 6, required: true, value: group.laterDays });
   return {
-    element: h("div", { class: "form" }, days.element, clock.element, later && field("Days between the start and the end", later)),
-    read: () => slotsOf({ days: days.read().map(Number).sort(), ...clock.read(), laterDays: later && Number(later.value) }),
+    element: h(
+      "div",
+      { class: "form" },
+      days.element,
+      clock.element,
+      later && field("Days between the start and the end", later),
+    ),
+    read: () =>
+      slotsOf({ days: days.read().map(Number).sort(), ...clock.read(), laterDays: later && Number(later.value) }),
   };
 }
 
@@ -76,13 +102,21 @@ function weeklyFields(stored) {
       fields.element.remove();
       more.focus();
     };
-    fields.element.append(h("div", { class: "schedule-remove" }, button("Remove these times", remove, { small: true, kind: "danger" })));
+    fields.element.append(
+      h("div", { class: "schedule-remove" }, button("Remove these times", remove, { small: true, kind: "danger" })),
+    );
     groups.add(fields);
     return list.appendChild(fields.element);
   };
-  const more = button("Add other times", () => add(newGroup(5, 12)).querySelector("input")?.focus(), { small: true, icon: "plus" });
+  const more = button("Add other times", () => add(newGroup(5, 12)).querySelector("input")?.focus(), {
+    small: true,
+    icon: "plus",
+  });
   stored.forEach(add);
-  return { element: h("fieldset", { class: "form" }, list, h("div", {}, more)), read: () => [...groups].flatMap(group => group.read()) };
+  return {
+    element: h("fieldset", { class: "form" }, list, h("div", {}, more)),
+    read: () => [...groups].flatMap(group => group.read()),
+  };
 }
 
 /**
@@ -97,8 +131,12 @@ export function showTimeFields({ slots = [], runs = "weekly", from, until }, pre
   const date = runs === "once" && from ? addDays(from, (groups[0].days[0] - weekdayOf(from) + 7) % 7) : preset.date;
   const [weekly, dated] = [weeklyFields(groups), datedFields(date, groups[0])];
   const [first, last] = [input("from", { type: "date", value: from }), input("until", { type: "date", value: until })];
-  const dates = h("fieldset", { class: "pair" },
-    field("First date (optional)", first, { hint: "A show of every second week counts from it." }), field("Last date (optional)", last));
+  const dates = h(
+    "fieldset",
+    { class: "pair" },
+    field("First date (optional)", first, { hint: "A show of every second week counts from it." }),
+    field("Last date (optional)", last),
+  );
   const update = () => {
     showFields(dated.element, choice.value === "once");
     for (const group of [weekly.element, dates]) showFields(group, choice.value !== "once");
@@ -109,8 +147,14 @@ export function showTimeFields({ slots = [], runs = "weekly", from, until }, pre
     dates,
     elements: [field("Runs", choice), weekly.element, dated.element, zoneHint()],
     /** @returns {Settings} */
-    read: () => (choice.value === "once"
-      ? { runs: "once", slots: [dated.read()] }
-      : { runs: choice.value.replace(ONCE_IN_A_WEEK[0], "once"), slots: weekly.read(), from: first.value || null, until: last.value || null }),
+    read: () =>
+      choice.value === "once"
+        ? { runs: "once", slots: [dated.read()] }
+        : {
+            runs: choice.value.replace(ONCE_IN_A_WEEK[0], "once"),
+            slots: weekly.read(),
+            from: first.value || null,
+            until: last.value || null,
+          },
   };
 }

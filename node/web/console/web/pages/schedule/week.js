@@ -24,15 +24,25 @@ const mondayOf = date => addDays(date, -weekdayOf(date));
 
 /** @param {Api.BroadcastInfo} broadcast */
 function noteOf({ state, loses_to, has_upload }) {
-  return [{ cancelled: "Cancelled", moved: "Moved" }[state], loses_to.length > 0 && "Overlap", has_upload && "File"].filter(Boolean).join(", ");
+  return [{ cancelled: "Cancelled", moved: "Moved" }[state], loses_to.length > 0 && "Overlap", has_upload && "File"]
+    .filter(Boolean)
+    .join(", ");
 }
 
 /** @param {Api.BroadcastInfo[]} broadcasts */
 function overlapNotice(broadcasts) {
   const losers = broadcasts.filter(broadcast => broadcast.loses_to.length > 0 && broadcast.end_ms > Date.now());
-  return losers.length > 0 && notice("warn", h("strong", {}, "Shows overlap in this week."),
-    losers.slice(0, OVERLAPS_SHOWN).map(it => h("p", {}, `${it.show_name}, ${formatDateTime(it.start_ms)}: ${overlapText(it)}`)),
-    losers.length > OVERLAPS_SHOWN && h("p", {}, `The grid marks ${losers.length - OVERLAPS_SHOWN} more.`));
+  return (
+    losers.length > 0 &&
+    notice(
+      "warn",
+      h("strong", {}, "Shows overlap in this week."),
+      losers
+        .slice(0, OVERLAPS_SHOWN)
+        .map(it => h("p", {}, `${it.show_name}, ${formatDateTime(it.start_ms)}: ${overlapText(it)}`)),
+      losers.length > OVERLAPS_SHOWN && h("p", {}, `The grid marks ${losers.length - OVERLAPS_SHOWN} more.`),
+    )
+  );
 }
 
 export class MountSchedule {
@@ -61,24 +71,46 @@ export class MountSchedule {
     this.#page = page;
     const week = page.query.get("week") ?? "";
     this.#monday = mondayOf(week.length === 10 && fromLocalInput(week) > 0 ? week : today());
-    const mayEdit = this.#mayEdit = canEdit(mount);
+    const mayEdit = (this.#mayEdit = canEdit(mount));
     const newShow = () => button("New show", () => this.#edit(null), { kind: "primary", icon: "plus" });
     this.actions = mayEdit && [button("Add DJ slot", () => this.#addSlot(), { icon: "plus" }), newShow()];
     this.#grid = weekGrid(mayEdit ? (date, hour) => this.#edit(null, { date, hour }).catch(showError) : null);
-    const showActions = { edit: (/** @type {string} */ id) => this.#edit(this.#show(id)), remove: (/** @type {string} */ id) => this.#apply(deleteShow(this.#show(id))) };
-    this.#showList = showTable(mayEdit ? showActions : null, (id, start) => this.#open(this.#show(id).changes.find(it => it.regular_start === start)));
+    const showActions = {
+      edit: (/** @type {string} */ id) => this.#edit(this.#show(id)),
+      remove: (/** @type {string} */ id) => this.#apply(deleteShow(this.#show(id))),
+    };
+    this.#showList = showTable(mayEdit ? showActions : null, (id, start) =>
+      this.#open(this.#show(id).changes.find(it => it.regular_start === start)),
+    );
     this.#djList = djTable(mayEdit ? name => this.#addSlot(name) : null);
     const weeks = [
-      button("", () => this.#turn(addDays(this.#monday, -7)), { icon: "left", small: true, ariaLabel: "Previous week" }),
+      button("", () => this.#turn(addDays(this.#monday, -7)), {
+        icon: "left",
+        small: true,
+        ariaLabel: "Previous week",
+      }),
       button("This week", () => this.#turn(null), { small: true }),
       button("", () => this.#turn(addDays(this.#monday, 7)), { icon: "right", small: true, ariaLabel: "Next week" }),
     ];
-    const text = mayEdit ? "A show has a name and a time, and plays DJs, a playlist, another station or a repeat. Choose “New show” to add one." : "An operator of this mount can add shows.";
+    const text = mayEdit
+      ? "A show has a name and a time, and plays DJs, a playlist, another station or a repeat. Choose “New show” to add one."
+      : "An operator of this mount can add shows.";
     this.#cards = {
       empty: card(null, emptyState({ icon: "calendar", title: "No shows yet", text })),
-      week: card(null, h("div", { class: "card-header" }, h("h2", {}, this.#title), h("div", { class: "row" }, weeks)), this.#overlaps, this.#grid.element),
+      week: card(
+        null,
+        h("div", { class: "card-header" }, h("h2", {}, this.#title), h("div", { class: "row" }, weeks)),
+        this.#overlaps,
+        this.#grid.element,
+      ),
       shows: card("Shows", this.#showList.element),
-      djs: card({ title: "DJs", description: "A DJ may connect up to an hour early, and goes on air when their show or slot starts." }, this.#djList.element),
+      djs: card(
+        {
+          title: "DJs",
+          description: "A DJ may connect up to an hour early, and goes on air when their show or slot starts.",
+        },
+        this.#djList.element,
+      ),
     };
     this.elements = [this.#warnings, ...Object.values(this.#cards)];
   }
@@ -86,7 +118,9 @@ export class MountSchedule {
   async refresh() {
     const [{ signal }, from, request] = [this.#page, this.#monday, ++this.#requests];
     const [shows, djs, { broadcasts }] = await Promise.all([
-      loadShows(this.mount, signal), api.all(mountPath(this.mount, "djs"), { signal }), api.get(mountPath(this.mount, "broadcasts"), { query: { from }, signal }),
+      loadShows(this.mount, signal),
+      api.all(mountPath(this.mount, "djs"), { signal }),
+      api.get(mountPath(this.mount, "broadcasts"), { query: { from }, signal }),
     ]);
     if (request !== this.#requests) return;
     Object.assign(this, { shows, djs });
@@ -95,7 +129,10 @@ export class MountSchedule {
     cards.week.hidden = shows.length === 0 && djs.every(dj => dj.slots.length === 0);
     cards.empty.hidden = !cards.week.hidden;
     cards.djs.hidden = djs.length === 0;
-    setText(this.#title, `${formatDay(fromLocalInput(from))} to ${formatDate(fromLocalInput(addDays(from, 6))).slice("Sun ".length)}`);
+    setText(
+      this.#title,
+      `${formatDay(fromLocalInput(from))} to ${formatDate(fromLocalInput(addDays(from, 6))).slice("Sun ".length)}`,
+    );
     patch(this.#overlaps, overlapNotice(broadcasts));
     this.#grid.update(from, this.#entries(broadcasts));
     this.#showList.update(shows);
@@ -110,13 +147,25 @@ export class MountSchedule {
     const ids = this.shows.map(show => show.id);
     return [
       ...broadcasts.map(it => ({
-        key: `${it.show_id} ${it.regular_start}`, name: it.show_name, kind: it.state, note: noteOf(it), colour: ids.indexOf(it.show_id),
-        blocks: periodBlocks(it, this.#monday), open: () => this.#open(it).catch(showError),
+        key: `${it.show_id} ${it.regular_start}`,
+        name: it.show_name,
+        kind: it.state,
+        note: noteOf(it),
+        colour: ids.indexOf(it.show_id),
+        blocks: periodBlocks(it, this.#monday),
+        open: () => this.#open(it).catch(showError),
       })),
-      ...this.djs.flatMap((dj, index) => dj.slots.map(slot => ({
-        key: `${dj.name} ${slot}`, name: dj.name, kind: "slot", note: "DJ slot", colour: ids.length + index,
-        blocks: slotBlocks(slot), open: this.#mayEdit ? () => this.#apply(editSlot(dj, slot)) : null,
-      }))),
+      ...this.djs.flatMap((dj, index) =>
+        dj.slots.map(slot => ({
+          key: `${dj.name} ${slot}`,
+          name: dj.name,
+          kind: "slot",
+          note: "DJ slot",
+          colour: ids.length + index,
+          blocks: slotBlocks(slot),
+          open: this.#mayEdit ? () => this.#apply(editSlot(dj, slot)) : null,
+        })),
+      ),
     ];
   }
 
@@ -141,7 +190,15 @@ export class MountSchedule {
   async #apply(change) {
     const warnings = await change;
     if (Array.isArray(warnings)) {
-      fill(this.#warnings, warnings.length > 0 && notice("warn", h("strong", {}, "Saved, with a warning."), warnings.map(text => h("p", {}, errorText(text)))));
+      fill(
+        this.#warnings,
+        warnings.length > 0 &&
+          notice(
+            "warn",
+            h("strong", {}, "Saved, with a warning."),
+            warnings.map(text => h("p", {}, errorText(text))),
+          ),
+      );
       if (warnings.length > 0) this.#warnings.scrollIntoView({ block: "center" });
     }
     await this.refresh().catch(() => this.#page.reload());
@@ -161,6 +218,9 @@ export class MountSchedule {
   async #open(broadcast) {
     if (!broadcast) return;
     const id = broadcast.show_id;
-    await broadcastDialog(broadcast, this.#show(id), { edit: () => this.#edit(this.#show(id)), apply: change => this.#apply(change) });
+    await broadcastDialog(broadcast, this.#show(id), {
+      edit: () => this.#edit(this.#show(id)),
+      apply: change => this.#apply(change),
+    });
   }
 }

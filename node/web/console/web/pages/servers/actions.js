@@ -21,24 +21,49 @@ export async function addServer() {
   const draw = () => {
     const added = clusterStatus()?.nodes.find(node => !known.has(node.id));
     const isUp = added && !isUnreachable(added) && added.role !== "joining";
-    patch(result, isUp ? notice("ok", `${added.name} has joined.`) : notice("neutral", added ? "The new server is joining." : "Waiting for the new server."));
+    patch(
+      result,
+      isUp
+        ? notice("ok", `${added.name} has joined.`)
+        : notice("neutral", added ? "The new server is joining." : "Waiting for the new server."),
+    );
   };
   draw();
   onStatus(closed.signal, draw);
-  await showDialog("Add a server",
-    h("ol", { class: "servers-steps" },
-      h("li", {}, "Install the package autoradio-server on the new machine. It and the other servers must reach each other on port 2380."),
-      h("li", {}, "Paste this into a root shell there.", copyField("Join command", command, { multiline: true }))),
-    expires_ms !== null && h("p", { class: "muted small" }, `The command adds one server, until ${formatTime(expires_ms)}. Keep it secret, because it gives full control of the station.`),
-    result);
+  await showDialog(
+    "Add a server",
+    h(
+      "ol",
+      { class: "servers-steps" },
+      h(
+        "li",
+        {},
+        "Install the package autoradio-server on the new machine. It and the other servers must reach each other on port 2380.",
+      ),
+      h("li", {}, "Paste this into a root shell there.", copyField("Join command", command, { multiline: true })),
+    ),
+    expires_ms !== null &&
+      h(
+        "p",
+        { class: "muted small" },
+        `The command adds one server, until ${formatTime(expires_ms)}. Keep it secret, because it gives full control of the station.`,
+      ),
+    result,
+  );
   closed.abort();
 }
 
 /** @param {Api.Node} node */
 export async function drain({ id, name }) {
   const onSubmit = () => api.patch(apiPath("nodes", id), { drained: true });
-  await formDialog({ title: `Drain ${name}?`, submit: "Drain", onSubmit },
-    h("p", {}, "New listeners and encoders will go to the other servers, as long as one of them is healthy. Those who are connected stay until they leave."));
+  await formDialog(
+    { title: `Drain ${name}?`, submit: "Drain", onSubmit },
+    h(
+      "p",
+      {},
+      "New listeners and encoders will go to the other servers, as long as one of them is healthy. Those who are connected stay until they leave.",
+    ),
+  );
 }
 
 /** @param {Api.Node} node */
@@ -53,15 +78,35 @@ export async function removeServer(node) {
   // The choice appears only after the node has named the data that would be lost.
   const discard = h("div", { hidden: true }, checkbox("discard", "Give up data that has no other copy"));
   /** @param {import("../../lib/form.js").Values} values */
-  const onSubmit = values => api.post(apiPath("nodes", id, "removal"), { discard_data: Boolean(values.discard) }, { timeoutMs: REMOVAL_TIMEOUT_MS }).catch(error => {
-    if (error instanceof ApiError && error.status === CONFLICT && error.message.includes("another copy")) discard.hidden = false;
-    throw error;
-  });
+  const onSubmit = values =>
+    api
+      .post(
+        apiPath("nodes", id, "removal"),
+        { discard_data: Boolean(values.discard) },
+        { timeoutMs: REMOVAL_TIMEOUT_MS },
+      )
+      .catch(error => {
+        if (error instanceof ApiError && error.status === CONFLICT && error.message.includes("another copy"))
+          discard.hidden = false;
+        throw error;
+      });
   const text = isUnreachable(node)
     ? `${name} is unreachable, so it is removed at once. Whatever it has recorded since it was last seen is lost. If it is only cut off, reconnect it first.`
     : `${name} first copies its music, recordings and history to the other servers, and then leaves. Its listeners and encoders must then reconnect.`;
-  const result = await formDialog({ title: `Remove ${name}?`, submit: "Remove server", danger: true, onSubmit }, h("p", {}, text), discard);
+  const result = await formDialog(
+    { title: `Remove ${name}?`, submit: "Remove server", danger: true, onSubmit },
+    h("p", {}, text),
+    discard,
+  );
   if (!result?.removed) return;
   if (result.discarded.length === 0) return toast(`Removed ${name}.`);
-  await showDialog(`Removed ${name}`, h("p", {}, "The station no longer has:"), h("ul", {}, result.discarded.map(loss => h("li", {}, loss))));
+  await showDialog(
+    `Removed ${name}`,
+    h("p", {}, "The station no longer has:"),
+    h(
+      "ul",
+      {},
+      result.discarded.map(loss => h("li", {}, loss)),
+    ),
+  );
 }

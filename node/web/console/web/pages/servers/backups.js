@@ -20,17 +20,48 @@ const S3 = "s3://";
 function placeFields(settings) {
   const isFolder = settings.backup.startsWith("/");
   const hasKey = Boolean(settings["backup-credentials"] || settings["archive-credentials"]);
-  const kind = select("kind", [["bucket", "An S3 bucket"], ["folder", "A folder on the servers"]], isFolder ? "folder" : "bucket");
+  const kind = select(
+    "kind",
+    [
+      ["bucket", "An S3 bucket"],
+      ["folder", "A folder on the servers"],
+    ],
+    isFolder ? "folder" : "bucket",
+  );
   /** @type {(name: string, value: string, attributes?: import("../../lib/dom.js").Attributes) => HTMLElement} */
   const text = (name, value, attributes) => input(name, { value, spellcheck: "false", ...attributes });
-  const bucket = h("fieldset", { class: "form" },
-    field("Bucket and prefix", text("bucket", isFolder ? "" : settings.backup.slice(S3.length), { required: true, placeholder: "backups/radio" })),
-    field("Server", text("endpoint", settings["backup-endpoint"], { type: "url", placeholder: "https://s3.example.net" }), { hint: "Leave it empty for Amazon S3, or for the archive's server." }),
+  const bucket = h(
+    "fieldset",
+    { class: "form" },
+    field(
+      "Bucket and prefix",
+      text("bucket", isFolder ? "" : settings.backup.slice(S3.length), {
+        required: true,
+        placeholder: "backups/radio",
+      }),
+    ),
+    field(
+      "Server",
+      text("endpoint", settings["backup-endpoint"], { type: "url", placeholder: "https://s3.example.net" }),
+      { hint: "Leave it empty for Amazon S3, or for the archive's server." },
+    ),
     field("Region", text("region", settings["backup-region"]), { hint: "Only if your provider names one." }),
-    field("Access key id", text("keyId", "", { required: !hasKey }), { hint: hasKey && "Leave both empty to keep the stored key." }),
-    field("Secret key", input("secret", { type: "password", autocomplete: "new-password", required: !hasKey })));
-  const folder = h("fieldset", { class: "form" }, field("Folder", text("folder", isFolder ? settings.backup : "", { required: true, placeholder: "/mnt/backup/radio" }),
-    { hint: "A network share that every server mounts, and to which the service may write. A server's own disk fails with that server." }));
+    field("Access key id", text("keyId", "", { required: !hasKey }), {
+      hint: hasKey && "Leave both empty to keep the stored key.",
+    }),
+    field("Secret key", input("secret", { type: "password", autocomplete: "new-password", required: !hasKey })),
+  );
+  const folder = h(
+    "fieldset",
+    { class: "form" },
+    field(
+      "Folder",
+      text("folder", isFolder ? settings.backup : "", { required: true, placeholder: "/mnt/backup/radio" }),
+      {
+        hint: "A network share that every server mounts, and to which the service may write. A server's own disk fails with that server.",
+      },
+    ),
+  );
   const update = () => {
     showFields(bucket, kind.value === "bucket");
     showFields(folder, kind.value === "folder");
@@ -49,7 +80,9 @@ function wantedSettings({ kind, folder, bucket, endpoint, region, keyId, secret 
   if (Boolean(keyId) !== Boolean(secret)) throw new Error("Enter both the access key id and the secret key.");
   return {
     ...(secret ? { "backup-credentials": `${keyId.trim()}:${secret.trim()}` } : {}),
-    "backup-endpoint": endpoint.trim(), "backup-region": region.trim(), backup: S3 + bucket.trim().replace(S3, ""),
+    "backup-endpoint": endpoint.trim(),
+    "backup-region": region.trim(),
+    backup: S3 + bucket.trim().replace(S3, ""),
   };
 }
 
@@ -60,7 +93,10 @@ function choosePlace(settings) {
     await saveSettings(wantedSettings(values), settings);
     await api.post("backup");
   };
-  return formDialog({ title: "Choose the place for backups", submit: "Save and back up", onSubmit }, placeFields(settings));
+  return formDialog(
+    { title: "Choose the place for backups", submit: "Save and back up", onSubmit },
+    placeFields(settings),
+  );
 }
 
 /**
@@ -73,29 +109,54 @@ function runState(run, last) {
   const requested = `The backup that ${run.requested_by} started on ${formatDateTime(run.requested_ms)}`;
   if (!run.error) return notice("ok", `${requested} is complete.`);
   // A later nightly run may have succeeded.
-  return !(last && last.time_ms > run.requested_ms) && notice("bad", h("strong", {}, `${requested} failed. `), errorText(run.error));
+  return (
+    !(last && last.time_ms > run.requested_ms) &&
+    notice("bad", h("strong", {}, `${requested} failed. `), errorText(run.error))
+  );
 }
 
 /** @param {import("../../lib/page.js").Page} page */
 export async function backupsTab({ signal, every }) {
-  const [state, details, actions] = [h("div", { "aria-live": "polite" }), h("div", { class: "servers-text" }), h("div", { class: "row" })];
+  const [state, details, actions] = [
+    h("div", { "aria-live": "polite" }),
+    h("div", { class: "servers-text" }),
+    h("div", { class: "row" }),
+  ];
   /** @type {(label: string, action: () => Promise<unknown>, kind?: "primary") => false | HTMLElement} */
   const control = (label, action, kind) => isOwner() && button(label, () => action().then(refresh), { kind });
   const choose = async () => choosePlace(await loadSettings(signal));
   async function refresh() {
-    const [{ value: place }, { run }] = await Promise.all([api.get(apiPath("settings", PLACE_SETTING), { signal }), api.get("backup", { signal })]);
+    const [{ value: place }, { run }] = await Promise.all([
+      api.get(apiPath("settings", PLACE_SETTING), { signal }),
+      api.get("backup", { signal }),
+    ]);
     const last = clusterStatus()?.last_backup ?? null;
     patch(state, runState(run, last));
-    patch(actions, place && [control("Change the place", choose), control("Back up now", () => api.post("backup"), "primary")]);
-    patch(details, place
-      ? facts([["Place", place], ["Schedule", "Every night at 02:00 UTC"], ["Last backup", backupText(last)]])
-      : emptyState({
-        icon: "download", title: "No nightly backup", action: control("Choose a place", choose, "primary"),
-        text: last ? `The last backup was made ${backupText(last)}.` : "If all servers fail, the station's settings, music and recordings are lost.",
-      }));
+    patch(
+      actions,
+      place && [control("Change the place", choose), control("Back up now", () => api.post("backup"), "primary")],
+    );
+    patch(
+      details,
+      place
+        ? facts([
+            ["Place", place],
+            ["Schedule", "Every night at 02:00 UTC"],
+            ["Last backup", backupText(last)],
+          ])
+        : emptyState({
+            icon: "download",
+            title: "No nightly backup",
+            action: control("Choose a place", choose, "primary"),
+            text: last
+              ? `The last backup was made ${backupText(last)}.`
+              : "If all servers fail, the station's settings, music and recordings are lost.",
+          }),
+    );
   }
   await refresh();
   every(REFRESH_MS, refresh);
-  const description = "A backup holds the settings, the music, the recordings and the history. Each run copies only what is new.";
+  const description =
+    "A backup holds the settings, the music, the recordings and the history. Each run copies only what is new.";
   return [card({ title: "Backups", description, actions }, state, details)];
 }

@@ -11,31 +11,51 @@ export const CHECK_TIMEOUT_MS = 30_000;
 /** @param {Api.FindingInfo} finding */
 export function findingNotice({ topic, severity, text, cure }) {
   const tone = severity === "ok" ? "ok" : severity === "note" ? "info" : "warn";
-  return notice(tone, h("p", {}, h("strong", {}, `${topic.charAt(0).toUpperCase()}${topic.slice(1)}: `), text), cure.split("\n").map(line => line && h("p", { class: "small" }, line)));
+  return notice(
+    tone,
+    h("p", {}, h("strong", {}, `${topic.charAt(0).toUpperCase()}${topic.slice(1)}: `), text),
+    cure.split("\n").map(line => line && h("p", { class: "small" }, line)),
+  );
 }
 
 /** @param {Api.FindingInfo[]} findings */
 function results(findings) {
-  const [problems, notes, passed] = ["problem", "note", "ok"].map(severity => findings.filter(finding => finding.severity === severity));
+  const [problems, notes, passed] = ["problem", "note", "ok"].map(severity =>
+    findings.filter(finding => finding.severity === severity),
+  );
   return [
-    h("p", { role: "status" }, `At ${formatTime(Date.now())}: ${plural(problems.length, "problem")} and ${plural(notes.length, "note")}.`),
+    h(
+      "p",
+      { role: "status" },
+      `At ${formatTime(Date.now())}: ${plural(problems.length, "problem")} and ${plural(notes.length, "note")}.`,
+    ),
     h("div", { class: "notices" }, [...problems, ...notes].map(findingNotice)),
-    h("details", {}, h("summary", {}, `${plural(passed.length, "check")} passed`), h("div", { class: "notices" }, passed.map(findingNotice))),
+    h(
+      "details",
+      {},
+      h("summary", {}, `${plural(passed.length, "check")} passed`),
+      h("div", { class: "notices" }, passed.map(findingNotice)),
+    ),
   ];
 }
 
 /** @param {import("../../lib/page.js").Page} page */
 export function checksTab({ signal }) {
   const content = h("div", { class: "stack" });
-  const run = button("Check again", async () => {
-    fill(content, h("p", { class: "muted" }, "Checking. This takes up to 20 seconds."));
-    try {
-      fill(content, results((await api.get("doctor", { signal, timeoutMs: CHECK_TIMEOUT_MS })).findings));
-    } catch (error) {
-      if (!isAbort(error)) fill(content, notice("bad", errorText(error)));
-    }
-  }, { icon: "refresh" });
+  const run = button(
+    "Check again",
+    async () => {
+      fill(content, h("p", { class: "muted" }, "Checking. This takes up to 20 seconds."));
+      try {
+        fill(content, results((await api.get("doctor", { signal, timeoutMs: CHECK_TIMEOUT_MS })).findings));
+      } catch (error) {
+        if (!isAbort(error)) fill(content, notice("bad", errorText(error)));
+      }
+    },
+    { icon: "refresh" },
+  );
   run.click();
-  const description = "Each server checks its clock, its disk, its limits and the other servers' ports. A voter is a server that confirms changes.";
+  const description =
+    "Each server checks its clock, its disk, its limits and the other servers' ports. A voter is a server that confirms changes.";
   return [card({ title: "Checks", description, actions: run }, content)];
 }

@@ -20,11 +20,19 @@ function stateCell(node) {
   const { name, removal, listeners, heard_ms, uptime_s } = node;
   /** @param {string} text */
   const detail = text => h("div", { class: "muted small servers-text" }, text);
-  if (isUnreachable(node)) return [stateBadge(node), heard_ms !== null && detail(`Last seen ${formatDuration(heard_ms)} ago`)];
+  if (isUnreachable(node))
+    return [stateBadge(node), heard_ms !== null && detail(`Last seen ${formatDuration(heard_ms)} ago`)];
   if (removal?.error) return [badge("Removal failed", "bad"), detail(errorText(removal.error))];
   if (removal) return [badge("Leaving", "warn"), progressOf(removal, `Removal of ${name}`)];
-  if (node.drained) return [badge("Drained", "info"), detail(listeners ? `${plural(listeners, "listener")} still connected` : "No listeners left")];
-  return [stateBadge(node), detail(uptime_s < 60 ? "Just started" : `For ${formatDuration(60_000 * Math.floor(uptime_s / 60))}`)];
+  if (node.drained)
+    return [
+      badge("Drained", "info"),
+      detail(listeners ? `${plural(listeners, "listener")} still connected` : "No listeners left"),
+    ];
+  return [
+    stateBadge(node),
+    detail(uptime_s < 60 ? "Just started" : `For ${formatDuration(60_000 * Math.floor(uptime_s / 60))}`),
+  ];
 }
 
 /**
@@ -33,29 +41,60 @@ function stateCell(node) {
  */
 function actionsCell(node, refresh) {
   /** @type {(label: string, action: (node: Api.Node) => unknown, kind?: "danger") => HTMLElement} */
-  const control = (label, action, kind) => button(label, async () => {
-    await action(node);
-    await refresh();
-  }, { small: true, kind, ariaLabel: `${label}: ${node.name}` });
+  const control = (label, action, kind) =>
+    button(
+      label,
+      async () => {
+        await action(node);
+        await refresh();
+      },
+      { small: true, kind, ariaLabel: `${label}: ${node.name}` },
+    );
   const isLeaving = node.removal?.state === "running" && !isUnreachable(node);
   // An unchanged button is kept with its handler, so the row's attribute changes with what the handlers depend on.
-  return h("div", { class: "row", "data-state": node.state },
-    node.drained ? control(isLeaving ? "Cancel removal" : "Put in service", putInService) : !node.isOnly && control("Drain", drain),
-    !node.isOnly && !isLeaving && control("Remove", removeServer, "danger"));
+  return h(
+    "div",
+    { class: "row", "data-state": node.state },
+    node.drained
+      ? control(isLeaving ? "Cancel removal" : "Put in service", putInService)
+      : !node.isOnly && control("Drain", drain),
+    !node.isOnly && !isLeaving && control("Remove", removeServer, "danger"),
+  );
 }
 
 /** @param {() => Promise<void>} refresh */
 function serverTable(refresh) {
   /** @type {import("../../lib/table.js").Column<Row>[]} */
   const columns = [
-    { label: "Server", sort: node => node.name, cell: node => [h("strong", {}, node.name || node.id), h("div", { class: "muted small servers-text" }, node.public_ips.join(", "))] },
+    {
+      label: "Server",
+      sort: node => node.name,
+      cell: node => [
+        h("strong", {}, node.name || node.id),
+        h("div", { class: "muted small servers-text" }, node.public_ips.join(", ")),
+      ],
+    },
     { label: "State", cell: stateCell },
     { label: "Job", cell: roleText },
-    { label: "Version", sort: node => node.version, cell: node => h("span", { class: "servers-text" }, node.version || "Unknown") },
-    { label: "Listeners", numeric: true, sort: node => node.listeners, cell: node => !isUnreachable(node) && formatNumber(node.listeners) },
+    {
+      label: "Version",
+      sort: node => node.version,
+      cell: node => h("span", { class: "servers-text" }, node.version || "Unknown"),
+    },
+    {
+      label: "Listeners",
+      numeric: true,
+      sort: node => node.listeners,
+      cell: node => !isUnreachable(node) && formatNumber(node.listeners),
+    },
   ];
   if (isOwner()) columns.push({ label: "Actions", actions: true, cell: node => actionsCell(node, refresh) });
-  return table({ label: "Servers", columns, key: node => node.id, search: node => [node.name, ...node.public_ips].join(" ") });
+  return table({
+    label: "Servers",
+    columns,
+    key: node => node.id,
+    search: node => [node.name, ...node.public_ips].join(" "),
+  });
 }
 
 /** @param {Api.ClusterStatus} status */
@@ -64,15 +103,30 @@ function notices(status) {
   const versions = new Set(status.nodes.map(node => node.version).filter(Boolean));
   return [
     notice(tone, h("strong", {}, `${value}. `), `${hint}.`),
-    versions.size > 1 && notice("warn", "The servers run different versions. Some new features wait until all of them are upgraded."),
+    versions.size > 1 &&
+      notice("warn", "The servers run different versions. Some new features wait until all of them are upgraded."),
   ];
 }
 
 function explanation() {
-  return card("How the servers share the work",
+  return card(
+    "How the servers share the work",
     h("p", {}, "Every server takes encoders and listeners. One working server keeps the station on air."),
-    h("p", {}, "Up to five servers confirm each change, and more than half of them must be reachable. Some messages call them ", h("em", {}, "voters"), "."),
-    h("p", {}, "The others only stream, and step in when a voter stays away. Some messages call them ", h("em", {}, "learners"), "."));
+    h(
+      "p",
+      {},
+      "Up to five servers confirm each change, and more than half of them must be reachable. Some messages call them ",
+      h("em", {}, "voters"),
+      ".",
+    ),
+    h(
+      "p",
+      {},
+      "The others only stream, and step in when a voter stays away. Some messages call them ",
+      h("em", {}, "learners"),
+      ".",
+    ),
+  );
 }
 
 /** @param {import("../../lib/page.js").Page} page */
@@ -82,15 +136,25 @@ export async function listTab({ signal, every }) {
   let rows = [];
   async function refresh() {
     const [nodes, removals] = await Promise.all([api.all("nodes", { signal }), api.all("removals", { signal })]);
-    for (const { name } of rows.filter(row => row.removal && !nodes.some(node => node.id === row.id))) toast(`${name} has left.`);
-    rows = nodes.map(node => ({ ...node, removal: removals.find(removal => removal.node === node.id), isOnly: nodes.length === 1 }));
+    for (const { name } of rows.filter(row => row.removal && !nodes.some(node => node.id === row.id)))
+      toast(`${name} has left.`);
+    rows = nodes.map(node => ({
+      ...node,
+      removal: removals.find(removal => removal.node === node.id),
+      isOnly: nodes.length === 1,
+    }));
     servers.update(rows);
   }
   const draw = () => {
     const status = clusterStatus();
     if (!status) return;
     patch(summary, notices(status));
-    patch(copies, status.data.length ? facts(status.data.map(data => [dataName(data), copiesText(data)])) : h("p", {}, "Nothing is stored yet."));
+    patch(
+      copies,
+      status.data.length
+        ? facts(status.data.map(data => [dataName(data), copiesText(data)]))
+        : h("p", {}, "Nothing is stored yet."),
+    );
   };
   await refresh();
   draw();
@@ -99,8 +163,18 @@ export async function listTab({ signal, every }) {
   const add = isOwner() && button("Add a server", addServer, { kind: "primary", icon: "plus" });
   return [
     card({ title: "All servers", actions: add }, summary, servers.element),
-    h("div", { class: "columns" },
-      card({ title: "Copies", description: "The servers copy data to each other, so that it survives a failure. Every server has all settings." }, copies),
-      explanation()),
+    h(
+      "div",
+      { class: "columns" },
+      card(
+        {
+          title: "Copies",
+          description:
+            "The servers copy data to each other, so that it survives a failure. Every server has all settings.",
+        },
+        copies,
+      ),
+      explanation(),
+    ),
   ];
 }

@@ -4,7 +4,12 @@ import { h } from "../../lib/dom.js";
 import { formatBytes, formatDuration, plural } from "../../lib/format.js";
 import { badge } from "../../lib/ui.js";
 
-const ROLES = new Map([["leader", "Coordinates changes"], ["voter", "Confirms changes"], ["learner", "Streams only"], ["joining", "Joining"]]);
+const ROLES = new Map([
+  ["leader", "Coordinates changes"],
+  ["voter", "Confirms changes"],
+  ["learner", "Streams only"],
+  ["joining", "Joining"],
+]);
 
 /** @param {Api.NodeInfo} node */
 export const isUnreachable = node => node.state === "silent";
@@ -25,9 +30,12 @@ export function stateBadge(node) {
  */
 export function faultTolerance({ quorum, can_lose, voters, voters_spare }) {
   if (!quorum) return { tone: "bad", value: "No majority", hint: "Changes must wait" };
-  if (can_lose > 0) return { tone: "ok", value: `Can lose ${plural(can_lose, "node")}`, hint: "Streams and changes would continue" };
+  if (can_lose > 0)
+    return { tone: "ok", value: `Can lose ${plural(can_lose, "node")}`, hint: "Streams and changes would continue" };
   if (voters_spare > 0) return { tone: "warn", value: "No spare node", hint: "Some data has no second copy yet" };
-  const hint = ["Add two more servers to survive a failure", "Streams would continue, but changes need a third server"][voters - 1];
+  const hint = ["Add two more servers to survive a failure", "Streams would continue, but changes need a third server"][
+    voters - 1
+  ];
   return { tone: "warn", value: "No spare node", hint: hint ?? "Bring back the missing servers" };
 }
 
@@ -44,7 +52,8 @@ export function copiesText({ copies, wanted_copies, lacking_bytes, repair_s }) {
 }
 
 /** @param {Api.BackupInfo | null} backup */
-export const backupText = backup => (backup ? `${formatDuration(1000 * backup.age_s)} ago, to ${backup.place}` : "None");
+export const backupText = backup =>
+  backup ? `${formatDuration(1000 * backup.age_s)} ago, to ${backup.place}` : "None";
 
 /**
  * The step of a running backup or removal, with a bar.

@@ -18,11 +18,20 @@ const FIRST_COLOR = "#4f3fd0";
 
 /** Consequences that are easy to overlook. */
 const WARNINGS = new Map([
-  ["insecure-logins", "While this is on, anyone who can watch the network can steal passwords and sessions. Turning it off locks out everyone who uses plain HTTP from another machine."],
+  [
+    "insecure-logins",
+    "While this is on, anyone who can watch the network can steal passwords and sessions. Turning it off locks out everyone who uses plain HTTP from another machine.",
+  ],
   ["domain", "Stream addresses with the old domain will stop working."],
   ["hsts", "Browsers will refuse plain HTTP for this long, even if you turn HSTS off again."],
-  ["history-retention", "A shorter time deletes the older sessions after 24 hours. Until then, you can raise it again."],
-  ["history-totals-retention", "A shorter time deletes the older totals after 24 hours. Until then, you can raise it again."],
+  [
+    "history-retention",
+    "A shorter time deletes the older sessions after 24 hours. Until then, you can raise it again.",
+  ],
+  [
+    "history-totals-retention",
+    "A shorter time deletes the older totals after 24 hours. Until then, you can raise it again.",
+  ],
 ]);
 
 /**
@@ -49,15 +58,40 @@ async function suggestionsFor({ name }) {
  * @param {string} label
  */
 async function valueField(setting, label) {
-  if (setting.kind === "boolean") return field(label, select("value", [["true", "On"], ["false", "Off"]], setting.value));
-  if (setting.name === "station-color") return field(label, input("value", { type: "color", value: setting.value || FIRST_COLOR }));
-  const list = h("datalist", { id: uniqueId() }, (await suggestionsFor(setting)).map(value => h("option", { value })));
+  if (setting.kind === "boolean")
+    return field(
+      label,
+      select(
+        "value",
+        [
+          ["true", "On"],
+          ["false", "Off"],
+        ],
+        setting.value,
+      ),
+    );
+  if (setting.name === "station-color")
+    return field(label, input("value", { type: "color", value: setting.value || FIRST_COLOR }));
+  const list = h(
+    "datalist",
+    { id: uniqueId() },
+    (await suggestionsFor(setting)).map(value => h("option", { value })),
+  );
   // An empty secret is not accepted, because saving the untouched field would delete the stored one.
   const control = setting.secret
     ? input("value", { type: "password", autocomplete: "new-password", required: true })
-    : input("value", { value: setting.value, placeholder: setting.default, list: list.children.length > 0 && list.id, spellcheck: "false" });
+    : input("value", {
+        value: setting.value,
+        placeholder: setting.default,
+        list: list.children.length > 0 && list.id,
+        spellcheck: "false",
+      });
   const format = setting.kind === "duration" ? "duration, such as 30s, 5m, 2h or 7d" : setting.kind;
-  const hint = [`Format: ${format}.`, setting.limits && `Limits: ${setting.limits}.`, !setting.secret && "Leave it empty for the default."];
+  const hint = [
+    `Format: ${format}.`,
+    setting.limits && `Limits: ${setting.limits}.`,
+    !setting.secret && "Leave it empty for the default.",
+  ];
   return [field(label, control, { hint: hint.filter(Boolean).join(" ") }), list];
 }
 
@@ -78,13 +112,22 @@ async function edit(name, label, refresh) {
   let setting = await api.get(path);
   let warning = "";
   /** @param {Record<string, string>} values */
-  const onSubmit = ({ value }) => api.put(path, { value }, { etag: setting.etag }).then(saved => { ({ warning } = saved); }, async error => {
-    if (!(error instanceof ApiError) || error.status !== PRECONDITION_FAILED) throw error;
-    setting = await api.get(path);
-    throw new Error(`Someone else has just changed this setting to “${describe(setting, setting.value)}”. Save again to replace their value.`);
-  });
+  const onSubmit = ({ value }) =>
+    api.put(path, { value }, { etag: setting.etag }).then(
+      saved => {
+        ({ warning } = saved);
+      },
+      async error => {
+        if (!(error instanceof ApiError) || error.status !== PRECONDITION_FAILED) throw error;
+        setting = await api.get(path);
+        throw new Error(
+          `Someone else has just changed this setting to “${describe(setting, setting.value)}”. Save again to replace their value.`,
+        );
+      },
+    );
   const fields = [h("p", { class: "muted" }, `${setting.help}.`), await valueField(setting, label), warningFor(name)];
-  if (await formDialog({ title: `Change ${name}`, submit: "Save", onSubmit }, fields)) toast(warning ? `Saved ${name}: ${warning}.` : `Saved ${name}.`);
+  if (await formDialog({ title: `Change ${name}`, submit: "Save", onSubmit }, fields))
+    toast(warning ? `Saved ${name}: ${warning}.` : `Saved ${name}.`);
   await refresh();
 }
 
@@ -95,7 +138,9 @@ async function edit(name, label, refresh) {
 async function reset(name, refresh) {
   /** @type {Api.ClusterSetting} */
   const setting = await api.get(apiPath("settings", name));
-  const outcome = setting.default ? `The value will be “${describe(setting, setting.default)}”.` : "The value will be removed.";
+  const outcome = setting.default
+    ? `The value will be “${describe(setting, setting.default)}”.`
+    : "The value will be removed.";
   const action = () => api.put(apiPath("settings", name), { value: "" }, { etag: setting.etag });
   const text = `${outcome} ${WARNINGS.get(name) ?? ""}`;
   if (await confirmDialog({ title: `Reset ${name}?`, text, confirm: "Reset", action })) toast(`Reset ${name}.`);
@@ -109,15 +154,32 @@ async function reset(name, refresh) {
  */
 function row(setting, label, refresh) {
   const { name, value, help, is_default: isDefault } = setting;
-  return h("li", {},
-    h("div", {},
-      h("strong", {}, label), " ", h("span", { class: "mono small muted nowrap" }, name),
-      h("p", { class: "small muted" }, `${help}.`)),
-    h("div", { class: value ? "settings-value" : "settings-value muted" },
-      describe(setting, value), isDefault && value && h("span", { class: "small muted" }, " (default)")),
-    isOwner() && h("div", { class: "row" },
-      button("Edit", () => edit(name, label, refresh), { small: true, icon: "edit", ariaLabel: `Edit ${label}` }),
-      !isDefault && button("Reset", () => reset(name, refresh), { small: true, kind: "quiet", ariaLabel: `Reset ${label}` })));
+  return h(
+    "li",
+    {},
+    h(
+      "div",
+      {},
+      h("strong", {}, label),
+      " ",
+      h("span", { class: "mono small muted nowrap" }, name),
+      h("p", { class: "small muted" }, `${help}.`),
+    ),
+    h(
+      "div",
+      { class: value ? "settings-value" : "settings-value muted" },
+      describe(setting, value),
+      isDefault && value && h("span", { class: "small muted" }, " (default)"),
+    ),
+    isOwner() &&
+      h(
+        "div",
+        { class: "row" },
+        button("Edit", () => edit(name, label, refresh), { small: true, icon: "edit", ariaLabel: `Edit ${label}` }),
+        !isDefault &&
+          button("Reset", () => reset(name, refresh), { small: true, kind: "quiet", ariaLabel: `Reset ${label}` }),
+      ),
+  );
 }
 
 /**
@@ -131,15 +193,21 @@ export async function settingsTab({ signal, every }, section) {
     return new Map(all.map(setting => [setting.name, setting]));
   };
   const first = await load();
-  const groups = groupsOf(section, [...first.keys()]).map(group => ({ ...group, list: h("ul", { class: "settings-list" }) }));
+  const groups = groupsOf(section, [...first.keys()]).map(group => ({
+    ...group,
+    list: h("ul", { class: "settings-list" }),
+  }));
   const refresh = async () => show(await load());
   /** @param {Map<string, Api.ClusterSetting>} settings */
   function show(settings) {
     for (const { labels, list } of groups) {
-      patch(list, Object.entries(labels).map(([name, label]) => {
-        const setting = settings.get(name);
-        return setting && row(setting, label, refresh);
-      }));
+      patch(
+        list,
+        Object.entries(labels).map(([name, label]) => {
+          const setting = settings.get(name);
+          return setting && row(setting, label, refresh);
+        }),
+      );
     }
   }
   show(first);

@@ -13,10 +13,13 @@ export const REFRESH_MS = 5_000;
 export function deliveryCell(delivery) {
   if (!delivery) return h("span", { class: "muted" }, "Nothing sent yet");
   const { error, node, time_ms } = delivery;
-  return h("div", {},
+  return h(
+    "div",
+    {},
     error ? badge("Failed", "bad") : badge("Delivered", "ok"),
     error && h("div", { class: "small settings-value" }, error),
-    h("div", { class: "small muted" }, `${formatDateTime(time_ms)}, from ${node}`));
+    h("div", { class: "small muted" }, `${formatDateTime(time_ms)}, from ${node}`),
+  );
 }
 
 /**
@@ -25,10 +28,14 @@ export function deliveryCell(delivery) {
  * @param {Refresh} refresh
  */
 export function testButton(ariaLabel, send, refresh) {
-  return button("Test", async () => {
-    const error = (await send()).last_delivery?.error;
-    await refresh();
-    if (error) throw new Error(`The test was not delivered: ${error}. Check the address and the credentials.`);
-    toast("The test was delivered.");
-  }, { small: true, icon: "play", ariaLabel });
+  return button(
+    "Test",
+    async () => {
+      const error = (await send()).last_delivery?.error;
+      await refresh();
+      if (error) throw new Error(`The test was not delivered: ${error}. Check the address and the credentials.`);
+      toast("The test was delivered.");
+    },
+    { small: true, icon: "play", ariaLabel },
+  );
 }

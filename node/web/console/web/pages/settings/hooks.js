@@ -12,7 +12,11 @@ import { REFRESH_MS, deliveryCell, testButton } from "./deliveries.js";
 
 /** @typedef {import("./deliveries.js").Refresh} Refresh */
 
-const METHODS = [["", "Automatic"], ["post", "POST, with the event as JSON"], ["get", "GET"]];
+const METHODS = [
+  ["", "Automatic"],
+  ["post", "POST, with the event as JSON"],
+  ["get", "GET"],
+];
 const EVENTS = new Map([
   ["source-down", "A source goes off air"],
   ["source-up", "A source goes on air"],
@@ -25,15 +29,21 @@ const EVENTS = new Map([
 
 /** @param {Refresh} refresh */
 async function addHook(refresh) {
-  const hint = "For a directory such as TuneIn, use {artist}, {title} and {album} as placeholders. Passwords and keys in the URL are never shown again.";
+  const hint =
+    "For a directory such as TuneIn, use {artist}, {title} and {album} as placeholders. Passwords and keys in the URL are never shown again.";
   const mounts = [["", "All streams"], ...(await api.all("mounts")).map(mountChoice)];
   /** @param {import("../../lib/form.js").Values} values */
-  const onSubmit = ({ event, url, method, mount }) => api.post("hooks", { event, url, method: method || null, mount: mount || null });
-  const added = await formDialog({ title: "Add a webhook", submit: "Add webhook", onSubmit },
+  const onSubmit = ({ event, url, method, mount }) =>
+    api.post("hooks", { event, url, method: method || null, mount: mount || null });
+  const added = await formDialog(
+    { title: "Add a webhook", submit: "Add webhook", onSubmit },
     field("Event", select("event", [...EVENTS])),
     field("URL", input("url", { type: "url", required: true, placeholder: "https://example.org/hook" }), { hint }),
     field("Stream", select("mount", mounts)),
-    field("Method", select("method", METHODS), { hint: "Automatic is GET for a URL with placeholders, and otherwise POST." }));
+    field("Method", select("method", METHODS), {
+      hint: "Automatic is GET for a URL with placeholders, and otherwise POST.",
+    }),
+  );
   if (!added) return;
   toast("Added the webhook.");
   await refresh();
@@ -45,7 +55,15 @@ async function addHook(refresh) {
  */
 async function deleteHook({ id, event, url }, refresh) {
   const text = `${url} will no longer receive ${event} events.`;
-  if (!await confirmDialog({ title: "Delete this webhook?", text, confirm: "Delete webhook", action: () => api.delete(apiPath("hooks", id)) })) return;
+  if (
+    !(await confirmDialog({
+      title: "Delete this webhook?",
+      text,
+      confirm: "Delete webhook",
+      action: () => api.delete(apiPath("hooks", id)),
+    }))
+  )
+    return;
   toast("Deleted the webhook.");
   await refresh();
 }
@@ -55,26 +73,64 @@ export async function hooksTab({ signal, every }) {
   /** @type {import("../../lib/table.js").Column<Api.HookInfo>[]} */
   const columns = [
     {
-      label: "Event", sort: hook => hook.event,
-      cell: hook => [h("strong", {}, EVENTS.get(hook.event) ?? hook.event), h("div", { class: "small muted settings-value" }, [hook.event, hook.mount, hook.method.toUpperCase(), `number ${hook.id}`].filter(Boolean).join(" · "))],
+      label: "Event",
+      sort: hook => hook.event,
+      cell: hook => [
+        h("strong", {}, EVENTS.get(hook.event) ?? hook.event),
+        h(
+          "div",
+          { class: "small muted settings-value" },
+          [hook.event, hook.mount, hook.method.toUpperCase(), `number ${hook.id}`].filter(Boolean).join(" · "),
+        ),
+      ],
     },
     { label: "URL", sort: hook => hook.url, cell: hook => h("span", { class: "mono settings-value" }, hook.url) },
     { label: "Last delivery", cell: hook => deliveryCell(hook.last_delivery) },
     {
-      label: "Actions", actions: true,
+      label: "Actions",
+      actions: true,
       cell: hook => [
-        testButton(`Test the ${hook.event} webhook to ${hook.url}`, () => api.post(apiPath("hooks", hook.id, "test")), refresh),
-        button("Delete", () => deleteHook(hook, refresh), { small: true, kind: "danger", icon: "trash", ariaLabel: `Delete the ${hook.event} webhook to ${hook.url}` }),
+        testButton(
+          `Test the ${hook.event} webhook to ${hook.url}`,
+          () => api.post(apiPath("hooks", hook.id, "test")),
+          refresh,
+        ),
+        button("Delete", () => deleteHook(hook, refresh), {
+          small: true,
+          kind: "danger",
+          icon: "trash",
+          ariaLabel: `Delete the ${hook.event} webhook to ${hook.url}`,
+        }),
       ],
     },
   ];
-  const empty = emptyState({ icon: "link", title: "No webhooks yet", text: "Add one to pass song titles or other events to a directory or to your own program." });
-  const hooks = table({ label: "Webhooks", columns, key: hook => hook.id, search: hook => `${hook.event} ${hook.url}`, empty });
+  const empty = emptyState({
+    icon: "link",
+    title: "No webhooks yet",
+    text: "Add one to pass song titles or other events to a directory or to your own program.",
+  });
+  const hooks = table({
+    label: "Webhooks",
+    columns,
+    key: hook => hook.id,
+    search: hook => `${hook.event} ${hook.url}`,
+    empty,
+  });
   async function refresh() {
     hooks.update(await api.all("hooks", { signal }));
   }
   await refresh();
   every(REFRESH_MS, refresh);
   const add = button("Add webhook", () => addHook(refresh), { kind: "primary", icon: "plus" });
-  return [card({ title: "Webhooks", description: "Webhooks are for programs, and report every event at once. To tell people about trouble, use an alert.", actions: add }, hooks.element)];
+  return [
+    card(
+      {
+        title: "Webhooks",
+        description:
+          "Webhooks are for programs, and report every event at once. To tell people about trouble, use an alert.",
+        actions: add,
+      },
+      hooks.element,
+    ),
+  ];
 }

@@ -6,52 +6,89 @@
 /** @type {Section[]} */
 export const SECTIONS = [
   {
-    path: "station", label: "Station",
+    path: "station",
+    label: "Station",
     groups: [
-      { title: "Station", labels: { "station-name": "Station name", "station-color": "Colour", "main-mount": "Main mount", timezone: "Time zone", directory: "Stream directory" } },
+      {
+        title: "Station",
+        labels: {
+          "station-name": "Station name",
+          "station-color": "Colour",
+          "main-mount": "Main mount",
+          timezone: "Time zone",
+          directory: "Stream directory",
+        },
+      },
       { title: "Access", labels: { "public-metrics": "Public metrics", "insecure-logins": "Logins without HTTPS" } },
     ],
   },
   {
-    path: "domain", label: "DNS and HTTPS",
+    path: "domain",
+    label: "DNS and HTTPS",
     groups: [
       {
         title: "Domain",
-        labels: { domain: "Domain", nameservers: "Name servers", "dns-ttl": "Address TTL", "dns-ns-ttl": "Name server TTL", "dns-negative-ttl": "Negative TTL" },
+        labels: {
+          domain: "Domain",
+          nameservers: "Name servers",
+          "dns-ttl": "Address TTL",
+          "dns-ns-ttl": "Name server TTL",
+          "dns-negative-ttl": "Negative TTL",
+        },
       },
       {
         title: "HTTPS",
-        labels: { "acme-email": "Contact email", "acme-directory": "Certificate authority", "acme-eab": "External account binding", hsts: "HSTS" },
+        labels: {
+          "acme-email": "Contact email",
+          "acme-directory": "Certificate authority",
+          "acme-eab": "External account binding",
+          hsts: "HSTS",
+        },
       },
     ],
   },
   {
-    path: "history", label: "History",
+    path: "history",
+    label: "History",
     groups: [
       {
         title: "Statistics",
         labels: {
-          history: "Record history", "history-retention": "Keep sessions for", "history-totals-retention": "Keep daily totals for",
+          history: "Record history",
+          "history-retention": "Keep sessions for",
+          "history-totals-retention": "Keep daily totals for",
           "country-database": "Country database",
         },
       },
       {
         title: "Archive",
         labels: {
-          archive: "Bucket", "archive-endpoint": "Server", "archive-region": "Region", "archive-credentials": "Credentials",
+          archive: "Bucket",
+          "archive-endpoint": "Server",
+          "archive-region": "Region",
+          "archive-credentials": "Credentials",
           "library-cache": "Music cache",
         },
       },
       {
         title: "Nightly backup",
-        labels: { backup: "Backup place", "backup-endpoint": "Backup server", "backup-region": "Backup region", "backup-credentials": "Backup key" },
+        labels: {
+          backup: "Backup place",
+          "backup-endpoint": "Backup server",
+          "backup-region": "Backup region",
+          "backup-credentials": "Backup key",
+        },
       },
     ],
   },
   {
-    path: "cluster", label: "Cluster",
+    path: "cluster",
+    label: "Cluster",
     groups: [
-      { title: "Listeners", labels: { hold: "Hold time", "lb-policy": "Load balancing", "extra-http-ports": "Extra HTTP ports" } },
+      {
+        title: "Listeners",
+        labels: { hold: "Hold time", "lb-policy": "Load balancing", "extra-http-ports": "Extra HTTP ports" },
+      },
       { title: "Video encoders", labels: { "rtmp-port": "RTMP port" } },
       { title: "Failover", labels: { autopilot: "Autopilot", "sources-need-majority": "Sources need a majority" } },
     ],

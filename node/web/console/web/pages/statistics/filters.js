@@ -18,7 +18,14 @@ import { button, notice } from "../../lib/ui.js";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
-const PERIODS = [["hour", "Last hour"], ["1", "Last 24 hours"], ["7", "Last 7 days"], ["30", "Last 30 days"], ["365", "Last 365 days"], ["custom", "Choose days…"]];
+const PERIODS = [
+  ["hour", "Last hour"],
+  ["1", "Last 24 hours"],
+  ["7", "Last 7 days"],
+  ["30", "Last 30 days"],
+  ["365", "Last 365 days"],
+  ["custom", "Choose days…"],
+];
 
 /**
  * @param {string} period
@@ -29,15 +36,21 @@ function range(period, first, last) {
   const now = Date.now();
   if (period === "hour") return { fromMs: (Math.floor(now / MINUTE_MS) - 59) * MINUTE_MS, untilMs: now };
   if (period === "1") return { fromMs: (Math.floor(now / HOUR_MS) - 23) * HOUR_MS, untilMs: now };
-  if (period !== "custom") return { fromMs: fromLocalInput(addDays(toLocalInput(now).slice(0, 10), 1 - Number(period))), untilMs: now };
-  if (!(fromLocalInput(first) >= 0 && fromLocalInput(first) <= fromLocalInput(last))) throw new Error("Choose a first day and a last day, in that order.");
+  if (period !== "custom")
+    return { fromMs: fromLocalInput(addDays(toLocalInput(now).slice(0, 10), 1 - Number(period))), untilMs: now };
+  if (!(fromLocalInput(first) >= 0 && fromLocalInput(first) <= fromLocalInput(last)))
+    throw new Error("Choose a first day and a last day, in that order.");
   return { fromMs: fromLocalInput(first), untilMs: fromLocalInput(addDays(last, 1)) };
 }
 
 /** @param {Api.HistoryCoverage | null} coverage */
 export function incomplete(coverage) {
   if (!coverage?.warnings.length) return null;
-  return notice("warn", h("strong", {}, "These figures may be incomplete."), coverage.warnings.map(text => h("p", {}, errorText(text))));
+  return notice(
+    "warn",
+    h("strong", {}, "These figures may be incomplete."),
+    coverage.warnings.map(text => h("p", {}, errorText(text))),
+  );
 }
 
 /**
@@ -58,20 +71,33 @@ export async function filtered({ mounts, query, remember, signal }, { mount, all
   async function update() {
     for (const day of days) day.hidden = period.value !== "custom";
     pending.abort();
-    const request = pending = new AbortController();
+    const request = (pending = new AbortController());
     results.setAttribute("aria-busy", "true");
     try {
-      const content = await load({ mount, ...range(period.value, first.value, last.value), signal: AbortSignal.any([signal, request.signal]) });
+      const content = await load({
+        mount,
+        ...range(period.value, first.value, last.value),
+        signal: AbortSignal.any([signal, request.signal]),
+      });
       if (request === pending) fill(results, content);
     } catch (error) {
       if (isAbort(error)) return;
-      fill(results, h("div", { role: "alert" }, notice("bad", h("p", {}, errorText(error)))), h("div", {}, button("Try again", update, { icon: "refresh" })));
+      fill(
+        results,
+        h("div", { role: "alert" }, notice("bad", h("p", {}, errorText(error)))),
+        h("div", {}, button("Try again", update, { icon: "refresh" })),
+      );
     }
     if (request === pending) results.removeAttribute("aria-busy");
   }
 
-  const toolbar = h("div", { class: "toolbar" },
-    mountPicker(mounts, mount, name => remember({ mount: mount = name }), all), field("Period", period), days);
+  const toolbar = h(
+    "div",
+    { class: "toolbar" },
+    mountPicker(mounts, mount, name => remember({ mount: (mount = name) }), all),
+    field("Period", period),
+    days,
+  );
   toolbar.addEventListener("change", () => {
     const isCustom = period.value === "custom";
     remember({ period: period.value, first: isCustom ? first.value : "", last: isCustom ? last.value : "" });

@@ -16,25 +16,44 @@ async function load({ mount, fromMs, untilMs, signal }) {
   const query = { from_ms: fromMs, until_ms: untilMs, limit: PLAYS_MAX };
   const { items, total, coverage } = await api.get(mountPath(mount, "plays"), { signal, query });
   const list = table({
-    label: "Plays", key: (/** @type {Api.PlayInfo} */ play) => `${play.start_ms} ${play.text}`, search: play => `${play.text} ${play.album} ${play.dj}`,
-    empty: emptyState({ icon: "disc", title: "No titles in this period", text: "Choose a longer period, or set the encoder to send song titles." }),
+    label: "Plays",
+    key: (/** @type {Api.PlayInfo} */ play) => `${play.start_ms} ${play.text}`,
+    search: play => `${play.text} ${play.album} ${play.dj}`,
+    empty: emptyState({
+      icon: "disc",
+      title: "No titles in this period",
+      text: "Choose a longer period, or set the encoder to send song titles.",
+    }),
     columns: [
-      { label: "Title", wide: true, cell: play => [h("strong", {}, play.text), play.album && h("div", { class: "muted small" }, play.album)], sort: play => play.text },
+      {
+        label: "Title",
+        wide: true,
+        cell: play => [h("strong", {}, play.text), play.album && h("div", { class: "muted small" }, play.album)],
+        sort: play => play.text,
+      },
       { label: "Start", cell: play => formatDateTime(play.start_ms), sort: play => play.start_ms },
       { label: "DJ", cell: play => play.dj },
       { label: "Length", numeric: true, cell: play => formatDuration(play.length_ms), sort: play => play.length_ms },
-      { label: "Listeners", numeric: true, cell: play => (play.listeners === null ? "–" : formatNumber(play.listeners)), sort: play => play.listeners ?? 0 },
+      {
+        label: "Listeners",
+        numeric: true,
+        cell: play => (play.listeners === null ? "–" : formatNumber(play.listeners)),
+        sort: play => play.listeners ?? 0,
+      },
     ],
   });
   list.update(items);
-  const description = total > items.length
-    ? `The newest ${formatNumber(items.length)} of ${plural(total, "play")}. For the others, choose earlier days or download a report.`
-    : total > 0 && plural(total, "play");
+  const description =
+    total > items.length
+      ? `The newest ${formatNumber(items.length)} of ${plural(total, "play")}. For the others, choose earlier days or download a report.`
+      : total > 0 && plural(total, "play");
   return [incomplete(coverage), card({ title: "Play log", description }, list.element)];
 }
 
 /** @param {import("./filters.js").Context} context */
 export async function playsView(context) {
   const mount = context.query.get("mount") || context.mounts[0]?.name;
-  return mount ? filtered(context, { mount }, load) : noMounts("The play log lists the song titles that a mount has played.");
+  return mount
+    ? filtered(context, { mount }, load)
+    : noMounts("The play log lists the song titles that a mount has played.");
 }

@@ -32,7 +32,9 @@ function months() {
 /** @param {Api.ReportSummary} summary */
 function outcome({ file_name: fileName, plays, incomplete_plays: incompletePlays, incomplete: titles, coverage }) {
   const list = table({
-    label: "Titles with missing fields", key: (/** @type {Api.IncompletePlay} */ title) => titles.indexOf(title), pageSize: 20,
+    label: "Titles with missing fields",
+    key: (/** @type {Api.IncompletePlay} */ title) => titles.indexOf(title),
+    pageSize: 20,
     columns: [
       { label: "Title", wide: true, cell: title => title.text },
       { label: "Mount", cell: title => title.mount },
@@ -43,7 +45,11 @@ function outcome({ file_name: fileName, plays, incomplete_plays: incompletePlays
   list.update(titles);
   const description = `Required fields are missing from ${plural(incompletePlays, "play")}. Complete them in the file, and remove jingles and talk.`;
   return [
-    h("div", { role: "status" }, notice(plays > 0 ? "ok" : "warn", `Downloaded ${fileName}, with ${plural(plays, "play")}.`)),
+    h(
+      "div",
+      { role: "status" },
+      notice(plays > 0 ? "ok" : "warn", `Downloaded ${fileName}, with ${plural(plays, "play")}.`),
+    ),
     incomplete(coverage),
     incompletePlays > 0 && card({ title: "Missing fields", description }, list.element),
   ];
@@ -53,10 +59,19 @@ function outcome({ file_name: fileName, plays, incomplete_plays: incompletePlays
 export async function reportsView({ mounts, query, remember, signal }) {
   const kind = select("kind", KINDS);
   const about = h("span");
-  const soundExchange = h("div", { class: "fields" },
-    field("Name of the service", input("service", { value: session().station_name }), { hint: "As it is registered with SoundExchange." }),
-    field("Transmission category", input("category", { value: "A", maxlength: 1 }), { hint: "One letter, from your licence." }),
-    field("Country of listeners", input("country", { maxlength: 2, placeholder: "All countries" }), { hint: "A code such as US. It needs a country database." }));
+  const soundExchange = h(
+    "div",
+    { class: "fields" },
+    field("Name of the service", input("service", { value: session().station_name }), {
+      hint: "As it is registered with SoundExchange.",
+    }),
+    field("Transmission category", input("category", { value: "A", maxlength: 1 }), {
+      hint: "One letter, from your licence.",
+    }),
+    field("Country of listeners", input("country", { maxlength: 2, placeholder: "All countries" }), {
+      hint: "A code such as US. It needs a country database.",
+    }),
+  );
   const showKind = () => {
     setText(about, KINDS[kind.selectedIndex][2]);
     soundExchange.hidden = !kind.value.startsWith("soundexchange");
@@ -68,18 +83,32 @@ export async function reportsView({ mounts, query, remember, signal }) {
   /** @param {import("../../lib/form.js").Values} values */
   async function onSubmit({ month, mount, service, category, country }) {
     fill(result);
-    const options = { signal, query: { month, mount: mount || null, ...(!soundExchange.hidden && { service, category, country }) } };
+    const options = {
+      signal,
+      query: { month, mount: mount || null, ...(!soundExchange.hidden && { service, category, country }) },
+    };
     const report = kind.value;
     await api.download(apiPath("reports", report), options);
-    fill(result, outcome(await api.get(apiPath("reports", report, "summary"), { ...options, timeoutMs: SUMMARY_TIMEOUT_MS })));
+    fill(
+      result,
+      outcome(await api.get(apiPath("reports", report, "summary"), { ...options, timeoutMs: SUMMARY_TIMEOUT_MS })),
+    );
   }
   return [
-    card({ title: "Royalty reports", description: "Each report covers one month of the play log." },
-      form({ submit: "Download report", onSubmit, guard: false },
-        h("div", { class: "fields" },
-          field("Report", kind, { hint: about }), field("Month", select("month", months())),
-          mountPicker(mounts, query.get("mount") ?? "", mount => remember({ mount }), "All mounts")),
-        soundExchange)),
+    card(
+      { title: "Royalty reports", description: "Each report covers one month of the play log." },
+      form(
+        { submit: "Download report", onSubmit, guard: false },
+        h(
+          "div",
+          { class: "fields" },
+          field("Report", kind, { hint: about }),
+          field("Month", select("month", months())),
+          mountPicker(mounts, query.get("mount") ?? "", mount => remember({ mount }), "All mounts"),
+        ),
+        soundExchange,
+      ),
+    ),
     result,
   ];
 }
