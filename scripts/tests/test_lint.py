@@ -5,6 +5,7 @@ import shutil
 import subprocess
 import tempfile
 import unittest
+from contextlib import contextmanager
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -15,9 +16,12 @@ UNUSED_IMPORT = "import os\n"
 UNTYPED_PYTHON = "def double(x):\n    return 2 * x\n"
 UNUSED_VARIABLE = "const unused = 1;\n"
 UNTYPED_JAVASCRIPT = "export function double(x) {\n  return 2 * x;\n}\n"
+UNFORMATTED = {"a b.js": "console.log( 'a' )\n", "web/a.css": "a{color:red}\n"}
 
 
-def lint(files):
+@contextmanager
+def planted(files):
+    """Yields the repository's folder, and a function that runs scripts/lint there."""
     with tempfile.TemporaryDirectory() as folder:
         repository = Path(folder)
         shutil.copytree(ROOT / "scripts/lint-config", repository / "scripts/lint-config")
@@ -30,7 +34,17 @@ def lint(files):
         env = {name: value for name, value in os.environ.items() if not name.startswith("GIT_")}
         env["AUTORADIO_LINT_TOOLS"] = str(TOOLS)
         subprocess.run(["git", "init", "--quiet"], cwd=repository, env=env, check=True)
-        return subprocess.run([repository / "scripts/lint"], env=env, capture_output=True, text=True, timeout=900)
+
+        def run(*arguments):
+            command = [repository / "scripts/lint", *arguments]
+            return subprocess.run(command, env=env, capture_output=True, text=True, timeout=900)
+
+        yield repository, run
+
+
+def lint(files):
+    with planted(files) as (_, run):
+        return run()
 
 
 class Lint(unittest.TestCase):
@@ -64,6 +78,21 @@ class Lint(unittest.TestCase):
         wrong = "/** @type {Api.Count} */\nexport const count = 'one';\n"
         result = lint({"api.d.ts": "declare namespace Api { type Count = number; }\n", "a.js": wrong})
         self.assertIn("not assignable to type 'number'", result.stdout)
+
+    def test_prettier_checks_javascript_and_css(self):
+        self.assert_fails("prettier", UNFORMATTED | {"scripts/tool": "#!/usr/bin/env node\nconsole.log( 1 )\n"})
+
+    def test_format_leaves_exempt_and_generated_files_alone(self):
+        unchanged = {
+            "node/web/public/web/player/sound.js": "console.log( 1 )\n",
+            "api.d.ts": "type  A=number\n",
+            "120-columns.js": f'console.log(1, "{"a" * 101}");\n',
+        }
+        expected = unchanged | {"a b.js": 'console.log("a");\n', "web/a.css": "a {\n  color: red;\n}\n"}
+        with planted(UNFORMATTED | unchanged) as (repository, run):
+            result = run("--format")
+            self.assertEqual(result.returncode, 0, result)
+            self.assertEqual({name: (repository / name).read_text() for name in expected}, expected)
 
     def test_exempt_files_and_untyped_tests_pass(self):
         result = lint(
