@@ -176,6 +176,8 @@ export function fromLocalInput(text) {
   if (!/^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d)?)?$/.test(text)) return NaN;
   const asUtc = Date.parse(text.includes("T") ? `${text}Z` : text);
   if (Number.isNaN(asUtc)) return NaN;
+  // Date.parse reads 30 February as a day in March.
+  if (!text.startsWith(addDays(text.slice(0, 10), 0))) return NaN;
   const candidates = [asUtc - offsetMs(asUtc - DAY_MS), asUtc - offsetMs(asUtc + DAY_MS)];
   return candidates.find(ms => ms + offsetMs(ms) === asUtc) ?? candidates[0];
 }
