@@ -44,7 +44,7 @@ function valueTicks(maximum) {
  * @param {number} toMs
  * @param {number} count
  */
-function timeTicks(fromMs, toMs, count) {
+export function timeTicks(fromMs, toMs, count) {
   const roughMs = (toMs - fromMs) / count;
   const minutes = TICK_MINUTES.find(step => step * MINUTE_MS >= roughMs);
   const ticks = [];

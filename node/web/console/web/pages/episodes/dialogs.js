@@ -7,28 +7,10 @@ import { field, input, textarea } from "../../lib/form.js";
 import { toast } from "../../lib/toast.js";
 import { button } from "../../lib/ui.js";
 import { audioPath, audioPlayer, episodePath, uploadAudio } from "./audio.js";
+import { parsePosition, positionText } from "./position.js";
 
 /** A trim stores new audio, which takes about 10 s per hour. The node responds after 55 s at the latest. */
 const TRIM_TIMEOUT_MS = 70_000;
-
-/**
- * A position such as "2:05" or "1:02:05.5".
- * @param {number} ms
- */
-function positionText(ms) {
-  const tenths = Math.floor(ms / 100);
-  const [hours, minutes, seconds] = [Math.floor(tenths / 36_000), Math.floor(tenths / 600) % 60, (tenths % 600) / 10];
-  return `${hours ? `${hours}:${String(minutes).padStart(2, "0")}` : minutes}:${seconds < 10 ? "0" : ""}${seconds}`;
-}
-
-/**
- * Returns milliseconds, or NaN.
- * @param {string} text
- */
-function parsePosition(text) {
-  if (!/^\d+(:[0-5]?\d){0,2}(\.\d+)?$/.test(text.trim())) return NaN;
-  return Math.round(1000 * text.split(":").reduce((seconds, part) => seconds * 60 + Number(part), 0));
-}
 
 /** @param {Api.EpisodeInfo} episode */
 export async function playEpisode(episode) {

@@ -2,11 +2,11 @@
 
 import { h } from "../../lib/dom.js";
 import { InvalidFields, checkbox, checkboxList, field, input, select, textarea } from "../../lib/form.js";
-import { durationText } from "../../lib/format.js";
 import { mountChoice } from "../../lib/mount-picker.js";
 import { isOwner } from "../../lib/session.js";
 import { coverField } from "../parts/cover-field.js";
 import { isPicture } from "../parts/upload.js";
+import { numberProblem, parseValue, valueText } from "./setting-values.js";
 
 /**
  * @typedef {Pick<Api.MountSetting, "name" | "field" | "kind" | "help"> & Partial<Api.MountSetting>} Setting
@@ -19,8 +19,6 @@ import { isPicture } from "../parts/upload.js";
  */
 /** @typedef {{files: Api.FileInfo[], mounts: Api.MountRow[]}} Lists The stored files and the other mounts. */
 
-/** The maximum of a number that has no limit of its own. */
-const U32_MAX = 2 ** 32 - 1;
 /** Settings that are not listed are labelled with their name. @type {Record<string, string>} */
 const LABELS = {
   title: "Stream name",
@@ -62,55 +60,6 @@ const HELP = {
 /** @param {Setting} setting */
 export function labelOf({ name }) {
   return LABELS[name] ?? name[0].toUpperCase() + name.slice(1).replaceAll("-", " ");
-}
-
-/** @param {Setting} setting */
-const storedUnitMs = ({ kind }) => ({ duration_ms: 1, duration_s: 1000 })[kind];
-
-/**
- * A stored value as it appears in its field.
- * @param {Setting} setting
- * @param {any} value
- * @returns {string}
- */
-export function valueText(setting, value) {
-  if (value === null || value === undefined) return "";
-  const unitMs = storedUnitMs(setting);
-  return unitMs ? durationText(value * unitMs) : Array.isArray(value) ? value.join("\n") : String(value);
-}
-
-/**
- * A duration stays text, which the API parses.
- * @param {Setting} setting
- * @param {string} text Not empty.
- */
-function parse({ kind, placeholder }, text) {
-  // URLs may contain commas.
-  if (kind === "list")
-    return text
-      .split(placeholder === "URL" ? "\n" : /[\n,]/)
-      .map(item => item.trim())
-      .filter(Boolean);
-  if (kind === "optional_bool") return text === "true";
-  if (kind === "duration_ms" && Number.isFinite(Number(text))) return `${text}s`;
-  return kind === "number" || kind === "integer" ? Number(text) : text;
-}
-
-/**
- * Why a typed number is invalid, or "". The API would reject it without naming the setting.
- * @param {Setting} setting
- * @param {unknown} value
- */
-function numberProblem({ kind, min, max }, value) {
-  if (
-    typeof value !== "number" ||
-    (Number.isInteger(value) && value >= (min ?? -Infinity) && value <= (max ?? Infinity))
-  )
-    return "";
-  if (kind === "integer") return "must be a whole number.";
-  return max === U32_MAX && !(value > max)
-    ? `must be a whole number of at least ${min}.`
-    : `must be a whole number from ${min} to ${max}.`;
 }
 
 /**
@@ -238,7 +187,7 @@ export function editorFor(setting, lists) {
   return {
     element: field(label, control, { hint }),
     read() {
-      const value = control.value.trim() ? parse(setting, control.value.trim()) : null;
+      const value = control.value.trim() ? parseValue(setting, control.value.trim()) : null;
       const problem = numberProblem(setting, value);
       if (problem) throw new InvalidFields({ control, message: `${label} ${problem}` });
       return Array.isArray(value) && value.length === 0 ? null : value;

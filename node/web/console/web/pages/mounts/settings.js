@@ -9,7 +9,8 @@ import { canEdit } from "../../lib/session.js";
 import { toast } from "../../lib/toast.js";
 import { button, card, fold, notice } from "../../lib/ui.js";
 import { streamName } from "./mount.js";
-import { controlOf, editorFor, labelOf, readAll, valueText } from "./setting-fields.js";
+import { controlOf, editorFor, labelOf, readAll } from "./setting-fields.js";
+import { valueText } from "./setting-values.js";
 
 /** @typedef {import("./mount.js").Mount} Mount */
 /** @typedef {import("./mount.js").MountView} MountView */
