@@ -78,8 +78,8 @@ function serverTable(refresh) {
     { label: "Job", cell: roleText },
     {
       label: "Version",
-      sort: node => node.version,
-      cell: node => h("span", { class: "servers-text" }, node.version || "Unknown"),
+      sort: versionText,
+      cell: node => h("span", { class: "servers-text" }, versionText(node) || "Unknown"),
     },
     {
       label: "Listeners",
@@ -95,6 +95,11 @@ function serverTable(refresh) {
     key: node => node.id,
     search: node => [node.name, ...node.public_ips].join(" "),
   });
+}
+
+/** @param {Api.NodeInfo} node */
+function versionText({ version, commit }) {
+  return commit ? `${version} (${commit})` : version;
 }
 
 /** @param {Api.ClusterStatus} status */
