@@ -5,6 +5,8 @@ FROM docker.io/library/rust:1-bookworm AS build
 ARG TARGETARCH
 WORKDIR /src
 COPY . .
+# The commit that --version reports. The build context has no .git.
+ARG BUILD_COMMIT
 RUN cargo build --profile dist --locked --bins -p autoradio-node -p radioctl \
     && install -D --strip -t "/out/$TARGETARCH/usr/bin" target/dist/autoradio-node target/dist/radioctl
 
