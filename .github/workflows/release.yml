@@ -10,21 +10,74 @@ concurrency: release
 permissions:
   contents: read
 
+defaults:
+  run:
+    shell: bash
+
 jobs:
-  build:
+  dependencies:
     runs-on: ubuntu-24.04
-    # The programs need the glibc that they were linked with, so build on the oldest supported Debian.
     container: rust:1-bookworm
-    timeout-minutes: 300
-    defaults:
-      run:
-        shell: bash
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+      - name: Install cargo-deny
+        run: cargo install --locked --version 0.19.0 cargo-deny
+      - name: Check advisories, licences and sources
+        run: cargo deny --locked check --config .config/deny.toml advisories licenses sources
+
+  long-tier:
+    runs-on: ubuntu-24.04
+    container:
+      image: rust:1-bookworm
+      # The tests create namespaces and boot systemd. They also kill processes, whose orphans an init must reap.
+      options: --privileged --init
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+          # The upgrade tests build earlier releases.
+          fetch-depth: 0
+      # The checkout belongs to the runner's user, but the container runs as root.
+      - name: Let git read the checkout
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Check the tag
         run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      # scripts/test installs the S3 servers with it.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Run the long tier
+        run: |
+          rustup component add clippy rustfmt
+          scripts/test all
+      - uses: actions/upload-artifact@v4
+        with:
+          name: long-tier-passed
+          path: target/long-tier-passed
+          if-no-files-found: error
+
+  build:
+    needs: [dependencies, long-tier]
+    runs-on: ubuntu-24.04
+    # The programs need the glibc that they were linked with, so build on the oldest supported Debian.
+    container: rust:1-bookworm
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      # The checkout belongs to the runner's user, but the container runs as root.
+      - name: Let git read the checkout
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/download-artifact@v4
+        with:
+          name: long-tier-passed
+          path: target
       # The dependencies' build scripts run before the signing key is present.
       - name: Compile
         run: |
