@@ -33,7 +33,7 @@ use crate::{
 
 /// Manage an autoradio cluster through any of its nodes.
 #[derive(Debug, Parser)]
-#[command(name = "radioctl", version, after_help = exit::HELP, max_term_width = 100)]
+#[command(name = "radioctl", version = autoradio_version::DESCRIPTION, after_help = exit::HELP, max_term_width = 100)]
 pub(crate) struct Args {
     /// Path of the local daemon's admin socket [env: AUTORADIO_ADMIN_SOCKET] [default: /run/autoradio/admin.sock]
     // `Target::choose` reads the variable, because clap would report it as conflicting with `--server`.

@@ -111,11 +111,14 @@ impl Session {
             Command::ApiToken(command) => self.api_token(command).await,
             Command::Auth { command } => self.auth(*command).await,
             Command::Audit { number } => self.audit(*number).await,
-            Command::Version => {
-                let version = env!("CARGO_PKG_VERSION");
-                Ok(self.format_outcome(|| format!("radioctl {version}\n"), || json::Version { version }))
-            }
+            Command::Version => Ok(self.version()),
         }
+    }
+
+    fn version(&self) -> Outcome {
+        let commit = Some(autoradio_version::COMMIT).filter(|commit| !commit.is_empty());
+        let text = || format!("radioctl {}\n", autoradio_version::DESCRIPTION);
+        self.format_outcome(text, || json::Version { version: env!("CARGO_PKG_VERSION"), commit })
     }
 
     async fn status(&self, all: bool) -> Result<Outcome, CliError> {

@@ -264,7 +264,7 @@ fn session(output: Output) -> Session {
 #[tokio::test]
 async fn the_version_needs_no_daemon() {
     let table = session(Output::Table).run(&Command::Version).await.unwrap();
-    assert_eq!((table.text, table.exit), (format!("radioctl {}\n", env!("CARGO_PKG_VERSION")), Exit::Ok));
+    assert_eq!((table.text, table.exit), (format!("radioctl {}\n", autoradio_version::DESCRIPTION), Exit::Ok));
     let json = session(Output::Json).run(&Command::Version).await.unwrap();
     assert!(json.text.contains("\"version\": \""), "{}", json.text);
 }

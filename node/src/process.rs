@@ -87,7 +87,7 @@ const RPC_TIMEOUT: Duration = Duration::from_secs(140);
 pub async fn run(command: CliCommand, shutdown: &Shutdown) -> anyhow::Result<ExitCode> {
     let (options, join) = match command {
         CliCommand::Version => {
-            log::print_output(format_args!("autoradio-node {}", env!("CARGO_PKG_VERSION")));
+            log::print_output(format_args!("autoradio-node {}", autoradio_version::DESCRIPTION));
             return Ok(ExitCode::SUCCESS);
         }
         CliCommand::Generate { dir } => {

@@ -52,6 +52,7 @@ impl From<wire::NodeInfo> for Node {
             transcoder: non_empty(it.transcoder),
             encodes: it.encodes,
             version: non_empty(it.version),
+            commit: non_empty(it.commit),
             uptime_s: it.uptime_s,
             peer_urls: it.peer_urls,
             public_ips: it.public_ips,

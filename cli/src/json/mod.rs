@@ -81,6 +81,8 @@ pub(crate) struct Node {
     encodes: Vec<String>,
     /// The daemon's version.
     version: Option<String>,
+    /// The commit that the daemon was built from.
+    commit: Option<String>,
     /// The time since the daemon started.
     uptime_s: u64,
     /// The URLs at which other nodes connect.
@@ -211,6 +213,8 @@ pub(crate) struct DrainState {
 pub(crate) struct Version {
     /// radioctl's version.
     pub(crate) version: &'static str,
+    /// The commit that radioctl was built from.
+    pub(crate) commit: Option<&'static str>,
 }
 
 /// An error, printed on standard error.

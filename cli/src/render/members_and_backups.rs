@@ -10,7 +10,7 @@ use autoradio_text::{shell, size};
 
 use super::{
     OutputStyle,
-    status::state,
+    status::{state, version},
     table::{Column, table},
     units::plural,
 };
@@ -28,7 +28,7 @@ pub(crate) fn nodes(reply: &StatusReply, style: OutputStyle) -> String {
     ];
     let row = |node: &NodeInfo| {
         let urls = node.peer_urls.join(",");
-        vec![node.name.clone(), node.id.clone(), node.role.clone(), state(node), urls, node.version.clone()]
+        vec![node.name.clone(), node.id.clone(), node.role.clone(), state(node), urls, version(node)]
     };
     let mut out = table(style, &columns, reply.nodes.iter().map(row).collect());
     out += &super::links::links(&reply.nodes, style);

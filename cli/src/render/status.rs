@@ -229,8 +229,13 @@ fn node(node: &NodeInfo) -> Vec<String> {
             duration::show(Duration::from_secs(node.uptime_s)),
         ]
     });
-    row.push(node.version.clone());
+    row.push(version(node));
     row
+}
+
+/// The node's version, with its commit if that is known.
+pub(super) fn version(node: &NodeInfo) -> String {
+    if node.commit.is_empty() { node.version.clone() } else { format!("{} ({})", node.version, node.commit) }
 }
 
 /// The node's state. The API's `silent` is shown as `down`, with the time since the node was last seen.

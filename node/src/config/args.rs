@@ -10,7 +10,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 
 /// The autoradio daemon: one node of a clustered streaming server.
 #[derive(Debug, Parser)]
-#[command(name = "autoradio-node", version, disable_help_subcommand = true)]
+#[command(name = "autoradio-node", version = autoradio_version::DESCRIPTION, disable_help_subcommand = true)]
 #[command(after_help = "Every option can also be set in the environment: AUTORADIO_MAX_CLIENTS sets --max-clients.\n\
 etcd's options also accept etcd's variables: ETCD_NAME, ETCD_INITIAL_CLUSTER, and so on.\n\
 Unset variables are looked up in /etc/default/autoradio and /etc/default/etcd.\n\

@@ -31,6 +31,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
     Load {
         sequence: metrics.next_report(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
+        commit: autoradio_version::COMMIT.to_owned(),
         uptime_s: metrics.life.uptime().as_secs(),
         started_ms: u64::try_from(metrics.life.started_at().as_millisecond()).ok(),
         listeners: u32::try_from(metrics.http.listeners.get() + metrics.icecast.icecast_listeners.get()).unwrap_or(0),

@@ -18,7 +18,7 @@ fn root() -> PathBuf {
 
 /// The workspace crates in a manifest's `[dependencies]`.
 fn dependencies(manifest: &str) -> BTreeSet<&str> {
-    let (_, rest) = manifest.split_once("\n[dependencies]\n").expect("it has dependencies");
+    let (_, rest) = manifest.split_once("\n[dependencies]\n").unwrap_or_default();
     let own = rest.split("\n[").next().unwrap_or_default();
     own.lines().filter_map(|line| line.strip_prefix("autoradio-")?.split(['.', ' ']).next()).collect()
 }

@@ -5,7 +5,9 @@
 //! cluster's level when all members support a higher level. The level is never lowered.
 //!
 //! When you change this crate:
-//! - Leave existing commands and their fields unchanged. Add a variant at the end, with a new level
+//! - Never add to a level that a release has: `scripts/releases.txt` lists those. All changes up to the next release
+//!   share one new level.
+//! - Leave existing commands and their fields unchanged. Add a variant at the end, with that level
 //!   ([`Command::level`]).
 //! - Validate user input before it is proposed ([`Machine::check_values`]), on the node that receives it.
 //!   `apply` accepts values as they are, and keeps unknown fields.
@@ -47,11 +49,11 @@ impl Level {
     /// Protects uploaded files from ranges over all keys, and gives mounts and DJs identities. Earlier versions would
     /// delete the files, and could not read recordings or history records that carry an identity. Also adds the
     /// music library and playout.
-    ///
-    /// No release has this level yet, so all changes up to the next release share it.
     pub const EIGHTH: Self = Self(8);
+    /// The level of all changes between 1.0.0 and 1.1.0.
+    pub const NINTH: Self = Self(9);
     /// The highest level that this version supports.
-    pub const LATEST: Self = Self::EIGHTH;
+    pub const LATEST: Self = Self::NINTH;
 
     /// The level after this one.
     #[must_use]

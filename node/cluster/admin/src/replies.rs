@@ -107,6 +107,7 @@ fn node(view: &ClusterView, closed: &[BlockedPort], link_problems: &[link::Probl
         transcoder: load.transcoder.program.clone(),
         encodes: load.transcoder.codecs.iter().cloned().collect(),
         version: member.public.version.clone(),
+        commit: load.commit.clone(),
         uptime_s: load.uptime_s,
         peer_urls: member.peer_urls.clone(),
         public_ips: member.public.ips.iter().map(ToString::to_string).collect(),

@@ -124,6 +124,9 @@ pub struct Load {
     pub sequence: u64,
     /// Program version.
     pub version: String,
+    /// The commit that the program was built from. Empty if unknown.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub commit: String,
     /// How long the process has run, in seconds.
     pub uptime_s: u64,
     /// When the node started, in milliseconds since 1970. Earlier releases do not report it.
