@@ -21,14 +21,16 @@ use axum::{
 };
 use tokio::net::TcpListener;
 
-use super::{StartError, cluster_tls, ports, process_metrics};
+use super::{StartError, cluster_tls, ports, process_metrics, start_wait};
 use crate::{config::Config, context::Context, status};
 
 /// Serves clients on these listeners until the node stops.
 pub(super) fn start(context: &Context, listeners: Listeners) {
     let admin_context = context.admin();
     let node = NodeHandle::new(move || Ok(admin_context.clone()));
-    let grpc = etcd::add_services(admin::services(&node), &context.etcd).prepare().into_axum_router();
+    let shared = Arc::new(context.clone());
+    let admin = start_wait::delay(admin::services(&node), move || start_wait::is_forming(&shared));
+    let grpc = etcd::add_services(admin, &context.etcd).prepare().into_axum_router();
     let grpc = grpc.layer(from_fn_with_state(node, admin::authorize_apply));
     let calls = Arc::new(etcd::CallMetrics::new());
     let plain = Router::new()

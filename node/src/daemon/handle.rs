@@ -31,6 +31,7 @@ use super::{
     removed,
     setup::SetupService,
     socket::{self, OwnSocket},
+    start_wait,
 };
 use crate::{
     config::Config,
@@ -110,9 +111,11 @@ impl Daemon {
             let setup = SetupServer::new(SetupService { daemon: daemon.clone() });
             let node = admin_handle(daemon.watch_context());
             let keep = admin::keep_service(node.clone(), Box::new(RecoveryHandle(daemon.clone())));
-            let services = admin::services(&node).add_service(setup).add_service(keep);
-            let services = services.add_service(admin::trust_service(node));
-            let router = services.prepare().into_axum_router();
+            let services = admin::services(&node).add_service(keep).add_service(admin::trust_service(node));
+            let state = daemon.watch_context();
+            let services = start_wait::delay(services, move || start_wait::is_starting(&state.value()));
+            // The setup service does not wait, because it reports the progress of a start.
+            let router = services.add_service(setup).prepare().into_axum_router();
             let router = router.reset_fallback().fallback(request_filter::unknown);
             let limits = Limits::with_connections(daemon.config().places.admin);
             let own = (Listener::Unix(listener), router, limits);

@@ -24,6 +24,7 @@ mod removed;
 pub(crate) mod restart_lock;
 mod setup;
 pub(crate) mod socket;
+mod start_wait;
 mod startup;
 mod wrong_cluster;
 
