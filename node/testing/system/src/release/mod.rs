@@ -31,6 +31,8 @@ pub struct Release {
     /// Whether nodes of this release can share a cluster with the current version, and hand their connections over to
     /// the current version.
     pub is_rolling: bool,
+    /// The highest feature level that it supports.
+    pub level: u32,
 }
 
 impl Release {
@@ -38,10 +40,11 @@ impl Release {
     #[must_use]
     pub fn all() -> Vec<Self> {
         let parse = |line: String| match line.split_whitespace().collect::<Vec<_>>()[..] {
-            [commit, kind @ ("rolling" | "all-at-once")] => {
-                Self { commit: commit.into(), is_rolling: kind == "rolling" }
+            [commit, kind @ ("rolling" | "all-at-once"), level] => {
+                let level = level.parse().expect("a feature level is a number");
+                Self { commit: commit.into(), is_rolling: kind == "rolling", level }
             }
-            _ => panic!("scripts/releases.txt: expected COMMIT rolling|all-at-once, found {line:?}"),
+            _ => panic!("scripts/releases.txt: expected COMMIT rolling|all-at-once LEVEL, found {line:?}"),
         };
         lines(&root().join("scripts/releases.txt")).into_iter().map(parse).collect()
     }

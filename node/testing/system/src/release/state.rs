@@ -1,4 +1,4 @@
-//! Stored state: a data folder with a snapshot, a log tail, the history and recordings, a backup, and what the release
+//! Stored state: a data folder with a snapshot, a log tail, the history and recordings, backups, and what the release
 //! reported about them.
 
 use std::{collections::BTreeMap, io::Write, path::Path};
@@ -11,7 +11,11 @@ use crate::{Cluster, TIMEOUT, wait_until};
 
 const DATA: &str = "data.tar.xz";
 const BACKUP: &str = "backup.tar.xz";
+const FULL_BACKUP: &str = "full-backup.tar.xz";
 const STATE: &str = "state.json";
+
+/// The backups are made some seconds after the state is recorded, and a restore must come later still.
+const RESTORE_AFTER_S: u64 = 60;
 
 /// The login that `populate.sh` creates before it enables authentication.
 const AS_ROOT: &str = "export ETCDCTL_USER=root:root-password";
@@ -37,6 +41,9 @@ pub struct State {
     everywhere: BTreeMap<String, Value>,
     /// The output of commands whose result depends on the cluster's identity, and so changes with a restore.
     same_cluster: BTreeMap<String, Value>,
+    /// The output of commands that read data outside Raft, which only a full backup restores.
+    #[serde(default)]
+    full_backup: BTreeMap<String, Value>,
 }
 
 /// Runs one stage of `populate.sh` on host 1: `accepted`, then `tail`.
@@ -55,6 +62,10 @@ pub fn record(release: &Release, binaries: &Path) {
     assert_eq!(workload::newest_snapshot(&cluster, 1), snapshot, "the rejected writes are in the log tail");
     write_json(&release.fixture(STATE), &State::of(release, &cluster, 1));
     shell_ok(&cluster, 1, "mkdir backup && radioctl backup >backup/backup");
+    if has_full_backup(release) {
+        shell_ok(&cluster, 1, "radioctl backup --to full-backup");
+        super::pack(&work_dir(&cluster).join("full-backup"), &release.fixture(FULL_BACKUP));
+    }
     assert_eq!(cluster.terminate(1), 0);
     super::pack(&work_dir(&cluster).join("backup"), &release.fixture(BACKUP));
     super::pack(&cluster.data_dir(1), &release.fixture(DATA));
@@ -80,19 +91,46 @@ pub fn check_data_folder(release: &Release) {
     }
 }
 
-/// Restores the release's backup with the current build.
+/// Whether the release's fixtures include a full backup.
+#[must_use]
+pub fn has_full_backup(release: &Release) -> bool {
+    release.sections("reports.txt").iter().any(|line| line.starts_with("full-backup "))
+}
+
+/// The release's backup of its store.
+#[must_use]
+pub fn backup(release: &Release) -> Vec<u8> {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    super::unpack(&release.fixture(BACKUP), folder.path());
+    super::read(&folder.path().join("backup"))
+}
+
+/// Restores the release's backup of its store with the current build.
 pub fn check_backup(release: &Release) {
+    let (state, _cluster) = restore(release, BACKUP, "radioctl restore backup");
+    state.assert_sources_play();
+}
+
+/// Restores the release's full backup with the current build.
+pub fn check_full_backup(release: &Release) {
+    let (state, cluster) = restore(release, FULL_BACKUP, "radioctl restore --from .");
+    state.assert_reports(&cluster, 1, &state.full_backup);
+    state.assert_sources_play();
+}
+
+/// Unpacks a fixture, runs the command that makes a new cluster of it, and checks the store.
+fn restore(release: &Release, fixture: &str, command: &str) -> (State, Cluster) {
     let state: State = read_json(&release.fixture(STATE));
     let mut cluster = super::single_host(None);
-    super::turn_clock_back(&mut cluster, state.recorded_at_s);
-    super::unpack(&release.fixture(BACKUP), &work_dir(&cluster));
+    super::turn_clock_back(&mut cluster, state.recorded_at_s + RESTORE_AFTER_S);
+    super::unpack(&release.fixture(fixture), &work_dir(&cluster));
     cluster.restart(1);
     let is_waiting = || cluster.radioctl(1, &["status"]).2.contains("autoradio-node init").then_some(());
     wait_until("the node waits for a cluster", TIMEOUT, is_waiting);
-    shell_ok(&cluster, 1, "radioctl restore backup");
+    shell_ok(&cluster, 1, command);
     super::wait_healthy(&cluster, 1);
     state.assert_reports(&cluster, 1, &state.everywhere);
-    state.assert_sources_play();
+    (state, cluster)
 }
 
 impl State {
@@ -111,6 +149,7 @@ impl State {
             logins: lines(&work_dir(cluster).join("logins")).into_iter().map(login).collect(),
             everywhere: BTreeMap::new(),
             same_cluster: BTreeMap::new(),
+            full_backup: BTreeMap::new(),
         };
         for line in release.sections("reports.txt") {
             let (scope, command) = line.split_once(' ').expect("a scope and a command");
@@ -118,6 +157,7 @@ impl State {
             match scope {
                 "everywhere" => state.everywhere.insert(command.into(), output),
                 "same-cluster" => state.same_cluster.insert(command.into(), output),
+                "full-backup" => state.full_backup.insert(command.into(), output),
                 _ => panic!("reports.txt: unknown scope {scope:?}"),
             };
         }

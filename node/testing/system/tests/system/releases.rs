@@ -1,10 +1,30 @@
 //! The current build against the fixtures of every release. No earlier version is built or run.
 
+use autoradio_machine::Level;
 use autoradio_system::release::{Release, handover, interface, state, values};
 
 fn for_each(releases: impl IntoIterator<Item = Release>, check: fn(&Release)) {
     let checked = releases.into_iter().inspect(|release| println!("release {}", release.commit)).inspect(check).count();
     assert!(checked > 0, "scripts/releases.txt lists no such release");
+}
+
+/// A cluster of one node rises to its release's level, so the backup shows what the release supports.
+#[test]
+fn each_release_has_its_feature_level_and_unreleased_work_has_the_next() {
+    for_each(Release::all(), |release| {
+        let store = autoradio_etcd::backup::read(&state::backup(release)).expect("the backup is valid");
+        assert_eq!(store.level(), Level::of(release.level));
+    });
+    let released = Level::of(Release::all().iter().map(|release| release.level).max().unwrap());
+    // Between the recording of a release and the next version number, this build is that release.
+    let is_that_release = env!("CARGO_PKG_VERSION_PRE").is_empty() && Level::LATEST == released;
+    assert!(Level::LATEST == released.next() || is_that_release, "level {released} is released: use the next one");
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn full_backups_restore_with_their_records_tracks_and_episodes() {
+    for_each(Release::all().into_iter().filter(state::has_full_backup), state::check_full_backup);
 }
 
 #[test]
