@@ -67,7 +67,7 @@ impl Situation<'_> {
     }
 
     fn has_died(&self, node: Host) -> bool {
-        self.has(|kind| [FaultKind::Kill(node), FaultKind::PowerCut(node)].contains(kind))
+        self.has(|kind| kind.dead_node() == Some(node))
     }
 
     /// Whether the fault can keep the mount's sources from a node.
@@ -211,8 +211,7 @@ impl Situation<'_> {
     fn lacks_earlier_video(&self, node: Host) -> bool {
         let encoders = self.mount.sources.iter().filter(|it| !it.is_sender).filter_map(|it| self.own_source(it.letter));
         let had_just_started = |at_ms: u64| {
-            let mut deaths =
-                self.faults.iter().filter(|it| [FaultKind::Kill(node), FaultKind::PowerCut(node)].contains(&it.kind));
+            let mut deaths = self.faults.iter().filter(|it| it.kind.dead_node() == Some(node));
             deaths.any(|it| (it.from_ms..it.until_ms + LONG_FAULT_MS).contains(&at_ms))
         };
         matches!(self.mount.format, Format::Video(_))

@@ -1,5 +1,5 @@
-//! Runs the real `autoradio-node` and `radioctl` in virtual time, injects faults from a seed, and checks what listeners
-//! and the station would notice. Start at [`simulate`]. `docs/testing.md` describes the design.
+//! Runs the real `autoradio-node` and `radioctl` in virtual time, injects faults, and checks what listeners and the
+//! station would notice. Start at [`scenario`] or [`simulate`]. `docs/simulator.md` describes the design.
 //!
 //! Each process loads the library in `shim/`, which lets one thread run at a time and passes its clock and its TCP
 //! sockets to this crate. The same seed and the same programs therefore give exactly the same run.
@@ -10,6 +10,8 @@ mod media;
 mod plan;
 mod programme;
 mod records;
+mod report;
+pub mod scenario;
 mod station;
 mod trace;
 mod week;
@@ -21,9 +23,12 @@ use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 
 use crate::{
     machine::{Machines, links::Links},
-    plan::Plan,
     programme::Programme,
     world::World,
+};
+pub use crate::{
+    plan::Plan,
+    report::{Finding, Reception, Report, Run},
 };
 
 /// The undisturbed run lasts this much longer, because playout may be ahead in the other run.
@@ -71,45 +76,6 @@ impl Options {
     }
 }
 
-/// Something that went wrong, and that the manual does not admit.
-#[derive(Clone, Debug)]
-pub struct Finding {
-    /// The virtual time of the symptom.
-    pub at_ms: u64,
-    /// The virtual time before the faults that led to it.
-    pub episode_start_ms: u64,
-    /// What was noticed, and by whom.
-    pub text: String,
-}
-
-/// The result of one seed.
-#[derive(Debug)]
-pub struct Report {
-    /// The cluster and its mounts.
-    pub setup: Vec<String>,
-    /// The violations, in the order in which they were found.
-    pub findings: Vec<Finding>,
-    /// The number of injected faults.
-    pub faults: usize,
-    /// The virtual time of the run.
-    pub simulated_ms: u64,
-    /// A digest of every byte that a listener received, and when.
-    pub digest: u64,
-    /// Faults, log lines and listeners' observations, each with its virtual time.
-    pub trace: Vec<(u64, String)>,
-}
-
-impl Report {
-    /// The setup, and the trace of the episode that led to the first finding.
-    #[must_use]
-    pub fn short_trace(&self) -> String {
-        let times = self.findings.first().map_or(0..0, |first| first.episode_start_ms..first.at_ms + 1);
-        let lines = self.trace.iter().filter(|(at_ms, _)| times.contains(at_ms)).map(|(_, line)| line.as_str());
-        let findings = self.findings.iter().map(|finding| format!("at {} ms: {}", finding.at_ms, finding.text));
-        self.setup.iter().cloned().chain(lines.map(str::to_owned)).chain(findings).collect::<Vec<_>>().join("\n")
-    }
-}
-
 /// Keeps the calling thread and the processes that it starts on one CPU. They take turns anyway, and a switch within a
 /// CPU is several times faster. Parallel runs should pass different values of `slot`.
 ///
@@ -143,7 +109,7 @@ fn undisturbed_programme(plan: &Plan, options: &Options, rng: &mut fastrand::Rng
     let mut world =
         World::new(&undisturbed, machines(&undisturbed, &folder, options, rng.fork())?, options, rng.fork());
     let programme = world.record_programme(plan.end_ms() + REFERENCE_MARGIN_MS);
-    if programme.is_err() || !world.findings.is_empty() {
+    if programme.is_err() || !world.results.findings.is_empty() {
         let trace = Vec::from_iter(world.machines.trace.lines.iter().map(|(_, line)| line.as_str())).join("\n");
         let error = programme.err().map(|error| format!("{error:#}")).unwrap_or_default();
         anyhow::bail!("the undisturbed run has failed: {error}\n{trace}");
@@ -151,43 +117,25 @@ fn undisturbed_programme(plan: &Plan, options: &Options, rng: &mut fastrand::Rng
     programme
 }
 
-/// Runs one seed.
+/// Runs one plan.
 ///
 /// # Errors
-/// The simulation could not be set up. A failure of the product is a finding instead.
-pub fn simulate(seed: u64, options: &Options) -> anyhow::Result<Report> {
-    let mut rng = fastrand::Rng::with_seed(seed);
+/// The plan is invalid, or the simulation could not be set up. A failure of the product is a finding instead.
+pub fn simulate(plan: &Plan, options: &Options) -> anyhow::Result<Report> {
+    plan.validate()?;
+    let mut rng = fastrand::Rng::with_seed(plan.seed);
     let (machine_rng, world_rng) = (rng.fork(), rng.fork());
-    let plan = match options.playout {
-        _ if options.shows => Plan::cluster(&mut rng, 3),
-        _ if options.low_latency => Plan::with_low_latency(&mut rng, seed, options.episodes),
-        _ if options.slow_link => Plan::with_slow_link(&mut rng, options.episodes),
-        true => Plan::with_playout(&mut rng, seed, options.episodes),
-        false => match options.vary_ms {
-            Some(at_ms) => Plan::new(&mut rng, options.episodes).vary(at_ms, &mut rng),
-            None => Plan::new(&mut rng, options.episodes),
-        },
-    };
-    let Plan { nodes, round_trip_ms, loss_per_mille, .. } = plan;
     let folder = tempfile::tempdir()?;
-    let mut world = World::new(&plan, machines(&plan, &folder, options, machine_rng)?, options, world_rng);
-    let has_playout = plan.mounts.iter().any(|mount| mount.playout.is_some());
-    let reference = has_playout.then(|| undisturbed_programme(&plan, options, &mut rng).map(Rc::new)).transpose();
-    if let Err(error) = reference
-        .and_then(|reference| if options.shows { world.run_week(week::mounts(seed)) } else { world.run(reference) })
+    let mut world = World::new(plan, machines(plan, &folder, options, machine_rng)?, options, world_rng);
+    let reference = plan.has_playout().then(|| undisturbed_programme(plan, options, &mut rng).map(Rc::new)).transpose();
+    if let Err(error) =
+        reference.and_then(
+            |reference| if options.shows { world.run_week(week::mounts(plan.seed)) } else { world.run(reference) },
+        )
     {
         let at_ms = world.machines.now_ms();
-        world
-            .findings
-            .insert(0, Finding { at_ms, episode_start_ms: at_ms.saturating_sub(10_000), text: format!("{error:#}") });
+        let finding = Finding { at_ms, episode_start_ms: at_ms.saturating_sub(10_000), text: format!("{error:#}") };
+        world.results.findings.insert(0, finding);
     }
-    let cluster = format!("seed {seed}: {nodes} nodes, {round_trip_ms} ms apart, with {loss_per_mille} per mille loss");
-    Ok(Report {
-        setup: [cluster].into_iter().chain(plan.mounts.iter().map(|mount| format!("{mount:?}"))).collect(),
-        findings: world.findings,
-        faults: plan.episodes.iter().map(|episode| episode.faults.len()).sum(),
-        simulated_ms: world.machines.now_ms(),
-        digest: world.machines.trace.digest(),
-        trace: std::mem::take(&mut world.machines.trace.lines),
-    })
+    Ok(world.into_report())
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use anyhow::Context;
-use autoradio_simulator::{Options, pin_to_cpu, simulate};
+use autoradio_simulator::{Options, Plan, pin_to_cpu, simulate};
 use clap::Parser;
 
 /// Run the real programs in virtual time, with faults from a seed.
@@ -58,11 +58,12 @@ struct Totals {
 fn run_seeds(arguments: &Arguments, options: &Options, totals: &Totals) -> anyhow::Result<()> {
     let next = || Some(totals.started.fetch_add(1, Relaxed)).filter(|index| *index < arguments.seeds);
     while let Some(seed) = next().map(|index| arguments.from + index) {
-        let report = simulate(seed, options)?;
+        let plan = Plan::of_seed(seed, options);
+        let report = simulate(&plan, options)?;
         let differs = arguments.twice
-            && simulate(seed, &Options { log_level: "debug".into(), ..options.clone() })?.digest != report.digest;
+            && simulate(&plan, &Options { log_level: "debug".into(), ..options.clone() })?.digest != report.digest;
         if arguments.trace.is_some() {
-            report.setup.iter().chain(report.trace.iter().map(|(_, line)| line)).for_each(|line| println!("{line}"));
+            report.trace.iter().for_each(|(_, line)| println!("{line}"));
         }
         if arguments.seeds == 1 && arguments.trace.is_none() {
             println!("{}", report.short_trace());
@@ -72,11 +73,15 @@ fn run_seeds(arguments: &Arguments, options: &Options, totals: &Totals) -> anyho
                 .iter()
                 .for_each(|finding| println!("seed {seed} at {} ms: {}", finding.at_ms, finding.text));
         }
+        // The week of shows is the same for every seed, and is no part of the plan.
+        if !options.shows && (arguments.seeds == 1 || !report.findings.is_empty()) {
+            println!("seed {seed} as a scenario:\n{plan}\n    .run();");
+        }
         if differs {
             println!("seed {seed}: the second run differs");
         }
         totals.failed.fetch_add((differs || !report.findings.is_empty()).into(), Relaxed);
-        totals.faults.fetch_add(report.faults as u64, Relaxed);
+        totals.faults.fetch_add(report.faults() as u64, Relaxed);
         totals.simulated_ms.fetch_add(report.simulated_ms * if arguments.twice { 2 } else { 1 }, Relaxed);
     }
     Ok(())

@@ -2,28 +2,29 @@
 
 mod hls;
 mod playout;
+mod setup;
 mod week;
 
-use std::{collections::BTreeSet, fs, rc::Rc};
+use std::{collections::BTreeSet, rc::Rc};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use serde_json::Value;
 
 use crate::{
-    Finding, Options,
+    Finding, Options, Report,
     checks::Situation,
-    machine::{
-        Machines,
-        links::{Host, ip},
-    },
-    plan::{Episode, FALLBACK_FILE, Fallback, Fault, FaultKind, MountPlan, Plan, WARM_UP_MS},
+    machine::{Machines, links::Host},
+    plan::{Episode, Fault, FaultKind, MountPlan, Plan, WARM_UP_MS},
     programme::Programme,
     records,
+    report::Reception,
     station::{
         hls_player::HlsPlayer,
         listener::{Listener, Symptom},
         nodes::{self, Nodes, RADIOCTL},
-        source::{self, SENDER_PORT, Source, WRITE_INTERVAL_MS},
+        source::{Source, WRITE_INTERVAL_MS},
+        visitor::Visitor,
+        webhook_receiver::WebhookReceiver,
     },
 };
 
@@ -43,7 +44,8 @@ const UNEXPECTED_MESSAGES: [(&str, &str); 2] = [
 /// The state of a run.
 pub(crate) struct World<'a> {
     pub(crate) machines: Machines,
-    pub(crate) findings: Vec<Finding>,
+    /// The results so far.
+    pub(crate) results: Report,
     /// The undisturbed run of playout.
     reference: Option<Rc<Programme>>,
     plan: &'a Plan,
@@ -52,21 +54,25 @@ pub(crate) struct World<'a> {
     sources: Vec<Source>,
     listeners: Vec<Listener>,
     hls_players: Vec<HlsPlayer>,
+    visitors: Vec<Visitor>,
+    webhook_receiver: WebhookReceiver,
     /// For each mount, the frames of its first source that listeners who have left received.
     heard: Vec<BTreeSet<u64>>,
     /// The nodes that were asked to restart.
     restarting: BTreeSet<Host>,
+    /// The nodes that were asked to stop.
+    stopping: BTreeSet<Host>,
     rng: fastrand::Rng,
 }
 
 impl<'a> World<'a> {
     pub(crate) fn new(plan: &'a Plan, machines: Machines, options: &Options, rng: fastrand::Rng) -> Self {
         let nodes = Nodes::new(plan.nodes, options.programs.clone(), options.log_level.clone());
-        let (findings, sources, listeners, hls_players, restarting) = Default::default();
+        let (results, sources, listeners, hls_players, restarting, stopping) = Default::default();
         let heard = vec![BTreeSet::new(); plan.mounts.len()];
         Self {
             machines,
-            findings,
+            results,
             reference: None,
             plan,
             episode: None,
@@ -74,60 +80,71 @@ impl<'a> World<'a> {
             sources,
             listeners,
             hls_players,
+            visitors: plan.visits.iter().map(|visit| Visitor::new(visit, &plan.mounts[0].name, plan.nodes)).collect(),
+            webhook_receiver: WebhookReceiver::default(),
             heard,
             restarting,
+            stopping,
             rng,
         }
-    }
-
-    fn set_up(&mut self) -> anyhow::Result<()> {
-        for node in 1..=self.plan.nodes {
-            self.nodes.start(&mut self.machines, node)?;
-        }
-        self.run_until(START_MS)?;
-        for mount in &self.plan.mounts {
-            self.create(mount)?;
-        }
-        self.run_until(self.machines.now_ms() + JOIN_MS)?;
-        for mount in &self.plan.mounts {
-            self.set_fallback(mount)?;
-            mount.playout.map_or(Ok(()), |seed| self.start_playout(mount, seed))?;
-        }
-        Ok(())
     }
 
     pub(crate) fn run(&mut self, reference: Option<Rc<Programme>>) -> anyhow::Result<()> {
         self.reference = reference;
         self.set_up()?;
-        self.run_until(WARM_UP_MS - JOIN_MS)?;
+        self.run_commands_until(WARM_UP_MS - JOIN_MS)?;
         for episode in &self.plan.episodes {
             self.run_episode(episode.clone())?;
         }
-        if self.reference.is_some() {
-            return Ok(());
-        }
+        self.run_commands_until(self.plan.commands.last().map_or(0, |command| command.at_ms))?;
         self.listeners.iter_mut().for_each(|listener| listener.disconnect(&mut self.machines));
         self.remove_listeners();
-        self.hls_players.drain(..).for_each(|mut player| player.disconnect(&mut self.machines));
-        self.run_until(self.machines.now_ms() + WRITE_OUT_MS)?;
+        std::mem::take(&mut self.hls_players).into_iter().for_each(|player| self.end_hls_player(player));
+        if self.plan.checks_records {
+            self.run_until(self.machines.now_ms() + WRITE_OUT_MS)?;
+            self.check_records()?;
+        }
         for (message, finding) in UNEXPECTED_MESSAGES {
             let lines = self.machines.trace.lines.iter().filter(|(_, line)| line.contains(message));
             for at_ms in Vec::from_iter(lines.map(|(at_ms, _)| *at_ms)) {
                 self.report(at_ms, finding.into());
             }
         }
-        self.check_records()
+        Ok(())
+    }
+
+    pub(crate) fn into_report(self) -> Report {
+        Report {
+            plan: self.plan.clone(),
+            simulated_ms: self.machines.now_ms(),
+            digest: self.machines.trace.digest(),
+            trace: self.machines.trace.lines,
+            ..self.results
+        }
+    }
+
+    /// Like [`Self::run_until`], but also runs the plan's commands that become due.
+    fn run_commands_until(&mut self, until_ms: u64) -> anyhow::Result<()> {
+        for command in self.plan.commands[self.results.outputs.len()..].iter().take_while(|it| it.at_ms <= until_ms) {
+            self.run_until(command.at_ms)?;
+            self.machines.note("COMMAND", command.arguments.join(" "));
+            let output = self.radioctl_json(&Vec::from_iter(command.arguments.iter().map(String::as_str)))?;
+            self.results.outputs.push(output);
+        }
+        self.run_until(until_ms)
     }
 
     fn report(&mut self, at_ms: u64, text: String) {
         self.machines.note("FINDING", &text);
         let from_ms = self.plan.episodes.iter().map(|it| it.end_ms).take_while(|end_ms| *end_ms < at_ms).last();
-        self.findings.push(Finding { at_ms, episode_start_ms: from_ms.unwrap_or(0), text });
+        self.results.findings.push(Finding { at_ms, episode_start_ms: from_ms.unwrap_or(0), text });
     }
 
-    /// Runs a command on the first node, and returns its output.
+    /// Runs a command on the first node that is running, and returns its output.
     fn radioctl(&mut self, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
-        self.nodes.start_radioctl(&mut self.machines, 1, arguments)?;
+        let is_running = |node: &Host| self.machines.processes.get(&nodes::name(*node)).is_some_and(|it| !it.is_paused);
+        let node = (1..=self.plan.nodes).find(is_running).context("radioctl needs a node that is running")?;
+        self.nodes.start_radioctl(&mut self.machines, node, arguments)?;
         let deadline_ms = self.machines.now_ms() + RADIOCTL_TIMEOUT_MS;
         while self.machines.processes.contains_key(RADIOCTL) && self.machines.now_ms() < deadline_ms {
             self.run_until(self.machines.now_ms() + 1)?;
@@ -142,62 +159,8 @@ impl<'a> World<'a> {
         Ok(serde_json::from_slice(&self.radioctl(arguments)?)?)
     }
 
-    /// Sets a mount's fallback. The source is on air by now, so a file is converted only once.
-    fn set_fallback(&mut self, mount: &MountPlan) -> anyhow::Result<()> {
-        let fallback = match mount.fallback {
-            Fallback::None => return Ok(()),
-            Fallback::Silence => "silence".into(),
-            Fallback::FirstMount => format!("{},silence", self.plan.mounts[0].name),
-            Fallback::File => {
-                let (file, mut encoder) =
-                    (format!("{FALLBACK_FILE}.{}", mount.format.extension()), mount.format.encoder(1));
-                let frames = (0..4_000 / mount.format.frame_ms()).flat_map(|number| encoder.encode('F', number));
-                fs::write(self.machines.folder.join(&file), Vec::from_iter(frames))?;
-                self.radioctl(&["put-file", &file])?;
-                format!("file:{file}")
-            }
-        };
-        let after = mount.fallback_after_s.map(|seconds| format!("--fallback-after={seconds}s"));
-        let arguments = ["edit-mount", &mount.name, "--fallback", &fallback];
-        self.radioctl(&Vec::from_iter(arguments.into_iter().chain(after.as_deref()))).map(drop)
-    }
-
-    /// Creates a mount and its DJ, and starts its sources.
-    fn create(&mut self, mount: &MountPlan) -> anyhow::Result<()> {
-        let burst = mount.burst_s.map(|seconds| format!("--burst={seconds}s"));
-        let settings = burst.as_deref().into_iter().chain(mount.is_recorded.then_some("--record=1d"));
-        let settings = settings.chain(mount.has_low_latency.then_some("--latency=low"));
-        let created = self.radioctl_json(&Vec::from_iter(["create-mount", &mount.name].into_iter().chain(settings)))?;
-        let connect_at_ms = self.machines.now_ms() + 2_000;
-        for plan in &mount.sources {
-            let (user, host) = (source::user(plan), source::host(plan));
-            let login = match plan.slot_end_minute.map(|minute| format!("--slot=daily 20:00-20:{}", 30 + minute)) {
-                Some(slot) => {
-                    self.radioctl_json(&["dj", "create", &mount.name, &user, "--priority=10", &slot])?["dj"].take()
-                }
-                None => created.clone(),
-            };
-            let password = login["password"].as_str().context("radioctl printed no password")?;
-            if plan.is_sender {
-                let to = Vec::from_iter((1..=self.plan.nodes).map(|node| ip(node).to_string())).join(",");
-                let arguments =
-                    format!("send {} --user {user} --to {to} --listen {}:{SENDER_PORT}", mount.name, ip(host));
-                let mut command = self.nodes.command(RADIOCTL, &arguments);
-                self.machines.start(
-                    &format!("send {}", plan.letter),
-                    host,
-                    command.env("AUTORADIO_PASSWORD", password),
-                    None,
-                )?;
-            }
-            let connect_at_ms = if mount.playout.is_some() { u64::MAX } else { connect_at_ms + self.rng.u64(..300) };
-            self.sources.push(Source::new(mount, plan, password, connect_at_ms));
-        }
-        Ok(())
-    }
-
     fn run_episode(&mut self, mut episode: Episode) -> anyhow::Result<()> {
-        if episode.aims_at_playout {
+        if episode.aims_at_origin {
             episode.aim_at(self.playing_node(&self.plan.mounts[0].name)?);
         }
         self.add_hls_players();
@@ -207,19 +170,28 @@ impl<'a> World<'a> {
         let mut changes =
             Vec::from_iter(starts.chain(episode.faults.iter().map(|fault| (fault.until_ms, false, fault))));
         changes.sort_by_key(|(at_ms, ..)| *at_ms);
+        self.run_commands_until(changes.first().map_or(WARM_UP_MS, |(at_ms, ..)| *at_ms))?;
+        self.sample_buffers();
         for (at_ms, begins, fault) in changes {
-            self.run_until(at_ms)?;
+            self.run_commands_until(at_ms)?;
             self.switch(fault, begins)?;
         }
-        self.run_until(episode.end_ms - JOIN_MS)?;
+        self.run_commands_until(episode.end_ms - JOIN_MS)?;
         self.add_listeners();
-        self.run_until(episode.end_ms)?;
+        self.run_commands_until(episode.end_ms)?;
+        self.sample_buffers();
         let check =
             |it: &Listener| self.situation(it.mount).check_healed(it).err().map(|why| format!("{why} ({})", it.name));
         for finding in Vec::from_iter(self.listeners.iter().filter(|it| it.is_connected()).filter_map(check)) {
             self.report(episode.end_ms, finding);
         }
         Ok(())
+    }
+
+    fn sample_buffers(&mut self) {
+        for listener in self.listeners.iter_mut().filter(|listener| listener.is_connected()) {
+            listener.buffer_samples_ms.push(listener.buffered_ms);
+        }
     }
 
     /// Begins or ends a fault.
@@ -236,6 +208,16 @@ impl<'a> World<'a> {
                 self.listeners.iter_mut().filter(|it| it.node == *node).for_each(|it| it.disconnect(machines));
             }
             (FaultKind::Kill(node) | FaultKind::PowerCut(node), false) => self.nodes.start(machines, *node)?,
+            (FaultKind::Stop(node), true) => {
+                machines.processes.entry(nodes::name(*node)).and_modify(|it| it.signal = Some(libc::SIGTERM));
+                self.stopping.insert(*node);
+                self.nodes.take_stored(*node)?;
+                self.listeners.iter_mut().filter(|it| it.node == *node).for_each(|it| it.disconnect(machines));
+            }
+            (FaultKind::Stop(node), false) => {
+                ensure!(!self.stopping.contains(node), "n{node} has not stopped");
+                self.nodes.start(machines, *node)?;
+            }
             (FaultKind::Restart(node), true) => {
                 machines.processes.entry(nodes::name(*node)).and_modify(|it| it.signal = Some(libc::SIGUSR2));
                 self.restarting.insert(*node);
@@ -279,6 +261,9 @@ impl<'a> World<'a> {
 
     /// Gives each mount listeners on up to three nodes. One that has run dry without a fallback starts again.
     fn add_listeners(&mut self) {
+        if !self.visitors.is_empty() {
+            return;
+        }
         for listener in &mut self.listeners {
             let is_drained = !self.plan.mounts[listener.mount].is_protected() && listener.was_dry_ms.is_some();
             if is_drained && self.episode.as_ref().is_some_and(|(start_ms, _)| *start_ms == self.machines.now_ms()) {
@@ -298,6 +283,8 @@ impl<'a> World<'a> {
 
     fn remove_listeners(&mut self) {
         for listener in self.listeners.extract_if(.., |listener| !listener.is_connected()) {
+            let reception = Reception::new(&self.plan.mounts[listener.mount], listener.node, &listener.sequence);
+            self.results.listeners.push(Reception { buffers_ms: listener.buffer_samples_ms, ..reception });
             let first_source = self.plan.mounts[listener.mount].sources[0].letter;
             for (first, count) in listener.sequence.runs {
                 let first = first.filter(|(letter, _)| *letter == first_source);
@@ -343,6 +330,9 @@ impl<'a> World<'a> {
     fn restart_nodes(&mut self) -> anyhow::Result<()> {
         for node in 1..=if self.machines.exited.is_empty() { 0 } else { self.plan.nodes } {
             let Some(status) = self.machines.exited.remove(&nodes::name(node)) else { continue };
+            if self.stopping.remove(&node) && status.success() {
+                continue;
+            }
             if !(self.restarting.remove(&node) && status.success()) {
                 bail!("n{node} has exited: {status}");
             }
@@ -355,7 +345,6 @@ impl<'a> World<'a> {
         let now_ms = self.machines.now_ms();
         for index in 0..self.sources.len() {
             let (source, node) = (&mut self.sources[index], self.rng.u8(1..=self.plan.nodes));
-            let node = if self.plan.has_fixed_origins { index as Host + 1 } else { node };
             if let Some(response) =
                 source.step(&mut self.machines, node).filter(|response| !response.starts_with("503"))
             {
@@ -371,11 +360,19 @@ impl<'a> World<'a> {
             }
         }
         self.step_hls_players();
+        for index in 0..self.visitors.len() {
+            if let Err(symptom) = self.visitors[index].step(&mut self.machines) {
+                self.judge(&self.plan.visits[index].agent, &symptom, false);
+            }
+        }
+        let bodies = self.webhook_receiver.step(&mut self.machines.tcp);
+        self.results.webhooks.extend(bodies.into_iter().map(|body| (now_ms, body)));
     }
 
     fn judge(&mut self, player: &str, symptom: &Symptom, is_excused: bool) {
         if is_excused {
             self.machines.note(player, format_args!("{symptom:?}, which the manual admits"));
+            self.results.allowed_symptoms.push(format!("at {} ms: {symptom:?} ({player})", self.machines.now_ms()));
         } else {
             self.report(self.machines.now_ms(), format!("{symptom:?} ({player})"));
         }

@@ -11,7 +11,7 @@ const MARK: &[u8] = b"#!#";
 
 /// A stream's container and codec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Format {
+pub enum Format {
     /// MP3 with this sample rate.
     Mp3(u64),
     /// Opus in Ogg, with this many packets on a page.
@@ -118,6 +118,11 @@ fn fingerprint(frame: &[u8]) -> u64 {
 fn read_mark(bytes: &[u8]) -> Option<(char, u64)> {
     let (letter, digits) = bytes.strip_prefix(MARK)?.split_first()?;
     Some(((*letter).into(), str::from_utf8(digits.get(..8)?).ok()?.parse().ok()?))
+}
+
+/// All marks in a piece of any container.
+pub(crate) fn marks(bytes: &[u8]) -> impl Iterator<Item = (char, u64)> {
+    memchr::memmem::find_iter(bytes, MARK).filter_map(|at| read_mark(&bytes[at..]))
 }
 
 #[cfg(test)]

@@ -2,7 +2,10 @@
 
 use std::{collections::VecDeque, net::SocketAddrV4};
 
-use super::{listener::Symptom, split_response, status_of};
+use super::{
+    listener::{Sequence, Symptom},
+    split_response, status_of,
+};
 use crate::machine::{
     Machines,
     links::{FIRST_CLIENT, Host, ip},
@@ -49,7 +52,7 @@ pub(crate) struct HlsPlayer {
     pub(crate) mount: usize,
     path: String,
     /// Differs between sessions, because the nodes recognize a player by it.
-    agent: String,
+    pub(crate) agent: String,
     pub(crate) node: Host,
     node_count: Host,
     /// Fetches the first entry of `queue`, or the playlist if there is none.
@@ -58,6 +61,8 @@ pub(crate) struct HlsPlayer {
     reload_at_ms: u64,
     /// The number of the next segment, and when the buffer runs empty. `None` before the first segment.
     progress: Option<(u64, u64)>,
+    /// The marked frames of its segments.
+    pub(crate) sequence: Sequence,
 }
 
 impl HlsPlayer {
@@ -75,6 +80,7 @@ impl HlsPlayer {
             queue,
             reload_at_ms,
             progress,
+            sequence: Sequence::default(),
         }
     }
 
@@ -118,6 +124,9 @@ impl HlsPlayer {
                 let buffered_ms = dry_at_ms + length_ms - now_ms;
                 machines
                     .note(&self.name, format_args!("gets {number} of {length_ms} ms, with {buffered_ms} ms buffered"));
+                for mark in crate::media::marks(body) {
+                    self.sequence.push(Some(mark));
+                }
                 self.progress = Some((number + 1, now_ms + buffered_ms));
                 return if number == due { Ok(()) } else { Err(Symptom::Skipped(number - due)) };
             }

@@ -98,6 +98,8 @@ pub(crate) struct Listener {
     pub(crate) dry_at_ms: Option<u64>,
     /// The audio in the buffer after the last frame had arrived.
     pub(crate) buffered_ms: u64,
+    /// `buffered_ms` before and after each episode.
+    pub(crate) buffer_samples_ms: Vec<u64>,
     /// When the player last ran dry, not counting the pauses within `rebuffer_ms`.
     pub(crate) was_dry_ms: Option<u64>,
     /// Set after lost audio has used up the buffer: how much longer the player may pause in total.
@@ -138,6 +140,7 @@ impl Listener {
             title: String::new(),
             dry_at_ms: None,
             buffered_ms: 0,
+            buffer_samples_ms: Vec::new(),
             was_dry_ms: None,
             rebuffer_ms: None,
             frames: 0,

@@ -5,6 +5,8 @@ pub(crate) mod listener;
 pub(crate) mod nodes;
 pub(crate) mod recorder;
 pub(crate) mod source;
+pub(crate) mod visitor;
+pub(crate) mod webhook_receiver;
 
 /// Splits an HTTP response into its head and its body, once the head is complete.
 fn split_response(bytes: &[u8]) -> Option<(String, &[u8])> {

@@ -98,11 +98,13 @@ impl Source {
         self.connection.take().into_iter().for_each(|connection| machines.tcp.close(connection.socket));
     }
 
-    /// Does what is due. `node` is where a new connection goes. Returns the response if a node has rejected the source.
+    /// Does what is due. A new connection goes to `node`, unless the plan names the nodes.
+    /// Returns the response if a node has rejected the source.
     pub(crate) fn step(&mut self, machines: &mut Machines, node: Host) -> Option<String> {
         let now_ms = machines.now_ms();
         let is_in_slot = self.plan.slot_end_minute.is_none_or(|minute| now_ms + RESPONSE_TIMEOUT_MS < minute * 60_000);
         let Some(mut connection) = self.connection.take() else {
+            let node = self.plan.nodes.iter().copied().cycle().nth(self.nodes.len()).unwrap_or(node);
             self.connection = (now_ms >= self.connect_at_ms && is_in_slot).then(|| self.connect(machines, node));
             self.nodes.extend(self.connection.as_ref().map(|_| (now_ms, node)));
             return None;

@@ -1,7 +1,7 @@
 //! The HLS players of a run.
 
 use super::World;
-use crate::station::hls_player::HlsPlayer;
+use crate::{report::Reception, station::hls_player::HlsPlayer};
 
 /// The number of nodes on which each mount has a player at first.
 const PLAYERS: u8 = 3;
@@ -12,7 +12,9 @@ impl World<'_> {
         let mounts = 0..self.plan.mounts.len();
         let drained = Vec::from_iter(mounts.filter(|mount| self.situation(*mount).may_drain_hls(self.plan.nodes)));
         let is_drained = |player: &mut HlsPlayer| drained.contains(&player.mount);
-        self.hls_players.extract_if(.., is_drained).for_each(|mut player| player.disconnect(&mut self.machines));
+        for player in Vec::from_iter(self.hls_players.extract_if(.., is_drained)) {
+            self.end_hls_player(player);
+        }
         for (index, mount) in self.plan.mounts.iter().enumerate().filter(|(_, mount)| mount.has_hls_players) {
             for node in 1..=self.plan.nodes.min(PLAYERS) {
                 let player = HlsPlayer::new((index, &mount.name), node, self.plan.nodes, self.machines.now_ms());
@@ -29,9 +31,14 @@ impl World<'_> {
                 self.hls_players.push(player);
                 continue;
             };
-            player.disconnect(&mut self.machines);
             let is_excused = self.situation(player.mount).excuses_hls(player.node, self.plan.nodes, &symptom);
             self.judge(&player.name, &symptom, is_excused);
+            self.end_hls_player(player);
         }
+    }
+
+    pub(super) fn end_hls_player(&mut self, mut player: HlsPlayer) {
+        player.disconnect(&mut self.machines);
+        self.results.hls_players.push(Reception::new(&self.plan.mounts[player.mount], player.node, &player.sequence));
     }
 }

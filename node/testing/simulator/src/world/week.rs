@@ -7,7 +7,8 @@ use anyhow::Context;
 use super::{START_MS, World, playout};
 use crate::{
     machine::links::Host,
-    plan::{Fallback, MountPlan, SourcePlan},
+    plan::{MountPlan, SourcePlan},
+    scenario,
     station::{
         nodes::{self, Nodes},
         recorder::{FORMAT, Recorder},
@@ -61,23 +62,12 @@ impl World<'_> {
             let created = self.radioctl_json(&["create-mount", mount])?;
             for (letter, _, is_dj, seconds) in ENCODERS.into_iter().filter(|encoder| encoder.1 == mount) {
                 let slot_end_minute = is_dj.then_some(seconds.end.div_ceil(60));
-                let plan = SourcePlan { letter, slot_end_minute, is_sender: false, has_titles: false };
+                let plan = SourcePlan { slot_end_minute, ..scenario::encoder(letter).without_titles() };
                 let login = match is_dj {
                     true => self.radioctl_json(&["dj", "create", mount, &source::user(&plan)])?["dj"].take(),
                     false => created.clone(),
                 };
-                let mount = MountPlan {
-                    name: mount.into(),
-                    format: FORMAT,
-                    fallback: Fallback::None,
-                    burst_s: None,
-                    has_low_latency: false,
-                    fallback_after_s: None,
-                    is_recorded: false,
-                    has_hls_players: false,
-                    sources: Vec::new(),
-                    playout: None,
-                };
+                let mount = MountPlan { name: mount.into(), ..scenario::mount(FORMAT, plan.clone()) };
                 let password = login["password"].as_str().context("radioctl printed no password")?;
                 let connect_at_ms = if seconds.is_empty() { u64::MAX } else { seconds.start * 1_000 };
                 self.sources.push(Source::new(&mount, &plan, password, connect_at_ms));

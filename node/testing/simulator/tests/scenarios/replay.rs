@@ -1,13 +1,10 @@
 //! A seed replays exactly. `scripts/test simulate` runs the seeds that look for faults.
 
-use std::path::Path;
-
-use autoradio_simulator::{Options, Report, simulate};
+use autoradio_simulator::{Options, Plan, Report, scenario::test_options, simulate};
 
 fn run(seed: u64, log_level: &str) -> Report {
-    let build = Path::new(env!("CARGO_BIN_EXE_simulate-audio")).parent().expect("the program is in a folder");
-    simulate(seed, &Options { episodes: 1, log_level: log_level.into(), ..Options::new(build) })
-        .expect("the simulation can be set up")
+    let options = Options { episodes: 1, log_level: log_level.into(), ..test_options().expect("the build is found") };
+    simulate(&Plan::of_seed(seed, &options), &options).expect("the simulation can be set up")
 }
 
 /// Seed 9 has two nodes, `radioctl send`, and video.

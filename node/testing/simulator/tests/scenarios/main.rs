@@ -1,0 +1,17 @@
+//! Named scenarios: the real programs in virtual time, with faults at given times (`docs/simulator.md`).
+//!
+//! `run` applies all of the simulator's checks. A scenario asserts only what it expects beyond them.
+
+mod alerts;
+mod deaths;
+mod fallbacks;
+mod partitions;
+mod pauses;
+mod records;
+mod replay;
+mod shows;
+mod stalls;
+
+use autoradio_simulator::scenario::Format;
+
+const MP3: Format = Format::Mp3(48_000);
