@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use autoradio_cluster::peer::{Envelope, Lane, endpoint, wire};
+use autoradio_launcher::Settled;
 use autoradio_machine::{Command, Response};
 use autoradio_proto::peer::{ReadIndexRequest, peer_client::PeerClient};
 use autoradio_store::Identity;
@@ -54,7 +55,8 @@ async fn writes_continue_without_the_leader_and_it_catches_up() {
     assert_ne!(cluster.leader().await, first);
     cluster.restart(first).await;
     let context = cluster.context(first);
-    eventually("it has caught up", async || get(context, "after")).await;
+    cluster.settle(Settled::Writes).await;
+    assert!(get(context, "after").is_some());
     cluster.shutdown().await;
 }
 
@@ -107,7 +109,8 @@ async fn node_publishes_its_new_address_after_a_restart() {
     cluster.configs[moved].peer_urls = vec![url.clone()];
     cluster.restart(moved).await;
     let context = cluster.context(moved);
-    eventually("it has caught up", async || get(context, "meanwhile")).await;
+    cluster.settle(Settled::Writes).await;
+    assert!(get(context, "meanwhile").is_some());
     for context in cluster.running() {
         let me = cluster.context(moved).raft.node_id();
         let is_updated = || {

@@ -7,6 +7,7 @@ use autoradio_admin::logins::{
     log_out,
 };
 use autoradio_cluster::peer::endpoint;
+use autoradio_launcher::Settled;
 use autoradio_machine::{Access, Command, DeleteRequest, Level, Machine};
 use autoradio_proto::admin::{
     AddUserRequest, AuditRequest, CreateApiTokenRequest, CreateConsoleLinkRequest, CreateDjRequest, DeleteDjRequest,
@@ -54,7 +55,8 @@ async fn sessions_are_shared_by_all_nodes_and_outlive_the_majority() {
     let moved = authenticate_ticket(&first, &ticket, FROM).await.unwrap();
     assert_eq!((moved.secret(), moved.csrf_token()), (viewer.secret(), viewer.csrf_token()));
     log_out(&first, &moved).await.unwrap();
-    eventually("the logout reaches the other node", async || (!viewer.is_current(&second)).then_some(())).await;
+    cluster.settle(Settled::Writes).await;
+    assert!(!viewer.is_current(&second));
     assert_eq!(code(authenticate_cookie(&second, viewer.secret().unwrap(), FROM).await), Code::Unauthenticated);
     assert_eq!(code(authenticate_bearer(&second, &ticket, FROM).await), Code::Unauthenticated);
 

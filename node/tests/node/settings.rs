@@ -1,5 +1,6 @@
 //! Cluster settings: set when the cluster is created, and followed by all nodes at run time.
 
+use autoradio_launcher::Settled;
 use autoradio_machine::{Command, DeleteRequest, Setting};
 use autoradio_node::{config::Config, context::Context};
 use hickory_proto::{
@@ -55,7 +56,7 @@ async fn cluster_domain_overrides_each_nodes_options() {
     }
     // Change the domain at run time: set another domain, unset it, and restore the original.
     for (text, served) in [("new.test", Some("new.test.")), ("", None), ("radio.test", Some("radio.test."))] {
-        cluster.catch_up().await;
+        cluster.settle(Settled::Writes).await;
         put(cluster.context(0), "autoradio/cluster/domain", text).await;
         for (context, config) in cluster.running().zip(&cluster.configs) {
             eventually("DNS follows", async || match served {

@@ -1,5 +1,7 @@
 //! Creating and joining clusters through the admin socket or by static bootstrap, and the admin service.
 
+use autoradio_launcher::Settled;
+use autoradio_machine::{Level, Machine};
 use autoradio_node::{
     config::Config,
     daemon::{Daemon, Node, Start, StartError},
@@ -59,6 +61,22 @@ async fn waiting_daemon_becomes_a_node_through_init_or_join() {
     a.stop().await;
 }
 
+/// Regression test: a script saw a healthy etcd endpoint, and its next radioctl command got "this node is starting".
+#[tokio::test(flavor = "multi_thread")]
+async fn command_waits_briefly_for_a_node_that_is_starting() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = config_with_socket(dir.path(), "n0");
+    let daemon = Daemon::open(config.clone()).await.unwrap();
+    let mut admin = AdminClient::new(by_socket(&config));
+    let error = admin.status(StatusRequest {}).await.unwrap_err();
+    assert!(error.code() == Code::FailedPrecondition && error.message().contains("is starting"), "{error}");
+
+    // The connection is open by now, so the request arrives before the node has started.
+    let (status, started) = tokio::join!(admin.status(StatusRequest {}), daemon.start(Start::Init));
+    assert_eq!(status.unwrap().into_inner().cluster_id, started.unwrap().cluster_id);
+    daemon.stop().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn static_member_list_forms_one_cluster() {
     let dir = tempfile::tempdir().unwrap();
@@ -71,6 +89,11 @@ async fn static_member_list_forms_one_cluster() {
     for config in configs {
         nodes.push(Node::start(config).await.unwrap());
     }
+    // Regression test: a script's first command was rejected, because the new cluster was still at the first level.
+    let mut admin = AdminClient::connect(nodes[2].context().config.client_urls[0].clone()).await.unwrap();
+    eventually("the cluster is formed", async || nodes[2].context().raft.read(Machine::cluster_id)).await;
+    admin.status(StatusRequest {}).await.unwrap();
+    assert_eq!(nodes[2].context().raft.read(Machine::level), Level::LATEST);
     eventually("all know all", async || {
         nodes.iter().all(|node| node.context().raft.catalog().members.len() == 3).then_some(())
     })
@@ -123,11 +146,9 @@ async fn mounts_are_made_changed_and_deleted_from_any_node() {
     let status = client(0).status(StatusRequest {}).await.unwrap().into_inner();
     let drained: Vec<_> = status.nodes.iter().filter(|node| node.state == "drained").map(|node| &node.name).collect();
     assert_eq!(drained, ["n1"]);
-    eventually("the drained node counts as a working voter", async || {
-        let status = client(0).status(StatusRequest {}).await.unwrap().into_inner();
-        ((status.quorum, status.voters, status.can_lose) == (true, 3, 1)).then_some(())
-    })
-    .await;
+    cluster.settle(Settled::All).await;
+    let status = client(0).status(StatusRequest {}).await.unwrap().into_inner();
+    assert_eq!((status.quorum, status.voters, status.can_lose), (true, 3, 1), "a drained node is a working voter");
 
     let delete = autoradio_proto::admin::DeleteMountRequest { name: name.clone() };
     client(2).delete_mount(delete.clone()).await.unwrap();

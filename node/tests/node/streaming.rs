@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use autoradio_icy::head::basic_authorization;
+use autoradio_launcher::Settled;
 use autoradio_node::context::Context;
 use autoradio_proto::admin::{
     CreateMountRequest, DeleteMountRequest, EditMountRequest, MountSettings, PutFileRequest, admin_client::AdminClient,
@@ -127,6 +128,13 @@ async fn start_live(context: &Context, audio: &[u8]) -> (MountLogin, TcpStream) 
     start_mount(context, "/live", MountSettings::default(), audio).await
 }
 
+/// Waits until all nodes know the mount's source. `Cluster::settle` does not cover that, because a slow store makes a
+/// claim provisional, and that is no acknowledged write.
+async fn wait_for_claim(cluster: &Cluster, mount: &str) {
+    let has_claim = |context: &Context| context.raft.catalog().origins.keys().any(|name| name.as_str() == mount);
+    eventually("all nodes know the source", async || cluster.running().all(has_claim).then_some(())).await;
+}
+
 /// Sends `audio` again after each pause, until the server disconnects.
 async fn keep_sending(mut stream: TcpStream, audio: Vec<u8>, pause_ms: u64) {
     while stream.write_all(&audio).await.is_ok() {
@@ -170,9 +178,8 @@ async fn source_on_one_node_plays_on_every_node() {
     let cluster = Cluster::start(3).await;
     let mounted = create(cluster.context(2), "/live", MountSettings::default()).await;
     let mut sender = sending(cluster.context(0), &mounted, "/live", b"first;").await;
-    for index in 0..3 {
-        let context = cluster.context(index);
-        eventually("the origin is known", async || (!context.raft.catalog().origins.is_empty()).then_some(())).await;
+    wait_for_claim(&cluster, "/live").await;
+    for context in cluster.running() {
         let (mut stream, head) = listener(context, "/live", "Range: bytes=0-\r\n").await;
         assert!(
             head.starts_with("HTTP/1.0 200 OK\r\n") && head.contains("Content-Type: application/octet-stream\r\n"),
@@ -270,8 +277,8 @@ async fn title_set_at_any_node_reaches_all_nodes() {
     let audio = mp3("").repeat(200);
     sender.write_all(&audio).await.unwrap();
     let context = cluster.context(1);
-    eventually("the origin is known", async || (!context.raft.catalog().origins.is_empty()).then_some(())).await;
-    cluster.catch_up().await;
+    wait_for_claim(&cluster, "/live").await;
+    cluster.settle(Settled::Writes).await;
     let set = "GET /admin/metadata?mode=updinfo&mount=/live&song=Nina%20Simone HTTP/1.0\r\n";
     assert!(round_trip(context, &format!("{set}\r\n")).await.starts_with("HTTP/1.0 401 "));
     let taken = round_trip(context, &format!("{set}Authorization: {login}\r\n\r\n")).await;

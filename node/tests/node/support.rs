@@ -3,7 +3,7 @@
 
 use std::{net::Ipv4Addr, path::Path, time::Duration};
 
-use autoradio_launcher::{AsyncHosting, Hosting, deref_to, eventually_within, voters_among};
+use autoradio_launcher::{AsyncHosting, DaemonHosting, Hosting, NodeView, deref_to, eventually_within, voters_among};
 pub(crate) use autoradio_launcher::{free_addr, free_port_pair};
 use autoradio_machine::{Command, PutRequest, RangeRequest, Setting, Settings};
 use autoradio_node::{
@@ -11,6 +11,7 @@ use autoradio_node::{
     context::Context,
     daemon::{Node, Start},
 };
+use autoradio_placement::data_copies::data_copies;
 use autoradio_runtime::open_files::ConnectionLimits;
 use tempfile::TempDir;
 
@@ -91,6 +92,25 @@ impl Hosting for InProcess {
     }
 }
 
+impl DaemonHosting for InProcess {
+    fn view(cluster: &autoradio_launcher::Cluster<Self>, index: usize) -> Option<NodeView<usize>> {
+        let context = cluster.handle(index).context();
+        let revision = context.raft.catalog().revision;
+        // The view follows the store with a delay.
+        let view = Some(context.view.now()).filter(|view| view.catalog.revision >= revision)?;
+        let report = |other| {
+            let load = &view.loads.get(&cluster.handle(other).context().raft.node_id())?.load;
+            load.ready.then_some((other, load.sequence))
+        };
+        Some(NodeView {
+            revision,
+            has_quorum: view.quorum,
+            reports: cluster.running_ids().filter_map(report).collect(),
+            copies: data_copies(&view).iter().map(|data| (data.copies.unwrap_or(0), data.wanted)).collect(),
+        })
+    }
+}
+
 impl AsyncHosting for InProcess {
     const TIMEOUT: Duration = TIMEOUT;
 
@@ -160,13 +180,6 @@ impl Cluster {
     /// The context of a running node.
     pub(crate) fn context(&self, index: usize) -> &Context {
         self.handle(index).context()
-    }
-
-    /// Waits until all running nodes have applied every committed write.
-    pub(crate) async fn catch_up(&self) {
-        for context in self.running() {
-            eventually("the node has caught up", async || context.raft.barrier().await.ok()).await;
-        }
     }
 
     /// Stops all nodes, and removes their folders.

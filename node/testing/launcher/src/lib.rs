@@ -9,6 +9,7 @@ mod descriptors;
 mod node;
 mod ports;
 mod process;
+mod settle;
 mod wait;
 
 pub use cluster::{AsyncHosting, Cluster, Hosting, voters_among};
@@ -16,4 +17,5 @@ pub use descriptors::{DESCRIPTORS_MAX, PASS_STORED, receive};
 pub use node::{LoopbackNode, daemon_options};
 pub use ports::{free_addr, free_port_pair};
 pub use process::Process;
+pub use settle::{DaemonHosting, NodeView, Settled};
 pub use wait::{TIMEOUT, eventually_within, wait_until};

@@ -2,6 +2,7 @@
 
 use autoradio_access::link::LinkKey;
 use autoradio_cluster::trust::now_ms;
+use autoradio_launcher::Settled;
 use autoradio_proto::admin::{
     AddBansRequest, AddListenersRequest, BanInfo, DeleteListenerRequest, LinkSecretRequest, NewListener,
     SetDrainedRequest,
@@ -50,8 +51,7 @@ async fn last_segment(context: &Context, playlist: &str, headers: &str) -> Strin
 async fn on_air(cluster: &Cluster, mount: &str, settings: MountSettings, count: u32) -> (MountLogin, TcpStream) {
     let settings = MountSettings { hold_ms: Some(120_000), source_timeout_ms: Some(120_000), ..settings };
     let (mounted, sender) = start_mount(cluster.context(0), mount, settings, &frames(0..count)).await;
-    let has_source = |context: &Context| context.raft.catalog().origins.keys().any(|name| name.as_str() == mount);
-    eventually("all nodes know the source", async || cluster.running().all(has_source).then_some(())).await;
+    wait_for_claim(cluster, mount).await;
     (mounted, sender)
 }
 
@@ -67,8 +67,7 @@ async fn new_link_key(cluster: &Cluster) -> LinkKey {
     let mut admin = admin(cluster.running().next().expect("a node runs")).await;
     let reply = admin.link_secret(LinkSecretRequest { replace: true, secret: String::new() }).await;
     let secret = reply.expect("the secret is replaced").into_inner().secret;
-    let has_it = |context: &Context| context.raft.catalog().link_key.is_some_and(|key| key.as_str() == secret);
-    eventually("all nodes have the secret", async || cluster.running().all(has_it).then_some(())).await;
+    cluster.settle(Settled::Writes).await;
     LinkKey::new(&secret)
 }
 
@@ -147,6 +146,8 @@ async fn admitted_players_outlive_their_link_and_their_node() {
     body(cluster.context(1), &format!("/live.m3u8?{}", key.sign("/live", u64::MAX)), "").await;
     // Retry, because a busy machine may miss a link that is valid so briefly.
     let (link, mut plain) = eventually("the players are admitted", async || {
+        // A player cannot join a mount that has stalled meanwhile.
+        sender.write_all(&frames(469..470)).await.unwrap();
         let link = key.sign("/live", now_ms() / 1_000 + 2);
         let (plain, head) = listener(cluster.context(2), &format!("/live?{link}"), "").await;
         let hls = status(cluster.context(1), &format!("/live.m3u8?{link}"), "").await;

@@ -1,6 +1,6 @@
 //! Admission of listeners by bandwidth. The tests stream at 128 kbit/s, so 1 Mbit/s is enough for seven listeners.
 
-use autoradio_placement::eligibility::eligibility;
+use autoradio_launcher::Settled;
 use futures_util::future::join_all;
 
 use super::{
@@ -28,9 +28,8 @@ fn count(listeners: &[(TcpStream, String)], text: &str) -> usize {
 async fn a_full_node_redirects_every_kind_of_new_listener_once_and_keeps_its_own() {
     let cluster = Cluster::start_with(2, |index, config| config.bwlimit_mbit_per_s = [100, 1][index]).await;
     let (large, small) = (cluster.context(0), cluster.context(1));
+    cluster.settle(Settled::All).await;
     let (_sender, segment) = on_air(large).await;
-    let is_eligible = async || eligibility(&small.view.now(), large.raft.node_id()).ok();
-    eventually("the small node knows the large one", is_eligible).await;
     assert!(get(small, &segment, "early").await.0.contains(" 200 "));
 
     let listeners = crowd(small).await;

@@ -49,7 +49,7 @@ async fn title_waits_for_its_source_and_is_cleared_for_another() {
     let cluster = Cluster::start_without_elections(2).await;
     let (context, other) = (cluster.context(0), cluster.context(1));
     let mounted = create(context, "/live", MountSettings::default()).await;
-    cluster.catch_up().await;
+    cluster.settle(Settled::Writes).await;
     for update in ["song=Before", "song=First&url=http://a/b.jpg", "album=nothing"] {
         assert!(get_as(other, &mounted, &format!("{TITLE}&{update}")).await.contains("successful"));
     }

@@ -17,7 +17,7 @@ async fn claim_without_a_source_is_released() {
     let mount = MountName::parse("/live").unwrap();
     let claim = context.raft.propose(Command::Txn(claim_origin(&mount, 0, &origin, lease))).await.expect("claimed");
     assert!(matches!(claim.response, Response::Txn { succeeded: true, .. }), "{claim:?}");
-    cluster.catch_up().await;
+    cluster.settle(Settled::Writes).await;
     eventually("the claim is given back", async || context.raft.catalog().origins.is_empty().then_some(())).await;
     cluster.shutdown().await;
 }
@@ -30,7 +30,7 @@ async fn reconnecting_source_replaces_its_own_dead_connection() {
     let mounted = create(cluster.context(0), "/live", MountSettings::default()).await;
     let mut connections = Vec::new();
     for (index, payload) in [(0, "one;"), (0, "two;"), (1, "three;")] {
-        cluster.catch_up().await;
+        cluster.settle(Settled::Writes).await;
         let mut sender = source(cluster.context(index), &mounted, "/live", "User-Agent: butt 1.47\r\n").await;
         sender.write_all(payload.as_bytes()).await.unwrap();
         eventually("it is on air", async || {
@@ -93,14 +93,7 @@ async fn drained_node_accepts_a_source_only_as_a_last_resort() {
     let drain = async |node: &str| {
         let request = SetDrainedRequest { node: node.into(), drained: true };
         admin(here).await.set_drained(request).await.expect("drained");
-        eventually("the nodes know", async || {
-            let knows = |context: &&Context| {
-                context.view.now().catalog.members.values().any(|member| member.name == node && member.drained)
-            };
-            let ready = |context: &Context| context.view.now().loads.values().all(|heard| heard.load.ready);
-            cluster.running().all(|context| knows(&context) && ready(context)).then_some(())
-        })
-        .await;
+        cluster.settle(Settled::All).await;
     };
     drain("n0").await;
     let put = format!("PUT /live HTTP/1.0\r\nAuthorization: {}\r\nContent-Type: audio/mpeg\r\n\r\n", mounted.login);
@@ -119,7 +112,7 @@ async fn recreated_mount_plays_on_every_node() {
     let (here, other) = (cluster.context(0), cluster.context(1));
     for round in ["first;", "second;"] {
         let (_, _sender) = start_live(here, round.as_bytes()).await;
-        eventually("the origin is known", async || (!other.raft.catalog().origins.is_empty()).then_some(())).await;
+        wait_for_claim(&cluster, "/live").await;
         let mut stream = hearing(other, "/live", round).await;
         admin(here).await.delete_mount(DeleteMountRequest { name: "/live".into() }).await.expect("deleted");
         assert_eq!(read_to(&mut stream, "never").await, "");
@@ -132,7 +125,7 @@ async fn recreating_a_mount_at_once_disconnects_its_old_clients() {
     let cluster = Cluster::start(2).await;
     let (here, other) = (cluster.context(0), cluster.context(1));
     let (_, mut sender) = start_live(here, b"one;").await;
-    eventually("the origin is known", async || (!other.raft.catalog().origins.is_empty()).then_some(())).await;
+    wait_for_claim(&cluster, "/live").await;
     let mut stream = hearing(other, "/live", "one;").await;
     // Delete and recreate almost at once, so that a node may never see the mount as missing.
     let name = MountName::parse("/live").unwrap();

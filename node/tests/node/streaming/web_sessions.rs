@@ -1,5 +1,6 @@
 //! Sessions of the console, and the transport of the HTTP API.
 
+use autoradio_launcher::Settled;
 use autoradio_proto::admin::{AddUserRequest, SetSettingRequest, people_client::PeopleClient};
 use serde_json::{Value, json};
 
@@ -125,7 +126,7 @@ async fn plain_http_guessing_and_metrics_are_restricted() {
     assert_eq!(call(context, "GET /api/v1/mounts", &in_clear, "").await.problem(), (403, "https_required"));
     set(context, "insecure-logins", "true").await;
     set(context, "public-metrics", "false").await;
-    eventually("the settings apply", async || (!context.view.now().settings.public_metrics).then_some(())).await;
+    cluster.settle(Settled::Writes).await;
     for (path, anonymous) in [("/metrics", 401), ("/status.json", 401), ("/status-json.xsl", 200), ("/", 200)] {
         let status = async |headers: &str| call(context, &format!("GET {path}"), headers, "").await.status;
         assert_eq!([status("").await, status(&in_clear).await], [anonymous, 200], "{path}");
