@@ -2,8 +2,9 @@
 
 use std::{collections::BTreeMap, os::fd::OwnedFd, path::PathBuf, process::Stdio};
 
-use autoradio_launcher::{Hosting, PASS_STORED, daemon_options, deref_to, voters_among};
+use autoradio_launcher::{DaemonHosting, Hosting, NodeView, PASS_STORED, daemon_options, deref_to, voters_among};
 use rustix::process::{Pid, Signal, kill_process};
+use serde_json::Value;
 
 use crate::{
     TIMEOUT,
@@ -33,6 +34,25 @@ impl Hosting for Hosts {
 
     fn settled_leader(cluster: &autoradio_launcher::Cluster<Self>) -> Option<usize> {
         cluster.named_by_all(|n| Self::leader(cluster, n))
+    }
+}
+
+impl DaemonHosting for Hosts {
+    fn view(cluster: &autoradio_launcher::Cluster<Self>, n: usize) -> Option<NodeView<usize>> {
+        let status = cluster.status(n);
+        let reachable = status["nodes"].as_array()?.iter().filter(|node| node["state"] != "silent");
+        // A node reports once per second.
+        let report = |node: &Value| {
+            Some((node["name"].as_str()?.strip_prefix("host")?.parse().ok()?, node["uptime_s"].as_u64()?))
+        };
+        let copies =
+            |data: &Value| ["copies", "wanted_copies"].map(|name| data[name].as_u64().unwrap_or(0) as usize).into();
+        Some(NodeView {
+            revision: status["revision"].as_i64()?,
+            has_quorum: status["quorum"] == true,
+            reports: reachable.filter_map(report).collect(),
+            copies: status["data"].as_array()?.iter().map(copies).collect(),
+        })
     }
 }
 

@@ -10,7 +10,7 @@ use autoradio_system::{Cluster, Encoding, Host, Job, OwnCa, RawSource, TIMEOUT, 
 use serde_json::{Value, json};
 
 const DELAY: Duration = Duration::from_secs(15);
-/// The time after its delay within which a message must arrive.
+/// The goal for a message's arrival after its delay. A scenario of the simulator asserts it.
 const LATENESS_MAX: Duration = Duration::from_secs(10);
 
 /// Starts a cluster that trusts the receiver's certificate, and the receiver on the client host.
@@ -63,7 +63,7 @@ fn now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is past 1970")
 }
 
-/// Waits for the messages with these states and conditions, which must be the next ones, and must arrive in time.
+/// Waits for the messages with these states and conditions, which must be the next ones.
 /// Their delay ends at some moment within `due`.
 fn expect(cluster: &Cluster, seen: &mut usize, due: Range<Duration>, expected: &[&str]) -> Vec<Value> {
     let new = wait_for(cluster, "/json", *seen + expected.len()).split_off(*seen);
@@ -76,7 +76,6 @@ fn expect(cluster: &Cluster, seen: &mut usize, due: Range<Duration>, expected: &
         assert!(arrived >= due.start, "{request} came before its delay had passed");
         let late = arrived.saturating_sub(due.end);
         record_time(&format!("alert after its delay: {}", name(request)), late, LATENESS_MAX);
-        assert!(late <= LATENESS_MAX, "{request} came {late:?} after its delay");
     }
     *seen += new.len();
     new

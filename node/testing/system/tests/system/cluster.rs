@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use autoradio_launcher::Settled;
 use autoradio_system::{
     Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, decoder_complaints, mpv_complaints, record_time,
     wait_until,
@@ -105,12 +106,11 @@ fn majority_continues_without_the_leader_and_histories_converge() {
     assert!(dns.stdout.starts_with(b"10.77.0."), "the minority answers DNS: {dns:?}");
 
     cluster.testbed.script(&["heal"]);
+    cluster.settle_blocking(Settled::All);
     for n in 1..=3 {
-        wait_until("one history", TIMEOUT, || {
-            let status = cluster.status(n);
-            let names = mounts(&status);
-            (names.contains(&"/after-the-cut.mp3") && !names.contains(&"/in-the-minority.mp3")).then_some(())
-        });
+        let status = cluster.status(n);
+        let names = mounts(&status);
+        assert!(names.contains(&"/after-the-cut.mp3") && !names.contains(&"/in-the-minority.mp3"), "{names:?}");
     }
     wait_until("one revision", TIMEOUT, || {
         let revisions: Vec<_> = (1..=3).map(|n| cluster.status(n)["revision"].clone()).collect();

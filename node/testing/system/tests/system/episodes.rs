@@ -2,6 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
+use autoradio_launcher::Settled;
 use autoradio_system::{Cluster, Credentials, Host, NumberedSource, TIMEOUT, wait_until};
 use serde_json::Value;
 
@@ -58,12 +59,10 @@ fn broadcast_with_the_death_of_its_origin_gives_one_episode() {
     );
 
     cluster.restart(1);
-    wait_until("the dead node has the episode", TIMEOUT, || {
-        cluster.radioctl(1, &["episode", "info", MOUNT, "Jazz", "latest"]).0.eq(&0).then_some(())
-    });
+    cluster.settle_blocking(Settled::All);
+    let _ = cluster.radioctl_ok(1, &["episode", "info", MOUNT, "Jazz", "latest"]);
     let backup = cluster.testbed.folder("backup").display().to_string();
-    let is_complete = || (cluster.radioctl(1, &["backup", "--to", &backup]).0 == 0).then_some(());
-    wait_until("the restarted node reaches all data", TIMEOUT, is_complete);
+    let _ = cluster.radioctl_ok(1, &["backup", "--to", &backup]);
     let _ = cluster.radioctl_ok(1, &["delete-mount", MOUNT, "--yes"]);
     assert!(episodes(&cluster, 1).is_empty());
     let _ = cluster.radioctl_ok(1, &["restore", "--from", &backup]);

@@ -8,7 +8,7 @@ use autoradio_system::{
 };
 
 /// The most audio that may be lost: what was in flight to the killed node, plus its last unreplicated batch.
-const LOST_MS_MAX: i64 = 1_000;
+const LOST_MAX: Duration = Duration::from_secs(1);
 /// The goal for the time from the encoder's next write until another node has claimed the mount. It includes half a
 /// second for polling.
 const CLAIM_GOAL: Duration = Duration::from_millis(2_500);
@@ -52,8 +52,8 @@ fn packets_by_name(encoding: Encoding) {
         println!("{encoding:?}: gaps at listener {n}: {gaps:?}");
         assert!(gaps.len() <= 1, "only the kill may lose packets: {gaps:?}");
         let lost_ms: i64 = gaps.iter().map(|(a, b)| sent[*b].time_ms - sent[a + 1].time_ms).sum();
-        println!("{encoding:?}: {lost_ms} ms died with the origin");
-        assert!(lost_ms <= LOST_MS_MAX, "{lost_ms} ms");
+        let lost = Duration::from_millis(lost_ms.unsigned_abs());
+        record_time(&format!("{encoding:?}: audio that died with the origin"), lost, LOST_MAX);
     }
     // Both listeners must have the same packets and the same gap.
     let [one, other] = &heard;

@@ -22,7 +22,6 @@ mod names;
 mod no_majority;
 mod operating;
 mod playlists;
-mod playout;
 mod ports;
 mod programmes;
 mod readme;

@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_system::{Cluster, Encoding, Host, Recording, Tone, detect_tones, packets, wait_until};
+use autoradio_system::{Cluster, Encoding, Host, Recording, Tone, detect_tones, wait_until};
 use serde_json::Value;
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(90);
@@ -49,9 +49,7 @@ fn mixed_music(cluster: &Cluster) -> PathBuf {
 }
 
 pub(crate) fn add_music(cluster: &Cluster, folder: &Path, playlist: &[&str]) {
-    wait_for("the feature level of playlists", || {
-        (cluster.radioctl(1, &["library", "add", folder.to_str()?]).0 == 0).then_some(())
-    });
+    let _ = cluster.radioctl_ok(1, &["library", "add", &folder.display().to_string()]);
     let _ = cluster.radioctl_ok(1, &[&["playlist", "create"], playlist].concat());
 }
 
@@ -172,47 +170,6 @@ fn station_plays_evenly_and_continues_after_a_show() {
     wait_for("the play log", || {
         cluster.json(1, &["history", mount])["plays"].as_array()?.iter().any(is_logged).then_some(())
     });
-}
-
-/// `AUTORADIO_DEATHS` sets the number of deaths.
-#[test]
-#[ignore = "needs root and network namespaces"]
-fn deaths_of_the_playing_node_change_no_frame() {
-    let deaths = std::env::var("AUTORADIO_DEATHS").map_or(3, |count| count.parse().expect("a number"));
-    let (mut cluster, undisturbed, mount) = (Cluster::up(3), Cluster::up(1), "/live.mp3");
-    let folder = mixed_music(&cluster);
-    for cluster in [&cluster, &undisturbed] {
-        // The crossfades take nearly all the time, so most deaths hit one.
-        add_music(cluster, &folder, &["songs", "--shuffle", "--seed", "5", "--crossfade", "3s"]);
-    }
-    let _ = undisturbed.radioctl_ok(1, &["create-mount", mount, "--playlist", "songs"]);
-    let reference = listen(&undisturbed, 1, mount, "reference.mp3");
-    let _ = cluster.radioctl_ok(1, &["create-mount", mount, "--playlist", "songs"]);
-    // The reference lacks the frames that were played before its listener connected.
-    listen(&cluster, 1, mount, "start.mp3").wait_more(5 * SECOND, STEP_TIMEOUT);
-    let mut listeners = Vec::from_iter((1..=3).map(|n| listen(&cluster, n, mount, &format!("{n}.mp3"))));
-    let mut recordings = Vec::new();
-    for death in 0..deaths {
-        Recording::wait_more_of_each(&listeners, 3 * SECOND, STEP_TIMEOUT);
-        let n: usize = wait_for("an origin", || cluster.origin(1, mount)?.strip_prefix("host")?.parse().ok());
-        recordings.push(listeners.remove(n - 1).finish(Encoding::Mp3));
-        cluster.kill(n);
-        Recording::wait_more_of_each(&listeners, 3 * SECOND, STEP_TIMEOUT);
-        assert!(listeners.iter_mut().all(Recording::connected), "death {death}");
-        cluster.restart(n);
-        cluster.wait_healthy(n % 3 + 1);
-        listeners.insert(n - 1, listen(&cluster, n, mount, &format!("{n}-{death}.mp3")));
-    }
-    // The last listener has only its burst so far, which is shorter than a recording must be.
-    Recording::wait_more_of_each(&listeners, 3 * SECOND, STEP_TIMEOUT);
-    recordings.extend(listeners.into_iter().map(|listener| listener.finish(Encoding::Mp3)));
-    reference.wait_more(2 * SECOND, STEP_TIMEOUT);
-    let hashes = |path: &Path| Vec::from_iter(packets(path).into_iter().map(|packet| packet.hash));
-    let reference = hashes(&reference.finish(Encoding::Mp3));
-    for path in recordings {
-        let heard = hashes(&path);
-        assert!(heard.len() > 200 && reference.windows(heard.len()).any(|run| run == heard), "{}", path.display());
-    }
 }
 
 /// The only node that has a track leaves. The other one then has all of them, and passes over the one that it loses.

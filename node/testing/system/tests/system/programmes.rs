@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use autoradio_system::{
-    Cluster, Credentials, Encoding, Host, Recording, TIMEOUT, Tone, decoder_complaints, detect_tones, mpv_complaints,
-    raise_priority, record_time, wait_until,
+    Cluster, Credentials, Encoding, Host, NumberedListener, Recording, Run, TIMEOUT, Tone, decoder_complaints,
+    detect_tones, mpv_complaints, raise_priority, record_time, wait_until,
 };
 use serde_json::Value;
 
@@ -40,6 +40,12 @@ pub(super) fn wait_playing(cluster: &Cluster, mount: &str, fallback: Option<&str
         let is_heard = shown["origin"].is_string() && shown["waiting"] == false;
         (is_heard && shown["fallback"].as_str() == fallback).then_some(())
     });
+}
+
+/// Waits until the listener has received `seconds` of consecutive frames with this tag, and returns that run of frames.
+pub(super) fn wait_run(listener: &NumberedListener, tag: u8, seconds: u64) -> Run {
+    let playing = || listener.runs().pop().filter(|run| run.tag == tag && run.length >= Duration::from_secs(seconds));
+    wait_until(&format!("{seconds} s of {:?}", char::from(tag)), TIMEOUT, playing).0
 }
 
 fn tones(recording: Recording, encoding: Encoding) -> Vec<(u32, Duration)> {

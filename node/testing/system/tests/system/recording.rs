@@ -7,6 +7,7 @@ use std::{
 };
 
 use autoradio_archive::garage::Garage;
+use autoradio_launcher::Settled;
 use autoradio_system::{Cluster, Encoding, Host, Job, decoder_complaints, mpv_complaints, packets, wait_until};
 use serde_json::Value;
 
@@ -135,10 +136,7 @@ fn recording_of_each_format_equals_the_sent_frames_after_node_deaths() {
         }
         cluster.testbed.script(&["heal", &dead.to_string()]);
         cluster.restart(dead);
-        // The cluster's health may be a warning, because the disk is too small for 42 days.
-        let is_back =
-            || cluster.status(dead)["nodes"].as_array()?.iter().all(|node| node["state"] == "ok").then_some(());
-        wait_until("all nodes are ok", STEP_TIMEOUT, is_back);
+        cluster.settle_blocking(Settled::All);
     }
     shows.iter_mut().for_each(|show| show.end(&cluster));
     for (show, n) in shows.iter().zip((1..=3).cycle()) {

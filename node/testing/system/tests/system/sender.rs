@@ -137,7 +137,7 @@ fn no_frame_is_lost_or_doubled_when_origins_die() {
         wait_until("the others' listeners hear it", STEP_TIMEOUT, || have_more().then_some(()));
         assert!(listeners.values_mut().all(Recording::connected), "they stay connected");
         listeners.insert(dead, listen(&cluster, &format!("{death}at{dead}.mp3"), dead, "/live"));
-        wait_until("all are well", STEP_TIMEOUT, || (cluster.status(dead)["health"] == "healthy").then_some(()));
+        cluster.wait_healthy(dead);
     }
     recordings.extend(listeners.into_values().map(|listener| listener.finish(encoding)));
     for ((how, whose), mut took) in took {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use autoradio_system::{Cluster, Host, NumberedListener, NumberedSource, TIMEOUT, wait_until};
 
 use crate::{
-    playout::wait_run,
+    programmes::wait_run,
     programmes::{mount, wait_playing},
 };
 

@@ -129,7 +129,7 @@ fn plain_cluster_switches_to_tls_under_load_and_then_rejects_strangers() {
     // The node restarts with TLS and without the warning, although its environment still has the plain URLs.
     assert_eq!(cluster.terminate(1), 0);
     cluster.restart(1);
-    wait_until("host1 is back", TIMEOUT, || (cluster.status(1)["health"] == "healthy").then_some(()));
+    cluster.wait_healthy(1);
     assert!(!cluster.log(1).contains("not encrypted"), "{}", cluster.log(1));
     assert!(!accepts_plaintext(&cluster, 1));
     let _ = cluster.token_file(3, "after");

@@ -1,5 +1,5 @@
 //! Runs the binaries of earlier releases together with the current build. `scripts/test upgrade` runs these tests as
-//! root. CI does not run them.
+//! root, and so does the long tier.
 
 mod all_at_once;
 mod broadcast;
