@@ -28,16 +28,7 @@ show() {
 
 # run HOST COMMAND [PATTERN]: it has to succeed, and to say that. What it said is in $said. Asked, it gets $typed, or a yes.
 run() {
-    local code retried=''
-    until said=$(on "$1" "$2" 2>&1 <<<"${typed:-y}"); do
-        code=$?
-        # The cluster refuses changes during an election, and while a node seems silent: a busy machine brings both about.
-        [[ $2 =~ ^radioctl|etcdctl\ member && $code != 2 && -z $retried ]] || fail "on $1, $2 ended with $code: $said"
-        echo "RETRIED: on $1, ${2%%$'\n'*}"
-        echo "    after: $said"
-        retried=1
-        sleep 15
-    done
+    said=$(on "$1" "$2" 2>&1 <<<"${typed:-y}") || fail "on $1, $2 ended with $?: $said"
     [[ $said =~ ${3:-^} ]] || fail "on $1, $2 did not say /$3/: $said"
     show "$1" "$2" "$said"
 }
