@@ -51,10 +51,11 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      # .ci/run calls scripts/test with fixed random seeds.
       - name: Run the long tier
         run: |
           rustup component add clippy rustfmt
-          scripts/test all
+          .ci/run all
       - uses: actions/upload-artifact@v4
         with:
           name: long-tier-passed

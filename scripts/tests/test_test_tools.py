@@ -26,7 +26,8 @@ def summary(name="unit", code=0, log="", cases=None, ci=""):
         if code is not None:
             Path(folder, f"{name}.status").write_text(f"{code} 3")
         if cases is not None:
-            xml = "".join(f'<testcase classname="crate" name="{test}">{body}</testcase>' for test, body in cases)
+            case = '<testcase classname="crate" name="{}" time="1.5">{}</testcase>'
+            xml = "".join(case.format(test, body) for test, body in cases)
             Path(folder, f"{name}.xml").write_text(f"<testsuites><testsuite>{xml}</testsuite></testsuites>")
         return run("summary.py", folder, ci=ci)
 
@@ -54,8 +55,19 @@ class Case(unittest.TestCase):
 
 
 class Summary(Case):
-    def test_retries_are_named_and_pass(self):
-        self.expect(summary("etcdctl", log="x\nRETRIED: watch w\n"), 0, "Needed a retry (1):\n  etcdctl: watch w\n")
+    def test_the_20_slowest_tests_are_listed_in_order(self):
+        log = "".join(f"DURATION: {seconds}.0 s: test{seconds}\n" for seconds in range(30))
+        listed = summary("console", log=log)[1].partition("Slowest tests (20):\n")[2].splitlines()
+        self.assertEqual([line.split()[-1] for line in listed], [f"test{seconds}" for seconds in range(29, 9, -1)])
+        self.expect(summary(cases=[("a", "")]), 0, "1.5 s  unit        crate a\n")
+
+    def test_a_measured_time_must_be_checked(self):
+        with tempfile.TemporaryDirectory() as folder:
+            Path(folder, "parts").write_text("system timing")
+            for name in ("system", "timing"):
+                Path(folder, f"{name}.status").write_text("0 3")
+                Path(folder, f"{name}.log").write_text("TIMING: 1 ms, goal 2 ms: pause")
+            self.expect(run("summary.py", folder), 1, "system measures a time: add it")
 
     def test_optional_skips_pass_in_ci(self):
         cases = [("archive", "<system-err>SKIPPED: no garage (optional)</system-err>")]
