@@ -16,9 +16,7 @@ fn each_release_has_its_feature_level_and_unreleased_work_has_the_next() {
         assert_eq!(store.level(), Level::of(release.level));
     });
     let released = Level::of(Release::all().iter().map(|release| release.level).max().unwrap());
-    // Between the recording of a release and the next version number, this build is that release.
-    let is_that_release = env!("CARGO_PKG_VERSION_PRE").is_empty() && Level::LATEST == released;
-    assert!(Level::LATEST == released.next() || is_that_release, "level {released} is released: use the next one");
+    assert_eq!(Level::LATEST, released.next(), "level {released} is released: use the next one");
 }
 
 #[test]
