@@ -17,7 +17,7 @@ defaults:
 jobs:
   dependencies:
     runs-on: ubuntu-24.04
-    container: rust:1-bookworm
+    container: rust:1.95-bookworm
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
@@ -31,7 +31,7 @@ jobs:
   long-tier:
     runs-on: ubuntu-24.04
     container:
-      image: rust:1-bookworm
+      image: rust:1.95-bookworm
       # The tests create namespaces and boot systemd. They also kill processes, whose orphans an init must reap.
       options: --privileged --init
     timeout-minutes: 300
@@ -66,7 +66,7 @@ jobs:
     needs: [dependencies, long-tier]
     runs-on: ubuntu-24.04
     # The programs need the glibc that they were linked with, so build on the oldest supported Debian.
-    container: rust:1-bookworm
+    container: rust:1.95-bookworm
     timeout-minutes: 300
     steps:
       - uses: actions/checkout@v4
