@@ -67,6 +67,12 @@ impl Holdings {
         let lacking = self.0.iter().filter(|(nodes, _)| nodes.iter().filter(|node| counts(**node)).count() < wanted);
         lacking.map(|(_, amount)| amount.bytes).fold(0, u64::saturating_add)
     }
+
+    /// The start of the oldest data that none of the nodes that `counts` has.
+    pub(crate) fn oldest_sole_ms(&self, counts: impl Fn(NodeId) -> bool) -> Option<u64> {
+        let sole = self.0.iter().filter(|(nodes, _)| !nodes.iter().copied().any(&counts));
+        sole.map(|(_, amount)| amount.time_ms.0).min()
+    }
 }
 
 /// The data of some nodes that no node has that `remains`. Data that several of them have counts once.

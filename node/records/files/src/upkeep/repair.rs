@@ -84,11 +84,19 @@ pub(super) async fn run<K: Kind>(files: &Files<K>) {
         let has_peers = files.ctx.raft.with_catalog(|catalog| catalog.members.len() > 1);
         let sole_bytes = files.copies().map(|it| it.sole_bytes).filter(|bytes| *bytes > 0 && has_peers);
         short_since = sole_bytes.map(|_| short_since.unwrap_or_else(Instant::now));
-        let text = sole_bytes.filter(|_| short_since.is_some_and(|since: Instant| since.elapsed() >= SHOWN_AFTER));
+        let is_lasting = short_since.is_some_and(|since: Instant| since.elapsed() >= SHOWN_AFTER);
+        let text = sole_bytes.filter(|_| is_lasting && has_old_sole_data(files));
         let fix = "keep this node until the other nodes have copied them, and check that they are up and have room";
         let text = text.map(|bytes| format!("{} of {} have no second copy; {fix}", size::show(bytes), K::NAME));
         shortage.set(&files.ctx.problems, text);
     }
+}
+
+/// During a long upload, some files always wait for their second copy, but each of them only briefly.
+fn has_old_sole_data<K: Kind>(files: &Files<K>) -> bool {
+    let (view, holdings) = (files.ctx.view.now(), files.count.with(|count| count.holdings.clone()));
+    let oldest_ms = holdings.oldest_sole_ms(|node| view.catalog.members.contains_key(&node) && is_alive(&view, node));
+    oldest_ms.is_some_and(|ms| Duration::from_millis(files.now_ms().abs_diff(ms)) >= SHOWN_AFTER)
 }
 
 async fn round<K: Kind>(files: &Files<K>, mut before: Outcomes, deadline: Instant) -> Outcomes {
