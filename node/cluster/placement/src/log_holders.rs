@@ -4,14 +4,21 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::{Claim, MountName, NodeId};
 
-use crate::{ClusterView, MountLoad, eligibility::alive_loads};
+use crate::{ClusterView, MountLoad, eligibility::alive_loads, epoch};
+
+/// The time from a claim until every load report shows its frames: a takeover, and the interval of the reports.
+const REPORT_DELAY_MS: u64 = 2_000;
 
 /// A mount's log, and the node that holds it.
 pub type NodeLog<'a> = (NodeId, &'a MountLoad);
 
 /// The logs on reachable nodes, by mount.
 #[derive(Clone, Debug, Default)]
-pub struct LogHolders<'a>(BTreeMap<&'a MountName, Vec<NodeLog<'a>>>);
+pub struct LogHolders<'a> {
+    by_mount: BTreeMap<&'a MountName, Vec<NodeLog<'a>>>,
+    /// The load reports may not show a later epoch yet.
+    reported_epoch: u64,
+}
 
 impl<'a> LogHolders<'a> {
     /// Indexes all mounts of a view.
@@ -23,20 +30,26 @@ impl<'a> LogHolders<'a> {
                 by_mount.entry(mount).or_default().push((id, log));
             }
         }
-        Self(by_mount)
+        Self::new(view, by_mount)
     }
 
     /// Indexes only the given mounts.
     #[must_use]
     pub fn of_mounts(view: &'a ClusterView, mounts: &'a [MountName]) -> Self {
         let held = |mount| alive_loads(view).filter_map(|(id, load)| Some((id, load.mounts.get(mount)?))).collect();
-        Self(mounts.iter().map(|mount| (mount, held(mount))).collect())
+        Self::new(view, mounts.iter().map(|mount| (mount, held(mount))).collect())
+    }
+
+    fn new(view: &ClusterView, by_mount: BTreeMap<&'a MountName, Vec<NodeLog<'a>>>) -> Self {
+        let now_ms = view.loads.get(&view.me).and_then(|own| own.load.cluster_time).map(|time| time.now_ms);
+        let reported_epoch = now_ms.map_or(u64::MAX, |ms| epoch::by_clock(ms.saturating_sub(REPORT_DELAY_MS)));
+        Self { by_mount, reported_epoch }
     }
 
     /// The logs of one mount, in node order.
     #[must_use]
     pub fn of_mount(&self, mount: &MountName) -> &[NodeLog<'a>] {
-        self.0.get(mount).map_or(&[], Vec::as_slice)
+        self.by_mount.get(mount).map_or(&[], Vec::as_slice)
     }
 
     /// A mount's listeners on all nodes.
@@ -61,6 +74,20 @@ impl<'a> LogHolders<'a> {
         let at_origin = self.on(mount, claim.origin.node).filter(|log| log.epoch == claim.epoch);
         let found = at_origin.map(|log| log.content_type.as_str()).filter(|found| !found.is_empty());
         found.unwrap_or(&claim.origin.content_type)
+    }
+
+    /// Whether a log receives the audio of a claim. A claim is known before the load reports show its frames, so the
+    /// previous epoch counts for a claim that has just begun.
+    #[must_use]
+    pub fn is_receiving(&self, log: &MountLoad, claim: &Claim) -> bool {
+        log.live && (log.epoch >= claim.epoch || claim.epoch > self.reported_epoch)
+    }
+
+    /// A log that receives the audio of a claim, preferably that of the claim's node.
+    #[must_use]
+    pub fn receiving(&self, mount: &MountName, claim: &Claim) -> Option<&'a MountLoad> {
+        let live = self.of_mount(mount).iter().filter(|(_, log)| self.is_receiving(log, claim));
+        live.min_by_key(|(node, log)| (log.epoch < claim.epoch, *node != claim.origin.node)).map(|(_, log)| *log)
     }
 
     /// A node's log of a mount.

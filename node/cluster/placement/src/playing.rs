@@ -182,9 +182,8 @@ impl Playing {
 /// Returns what kind of audio the mount is receiving, and the name of the DJ, fallback or transcoder input that
 /// supplies it.
 fn programme<'a>(view: &'a ClusterView, logs: &LogHolders<'_>, name: &MountName) -> (Kind, &'a str) {
-    let has_frames = |epoch| logs.of_mount(name).iter().any(|(_, log)| log.live && log.epoch >= epoch);
     match (view.catalog.origins.get(name), view.catalog.mounts.get(name)) {
-        (Some(claim), Some(mount)) if has_frames(claim.epoch) => kind_of(mount, &claim.origin),
+        (Some(claim), Some(mount)) if logs.receiving(name, claim).is_some() => kind_of(mount, &claim.origin),
         _ => (Kind::Nothing, ""),
     }
 }

@@ -89,7 +89,8 @@ fn missing_copies(view: &ClusterView) -> Vec<(Ends, &MountName)> {
         let Some(sent) = logs.on(mount, origin).filter(|log| log.live) else { continue };
         // When a source ends, the nodes do not all report that at the same time. So a log that has all frames counts as
         // current even if it is no longer live.
-        let is_current = |log: &MountLoad| log.epoch >= claim.epoch && (log.live || log.seq >= sent.seq);
+        let is_current =
+            |log: &MountLoad| logs.is_receiving(log, claim) || (log.epoch >= claim.epoch && log.seq >= sent.seq);
         let is_copy = |node: NodeId, log| node != origin && alive.contains(&node) && is_current(log);
         let copies = logs.of_mount(mount).iter().filter(|(node, log)| is_copy(*node, log)).count();
         let possible = (alive.len() - usize::from(alive.contains(&origin))).min(FOLLOWERS);

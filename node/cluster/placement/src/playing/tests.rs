@@ -136,3 +136,18 @@ fn time_counts_from_the_last_change_of_programme() {
     it.view.catalog.mounts.clear();
     assert!(tracker.observe(&it.view, &LogHolders::of(&it.view), 130_000).is_empty());
 }
+
+#[test]
+fn new_claim_is_on_air_until_the_load_reports_can_show_its_frames() {
+    let (mut it, claimed_ms) = (on_air(), 1_800_000_000_000);
+    it.log("/a", 1, 7, 9);
+    it.view.catalog.origins.get_mut(&name("/a")).unwrap().epoch = crate::epoch::next(7, claimed_ms, 1);
+    let mut state_after = |ms| {
+        it.load(1).cluster_time =
+            Some(crate::running_time::RunningTime { now_ms: claimed_ms + ms, ..Default::default() });
+        let problems = crate::health::health(&it.view).problems;
+        (of(&it).kind, problems.iter().filter(|problem| problem.contains("no current copy")).count())
+    };
+    assert_eq!(state_after(1_000), (Kind::Source, 0));
+    assert_eq!(state_after(3_000), (Kind::Nothing, 2));
+}

@@ -183,9 +183,7 @@ impl<'a> Broadcast<'a> {
 /// The mount's source and a log that receives its audio. The origin's log is preferred, because it has the song.
 fn on_air<'a>(view: &'a ClusterView, logs: &LogHolders<'a>, mount: &MountName) -> Option<(&'a Origin, &'a MountLoad)> {
     let claim = view.catalog.origins.get(mount)?;
-    let mut held =
-        logs.on(mount, claim.origin.node).into_iter().chain(logs.of_mount(mount).iter().map(|(_, log)| *log));
-    Some((&*claim.origin, held.find(|log| log.live && log.epoch >= claim.epoch)?))
+    Some((&*claim.origin, logs.receiving(mount, claim)?))
 }
 
 /// Whether the claim belongs to the fallback `silence`, during which the log keeps the previous title.
