@@ -1,9 +1,17 @@
-//! Runs child processes, such as ffmpeg, only while all threads of their parent wait. A child takes no virtual time, and
-//! its parent finds the same bytes in the pipes in every run.
+//! Runs child processes, such as ffmpeg, only while all threads of their parent wait, so that the parent finds the same
+//! bytes in the pipes in every run. The simulator sets the virtual time between a child's turns.
 
-use std::{fs, ptr, sync::Mutex};
+use std::{
+    fs, ptr,
+    sync::{
+        Mutex,
+        atomic::{AtomicU64, Ordering::SeqCst},
+    },
+};
 
 use libc::{c_int, c_void, pid_t};
+
+use crate::{clock, protocol::ChildPace, scheduler::NEVER};
 
 type Opaque = *const c_void;
 
@@ -11,6 +19,13 @@ type Opaque = *const c_void;
 const POLL_NS: (i64, i64) = (250_000, 2_000_000);
 
 static CHILDREN: Mutex<Vec<pid_t>> = Mutex::new(Vec::new());
+
+static PACE: AtomicU64 = AtomicU64::new(0);
+static LAST_TURN_NS: AtomicU64 = AtomicU64::new(0);
+
+pub(crate) fn set_pace(pace: u64) {
+    PACE.store(pace, SeqCst);
+}
 
 fn with<R>(f: impl FnOnce(&mut Vec<pid_t>) -> R) -> R {
     f(&mut CHILDREN.lock().expect("no user of the list panics"))
@@ -51,8 +66,22 @@ unsafe extern "C" fn kill(pid: pid_t, signal: c_int) -> c_int {
     result
 }
 
-pub(crate) fn run_all() {
-    with(|children| children.retain(|pid| run(*pid)));
+/// Gives the children their turn, if it is due. Returns the time of the turn that they still wait for.
+pub(crate) fn run_all() -> u64 {
+    let (pace, now_ns) = (PACE.load(SeqCst), clock::now_ns());
+    let due_ns = LAST_TURN_NS.load(SeqCst).saturating_add(pace);
+    if pace == ChildPace::KILLED {
+        for pid in with(|children| children.clone()) {
+            // SAFETY: the call takes no pointer.
+            unsafe { kill(pid, libc::SIGKILL) };
+        }
+    } else if due_ns <= now_ns {
+        LAST_TURN_NS.store(now_ns, SeqCst);
+        with(|children| children.retain(|pid| run(*pid)));
+    } else if pace != ChildPace::STUCK && with(|children| !children.is_empty()) {
+        return due_ns;
+    }
+    NEVER
 }
 
 /// Lets a child run until all its threads wait for its parent, and stops it. Returns false if it has exited.

@@ -108,7 +108,7 @@ impl Scheduler {
             if let Some(turn) = self.ready.pop_front() {
                 return turn;
             }
-            children::run_all();
+            let child_turn_ns = children::run_all();
             let due = self.waiting.extract_if(.., |(turn, wait, deadline_ns)| {
                 let events = poll(*wait);
                 turn.events.store(events, SeqCst);
@@ -116,7 +116,7 @@ impl Scheduler {
             });
             self.ready.extend(due.map(|(turn, ..)| turn));
             if self.ready.is_empty() {
-                idle(self.waiting.iter().map(|(.., deadline_ns)| *deadline_ns).min().unwrap_or(NEVER));
+                idle(self.waiting.iter().map(|(.., deadline_ns)| *deadline_ns).fold(child_turn_ns, u64::min));
             }
         }
     }
@@ -133,7 +133,8 @@ pub(crate) unsafe fn poll_now(descriptor: c_int, events: *mut epoll_event, capac
 }
 
 fn idle(deadline_ns: u64) {
-    let ([monotonic_ns, wall_ns, signal, ..], _) = request(&[Request::IDLE, deadline_ns]);
+    let ([monotonic_ns, wall_ns, signal, _, child_pace, _], _) = request(&[Request::IDLE, deadline_ns]);
+    children::set_pace(child_pace);
     clock::set(monotonic_ns, wall_ns);
     if signal != 0 {
         // SAFETY: the call takes no pointer. The handler runs on this thread, so it cannot race with another one.

@@ -3,7 +3,7 @@
 use crate::{
     machine::links::Host,
     media::Format,
-    plan::{Fallback, Fault, FaultKind, MountPlan},
+    plan::{Fallback, Fault, FaultKind, MountPlan, Plan},
     programme::PLAYOUT_LETTER,
     station::{
         listener::{Listener, Symptom},
@@ -29,6 +29,9 @@ const HLS_BURST_MS_MAX: u64 = 8_000;
 /// The longest interruption that leaves every HLS player enough audio.
 const HLS_OUTAGE_MS_MAX: u64 = 6_500;
 
+/// The least audio that undisturbed playout has prepared.
+const PREPARED_MS_MIN: u64 = 30_000;
+
 /// Each side of a partition plays on by itself, and so does a node after its pause.
 pub(crate) fn splits(kind: &FaultKind) -> bool {
     matches!(kind, FaultKind::Pause(_) | FaultKind::Partition(_) | FaultKind::OneWay(..))
@@ -48,6 +51,7 @@ fn longest_ms<'a>(faults: impl Iterator<Item = &'a Fault>) -> u64 {
 
 /// The circumstances of a symptom.
 pub(crate) struct Situation<'a> {
+    pub(crate) plan: &'a Plan,
     pub(crate) mount: &'a MountPlan,
     pub(crate) sources: &'a [Source],
     pub(crate) listeners: &'a [Listener],
@@ -74,7 +78,7 @@ impl Situation<'_> {
     fn may_stop_audio(&self, kind: &FaultKind) -> bool {
         match kind {
             FaultKind::Stall(letter, _) | FaultKind::Absence(letter) => self.own_source(*letter).is_some(),
-            FaultKind::WrongClock(..) | FaultKind::Throttle(..) => false,
+            FaultKind::WrongClock(..) | FaultKind::Throttle(..) | FaultKind::Skip | FaultKind::Ffmpeg(..) => false,
             _ => true,
         }
     }
@@ -145,8 +149,21 @@ impl Situation<'_> {
             })
     }
 
+    /// Whether playout may differ from the undisturbed run by now: a track was skipped, or no node could encode for so
+    /// long that the reserve may have played.
+    fn has_left_reference(&self) -> bool {
+        let faults = || self.plan.episodes.iter().flat_map(|it| &it.faults).filter(|it| it.from_ms <= self.now_ms);
+        let cannot_encode = |node: Host| {
+            let is_long = |it: &&Fault| it.until_ms.min(self.now_ms) - it.from_ms >= PREPARED_MS_MIN;
+            faults().filter(is_long).any(|it| {
+                it.kind.dead_node() == Some(node) || matches!(it.kind, FaultKind::Ffmpeg(faulty, _) if faulty == node)
+            })
+        };
+        faults().any(|it| it.kind == FaultKind::Skip) || (1..=self.plan.nodes).all(cannot_encode)
+    }
+
     fn is_of_show(&self, title: &str) -> bool {
-        self.has(|kind| *kind == FaultKind::Show) && title.starts_with(self.mount.sources[0].letter)
+        self.has(|kind| *kind == FaultKind::Show) && title.starts_with(self.plan.mounts[0].sources[0].letter)
     }
 
     fn own_source(&self, letter: char) -> Option<&Source> {
@@ -162,6 +179,15 @@ impl Situation<'_> {
         let is_split = self.has(splits);
         match symptom {
             Symptom::Undecodable(_) | Symptom::Skipped(_) => false,
+            Symptom::WrongTitle(_)
+            | Symptom::Lost(PLAYOUT_LETTER, _)
+            | Symptom::Repeated(PLAYOUT_LETTER, _)
+            | Symptom::Foreign
+            | Symptom::NeedlessChain
+                if self.has_left_reference() =>
+            {
+                true
+            }
             // ICY can send a show's first title with the last chunk of playout.
             Symptom::WrongTitle(title) => matches!(self.mount.format, Format::Mp3(_)) && self.is_of_show(title),
             Symptom::Lost(PLAYOUT_LETTER, _) | Symptom::Repeated(PLAYOUT_LETTER, _) => is_split,
@@ -235,7 +261,7 @@ impl Situation<'_> {
 
     /// Checks a listener at the end of an episode.
     pub(crate) fn check_healed(&self, listener: &Listener) -> Result<(), String> {
-        if self.mount.playout.is_some() {
+        if self.plan.has_playout() {
             return self.check_playout(listener);
         }
         let Some(best) = self.mount.best_source(self.now_ms).and_then(|best| self.own_source(best.letter)) else {
@@ -273,7 +299,9 @@ impl Situation<'_> {
     fn check_playout(&self, listener: &Listener) -> Result<(), String> {
         let (format, burst_ms) = (self.mount.format, self.mount.burst_ms());
         let position = |it: &Listener| Some(it.sequence.next().filter(|(letter, _)| *letter == PLAYOUT_LETTER)?.1);
-        let behind_ms = if self.has(|kind| *kind == FaultKind::Show) {
+        let behind_ms = if self.has_left_reference() {
+            0
+        } else if self.has(|kind| *kind == FaultKind::Show) {
             if !listener.has_heard_source() || listener.sequence.next().is_some() {
                 return Err("wrong source: it did not get the show, and then playout".into());
             }

@@ -19,6 +19,7 @@ pub use crate::{
     plan::{
         Fallback,
         FaultKind::{self, *},
+        FfmpegFault::{self, *},
         MountPlan, Plan, SourcePlan, Visit,
     },
     station::webhook_receiver::WEBHOOK_URL,

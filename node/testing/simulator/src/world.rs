@@ -13,8 +13,8 @@ use serde_json::Value;
 use crate::{
     Finding, Options, Report,
     checks::Situation,
-    machine::{Machines, links::Host},
-    plan::{Episode, Fault, FaultKind, MountPlan, Plan, WARM_UP_MS},
+    machine::{Machines, links::Host, protocol::ChildPace},
+    plan::{Episode, Fault, FaultKind, FfmpegFault, MountPlan, Plan, WARM_UP_MS},
     programme::Programme,
     records,
     report::Reception,
@@ -35,11 +35,21 @@ const JOIN_MS: u64 = 6_000;
 /// The time after the last episode in which recordings and plays are written and copied.
 const WRITE_OUT_MS: u64 = 70_000;
 const RADIOCTL_TIMEOUT_MS: u64 = 120_000;
+/// The exit code with which `radioctl status` reports problems.
+const DEGRADED: i32 = 8;
 /// Log messages that show a fault, each with its finding. No link that carries video is ever full.
 const UNEXPECTED_MESSAGES: [(&str, &str); 2] = [
     ("replication of video is paused", "needless video pause"),
     ("pending-accept streams reached limit", "cancelled requests closed a connection between nodes"),
 ];
+
+fn child_pace(fault: FfmpegFault) -> u64 {
+    match fault {
+        FfmpegFault::Slow(turn_ms) => turn_ms * 1_000_000,
+        FfmpegFault::Stuck => ChildPace::STUCK,
+        FfmpegFault::Killed => ChildPace::KILLED,
+    }
+}
 
 /// The state of a run.
 pub(crate) struct World<'a> {
@@ -149,7 +159,7 @@ impl<'a> World<'a> {
         while self.machines.processes.contains_key(RADIOCTL) && self.machines.now_ms() < deadline_ms {
             self.run_until(self.machines.now_ms() + 1)?;
         }
-        if !self.machines.exited.remove(RADIOCTL).is_some_and(|status| status.success()) {
+        if !self.machines.exited.remove(RADIOCTL).is_some_and(|status| matches!(status.code(), Some(0 | DEGRADED))) {
             bail!("radioctl {} failed", arguments.join(" "));
         }
         Ok(Nodes::radioctl_output(&self.machines)?)
@@ -223,7 +233,7 @@ impl<'a> World<'a> {
                 self.restarting.insert(*node);
                 self.nodes.take_stored(*node)?;
             }
-            (FaultKind::Restart(_), false) => {}
+            (FaultKind::Restart(_) | FaultKind::Skip, false) => {}
             (FaultKind::Pause(node), _) => {
                 drop(machines.processes.entry(nodes::name(*node)).and_modify(|it| it.is_paused = begins))
             }
@@ -254,7 +264,10 @@ impl<'a> World<'a> {
                 let absent = self.sources.iter_mut().filter(|source| source.plan.letter == *letter);
                 absent.for_each(|source| source.switch(machines, !begins));
             }
-            (FaultKind::Show, _) => self.sources.iter_mut().for_each(|source| source.switch(machines, begins)),
+            (FaultKind::Show, _) => self.sources[0].switch(machines, begins),
+            (FaultKind::Skip, true) => drop(self.radioctl(&["queue", &self.plan.mounts[0].name, "skip"])?),
+            (FaultKind::Ffmpeg(node, fault), true) => drop(machines.child_paces.insert(*node, child_pace(*fault))),
+            (FaultKind::Ffmpeg(node, _), false) => drop(machines.child_paces.remove(node)),
         }
         Ok(())
     }
@@ -298,6 +311,7 @@ impl<'a> World<'a> {
         let episode_start_ms = self.episode.as_ref().map_or(0, |(start_ms, _)| *start_ms);
         let on_air = format!("on air mount={} ", self.plan.mounts[mount].name);
         Situation {
+            plan: self.plan,
             mount: &self.plan.mounts[mount],
             last_start: self.machines.trace.find(on_air, episode_start_ms).next(),
             sources: &self.sources,

@@ -34,6 +34,8 @@ pub(crate) struct Machines {
     pub(crate) exited: BTreeMap<String, ExitStatus>,
     /// How far each wrong wall clock is ahead.
     pub(crate) clock_errors_ms: BTreeMap<Host, i64>,
+    /// The [`protocol::ChildPace`] of each host whose ffmpeg has a fault.
+    pub(crate) child_paces: BTreeMap<Host, u64>,
     /// The true time at the start.
     pub(crate) start_wall_ms: u64,
     descriptors: Descriptors,
@@ -53,6 +55,7 @@ impl Machines {
             processes,
             exited,
             clock_errors_ms,
+            child_paces: BTreeMap::new(),
             start_wall_ms: START_WALL_MS,
             descriptors,
             folder,
@@ -109,7 +112,9 @@ impl Machines {
             }
             let error_ms = self.clock_errors_ms.get(&host).copied().unwrap_or(0);
             let times_ms = (now_ms, (self.start_wall_ms + now_ms).saturating_add_signed(error_ms));
-            let status = process.run(times_ms, |request| self.descriptors.handle(&mut self.tcp, host, request))?;
+            let child_pace = self.child_paces.get(&host).copied().unwrap_or(0);
+            let status =
+                process.run(times_ms, child_pace, |request| self.descriptors.handle(&mut self.tcp, host, request))?;
             self.trace.add_log(now_ms, name, &process.read_log()?);
             self.exited.extend(status.map(|status| (name.clone(), status)));
             has_run = true;

@@ -68,11 +68,12 @@ impl Process {
     pub(super) fn run(
         &mut self,
         (now_ms, wall_ms): (u64, u64),
+        child_pace: u64,
         mut handle: impl FnMut(Words) -> io::Result<(Words, Option<OwnedFd>)>,
     ) -> anyhow::Result<Option<ExitStatus>> {
         let signal = self.signal.take().unwrap_or(0) as u64;
         let [monotonic_ns, wall_ns] = [UPTIME_MS + now_ms, wall_ms].map(|ms| ms * NS_PER_MS + self.seed % SKEW_NS_MAX);
-        let mut reply = ([monotonic_ns, wall_ns, signal, self.seed, 0, 0], self.stored.take());
+        let mut reply = ([monotonic_ns, wall_ns, signal, self.seed, child_pace, 0], self.stored.take());
         loop {
             protocol::send(&self.control, &reply.0, reply.1.take().as_ref().map(AsFd::as_fd))?;
             match protocol::receive(&self.control)

@@ -23,7 +23,8 @@ pub(crate) struct Request;
 
 impl Request {
     /// No thread can run before this monotonic time. The reply has the monotonic time and the wall-clock time in
-    /// nanoseconds, a signal or 0, and the seed. The first reply may carry a descriptor for `LISTEN_FDS`.
+    /// nanoseconds, a signal or 0, the seed, and the [`ChildPace`]. The first reply may carry a descriptor for
+    /// `LISTEN_FDS`.
     pub(crate) const IDLE: u64 = 1;
     /// The reply carries a new socket.
     pub(crate) const SOCKET: u64 = 2;
@@ -38,6 +39,15 @@ impl Request {
     pub(crate) const DESCRIBE: u64 = 7;
     /// The third word is `TCP_USER_TIMEOUT`.
     pub(crate) const SET_TIMEOUT: u64 = 8;
+}
+
+/// How a process's children run. Any other value is the time between two of their turns, in nanoseconds. In one turn, a
+/// child fills or drains its pipes.
+pub(crate) struct ChildPace;
+
+impl ChildPace {
+    pub(crate) const STUCK: u64 = u64::MAX;
+    pub(crate) const KILLED: u64 = u64::MAX - 1;
 }
 
 pub(crate) fn pack_address(address: SocketAddrV4) -> u64 {

@@ -94,6 +94,21 @@ pub enum FaultKind {
     Absence(char),
     /// A source takes over from playout.
     Show,
+    /// The track on the first mount is skipped when the fault begins.
+    Skip,
+    /// Every ffmpeg on the node has this fault.
+    Ffmpeg(Host, FfmpegFault),
+}
+
+/// A fault of a node's ffmpeg processes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FfmpegFault {
+    /// They take this many milliseconds to fill or drain their pipes. A pipe holds about 180 ms of playout's samples.
+    Slow(u64),
+    /// They do not run.
+    Stuck,
+    /// They get `SIGKILL` right after their start.
+    Killed,
 }
 
 impl FaultKind {
@@ -120,9 +135,10 @@ impl FaultKind {
             | Self::OneWay(node, _)
             | Self::Degrade(node, ..)
             | Self::Throttle(node, _)
+            | Self::Ffmpeg(node, _)
             | Self::WrongClock(node, _) => std::slice::from_mut(node),
             Self::Partition(side) => side,
-            Self::Stall(..) | Self::Absence(_) | Self::Show => &mut [],
+            Self::Stall(..) | Self::Absence(_) | Self::Show | Self::Skip => &mut [],
         }
     }
 }
@@ -203,9 +219,9 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// The same mounts on one node, without faults.
+    /// The first mount on one node, without faults.
     pub(crate) fn undisturbed(&self) -> Self {
-        Self { nodes: 1, mounts: self.mounts.clone(), ..Self::default() }
+        Self { nodes: 1, mounts: self.mounts[..1].into(), ..Self::default() }
     }
 
     pub(crate) fn has_playout(&self) -> bool {

@@ -4,15 +4,16 @@ use std::{collections::BTreeSet, mem::discriminant};
 
 use anyhow::ensure;
 
-use super::{Fault, FaultKind, Plan, WARM_UP_MS};
+use super::{Fallback, Fault, FaultKind, MountPlan, Plan, WARM_UP_MS};
 
 /// Whether the end of one of these faults would also end the other one.
 fn share_state(one: &FaultKind, other: &FaultKind) -> bool {
-    use FaultKind::{Degrade, OneWay, Partition, Stall, Throttle};
+    use FaultKind::{Degrade, Ffmpeg, OneWay, Partition, Stall, Throttle};
     match (one, other) {
         (Partition(_) | OneWay(..), Partition(_) | OneWay(..)) => true,
         (Degrade(..) | Throttle(..), _) => discriminant(one) == discriminant(other),
         (Stall(one, _), Stall(other, _)) => one == other,
+        (Ffmpeg(one, _), Ffmpeg(other, _)) => one == other,
         _ => one == other || (one.dead_node().is_some() && one.dead_node() == other.dead_node()),
     }
 }
@@ -31,9 +32,10 @@ impl Plan {
             self.mounts.is_empty() == self.episodes.is_empty(),
             "a plan needs a mount and an episode, which may be empty"
         );
+        let is_dependent = |mount: &MountPlan| mount.playout.is_none() && mount.fallback == Fallback::FirstMount;
         ensure!(
-            !self.has_playout() || (self.mounts.len() == 1 && !self.checks_records),
-            "a plan with playout has one mount, and cannot check records"
+            !self.has_playout() || (self.mounts.iter().skip(1).all(is_dependent) && !self.checks_records),
+            "a plan with playout cannot check records, and its other mounts must fall back to the first one"
         );
         ensure!(self.commands.is_sorted_by_key(|it| it.at_ms), "the commands must be in the order of their times");
         let mut start_ms = WARM_UP_MS;
@@ -60,7 +62,7 @@ impl Plan {
     fn has_target(&self, fault: &Fault, letters: &BTreeSet<char>) -> bool {
         match fault.kind.clone() {
             FaultKind::Stall(letter, _) | FaultKind::Absence(letter) => letters.contains(&letter),
-            FaultKind::Show => self.has_playout(),
+            FaultKind::Show | FaultKind::Skip => self.has_playout(),
             mut other => other.nodes_mut().iter().all(|node| (1..=self.nodes).contains(node)),
         }
     }

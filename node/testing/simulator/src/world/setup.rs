@@ -89,7 +89,7 @@ impl World<'_> {
                 )?;
             }
             let connect_at_ms = match plan.show_start_minute {
-                _ if mount.playout.is_some() => u64::MAX,
+                _ if self.plan.has_playout() => u64::MAX,
                 Some(minute) => (minute * 60_000).saturating_sub(SHOW_LEAD_MS),
                 None => connect_at_ms + self.rng.u64(..300),
             };
