@@ -52,7 +52,7 @@ pub(crate) struct NewAlert {
     /// Report only these conditions, separated by commas [default: all]
     #[arg(long, value_name = "CONDITION", value_delimiter = ',', value_parser = Condition::ALL.map(Condition::name))]
     on: Vec<String>,
-    /// Report dead air, fallbacks and missed shows only for this mount (can be repeated)
+    /// Report dead air, late music, fallbacks and missed shows only for this mount (can be repeated)
     #[arg(long, value_name = "MOUNT")]
     mount: Vec<String>,
     /// How long a condition must last before it is reported, from 5s to 24h [default: 30s for dead air, 2m for nodes, and

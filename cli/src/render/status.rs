@@ -161,7 +161,13 @@ pub(super) fn fault_tolerance(reply: &StatusReply) -> String {
     }
     let voters_spare = reply.voters_spare.unwrap_or(reply.can_lose);
     if reply.can_lose == 0 && voters_spare > 0 {
-        return "The cluster may lose data if a node fails, because some data has no second copy yet.".into();
+        let lacks_copy = reply.data.iter().any(|kind| kind.copies.is_none_or(|copies| copies < 2));
+        return match lacks_copy {
+            true => "The cluster may lose data if a node fails, because some data has no second copy yet.".into(),
+            false => {
+                "A mount may get no new music if a node fails, because no second node is ready to encode it.".into()
+            }
+        };
     }
     match (reply.voters, reply.can_lose) {
         (0 | 1, _) => {

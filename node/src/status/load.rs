@@ -82,6 +82,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         mounts,
         claims: ctx.raft.claims().own(),
         dead_air: silent.map(|live| live.name().clone()).collect(),
+        music: ctx.sources.playout.shortfalls(),
         ledger: Some(deliveries.ledger),
         sending_alerts: deliveries.sending_alerts,
     }

@@ -6,7 +6,7 @@ use autoradio_text::{InvalidValue, invalid};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{MountName, hook::URL_BYTES_MAX, mount::is_default};
+use crate::{Level, MountName, hook::URL_BYTES_MAX, mount::is_default};
 
 /// The key of the alert list. The audit log shows only the value's length, because the URLs contain secrets.
 pub const ALERTS_KEY: &str = "autoradio/cluster/alerts";
@@ -17,6 +17,8 @@ pub const ALERTS_KEY: &str = "autoradio/cluster/alerts";
 pub enum Condition {
     /// A mount's listeners hear silence or nothing.
     DeadAir,
+    /// A mount's new music is late, so its prepared audio is running out or has run out.
+    LateMusic,
     /// A mount plays a fallback.
     Fallback,
     /// No DJ has come to a show that has no other audio.
@@ -39,8 +41,9 @@ pub enum Condition {
 
 impl Condition {
     /// All conditions.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 11] = [
         Self::DeadAir,
+        Self::LateMusic,
         Self::Fallback,
         Self::MissedShow,
         Self::NodeDown,
@@ -57,6 +60,7 @@ impl Condition {
     pub const fn name(self) -> &'static str {
         match self {
             Self::DeadAir => "dead-air",
+            Self::LateMusic => "late-music",
             Self::Fallback => "fallback",
             Self::MissedShow => "missed-show",
             Self::NodeDown => "node-down",
@@ -69,10 +73,17 @@ impl Condition {
         }
     }
 
+    /// The lowest feature level at which every node knows the condition.
+    #[must_use]
+    pub const fn level(self) -> Level {
+        if matches!(self, Self::LateMusic) { Level::NINTH } else { Level::EIGHTH }
+    }
+
     /// The delay of an alert that sets none. It outlasts a hand-over, a reboot, or the cluster's own repair.
     #[must_use]
     pub const fn default_delay_s(self) -> u32 {
         match self {
+            Self::LateMusic => 5,
             Self::DeadAir => 30,
             Self::NodeDown | Self::NoMajority => 120,
             Self::Fallback | Self::MissedShow | Self::Disk => 300,

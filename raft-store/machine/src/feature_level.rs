@@ -50,7 +50,8 @@ impl Level {
     /// delete the files, and could not read recordings or history records that carry an identity. Also adds the
     /// music library and playout.
     pub const EIGHTH: Self = Self(8);
-    /// The level of all changes between 1.0.0 and 1.1.0.
+    /// The level of all changes between 1.0.0 and 1.1.0. It adds the mount setting `playout_format`, and the alert
+    /// condition `late-music`. Earlier versions could read neither alerts nor load reports that name that condition.
     pub const NINTH: Self = Self(9);
     /// The highest level that this version supports.
     pub const LATEST: Self = Self::NINTH;

@@ -7,6 +7,7 @@ mod command;
 mod episode;
 mod mount;
 mod playlist;
+mod playout_format;
 mod queue;
 mod track;
 
@@ -19,6 +20,7 @@ pub use self::{
     command::LibraryWrite,
     episode::{BroadcastKey, Chapter, Clip, Episode, EpisodeFormat, EpisodeSource, PublicEpisode, Trim},
     playlist::{JingleRule, Playlist, PlaylistName, WeightedPlaylist},
+    playout_format::PlayoutFormat,
     queue::{QueueEdits, QueueRequest},
     track::{AudioId, Levels, Track, TrackId, TrackTags},
 };
@@ -135,6 +137,16 @@ impl Library {
     #[must_use]
     pub fn track_for(&self, id: TrackId, mount: Option<&MountName>) -> Option<&Track> {
         self.tracks.get(&id).map(Arc::as_ref).filter(|track| track.is_usable_by(mount))
+    }
+
+    /// Whether [`Self::members`] has any track.
+    #[must_use]
+    pub fn has_members(&self, playlist: &Playlist) -> bool {
+        let mount = playlist.mount.as_ref();
+        let has_folder = |folder: &String| {
+            self.tracks.values().any(|track| track.is_usable_by(mount) && track.path_in(folder).is_some())
+        };
+        playlist.tracks.iter().any(|id| self.track_for(*id, mount).is_some()) || playlist.folders.iter().any(has_folder)
     }
 
     /// A playlist's tracks: the chosen ones, and then those of its folders. Unless the playlist is shuffled, each

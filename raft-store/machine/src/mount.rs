@@ -15,7 +15,10 @@ pub(crate) use self::fields::{
 use self::fields::{check_shortcode, check_username};
 pub use self::latency::Latency;
 use crate::{
-    Dj, Fallback, FileName, Level, MountName, Relay, Takeover, Transcode, library::WeightedPlaylist, show::Show, values,
+    Dj, Fallback, FileName, Level, MountName, Relay, Takeover, Transcode,
+    library::{PlayoutFormat, WeightedPlaylist},
+    show::Show,
+    values,
 };
 
 /// Maximum number of DJs per mount. This is enough for a station, and keeps the mount small enough for one value in the
@@ -50,6 +53,8 @@ const SEVENTH_LEVEL_FIELDS: [&str; 2] = ["cover", "convert_sources"];
 /// The fields that need [`Level::EIGHTH`].
 const EIGHTH_LEVEL_FIELDS: [&str; 6] =
     ["playlist", "playout_bitrate_kbit_per_s", "public_queue", "shows", "shortcode", "latency"];
+/// The fields that need [`Level::NINTH`].
+const NINTH_LEVEL_FIELDS: [&str; 1] = ["playout_format"];
 
 /// A mount's stored configuration. Passwords are stored only as hashes (PHC strings).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -184,6 +189,9 @@ pub struct Mount {
     /// The bit rate at which the playlists are encoded. `None` selects the default.
     #[serde(default, skip_serializing_if = "is_default")]
     pub playout_bitrate_kbit_per_s: Option<u32>,
+    /// The format of the playlists. With `None`, they keep the one in which they first played.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub playout_format: Option<PlayoutFormat>,
     /// Whether the now-playing API shows the next song.
     #[serde(default, skip_serializing_if = "is_default")]
     pub public_queue: bool,
@@ -288,7 +296,9 @@ impl Mount {
     pub fn level(&self) -> Level {
         let fields = values::object(self);
         let has_slots = self.djs.values().any(|dj| !dj.slots.is_empty());
-        if EIGHTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
+        if NINTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
+            Level::NINTH
+        } else if EIGHTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
             Level::EIGHTH
         } else if has_slots || SEVENTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
             Level::SEVENTH
@@ -330,6 +340,7 @@ impl Mount {
                 .chain(SIXTH_LEVEL_FIELDS)
                 .chain(SEVENTH_LEVEL_FIELDS)
                 .chain(EIGHTH_LEVEL_FIELDS)
+                .chain(NINTH_LEVEL_FIELDS)
                 .map(|field| (field.to_owned(), serde_json::Value::Null)),
         );
         let is_kept = |name, value| stored.as_ref().is_some_and(|stored| stored.get(name) == Some(value));

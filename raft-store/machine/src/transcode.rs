@@ -30,6 +30,17 @@ pub enum Codec {
 }
 
 impl Codec {
+    /// The sample rates that the codec's encoders accept.
+    pub(crate) fn rates_hz(self) -> &'static [u32] {
+        match self {
+            Self::Opus => &[8_000, 12_000, 16_000, 24_000, 48_000],
+            Self::Mp3 => &[8_000, 11_025, 12_000, 16_000, 22_050, 24_000, 32_000, 44_100, 48_000],
+            Self::Vorbis => &[8_000, 11_025, 16_000, 22_050, 32_000, 44_100, 48_000, 96_000],
+            Self::Flac => &[8_000, 16_000, 22_050, 32_000, 44_100, 48_000, 96_000],
+            Self::Aac => &[16_000, 22_050, 24_000, 32_000, 44_100, 48_000],
+        }
+    }
+
     /// Every codec.
     pub const ALL: [Self; 5] = [Self::Mp3, Self::Vorbis, Self::Opus, Self::Flac, Self::Aac];
 
@@ -111,12 +122,12 @@ impl Transcode {
 
     /// Checks that the codec supports the settings.
     pub fn check(&self) -> Result<(), InvalidValue> {
-        let (rates, qualities): (&[u32], _) = match self.codec {
-            Codec::Opus => (&[8_000, 12_000, 16_000, 24_000, 48_000], None),
-            Codec::Mp3 => (&[8_000, 11_025, 12_000, 16_000, 22_050, 24_000, 32_000, 44_100, 48_000], Some(0..=9)),
-            Codec::Vorbis => (&[8_000, 11_025, 16_000, 22_050, 32_000, 44_100, 48_000, 96_000], Some(-1..=10)),
-            Codec::Flac => (&[8_000, 16_000, 22_050, 32_000, 44_100, 48_000, 96_000], Some(0..=8)),
-            Codec::Aac => (&[16_000, 22_050, 24_000, 32_000, 44_100, 48_000], None),
+        let rates = self.codec.rates_hz();
+        let qualities = match self.codec {
+            Codec::Mp3 => Some(0..=9),
+            Codec::Vorbis => Some(-1..=10),
+            Codec::Flac => Some(0..=8),
+            Codec::Opus | Codec::Aac => None,
         };
         if let Some(rate) = self.samplerate_hz.filter(|rate| !rates.contains(rate)) {
             let known = rates.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");

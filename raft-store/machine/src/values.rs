@@ -80,7 +80,10 @@ impl Machine {
                 ));
             }
             Some(ListeningKey::LinkKey) => Level::FIFTH,
-            None if put.key == ALERTS_KEY => Level::EIGHTH,
+            None if put.key == ALERTS_KEY => {
+                let conditions = Alert::list_from_json(&put.value).into_iter().flatten().flat_map(|it| it.conditions);
+                conditions.map(|condition| condition.level()).max().unwrap_or(Level::EIGHTH)
+            }
             None if put.key == HOOKS_KEY => {
                 Hook::list_from_json(&put.value).iter().flatten().map(Hook::level).max().unwrap_or_default()
             }

@@ -126,7 +126,13 @@ pub fn diagnose(
     let health = health(view);
     let mut findings: Vec<_> = health.problems.iter().map(|text| Finding::problem("cluster", text, "")).collect();
     findings.extend(health.mount_warnings.iter().map(|warning| Finding::note("mounts", &warning.text, "")));
+    findings.extend(unconverted_mounts(view));
     findings.push(match health.can_lose() {
+        0 if health.fault_tolerance.can_lose > 0 && health.music_spare == 0 => Finding::note(
+            "cluster",
+            "A mount may get no new music if a node fails, because no second node is ready to encode it.",
+            "Install ffmpeg on every node, and check their CPU load.",
+        ),
         0 if health.fault_tolerance.can_lose > 0 => Finding::note(
             "cluster",
             "The cluster may lose data if a node fails, because some data has no second copy yet.",
@@ -153,4 +159,17 @@ pub fn diagnose(
     findings.extend(ports::check(view, nodes));
     findings.extend(machine::check(view, nodes));
     findings
+}
+
+/// Advises conversion for the mounts that have playlists without it.
+fn unconverted_mounts(view: &ClusterView) -> Option<Finding> {
+    let mounts = view.catalog.mounts.iter().filter(|(_, mount)| !mount.playlist.is_empty() && !mount.convert_sources);
+    let names: Vec<_> = mounts.map(|(name, _)| name).collect();
+    let more = if names.len() > 1 { format!(" and {} more", names.len() - 1) } else { String::new() };
+    let first = names.first()?;
+    Some(Finding::note(
+        "mounts",
+        format!("On {first}{more}, a DJ who sends another format than the playlists disconnects some listeners."),
+        format!("Run radioctl edit-mount {} --convert-sources.", autoradio_text::shell::quote(first)),
+    ))
 }

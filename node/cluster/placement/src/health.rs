@@ -16,7 +16,7 @@ use crate::{
     link,
     membership::{FaultTolerance, fault_tolerance_of},
     mount_warnings::{self, MountWarning},
-    reach,
+    music, reach,
 };
 
 /// A node counts as just started for this many seconds, because it may not have received every peer's report yet. Peers
@@ -65,13 +65,15 @@ pub struct Health {
     pub fault_tolerance: FaultTolerance,
     /// The copies of the data outside Raft.
     pub data: Vec<DataCopies>,
+    /// How many nodes can fail before a mount gets no new music.
+    pub music_spare: usize,
 }
 
 impl Health {
-    /// How many nodes can fail without the loss of the majority or of any data.
+    /// How many nodes can fail without the loss of the majority, of any data, or of a mount's music.
     #[must_use]
     pub fn can_lose(&self) -> usize {
-        self.fault_tolerance.can_lose.min(nodes_to_spare(&self.data))
+        self.fault_tolerance.can_lose.min(nodes_to_spare(&self.data)).min(self.music_spare)
     }
 
     /// Everything that a status lists: the cluster's problems, then the warnings of mounts.
@@ -133,6 +135,7 @@ pub fn public_health(view: &ClusterView) -> Health {
     for id in members_by_name(view) {
         node_problems(view, *id, &mut problems);
     }
+    problems.extend(music::problems(view));
     problems.extend(link::problems(view, &closed).into_iter().map(|problem| problem.text));
     let status = match (view.quorum, problems.is_empty()) {
         (false, _) => HealthStatus::Unavailable,
@@ -141,7 +144,14 @@ pub fn public_health(view: &ClusterView) -> Health {
     };
     // Redact URLs, because problems quote errors of other programs and servers, which may contain secrets.
     let problems = problems.iter().map(|problem| redact::urls_in(problem)).collect();
-    Health { status, problems, mount_warnings: mount_warnings::all(view), fault_tolerance, data: data_copies(view) }
+    Health {
+        status,
+        problems,
+        mount_warnings: mount_warnings::all(view),
+        fault_tolerance,
+        data: data_copies(view),
+        music_spare: music::nodes_to_spare(view),
+    }
 }
 
 /// A sentence that describes what still works and what does not while the cluster has no majority (invariant 5).

@@ -37,6 +37,7 @@ pub mod load_change;
 pub mod log_holders;
 pub mod membership;
 pub mod mount_warnings;
+pub mod music;
 pub mod own_address;
 pub mod playing;
 pub mod reach;

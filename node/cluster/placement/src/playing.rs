@@ -12,6 +12,7 @@ use crate::{
     fallback::DEAD_AIR,
     label::sorted_labels,
     log_holders::LogHolders,
+    music,
 };
 
 /// The longest time that a node needs to notice a change in what a mount plays. If a node notices a change within this
@@ -92,6 +93,7 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
         .filter(|_| lacks_programme || kind == Kind::Playout)
         .and_then(|_| relay_failure(view, name));
     let rejection = || view.refused(name).filter(|_| lacks_programme);
+    let late_music = || music::lateness(view, name).filter(|_| lacks_programme);
     let waiting = logs.of_mount(name).iter().filter(|(_, log)| log.has_waiting_source);
     let waiting_sources = sorted_labels(view, waiting.map(|(id, _)| *id));
     let reason = match (kind, origin) {
@@ -136,7 +138,7 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
             own.cluster_time.map_or(own.clock_ms, |time| time.now_ms).saturating_sub(since_ms) / 1_000
         }),
         reason,
-        detail: relay_failure.or_else(rejection).map(|error| redact::urls_in(error)),
+        detail: relay_failure.or_else(rejection).cloned().or_else(late_music).map(|error| redact::urls_in(&error)),
         impaired: relay_failure.is_some() || (lacks_programme && (origin.is_some() || is_always_relayed)),
         waiting_sources,
     }

@@ -232,6 +232,9 @@ pub struct Load {
     /// The mounts whose source on this node has been silent or frozen for longer than the mount allows.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub dead_air: BTreeSet<MountName>,
+    /// The first few mounts whose music is late on this node, or that it could not take over.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub music: BTreeMap<MountName, crate::music::MusicShortfall>,
     /// The node's copy of the record of deliveries. Earlier releases have none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ledger: Option<Arc<Ledger>>,

@@ -106,12 +106,14 @@ pub fn to_wire(mount: &Mount) -> MountSettings {
     MountSettings { public, auth_url, auth_remove_url, ..table::read(mount) }
 }
 
-/// Stores the settings that are present in `settings`, and leaves the others unchanged.
+/// Stores the settings that are present in `settings`, and leaves the others unchanged. A mount that gets its first
+/// playlist converts its sources, unless `settings` turns that off.
 ///
 /// # Errors
 /// A value is invalid. The mount is then unchanged.
 pub fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), MountSettingError> {
     let mut changed = mount.clone();
+    changed.convert_sources |= mount.playlist.is_empty() && !settings.playlist.is_empty();
     table::update(&mut changed, settings)?;
     for code in changed.allow_countries.iter_mut().chain(&mut changed.deny_countries) {
         *code = code.trim().to_ascii_uppercase();

@@ -3,7 +3,7 @@
 //! A new setting needs a field in `MountSettings` (`admin.proto`), a field of the same name in `Mount`, and an entry
 //! here. The code does not compile while one of the three is missing.
 
-use autoradio_machine::{FileName, Latency, Mount, MountName, Relay, Transcode};
+use autoradio_machine::{FileName, Latency, Mount, MountName, Relay, Transcode, library::PlayoutFormat};
 use autoradio_proto::admin::{MountSettings, RelaySettings, TranscodeSettings};
 use autoradio_text::redact;
 use serde::de::{DeserializeOwned, IntoDeserializer, value::Error};
@@ -71,6 +71,9 @@ mount_settings! {
     ),
     playout_bitrate_kbit_per_s: Setting::new("playout-bitrate", Number(Mount::PLAYOUT_KBIT_PER_S), "Bit rate of the playlists in kbit/s")
         .default("128"),
+    playout_format: Setting::new("playout-format", Text("FORMAT"), "Format of the playlists, such as mp3 or aac,48000,mono")
+        .default("the format in which they first played")
+        .limits("mp3, aac or opus, and optionally a sample rate and mono or stereo"),
     public_queue: Setting::new("public-queue", Switch, "Show the next song of the playlists in the now-playing API"),
     shortcode: Setting::new("shortcode", Text("CODE"), "Name of the station in the now-playing API, for apps and widgets that were set up for AzuraCast")
         .default("derived from the mount's path")
@@ -86,7 +89,7 @@ mount_settings! {
         Duration(Mount::FALLBACK_AFTER_MS),
         "How long the mount must be without a source before the fallback starts",
     )
-    .default("2s"),
+    .default("2s, or 3s for playlists"),
     silence_after_ms: Setting::new(
         "silence-after",
         Duration(Mount::SILENCE_AFTER_MS),
@@ -167,7 +170,8 @@ mount_settings! {
         "convert-sources",
         Switch,
         "Convert a source in another format to the mount's format, so that no listener is disconnected. Needs ffmpeg",
-    ),
+    )
+    .default("turned on when the mount gets playlists"),
     relay: Setting::new("relay", Group(RELAY), "Pull the stream from another server"),
     transcode: Setting::new("transcode", Section(TRANSCODE), "Produce the stream by transcoding another mount"),
 }
@@ -180,6 +184,19 @@ impl Stored<Option<String>> for Option<FileName> {
     fn update(&mut self, wire: Option<String>) -> Result<(), MountSettingError> {
         if let Some(reference) = wire {
             *self = Some(FileName::from_reference(&reference).map_err(invalid)?);
+        }
+        Ok(())
+    }
+}
+
+impl Stored<Option<String>> for Option<PlayoutFormat> {
+    fn to_wire(&self) -> Option<String> {
+        self.map(|format| format.to_string())
+    }
+
+    fn update(&mut self, wire: Option<String>) -> Result<(), MountSettingError> {
+        if let Some(text) = wire {
+            *self = Some(text.parse().map_err(invalid)?);
         }
         Ok(())
     }

@@ -23,6 +23,7 @@ fn example(setting: &Setting) -> Value {
         "URL" | "URL|file:NAME" => "http://radio.example/a",
         "file:NAME" => "file:jingle.mp3",
         "CODE" => "DE",
+        "FORMAT" => "aac 48000 Hz mono",
         _ if placeholder.starts_with("MOUNT") => "/other",
         _ => "text",
     };
@@ -49,7 +50,10 @@ fn every_setting_is_stored_read_back_and_cleared() {
         apply(&mut mount, settings.clone()).expect(setting.name);
         apply(&mut mount, MountSettings::default()).expect(setting.name);
         let public = settings.public.or(Some(false));
-        assert_eq!(to_wire(&mount), MountSettings { public, ..settings }, "{}", setting.name);
+        let gets_playlists = !settings.playlist.is_empty();
+        let convert_sources = settings.convert_sources.or(gets_playlists.then_some(true));
+        assert_eq!(to_wire(&mount), MountSettings { public, convert_sources, ..settings }, "{}", setting.name);
+        mount.convert_sources &= !gets_playlists;
         assert_eq!(Mount::from_json(&mount.to_json()).as_ref(), Ok(&mount));
         let cleared = clear(&mut mount, setting.name);
         assert_eq!(cleared.is_ok(), clearable().any(|name| name == setting.name));

@@ -186,7 +186,7 @@ fn is_flapping(incident: &Incident) -> bool {
 
 /// Whether a condition belongs to a mount.
 fn is_of_mount(condition: Condition) -> bool {
-    matches!(condition, Condition::DeadAir | Condition::Fallback | Condition::MissedShow)
+    matches!(condition, Condition::DeadAir | Condition::LateMusic | Condition::Fallback | Condition::MissedShow)
 }
 
 fn every_ms(heartbeat: &Alert) -> u64 {

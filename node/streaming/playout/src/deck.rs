@@ -1,27 +1,23 @@
-//! What a node holds in memory of one mount's programme, and the player that reads it.
+//! What a node holds in memory of one mount's programme and reserve.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use autoradio_files::Locked;
-use autoradio_media::{Cut, Format};
-use autoradio_placement::seeded_hash::hash;
-use autoradio_stream::origin::SenderProgress;
-use autoradio_text::Title;
+use autoradio_media::Cut;
+use autoradio_placement::{music::MusicShortfall, seeded_hash::hash};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::{
     render::Encoded,
-    rules::{OutputFormat, Programme},
+    rules::{EncoderState, Excerpt, OutputFormat, Programme, Reserve},
 };
 
-/// Playout starts only with this much audio beyond the burst, so that the next segment is ready in time.
-const START_RESERVE: Duration = Duration::from_secs(10);
-/// The number of frames from which a segment's format is detected.
-const SAMPLE_FRAMES: usize = 8;
-
+/// The programme starts, or follows the reserve, only with this much audio, so that its next segment is ready in time.
+const START_LEAD: Duration = Duration::from_secs(10);
 /// How far the first frame of a player may be from the one that is due by the programme's anchor.
 const START_ERROR_MAX: Duration = Duration::from_secs(1);
+/// After a shorter break, such as a restart, playout continues where the mount's log ends, whatever the clock says.
+const RESUME_WITHIN_MS: u64 = 30_000;
 
 /// The show during which an entry plays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,19 +53,34 @@ impl Edition {
     }
 }
 
+/// A frame in memory.
+pub(crate) struct Frame<'a> {
+    pub segment: u64,
+    /// The frame's index in its segment.
+    pub index: u64,
+    pub encoded: &'a Encoded,
+    pub cut: &'a Cut,
+}
+
 #[derive(Default)]
 pub(crate) struct Deck {
     pub edition: Option<Arc<Edition>>,
     pub progress: Progress,
-    /// The segments around the position, by id.
+    pub reserve: Reserve,
+    /// Whether the reserve is on air, from this node or another.
+    pub plays_reserve: bool,
+    /// Whether the mount has playlists with tracks, or a show with content now. Only then may the reserve play.
+    pub needs_music: bool,
+    /// The segments around the position and the reserve's next ones, by id.
     pub loaded: BTreeMap<u64, Arc<Encoded>>,
     /// The number of players that are on air. There are two for a moment when one replaces another.
     pub players: usize,
     /// Whether the other nodes were asked for a newer programme.
     pub is_current: bool,
-    /// The format that the mount's listeners are decoding, unless that is the programme's own.
-    pub stream_format: Option<OutputFormat>,
-    pub can_encode: bool,
+    /// The format that the programme must have before it may go on air.
+    pub wanted_format: Option<OutputFormat>,
+    pub encoder: EncoderState,
+    pub shortfall: Option<MusicShortfall>,
     pub burst: Duration,
 }
 
@@ -78,172 +89,109 @@ impl Deck {
         self.edition.as_ref().map(|edition| &edition.programme)
     }
 
-    /// Moves the position of a programme that has an anchor to the present, unless a player advances it.
-    pub(crate) fn follow_clock(&mut self, now_ms: u64) {
+    /// Moves the position of a programme that has an anchor to the present, unless a player advances it. `logged` is
+    /// the end of the mount's log, if no other node is playing.
+    pub(crate) fn follow_clock(&mut self, logged: Option<autoradio_media::Progress>, now_ms: u64) {
         if let Some(due) = self.programme().and_then(|it| it.frame_at(now_ms)).filter(|_| self.players == 0) {
-            self.progress.position = self.progress.position.max(due);
+            self.progress.position = self.resume_at(logged, now_ms).unwrap_or(self.progress.position.max(due));
         }
     }
 
-    /// The show to which a frame belongs.
-    pub(crate) fn show_at(&self, frame: u64) -> Option<ShowPart> {
-        let placement = &self.programme()?.due_at(frame)?.placement;
-        Some(ShowPart { start_ms: placement.show_start_ms?, is_content: placement.content.is_some() })
+    /// The frame after the end of the mount's log, if playout was interrupted there just now.
+    fn resume_at(&self, logged: Option<autoradio_media::Progress>, now_ms: u64) -> Option<u64> {
+        let programme = self.programme().filter(|_| now_ms < self.progress.aired_ms + RESUME_WITHIN_MS)?;
+        let next = logged.filter(|logged| logged.sender == programme.id)?.next;
+        programme.due_at(next).and(programme.segment_at(next)).map(|_| next)
     }
 
-    /// The frame at which a player starts. `logged` follows the mount log's last frame, and `due_ms` is the time at
-    /// which that log ends.
-    fn first_frame(&self, logged: Option<u64>, due_ms: u64) -> u64 {
-        let (position, logged) = (self.progress.position, logged.filter(|next| self.frame(*next).is_some()));
-        let Some((programme, due)) = self.programme().and_then(|it| Some((it, it.frame_at(due_ms)?))) else {
-            return logged.unwrap_or(position);
+    /// The frame at which a player starts. `logged` is the end of the mount's log, and `due_ms` its time.
+    pub(crate) fn first_frame(&self, logged: Option<autoradio_media::Progress>, due_ms: u64) -> u64 {
+        let (position, is_loaded) = (self.progress.position, |frame: &u64| self.frame(*frame).is_some());
+        let Some(programme) = self.programme() else { return position };
+        let next = logged.filter(|logged| logged.sender == programme.id).map(|logged| logged.next);
+        let Some(due) = programme.frame_at(due_ms) else {
+            // The log may also end where the prepared audio does.
+            return next.filter(|next| is_loaded(next) || *next == programme.end()).unwrap_or(position);
         };
+        if let Some(next) = self.resume_at(logged, due_ms).filter(is_loaded) {
+            return next;
+        }
         let is_near = |frame: &u64| frame.abs_diff(due) <= programme.format.frames(START_ERROR_MAX);
         // Playing the start of an entry late is better than losing it.
         let entry_start = programme.due_at(due).map(|entry| entry.start / programme.format.frame_samples());
-        let first = logged.filter(is_near).or(entry_start.filter(|start| *start < due).filter(is_near)).unwrap_or(due);
-        (first..=position.max(first)).find(|frame| self.frame(*frame).is_some()).unwrap_or(position)
+        let first = next.filter(is_near).or(entry_start.filter(|start| *start < due).filter(is_near)).unwrap_or(due);
+        (first..=position.max(first)).find(is_loaded).unwrap_or(position)
     }
 
-    /// The id and the frames of the segment that has a frame, and the frame itself.
-    fn frame(&self, number: u64) -> Option<(u64, &Encoded, &Cut)> {
+    /// The show to which a frame belongs. The reserve is not a show's content, so any source outranks it.
+    pub(crate) fn show_at(&self, frame: u64) -> Option<ShowPart> {
+        let placement = &self.programme()?.due_at(frame)?.placement;
+        let is_content = placement.content.is_some() && !self.plays_reserve && self.frame(frame).is_some();
+        Some(ShowPart { start_ms: placement.show_start_ms?, is_content })
+    }
+
+    fn loaded_frame(&self, segment: u64, index: u64) -> Option<Frame<'_>> {
+        let encoded = self.loaded.get(&segment)?;
+        Some(Frame { segment, index, encoded, cut: encoded.frames.get(usize::try_from(index).ok()?)? })
+    }
+
+    /// A frame of the programme.
+    pub(crate) fn frame(&self, number: u64) -> Option<Frame<'_>> {
         let segment = self.programme()?.segment_at(number)?;
-        let encoded = self.loaded.get(&segment.id)?;
-        Some((segment.id, encoded, encoded.frames.get(usize::try_from(number - segment.start).ok()?)?))
+        self.loaded_frame(segment.id, number - segment.start)
     }
 
-    /// The frames that a programme must have ready before it may go on air.
-    pub(crate) fn reserve(&self, programme: &Programme) -> u64 {
-        if self.players > 0 { 0 } else { programme.format.frames(START_RESERVE + self.burst) }
+    /// The reserve's next frame, if it may play.
+    pub(crate) fn reserve_frame(&self) -> Option<(&Excerpt, Frame<'_>)> {
+        let (excerpt, index) = self.reserve.next(self.programme()?.format).filter(|_| self.needs_music)?;
+        Some((excerpt, self.loaded_frame(excerpt.segment, index)?))
     }
 
+    /// Whether the programme has this frame, and `lead` of audio after it.
+    fn is_ready(&self, frame: u64, lead: Duration) -> bool {
+        let last = self.programme().map(|programme| frame + programme.format.frames(lead));
+        self.frame(frame).and(last).is_some_and(|last| self.frame(last).is_some())
+    }
+
+    /// Whether the reserve must supply the audio in place of this frame of the programme.
+    pub(crate) fn needs_reserve(&self, frame: u64) -> bool {
+        if !self.plays_reserve {
+            return self.frame(frame).is_none();
+        }
+        // Only a programme that follows the clock interrupts a song.
+        let may_finish = self.reserve.is_within_song() && self.programme().is_some_and(|it| it.anchor_ms.is_none());
+        may_finish || self.is_dry()
+    }
+
+    pub(crate) fn set_plays_reserve(&mut self, plays_reserve: bool) {
+        if std::mem::replace(&mut self.plays_reserve, plays_reserve) && !plays_reserve {
+            self.reserve.finish_song();
+        }
+    }
+
+    /// Whether the reserve is on air, and the programme could not replace it yet.
+    pub(crate) fn is_dry(&self) -> bool {
+        self.plays_reserve && !self.is_ready(self.progress.position, START_LEAD)
+    }
+
+    /// The audio that a programme must have ready before it may go on air.
+    pub(crate) fn start_lead(&self) -> Duration {
+        if self.players > 0 { Duration::ZERO } else { START_LEAD + self.burst }
+    }
+
+    /// Whether the position is in the silence that a mount without playlists has around its shows' audio.
+    pub(crate) fn is_between_shows(&self) -> bool {
+        let position = self.progress.position;
+        self.frame(position).is_some() && self.programme().is_some_and(|it| it.due_at(position).is_none())
+    }
+
+    /// Whether a player may start, or go on.
     pub(crate) fn has_audio(&self) -> bool {
         let suits =
-            |programme: &Programme| self.players > 0 || self.stream_format.is_none_or(|it| it == programme.format);
-        let Some(programme) = self.programme().filter(|it| self.is_current && suits(it)) else { return false };
-        (self.players > 0 || programme.due_at(self.progress.position).is_some())
-            && [0, self.reserve(programme)].iter().all(|ahead| self.frame(self.progress.position + ahead).is_some())
-    }
-}
-
-/// An item of a programme.
-pub enum Item {
-    /// The title of the audio that follows.
-    Title(Title),
-    /// A header or a frame of audio, with the progress that lets another node continue after it.
-    Frame(Cut, SenderProgress),
-}
-
-/// Reads a mount's programme. It advances the programme only after [`Player::go_on_air`].
-pub struct Player {
-    deck: Arc<Locked<Deck>>,
-    programme_id: u64,
-    content_type: &'static str,
-    format: Format,
-    position: u64,
-    /// The position when the player was opened. It may start earlier, to make up for missed audio.
-    opened_at: u64,
-    is_on_air: bool,
-    /// The segment and the start of the title to which the last frame belonged.
-    segment: Option<u64>,
-    entry_start: Option<u64>,
-}
-
-impl Player {
-    pub(crate) fn open(deck: Arc<Locked<Deck>>) -> Option<Self> {
-        let (programme, position, start) = deck.with(|deck| {
-            let (_, encoded, _) = deck.frame(deck.progress.position).filter(|_| deck.has_audio())?;
-            let cuts = encoded.header.iter().chain(encoded.frames.iter().take(SAMPLE_FRAMES));
-            let start: Vec<&[u8]> = cuts.map(|cut| &cut.data[..]).collect();
-            Some((deck.programme()?.clone(), deck.progress.position, Bytes::from(start.concat())))
-        })?;
-        let (programme_id, content_type) = (programme.id, programme.format.content_type());
-        let format = Format::of_file(content_type, &start)?;
-        Some(Self {
-            deck,
-            programme_id,
-            content_type,
-            format,
-            position,
-            opened_at: position,
-            is_on_air: false,
-            segment: None,
-            entry_start: None,
-        })
-    }
-
-    /// The MIME type of the frames.
-    #[must_use]
-    pub fn content_type(&self) -> &'static str {
-        self.content_type
-    }
-
-    /// The format of the frames.
-    #[must_use]
-    pub fn format(&self) -> &Format {
-        &self.format
-    }
-
-    /// The show whose audio is next.
-    #[must_use]
-    pub fn show(&self) -> Option<ShowPart> {
-        self.deck.with(|deck| deck.show_at(self.position.max(self.opened_at)))
-    }
-
-    /// Starts to advance the programme. If the mount's log ends with a frame of this programme, which `logged` tells,
-    /// the player continues with the next one. `due_ms` is the time at which the log ends.
-    pub fn go_on_air(&mut self, logged: Option<autoradio_media::Progress>, due_ms: u64) {
-        let logged = logged.filter(|logged| logged.sender == self.programme_id).map(|logged| logged.next);
-        self.position = self.deck.with(|deck| {
-            deck.players += usize::from(!std::mem::replace(&mut self.is_on_air, true));
-            deck.progress.position = deck.first_frame(logged, due_ms);
-            deck.progress.position
-        });
-    }
-
-    /// Records that the player has written in an epoch, so that other nodes prefer this node's programme.
-    pub fn note_aired(&self, epoch: u64, now_ms: u64) {
-        self.deck.with(|deck| (deck.progress.epoch, deck.progress.aired_ms) = (epoch, now_ms));
-    }
-
-    /// Takes at least `wanted` of audio, or all that is ready. `None` if no frame is ready.
-    pub fn take(&mut self, wanted: Duration) -> Option<Vec<Item>> {
-        self.deck.clone().with(|deck| {
-            let programme = deck.programme().filter(|programme| programme.id == self.programme_id)?;
-            let mut items = Vec::new();
-            for _ in 0..programme.format.frames(wanted).max(1) {
-                let Some((segment, encoded, cut)) = deck.frame(self.position) else { break };
-                let entry = programme.due_at(self.position);
-                if entry.is_none() && self.position >= self.opened_at {
-                    break;
-                }
-                let progress = SenderProgress { sender: programme.id, before: self.position, after: self.position };
-                // The splicer drops a repeated header, and then renumbers the pages that follow it.
-                if self.segment.replace(segment) != Some(segment) {
-                    items.extend(encoded.header.clone().map(|header| Item::Frame(header, progress)));
-                }
-                // No title is sent during a pause, because a source may take over before its entry starts.
-                if let Some(entry) =
-                    entry.filter(|entry| entry.start / programme.format.frame_samples() <= self.position)
-                {
-                    let (start, title) = entry.title_at(self.position * programme.format.frame_samples());
-                    let before = self.entry_start.replace(start);
-                    let is_new = before.is_none() || (before != Some(start) && !entry.is_jingle);
-                    items.extend(is_new.then(|| Item::Title(title.clone())));
-                }
-                self.position += 1;
-                items.push(Item::Frame(cut.clone(), SenderProgress { after: self.position, ..progress }));
-            }
-            if self.is_on_air {
-                deck.progress.position = self.position;
-            }
-            Some(items).filter(|items| !items.is_empty())
-        })
-    }
-}
-
-impl Drop for Player {
-    fn drop(&mut self) {
-        self.deck.with(|deck| deck.players -= usize::from(self.is_on_air));
+            |programme: &Programme| self.players > 0 || self.wanted_format.is_none_or(|it| it == programme.format);
+        self.is_current
+            && self.programme().is_some_and(|programme| suits(programme))
+            && (self.players > 0 || !self.is_between_shows())
+            && (self.is_ready(self.progress.position, self.start_lead()) || self.reserve_frame().is_some())
     }
 }

@@ -1,15 +1,21 @@
 //! Playout: chooses the tracks of a mount's playlists, mixes and encodes them ahead of time, and copies the result to
 //! the nodes that may have to play it.
 //!
-//! Read [`Playout`] first, then `rules/plan.rs` and `keeper.rs`. The fallbacks of `autoradio-sources` put a [`Player`]
+//! Read [`Playout`] first, then `rules/plan.rs`, `keeper.rs` and `preparer.rs`. The fallbacks of `autoradio-sources` put a [`Player`]
 //! on air. `docs/architecture/playout.md` explains the design.
 
 mod copies;
 mod deck;
+mod decoder;
+mod encoders;
 mod error;
+mod installer;
+mod job;
 mod keeper;
 mod loader;
 mod peers;
+mod player;
+mod preparer;
 mod queue;
 mod reconciler;
 mod render;
@@ -22,29 +28,30 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
 use autoradio_files::Locked;
 use autoradio_library::Library;
-use autoradio_machine::{Mount, MountName};
+use autoradio_machine::{Mount, MountName, NodeId};
 use autoradio_media::{EpochKind, Format, MountLog};
-use autoradio_placement::fallback::has_waiting_source;
+use autoradio_placement::{
+    fallback::has_waiting_source,
+    music::{MusicShortfall, SHORTFALLS_MAX},
+};
 use autoradio_runtime::supervisor::Supervisor;
 use autoradio_schedule::{UnknownTimeZone, cached_time_zone};
 use autoradio_stream::{logs::MountLogs, problems::Problems};
 use jiff::Timestamp;
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
-use tokio::sync::Semaphore;
 
-use self::{
-    deck::{Deck, Edition, Progress},
-    rules::{Agenda, LocalTime, OutputFormat, Programme, Situation},
-};
 pub use self::{
-    deck::{Item, Player, ShowPart},
+    deck::ShowPart,
+    player::{Item, Player},
     queue::Queue,
     rules::{check_format, check_mount, check_show, request_entry_id},
     store::FOLDER,
 };
-
-/// Each run takes a core and up to three ffmpeg processes.
-const ENCODERS_MAX: usize = 4;
+use self::{
+    deck::{Deck, Edition, Progress},
+    encoders::Encoders,
+    rules::{Agenda, LocalTime, OutputFormat, Programme, Situation},
+};
 
 /// The handles that playout uses.
 pub struct Context {
@@ -100,14 +107,14 @@ struct Shared {
     ctx: Context,
     decks: Locked<BTreeMap<MountName, Arc<Locked<Deck>>>>,
     next_songs: Locked<BTreeMap<MountName, autoradio_text::Title>>,
-    encoders: Semaphore,
+    encoders: Encoders,
 }
 
 impl Playout {
     /// Creates the handle. It does no IO.
     #[must_use]
     pub fn new(ctx: Context) -> Self {
-        let encoders = Semaphore::new(ENCODERS_MAX);
+        let encoders = Encoders::default();
         Self(Arc::new(Shared { ctx, decks: Locked::default(), next_songs: Locked::default(), encoders }))
     }
 
@@ -116,7 +123,11 @@ impl Playout {
         self.0.ctx.supervisor.supervise("playout", self.clone(), |playout, stop| {
             Box::pin(async move {
                 stop.run_until_cancelled(async {
-                    tokio::join!(reconciler::run(playout), playout.watch_public_queues())
+                    tokio::join!(
+                        reconciler::run(playout),
+                        playout.watch_public_queues(),
+                        playout.0.encoders.run_checks()
+                    )
                 })
                 .await;
             })
@@ -148,6 +159,23 @@ impl Playout {
         show.is_content.then_some(show.start_ms)
     }
 
+    /// Whether the playlists return in their own format, although the mount's last source had another one.
+    #[must_use]
+    pub fn restores_format(&self, name: &MountName, mount: &Mount) -> bool {
+        has_own_format(mount) && self.stream_format(name) != Some(None)
+    }
+
+    /// The mounts whose music is late on this node, or that it could not take over. The late ones come first if there
+    /// are too many for a load report.
+    #[must_use]
+    pub fn shortfalls(&self) -> BTreeMap<MountName, MusicShortfall> {
+        let decks = self.0.decks.with(|decks| decks.clone()).into_iter();
+        let mut all: Vec<_> =
+            decks.filter_map(|(name, deck)| Some((name, deck.with(|it| it.shortfall.clone())?))).collect();
+        all.sort_by_key(|(_, shortfall)| (shortfall.lateness.is_none(), shortfall.cause.is_none()));
+        all.into_iter().take(SHORTFALLS_MAX).collect()
+    }
+
     fn now_ms(&self) -> u64 {
         self.0.ctx.peers.keyring().time().now_ms()
     }
@@ -155,7 +183,11 @@ impl Playout {
     /// The mount's deck, whose position is up to date.
     fn deck(&self, mount: &MountName) -> Option<Arc<Locked<Deck>>> {
         let (deck, now_ms) = (self.0.decks.with(|decks| decks.get(mount).cloned())?, self.now_ms());
-        deck.with(|deck| deck.follow_clock(now_ms));
+        let ctx = &self.0.ctx;
+        let is_elsewhere = self.playing_node(mount).is_some_and(|node| node != ctx.raft.node_id());
+        let logged =
+            ctx.logs.get(mount).filter(|_| !is_elsewhere).and_then(|live| live.with_log(MountLog::newest_progress));
+        deck.with(|deck| deck.follow_clock(logged, now_ms));
         Some(deck)
     }
 
@@ -173,10 +205,13 @@ impl Playout {
     }
 
     fn is_on_air(&self, mount: &MountName) -> bool {
-        self.0
-            .ctx
-            .raft
-            .with_catalog(|catalog| catalog.origins.get(mount).is_some_and(|claim| claim.origin.is_playout()))
+        self.playing_node(mount).is_some()
+    }
+
+    fn playing_node(&self, mount: &MountName) -> Option<NodeId> {
+        self.0.ctx.raft.with_catalog(|catalog| {
+            catalog.origins.get(mount).filter(|claim| claim.origin.is_playout()).map(|claim| claim.origin.node)
+        })
     }
 
     /// The format of the source or fallback with which the mount's log ends. The inner `None` means that playout cannot
@@ -189,38 +224,56 @@ impl Playout {
         Some(OutputFormat::of(&format.describe()))
     }
 
+    /// The format of the mount's programme. `known` is the one that it has now.
+    fn wanted_format(&self, name: &MountName, mount: &Mount, known: Option<OutputFormat>) -> Option<OutputFormat> {
+        let chosen = mount.playout_format.and_then(|format| OutputFormat::of(&format.to_string()));
+        let kept = known.filter(|_| has_own_format(mount) || self.is_on_air(name));
+        chosen
+            .or(kept)
+            .or_else(|| self.stream_format(name).flatten())
+            .or(known)
+            .or_else(|| OutputFormat::for_path(name))
+    }
+
     /// The programme to plan from, and the mount's state. `None` if playout has no format for the mount.
     fn situation(
         &self,
-        mount: &MountName,
+        name: &MountName,
+        mount: &Mount,
         edition: Option<&Edition>,
         progress: Progress,
     ) -> Option<(Arc<Programme>, Situation)> {
-        let (ctx, is_on_air, known) = (&self.0.ctx, self.is_on_air(mount), edition.map(|it| it.programme.clone()));
-        let streamed = if is_on_air && known.is_some() { None } else { self.stream_format(mount).flatten() };
-        let format = streamed.or(known.as_ref().map(|it| it.format)).or_else(|| OutputFormat::for_path(mount))?;
+        let (ctx, is_on_air, known) = (&self.0.ctx, self.is_on_air(name), edition.map(|it| it.programme.clone()));
+        let format = self.wanted_format(name, mount, known.as_ref().map(|programme| programme.format))?;
         let ms = self.now_ms();
         let offset_s = || {
             let now = Timestamp::from_millisecond(i64::try_from(ms).ok()?).ok()?;
             Some(cached_time_zone(&ctx.raft.settings().timezone).ok()?.to_offset(now).seconds())
         };
         let now = is_on_air.then(|| LocalTime { ms, offset_ms: i64::from(offset_s().unwrap_or(0)) * 1_000 });
-        let is_playing = self.deck(mount).is_some_and(|deck| deck.with(|deck| deck.players > 0));
-        let lead_us = ctx.logs.get(mount).filter(|_| is_playing).and_then(|live| live.playout().lead_us());
+        let is_playing = self.deck(name).is_some_and(|deck| deck.with(|deck| deck.players > 0));
+        let lead_us = ctx.logs.get(name).filter(|_| is_playing).and_then(|live| live.playout().lead_us());
         let due_ms = ms.saturating_add_signed(lead_us.unwrap_or(0) / 1_000);
+        let pace = self.0.encoders.pace();
         let situation = Situation {
             format,
             position: progress.position,
             now,
             due_ms,
-            margin: keeper::MARGIN.0,
+            margin: pace.margin(),
+            pace,
             is_interrupted: false,
         };
-        Some((known.unwrap_or_else(|| Arc::new(Programme::new(mount, format))), situation))
+        Some((known.unwrap_or_else(|| Arc::new(Programme::new(name, format))), situation))
     }
 
     /// The start of the covers' URLs in titles. Without a domain, they are only paths.
     fn base_url(&self) -> String {
         autoradio_placement::balance::cluster_url(&self.0.ctx.view.now()).unwrap_or_default()
     }
+}
+
+/// The shows of a mount without playlists take the format of its last source instead.
+fn has_own_format(mount: &Mount) -> bool {
+    !mount.playlist.is_empty() || mount.playout_format.is_some()
 }

@@ -1,6 +1,7 @@
-//! Keeps the segments around the position in memory, so that the player never waits for the disk.
+//! Keeps the segments around the position in memory, so that the player never waits for the disk. It also loads the
+//! reserve's next segments if they may soon be needed.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
 
 use autoradio_files::{Locked, Notice};
 use autoradio_machine::MountName;
@@ -12,7 +13,7 @@ use crate::{
     deck::{Deck, Progress},
     keeper::INTERVAL,
     render::Encoded,
-    rules::{Programme, Segment},
+    rules::Programme,
     store::Store,
 };
 
@@ -29,9 +30,21 @@ pub(crate) struct Loader<'a> {
     pub store: &'a Store,
 }
 
-fn near(programme: &Programme, position: u64) -> impl Iterator<Item = &Segment> {
+fn near(programme: &Programme, position: u64) -> BTreeSet<u64> {
     let (behind, ahead) = (programme.format.frames(WINDOW.0), programme.format.frames(WINDOW.1));
-    programme.segments.iter().filter(move |segment| segment.end + behind > position && segment.start < position + ahead)
+    let segments = programme.segments.iter().filter(|it| it.end + behind > position && it.start < position + ahead);
+    segments.map(|segment| segment.id).collect()
+}
+
+/// The segments that the deck needs in memory.
+fn wanted(deck: &Deck) -> BTreeSet<u64> {
+    let Some(programme) = deck.programme() else { return BTreeSet::new() };
+    let (position, ahead) = (deck.progress.position, programme.format.frames(WINDOW.1));
+    let mut ids = near(programme, position);
+    if deck.plays_reserve || programme.end() < position + ahead || ids.iter().any(|id| !deck.loaded.contains_key(id)) {
+        ids.extend(deck.reserve.next_segments(ahead));
+    }
+    ids
 }
 
 impl Loader<'_> {
@@ -47,13 +60,15 @@ impl Loader<'_> {
     }
 
     async fn round(&self, saved: &mut Option<Progress>) -> io::Result<()> {
-        let state = self.deck.with(|deck| {
-            let (programme, position) = (deck.programme()?.clone(), deck.progress.position);
-            deck.loaded.retain(|id, _| near(&programme, position).any(|segment| segment.id == *id));
-            Some((programme, deck.progress))
+        let Some(programme) = self.deck.with(|deck| deck.programme().cloned()) else { return Ok(()) };
+        let segments = self.read_near(&programme, self.deck.with(|deck| deck.progress.position)).await?;
+        let (ids, progress) = self.deck.with(|deck| {
+            deck.loaded.extend(segments);
+            let ids = wanted(deck);
+            deck.loaded.retain(|id, _| ids.contains(id));
+            (ids, deck.progress)
         });
-        let Some((programme, progress)) = state else { return Ok(()) };
-        let segments = self.read(&programme, progress.position).await?;
+        let segments = self.read(ids).await?;
         self.deck.with(|deck| deck.loaded.extend(segments));
         if saved
             .is_none_or(|saved| saved.position.abs_diff(progress.position) >= programme.format.frames(SAVE_INTERVAL))
@@ -65,8 +80,11 @@ impl Loader<'_> {
     }
 
     /// Reads the segments around a position that are on the disk, and not yet in memory.
-    pub(crate) async fn read(&self, programme: &Programme, position: u64) -> io::Result<Vec<(u64, Arc<Encoded>)>> {
-        let mut ids: Vec<_> = near(programme, position).map(|segment| segment.id).collect();
+    pub(crate) async fn read_near(&self, programme: &Programme, position: u64) -> io::Result<Vec<(u64, Arc<Encoded>)>> {
+        self.read(near(programme, position)).await
+    }
+
+    async fn read(&self, mut ids: BTreeSet<u64>) -> io::Result<Vec<(u64, Arc<Encoded>)>> {
         self.deck.with(|deck| ids.retain(|id| !deck.loaded.contains_key(id)));
         let mut segments = Vec::new();
         for id in ids {

@@ -6,13 +6,15 @@ use autoradio_cluster::peer::Lane;
 use autoradio_machine::{MountName, NodeId};
 use autoradio_proto::peer::{ProgrammeReply, ProgrammeRequest};
 use futures_util::future::{BoxFuture, join_all};
+use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use tonic::Status;
 
 use crate::{
     Context, Playout,
-    deck::{Edition, Progress},
+    deck::{Deck, Edition, Progress},
     error::PlayoutError,
+    rules::{EncoderState, Excerpt},
     store::{Store, decode_segment},
 };
 
@@ -27,7 +29,25 @@ pub(crate) struct Report {
     pub node: NodeId,
     pub edition: Option<Arc<Edition>>,
     pub progress: Progress,
-    pub can_encode: bool,
+    pub encoder: EncoderState,
+    /// The place in the reserve, if the node is playing that.
+    pub reserve: Option<ReservePlay>,
+}
+
+/// A place in a reserve. Nodes send it to each other as JSON.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ReservePlay {
+    pub excerpt: Excerpt,
+    /// The index of the next frame in the excerpt's segment.
+    pub frame: u64,
+}
+
+impl Report {
+    fn new(node: NodeId, deck: &Deck) -> Self {
+        let playing = deck.reserve_frame().filter(|_| deck.plays_reserve && deck.players > 0);
+        let reserve = playing.map(|(excerpt, frame)| ReservePlay { excerpt: excerpt.clone(), frame: frame.index });
+        Self { node, edition: deck.edition.clone(), progress: deck.progress, encoder: deck.encoder, reserve }
+    }
 }
 
 /// The latest edition of the programme that was on air last. An epoch's number does not tell that, because a node that
@@ -69,7 +89,9 @@ pub(crate) async fn poll(
             }
         };
         let progress = Progress { aired_ms: reply.aired_ms, epoch: reply.epoch, position: reply.position };
-        Some(Report { node, edition, progress, can_encode: reply.can_encode })
+        let encoder = EncoderState::from_wire(reply.can_encode, reply.encoder_state);
+        let reserve = if reply.reserve.is_empty() { None } else { serde_json::from_slice(&reply.reserve).ok()? };
+        Some(Report { node, edition, progress, encoder, reserve })
     };
     let polls: Vec<_> = nodes.iter().filter(|node| **node != ctx.raft.node_id()).map(|node| ask(*node)).collect();
     join_all(polls).await.into_iter().flatten().collect()
@@ -97,9 +119,7 @@ impl Playout {
     /// This node's report.
     pub(crate) fn report(&self, mount: &MountName) -> Report {
         let node = self.0.ctx.raft.node_id();
-        let read = |deck: &mut crate::deck::Deck| (deck.edition.clone(), deck.progress, deck.can_encode);
-        let (edition, progress, can_encode) = self.deck(mount).map(|deck| deck.with(read)).unwrap_or_default();
-        Report { node, edition, progress, can_encode }
+        self.deck(mount).unwrap_or_default().with(|deck| Report::new(node, deck))
     }
 
     /// Handles another node's request.
@@ -110,12 +130,23 @@ impl Playout {
                 let data = Store::new(&self.0.ctx.data_dir, &mount).segment_part(id, request.offset).await?;
                 return Ok(ProgrammeReply { data: data.into(), ..ProgrammeReply::default() });
             }
-            let Report { edition, progress: Progress { aired_ms, epoch, position }, can_encode, .. } =
+            let Report { edition, progress: Progress { aired_ms, epoch, position }, encoder, reserve, .. } =
                 self.report(&mount);
             let digest = edition.as_ref().map_or(0, |edition| edition.digest);
             let programme =
                 edition.filter(|_| digest != request.known_digest).map(|it| it.json.clone()).unwrap_or_default();
-            Ok(ProgrammeReply { digest, programme, position, epoch, aired_ms, can_encode, data: bytes::Bytes::new() })
+            let reserve = reserve.map(|play| serde_json::to_vec(&play).expect("plain data always serializes"));
+            Ok(ProgrammeReply {
+                digest,
+                programme,
+                position,
+                epoch,
+                aired_ms,
+                can_encode: encoder == EncoderState::Ready,
+                encoder_state: encoder as u32,
+                reserve: reserve.unwrap_or_default().into(),
+                data: bytes::Bytes::new(),
+            })
         })
     }
 }
@@ -135,7 +166,8 @@ mod tests {
                 ..Programme::new(&name, OutputFormat::for_path(&name).unwrap())
             })),
             progress: Progress { aired_ms, epoch, position: 0 },
-            can_encode: true,
+            encoder: EncoderState::Ready,
+            reserve: None,
         };
         let (playing, once_cut_off, planning) =
             (report(1, (900, 5, 3)), report(2, (100, 8, 9)), report(3, (800, 5, 4)));

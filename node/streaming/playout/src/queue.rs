@@ -2,8 +2,11 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use autoradio_machine::MountName;
-use autoradio_placement::song::TrackPlay;
+use autoradio_machine::{
+    MountName,
+    library::{Library, PlaylistName},
+};
+use autoradio_placement::{music::keepers, song::TrackPlay};
 use autoradio_proto::admin::{QueueEntry, QueueReply};
 use autoradio_runtime::aligned;
 use autoradio_text::Title;
@@ -12,8 +15,8 @@ use tokio::task::spawn_blocking;
 
 use crate::{
     Playout,
-    peers::{self, Report},
-    rules::{Agenda, Entry, Inputs, Situation, forecast, keepers},
+    peers::{self, Report, ReservePlay},
+    rules::{Agenda, Entry, Inputs, OutputFormat, Situation, forecast},
 };
 
 /// How often the next song of a mount with a public queue is updated.
@@ -31,20 +34,40 @@ pub struct Queue {
     pub played_request: u64,
 }
 
+/// The queue's entry for a song that plays from the reserve.
+fn reserve_entry(ReservePlay { excerpt, frame }: &ReservePlay, format: OutputFormat, library: &Library) -> QueueEntry {
+    let played = format.time(excerpt.elapsed + frame.saturating_sub(excerpt.frames.start));
+    let track = library.tracks.get(&excerpt.track);
+    QueueEntry {
+        id: format!("{:08x}", excerpt.entry_id),
+        track: excerpt.track.to_string(),
+        artist: excerpt.title.tags().artist.into(),
+        title: excerpt.title.tags().title.into(),
+        playlist: excerpt.playlist.as_ref().map(ToString::to_string).unwrap_or_default(),
+        is_jingle: false,
+        length_ms: format.ms(excerpt.length),
+        starts_in_ms: -i64::try_from(played.as_millis()).unwrap_or(i64::MAX),
+        cover: track.map(|track| autoradio_library::cover_path(excerpt.track, track)).unwrap_or_default(),
+    }
+}
+
 impl Playout {
     async fn best_report(&self, name: &MountName) -> Report {
         let (ctx, own) = (&self.0.ctx, self.report(name));
         let mut reports = peers::poll(ctx, name, &keepers(&ctx.view.now(), name), own.edition.as_ref()).await;
         reports.push(own.clone());
-        peers::best(&reports).cloned().unwrap_or(own)
+        let reserve = reports.iter().find_map(|report| report.reserve.clone());
+        Report { reserve, ..peers::best(&reports).cloned().unwrap_or(own) }
     }
 
     /// The queue, including the edits that are not encoded yet. It is empty if the mount has no playlists.
     pub fn queue<'a>(&'a self, name: &'a MountName) -> BoxFuture<'a, std::io::Result<Queue>> {
         Box::pin(async move {
-            let (Report { edition, progress, .. }, catalog) = (self.best_report(name).await, self.0.ctx.raft.catalog());
+            let (Report { edition, progress, reserve, .. }, catalog) =
+                (self.best_report(name).await, self.0.ctx.raft.catalog());
             let mount = catalog.mounts.get(name).filter(|mount| mount.has_playout()).cloned();
-            let Some((mount, (old, situation))) = mount.zip(self.situation(name, edition.as_deref(), progress)) else {
+            let situation = mount.as_ref().and_then(|mount| self.situation(name, mount, edition.as_deref(), progress));
+            let Some((mount, (old, situation))) = mount.zip(situation) else {
                 return Ok(Queue::default());
             };
             // The status reports an unknown time zone.
@@ -83,7 +106,7 @@ impl Playout {
                 let (begun, upcoming) = new.entries.split_at(new.entries.partition_point(|entry| entry.start < now));
                 let reply = QueueReply {
                     is_on_air,
-                    current: begun.last().map(show),
+                    current: reserve.map(|play| reserve_entry(&play, old.format, &library)).or(begun.last().map(show)),
                     upcoming: upcoming.iter().filter(|entry| !entry.is_cut).map(show).collect(),
                     prepared_ms: old
                         .format
@@ -104,13 +127,19 @@ impl Playout {
     /// The length and playlist of the track that this node plays under `title`.
     #[must_use]
     pub fn track_play(&self, name: &MountName, title: &Title) -> Option<TrackPlay> {
-        let Report { edition, progress, .. } = self.report(name);
+        let Report { edition, progress, reserve, .. } = self.report(name);
         let programme = &edition.as_ref()?.programme;
+        let play = |length, playlist: &Option<PlaylistName>| TrackPlay {
+            length_ms: programme.format.ms(length),
+            playlist: playlist.as_ref().map(ToString::to_string).unwrap_or_default(),
+        };
+        if let Some(ReservePlay { excerpt, .. }) = reserve.filter(|it| it.excerpt.title.text() == title.text()) {
+            return Some(play(excerpt.length, &excerpt.playlist));
+        }
         let now = progress.position * programme.format.frame_samples();
         let with_title = programme.entries.iter().filter(|entry| entry.title.text() == title.text());
         let entry = with_title.min_by_key(|entry| entry.start.abs_diff(now))?;
-        let playlist = entry.playlist.as_ref().map(ToString::to_string).unwrap_or_default();
-        Some(TrackPlay { length_ms: programme.format.ms(entry.length), playlist })
+        Some(play(entry.length, &entry.playlist))
     }
 
     /// Never returns.

@@ -7,12 +7,13 @@ use std::{
 };
 
 use autoradio_machine::{Catalog, MountName};
+use autoradio_placement::music::keepers;
 use autoradio_runtime::aligned;
 use autoradio_stream::mount_index::{Mounts, changes};
 use tokio::time::Instant;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::{Playout, keeper, rules::keepers, store};
+use crate::{Playout, keeper, store};
 
 /// A node keeps a programme for this long after it has left the mount's keepers, because it often returns.
 const LINGER: Duration = Duration::from_secs(300);

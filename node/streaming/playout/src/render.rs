@@ -1,6 +1,6 @@
 //! Encodes a segment. One ffmpeg decodes each clip, this process mixes them, and another ffmpeg encodes the mix.
 
-use std::{io, ops::Range, time::Duration};
+use std::{fs::File, ops::Range, sync::Arc};
 
 use autoradio_media::{Cut, FrameKind, Parser};
 use autoradio_runtime::child::Ffmpeg;
@@ -9,18 +9,17 @@ use serde::{Deserialize, Serialize};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     process::{ChildStdin, ChildStdout},
-    time::timeout,
 };
 
 use crate::{
+    decoder::Decoder,
     error::PlayoutError,
-    rules::{Clip, Mix, OutputFormat},
+    job::Activity,
+    rules::{Mix, OutputFormat},
 };
 
 /// The samples per channel that are mixed at a time. In stereo, they fill a pipe.
 const BLOCK_SAMPLES: u64 = 8_192;
-/// A run may take this long, plus the length of its audio, plus a twentieth of the audio that it skips.
-const RUN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The frames of a segment.
 #[derive(Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,21 +29,19 @@ pub(crate) struct Encoded {
     pub frames: Vec<Cut>,
 }
 
-enum Decoder {
-    Waiting(std::fs::File),
-    Running(Box<Ffmpeg>, ChildStdout),
-    Finished,
-}
-
-/// `files` has the track of each clip.
-pub(crate) async fn render(mix: &Mix, files: Vec<std::fs::File>) -> Result<Encoded, PlayoutError> {
+/// `files` has the track of each clip, and `earlier` the decoders that the previous segment has left. Returns the
+/// frames, and the decoders for the next segment. The caller must end the run if `activity` shows no progress.
+pub(crate) async fn render(
+    mix: &Mix,
+    files: &[Arc<File>],
+    earlier: Vec<Decoder>,
+    activity: &Activity,
+) -> Result<(Encoded, Vec<Decoder>), PlayoutError> {
     let (encoder, input, output) = Ffmpeg::start(&mix.encoder_options).await?;
-    let samples = mix.samples + mix.clips.iter().map(|clip| clip.skipped / 20).sum::<u64>();
-    let run = async { tokio::try_join!(write_mix(mix, files, input), read_frames(mix.format, output)) };
-    let run = timeout(RUN_TIMEOUT + Duration::from_millis(mix.format.ms(samples)), run);
-    let ((), cuts) = run.await.map_err(|_| PlayoutError::Timeout)??;
+    let (decoders, cuts) =
+        tokio::try_join!(write_mix(mix, files, earlier, input, activity), read_frames(mix.format, output))?;
     encoder.wait_for_exit().await?;
-    select_frames(mix, cuts).ok_or(PlayoutError::Frames)
+    Ok((select_frames(mix, cuts).ok_or(PlayoutError::Frames)?, decoders))
 }
 
 /// Drops the pre-roll and the post-roll. `None` if the frames are not on the programme's grid.
@@ -68,56 +65,48 @@ async fn read_frames(format: OutputFormat, mut output: ChildStdout) -> Result<Ve
     }
 }
 
-async fn write_mix(mix: &Mix, files: Vec<std::fs::File>, mut input: ChildStdin) -> Result<(), PlayoutError> {
-    let (channels, mut decoders) = (mix.format.channels(), Vec::from_iter(files.into_iter().map(Decoder::Waiting)));
+async fn write_mix(
+    mix: &Mix,
+    files: &[Arc<File>],
+    mut earlier: Vec<Decoder>,
+    mut input: ChildStdin,
+    activity: &Activity,
+) -> Result<Vec<Decoder>, PlayoutError> {
+    let mut decoders: Vec<_> =
+        mix.clips.iter().map(|clip| earlier.extract_if(.., |it| it.continues(clip)).next()).collect();
+    drop(earlier);
+    let channels = mix.format.channels();
     let values = |range: Range<u64>| usize::try_from(range.end - range.start).unwrap_or(0) * channels;
     let (mut mixed, mut bytes) = (Vec::new(), Vec::new());
     for start in (0..mix.samples).step_by(BLOCK_SAMPLES as usize) {
         let block = start..(start + BLOCK_SAMPLES).min(mix.samples);
         mixed.clear();
         mixed.resize(values(block.clone()), 0.0);
-        for (clip, decoder) in mix.clips.iter().zip(&mut decoders).filter(|(clip, _)| !clip.within(&block).is_empty()) {
-            let part = clip.within(&block);
-            decoder.read((clip, channels), 4 * values(part.clone()), &mut bytes).await?;
-            clip.add(&mut mixed[values(start..part.start)..], part.start, &bytes, channels);
-            if part.end == clip.place.end {
-                *decoder = Decoder::Finished;
+        for ((clip, file), slot) in mix.clips.iter().zip(files).zip(&mut decoders) {
+            let (part, keep_from) = (clip.within(&block), clip.sample_at(mix.next_start()));
+            if part.is_empty() {
+                continue;
+            }
+            let decoder = match slot {
+                Some(decoder) => decoder,
+                None => slot.insert(Decoder::start(mix.format, clip, file, activity).await?),
+            };
+            let decoded =
+                decoder.read(clip.sample_at(part.start)..clip.sample_at(part.end), keep_from, activity).await?;
+            clip.add(&mut mixed[values(start..part.start)..values(start..part.end)], part.start, decoded, channels);
+            if part.end == clip.place.end && part.end <= mix.next_start() {
+                *slot = None;
+            } else if part.end == clip.place.end {
+                decoder.suspend(clip, keep_from, activity).await?;
             }
         }
         bytes.resize(4 * mixed.len(), 0);
         bytes.as_chunks_mut().0.iter_mut().zip(&mixed).for_each(|(bytes, sample)| *bytes = sample.to_le_bytes());
         // The encoder's exit status tells why it has closed its input.
         if input.write_all(&bytes).await.is_err() {
-            break;
+            return Ok(Vec::new());
         }
+        activity.note_encoded(block.end, mix.samples);
     }
-    Ok(())
-}
-
-impl Decoder {
-    /// Replaces `bytes` by the next `count` bytes. There are fewer if the file ends early.
-    async fn read(
-        &mut self,
-        (clip, channels): (&Clip, usize),
-        count: usize,
-        bytes: &mut Vec<u8>,
-    ) -> Result<(), PlayoutError> {
-        bytes.clear();
-        let (ffmpeg, mut output) = match std::mem::replace(self, Self::Finished) {
-            Self::Waiting(file) => {
-                let (ffmpeg, mut output) = Ffmpeg::start_on(file, "", &clip.options).await?;
-                tokio::io::copy(&mut (&mut output).take(4 * clip.surplus * channels as u64), &mut tokio::io::sink())
-                    .await?;
-                (Box::new(ffmpeg), output)
-            }
-            Self::Running(ffmpeg, output) => (ffmpeg, output),
-            Self::Finished => return Ok(()),
-        };
-        let read: io::Result<usize> = (&mut output).take(count as u64).read_to_end(bytes).await;
-        if read? == count {
-            *self = Self::Running(ffmpeg, output);
-            return Ok(());
-        }
-        ffmpeg.wait_for_exit().await.map_err(|error| PlayoutError::Track(clip.audio.track, error.to_string()))
-    }
+    Ok(decoders.into_iter().flatten().collect())
 }

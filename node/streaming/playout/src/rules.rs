@@ -2,20 +2,26 @@
 
 mod agenda;
 mod format;
-mod keepers;
 mod mix;
+mod pace;
 mod plan;
+mod planner_choice;
 mod programme;
+mod reserve;
 mod rotation;
+mod succession;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 pub(crate) use agenda::{Agenda, LEAD};
-pub(crate) use format::{OutputFormat, unsupported};
+pub(crate) use format::{OutputFormat, mismatch, unsupported};
 pub use format::{check_format, check_mount, check_show};
-pub(crate) use keepers::keepers;
 pub(crate) use mix::{Clip, Mix};
+pub(crate) use pace::{Pace, Stage};
 pub(crate) use plan::{Inputs, Situation, forecast, plan};
+pub(crate) use planner_choice::{EncoderState, planner};
 pub(crate) use programme::{Entry, Programme, Segment};
+pub(crate) use reserve::{Excerpt, Reserve, Selection};
 pub(crate) use rotation::LocalTime;
 pub use rotation::request_entry_id;
+pub(crate) use succession::Succession;

@@ -1,4 +1,4 @@
-//! The folder with one mount's programme and segments. It can be deleted at any time: the node then copies the
+//! The folder with one mount's programme, reserve and segments. It can be deleted at any time: the node then copies the
 //! programme from another node, or starts a new one.
 
 use std::{
@@ -15,12 +15,17 @@ use autoradio_machine::MountName;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{task::spawn_blocking, time::timeout};
 
-use crate::{deck::Progress, render::Encoded, rules::Programme};
+use crate::{
+    deck::Progress,
+    render::Encoded,
+    rules::{Programme, Reserve},
+};
 
 /// The name of the folder in the data folder.
 pub const FOLDER: &str = "playout";
 const PROGRAMME: &str = "programme-1.json";
 const PROGRESS: &str = "progress-1.json";
+const RESERVE: &str = "reserve-1.json";
 const SEGMENT: &str = "segment1";
 const DISK_TIMEOUT: Duration = Duration::from_secs(30);
 /// The size of one message between nodes.
@@ -103,6 +108,14 @@ impl Store {
             ..Progress::default()
         };
         Ok(Some((programme, self.read_json(PROGRESS).await?.unwrap_or(start))))
+    }
+
+    pub(crate) async fn load_reserve(&self) -> io::Result<Option<Reserve>> {
+        self.read_json(RESERVE).await
+    }
+
+    pub(crate) async fn save_reserve(&self, reserve: Reserve) -> io::Result<()> {
+        self.write_json(RESERVE, reserve).await
     }
 
     pub(crate) async fn save_programme(&self, programme: Arc<Programme>) -> io::Result<()> {

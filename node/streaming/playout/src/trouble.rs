@@ -8,12 +8,15 @@ use std::{
 use autoradio_machine::library::TrackId;
 use tokio::time::Instant;
 
-/// A track that has failed is passed over for this long.
-const TRACK_RETRY: Duration = Duration::from_secs(60);
-/// After the encoder or the disk has failed, another node prepares the programme for this long.
-const ENCODER_RETRY: Duration = Duration::from_secs(20);
+use crate::rules::EncoderState;
+
+/// A track that has failed is passed over for this long. After a run has failed or was late, another node prepares the
+/// programme for this long.
+const RETRY: Duration = Duration::from_secs(60);
 /// If this many tracks fail in a row, their holder is probably down, and only tracks on this node are chosen.
 const FAILURES_MAX: usize = 2;
+/// The pause before the next run grows by the first time with each failure in a row, up to the second.
+const PAUSE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10));
 
 /// The tracks that can play.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -28,18 +31,18 @@ impl Playable {
     }
 }
 
+/// The tracks that this node could not read or decode.
 #[derive(Default)]
-pub(crate) struct Trouble {
+pub(crate) struct TrackTrouble {
     /// When each track failed, and the message for the status.
     tracks: BTreeMap<TrackId, (Instant, String)>,
     in_a_row: usize,
     local: Option<(Instant, BTreeSet<TrackId>)>,
-    encoder: Option<(Instant, String)>,
 }
 
-impl Trouble {
+impl TrackTrouble {
     /// Returns whether the caller should pass this node's tracks to [`Self::restrict_to`].
-    pub(crate) fn track_failed(&mut self, id: TrackId, message: String, now: Instant) -> bool {
+    pub(crate) fn failed(&mut self, id: TrackId, message: String, now: Instant) -> bool {
         self.tracks.insert(id, (now, message));
         self.in_a_row += 1;
         self.in_a_row >= FAILURES_MAX && self.local.is_none()
@@ -54,32 +57,67 @@ impl Trouble {
         self.local = None;
     }
 
-    pub(crate) fn encoder_failed(&mut self, message: String, now: Instant) {
-        self.encoder = Some((now, message));
-    }
-
-    /// Whether even the tracks on this node fail, so that further attempts should be spaced out.
-    pub(crate) fn keeps_failing(&self) -> bool {
-        self.in_a_row > 2 * FAILURES_MAX
+    /// Attempts are spaced out if even the tracks on this node fail.
+    pub(crate) fn may_start(&self, now: Instant) -> bool {
+        self.in_a_row <= 2 * FAILURES_MAX || self.tracks.values().all(|(at, _)| now >= *at + PAUSE.0)
     }
 
     pub(crate) fn succeeded(&mut self) {
-        (self.in_a_row, self.encoder) = (0, None);
+        self.in_a_row = 0;
     }
 
-    /// Forgets the failures that are due for another attempt. That of the encoder is still shown until one succeeds.
+    /// Forgets the failures that are due for another attempt.
     pub(crate) fn playable(&mut self, now: Instant) -> Playable {
-        self.tracks.retain(|_, (at, _)| now < *at + TRACK_RETRY);
-        self.local.take_if(|(at, _)| now >= *at + TRACK_RETRY);
+        self.tracks.retain(|_, (at, _)| now < *at + RETRY);
+        self.local.take_if(|(at, _)| now >= *at + RETRY);
         Playable { failed: self.tracks.keys().copied().collect(), only: self.local.as_ref().map(|(_, it)| it.clone()) }
     }
 
-    pub(crate) fn can_encode(&self, now: Instant) -> bool {
-        self.encoder.as_ref().is_none_or(|(at, _)| now >= *at + ENCODER_RETRY)
+    /// The latest failure.
+    pub(crate) fn message(&self) -> Option<&str> {
+        self.tracks.values().max_by_key(|(at, _)| *at).map(|(_, message)| message.as_str())
+    }
+}
+
+/// The runs of one mount that have failed or were late.
+#[derive(Default)]
+pub(crate) struct EncoderTrouble {
+    last: Option<(Instant, EncoderState)>,
+    /// The reason for `last`, until a run succeeds.
+    cause: Option<String>,
+    in_a_row: u32,
+    paused_until: Option<Instant>,
+}
+
+impl EncoderTrouble {
+    /// Returns whether the run before has failed too.
+    pub(crate) fn failed(&mut self, cause: String, now: Instant) -> bool {
+        self.last = Some((now, EncoderState::Failing));
+        self.cause = Some(cause);
+        self.paused_until = Some(now + PAUSE.0.saturating_mul(self.in_a_row).min(PAUSE.1));
+        self.in_a_row = self.in_a_row.saturating_add(1);
+        self.in_a_row > 1
     }
 
-    /// The most important failure.
-    pub(crate) fn message(&self) -> Option<&str> {
-        self.encoder.iter().chain(self.tracks.values().max_by_key(|(at, _)| *at)).map(|(_, it)| it.as_str()).next()
+    pub(crate) fn note_late(&mut self, cause: &str, now: Instant) {
+        self.last = Some((now, EncoderState::Late));
+        self.cause = Some(cause.into());
+    }
+
+    /// The state stays as it is, so that two slow nodes do not take turns with every segment.
+    pub(crate) fn succeeded(&mut self) {
+        *self = Self { last: self.last, ..Self::default() };
+    }
+
+    pub(crate) fn may_start(&self, now: Instant) -> bool {
+        self.paused_until.is_none_or(|until| now >= until)
+    }
+
+    pub(crate) fn state(&self, now: Instant) -> EncoderState {
+        self.last.filter(|(at, _)| now < *at + RETRY).map_or(EncoderState::Ready, |(_, state)| state)
+    }
+
+    pub(crate) fn cause(&self, now: Instant) -> Option<&str> {
+        self.cause.as_deref().filter(|_| self.state(now) != EncoderState::Ready)
     }
 }

@@ -118,6 +118,13 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
         if wanted.settings.as_ref().is_none_or(|settings| settings.require_account.is_none()) {
             new.require_account = old.require_account;
         }
+        // Conversion is turned on only when a mount gets playlists, and a file that omits it does not change it later.
+        if wanted.settings.as_ref().is_none_or(|settings| settings.convert_sources.is_none())
+            && !old.playlist.is_empty()
+            && !new.playlist.is_empty()
+        {
+            new.convert_sources = old.convert_sources;
+        }
         settings::check_source_port(view, &name, &new).map_err(|reason| invalid_mount(&name, reason))?;
         if new != old {
             let change = change(&name, if present.is_some() { "change" } else { "create" }, difference(&old, &new));
@@ -243,6 +250,24 @@ mod tests {
             request.mounts[0].settings = Some(settings);
             assert!(plan(&ClusterView::default(), &request).is_err(), "{request:?}");
         }
+    }
+
+    #[test]
+    fn conversion_is_turned_on_only_when_a_mount_gets_playlists() {
+        let playlist: autoradio_machine::library::WeightedPlaylist = "night".parse().unwrap();
+        let converts = |old: Mount, convert_sources| {
+            let mut view = ClusterView::default();
+            view.catalog.library.playlists.insert(playlist.name.clone(), Arc::default());
+            view.catalog.mounts.insert("/m0".parse().unwrap(), Arc::new(old));
+            let known_settings = vec!["playlist".into(), "convert-sources".into()];
+            let mut request = ApplyMountsRequest { known_settings, ..request(1..=1) };
+            request.mounts[0].settings =
+                Some(MountSettings { playlist: vec!["night".into()], convert_sources, ..MountSettings::default() });
+            plan(&view, &request).unwrap()[0].mount.as_ref().unwrap().convert_sources
+        };
+        let playing = |convert_sources| Mount { playlist: vec![playlist.clone()], convert_sources, ..Mount::default() };
+        assert_eq!([None, Some(false)].map(|wanted| converts(Mount::default(), wanted)), [true, false]);
+        assert_eq!([true, false].map(|old| converts(playing(old), None)), [true, false]);
     }
 
     #[test]

@@ -3,8 +3,9 @@
 //! Its input is untrusted. So ffmpeg runs as the user `nobody` if the node is root, reads only its standard input, and
 //! is limited to formats that cannot refer to other files.
 
-use std::{path::Path, process::Stdio, time::Duration};
+use std::{os::unix::process::ExitStatusExt, path::Path, process::Stdio, time::Duration};
 
+use rustix::process::Signal;
 use tokio::{
     process::{Child, ChildStdin, ChildStdout},
     task::{JoinSet, spawn_blocking},
@@ -19,6 +20,9 @@ const BASE_OPTIONS: &str = "-v error -nostats -threads 1 -filter_threads 1 -prot
                       -format_whitelist mp3,aac,ogg,flac,matroska,mov,mpegts,wav,aiff";
 /// How long ffmpeg may take to exit after its output has ended.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The exit code with which ffmpeg obeys `SIGTERM` or `SIGINT`.
+const SIGNAL_EXIT_CODE: i32 = 255;
 
 /// Why ffmpeg did not start, or did not succeed.
 #[derive(Debug, thiserror::Error)]
@@ -35,6 +39,9 @@ pub enum FfmpegError {
     /// The process outlived its output.
     #[error("ffmpeg did not exit after its output ended")]
     ExitTimeout,
+    /// Another program or the kernel ended the process, so its input is not known to be bad.
+    #[error("ffmpeg was killed; check whether this node is short of memory")]
+    Killed,
     /// The process failed. The fields are how it ended, and the last line that it logged.
     #[error("ffmpeg {0} ({1})")]
     Failed(String, String),
@@ -49,6 +56,11 @@ pub struct Ffmpeg {
 }
 
 impl Ffmpeg {
+    /// Whether the program exists.
+    pub async fn is_installed() -> bool {
+        spawn_blocking(|| find(&ProgramMode::Auto, &[NAME]).is_some()).await.unwrap_or(false)
+    }
+
     /// Starts ffmpeg with whitespace-separated options, and returns it with its standard input and output.
     ///
     /// # Errors
@@ -116,7 +128,14 @@ impl Ffmpeg {
         let ended = timeout(EXIT_TIMEOUT, async { tokio::join!(self.child.wait(), self.reader.join_next()).0 }).await;
         match ended.map_err(|_| FfmpegError::ExitTimeout)? {
             Ok(status) if status.success() => Ok(self.last_line.get()),
+            Ok(status) if status.code() == Some(SIGNAL_EXIT_CODE) || status.signal().is_some_and(is_kill) => {
+                Err(FfmpegError::Killed)
+            }
             ended => Err(FfmpegError::Failed(describe_exit(ended), self.last_line.get())),
         }
     }
+}
+
+fn is_kill(signal: i32) -> bool {
+    [Signal::KILL, Signal::TERM].iter().any(|kill| kill.as_raw() == signal)
 }

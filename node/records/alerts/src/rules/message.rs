@@ -78,7 +78,7 @@ impl Message {
         };
         let (phase, title, lines) = if let State::Holds(finding) = findings.state(subject) {
             let cause = shortened(&finding.cause, CAUSE_CHARS_MAX);
-            let mut lines = vec![format!("Since {since}: {cause}."), hearing, advice(facts.view, *condition)];
+            let mut lines = vec![format!("Since {since}: {cause}."), hearing, advice(facts.view, *condition, key)];
             lines.extend(is_flapping(incident).then(|| {
                 let quiet = duration::show(Duration::from_millis(FLAPPING_RECOVERY_MS));
                 format!("This keeps happening, so its end is reported only after {quiet} without it.")
@@ -106,6 +106,7 @@ impl Message {
 pub fn headline(condition: Condition, name: &str) -> String {
     match condition {
         Condition::DeadAir => format!("Dead air on {name}"),
+        Condition::LateMusic => format!("New music for {name} is late"),
         Condition::Fallback => format!("The fallback is playing on {name}"),
         Condition::MissedShow => format!("No DJ has come to {name}"),
         Condition::NodeDown => format!("Node {name} is down"),
@@ -121,6 +122,7 @@ pub fn headline(condition: Condition, name: &str) -> String {
 fn recovery(condition: Condition, name: &str) -> String {
     match condition {
         Condition::DeadAir => format!("dead air on {name} has ended"),
+        Condition::LateMusic => format!("{name} gets new music again"),
         Condition::Fallback => format!("{name} no longer needs its fallback"),
         Condition::MissedShow => format!("no DJ is awaited for {name} any more"),
         Condition::NodeDown => format!("node {name} is back"),
@@ -133,8 +135,13 @@ fn recovery(condition: Condition, name: &str) -> String {
     }
 }
 
-fn advice(view: &ClusterView, condition: Condition) -> String {
+fn advice(view: &ClusterView, condition: Condition, key: &str) -> String {
+    let mount = mounts::mount_in(key).and_then(|name| view.catalog.mounts.get(&name));
     let advice = match condition {
+        Condition::DeadAir if mount.is_some_and(|mount| !mount.playlist.is_empty()) => {
+            "Check the encoder if one is connected. Otherwise, the status shows why the playlists do not play."
+        }
+        Condition::LateMusic => "Check that the nodes have ffmpeg, free CPU time and free memory.",
         Condition::DeadAir => {
             "Check the encoder, its audio input and its network. Playlists or a fallback file would fill such gaps."
         }

@@ -1,4 +1,4 @@
-//! The conditions of mounts: dead air, fallbacks and missed shows.
+//! The conditions of mounts: dead air, late music, fallbacks and missed shows.
 
 use std::{collections::BTreeMap, iter::successors};
 
@@ -6,6 +6,7 @@ use autoradio_machine::{Condition, Fallback, Mount, MountName};
 use autoradio_placement::{
     ClusterView,
     log_holders::LogHolders,
+    music,
     playing::{Kind, Playing, playing},
 };
 use autoradio_schedule::{Airtime, DjTimes, on_air};
@@ -109,6 +110,10 @@ pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory, findings: &mut Fin
             if is_excused { (State::Unknown, State::Unknown) } else { observed.audio(view, memory) };
         findings.set(Condition::DeadAir, name.as_str(), dead_air);
         findings.set(Condition::Fallback, name.as_str(), fallback);
+        if let Some(cause) = music::lateness(view, name).filter(|_| facts.level >= Condition::LateMusic.level()) {
+            let finding = Finding { name: name.to_string(), cause, mounts: observed.affected.clone() };
+            findings.set(Condition::LateMusic, name.as_str(), State::Holds(finding));
+        }
         observed.missed_show(facts, memory, findings);
     }
 }

@@ -1,12 +1,12 @@
 //! The formats that playout can produce. All have frames of one length, so that separately encoded segments line up.
 
-use std::time::Duration;
+use std::{fmt, time::Duration};
 
 use autoradio_machine::{Catalog, Mount, MountName, library::PlaylistName, show::Show};
 use autoradio_text::{InvalidValue, invalid, shell};
 use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Codec {
     Mp3,
@@ -15,7 +15,7 @@ enum Codec {
 }
 
 /// A programme's format. Its *frames* are those of the mount's log, so a frame of Opus is an Ogg page of ten packets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct OutputFormat {
     codec: Codec,
     pub rate_hz: u32,
@@ -80,6 +80,10 @@ impl OutputFormat {
         self.samples(time).div_ceil(self.frame_samples())
     }
 
+    pub(crate) fn time(self, frames: u64) -> Duration {
+        Duration::from_millis(self.ms(frames.saturating_mul(self.frame_samples())))
+    }
+
     pub(crate) fn ms(self, samples: u64) -> u64 {
         samples.saturating_mul(1_000) / u64::from(self.rate_hz)
     }
@@ -125,6 +129,27 @@ impl OutputFormat {
             self.channels()
         )
     }
+}
+
+/// The text is valid for `--playout-format`.
+impl fmt::Display for OutputFormat {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let codec = match self.codec {
+            Codec::Mp3 => "mp3",
+            Codec::Aac => "aac",
+            Codec::Opus => "ogg opus",
+        };
+        write!(f, "{codec} {} Hz {}", self.rate_hz, self.layout())
+    }
+}
+
+/// The advice for a mount whose source has another format than its playlists.
+pub(crate) fn mismatch(mount: &MountName, own: OutputFormat, source: OutputFormat) -> String {
+    format!(
+        "its source sends {source}, but its playlists play {own}, so some players must reconnect at each change; run \
+         radioctl edit-mount {} with --convert-sources, or with --playout-format '{source}'",
+        shell::quote(mount)
+    )
 }
 
 /// The advice for a mount whose format playout cannot produce.

@@ -1,14 +1,12 @@
 //! Describes the input of one segment's encoder, and mixes it.
 
-use std::{fmt::Write, ops::Range, time::Duration};
+use std::{fmt::Write, ops::Range};
 
 use autoradio_machine::library::{AudioId, TrackId};
 use autoradio_placement::seeded_hash::hash;
 
 use super::{Entry, OutputFormat, Programme};
 
-/// The limiter starts this much before a clip, so that its state matches that of the previous segment's limiter.
-const LIMITER_RUN_UP: Duration = Duration::from_secs(1);
 /// Resampling can raise a peak by about this much.
 const PEAK_MARGIN_CDB: i32 = 100;
 
@@ -17,15 +15,16 @@ const PEAK_MARGIN_CDB: i32 = 100;
 pub(crate) struct Clip {
     pub audio: AudioId,
     pub bytes: u64,
-    /// The ffmpeg options that decode the clip.
+    /// The ffmpeg options that decode the file.
     pub options: String,
     /// The clip's place in the mix, in samples.
     pub place: Range<u64>,
     /// The samples of the entry before the clip, and those of the file.
     elapsed: u64,
     pub skipped: u64,
-    /// The samples of the decoder's output that precede the clip.
-    pub surplus: u64,
+    /// The samples of the entry after the clip.
+    pub rest: u64,
+    pub changes_format: bool,
     fade_in: u64,
     /// The start and the length of the fade-out within the entry, if the mix reaches it.
     fade_out: Option<(u64, u64)>,
@@ -58,16 +57,15 @@ impl Mix {
         let clip = |entry: &Entry| {
             let (from, until) = (entry.start.max(first), entry.end().min(end));
             let (elapsed, fade_start) = (from - entry.start, entry.length - entry.fade_out);
-            // ffmpeg starts to count again where the format changes, so it cannot cut such a file.
-            let surplus = if entry.changes_format { entry.offset + elapsed } else { 0 };
             Clip {
                 audio: entry.audio(),
                 bytes: entry.bytes,
-                options: decoder_options(format, entry, entry.offset + elapsed - surplus, format.loss_cdb(kbit_per_s)),
+                options: decoder_options(format, entry, format.loss_cdb(kbit_per_s)),
                 place: place(from)..place(until),
                 elapsed,
                 skipped: entry.offset + elapsed,
-                surplus,
+                rest: entry.end() - until,
+                changes_format: entry.changes_format,
                 fade_in: entry.fade_in,
                 fade_out: (entry.start + fade_start < until).then_some((fade_start, entry.fade_out)),
             }
@@ -77,14 +75,25 @@ impl Mix {
         Self { format, encoder_options: format.encoder_options(kbit_per_s), frames, samples, clips }
     }
 
+    /// One frame of silence, with which the encoder can be tested.
+    pub(crate) fn silence(format: OutputFormat) -> Self {
+        let samples = (format.pre_roll_frames() + 1) * format.frame_samples() + format.post_roll_samples();
+        Self { format, encoder_options: format.encoder_options(64), frames: 0..1, samples, clips: Vec::new() }
+    }
+
+    /// The place at which the next segment's mix begins.
+    pub(crate) fn next_start(&self) -> u64 {
+        (self.frames.end - self.frames.start) * self.format.frame_samples()
+    }
+
     /// Equal mixes give equal audio, so a segment with this id need not be encoded again.
     pub(crate) fn id(&self) -> u64 {
         let mut text = format!("{} {} {}", self.encoder_options, self.frames.start, self.frames.end);
-        for Clip { audio, options, place, elapsed, fade_in, fade_out, .. } in &self.clips {
+        for Clip { audio, options, place, elapsed, skipped, fade_in, fade_out, .. } in &self.clips {
             let (fade_start, fade_out) = fade_out.unwrap_or_default();
             write!(
                 text,
-                " {} {options} {} {} {elapsed} {fade_in} {fade_start} {fade_out}",
+                " {} {options} {} {} {elapsed} {skipped} {fade_in} {fade_start} {fade_out}",
                 audio.track, place.start, place.end
             )
             .expect("writing to a String cannot fail");
@@ -93,29 +102,24 @@ impl Mix {
     }
 }
 
-/// The file is decoded from its start and cut by counting samples, because seeking is not exact in every format.
-fn decoder_options(format: OutputFormat, entry: &Entry, skipped: u64, loss_cdb: i32) -> String {
+/// The options are the same for every clip of an entry, so that one decoder can serve them all.
+fn decoder_options(format: OutputFormat, entry: &Entry, loss_cdb: i32) -> String {
     let (rate_hz, layout, ceiling_cdb) = (format.rate_hz, format.layout(), format.ceiling_cdb());
     // Mixing two channels into one raises the peaks by up to 3 dB.
     let peak_cdb = entry.peak_cdb + PEAK_MARGIN_CDB + if format.channels() == 1 { 300 } else { 0 };
     let filters = match entry.gain_cdb.map(|gain_cdb| gain_cdb + loss_cdb) {
-        None => format!("atrim=start_sample={skipped}"),
-        Some(gain_cdb) if gain_cdb + peak_cdb <= ceiling_cdb => {
-            format!("atrim=start_sample={skipped},volume={}dB", f64::from(gain_cdb) / 100.0)
-        }
-        Some(gain_cdb) => {
-            let run_up = format.samples(LIMITER_RUN_UP).min(skipped);
-            format!(
-                "atrim=start_sample={},volume={}dB,alimiter=limit={}dB:level=0:latency=1,atrim=start_sample={run_up}",
-                skipped - run_up,
-                f64::from(gain_cdb) / 100.0,
-                f64::from(ceiling_cdb) / 100.0
-            )
-        }
+        None => String::new(),
+        Some(gain_cdb) if gain_cdb + peak_cdb <= ceiling_cdb => format!(",volume={}dB", f64::from(gain_cdb) / 100.0),
+        Some(gain_cdb) => format!(
+            ",volume={}dB,alimiter=limit={}dB:level=0:latency=1",
+            f64::from(gain_cdb) / 100.0,
+            f64::from(ceiling_cdb) / 100.0
+        ),
     };
+    // Without the first filter, ffmpeg resamples before it cuts at a seek's target, which shifts the samples.
     format!(
-        "-map 0:a:0 -af aformat=sample_fmts=flt:channel_layouts=stereo,\
-         aformat=sample_fmts=flt:sample_rates={rate_hz}:channel_layouts={layout},{filters},asetpts=N -f f32le pipe:1"
+        "-map 0:a:0 -af aresample,aformat=sample_fmts=flt:channel_layouts=stereo,\
+         aformat=sample_fmts=flt:sample_rates={rate_hz}:channel_layouts={layout}{filters},asetpts=N -f f32le pipe:1"
     )
 }
 
@@ -123,6 +127,11 @@ impl Clip {
     /// The part of `range` that the clip covers.
     pub(crate) fn within(&self, range: &Range<u64>) -> Range<u64> {
         self.place.start.max(range.start)..self.place.end.min(range.end)
+    }
+
+    /// The sample of the file that is at a place of the mix.
+    pub(crate) fn sample_at(&self, place: u64) -> u64 {
+        self.skipped + place.saturating_sub(self.place.start)
     }
 
     /// The fades are linear, so the sum of two clips never exceeds the louder one's peak.
@@ -138,6 +147,11 @@ impl Clip {
 
     /// Adds decoded samples to `mixed`, which begins at `place`.
     pub(crate) fn add(&self, mixed: &mut [f32], place: u64, decoded: &[u8], channels: usize) {
+        let last = place + (mixed.len() / channels) as u64;
+        // Most blocks have no fade, and this loop can be vectorized.
+        if self.gain(place) >= 1.0 && self.gain(last) >= 1.0 {
+            return mixed.iter_mut().zip(decoded.as_chunks().0).for_each(|(sum, it)| *sum += f32::from_le_bytes(*it));
+        }
         let frames = mixed.chunks_exact_mut(channels).zip(decoded.as_chunks().0.chunks_exact(channels));
         for (place, (sums, samples)) in (place..).zip(frames) {
             let gain = self.gain(place);

@@ -15,7 +15,8 @@ use autoradio_text::Title;
 
 use self::shows::{Opening, Wanted, file_entry_id};
 use super::{
-    Agenda, Entry, LocalTime, Mix, OutputFormat, Programme, Segment,
+    Agenda, Entry, LocalTime, Mix, OutputFormat, Pace, Programme, Segment,
+    pace::FIRST_SEGMENT,
     rotation::{List, Pick, Requests, Rotation},
 };
 
@@ -34,7 +35,7 @@ const BEHIND: Duration = Duration::from_secs(20);
 /// Each segment costs an encoder's start, so a short track shares the segment of the next one.
 const SEGMENT_MIN: Duration = Duration::from_secs(4);
 /// The range of the length at which a long track is split. A segment is loaded into memory as a whole.
-const SPLIT: (Duration, Duration) = (Duration::from_secs(15), Duration::from_secs(300));
+const SPLIT: (Duration, Duration) = (FIRST_SEGMENT, Duration::from_secs(300));
 /// The length of a segment after the last entry.
 const SILENCE: Duration = Duration::from_secs(30);
 const SKIP_FADE: Duration = Duration::from_secs(1);
@@ -71,14 +72,17 @@ pub(crate) struct Situation {
     pub now: Option<LocalTime>,
     /// The time at which that frame is due by the mount's playout clock, or the present while playout is off air.
     pub due_ms: u64,
-    /// While playout is on air, no audio within this time may change, because encoding takes time.
+    /// While the position advances, no audio within this time may change, because encoding takes time.
     pub margin: Duration,
+    pub pace: Pace,
     /// Whether playout has been off air for so long that it should return with a new track.
     pub is_interrupted: bool,
 }
 
 struct Planner<'a> {
     programme: Programme,
+    /// The segments of the last plan. They may be encoded already, so they are kept where their audio is the same.
+    earlier: Vec<Segment>,
     inputs: &'a Inputs<'a>,
     situation: Situation,
     lists: Vec<List<'a>>,
@@ -132,7 +136,8 @@ impl<'a> Planner<'a> {
             (mount.playlist.iter().filter_map(|it| list(&it.name, it.weight)).collect(), requests.collect());
         let of_shows: BTreeSet<_> = agenda.parts.iter().filter_map(|part| part.playlist.as_ref()).collect();
         let show_lists = of_shows.into_iter().filter_map(|name| list(name, 1)).collect();
-        let mut planner = Self { programme: old.clone(), inputs, situation, lists, show_lists, requests, edits };
+        let (programme, earlier) = (old.clone(), old.segments.clone());
+        let mut planner = Self { programme, earlier, inputs, situation, lists, show_lists, requests, edits };
         let is_interrupted = !is_anchored && (situation.is_interrupted || has_content);
         let is_fresh = situation.format != old.format || is_interrupted || situation.position > old.end();
         if is_fresh {
@@ -175,7 +180,8 @@ impl<'a> Planner<'a> {
         let Self { programme, situation, edits, inputs, .. } = self;
         let (format, size, post_roll) =
             (programme.format, programme.format.frame_samples(), programme.format.post_roll_samples());
-        let fixed = situation.position + situation.now.map_or(0, |_| format.frames(situation.margin));
+        let is_advancing = situation.now.is_some() || programme.anchor_ms.is_some();
+        let fixed = situation.position + if is_advancing { format.frames(situation.margin) } else { 0 };
         programme.segments.retain(|segment| segment.start < fixed);
         let end = programme.end();
         let audible_until = programme.segments.last().map_or(0, |_| end * size + post_roll);
@@ -216,20 +222,20 @@ impl<'a> Planner<'a> {
                 None => break self.programme.anchor_ms.map(|_| start + format.frames(SILENCE))?,
             }
         };
+        let segment = |end: u64| Segment { id: self.inputs.mix(&self.programme, start..end).id(), start, end };
+        let kept = self.earlier.iter().find(|it| it.start == start && it.end <= end && **it == segment(it.end));
         let split = self.split(start);
-        let end = if end - start > split + split / 2 { start + split } else { end };
-        let id = self.inputs.mix(&self.programme, start..end).id();
-        self.programme.segments.push(Segment { id, start, end });
+        let new =
+            kept.copied().unwrap_or_else(|| segment(if end - start > split + split / 2 { start + split } else { end }));
+        self.programme.segments.push(new);
         Some(())
     }
 
-    /// The length at which a segment that begins at `start` is split.
+    /// The length at which a segment that begins at `start` is split, so that it is encoded before it is due.
     fn split(&self, start: u64) -> u64 {
-        let (programme, format) = (&self.programme, self.programme.format);
-        // A file is decoded from its beginning for each segment, so short segments could not catch up with the clock.
-        let late = programme.due_at(start).filter(|it| it.placement.content.is_some()).map_or(0, |it| it.offset);
-        let wanted = (4 * start.saturating_sub(programme.cut)).max(late / format.frame_samples() / 8);
-        wanted.clamp(format.frames(SPLIT.0), format.frames(SPLIT.1))
+        let format = self.programme.format;
+        let lead = format.time(start.saturating_sub(self.programme.cut.max(self.situation.position)));
+        format.frames(self.situation.pace.length_after(lead).clamp(SPLIT.0, SPLIT.1))
     }
 
     fn add_entry(&mut self) -> Option<()> {

@@ -3,7 +3,7 @@
 //! Everything lies on one timeline, which stands still while playout is off air, unless it has an anchor. Entries are
 //! placed in samples, and segments in frames.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 use autoradio_machine::{
     MountName,
@@ -129,7 +129,7 @@ pub(crate) struct Programme {
     /// The rotation before the first entry.
     pub base: Rotation,
     pub entries: Vec<Entry>,
-    /// Consecutive segments, all of which are on this node's disk.
+    /// Consecutive segments. Once the programme is installed, the planning node has them all on its disk.
     pub segments: Vec<Segment>,
     /// The time of the timeline's first sample, in milliseconds since 1970. It is set while shows are near. The
     /// timeline then follows the clock even while playout is off air, and may have silence between its entries.
@@ -183,6 +183,16 @@ impl Programme {
     /// The frame after the last segment.
     pub(crate) fn end(&self) -> u64 {
         self.segments.last().map_or(self.cut, |segment| segment.end)
+    }
+
+    /// How many of the first segments are past or on the disk.
+    pub(crate) fn ready_segments(&self, position: u64, on_disk: &BTreeSet<u64>) -> usize {
+        self.segments.iter().take_while(|it| it.end <= position || on_disk.contains(&it.id)).count()
+    }
+
+    /// The first frame from `position` on that is not on the disk.
+    pub(crate) fn ready_until(&self, position: u64, on_disk: &BTreeSet<u64>) -> u64 {
+        self.segments[..self.ready_segments(position, on_disk)].last().map_or(position, |it| it.end.max(position))
     }
 
     pub(crate) fn segment_at(&self, frame: u64) -> Option<&Segment> {

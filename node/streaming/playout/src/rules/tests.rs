@@ -1,5 +1,6 @@
 //! Plans programmes for generated libraries.
 
+mod lateness;
 mod shows;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -21,14 +22,14 @@ const START_MS: u64 = 100 * HOUR_MS;
 
 /// A mount that plays in virtual time.
 #[derive(Clone)]
-struct Station {
-    library: Library,
+pub(crate) struct Station {
+    pub library: Library,
     name: MountName,
     mount: Mount,
     agenda: Agenda,
     broken: BTreeSet<u64>,
-    programme: Programme,
-    position: u64,
+    pub programme: Programme,
+    pub position: u64,
     /// Every entry that has begun.
     played: Vec<Entry>,
 }
@@ -63,7 +64,7 @@ impl Station {
         self
     }
 
-    fn songs(count: u64, artists: u64, length_ms: u64, playlist: Playlist) -> Self {
+    pub(crate) fn songs(count: u64, artists: u64, length_ms: u64, playlist: Playlist) -> Self {
         let mut station = Self::new("/a.mp3");
         station.add("songs", 0..count, artists, length_ms);
         station.with("songs", playlist)
@@ -78,7 +79,7 @@ impl Station {
         self.programme.format.ms(frames * self.programme.format.frame_samples())
     }
 
-    fn plan_with(&mut self, change: impl FnOnce(&mut Situation)) {
+    pub(crate) fn plan_with(&mut self, change: impl FnOnce(&mut Situation)) {
         let (format, can_play) = (self.programme.format, &|id: TrackId| !self.broken.contains(&id.0));
         let inputs = Inputs {
             library: &self.library,
@@ -96,6 +97,7 @@ impl Station {
             now,
             due_ms,
             margin: Duration::from_secs(3),
+            pace: Pace::default(),
             is_interrupted: false,
         };
         change(&mut situation);

@@ -5,20 +5,20 @@ use autoradio_machine::library::Clip;
 use super::*;
 use crate::rules::agenda::{Part, ShowFile};
 
-const FILE: u64 = 900;
+pub(super) const FILE: u64 = 900;
 
-fn part(period_s: std::ops::Range<u64>) -> Part {
+pub(super) fn part(period_s: std::ops::Range<u64>) -> Part {
     Part { period: START_MS + period_s.start * 1_000..START_MS + period_s.end * 1_000, ..Part::default() }
 }
 
-fn with_file(part: Part, length_s: u64) -> Part {
+pub(super) fn with_file(part: Part, length_s: u64) -> Part {
     let track = Track { levels: Levels { length_us: length_s * 1_000_000, ..Levels::default() }, ..Track::default() };
     let file = ShowFile { clip: Clip { id: TrackId(FILE), track }, start_ms: part.period.start, chapters: Vec::new() };
     Part { file: Some(file), ..part }
 }
 
 /// Plays songs of 100 s without crossfades. The playlist `jazz` has the tracks from 50 on.
-fn station(parts: Vec<Part>) -> Station {
+pub(super) fn station(parts: Vec<Part>) -> Station {
     let plain = Playlist { crossfade_ms: Some(0), ..Playlist::default() };
     let mut station = Station::songs(9, 9, 100_000, plain.clone());
     station.add("jazz", 50..59, 9, 100_000);

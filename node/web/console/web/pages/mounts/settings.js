@@ -27,7 +27,7 @@ const BASIC = ["title", "description", "genre", "url", "cover", "record", "hidde
 const SECTIONS = Object.entries({
   "Intro and directory": ["intro", "public"],
   Source: ["username", "source-timeout", "charset", "convert-sources", "shoutcast", "shoutcast-port"],
-  Playout: ["playout-bitrate", "public-queue"],
+  Playout: ["playout-format", "playout-bitrate", "public-queue"],
   "Silence and outages": ["fallback-after", "silence-after", "hold"],
   Delay: ["latency", "burst"],
   HLS: ["rewind", "variants", "hls-aac"],

@@ -28,11 +28,15 @@ export function stateBadge(node) {
  * @param {Api.ClusterStatus} status
  * @returns {{tone: "ok" | "warn" | "bad", value: string, hint: string}}
  */
-export function faultTolerance({ quorum, can_lose, voters, voters_spare }) {
+export function faultTolerance({ quorum, can_lose, voters, voters_spare, data }) {
   if (!quorum) return { tone: "bad", value: "No majority", hint: "Changes must wait" };
   if (can_lose > 0)
     return { tone: "ok", value: `Can lose ${plural(can_lose, "node")}`, hint: "Streams and changes would continue" };
-  if (voters_spare > 0) return { tone: "warn", value: "No spare node", hint: "Some data has no second copy yet" };
+  if (voters_spare > 0) {
+    const lacksCopy = data.some(({ copies }) => (copies ?? 0) < 2);
+    const hint = lacksCopy ? "Some data has no second copy yet" : "No second server is ready to encode the music";
+    return { tone: "warn", value: "No spare node", hint };
+  }
   const hint = ["Add two more servers to survive a failure", "Streams would continue, but changes need a third server"][
     voters - 1
   ];

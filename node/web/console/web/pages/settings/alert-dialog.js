@@ -66,6 +66,7 @@ export const CHANNELS = new Map([
 /** Each condition's label, and its usual delay. */
 export const CONDITIONS = new Map([
   ["dead-air", ["Dead air", "30 seconds"]],
+  ["late-music", ["New music is late", "5 seconds"]],
   ["fallback", ["A fallback keeps playing", "5 minutes"]],
   ["missed-show", ["A DJ misses a show", "5 minutes"]],
   ["node-down", ["A server is down", "2 minutes"]],

@@ -1,0 +1,172 @@
+//! Reads a mount's programme for the air, and its reserve when the programme has run out.
+
+use std::{sync::Arc, time::Duration};
+
+use autoradio_files::Locked;
+use autoradio_media::{Cut, Format};
+use autoradio_stream::origin::SenderProgress;
+use autoradio_text::Title;
+use bytes::Bytes;
+
+use crate::{
+    deck::{Deck, Frame, ShowPart},
+    rules::Programme,
+};
+
+/// The number of frames from which a segment's format is detected.
+const SAMPLE_FRAMES: usize = 8;
+
+/// An item of a programme.
+pub enum Item {
+    /// The title of the audio that follows.
+    Title(Title),
+    /// A header or a frame of audio, with the progress that lets another node continue after it.
+    Frame(Cut, SenderProgress),
+}
+
+/// Identifies a title within a player's output.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TitleKey {
+    /// The title's first sample on the timeline.
+    Programme(u64),
+    /// The id of a song's entry.
+    Reserve(u64),
+}
+
+/// Reads a mount's programme. Call [`Player::go_on_air`] before [`Player::take`].
+pub struct Player {
+    deck: Arc<Locked<Deck>>,
+    programme_id: u64,
+    content_type: &'static str,
+    format: Format,
+    position: u64,
+    /// The position when the player was opened. It may start earlier, to make up for missed audio.
+    opened_at: u64,
+    is_on_air: bool,
+    /// The segment and the index of the frame that follows the last one without a joint.
+    next_frame: Option<(u64, u64)>,
+    title: Option<TitleKey>,
+}
+
+impl Player {
+    pub(crate) fn open(deck: Arc<Locked<Deck>>) -> Option<Self> {
+        let (programme, position, start) = deck.with(|deck| {
+            let frame = deck.frame(deck.progress.position).or_else(|| Some(deck.reserve_frame()?.1));
+            let encoded = frame.filter(|_| deck.has_audio())?.encoded;
+            let cuts = encoded.header.iter().chain(encoded.frames.iter().take(SAMPLE_FRAMES));
+            let start: Vec<&[u8]> = cuts.map(|cut| &cut.data[..]).collect();
+            Some((deck.programme()?.clone(), deck.progress.position, Bytes::from(start.concat())))
+        })?;
+        let (programme_id, content_type) = (programme.id, programme.format.content_type());
+        let format = Format::of_file(content_type, &start)?;
+        Some(Self {
+            deck,
+            programme_id,
+            content_type,
+            format,
+            position,
+            opened_at: position,
+            is_on_air: false,
+            next_frame: None,
+            title: None,
+        })
+    }
+
+    /// The MIME type of the frames.
+    #[must_use]
+    pub fn content_type(&self) -> &'static str {
+        self.content_type
+    }
+
+    /// The format of the frames.
+    #[must_use]
+    pub fn format(&self) -> &Format {
+        &self.format
+    }
+
+    /// The show whose audio is next.
+    #[must_use]
+    pub fn show(&self) -> Option<ShowPart> {
+        self.deck.with(|deck| deck.show_at(self.position.max(self.opened_at)))
+    }
+
+    /// Starts to advance the programme. If the mount's log ends with a frame of this programme or of its reserve, which
+    /// `logged` tells, the player continues with the next one. `due_ms` is the time at which the log ends.
+    pub fn go_on_air(&mut self, logged: Option<autoradio_media::Progress>, due_ms: u64) {
+        self.position = self.deck.with(|deck| {
+            deck.players += usize::from(!std::mem::replace(&mut self.is_on_air, true));
+            deck.plays_reserve = logged.is_some_and(|logged| deck.reserve.seek(logged.sender, logged.next));
+            deck.progress.position = deck.first_frame(logged, due_ms);
+            deck.progress.position
+        });
+    }
+
+    /// Records that the player has written in an epoch, so that other nodes prefer this node's programme.
+    pub fn note_aired(&self, epoch: u64, now_ms: u64) {
+        self.deck.with(|deck| (deck.progress.epoch, deck.progress.aired_ms) = (epoch, now_ms));
+    }
+
+    /// Takes at least `wanted` of audio, or all that is ready. `None` if no frame is ready.
+    pub fn take(&mut self, wanted: Duration) -> Option<Vec<Item>> {
+        self.deck.clone().with(|deck| {
+            let programme = deck.programme().filter(|programme| programme.id == self.programme_id)?.clone();
+            let mut items = Vec::new();
+            for _ in 0..programme.format.frames(wanted).max(1) {
+                let is_from_reserve = deck.needs_reserve(self.position) && self.take_from_reserve(deck, &mut items);
+                deck.set_plays_reserve(is_from_reserve);
+                if !is_from_reserve && !self.take_from_programme(deck, &programme, &mut items) {
+                    break;
+                }
+                // Without an anchor, the programme waits while the reserve plays.
+                self.position += u64::from(!is_from_reserve || programme.anchor_ms.is_some());
+                deck.progress.position = self.position;
+            }
+            Some(items).filter(|items| !items.is_empty())
+        })
+    }
+
+    fn take_from_programme(&mut self, deck: &Deck, programme: &Programme, items: &mut Vec<Item>) -> bool {
+        let (entry, size) = (programme.due_at(self.position), programme.format.frame_samples());
+        let Some(frame) = deck.frame(self.position).filter(|_| entry.is_some() || self.position < self.opened_at)
+        else {
+            return false;
+        };
+        // No title is sent during a pause, because a source may take over before its entry starts.
+        let title = entry.filter(|entry| entry.start / size <= self.position).and_then(|entry| {
+            let (start, title) = entry.title_at(self.position * size);
+            let key = TitleKey::Programme(start);
+            self.title.replace(key).is_none_or(|last| last != key && !entry.is_jingle).then_some(title)
+        });
+        let progress = SenderProgress { sender: programme.id, before: self.position, after: self.position + 1 };
+        self.push(items, &frame, title, progress);
+        true
+    }
+
+    fn take_from_reserve(&mut self, deck: &mut Deck, items: &mut Vec<Item>) -> bool {
+        let Some((excerpt, frame)) = deck.reserve_frame() else { return false };
+        let key = TitleKey::Reserve(excerpt.entry_id);
+        let title = (self.title.replace(key) != Some(key)).then_some(&excerpt.title);
+        let progress = SenderProgress { sender: excerpt.id(), before: frame.index, after: frame.index + 1 };
+        self.push(items, &frame, title, progress);
+        deck.reserve.seek(progress.sender, progress.after)
+    }
+
+    fn push(&mut self, items: &mut Vec<Item>, frame: &Frame<'_>, title: Option<&Title>, progress: SenderProgress) {
+        // The splicer drops a repeated header, and then renumbers the pages that follow it.
+        if self.next_frame.replace((frame.segment, frame.index + 1)) != Some((frame.segment, frame.index)) {
+            let unchanged = SenderProgress { after: progress.before, ..progress };
+            items.extend(frame.encoded.header.clone().map(|header| Item::Frame(header, unchanged)));
+        }
+        items.extend(title.cloned().map(Item::Title));
+        items.push(Item::Frame(frame.cut.clone(), progress));
+    }
+}
+
+impl Drop for Player {
+    fn drop(&mut self) {
+        self.deck.with(|deck| deck.players -= usize::from(self.is_on_air));
+    }
+}
+
+#[cfg(test)]
+mod tests;
