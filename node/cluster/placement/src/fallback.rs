@@ -102,7 +102,22 @@ pub fn has_audio_for(view: &ClusterView, catalog: &Catalog, other: &MountName, m
     // The last report of a node that has just died still says that it has audio.
     let is_trusted = |node| has_fresh_report(view, node) && can_supply(view, node);
     view.logs(other).any(|(node, log)| log.live && log.epoch >= claim.epoch && is_trusted(node))
-        && !(claim.origin.is_fallback() && may_lead_to(catalog, other, mount))
+        && may_use(catalog, other, claim.origin.is_fallback(), mount)
+}
+
+/// Whether `other`, a fallback of `mount`, makes up for an interruption: its source resends audio, or other audio fills
+/// the gap. Its listeners then lose nothing, so `mount` should wait for it too.
+#[must_use]
+pub fn will_resume(catalog: &Catalog, other: &MountName, mount: &MountName) -> bool {
+    let (Some(settings), claim) = (catalog.mounts.get(other), catalog.origins.get(other)) else { return false };
+    let resends = claim.is_some_and(|it| it.origin.sender.is_some() || it.origin.is_relay() || it.origin.is_playout());
+    let is_covered = !settings.playlist.is_empty() || settings.fallback.iter().any(|it| *it != Fallback::Silence);
+    claim.is_none_or(is_programme) && (resends || is_covered) && may_use(catalog, other, true, mount)
+}
+
+/// `is_fallback` means that the audio of `other` may come from its own fallbacks.
+fn may_use(catalog: &Catalog, other: &MountName, is_fallback: bool, mount: &MountName) -> bool {
+    !(is_fallback && may_lead_to(catalog, other, mount))
         && catalog.permit_audio(AudioCaller::Fallback(mount), Audio::Live(other)).is_ok()
 }
 

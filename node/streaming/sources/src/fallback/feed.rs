@@ -14,7 +14,10 @@ use autoradio_stream::{logs::LiveMount, origin::SenderProgress};
 use autoradio_text::Title;
 use tokio::time::{sleep, timeout};
 
-use super::{mount_reader::MountReader, playlist::Playlist};
+use super::{
+    mount_reader::{MountReader, resume_timeout},
+    playlist::Playlist,
+};
 use crate::Context;
 
 /// Silence and files are produced in steps of this length.
@@ -50,6 +53,14 @@ pub(super) enum Feed {
     Playout(Box<Player>),
 }
 
+/// How long a choice may wait for another mount's log to be replicated to this node.
+#[derive(Clone, Copy)]
+pub(super) enum Wait {
+    Briefly(Duration),
+    /// This long, or longer for a mount that is about to resume after its own interruption.
+    ForFailover(Duration),
+}
+
 /// A fallback that has audio.
 pub(super) struct Choice {
     pub(super) fallback: Fallback,
@@ -57,39 +68,48 @@ pub(super) struct Choice {
     pub(super) format: Format,
     /// Whether every player of the mount can decode the fallback's format without reconnecting.
     pub(super) is_compatible: bool,
+    /// Whether the fallback is in the mount's own format. It then plays even after a guest in another one.
+    is_own_format: bool,
     pub(super) feed: Feed,
 }
 
 impl Choice {
     /// Chooses the best fallback that has audio. The first choice is a mount or file in a compatible format, the second
-    /// is a mount or file that some players cannot decode, and the last is silence. `copy_timeout` limits the wait for
-    /// another mount's log to be replicated to this node.
-    pub(super) async fn best(ctx: &Context, live: &LiveMount, mount: &Mount, copy_timeout: Duration) -> Option<Self> {
+    /// is a mount or file that some players cannot decode, and the last is silence.
+    pub(super) async fn best(ctx: &Context, live: &LiveMount, mount: &Mount, wait: Wait) -> Option<Self> {
         let mut incompatible = None;
         for fallback in mount.stand_ins() {
             if *fallback == Fallback::Silence && incompatible.is_some() {
                 break;
             }
-            match Self::open(ctx, live, (mount, fallback), copy_timeout).await {
-                Some(choice) if choice.is_compatible => return Some(choice),
+            match Self::open(ctx, live, (mount, fallback), wait).await {
+                Some(choice) if choice.suits_mount() => return Some(choice),
                 choice => incompatible = incompatible.or(choice),
             }
         }
         incompatible
     }
 
-    async fn open(
-        ctx: &Context,
-        live: &LiveMount,
-        (mount, fallback): (&Mount, &Fallback),
-        copy_timeout: Duration,
-    ) -> Option<Self> {
+    pub(super) fn suits_mount(&self) -> bool {
+        self.is_compatible || self.is_own_format
+    }
+
+    async fn open(ctx: &Context, live: &LiveMount, (mount, fallback): (&Mount, &Fallback), wait: Wait) -> Option<Self> {
         let (content_type, format, feed) = match fallback {
-            Fallback::Mount(other) if has_audio_for(&ctx.view.now(), &ctx.raft.catalog(), other, live.name()) => {
-                let (reader, format) = timeout(copy_timeout, MountReader::open(ctx, other)).await.ok()??;
+            Fallback::Mount(other) => {
+                let (copy_timeout, resume_timeout) = match wait {
+                    Wait::Briefly(timeout) => (timeout, None),
+                    Wait::ForFailover(timeout) => (timeout, resume_timeout(ctx, live, other)),
+                };
+                let (reader, format) = match resume_timeout {
+                    Some(time) => MountReader::open_resumed(ctx, other, time.max(copy_timeout)).await?,
+                    None if has_audio_for(&ctx.view.now(), &ctx.raft.catalog(), other, live.name()) => {
+                        timeout(copy_timeout, MountReader::open(ctx, other)).await.ok()??
+                    }
+                    None => return None,
+                };
                 (reader.content_type().to_owned(), format, Feed::Mount(reader))
             }
-            Fallback::Mount(_) => return None,
             Fallback::File(name) => {
                 let at = mount.files().position(|other| other == name).unwrap_or_default();
                 let (content_type, files) = Playlist::open(ctx, live.name(), at, name)?;
@@ -105,7 +125,8 @@ impl Choice {
             })?,
         };
         let is_compatible = live.with_log(Format::of).is_none_or(|playing| playing.is_compatible_with(&format));
-        Some(Self { fallback: fallback.clone(), content_type, format, is_compatible, feed })
+        let is_own_format = *fallback == Fallback::Playout && ctx.playout.restores_format(live.name(), mount);
+        Some(Self { fallback: fallback.clone(), content_type, format, is_compatible, is_own_format, feed })
     }
 }
 
@@ -147,7 +168,7 @@ impl Feed {
 
     /// Waits until more audio is due according to the mount's playout clock, and returns the audio that is due. Cancel
     /// safe.
-    pub(super) async fn next(&mut self, live: &LiveMount) -> Option<Vec<FeedItem>> {
+    pub(super) async fn next(&mut self, ctx: &Context, live: &LiveMount) -> Option<Vec<FeedItem>> {
         let lead_us = || live.playout().lead_us().unwrap_or(0);
         let Self::Mount(reader) = self else {
             sleep(duration(lead_us()).max(STEP_MIN)).await;
@@ -158,7 +179,7 @@ impl Feed {
         } else if reader.should_batch() {
             aligned::sleep(STEP).await;
         }
-        reader.wait_for_frames().await?;
+        reader.wait_for_frames(ctx, live).await?;
         self.take(duration(TOLERANCE_US - lead_us()))
     }
 }

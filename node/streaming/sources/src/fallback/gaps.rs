@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use autoradio_machine::Fallback;
 use autoradio_media::{
     Cut, Format, Silence,
     playout::{DEFICIT_MIN_US, TOLERANCE_US, duration},
@@ -10,11 +11,11 @@ use autoradio_placement::{deadline::CHECK_INTERVAL, fallback::has_waiting_source
 use autoradio_stream::{GapFiller, logs::LiveMount};
 use tokio::time::timeout;
 
-use super::feed::{Choice, FeedItem};
+use super::feed::{Choice, FeedItem, Wait};
 use crate::Context;
 
-/// A gap shorter than this is filled with silence, which is less noticeable than a fragment of the fallback's audio.
-const PROGRAMME_MIN: Duration = Duration::from_secs(1);
+/// A gap shorter than this is filled with silence, because a pause is less noticeable than a fragment of a song.
+const PROGRAMME_MIN: Duration = Duration::from_secs(3);
 /// The timeout for replicating a fallback's log to this node. The source's frames wait meanwhile.
 const COPY_TIMEOUT: Duration = Duration::from_millis(200);
 
@@ -35,7 +36,9 @@ impl GapFiller for FallbackFiller {
         if (gap < PROGRAMME_MIN && !silence.is_empty()) || (gap < duration(DEFICIT_MIN_US) && has_video()) {
             return silence;
         }
-        let Some(Choice { mut feed, is_compatible: true, .. }) = Choice::best(ctx, live, &mount, COPY_TIMEOUT).await
+        // Playout advances only while it is on air, so every gap would get the same fragment.
+        let choice = Choice::best(ctx, live, &mount, Wait::Briefly(COPY_TIMEOUT)).await;
+        let Some(Choice { mut feed, .. }) = choice.filter(|it| it.is_compatible && it.fallback != Fallback::Playout)
         else {
             return silence;
         };

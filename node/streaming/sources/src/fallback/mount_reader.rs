@@ -7,7 +7,7 @@ use autoradio_media::{
     Container, Cut, Format, Frame, FrameKind, MountLog, Position, Progress,
     playout::{TOLERANCE_US, duration, micros},
 };
-use autoradio_placement::seeded_hash::mix;
+use autoradio_placement::{deadline::Deadline, fallback::will_resume, seeded_hash::mix};
 use autoradio_stream::{
     logs::{ListenerHandle, LiveMount},
     origin::SenderProgress,
@@ -23,6 +23,23 @@ const READ_BYTES: usize = 256 * 1024;
 
 /// A log with this many readers is read at intervals. Waking each reader for each frame would cost most of their CPU time.
 const BATCHED_READERS_MIN: usize = 16;
+
+/// How much longer the listeners of `live` can wait for its fallback `other` to resume. `None` if they cannot, or if
+/// `other` does not make up for interruptions.
+pub(super) fn resume_timeout(ctx: &Context, live: &LiveMount, other: &MountName) -> Option<Duration> {
+    let catalog = ctx.raft.catalog();
+    let buffer = live.player_buffer(catalog.mounts.get(live.name()).map(Arc::as_ref));
+    let deficit = live.playout().deficit()?;
+    let claim_time = Deadline::new(buffer.min, deficit, ctx.peers.longest_round_trip()).dead_holder_time();
+    // The origin needs only a new claim for the next fallback. It can thus outwait the stall limit of `other`, at which
+    // that mount's own fallback starts. Another node must first take the mount over.
+    let limit = match live.slot().source() {
+        Some(_) => buffer.min.saturating_sub(claim_time),
+        None => buffer.min.saturating_sub(2 * claim_time).min(buffer.stall_limit()),
+    };
+    let time = limit.checked_sub(deficit)?;
+    (!time.is_zero() && will_resume(&catalog, other, live.name())).then_some(time)
+}
 
 /// A cursor in another mount's log.
 pub(super) struct MountReader {
@@ -66,6 +83,24 @@ impl MountReader {
         }
     }
 
+    /// Like [`Self::open`], but first waits up to `time` for the mount to make up for an interruption. The reader then
+    /// finds the frame that follows the last one it has supplied.
+    pub(super) async fn open_resumed(ctx: &Context, other: &MountName, time: Duration) -> Option<(Self, Format)> {
+        let catalog = ctx.raft.catalog();
+        let (_listening, live) = (ctx.logs.listen(other, &catalog).as_probe(), ctx.logs.open(other, &catalog));
+        let mut appends = live.appends();
+        let jitter = duration(TOLERANCE_US) + live.player_buffer(None).frame;
+        let resumed = async {
+            appends.mark_unchanged();
+            // The wait ends with the next frames, whether or not they fill the whole gap.
+            if !live.is_current() || live.playout().deficit().is_some_and(|deficit| deficit > jitter) {
+                appends.changed().await.ok()?;
+            }
+            Self::open(ctx, other).await
+        };
+        timeout(time, resumed).await.ok()?
+    }
+
     pub(super) fn content_type(&self) -> &str {
         &self.content_type
     }
@@ -81,10 +116,9 @@ impl MountReader {
         // mounts then have the same jitter. A larger deficit is that mount's own outage, and must not drain these buffers.
         let jitter_us = TOLERANCE_US + micros(self.live.player_buffer(None).frame);
         let wanted_us = (micros(deficit) + self.live.playout().lead_us().unwrap_or(0).max(-jitter_us)).max(0);
+        let is_resume_point =
+            |at: Position| progress.is_some_and(|it| it.next == at.seq + 1 && it.sender == self.progress_id(at.epoch));
         let found = self.live.with_log(|log| {
-            let is_resume_point = |at: Position| {
-                progress.is_some_and(|it| it.next == at.seq + 1 && it.sender == self.progress_id(at.epoch))
-            };
             let mut later = log.frames().skip_while(|frame| !is_resume_point(frame.position)).skip(1);
             let next = later.find(|frame| frame.kind == FrameKind::Join).map(|frame| frame.position);
             // The next key frame may be seconds away, and silence cannot make up for skipped video. Repeat some instead.
@@ -103,14 +137,19 @@ impl MountReader {
         self.live.reader_count() >= BATCHED_READERS_MIN && self.live.newest() <= self.after
     }
 
-    /// Waits until there is a frame to read. `None` if the other mount has stalled.
-    pub(super) async fn wait_for_frames(&mut self) -> Option<()> {
+    /// Waits until there is a frame to read. `None` if the other mount has stalled, and the listeners of `reader` cannot
+    /// wait for it.
+    pub(super) async fn wait_for_frames(&mut self, ctx: &Context, reader: &LiveMount) -> Option<()> {
         loop {
             self.appends.mark_unchanged();
             if self.live.newest() > self.after {
                 return Some(());
             }
-            timeout(self.live.stalls_in()?, self.appends.changed()).await.ok()?.ok()?;
+            let time = self.live.stalls_in().filter(|time| !time.is_zero());
+            let time = time.or_else(|| resume_timeout(ctx, reader, self.live.name()))?;
+            if let Ok(changed) = timeout(time, self.appends.changed()).await {
+                changed.ok()?;
+            }
         }
     }
 

@@ -22,8 +22,9 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    feed::{Choice, Feed, FeedItem},
+    feed::{Choice, Feed, FeedItem, Wait},
     gaps::silence,
+    mount_reader::resume_timeout,
     renditions::ready,
     vacancy::Cause,
 };
@@ -85,8 +86,9 @@ pub(super) async fn play_fallbacks(
     let live = ctx.logs.open(name, &ctx.raft.catalog());
     let (displaced, mut held) = (live.slot().source().map(|source| source.epoch), None);
     while let Some(mount) = ctx.raft.catalog().mounts.get(name).cloned() {
-        let available = available(ctx, &live, &mount);
-        let Some(choice) = Choice::best(ctx, &live, &mount, claims.context().deadline(&live).timeout()).await else {
+        let available = available(ctx, &live, &mount, None);
+        let wait = Wait::ForFailover(claims.context().deadline(&live).timeout());
+        let Some(choice) = Choice::best(ctx, &live, &mount, wait).await else {
             // Release the claim, because another node may be able to play a fallback. This node can also try again
             // later.
             if let Some(epoch) = held {
@@ -118,7 +120,7 @@ pub(super) async fn play_fallbacks(
         let control = SourceControl::new(origin.rank().0, mpsc::channel(1).0, stop.child_token());
         let slot = match (cause, held) {
             // A working source is not replaced by audio that some of its listeners cannot decode.
-            (Cause::ShowBegan, None) if !origin.is_show_content() || !choice.is_compatible => None,
+            (Cause::ShowBegan, None) if !origin.is_show_content() || !choice.suits_mount() => None,
             (Cause::ShowBegan, None) => seize(claims, &live, (&origin, &control), Urgency::Normal)
                 .await
                 .inspect_err(|error| tracing::debug!(mount = %name, "cannot claim the mount for its show: {error}"))
@@ -128,7 +130,8 @@ pub(super) async fn play_fallbacks(
                 .map(|handle| (handle, held.map_or(Takeover::Vacant, Takeover::From))),
         };
         let Some((handle, takeover)) = slot else { return };
-        let skipped: Vec<_> = available.into_iter().take_while(|other| *other != choice.fallback).collect();
+        let preferred = mount.stand_ins().take_while(|other| **other != choice.fallback);
+        let skipped: Vec<_> = preferred.filter(|other| available.contains(other)).cloned().collect();
         let late = skipped.iter().filter(|other| lacks_copy(ctx, other)).cloned().collect();
         let playing = CurrentFallback { fallback: choice.fallback.clone(), skipped, late, since: Instant::now() };
         match play(ctx, claims, &live, (handle, control, takeover), (origin, playing), choice).await {
@@ -181,7 +184,7 @@ async fn play(
             () = control.displace.cancelled() => return EndReason::Source,
             () = control.stop.cancelled() => break EndReason::Source,
             _ = polls.tick() => if playing.is_over(ctx, live) { break EndReason::Fallback(writer.epoch()) },
-            items = choice.feed.next(live) => {
+            items = choice.feed.next(ctx, live) => {
                 let Some(items) = items else { break EndReason::Fallback(writer.epoch()) };
                 if let Feed::Playout(player) = &choice.feed {
                     player.note_aired(writer.epoch(), ctx.peers.keyring().time().now_ms());
@@ -277,11 +280,14 @@ fn write(writer: &mut Writer, items: Vec<FeedItem>) {
     }
 }
 
-/// The mount's fallbacks that have audio now.
-fn available(ctx: &Context, live: &LiveMount, mount: &Mount) -> Vec<Fallback> {
+/// The mount's fallbacks that have audio now. The `current` one also counts while it is about to resume.
+fn available(ctx: &Context, live: &LiveMount, mount: &Mount, current: Option<&Fallback>) -> Vec<Fallback> {
     let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
     let has_audio = |fallback: &&Fallback| match fallback {
-        Fallback::Mount(other) => has_audio_for(&view, &catalog, other, live.name()),
+        Fallback::Mount(other) => {
+            has_audio_for(&view, &catalog, other, live.name())
+                || (current == Some(*fallback) && resume_timeout(ctx, live, other).is_some())
+        }
         Fallback::File(name) => ready(ctx, live.name(), name, None).is_some(),
         Fallback::Silence => true,
         Fallback::Playout => ctx.playout.has_audio(live.name()),
@@ -303,7 +309,7 @@ impl CurrentFallback {
             let has_arrived = self.late.contains(other) && !lacks_copy(ctx, other);
             self.since.elapsed() < SKIPPED_RETRY_AFTER && self.skipped.contains(other) && !has_arrived
         };
-        available(ctx, live, &mount)
+        available(ctx, live, &mount, Some(&self.fallback))
             .into_iter()
             .find(|other| !is_skipped(other))
             .is_none_or(|best| best != self.fallback)

@@ -15,6 +15,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::{
     candidates::Candidates,
+    mount_reader::resume_timeout,
     playback::{Outage, play_fallbacks},
     vacancy::{Vacancy, VacancyClock},
 };
@@ -138,7 +139,10 @@ impl Reconciler {
 fn has_stream_to_play(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName, mount: &Mount) -> bool {
     mount.stand_ins().any(|fallback| match fallback {
         Fallback::Playout => ctx.playout.has_audio(name),
-        Fallback::Mount(other) => fallback::has_audio_for(view, catalog, other, name),
+        Fallback::Mount(other) => {
+            fallback::has_audio_for(view, catalog, other, name)
+                || ctx.logs.get(name).is_some_and(|live| resume_timeout(ctx, &live, other).is_some())
+        }
         Fallback::Silence => ctx.logs.get(name).is_some_and(|live| live.newest().is_some()),
         Fallback::File(_) => false,
     })

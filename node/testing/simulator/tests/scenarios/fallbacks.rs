@@ -15,13 +15,13 @@ fn fallback_comes_and_goes_and_nobody_leaves() {
 }
 
 #[test]
-fn short_gaps_are_filled_before_the_fallback_is_due() {
+fn gap_before_the_fallback_is_due_becomes_a_pause_if_it_is_short() {
     let report = cluster(2)
         .mount(mount(MP3, encoder('L').on_nodes([2])))
         .mount(mount(MP3, encoder('A').on_nodes([1, 2])).fallback(Fallback::FirstMount).fallback_after_s(30))
-        .episode([46_000, 50_000, 54_000, 58_000].map(|ms| (Absence('A'), ms..ms + 1_500)))
+        .episode([46_000..47_500, 51_000..53_000, 57_000..60_200, 66_000..69_200].map(|ms| (Absence('A'), ms)))
         .run();
-    assert_eq!(report.assert_no_symptom().assert_buffers_kept().listener('A', 2).letters(), "ALALALALA");
+    assert_eq!(report.assert_no_symptom().assert_buffers_kept().listener('A', 2).letters(), "A-A-ALALA");
 }
 
 /// Node 3 is drained, so the fallback moves between the other two.
@@ -63,10 +63,14 @@ fn fallback_starts_behind_an_encoder_that_reconnects_and_sends_nothing() {
 
 #[test]
 fn source_that_returns_with_only_headers_does_not_hold_back_the_fallback() {
-    cluster(2)
+    let report = cluster(2)
         .mount(mount(Opus(50), sender('A')).fallback(Fallback::Silence).fallback_after_s(10))
         .episode([(Absence('A'), 46_000..58_000), (Stall('A', true), 58_500..72_000)])
         .run();
+    // The fallback is late by its setting, so dry buffers are no finding. It must play through the whole stall.
+    let silences = report.listener('A', 2).runs.iter().filter(|run| run.letter == '-');
+    let silence_ms: u64 = silences.map(|run| run.audio_ms.end - run.audio_ms.start).sum();
+    assert!(silence_ms >= 20_000, "{silence_ms} ms");
 }
 
 #[test]

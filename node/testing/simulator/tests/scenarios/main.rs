@@ -5,6 +5,7 @@
 mod alerts;
 mod deaths;
 mod fallbacks;
+mod music;
 mod partitions;
 mod pauses;
 mod records;
