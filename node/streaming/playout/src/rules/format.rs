@@ -6,6 +6,9 @@ use autoradio_machine::{Catalog, Mount, MountName, library::PlaylistName, show::
 use autoradio_text::{InvalidValue, invalid, shell};
 use serde::{Deserialize, Serialize};
 
+/// ffmpeg's standard output. By default it writes each packet to a pipe separately, which costs a tenth of its CPU time.
+pub(super) const PIPE_OUTPUT: &str = "-flush_packets 0 pipe:1";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 enum Codec {
@@ -124,7 +127,7 @@ impl OutputFormat {
         };
         format!(
             "-format_whitelist f32le -f f32le -ar {} -ac {} -i pipe:0 -fflags +bitexact -flags +bitexact \
-             -b:a {kbit_per_s}k -c:a {encoder} pipe:1",
+             -b:a {kbit_per_s}k -c:a {encoder} {PIPE_OUTPUT}",
             self.rate_hz,
             self.channels()
         )

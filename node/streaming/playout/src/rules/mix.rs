@@ -5,7 +5,7 @@ use std::{fmt::Write, ops::Range};
 use autoradio_machine::library::{AudioId, TrackId};
 use autoradio_placement::seeded_hash::hash;
 
-use super::{Entry, OutputFormat, Programme};
+use super::{Entry, OutputFormat, Programme, format::PIPE_OUTPUT};
 
 /// Resampling can raise a peak by about this much.
 const PEAK_MARGIN_CDB: i32 = 100;
@@ -119,7 +119,7 @@ fn decoder_options(format: OutputFormat, entry: &Entry, loss_cdb: i32) -> String
     // Without the first filter, ffmpeg resamples before it cuts at a seek's target, which shifts the samples.
     format!(
         "-map 0:a:0 -af aresample,aformat=sample_fmts=flt:channel_layouts=stereo,\
-         aformat=sample_fmts=flt:sample_rates={rate_hz}:channel_layouts={layout}{filters},asetpts=N -f f32le pipe:1"
+         aformat=sample_fmts=flt:sample_rates={rate_hz}:channel_layouts={layout}{filters},asetpts=N -f f32le {PIPE_OUTPUT}"
     )
 }
 
