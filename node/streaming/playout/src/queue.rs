@@ -16,7 +16,7 @@ use tokio::task::spawn_blocking;
 use crate::{
     Playout,
     peers::{self, Report, ReservePlay},
-    rules::{Agenda, Entry, Inputs, OutputFormat, Situation, forecast},
+    rules::{Agenda, Entry, Inputs, OutputFormat, Programme, Situation, forecast},
 };
 
 /// How often the next song of a mount with a public queue is updated.
@@ -75,6 +75,8 @@ impl Playout {
             let agenda: Agenda = agenda.unwrap_or_default();
             let (name, is_on_air, library) = (name.clone(), situation.now.is_some(), catalog.library);
             let situation = Situation { is_interrupted: !is_on_air, ..situation };
+            // The planner passes over tracks that it cannot read, so a forecast would differ from its plan.
+            let lacks_tracks = self.library().copies().is_some_and(|copies| copies.unreachable_bytes > 0);
             let list = move || {
                 let inputs = Inputs {
                     library: &library,
@@ -84,7 +86,7 @@ impl Playout {
                     can_play: &|_| true,
                     base_url: "",
                 };
-                let new = forecast(&old, &inputs, situation);
+                let new = if lacks_tracks { Programme::clone(&old) } else { forecast(&old, &inputs, situation) };
                 let (format, position) = (new.format, if is_on_air { situation.position } else { new.cut });
                 let now = position * format.frame_samples();
                 let signed_ms = |samples| i64::try_from(format.ms(samples)).unwrap_or(i64::MAX);
