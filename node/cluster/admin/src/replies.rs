@@ -144,9 +144,8 @@ fn mount_with(
     let origin_log = claim.and_then(|claim| logs.on(name, claim.origin.node)).cloned().unwrap_or_default();
     let is_copy = |(id, log): &&NodeLog<'_>| log.live && claim.is_none_or(|claim| claim.origin.node != *id);
     let urls = urls(view, name);
-    let receives_audio = |epoch| holders().any(|(_, log)| log.live && log.epoch >= epoch);
     MountInfo {
-        waiting: claim.is_some_and(|claim| !receives_audio(claim.epoch)),
+        waiting: claim.is_some_and(|claim| logs.receiving(name, claim).is_none()),
         name: name.to_string(),
         username: mount.username.clone(),
         origin: claim.map(|claim| node_label(view, claim.origin.node)).unwrap_or_default(),
