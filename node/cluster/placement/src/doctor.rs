@@ -16,7 +16,11 @@ pub use self::{
     delegation::{Delegation, check as check_delegation},
     ports::{Probe, Service, probes},
 };
-use crate::{ClusterView, health::health, label::node_label};
+use crate::{
+    ClusterView,
+    health::health,
+    label::{first_and_more, node_label},
+};
 
 /// A node's measurements of itself. Nodes of different releases exchange them, so a missing field has its default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -165,11 +169,11 @@ pub fn diagnose(
 fn unconverted_mounts(view: &ClusterView) -> Option<Finding> {
     let mounts = view.catalog.mounts.iter().filter(|(_, mount)| !mount.playlist.is_empty() && !mount.convert_sources);
     let names: Vec<_> = mounts.map(|(name, _)| name).collect();
-    let more = if names.len() > 1 { format!(" and {} more", names.len() - 1) } else { String::new() };
     let first = names.first()?;
+    let mounts = first_and_more(first, names.len());
     Some(Finding::note(
         "mounts",
-        format!("On {first}{more}, a DJ who sends another format than the playlists disconnects some listeners."),
+        format!("On {mounts}, a DJ who sends another format than the playlists disconnects some listeners."),
         format!("Run radioctl edit-mount {} --convert-sources.", autoradio_text::shell::quote(first)),
     ))
 }

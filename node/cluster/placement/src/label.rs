@@ -1,8 +1,8 @@
-//! Formats node names for messages.
+//! Formats the names of nodes and mounts for messages.
 
 use std::cmp::Ordering;
 
-use autoradio_machine::{NodeId, hex_id};
+use autoradio_machine::{MountName, NodeId, hex_id};
 
 use crate::ClusterView;
 
@@ -37,6 +37,11 @@ pub fn sorted_labels(view: &ClusterView, nodes: impl IntoIterator<Item = NodeId>
     let mut names: Vec<String> = nodes.into_iter().map(|id| node_label(view, id)).collect();
     names.sort_by(|a, b| compare_names(a, b));
     names
+}
+
+/// Names the first of `count` mounts: `/a`, or `/a and 2 more`.
+pub(crate) fn first_and_more(first: &MountName, count: usize) -> String {
+    if count > 1 { format!("{first} and {} more", count - 1) } else { first.to_string() }
 }
 
 /// Formats the nodes' names as a list for use in a sentence: `host1, host2 and host3`.

@@ -9,7 +9,7 @@ use crate::{
     ClusterView,
     eligibility::{alive_loads, is_alive},
     fallback,
-    label::node_label,
+    label::{first_and_more, node_label},
 };
 
 /// As many as there are copies of a mount's log: the origin and its two followers.
@@ -27,7 +27,7 @@ pub struct MusicShortfall {
     pub lateness: Option<Lateness>,
 }
 
-/// What is left of a mount's music while new audio is late.
+/// The audio that a mount can still play while its new audio is late.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Lateness {
@@ -97,12 +97,12 @@ pub(crate) fn problems(view: &ClusterView) -> Vec<String> {
     }
     let describe = |((_, node, cause), mounts): (_, Vec<(&MountName, Option<Lateness>)>)| {
         let (first, lateness) = mounts.iter().min_by_key(|(_, lateness)| lateness.map(|it| it.prepared_s))?;
-        let more = if mounts.len() > 1 { format!(" and {} more", mounts.len() - 1) } else { String::new() };
+        let mounts = first_and_more(first, mounts.len());
         Some(match lateness {
             Some(lateness) => {
-                format!("New music for {first}{more} is late, so {}. {node}: {cause}.", lateness.outlook())
+                format!("New music for {mounts} is late, so {}. {node}: {cause}.", lateness.outlook())
             }
-            None => format!("{node} could not take over the music of {first}{more}: {cause}."),
+            None => format!("{node} could not take over the music of {mounts}: {cause}."),
         })
     };
     groups.into_iter().filter_map(describe).collect()

@@ -13,7 +13,7 @@ use tokio::{
 
 use crate::{LibraryError, file::BLOCK_BYTES, meter::Meter, tags};
 
-/// The longest track. Playout decodes a track from its start for each segment, so that the joints are exact.
+/// The longest track. It bounds the time of the analysis, which decodes the whole track.
 const LENGTH_MAX_S: u64 = 24 * 3_600;
 /// The shortest track. This limits the number of decoders that one segment needs.
 const LENGTH_MIN_US: u64 = 250_000;

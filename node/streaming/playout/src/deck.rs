@@ -1,4 +1,4 @@
-//! What a node holds in memory of one mount's programme and reserve.
+//! One mount's programme and reserve, in this node's memory.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 

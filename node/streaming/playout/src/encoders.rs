@@ -1,4 +1,4 @@
-//! What all mounts share of this node's ffmpeg: the permits to run it, its speed, and whether it works.
+//! Limits this node's runs of ffmpeg for all mounts, measures their speed, and checks that ffmpeg works.
 
 use std::{collections::BTreeMap, io, time::Duration};
 

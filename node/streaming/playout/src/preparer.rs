@@ -33,7 +33,7 @@ const REMOTE_MARGIN: Duration = Duration::from_secs(2);
 /// Decoders that wait for longer than the longest segment plays are ended.
 const DECODER_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// What a plan depends on. While it stays the same, planning again is needless.
+/// The inputs of a plan. The preparer plans again only when they change.
 struct Basis {
     library: Library,
     mount: Arc<Mount>,

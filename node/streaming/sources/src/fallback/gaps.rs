@@ -15,7 +15,8 @@ use super::feed::{Choice, FeedItem, Wait};
 use crate::Context;
 
 /// A gap shorter than this is filled with silence, because a pause is less noticeable than a fragment of a song.
-const PROGRAMME_MIN: Duration = Duration::from_secs(3);
+/// Playlists wait as long for a source that has disconnected.
+pub(super) const PAUSE_MAX: Duration = Duration::from_secs(3);
 /// The timeout for replicating a fallback's log to this node. The source's frames wait meanwhile.
 const COPY_TIMEOUT: Duration = Duration::from_millis(200);
 
@@ -33,7 +34,7 @@ impl GapFiller for FallbackFiller {
         let silence = silence(live, gap);
         let has_video = || live.with_log(Format::of).is_some_and(|format| format.picture_size().is_some());
         // A fallback's picture would only flash. The playout clock remembers such gaps until they add up to a deficit.
-        if (gap < PROGRAMME_MIN && !silence.is_empty()) || (gap < duration(DEFICIT_MIN_US) && has_video()) {
+        if (gap < PAUSE_MAX && !silence.is_empty()) || (gap < duration(DEFICIT_MIN_US) && has_video()) {
             return silence;
         }
         // Playout advances only while it is on air, so every gap would get the same fragment.

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::gaps::PAUSE_MAX;
 use crate::Context;
 use autoradio_machine::{Catalog, Mount, MountName, NodeId, Origin};
 use autoradio_media::{MountLog, playout::PlayerBuffer};
@@ -19,10 +20,6 @@ const NEW_SENDER_TIME: Duration = Duration::from_millis(1_500);
 
 /// For this long after its start, a show does not wait for the mount's last source to return.
 const SHOW_START_MS: u64 = 3_000;
-
-/// How long playlists wait for a source that has disconnected. A DJ who is back within this time causes a pause, and
-/// not the first second of a song.
-const PLAYLISTS_DELAY: Duration = Duration::from_secs(3);
 
 /// Players with less audio than this cannot wait until a dead node's load report is late, and then for the takeover.
 const SHORT_BUFFER: Duration = Duration::from_secs(3);
@@ -181,7 +178,7 @@ impl Vacancy {
         let is_starting = show_start_ms.is_some_and(|ms| ctx.peers.keyring().time().now_ms() < ms + SHOW_START_MS);
         let awaits_dj = cause == Cause::Disconnected && !mount.playlist.is_empty();
         let after = mount.fallback_after_ms.map(|ms| Duration::from_millis(ms.into()));
-        let after = after.or(awaits_dj.then(|| PLAYLISTS_DELAY.min(buffer.stall_limit())));
+        let after = after.or(awaits_dj.then(|| PAUSE_MAX.min(buffer.stall_limit())));
         let after = if is_starting { Some(Duration::ZERO) } else { after };
         Some(Self {
             cause,
