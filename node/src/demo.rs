@@ -68,6 +68,7 @@ impl DemoNode for InProcessNode {
             dns_listen: Vec::new(),
             icecast: ProgramMode::Off,
             liquidsoap: ProgramMode::Off,
+            transcoder: autoradio_sources::TranscoderChoice::Auto,
             icecast_proxy: true,
             icecast_listen: address(index, 3),
             admin_socket: None,

@@ -73,6 +73,16 @@ pub enum StateArg {
     Existing,
 }
 
+/// `--transcoder`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub enum TranscoderArg {
+    /// liquidsoap if it is installed, and otherwise ffmpeg.
+    #[default]
+    Auto,
+    /// ffmpeg, even if liquidsoap is installed.
+    Ffmpeg,
+}
+
 /// `--log-format`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum LogFormat {
@@ -134,9 +144,13 @@ pub struct Options {
     /// Icecast program to run on this node: auto, off, or an absolute path.
     #[arg(long, default_value = "auto")]
     pub icecast: String,
-    /// liquidsoap program to use for transcoding: auto, off, or an absolute path.
+    /// liquidsoap program to use for transcoding: auto, off, or an absolute path. With off, this node transcodes only
+    /// if --transcoder is ffmpeg.
     #[arg(long, default_value = "auto")]
     pub liquidsoap: String,
+    /// Program that produces transcoding mounts on this node.
+    #[arg(long, value_enum, default_value_t)]
+    pub transcoder: TranscoderArg,
     /// Port of the local Icecast.
     #[arg(long, default_value_t = 8000)]
     pub icecast_port: u16,

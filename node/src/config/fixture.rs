@@ -25,6 +25,7 @@ pub(crate) fn config() -> Config {
         dns_listen: Vec::new(),
         icecast: Default::default(),
         liquidsoap: Default::default(),
+        transcoder: Default::default(),
         icecast_proxy: true,
         icecast_listen: ([127, 0, 0, 1], 8000).into(),
         admin_socket: None,

@@ -108,6 +108,8 @@ pub struct Config {
     pub icecast_proxy: bool,
     /// liquidsoap, for transcoding mounts.
     pub liquidsoap: ProgramMode,
+    /// The program that produces transcoding mounts.
+    pub transcoder: autoradio_sources::TranscoderChoice,
     /// Path of the admin socket for radioctl. `None` disables the socket.
     pub admin_socket: Option<PathBuf>,
     /// Addresses published in DNS for this node.
@@ -170,6 +172,7 @@ impl Config {
             data_dir: self.data_dir.clone(),
             http_listen: self.http_listen.clone(),
             liquidsoap: self.liquidsoap.clone(),
+            transcoder: self.transcoder,
         }
     }
 

@@ -9,10 +9,11 @@ use std::{
 use autoradio_machine::{Setting, Settings};
 use autoradio_placement::own_address;
 use autoradio_runtime::open_files::ConnectionLimits;
+use autoradio_sources::TranscoderChoice;
 
 use super::{
     ClusterState, Config, DetectedValues, ProgramMode,
-    args::{Options, StateArg},
+    args::{Options, StateArg, TranscoderArg},
     client_tls,
     host_facts::HostFacts,
     urls::{Scheme, listen_urls, urls},
@@ -82,6 +83,10 @@ pub fn resolve(options: &Options, facts: &HostFacts) -> Result<Config, ConfigErr
         http_listen: http_listen(options, facts)?,
         icecast: program("icecast", &options.icecast)?,
         liquidsoap: program("liquidsoap", &options.liquidsoap)?,
+        transcoder: match options.transcoder {
+            TranscoderArg::Auto => TranscoderChoice::Auto,
+            TranscoderArg::Ffmpeg => TranscoderChoice::Ffmpeg,
+        },
         icecast_proxy: options.enable_icecast_proxy,
         icecast_listen: SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), options.icecast_port),
         admin_socket: (options.admin_socket != Path::new("none")).then(|| options.admin_socket.clone()),

@@ -68,7 +68,7 @@ pub(super) async fn start(
     };
     autoradio_alerts::start(alerts, &context.supervisor);
     autoradio_stream::start(http.claims.context());
-    autoradio_sources::start(&context.sources, &http.claims);
+    autoradio_sources::start(&context.sources, &http.ingest);
     context.data.start();
     start_admin_jobs(context);
     context.history.start();

@@ -44,6 +44,7 @@ mod sender;
 mod short;
 mod slots;
 mod status;
+mod transcoding;
 mod untrusted;
 mod video_fallback;
 mod web_sessions;

@@ -45,6 +45,7 @@ pub(crate) fn config(dir: &Path, name: &str) -> Config {
         dns_listen: vec![],
         icecast: ProgramMode::Off,
         liquidsoap: ProgramMode::Off,
+        transcoder: Default::default(),
         icecast_proxy: true,
         icecast_listen: free_addr(),
         admin_socket: None,

@@ -2,7 +2,9 @@
 
 use std::{cmp::Reverse, collections::BTreeSet, iter::successors, sync::Arc, time::Duration};
 
-use autoradio_machine::{Audio, AudioCaller, Catalog, Claim, Fallback, Mount, MountName, NodeId, SharedMap};
+use autoradio_machine::{
+    Audio, AudioCaller, Catalog, Claim, Fallback, Mount, MountName, NodeId, SharedMap, TRANSCODER_PRIORITY,
+};
 use autoradio_text::{InvalidValue, invalid};
 
 use crate::{
@@ -110,7 +112,9 @@ pub fn has_audio_for(view: &ClusterView, catalog: &Catalog, other: &MountName, m
 #[must_use]
 pub fn will_resume(catalog: &Catalog, other: &MountName, mount: &MountName) -> bool {
     let (Some(settings), claim) = (catalog.mounts.get(other), catalog.origins.get(other)) else { return false };
-    let resends = claim.is_some_and(|it| it.origin.sender.is_some() || it.origin.is_relay() || it.origin.is_playout());
+    let resends = claim.map(|it| &it.origin).is_some_and(|origin| {
+        origin.sender.is_some() || origin.is_relay() || origin.is_playout() || origin.priority == TRANSCODER_PRIORITY
+    });
     let is_covered = !settings.playlist.is_empty() || settings.fallback.iter().any(|it| *it != Fallback::Silence);
     claim.is_none_or(is_programme) && (resends || is_covered) && may_use(catalog, other, true, mount)
 }

@@ -99,7 +99,7 @@ mount_settings! {
     hls_aac: Setting::new(
         "hls-aac",
         Switch,
-        "Transcode the HLS stream to AAC, which all browsers can play. Needs liquidsoap, and creates the mount PATH.aac",
+        "Transcode the HLS stream to AAC, which all browsers can play. Needs ffmpeg or liquidsoap, and creates the mount PATH.aac",
     ),
     variants: Setting::new(
         "variants",

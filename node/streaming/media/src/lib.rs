@@ -78,8 +78,8 @@ pub use format_tracker::FormatTracker;
 pub use frame::{Cut, Frame, FrameKind, Position};
 pub use intro::{Intro, IntroCursor, IntroMismatch, Retimer};
 pub use log::{
-    CopyEnd, EpochKind, EpochSource, EpochStart, JoinPoint, Joint, LogEnd, LogLimits, MountLog, Progress, Resume,
-    SHORT_LOG_US, SourceTitle,
+    CopyEnd, EpochKind, EpochSource, EpochStart, InputPoint, JoinPoint, Joint, LogEnd, LogLimits, MountLog, Progress,
+    Resume, SHORT_LOG_US, SourceTitle,
 };
 pub use ogg_unchain::UnchainedLog;
 pub use overlap::{Overlap, unspliced_packets};

@@ -21,6 +21,7 @@ mod progress;
 mod read;
 mod resume;
 mod start;
+mod transcoding;
 
 #[cfg(test)]
 mod property_tests;
@@ -32,6 +33,7 @@ use frames::Frames;
 pub use progress::Progress;
 pub use resume::{CopyEnd, Joint, LogEnd, Resume};
 pub use start::{EpochKind, EpochSource, EpochStart, SourceTitle};
+pub use transcoding::InputPoint;
 
 /// Maximum number of epochs without frames that the log remembers. Each source that connects and sends nothing leaves
 /// such an epoch. Beyond the limit, the oldest empty epochs are dropped. If frames of a dropped epoch arrive later, the

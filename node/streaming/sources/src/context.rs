@@ -7,7 +7,7 @@ use autoradio_runtime::{child::ProgramMode, supervisor::Supervisor};
 use autoradio_stream::{logs::MountLogs, problems::Problems};
 use tokio_util::task::TaskTracker;
 
-use crate::{FilePositions, Intros, Metrics, RenditionFormats, Transcoders};
+use crate::{FilePositions, Intros, Metrics, RenditionFormats, TranscoderChoice, Transcoders};
 
 /// The settings of relays, fallbacks and transcoders.
 #[derive(Clone, Debug)]
@@ -20,6 +20,8 @@ pub struct Config {
     pub http_listen: Vec<SocketAddr>,
     /// Whether to run liquidsoap, and which program.
     pub liquidsoap: ProgramMode,
+    /// The program that transcodes.
+    pub transcoder: TranscoderChoice,
 }
 
 /// The handles shared by relays, fallbacks and transcoders. Cheap to clone.

@@ -12,11 +12,15 @@ mod transcode;
 pub use context::{Config, Context};
 pub use fallback::{FallbackFiller, FilePositions, Intros, LoadedIntro, RenditionFormats};
 pub use metrics::Metrics;
-pub use transcode::transcoders::{TranscoderOutput, Transcoders};
+pub use transcode::{
+    program::TranscoderChoice,
+    transcoders::{TranscoderOutput, TranscoderReader, Transcoders},
+};
 
 /// Starts the reconcilers. They run until the node stops.
-pub fn start(ctx: &Context, claims: &autoradio_stream::origin::Claims) {
+pub fn start(ctx: &Context, ingest: &autoradio_stream::ingest::Ingest) {
+    let claims = ingest.claims();
     fallback::start(ctx, claims);
     relay::start(claims.clone());
-    transcode::start(ctx, claims);
+    transcode::start(ctx, ingest);
 }

@@ -34,18 +34,18 @@ pub(super) async fn play(context: &Context, mounted: &MountLogin, mount: &str, a
 }
 
 /// A listener that parses what it receives.
-struct Player {
+pub(super) struct Player {
     stream: TcpStream,
     icy: Option<IcyExtractor>,
     parser: Parser,
     tracker: FormatTracker,
-    formats: Vec<String>,
+    pub(super) formats: Vec<String>,
     cuts: Vec<Cut>,
-    titles: String,
+    pub(super) titles: String,
 }
 
 impl Player {
-    async fn connect(context: &Context, mount: &str) -> Self {
+    pub(super) async fn connect(context: &Context, mount: &str) -> Self {
         let (stream, head) = wait_for_stream(http_addr(context), mount, "Icy-MetaData: 1\r\n").await;
         let header = |name| head.lines().find_map(|line| line.strip_prefix(name));
         let content_type = header("Content-Type: ").expect("a stream has a content type");
@@ -54,11 +54,11 @@ impl Player {
         Self { stream, icy, parser, tracker, formats: Vec::new(), cuts: Vec::new(), titles: String::new() }
     }
 
-    fn received_ms(&self) -> u32 {
+    pub(super) fn received_ms(&self) -> u32 {
         self.cuts.iter().map(|cut| cut.duration_us).sum::<u32>() / 1_000
     }
 
-    async fn read_until(&mut self, total_ms: u32) {
+    pub(super) async fn read_until(&mut self, total_ms: u32) {
         while self.received_ms() < total_ms {
             let mut bytes = BytesMut::with_capacity(4_096);
             let Ok(count) = timeout(TIMEOUT, self.stream.read_buf(&mut bytes)).await else {
@@ -91,7 +91,7 @@ impl Player {
     }
 }
 
-async fn wait_until_free(cluster: &Cluster, mount: &str) {
+pub(super) async fn wait_until_free(cluster: &Cluster, mount: &str) {
     let is_free = |context: &Context| context.raft.catalog().origins.keys().all(|name| name.as_str() != mount);
     eventually("the source has ended", async || cluster.running().all(is_free).then_some(())).await;
 }

@@ -104,13 +104,14 @@ fn icecast(found: &Diagnostics) -> Finding {
 }
 
 fn liquidsoap(view: &ClusterView, node: NodeId) -> Finding {
-    match view.loads.get(&node).map_or("", |report| &report.load.transcoder.program) {
-        "" => Finding::note(
+    match view.loads.get(&node).map(|report| &report.load.transcoder).filter(|it| !it.program.is_empty()) {
+        None => Finding::note(
             "liquidsoap",
             "not installed, or turned off",
-            "Needed only for transcoding: apt install liquidsoap.",
+            "Transcoding needs liquidsoap or ffmpeg, on a node that runs without --liquidsoap off.",
         ),
-        reported => version("liquidsoap", reported, LIQUIDSOAP_MIN),
+        Some(load) if load.uses_ffmpeg => Finding::ok("liquidsoap", format!("not needed: {} transcodes", load.program)),
+        Some(load) => version("liquidsoap", &load.program, LIQUIDSOAP_MIN),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Decides which node runs liquidsoap for each transcoding mount.
+//! Decides which node produces each transcoding mount.
 
 mod leases;
 mod placement;
@@ -21,6 +21,8 @@ pub struct TranscoderLoad {
     pub program: String,
     /// The names of the codecs that the program was found to encode. A later release may report others.
     pub codecs: BTreeSet<String>,
+    /// Whether the program is ffmpeg, and not liquidsoap.
+    pub uses_ffmpeg: bool,
     /// The node's idle CPU, in percent.
     pub idle_percent: u8,
     /// Why liquidsoap failed. Only earlier releases set this field; later releases report the failure as a mount

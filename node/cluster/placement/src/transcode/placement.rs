@@ -122,7 +122,7 @@ fn can_encode(load: &TranscoderLoad, job: &Job) -> bool {
 
 /// How long this node waits before it claims a transcoding job; `None` if it cannot run the job. A node that already
 /// transcodes the same source has the shortest wait, because it already decodes that audio. Nodes that are in service
-/// and have idle CPU come next.
+/// come next: first those with liquidsoap, so that mounts keep their program, and then those with idle CPU.
 #[must_use]
 pub fn claim_delay(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
     let job = &vacancy.job;
@@ -150,8 +150,9 @@ pub fn claim_delay(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
     let rank = |node: NodeId| {
         let out_of_service =
             matches!(eligibility(view, node), Err(IneligibleReason::Drained | IneligibleReason::NotReady));
-        let idle = view.loads.get(&node).map_or(0, |report| report.load.transcoder.idle_percent);
-        (out_of_service, Reverse(idle / IDLE_STEP_PERCENT), Reverse(mix(seed ^ mix(node))), node)
+        let load = view.loads.get(&node).map(|report| &report.load.transcoder);
+        let (uses_ffmpeg, idle) = load.map_or((false, 0), |load| (load.uses_ffmpeg, load.idle_percent));
+        (out_of_service, uses_ffmpeg, Reverse(idle / IDLE_STEP_PERCENT), Reverse(mix(seed ^ mix(node))), node)
     };
     // Each node gives the one before it time to take the leases, so that only one node claims a job.
     let turn = RESPONSE_TIME * turn(view, is_capable, rank)?;
@@ -219,6 +220,16 @@ mod tests {
         let claim_delay =
             |me| Some(claim_delay(&ClusterView { me, ..it.view() }, &vacancy)?.as_millis().try_into().unwrap());
         (1..=3).map(claim_delay).collect()
+    }
+
+    #[test]
+    fn node_with_ffmpeg_stands_in_for_those_with_liquidsoap() {
+        let mut it = example();
+        it.load(1).transcoder.uses_ffmpeg = true;
+        it.load(2).transcoder.uses_ffmpeg = true;
+        it.load(2).transcoder.idle_percent = 50;
+        it.load(3).transcoder.idle_percent = 10;
+        assert_eq!(waits(&it, 0), [Some(300), Some(600), Some(0)]);
     }
 
     #[test]

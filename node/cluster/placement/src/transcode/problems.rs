@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_machine::{Codec, MountName};
+use autoradio_machine::MountName;
 
-use crate::{ClusterView, eligibility::alive_loads, mount_warnings::MountWarning};
+use crate::{ClusterView, eligibility::alive_loads, label::first_and_more, mount_warnings::MountWarning};
 
 /// One warning for each required codec that no node can encode.
 pub(crate) fn missing_encoders(view: &ClusterView) -> Vec<MountWarning> {
@@ -16,28 +16,24 @@ pub(crate) fn missing_encoders(view: &ClusterView) -> Vec<MountWarning> {
         }
     }
     let describe_missing = |(codec, mounts): (&str, Vec<&MountName>)| {
-        let more = if mounts.len() > 1 { format!(" and {} more", mounts.len() - 1) } else { String::new() };
-        let first = mounts.first().map(ToString::to_string).unwrap_or_default();
-        let advice = match alive_loads(view).any(|(_, load)| !load.transcoder.program.is_empty()) {
-            true => format!("the installed liquidsoap lacks this encoder{}", ffmpeg_hint(codec)),
-            false => {
-                "install liquidsoap on a node (apt install liquidsoap); the node detects it within a minute".to_owned()
+        let names = mounts.first().map(|first| first_and_more(first, mounts.len())).unwrap_or_default();
+        let programs = || alive_loads(view).map(|(_, load)| &load.transcoder).filter(|it| !it.program.is_empty());
+        let advice = match programs().next() {
+            None => {
+                "install liquidsoap or ffmpeg on a node that runs without --liquidsoap off; the node detects it within a minute"
             }
+            Some(_) if programs().all(|it| it.uses_ffmpeg) => "the installed ffmpeg lacks this encoder",
+            Some(_) => "the installed liquidsoap lacks this encoder; start a node with --transcoder ffmpeg",
         };
-        let text = format!("{first}{more} cannot be transcoded: no node encodes {codec}; {advice}.");
+        let text = format!("{names} cannot be transcoded: no node encodes {codec}; {advice}.");
         MountWarning { mounts: mounts.into_iter().cloned().collect(), text }
     };
     unsupported.into_iter().map(describe_missing).collect()
 }
 
-/// A hint for codecs that need liquidsoap's ffmpeg support.
-fn ffmpeg_hint(codec: &str) -> &'static str {
-    if codec == Codec::Aac.name() { ", which is part of liquidsoap's ffmpeg support" } else { "" }
-}
-
 #[cfg(test)]
 mod tests {
-    use autoradio_machine::Transcode;
+    use autoradio_machine::{Codec, Transcode};
 
     use super::*;
     use crate::example::{Example, name};
@@ -53,12 +49,14 @@ mod tests {
         assert_eq!(
             problems(&cluster.view),
             [
-                "/a and 1 more cannot be transcoded: no node encodes aac; install liquidsoap on a node (apt install liquidsoap); the node \
-                detects it within a minute."
+                "/a and 1 more cannot be transcoded: no node encodes aac; install liquidsoap or ffmpeg on a node that runs \
+                without --liquidsoap off; the node detects it within a minute."
             ]
         );
         cluster.load(2).transcoder.program = "Liquidsoap 2.1.3".into();
-        assert!(problems(&cluster.view)[0].contains("ffmpeg"));
+        assert!(problems(&cluster.view)[0].contains("--transcoder ffmpeg"));
+        cluster.load(2).transcoder.uses_ffmpeg = true;
+        assert!(problems(&cluster.view)[0].contains("the installed ffmpeg lacks"));
         cluster.load(2).transcoder.codecs.insert("aac".into());
         assert_eq!(problems(&cluster.view), [] as [String; 0]);
     }

@@ -50,7 +50,7 @@ impl MountLog {
         self.progress_at(first).into_iter().chain(later.copied()).collect()
     }
 
-    /// The progress mark of the newest frame. `None` unless a sender or a fallback has numbered that frame.
+    /// The progress mark of the newest frame. `None` unless a sender, a fallback or a transcoder has numbered that frame.
     #[must_use]
     pub fn newest_progress(&self) -> Option<Progress> {
         self.progress_at(self.newest?)

@@ -1,7 +1,7 @@
 //! The one rule for continuing a copy of a log that does not lead up to the next frames: audio resumes only at a join
 //! point, after the headers that it needs. The sending node chooses such a point, and the receiving node checks it.
 
-use super::{EpochStart, MountLog, Progress};
+use super::{EpochKind, EpochStart, MountLog, Progress};
 use crate::{
     Container, Frame, FrameKind, Position,
     ogg::page_id,
@@ -58,7 +58,8 @@ impl MountLog {
     /// The progress of `radioctl send` at the newest frame.
     #[must_use]
     pub fn sender_progress(&self) -> Option<Progress> {
-        self.newest_progress().filter(|_| !self.ends_with_fallback())
+        let source = &self.newest_epoch()?.source;
+        self.newest_progress().filter(|_| !source.is_fallback() && source.kind != EpochKind::Transcoder)
     }
 
     /// The number at which a sender would resume in this log. It is 0 if the log has none of the sender's frames.

@@ -329,6 +329,12 @@ impl Regulator {
         self.queue.front().is_some()
     }
 
+    /// The play time of the queued frames, in microseconds.
+    #[must_use]
+    pub fn queued_us(&self) -> i64 {
+        self.queue.audio_us()
+    }
+
     /// Returns the next step, if one is due. The caller must perform the step, which advances the clock, and then call
     /// this method again.
     pub fn step(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {

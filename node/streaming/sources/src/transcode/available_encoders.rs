@@ -1,4 +1,4 @@
-//! Detects the codecs that this node's liquidsoap can encode. The probe really encodes audio, because
+//! Detects the codecs that this node's transcoder can encode. The probe of liquidsoap really encodes audio, because
 //! `liquidsoap --check` accepts encoders that the build lacks.
 
 use std::{
@@ -10,18 +10,27 @@ use std::{
 
 use autoradio_machine::Codec;
 use autoradio_placement::{deadline::CHECK_INTERVAL, transcode::TranscoderLoad};
-use tokio::time::{Instant, sleep, timeout};
+use autoradio_runtime::child::Ffmpeg;
+use tokio::{
+    io::AsyncReadExt,
+    time::{Instant, sleep, timeout},
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{
+    encoder_settings::ffmpeg_encoder,
     idle_cpu::CpuTicks,
-    liquidsoap::{Liquidsoap, RETRY_AFTER, START_TIMEOUT},
+    liquidsoap::{Liquidsoap, RETRY_AFTER, START_TIMEOUT, VERSION_MAX},
+    program::Program,
 };
 use crate::Context;
 use crate::transcode::script::probe_script;
 
 /// How often CPU usage is sampled and the executable is checked for changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
+
+/// A full build of ffmpeg lists its encoders in about 15 kB.
+const FFMPEG_OUTPUT_BYTES_MAX: u64 = 1 << 20;
 
 /// Caches the probe's result in the data directory, so that a restarted node can transcode immediately.
 const CACHE_FILE: &str = "liquidsoap.json";
@@ -34,8 +43,8 @@ pub(super) async fn watch(ctx: &Context, stop: CancellationToken) {
     let (mut known, mut tried) = (None::<Stamp>, None::<Instant>);
     let mut ticks = CpuTicks::now();
     loop {
-        let found = Liquidsoap::find(&ctx.config);
-        let stamp = found.as_ref().and_then(|it| stamp(&it.path));
+        let found = Program::find(&ctx.config);
+        let stamp = found.as_ref().and_then(|it| stamp(it.path()));
         let has_no_codecs = found.is_some() && ctx.transcoders.load().codecs.is_empty();
         if stamp != known || (has_no_codecs && tried.is_none_or(|tried| tried.elapsed() >= RETRY_AFTER)) {
             let file = ctx.config.data_dir.join(CACHE_FILE);
@@ -50,11 +59,11 @@ pub(super) async fn watch(ctx: &Context, stop: CancellationToken) {
             if let Some(stamp) = stamp.as_ref().filter(|_| !load.codecs.is_empty()) {
                 write_cache(&file, stamp, &load);
             }
-            let TranscoderLoad { program, codecs, .. } = load;
-            if !program.is_empty() {
-                tracing::info!(%program, ?codecs, "liquidsoap is available for transcoding");
+            if !load.program.is_empty() {
+                tracing::info!(program = load.program, codecs = ?load.codecs, "this node can transcode");
             }
-            ctx.transcoders.update_load(|report| (report.program, report.codecs) = (program, codecs));
+            ctx.transcoders
+                .update_load(|report| *report = TranscoderLoad { idle_percent: report.idle_percent, ..load });
             (known, tried) = (stamp, Some(Instant::now()));
         }
         if stop.run_until_cancelled(sleep(POLL_INTERVAL)).await.is_none() {
@@ -82,13 +91,48 @@ fn read_cache(file: &Path, stamp: &Stamp) -> Option<TranscoderLoad> {
 fn write_cache(file: &Path, stamp: &Stamp, load: &TranscoderLoad) {
     let text = serde_json::to_vec(&(stamp, load)).unwrap_or_default();
     if let Err(error) = fs::write(file, text) {
-        tracing::debug!(%error, "cannot cache liquidsoap's codecs; they will be probed again at the next start");
+        tracing::debug!(%error, "cannot cache the transcoder's codecs; they will be probed again at the next start");
     }
 }
 
-/// Runs liquidsoap to detect its version and codecs.
-async fn detect(found: Option<Liquidsoap>) -> TranscoderLoad {
-    let Some(liquidsoap) = found else { return TranscoderLoad::default() };
+/// Runs the program to detect its version and codecs.
+async fn detect(found: Option<Program>) -> TranscoderLoad {
+    match found {
+        None => TranscoderLoad::default(),
+        Some(Program::Liquidsoap(liquidsoap)) => detect_liquidsoap(&liquidsoap).await,
+        Some(Program::Ffmpeg(path)) => detect_ffmpeg().await.unwrap_or_else(|error| {
+            tracing::warn!(program = %path.display(), %error, "cannot run ffmpeg; this node will not transcode");
+            TranscoderLoad::default()
+        }),
+    }
+}
+
+async fn detect_ffmpeg() -> io::Result<TranscoderLoad> {
+    Ok(ffmpeg_load(&ffmpeg_output("-version").await?, &ffmpeg_output("-encoders").await?))
+}
+
+async fn ffmpeg_output(option: &str) -> io::Result<String> {
+    let (ffmpeg, _stdin, stdout) = Ffmpeg::start(option).await.map_err(io::Error::other)?;
+    let mut output = Vec::new();
+    timeout(START_TIMEOUT, stdout.take(FFMPEG_OUTPUT_BYTES_MAX).read_to_end(&mut output)).await??;
+    ffmpeg.wait_for_exit().await.map_err(io::Error::other)?;
+    Ok(String::from_utf8_lossy(&output).into_owned())
+}
+
+/// Reads the output of `ffmpeg -version` and `ffmpeg -encoders`. Each encoder's line has its flags, and then its name.
+fn ffmpeg_load(version: &str, encoders: &str) -> TranscoderLoad {
+    let number = version.split_whitespace().nth(2).unwrap_or_default();
+    let names: BTreeSet<_> = encoders.lines().filter_map(|line| line.split_whitespace().nth(1)).collect();
+    let codecs = Codec::ALL.into_iter().filter(|codec| names.contains(ffmpeg_encoder(*codec)));
+    TranscoderLoad {
+        program: format!("ffmpeg {number}").chars().take(VERSION_MAX).collect(),
+        codecs: codecs.map(|codec| codec.name().to_owned()).collect(),
+        uses_ffmpeg: true,
+        ..TranscoderLoad::default()
+    }
+}
+
+async fn detect_liquidsoap(liquidsoap: &Liquidsoap) -> TranscoderLoad {
     let program = match liquidsoap.version().await {
         Ok(version) => version,
         Err(error) => {
@@ -96,11 +140,11 @@ async fn detect(found: Option<Liquidsoap>) -> TranscoderLoad {
             return TranscoderLoad::default();
         }
     };
-    let mut codecs = probe(&liquidsoap, &Codec::ALL).await;
+    let mut codecs = probe(liquidsoap, &Codec::ALL).await;
     if codecs.is_empty() {
         // Probe each codec separately, because liquidsoap does not start if any encoder in its script is missing.
         for codec in Codec::ALL {
-            codecs.extend(probe(&liquidsoap, &[codec]).await);
+            codecs.extend(probe(liquidsoap, &[codec]).await);
         }
     }
     TranscoderLoad { program, codecs, ..TranscoderLoad::default() }
@@ -152,6 +196,16 @@ fn remove_outputs(dir: &Path, codecs: &[Codec]) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn ffmpeg_offers_only_the_codecs_of_its_build() {
+        let encoders = " A..... = Audio\n A....D aac   AAC\n A..X.D vorbis   Vorbis\n A....D libopus   libopus Opus\n";
+        let load = ffmpeg_load("ffmpeg version 7.1.1-1 Copyright\nbuilt with gcc", encoders);
+        assert_eq!(
+            (load.program.as_str(), Vec::from_iter(load.codecs)),
+            ("ffmpeg 7.1.1-1", vec!["aac".into(), "opus".into()])
+        );
+    }
 
     #[test]
     fn cache_is_ignored_after_the_executable_changes() {

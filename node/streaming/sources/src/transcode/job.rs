@@ -1,4 +1,4 @@
-//! One job of this node: a liquidsoap process and the leases of its outputs.
+//! One job of this node: a transcoder and the leases of its outputs.
 //!
 //! Each output can end separately. liquidsoap cannot drop an output while it runs, so an output that was edited,
 //! deleted or taken over is *retired*: the node discards what liquidsoap sends for it, and the other outputs are not
@@ -15,13 +15,14 @@ use autoradio_placement::{
     deadline::POLL_INTERVAL,
     transcode::{Job, Lease, Vacancy, lease},
 };
+use autoradio_stream::ingest::Ingest;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{leases, run::run};
 use crate::Context;
 
-/// A job ends when its source has been gone this long. An idle liquidsoap wastes memory, and starting it again takes
+/// A job ends when its source has been gone this long. An idle transcoder wastes memory, and starting it again takes
 /// less than a second.
 const SOURCE_GONE_MAX: Duration = Duration::from_secs(60);
 
@@ -85,9 +86,9 @@ impl Outputs {
     }
 }
 
-/// Why liquidsoap cannot run a job on this node.
+/// Why the transcoder cannot run a job on this node.
 pub(super) struct Failure {
-    /// The job, with the outputs that it had when liquidsoap failed.
+    /// The job, with the outputs that it had when the transcoder failed.
     pub(super) job: Job,
     pub(super) why: String,
 }
@@ -96,8 +97,14 @@ pub(super) struct Failure {
 /// were found to need a transcoder.
 ///
 /// # Errors
-/// liquidsoap exited several times in a row.
-pub(super) async fn work(ctx: &Context, vacancy: &Vacancy, stored: &Catalog, outputs: &Outputs) -> Result<(), Failure> {
+/// The transcoder exited several times in a row.
+pub(super) async fn work(
+    ctx: &Context,
+    ingest: &Ingest,
+    vacancy: &Vacancy,
+    stored: &Catalog,
+    outputs: &Outputs,
+) -> Result<(), Failure> {
     if !leases::acquire(ctx, vacancy, stored).await {
         return Ok(());
     }
@@ -105,13 +112,13 @@ pub(super) async fn work(ctx: &Context, vacancy: &Vacancy, stored: &Catalog, out
     let names = outputs.active().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ");
     tracing::info!(source = %outputs.source, outputs = names, "transcoding");
     let transcode = async {
-        let ended = run(ctx, outputs).await.map_err(|why| Failure { job: outputs.job(), why });
+        let ended = run(ctx, ingest, outputs).await.map_err(|why| Failure { job: outputs.job(), why });
         outputs.stop.cancel();
         ended
     };
     let (ended, _, ()) =
         tokio::join!(transcode, outputs.stop.run_until_cancelled(watch(ctx, outputs)), maintain_leases(ctx, outputs));
-    // Release the leases only after liquidsoap has exited, so that two processes never transcode the same mount at
+    // Release the leases only after the transcoder has exited, so that two processes never transcode the same mount at
     // once.
     outputs.release_retired(ctx).await;
     tracing::info!(source = %outputs.source, outputs = names, "transcoding has ended on this node");

@@ -39,7 +39,7 @@ pub(super) async fn acquire(ctx: &Context, vacancy: &Vacancy, stored: &Catalog) 
     }
     let Some(revision) = provisional_revision(&ctx.raft.catalog(), ctx.raft.node_id(), vacancy) else { return false };
     vacancy.expected.keys().for_each(|name| report(ctx, name, revision));
-    // If two nodes take the same lease at once, the losing node usually finds out before it starts liquidsoap.
+    // If two nodes take the same lease at once, the losing node usually finds out before it starts a transcoder.
     sleep(request_time(ctx.peers.longest_round_trip())).await;
     true
 }

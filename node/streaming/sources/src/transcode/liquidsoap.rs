@@ -16,12 +16,12 @@ pub(super) const NAME: &str = "liquidsoap";
 const OTHER_USER: &str = "nobody";
 /// How long liquidsoap may take on a busy machine to read its script, print its version or encode its first audio.
 pub(super) const START_TIMEOUT: Duration = Duration::from_secs(15);
-/// The delay before this node tries liquidsoap again for work at which it has failed. The machine may have been busy.
+/// The delay before this node tries its transcoder again for work at which it has failed. The machine may have been busy.
 pub(super) const RETRY_AFTER: Duration = Duration::from_secs(60);
 /// How long to wait for the remaining output after liquidsoap exits.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(200);
 /// The version string is truncated to this many characters.
-const VERSION_MAX: usize = 40;
+pub(super) const VERSION_MAX: usize = 40;
 
 /// An installed liquidsoap.
 #[derive(Clone, Debug)]

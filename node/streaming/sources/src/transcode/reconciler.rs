@@ -1,5 +1,5 @@
 //! Starts transcoding jobs. When it is this node's turn, it takes the transcoded mounts that no node is working on. All
-//! waiting (for the store, another node or liquidsoap) happens in separate tasks, so one mount never delays another.
+//! waiting (for the store, another node or a process) happens in separate tasks, so one mount never delays another.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,8 +14,8 @@ use autoradio_placement::{
     transcode::{Vacancy, claim_delay, vacancies},
 };
 use autoradio_stream::{
+    ingest::Ingest,
     mount_index::{Dependents, Mounts, changes},
-    origin::Claims,
     problems::{Problem, Scope},
 };
 use tokio::{
@@ -51,13 +51,13 @@ struct Reconciler {
     /// The mounts that shared a liquidsoap process that kept exiting. Any of them may be the cause, so each mount gets
     /// its own process until it is edited.
     isolated: BTreeSet<MountName>,
-    /// The mounts whose dedicated liquidsoap process kept exiting, and when to retry each of them. Until then
+    /// The mounts whose dedicated process kept exiting, and when to retry each of them. Until then
     /// they are left to other nodes.
     failed: BTreeMap<MountName, (Instant, Problem)>,
 }
 
 /// Runs until `stop` is cancelled.
-pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: CancellationToken) {
+pub(super) async fn reconcile(ctx: &Context, ingest: &Ingest, stop: CancellationToken) {
     let mut catalogs = ctx.raft.watch_catalog();
     let mut tick = interval(POLL_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -73,7 +73,7 @@ pub(super) async fn reconcile(ctx: &Context, claims: &Claims, stop: Cancellation
         for task in std::mem::take(&mut reconciler.tasks) {
             if task.handle.is_finished() { reconciler.finish(ctx, task).await } else { reconciler.tasks.push(task) }
         }
-        reconciler.fill_vacancies(ctx, claims, &stop);
+        reconciler.fill_vacancies(ctx, ingest, &stop);
     }
     for task in std::mem::take(&mut reconciler.tasks) {
         reconciler.finish(ctx, task).await;
@@ -119,22 +119,21 @@ impl Reconciler {
             return tracing::warn!(source = %job.source, %why, "liquidsoap keeps exiting; starting a separate process for each output");
         }
         for mount in job.outputs.into_keys() {
-            let problem = ctx.problems.raise(
-                Scope::Mount(mount.clone()),
-                &format!("cannot transcode {mount} on this node: liquidsoap {why}"),
-            );
+            let problem = ctx
+                .problems
+                .raise(Scope::Mount(mount.clone()), &format!("cannot transcode {mount} on this node: {why}"));
             self.failed.insert(mount, (Instant::now() + RETRY_AFTER, problem));
         }
     }
 
-    fn fill_vacancies(&mut self, ctx: &Context, claims: &Claims, stop: &CancellationToken) {
+    fn fill_vacancies(&mut self, ctx: &Context, ingest: &Ingest, stop: &CancellationToken) {
         // After a start, another node may hold a provisional lease that it has not reported yet.
         let is_informed = ctx.raft.claims().is_mostly_informed();
         // Read `stored` first. If a lease is stored between the two reads, the comparison with `stored` then fails. The
         // view's own catalog is replaced, because it may be older than both reads.
         let stored = ctx.raft.claims().stored();
         let view = ClusterView { catalog: ctx.raft.catalog(), ..ClusterView::clone(&ctx.view.now()) };
-        self.holders.poll(claims, &view);
+        self.holders.poll(ingest.claims(), &view);
         self.index(&view.catalog);
         self.failed.retain(|_, (retry_at, _)| *retry_at > Instant::now());
         let reserved: BTreeSet<&MountName> = self.tasks.iter().flat_map(|task| task.outputs.reserved()).collect();
@@ -145,7 +144,9 @@ impl Reconciler {
             _ if self.failed.contains_key(name) => false,
             holder => holder.is_none_or(|node| self.holders.is_gone(&view, node)),
         };
-        let is_isolated = |name: &MountName| self.isolated.contains(name);
+        // ffmpeg runs once for each output, so a shared job would only let one failure interrupt the others.
+        let uses_ffmpeg = view.loads.get(&view.me).is_some_and(|report| report.load.transcoder.uses_ffmpeg);
+        let is_isolated = |name: &MountName| uses_ffmpeg || self.isolated.contains(name);
         let vacant =
             if is_informed && self.has_input(&view) { vacancies(&view, is_vacant, is_isolated) } else { Vec::new() };
         let before = std::mem::take(&mut self.vacant_since);
@@ -155,10 +156,10 @@ impl Reconciler {
             let since = names().filter_map(|name| before.get(name)).min().copied().unwrap_or_else(Instant::now);
             let is_own = |name| view.catalog.transcoders.get(name).is_some_and(|lease| lease.node == view.me);
             match wait {
-                Some(wait) if since.elapsed() >= wait => self.spawn(ctx, vacancy, Some(stored.clone()), stop),
+                Some(wait) if since.elapsed() >= wait => self.spawn(ctx, ingest, vacancy, Some(stored.clone()), stop),
                 // This node cannot run the job, so it releases its leases. Other nodes never take a lease from a node
                 // that is alive.
-                None if names().any(is_own) && ctx.raft.has_majority() => self.spawn(ctx, vacancy, None, stop),
+                None if names().any(is_own) && ctx.raft.has_majority() => self.spawn(ctx, ingest, vacancy, None, stop),
                 _ => self.vacant_since.extend(names().map(|name| (name.clone(), since))),
             }
         }
@@ -166,13 +167,20 @@ impl Reconciler {
 
     /// Spawns a task for a transcoding job that no node is running. If `stored` is given, the task runs the job.
     /// Otherwise the task only releases this node's leases on the job's mounts.
-    fn spawn(&mut self, ctx: &Context, vacancy: Vacancy, stored: Option<Catalog>, stop: &CancellationToken) {
+    fn spawn(
+        &mut self,
+        ctx: &Context,
+        ingest: &Ingest,
+        vacancy: Vacancy,
+        stored: Option<Catalog>,
+        stop: &CancellationToken,
+    ) {
         let stop = stop.child_token();
         let outputs = Arc::new(Outputs::new(&vacancy.job, stop.clone()));
-        let (own_ctx, own_outputs) = (ctx.clone(), outputs.clone());
+        let (own_ctx, ingest, own_outputs) = (ctx.clone(), ingest.clone(), outputs.clone());
         let handle = ctx.tasks.spawn(async move {
             if let Some(stored) = stored {
-                return work(&own_ctx, &vacancy, &stored, &own_outputs).await;
+                return work(&own_ctx, &ingest, &vacancy, &stored, &own_outputs).await;
             }
             leases::release(&own_ctx, own_outputs.reserved()).await;
             Ok(())

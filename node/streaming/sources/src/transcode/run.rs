@@ -1,20 +1,23 @@
-//! Runs liquidsoap for one job, and restarts it when it exits.
+//! Runs the transcoder of one job, and restarts it when it exits.
 
-use std::time::{Duration, Instant};
+use std::{
+    pin::pin,
+    time::{Duration, Instant},
+};
 
 use autoradio_media::is_video_only;
 use autoradio_placement::deadline::POLL_INTERVAL;
 use autoradio_runtime::{address::reachable, backoff::Backoff, child::Password};
-use autoradio_stream::problems::Scope;
-use tokio::time::{MissedTickBehavior, interval, sleep};
+use autoradio_stream::{ingest::Ingest, problems::Scope};
+use tokio::time::sleep;
 
-use super::{job::Outputs, liquidsoap::Liquidsoap, titles};
+use super::{ffmpeg, job::Outputs, liquidsoap::Liquidsoap, program::Program, titles};
 use crate::Context;
 use crate::transcode::script::{Endpoint, script};
 
 /// The first and the longest delay before a restart.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(30));
-/// The failure count and the backoff are reset after liquidsoap has run this long.
+/// The failure count and the backoff are reset after the transcoder has run this long.
 const STABLE_AFTER: Duration = Duration::from_secs(60);
 /// After this many consecutive failures, the job is left to another node.
 const FAILURES_MAX: u32 = 3;
@@ -25,13 +28,13 @@ const OUTPUT_TIMEOUT: Duration = Duration::from_secs(20);
 /// Runs until the job is stopped.
 ///
 /// # Errors
-/// liquidsoap failed [`FAILURES_MAX`] times in a row. The message describes the last failure.
-pub(super) async fn run(ctx: &Context, outputs: &Outputs) -> Result<(), String> {
+/// The transcoder failed [`FAILURES_MAX`] times in a row. The message describes the last failure.
+pub(super) async fn run(ctx: &Context, ingest: &Ingest, outputs: &Outputs) -> Result<(), String> {
     let (mut backoff, mut failures) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), 0);
     loop {
         outputs.stop.run_until_cancelled(wait_for_audio(ctx, outputs)).await;
         let began = Instant::now();
-        let Some(why) = run_once(ctx, outputs).await else { return Ok(()) };
+        let Some(why) = run_once(ctx, ingest, outputs).await else { return Ok(()) };
         if lacks_audio(ctx, outputs) {
             continue;
         }
@@ -73,13 +76,49 @@ async fn wait_for_audio(ctx: &Context, outputs: &Outputs) {
     }
 }
 
-/// Runs liquidsoap once. Returns why it failed, or `None` if the job was stopped.
-async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
-    let (job, stop) = (outputs.job(), &outputs.stop);
-    if stop.is_cancelled() {
+/// Runs the transcoder once. Returns why it failed, or `None` if the job was stopped.
+async fn run_once(ctx: &Context, ingest: &Ingest, outputs: &Outputs) -> Option<String> {
+    if outputs.stop.is_cancelled() {
         return None;
     }
-    let Some(liquidsoap) = Liquidsoap::find(&ctx.config) else { return Some("is no longer installed".into()) };
+    match Program::find(&ctx.config) {
+        None => Some("neither liquidsoap nor ffmpeg is installed".into()),
+        Some(Program::Ffmpeg(_)) => run_ffmpeg(ctx, ingest, outputs).await,
+        Some(Program::Liquidsoap(liquidsoap)) => {
+            run_liquidsoap(ctx, &liquidsoap, outputs).await.map(|why| format!("liquidsoap {why}"))
+        }
+    }
+}
+
+/// Keeps the outputs' titles up to date. Returns if the source becomes video without audio.
+async fn copy_titles(ctx: &Context, outputs: &Outputs) {
+    while !lacks_audio(ctx, outputs) {
+        titles::copy_titles(ctx, &outputs.job());
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+async fn run_ffmpeg(ctx: &Context, ingest: &Ingest, outputs: &Outputs) -> Option<String> {
+    let job = outputs.job();
+    let [(mount, settings)] = Vec::from_iter(&job.outputs)[..] else {
+        // The job was made for liquidsoap. After this failure, each of its outputs gets a job of its own.
+        return Some("liquidsoap is no longer installed".into());
+    };
+    ctx.metrics.transcoder_starts_total.inc();
+    // A job stops when its last output is retired.
+    let stop = outputs.stop.child_token();
+    let mut transcode = pin!(ffmpeg::transcode(ingest, mount, settings, &stop));
+    tokio::select! {
+        ended = &mut transcode => ended.err().map(|error| error.to_string()),
+        () = copy_titles(ctx, outputs) => {
+            stop.cancel();
+            Some(transcode.await.map_or_else(|error| error.to_string(), |()| "ffmpeg received no audio".into()))
+        }
+    }
+}
+
+async fn run_liquidsoap(ctx: &Context, liquidsoap: &Liquidsoap, outputs: &Outputs) -> Option<String> {
+    let job = outputs.job();
     let Some(endpoint) = ctx.config.http_listen.first() else {
         return Some("needs this node's HTTP server, which is disabled".into());
     };
@@ -87,33 +126,30 @@ async fn run_once(ctx: &Context, outputs: &Outputs) -> Option<String> {
         Ok(password) => password,
         Err(error) => return Some(format!("needs a password, which could not be generated: {error}")),
     };
-    let registration = ctx.transcoders.register(password.clone(), job.source.clone(), outputs.tokens());
+    let mut tokens = outputs.tokens();
+    tokens.retain(|mount, _| job.outputs.contains_key(mount));
+    let registration = ctx.transcoders.register(password.clone(), job.source.clone(), tokens);
     let endpoint = Endpoint { address: reachable(*endpoint), password: password.reveal() };
     let mut running = match liquidsoap.start(&script(&endpoint, &job)).await {
         Ok(running) => running,
         Err(error) => return Some(format!("failed to start: {error}")),
     };
     ctx.metrics.transcoder_starts_total.inc();
-    let mut polls = interval(POLL_INTERVAL);
-    polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let clock = ctx.logs.clock();
-    let mut sent = clock.now();
-    let failure = loop {
-        tokio::select! {
-            why = running.wait() => return Some(why),
-            () = stop.cancelled() => break None,
-            _ = polls.tick() => {}
+    let stalled = async {
+        let clock = ctx.logs.clock();
+        let mut sent = clock.now();
+        while clock.now().saturating_sub(sent) < OUTPUT_TIMEOUT {
+            sleep(POLL_INTERVAL).await;
+            if registration.sending() > 0 || !ctx.logs.get(&job.source).is_some_and(|live| live.live()) {
+                sent = clock.now();
+            }
         }
-        if lacks_audio(ctx, outputs) {
-            break Some("received no audio".into());
-        }
-        titles::copy_titles(ctx, &outputs.job());
-        let source_sends = ctx.logs.get(&job.source).is_some_and(|live| live.live());
-        if registration.sending() > 0 || !source_sends {
-            sent = clock.now();
-        } else if clock.now().saturating_sub(sent) >= OUTPUT_TIMEOUT {
-            break Some(format!("sent nothing for {OUTPUT_TIMEOUT:?} although its source was live"));
-        }
+    };
+    let failure = tokio::select! {
+        why = running.wait() => return Some(why),
+        () = outputs.stop.cancelled() => None,
+        () = copy_titles(ctx, outputs) => Some("received no audio".into()),
+        () = stalled => Some(format!("sent nothing for {OUTPUT_TIMEOUT:?} although its source was live")),
     };
     running.kill().await;
     failure

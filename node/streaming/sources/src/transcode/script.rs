@@ -7,16 +7,11 @@ use autoradio_icy::target::percent_encode;
 use autoradio_machine::{Codec, MountName, StereoMode, Transcode};
 use autoradio_placement::transcode::Job;
 
-use super::transcoders::USER;
+use super::{
+    encoder_settings::{RateControl, channels, content_type, rate_control, rate_hz},
+    transcoders::USER,
+};
 
-/// The valid MP3 bit rates in kbit/s. The first list is for sample rates of at least 32 kHz, and the second for lower
-/// sample rates. liquidsoap exits on any other bit rate.
-const MP3_KBIT_PER_S: [&[u32]; 2] = [
-    &[32, 40, 48, 56, 64, 80, 96, 112, 128, 160, 192, 224, 256, 320],
-    &[8, 16, 24, 32, 40, 48, 56, 64, 80, 96, 112, 128, 144, 160],
-];
-/// The lowest sample rate that uses the first list of bit rates.
-const MP3_HIGH_HZ: u32 = 32_000;
 /// liquidsoap's input timeout, in seconds. It is long because the node itself stops a job that has no source.
 const INPUT_TIMEOUT_S: u32 = 86_400;
 
@@ -85,52 +80,29 @@ fn probe_source() -> MountName {
 
 /// The encoder expression. It contains no user text, only numbers.
 fn encoder(transcode: &Transcode) -> String {
-    let rate = transcode.samplerate_hz.unwrap_or(if transcode.codec == Codec::Opus { 48_000 } else { 44_100 });
-    let (channels, bitrate) = (transcode.channels.unwrap_or(2), transcode.bitrate_kbit_per_s);
+    let (rate, channels) = (rate_hz(transcode), channels(transcode));
     let format = format!("samplerate={rate}, channels={channels}");
-    match (transcode.codec, bitrate, transcode.quality) {
-        (Codec::Mp3, bitrate, quality) => {
-            let channels = match (channels, transcode.stereo_mode) {
-                (1, _) => "mono",
-                (_, None) => "stereo",
-                (_, Some(StereoMode::Stereo)) => r#"stereo, stereo_mode="stereo""#,
-                (_, Some(StereoMode::JointStereo)) => r#"stereo, stereo_mode="joint_stereo""#,
-            };
-            match quality.filter(|_| bitrate.is_none()) {
-                Some(quality) => format!("%mp3.vbr(quality={quality}, samplerate={rate}, {channels})"),
-                None => {
-                    let bitrate = mp3_bitrate(bitrate.unwrap_or(128), rate);
-                    format!("%mp3(bitrate={bitrate}, samplerate={rate}, {channels})")
-                }
-            }
-        }
-        (Codec::Vorbis, Some(bitrate), _) => format!("%vorbis.abr({format}, bitrate={bitrate})"),
-        (Codec::Vorbis, None, quality) => {
-            let quality = f32::from(quality.unwrap_or(4)) / 10.0;
-            format!("%vorbis({format}, quality={quality:.1})")
-        }
-        (Codec::Opus, bitrate, _) => format!("%opus({format}, bitrate={})", bitrate.unwrap_or(96)),
-        (Codec::Flac, _, quality) => {
-            format!("%ogg(%flac({format}, compression={}, bits_per_sample=16))", quality.unwrap_or(5))
-        }
-        (Codec::Aac, bitrate, _) => {
-            let bitrate = bitrate.unwrap_or(128);
-            format!(r#"%ffmpeg(format="adts", %audio(codec="aac", {format}, b="{bitrate}k"))"#)
-        }
-    }
-}
-
-/// The valid MP3 bit rate that is nearest to `wanted`.
-fn mp3_bitrate(wanted: u32, samplerate_hz: u32) -> u32 {
-    let valid = MP3_KBIT_PER_S[usize::from(samplerate_hz < MP3_HIGH_HZ)];
-    valid.iter().copied().min_by_key(|rate| rate.abs_diff(wanted)).unwrap_or(wanted)
-}
-
-fn content_type(codec: Codec) -> &'static str {
-    match codec {
-        Codec::Mp3 => "audio/mpeg",
-        Codec::Aac => "audio/aac",
-        Codec::Vorbis | Codec::Opus | Codec::Flac => "application/ogg",
+    let mp3_channels = match (channels, transcode.stereo_mode) {
+        (1, _) => "mono",
+        (_, None) => "stereo",
+        (_, Some(StereoMode::Stereo)) => r#"stereo, stereo_mode="stereo""#,
+        (_, Some(StereoMode::JointStereo)) => r#"stereo, stereo_mode="joint_stereo""#,
+    };
+    let size = match (transcode.codec, rate_control(transcode)) {
+        (Codec::Aac, RateControl::KbitPerS(bitrate)) => format!(r#"b="{bitrate}k""#),
+        (_, RateControl::KbitPerS(bitrate)) => format!("bitrate={bitrate}"),
+        (Codec::Flac, RateControl::Quality(level)) => format!("compression={level}"),
+        (Codec::Vorbis, RateControl::Quality(level)) => format!("quality={:.1}", f32::from(level) / 10.0),
+        (_, RateControl::Quality(level)) => format!("quality={level}"),
+    };
+    match (transcode.codec, rate_control(transcode)) {
+        (Codec::Mp3, RateControl::Quality(_)) => format!("%mp3.vbr({size}, samplerate={rate}, {mp3_channels})"),
+        (Codec::Mp3, RateControl::KbitPerS(_)) => format!("%mp3({size}, samplerate={rate}, {mp3_channels})"),
+        (Codec::Vorbis, RateControl::Quality(_)) => format!("%vorbis({format}, {size})"),
+        (Codec::Vorbis, RateControl::KbitPerS(_)) => format!("%vorbis.abr({format}, {size})"),
+        (Codec::Opus, _) => format!("%opus({format}, {size})"),
+        (Codec::Flac, _) => format!("%ogg(%flac({format}, {size}, bits_per_sample=16))"),
+        (Codec::Aac, _) => format!(r#"%ffmpeg(format="adts", %audio(codec="aac", {format}, {size}))"#),
     }
 }
 

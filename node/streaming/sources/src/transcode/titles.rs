@@ -1,5 +1,5 @@
-//! Copies titles from a source mount to its transcoded mounts. liquidsoap forwards only the titles that are embedded in
-//! the audio, and may alter them. Most titles arrive separately from the audio, and the source's log has all of them.
+//! Copies titles from a source mount to its transcoded mounts. A transcoder forwards at most the titles that are
+//! embedded in the audio, and may alter them. Most titles arrive separately from the audio, and the source's log has all of them.
 
 use crate::Context;
 use autoradio_machine::TRANSCODER_PRIORITY;

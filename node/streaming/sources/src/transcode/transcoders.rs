@@ -8,16 +8,22 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicU32, Ordering},
     },
+    time::Duration,
 };
 
 use autoradio_icy::head::RequestHead;
 use autoradio_machine::MountName;
+use autoradio_media::Position;
 use autoradio_placement::transcode::TranscoderLoad;
 use autoradio_runtime::child::Password;
+use autoradio_stream::origin::TRANSCODER_BURST;
 use tokio_util::sync::CancellationToken;
 
 /// The user that transcoders log in as.
 pub(crate) const USER: &str = "autoradio";
+
+/// The past audio that a new process gets. It covers the longest takeover that the default buffers outlast.
+const FIRST_BURST: Duration = Duration::from_secs(9);
 
 const UNPOISONED: &str = "the transcoder locks are never poisoned";
 
@@ -36,7 +42,13 @@ pub(crate) struct Transcoder {
     /// A cancellation token for each output mount. It is cancelled when the transcoder must stop feeding that mount.
     outputs: BTreeMap<MountName, CancellationToken>,
     sending: AtomicU32,
+    /// The outputs that have not connected yet. Each has the frame at which the process began to read, once it has.
+    starts: Mutex<BTreeMap<MountName, Option<Position>>>,
 }
+
+/// A transcoder's request for its input.
+#[derive(Debug)]
+pub struct TranscoderReader(Arc<Transcoder>);
 
 /// Guard for a registered transcoder. Dropping it revokes the transcoder's password.
 #[derive(Debug)]
@@ -71,7 +83,8 @@ impl Transcoders {
         source: MountName,
         outputs: BTreeMap<MountName, CancellationToken>,
     ) -> Registration {
-        let transcoder = Arc::new(Transcoder { password, source, outputs, sending: AtomicU32::new(0) });
+        let starts = Mutex::new(outputs.keys().map(|mount| (mount.clone(), None)).collect());
+        let transcoder = Arc::new(Transcoder { password, source, outputs, sending: AtomicU32::new(0), starts });
         self.running.lock().expect(UNPOISONED).push(transcoder.clone());
         Registration { all: self.clone(), transcoder }
     }
@@ -95,9 +108,29 @@ impl Transcoders {
         Some(TranscoderOutput { transcoder, retired })
     }
 
-    /// Whether a listener request comes from a local transcoder whose source is `mount`.
-    pub fn is_reader(&self, http_listen: &[SocketAddr], mount: &MountName, head: &RequestHead, from: IpAddr) -> bool {
-        is_local(http_listen, from) && self.find(head.user_agent()).is_some_and(|found| found.source == *mount)
+    /// Authenticates a listener request as a local transcoder whose source is `mount`.
+    pub fn reader(
+        &self,
+        http_listen: &[SocketAddr],
+        mount: &MountName,
+        head: &RequestHead,
+        from: IpAddr,
+    ) -> Option<TranscoderReader> {
+        let found = is_local(http_listen, from).then(|| self.find(head.user_agent()))?;
+        found.filter(|found| found.source == *mount).map(TranscoderReader)
+    }
+}
+
+impl TranscoderReader {
+    /// The past audio that the transcoder gets. A new process may have to continue another one, and its outputs leave
+    /// out what has already played. Outputs that have connected before would repeat that audio.
+    pub fn burst(&self) -> Duration {
+        if self.0.starts.lock().expect(UNPOISONED).is_empty() { TRANSCODER_BURST } else { FIRST_BURST }
+    }
+
+    /// Records the first frame of the burst.
+    pub fn note_start(&self, first: Position) {
+        self.0.starts.lock().expect(UNPOISONED).values_mut().for_each(|start| *start = Some(first));
     }
 }
 
@@ -111,6 +144,11 @@ impl TranscoderOutput {
     /// The mount that the output is transcoded from.
     pub fn source(&self) -> &MountName {
         &self.transcoder.source
+    }
+
+    /// The frame of the input with which the audio for `mount` begins. It is known only for the first connection.
+    pub fn take_start(&self, mount: &MountName) -> Option<Position> {
+        self.transcoder.starts.lock().expect(UNPOISONED).remove(mount)?
     }
 
     /// Whether the mount was edited, deleted or taken over since the transcoder started.
@@ -170,9 +208,15 @@ mod tests {
         assert!(!may("/a", &right, [192, 0, 2, 2].into()), "from another machine");
         assert!(!may("/live", &right, here), "a transcoder may not send to its source");
         assert!(!may("/a", &head("source", password.reveal()), here) && !may("/a", &head(USER, "wrong"), here));
-        assert!(
-            all.is_reader(&listen, &name("/live"), &right, here) && !all.is_reader(&listen, &name("/a"), &right, here)
-        );
+        assert!(all.reader(&listen, &name("/a"), &right, here).is_none());
+        let (reader, first) =
+            (all.reader(&listen, &name("/live"), &right, here).unwrap(), Position { epoch: 3, seq: 7 });
+        assert_eq!(reader.burst(), FIRST_BURST);
+        reader.note_start(first);
+        for (mount, start) in [("/a", Some(first)), ("/a", None), ("/b", Some(first))] {
+            assert_eq!(all.sender(&listen, &name(mount), &right, here).unwrap().take_start(&name(mount)), start);
+        }
+        assert_eq!(reader.burst(), TRANSCODER_BURST);
         assert_eq!(registration.sending(), 0);
         let sending = all.sender(&listen, &name("/a"), &right, here);
         assert_eq!(registration.sending(), 1);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use autoradio_machine::MountName;
-use autoradio_media::{Container, Cut, FrameKind, NumberedItem, Splicer, StreamItem};
+use autoradio_media::{Container, Cut, Encoding, FrameKind, NumberedItem, Splicer, StreamItem};
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -31,25 +31,30 @@ static PERMITS: Semaphore = Semaphore::const_new(CONVERSIONS_MAX);
 
 /// Why a conversion could not start or continue.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ConvertError {
+pub enum ConvertError {
+    /// The source's container is not recognized.
     #[error("only MP3, AAC (ADTS), Ogg, WebM, FLAC and MPEG-TS can be converted")]
     UnknownContainer,
+    /// No permit is free.
     #[error("this node already converts {CONVERSIONS_MAX} sources, which is the limit; connect to another node")]
     TooMany,
+    /// ffmpeg produces nothing, or its queue is full.
     #[error("ffmpeg does not keep up with the source; check the node's CPU load")]
     Stalled,
+    /// ffmpeg has failed, for this reason.
     #[error("{0}")]
     Ffmpeg(String),
 }
 
 /// Converted frames, with the source's titles between them.
-pub(crate) struct Converted {
+pub struct Converted {
     pub(crate) content_type: &'static str,
-    pub(crate) items: Vec<NumberedItem>,
+    /// The frames and titles, in order.
+    pub items: Vec<NumberedItem>,
 }
 
 /// Converts one source. Dropping it kills ffmpeg.
-pub(crate) struct Converter {
+pub struct Converter {
     target: Target,
     source_type: String,
     /// Merges the chains of the source into one stream, so that a new Ogg title neither restarts ffmpeg nor leaves a gap.
@@ -65,7 +70,7 @@ pub(crate) struct Converter {
     /// The audio that was queued since ffmpeg's last output.
     unconverted_us: u64,
     output_due_since: Option<Duration>,
-    _permit: SemaphorePermit<'static>,
+    _permit: Option<SemaphorePermit<'static>>,
     _task: AbortOnDropHandle<()>,
 }
 
@@ -77,6 +82,24 @@ impl Converter {
         source_type: &str,
         target: Target,
     ) -> Result<Self, ConvertError> {
+        let permit = PERMITS.try_acquire().map_err(|_| ConvertError::TooMany)?;
+        Ok(Self { _permit: Some(permit), ..Self::spawn(ctx, mount, source_type, target)? })
+    }
+
+    /// Starts to encode a stream for the transcoding mount `mount`. It does not count against the limit on conversions.
+    ///
+    /// # Errors
+    /// The container of `source_type` cannot be converted.
+    pub fn for_transcoding(
+        ctx: &Context,
+        mount: &MountName,
+        source_type: &str,
+        encoding: Encoding,
+    ) -> Result<Self, ConvertError> {
+        Self::spawn(ctx, mount, source_type, Target { format: None, encodings: vec![encoding] })
+    }
+
+    fn spawn(ctx: &Context, mount: &MountName, source_type: &str, target: Target) -> Result<Self, ConvertError> {
         // Name the demuxer, so that the source's bytes cannot select another one.
         let demuxer = match Container::of_mime(source_type) {
             Container::Mp3 => "mp3",
@@ -87,7 +110,6 @@ impl Converter {
             Container::Ts => "mpegts",
             Container::Bytes => return Err(ConvertError::UnknownContainer),
         };
-        let permit = PERMITS.try_acquire().map_err(|_| ConvertError::TooMany)?;
         let (input_sender, inputs) = mpsc::channel(INPUT_FRAMES_MAX);
         let (outputs, output_receiver) = mpsc::channel(OUTPUTS_MAX);
         let (mount, problems) = (mount.clone(), ctx.metrics.problems.clone());
@@ -104,7 +126,7 @@ impl Converter {
             clock: ctx.logs.clock().clone(),
             unconverted_us: 0,
             output_due_since: None,
-            _permit: permit,
+            _permit: None,
             _task: AbortOnDropHandle::new(ctx.tasks.spawn(process.run())),
         })
     }
@@ -119,7 +141,10 @@ impl Converter {
     }
 
     /// Queues a frame or a title. `is_new_format` means that the source's format changes with this frame.
-    pub(crate) fn push(&mut self, item: NumberedItem, is_new_format: bool) -> Result<(), ConvertError> {
+    ///
+    /// # Errors
+    /// The queue is full.
+    pub fn push(&mut self, item: NumberedItem, is_new_format: bool) -> Result<(), ConvertError> {
         if let StreamItem::Cut(Cut { kind, .. }) = &item.item {
             if *kind == FrameKind::Continue && !self.has_joined {
                 return Ok(());
@@ -143,7 +168,7 @@ impl Converter {
     }
 
     /// Whether reading from the source must pause until ffmpeg has caught up.
-    pub(crate) fn is_full(&self) -> bool {
+    pub fn is_full(&self) -> bool {
         self.inputs.as_ref().is_some_and(|inputs| INPUT_FRAMES_MAX - inputs.capacity() >= PAUSE_FRAMES)
     }
 
@@ -153,7 +178,10 @@ impl Converter {
     }
 
     /// Checks that ffmpeg makes progress, and returns the items that can wait no longer.
-    pub(crate) fn poll(&mut self) -> Result<Vec<NumberedItem>, ConvertError> {
+    ///
+    /// # Errors
+    /// ffmpeg has stalled.
+    pub fn poll(&mut self) -> Result<Vec<NumberedItem>, ConvertError> {
         let now = self.clock.now();
         if (self.unconverted_us >= OUTPUT_DUE_US || self.is_full())
             && now >= *self.output_due_since.get_or_insert(now) + OUTPUT_TIMEOUT
@@ -164,12 +192,15 @@ impl Converter {
     }
 
     /// Ends the input, so that ffmpeg writes the rest of its output and exits.
-    pub(crate) fn close(&mut self) {
+    pub fn close(&mut self) {
         self.inputs = None;
     }
 
     /// Waits for the next frames. Returns `None` after the last frames of a closed converter. Cancel safe.
-    pub(crate) async fn next(&mut self) -> Result<Option<Converted>, ConvertError> {
+    ///
+    /// # Errors
+    /// ffmpeg has failed.
+    pub async fn next(&mut self) -> Result<Option<Converted>, ConvertError> {
         let Output { content_type, codec, cuts } = match self.outputs.recv().await {
             Some(output) => output.map_err(ConvertError::Ffmpeg)?,
             None if self.inputs.is_none() => return Ok(None),

@@ -1,7 +1,8 @@
 //! Converts a live source to its mount's format with ffmpeg (`--convert-sources`).
 //!
 //! `rules` decides whether a source needs conversion. A `Converter` takes the source's frames and titles, and returns
-//! them in the mount's format. The pump places it between the source's parser and the playout regulator.
+//! them in the mount's format. The pump places it between the source's parser and the playout regulator. A
+//! transcoding mount uses one too, if its node transcodes with ffmpeg.
 
 mod converter;
 mod encoding_choice;
@@ -9,5 +10,5 @@ mod process;
 pub(crate) mod rules;
 mod timeline;
 
-pub(crate) use converter::{ConvertError, Converted, Converter};
+pub use converter::{ConvertError, Converted, Converter};
 pub use encoding_choice::choose_encoding;

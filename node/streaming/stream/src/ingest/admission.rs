@@ -38,10 +38,22 @@ impl Ingest {
     /// The reason to send to the client. It has been logged, and nothing needs to be released.
     pub async fn publish(&self, request: PublishRequest, permit: &ConnectionPermit) -> Result<Publisher, IngestError> {
         let (mount, from) = (request.mount.clone(), request.from.ip());
-        self.admit(request, permit).await.inspect_err(|error| self.report(mount.as_str(), from, error))
+        self.admit(request, Some(permit)).await.inspect_err(|error| self.report(mount.as_str(), from, error))
     }
 
-    async fn admit(&self, request: PublishRequest, permit: &ConnectionPermit) -> Result<Publisher, IngestError> {
+    /// Like [`Ingest::publish`], for a source within this process, which has no connection.
+    ///
+    /// # Errors
+    /// Why the source is rejected. The caller must log it.
+    pub async fn publish_internal(&self, request: PublishRequest) -> Result<Publisher, IngestError> {
+        self.admit(request, None).await
+    }
+
+    async fn admit(
+        &self,
+        request: PublishRequest,
+        permit: Option<&ConnectionPermit>,
+    ) -> Result<Publisher, IngestError> {
         let (ctx, requested) = (self.context(), Instant::now());
         let is_transcoder = request.credentials.is_transcoder();
         if !is_transcoder {
@@ -142,11 +154,11 @@ impl Ingest {
     async fn log_in(
         &self,
         request: &PublishRequest,
-        permit: &ConnectionPermit,
+        permit: Option<&ConnectionPermit>,
     ) -> Result<(Identity, Login), IngestError> {
         let ctx = self.context();
         let mount = ctx.find_mount(&request.mount).await.ok_or(IngestError::UnknownMount)?;
-        let _in_flight = permit.begin_request().ok_or(IngestError::Evicted)?;
+        let _in_flight = permit.map(|permit| permit.begin_request().ok_or(IngestError::Evicted)).transpose()?;
         let revision = u64::try_from(ctx.raft.catalog().revision).unwrap_or_default();
         let identity = self.identify(&request.mount, &mount, &request.credentials, request.from.ip()).await?;
         let login = if request.credentials.is_transcoder() {
@@ -155,7 +167,7 @@ impl Ingest {
             let dj = mount.djs.get(identity.account());
             Login { revision, dj_hash: dj.map(|dj| dj.password_hash.clone()).unwrap_or_default() }
         };
-        if !permit.pin() {
+        if permit.is_some_and(|permit| !permit.pin()) {
             return Err(IngestError::Evicted);
         }
         Ok((identity, login))

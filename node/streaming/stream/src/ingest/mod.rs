@@ -58,7 +58,8 @@ impl Ingest {
         self.context().metrics.rejections.record(target, from, reason);
     }
 
-    fn claims(&self) -> &Claims {
+    /// The claims through which sources go on air.
+    pub fn claims(&self) -> &Claims {
         &self.inner.claims
     }
 

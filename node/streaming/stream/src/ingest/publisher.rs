@@ -4,7 +4,7 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use autoradio_machine::{MountName, Origin, TRANSCODER_PRIORITY};
-use autoradio_media::playout::SourceKind;
+use autoradio_media::{Position, playout::SourceKind};
 use autoradio_text::Title;
 use tokio::{
     io::AsyncRead,
@@ -116,6 +116,17 @@ impl Publication {
     /// Converts the audio to the mount's format, whatever the mount's settings are.
     pub fn always_converted(self) -> Self {
         Self { pump: self.pump.always_converted(), ..self }
+    }
+
+    /// The frame of `input` at which a transcoder should start to read, so that it continues the mount's audio.
+    pub fn transcoder_start(&self, input: &LiveMount) -> Option<Position> {
+        self.pump.transcoder_start(input)
+    }
+
+    /// Declares that the audio is transcoded from `input`, from its frame `first` on. Audio that the mount has already
+    /// played is then left out. Without `first`, the transcoder is taken to start at the newest frame.
+    pub fn transcoding(self, input: Arc<LiveMount>, first: Option<Position>) -> Self {
+        Self { pump: self.pump.transcoding(input, first), ..self }
     }
 
     /// Watches whether listeners are receiving this source's audio.

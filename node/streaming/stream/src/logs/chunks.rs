@@ -54,6 +54,8 @@ pub struct ListenerStart {
     pub burst: Chunk,
     /// The link of the chained stream in which the burst starts, and the length of that link's headers in bytes.
     pub start: (Chain, usize),
+    /// The first frame of the burst.
+    pub first: Position,
     /// The number of the last chunk included in the burst.
     pub number: u64,
     /// The last frame in `burst`, if that is only the first part. The listener must then read the other parts with
@@ -303,7 +305,7 @@ impl Chunks {
             log.epoch_start(upto.epoch).map(|e| e.content_type.as_str().into()).or(self.content_type.take());
         let chain = if rest.is_some() { start.0 } else { self.chain };
         let burst = Chunk { chain, ..self.chunk(bytes.freeze()) };
-        let joined = ListenerStart { burst, start, number: self.newest, rest };
+        let joined = ListenerStart { burst, start, first: point.first, number: self.newest, rest };
         self.bursts.truncate(BURSTS_MAX - 1);
         self.bursts.push((minimum, joined.clone()));
         Some(joined)

@@ -42,6 +42,7 @@ mod read_interval;
 mod saved;
 mod schedule;
 mod standby;
+mod transcoder_input;
 
 use conversion::Conversion;
 pub use ended::EndReason;
@@ -55,6 +56,7 @@ pub use schedule::FINISH_TRACK_MAX_MS;
 use schedule::Schedule;
 pub(crate) use schedule::dj_priority;
 use standby::Standby;
+pub use transcoder_input::TRANSCODER_BURST;
 
 /// The maximum number of consecutive reads before the pump handles other events. Over TLS each read returns one record.
 const READS_MAX: usize = 32;

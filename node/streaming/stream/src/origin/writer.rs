@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use autoradio_machine::{Catalog, LeaseId, Origin};
-use autoradio_media::{Container, Cut, EpochSource, Frame, MountLog, Progress, SpliceKind, Splicer, hls::Segmenter};
+use autoradio_media::{
+    Container, Cut, EpochSource, Frame, InputPoint, MountLog, Progress, SpliceKind, Splicer, hls::Segmenter,
+};
 use autoradio_text::Title;
 use futures_util::FutureExt;
 
@@ -69,6 +71,7 @@ pub struct Writer {
     continues_stream: bool,
     is_joint_reported: bool,
     sender_progress: Option<SenderProgress>,
+    input_point: Option<InputPoint>,
 }
 
 /// A fallback's title starts no new Ogg chain. VLC pauses at each new chain, which would make the switch audible.
@@ -138,6 +141,7 @@ impl Writer {
             continues_stream: false,
             is_joint_reported: false,
             sender_progress: None,
+            input_point: None,
         }
     }
 
@@ -225,6 +229,11 @@ impl Writer {
     /// Sets the sender's progress for the next write, which must contain exactly one item.
     pub fn set_progress(&mut self, count: SenderProgress) {
         self.sender_progress = Some(count);
+    }
+
+    /// Sets the point of a transcoder's input that the next write reaches.
+    pub(crate) fn set_input_point(&mut self, point: Option<InputPoint>) {
+        self.input_point = point;
     }
 
     /// Returns the source's title, which may come from an earlier connection of its encoder.
@@ -323,6 +332,7 @@ impl Writer {
             self.live.mark_progress(frames.iter().enumerate().map(mark));
             self.sender_progress = Some(SenderProgress { sender, before: after, after });
         }
+        self.live.mark_progress(self.input_point.zip(frames.last()).map(|(point, last)| point.mark(last.position)));
         let segmenter = self
             .segmenter
             .get_or_insert_with(|| timeline::segmenter(self.claims.context(), &self.live, &self.origin.content_type));

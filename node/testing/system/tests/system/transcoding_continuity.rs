@@ -1,8 +1,12 @@
-//! A transcoder keeps running when another mount changes, and needs no majority.
+//! A transcoder keeps running when another mount changes, needs no majority, and continues where a dead one stopped.
 
 use std::fs;
 
-use autoradio_system::{Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, decoder_complaints, wait_until};
+use autoradio_system::{
+    Cluster, Encoding, FfmpegLoop, Host, Recording, TIMEOUT, decoder_complaints, detect_tones, wait_until,
+};
+
+use crate::playlists::{add_music, make_track};
 
 /// The size of two seconds of a transcoded stream.
 const BYTES: u64 = 16_000;
@@ -92,4 +96,58 @@ fn node_that_reboots_alone_transcodes_and_keeps_its_process_when_the_majority_is
     listener.wait_more(BYTES, TIMEOUT);
     assert!(listener.connected());
     assert_eq!((liquidsoaps(&cluster, survivor), liquidsoaps(&cluster, 3 - survivor)), (process, Vec::new()));
+}
+
+/// The transcoding node of two stops responding, while the source plays a tone that rises by 100 Hz every two seconds.
+fn copy_continues_on_the_other_node(options: &[&str], codec: &str, encoding: Encoding) {
+    let cluster = Cluster::up_with(2, &[&["--icecast", "off"], options].concat());
+    let folder = cluster.testbed.folder("music");
+    make_track(&folder, "steps.flac", "aevalsrc=0.3*sin(2*PI*(300+100*floor(t/2))*t):s=8000:d=60");
+    add_music(&cluster, &folder, &["steps", "--crossfade", "off"]);
+    let _output = cluster.radioctl_ok(1, &["create-mount", "/live.mp3", "--playlist", "steps"]);
+    let create = ["create-transcoding-mount", "/copy", "--source", "/live.mp3", "--codec", codec, "--bitrate", "64"];
+    let _output = cluster.radioctl_ok(1, &create);
+    wait_on_air(&cluster, 1, "/copy");
+    wait_until("both nodes can take over", TIMEOUT, || {
+        let status = cluster.status(1);
+        let encodes = |node: &serde_json::Value| node["encodes"].as_array().is_some_and(|all| !all.is_empty());
+        status["nodes"].as_array()?.iter().all(encodes).then_some(())
+    });
+    let holder = if cluster.origin(1, "/copy").as_deref() == Some("host1") { 1 } else { 2 };
+    let mut listener = Recording::start(&cluster.testbed, "copy", Host::Node(3 - holder), "/copy");
+    listener.wait_more(8 * BYTES, TIMEOUT);
+
+    cluster.pause(holder);
+    cluster.wait_log(3 - holder, "transcoding source=/live.mp3");
+    listener.wait_more(6 * BYTES, TIMEOUT);
+    assert!(listener.connected());
+    let mut heard = detect_tones(&listener.finish(encoding));
+    cluster.resume(holder);
+    // The joint may be silent for a frame.
+    heard.retain(|(hz, time)| *hz > 0 || time.as_millis() > 100);
+    let mut steps: Vec<(u32, u128)> = Vec::new();
+    for (hz, time) in heard {
+        match steps.last_mut() {
+            Some((last, ms)) if *last == hz => *ms += time.as_millis(),
+            _ => steps.push((hz, time.as_millis())),
+        }
+    }
+    println!("{steps:?}");
+    assert!(
+        steps.windows(2).all(|two| two[1].0 == two[0].0 + 100 || (two[0].0, two[1].0) == (3_200, 300)),
+        "{steps:?}"
+    );
+    assert!(steps[1..steps.len() - 1].iter().all(|(_, ms)| (1_500..=2_500).contains(ms)), "{steps:?}");
+}
+
+#[test]
+#[ignore = "needs root, network namespaces and liquidsoap"]
+fn liquidsoap_continues_where_the_dead_node_stopped() {
+    copy_continues_on_the_other_node(&["--liquidsoap", "auto"], "mp3", Encoding::Mp3);
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn ffmpeg_continues_where_the_dead_node_stopped() {
+    copy_continues_on_the_other_node(&["--transcoder", "ffmpeg"], "opus", Encoding::Opus);
 }

@@ -1,6 +1,6 @@
 //! Serves `GET /PATH`: admits a listener of the plain stream, and passes it to the `listener` module for delivery.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use autoradio_icy::{
     head::RequestHead,
@@ -28,10 +28,6 @@ use super::{
     transport::Transport,
 };
 use crate::{bandwidth::SHORT_BURST, context::Context};
-
-/// The initial burst sent to a transcoder. It is long enough to detect the codec, but short, so that little audio
-/// repeats when the transcoder restarts.
-const TRANSCODER_BURST: Duration = Duration::from_secs(2);
 
 /// Serves a listener until it disconnects or moves to a fan-out loop.
 pub(crate) async fn serve(
@@ -88,7 +84,8 @@ async fn open_stream(
             .await?;
         return Ok(None);
     }
-    let is_transcoder = ctx.transcoders.is_reader(&ctx.config.http_listen, mount, &request.head, request.from.ip());
+    let transcoder = ctx.transcoders.reader(&ctx.config.http_listen, mount, &request.head, request.from.ip());
+    let is_transcoder = transcoder.is_some();
     let admitted = if is_transcoder { None } else { Some(admit(state, &request, &settings, mount, passthrough).await) };
     let permit = match admitted.transpose() {
         Ok(permit) => permit,
@@ -100,7 +97,10 @@ async fn open_stream(
         return Ok(None);
     }
     let mut player = if is_transcoder { Player::TRANSCODER } else { Player::of(&request.head, settings.chain) };
-    let burst = burst_for(&settings, permit.as_ref(), head_only);
+    let burst = match &transcoder {
+        Some(transcoder) => Burst::Fixed(transcoder.burst()),
+        None => burst_for(&settings, permit.as_ref(), head_only),
+    };
     let (listening, joined) = join(ctx, (mount, &settings), &request.head, &mut player, burst, is_transcoder).await;
     // Refuse to send a transcoder a stream of an unknown codec. Such a stream could be a playlist, and the transcoder
     // would fetch its URLs.
@@ -109,6 +109,9 @@ async fn open_stream(
         request.refuse(&check_audio(ctx, mount).err().unwrap_or(RefusalReason::NoSource)).await?;
         return Ok(None);
     };
+    if let Some(transcoder) = transcoder {
+        transcoder.note_start(joined.first);
+    }
     let (response, icy) = response_head(ctx, &request, mount, &joined.burst.content_type);
     if head_only {
         request.respond(&response).await?;
@@ -131,15 +134,11 @@ async fn open_stream(
     Ok(Some((request.stream, listener)))
 }
 
-/// Returns the burst configured for the mount, or a short burst if this node lacks the bandwidth. `permit` is `None`
-/// for a transcoder.
+/// Returns the burst configured for the mount, or a short burst if this node lacks the bandwidth.
 fn burst_for(settings: &Mount, permit: Option<&Permit>, head_only: bool) -> Burst {
     let wanted = LatencyProfile::of(Some(settings)).burst;
-    match permit {
-        None => Burst::Fixed(TRANSCODER_BURST),
-        Some(permit) if head_only || permit.bandwidth.try_burst(wanted) => wanted,
-        Some(_) => Burst::Fixed(SHORT_BURST),
-    }
+    let has_bandwidth = head_only || permit.is_none_or(|permit| permit.bandwidth.try_burst(wanted));
+    if has_bandwidth { wanted } else { Burst::Fixed(SHORT_BURST) }
 }
 
 /// Whether a listener is new, as far as this node can tell.

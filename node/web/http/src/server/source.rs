@@ -41,7 +41,7 @@ pub(crate) async fn serve(front: ServerState, request: Request, mount: MountName
     prepare_socket(&request.stream)?;
     let _tuning = socket_buffers::follow_source(&request.stream)?;
     let is_sender = sender_of(&request.head).is_some();
-    let (publisher, _transcoder) = match publish(ctx, &request, &mount).await {
+    let (publisher, transcoder) = match publish(ctx, &request, &mount).await {
         Ok(accepted) => accepted,
         Err(error) => {
             ctx.metrics.sources_refused_total.inc();
@@ -66,7 +66,11 @@ pub(crate) async fn serve(front: ServerState, request: Request, mount: MountName
     }
     visit.record_response(200, response.len() as u64);
     ctx.metrics.sources_total.inc();
-    let (publication, body) = (publisher.start().await, Body::new(&head, rest));
+    let (mut publication, body) = (publisher.start().await, Body::new(&head, rest));
+    if let Some(transcoder) = &transcoder {
+        let input = ctx.logs.open(transcoder.source(), &ctx.raft.catalog());
+        publication = publication.transcoding(input, transcoder.take_start(&mount));
+    }
     if is_sender {
         return sender::run(ctx, (mount, client), stream, (publication, body), SenderOptions::from_head(&head)).await;
     }

@@ -8,7 +8,7 @@ use autoradio_media::{
 };
 use autoradio_text::Title;
 
-use super::Numbering;
+use super::{Numbering, transcoder_input::TranscoderInput};
 use crate::{
     Context,
     logs::LiveMount,
@@ -38,13 +38,19 @@ pub(super) struct Output {
     /// Whether any of the source's audio was played since it went on air.
     has_played: bool,
     video_check: VideoCheck,
+    /// Set if the source is a transcoder.
+    input: Option<TranscoderInput>,
 }
 
 impl Output {
     pub(super) fn new(live: Arc<LiveMount>, kind: SourceKind) -> Self {
         let (regulator, last_buffer) = (Regulator::new(kind), live.player_buffer(None));
-        let (writer, stream, awaits_format, has_played, video_check) = Default::default();
-        Self { live, regulator, writer, stream, awaits_format, last_buffer, has_played, video_check }
+        let (writer, stream, awaits_format, has_played, video_check, input) = Default::default();
+        Self { live, regulator, writer, stream, awaits_format, last_buffer, has_played, video_check, input }
+    }
+
+    pub(super) fn follow(&mut self, input: TranscoderInput) {
+        self.input = Some(input);
     }
 
     pub(super) fn save(self) -> (StreamState, Option<Splicer>) {
@@ -135,6 +141,9 @@ impl Output {
     /// Passes an item to the regulator. `codec` describes the stream that the item belongs to.
     pub(super) fn queue(&mut self, ctx: &Context, item: NumberedItem, content_type: &str, codec: impl Fn() -> String) {
         if let StreamItem::Cut(cut) = &item.item {
+            if self.input.as_mut().is_some_and(|input| !input.admit(cut)) {
+                return;
+            }
             if std::mem::take(&mut self.awaits_format) {
                 self.begin(Some(content_type));
             }
@@ -227,6 +236,11 @@ impl Output {
 
     fn write(&mut self, items: Vec<NumberedItem>, numbering: &mut Option<Numbering>) {
         let Some(writer) = &mut self.writer else { return };
+        if let Some(input) = &self.input
+            && items.iter().any(|it| it.item.duration_us() > 0)
+        {
+            writer.set_input_point(input.point(self.regulator.queued_us()));
+        }
         // Frames without numbers are appended together, so that they are replicated together.
         let mut cuts = Vec::new();
         for NumberedItem { next, item } in items {

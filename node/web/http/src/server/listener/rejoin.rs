@@ -57,7 +57,7 @@ impl Progress {
     ) -> Result<(), DisconnectReason> {
         let began = Instant::now();
         let wanted = Burst::Fixed(self.intro.as_ref().map_or(Duration::ZERO, |intro| intro.live_burst()));
-        let ListenerStart { mut burst, start: (chain, header_bytes), number, rest } = loop {
+        let ListenerStart { mut burst, start: (chain, header_bytes), first, number, rest } = loop {
             match join_now(ctx, listening, wanted).await {
                 Ok(joined) => break joined.ok_or(DisconnectReason::Deleted)?,
                 // Keep waiting for as long as the mount's other listeners would stay connected.
@@ -81,7 +81,7 @@ impl Progress {
         burst.title.get_or_insert_default();
         (self.way, self.rejoins, self.burst_at) = (listening.delivery(), false, rest);
         if let Some(intro) = self.intro.take() {
-            self.queue_joint(*intro, ListenerStart { burst, start: (chain, header_bytes), number, rest });
+            self.queue_joint(*intro, ListenerStart { burst, start: (chain, header_bytes), first, number, rest });
             return Ok(());
         }
         if has_header {
