@@ -1,9 +1,11 @@
 //! `--convert-sources`, checked by decoding what a listener receives.
 
+use autoradio_machine::MountName;
 use autoradio_media::{
-    Cut, FormatTracker, FrameKind, Parser,
+    Cut, EpochSource, FormatTracker, FrameKind, Parser,
     icy::{IcyExtractor, Part},
 };
+use autoradio_placement::epoch;
 use bytes::BytesMut;
 use futures_util::future::join_all;
 
@@ -115,9 +117,6 @@ async fn listener_keeps_its_format_when_a_source_at_another_node_sends_another()
             let show = join_all(songs.iter().map(|options| encode(DJ, options))).await.concat();
             let source = play(first, &mounted, mount, &station).await;
             let mut player = Player::connect(first, mount).await;
-            // The second node learns the mount's format from its copy of the audio.
-            let mut second_player = Player::connect(second, mount).await;
-            second_player.read_until(1).await;
             drop(source);
             wait_until_free(cluster, mount).await;
             let (dj, count) = (play(second, &mounted, mount, &show).await, u32::try_from(songs.len()).unwrap());
@@ -132,6 +131,34 @@ async fn listener_keeps_its_format_when_a_source_at_another_node_sends_another()
         }
     }))
     .await;
+    cluster.shutdown().await;
+}
+
+/// The first node's log gets the state that a very short source leaves behind if that node's clock is ahead.
+#[tokio::test(flavor = "multi_thread")]
+async fn source_is_heard_after_a_higher_epoch_that_its_node_has_not_seen() {
+    let cluster = Cluster::start(2).await;
+    let (first, second) = (cluster.context(0), cluster.context(1));
+    let mounted = create(first, "/live", converting()).await;
+    cluster.settle(Settled::Writes).await;
+    let (station, show) = (encode(STATION, MP3).await, encode("sine=1000:d=2", AAC).await);
+    let cuts = Parser::new("audio/mpeg").push(&station.into());
+    let live = first.sources.logs.open(&MountName::parse("/live").unwrap(), &first.raft.catalog());
+
+    // The DJ must connect before the next load report shows the epoch.
+    let report_number = || second.view.now().loads[&first.raft.node_id()].load.sequence;
+    let before = report_number();
+    eventually("a load report arrives", async || (report_number() > before).then_some(())).await;
+    let ahead = epoch::later(epoch::by_clock(first.peers.keyring().time().now_ms()), 60);
+    let mut splicer = live.begin_own_epoch(ahead, "audio/mpeg", EpochSource::default(), false);
+    live.append(cuts.into_iter().flat_map(|cut| splicer.push(cut)).collect(), None).unwrap();
+    let dj = play(second, &mounted, "/live", &show).await;
+
+    let mut player = Player::connect(first, "/live").await;
+    player.read_until(2_900).await;
+    assert_eq!(player.formats, ["mp3 44100 Hz stereo"]);
+    assert!(player.hears_dj().await);
+    drop(dj);
     cluster.shutdown().await;
 }
 

@@ -156,6 +156,30 @@ pub async fn claim_if(
     Err(ClaimError::MountInUse)
 }
 
+/// Replaces this node's claim `held` with one above `epoch`. A source that has just ended on another node can have the
+/// higher epoch, because the nodes' clocks differ and load reports take time.
+///
+/// Returns `held` if another claim has replaced it, or if the new one cannot be recorded. The writer's next check of its
+/// claim then decides.
+pub(super) async fn claim_above(
+    claims: &Claims,
+    live: &Arc<LiveMount>,
+    origin: &Origin,
+    held: HeldClaim,
+    epoch: u64,
+) -> HeldClaim {
+    let mount = live.name();
+    tracing::info!(%mount, epoch = held.epoch, higher = epoch, "claiming the mount again, because an earlier source had a higher epoch");
+    live.slot().note_epoch(epoch);
+    match claim_if(claims, live, origin, Urgency::Normal, |present| present.epoch == held.epoch).await {
+        Ok(again) => HeldClaim { previous_holder: held.previous_holder, ..again },
+        Err(error) => {
+            tracing::info!(%mount, "cannot claim the mount again: {error}");
+            held
+        }
+    }
+}
+
 /// Repeats an `attempt` to claim the mount while the claim cannot be recorded. For example, the node's lease may have
 /// expired without the node knowing it yet.
 pub(super) async fn reclaim<T, F: Future<Output = Result<T, ClaimError>>>(

@@ -11,7 +11,7 @@ use futures_util::FutureExt;
 
 use super::{
     Claims, HeldClaim, ReclaimError, Urgency,
-    claim::{claim, reclaim},
+    claim::{claim, claim_above, reclaim},
     epoch_source::epoch_source,
     timeline,
 };
@@ -83,6 +83,8 @@ fn title_frame(splicer: &mut Splicer, origin: &Origin, title: &Title) -> Frame {
 impl Writer {
     /// Creates a writer, after fetching from other nodes the last frames of earlier epochs. Call [`Writer::begin`] to
     /// start the new epoch. `is_lossless` means that a sender resumes where the log ends.
+    ///
+    /// If those frames have a higher epoch than `held`, the mount is claimed again. See [`Writer::epoch`] for the result.
     pub async fn start(
         claims: &Claims,
         live: &Arc<LiveMount>,
@@ -94,6 +96,10 @@ impl Writer {
         let fetch = claims.elsewhere().fetch_tail(live, (held.epoch, &origin), held.previous_holder, is_lossless);
         // Box the large future, so that the task of every source does not reserve memory for it.
         let tail = fetch.boxed().await;
+        let held = match tail.higher_epoch {
+            Some(epoch) => claim_above(claims, live, &origin, held, epoch).boxed().await,
+            None => held,
+        };
         Self::new(claims, live, handle, origin, held, tail)
     }
 
@@ -105,7 +111,7 @@ impl Writer {
         origin: Origin,
         held: HeldClaim,
     ) -> Self {
-        Self::new(claims, live, handle, origin, held, Tail { is_complete: true, timeline_ms: None })
+        Self::new(claims, live, handle, origin, held, Tail { is_complete: true, timeline_ms: None, higher_epoch: None })
     }
 
     fn new(

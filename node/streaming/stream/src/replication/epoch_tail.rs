@@ -4,7 +4,15 @@
 //! A new epoch must continue the longest log. If it continued a shorter log, `radioctl send` would resend frames that
 //! other nodes' listeners have already heard.
 
-use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    convert::Infallible,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
 
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::{NodeId, Origin};
@@ -41,6 +49,14 @@ pub(crate) struct Tail {
     pub(crate) is_complete: bool,
     /// The latest time on the HLS timeline of a live log whose end this node lacks.
     pub(crate) timeline_ms: Option<u64>,
+    /// The epoch of a source that has ended, if it is higher than the new claim's. Logs with its frames reject the claim.
+    pub(crate) higher_epoch: Option<u64>,
+}
+
+/// Returns the highest epoch in the other nodes' logs, if a claim with `own_epoch` must be repeated to exceed it. A source
+/// that still holds a higher epoch is a rival, and its claim decides.
+fn epoch_to_exceed(own_epoch: u64, log_epoch: u64, source_epoch: u64) -> Option<u64> {
+    (log_epoch > own_epoch && source_epoch <= own_epoch).then_some(log_epoch)
 }
 
 /// The logs of the nodes that have responded so far.
@@ -83,9 +99,11 @@ impl Replication {
         let (ctx, ends, has_forked) = (&self.ctx, LogEnds::default(), CancellationToken::new());
         let sender = origin.sender.map(|sender| sender.id);
         let request = HeadRequest { epoch, priority: Some(origin.priority), sender, ..request(live) };
+        let mut higher_epoch = None;
         let fetched = async {
-            find_ends(ctx, live, (&request, former), is_lossless, &ends).await;
+            let source_epoch = find_ends(ctx, live, (&request, former), is_lossless, &ends).await;
             let Some((end, node)) = longest(&ends) else { return };
+            higher_epoch = epoch_to_exceed(epoch, end.epoch, source_epoch);
             let limit = ctx.deadline(live).at(ctx.peers.round_trip(node)).timeout();
             let _is_checked_below = has_forked.run_until_cancelled(timeout(limit, until_fetched(live, end))).await;
         };
@@ -117,7 +135,7 @@ impl Replication {
         if let Some(LogEnd { position: end, .. }) = missing {
             tracing::warn!(mount = %live.name(), has = ?live.newest(), ?end, "could not fetch the end of the previous epoch in time");
         }
-        Tail { is_complete: missing.is_none(), timeline_ms }
+        Tail { is_complete: missing.is_none(), timeline_ms, higher_epoch }
     }
 }
 
@@ -159,18 +177,20 @@ fn is_refused(status: &tonic::Status) -> bool {
 }
 
 /// Asks all other nodes where their logs end. The request also ends the epoch of `former`, the node that held the claim
-/// before.
+/// before. Returns the highest epoch of the sources on those nodes, or 0 if they have none.
 async fn find_ends(
     ctx: &Context,
     live: &LiveMount,
     (request, former): (&HeadRequest, Option<NodeId>),
     is_lossless: bool,
     ends: &LogEnds,
-) {
+) -> u64 {
     let (view, began, former_has_stopped) = (&ctx.view.now(), Instant::now(), &CancellationToken::new());
     let deadline = ctx.deadline(live);
     let former = former.filter(|node| *node != view.me && view.catalog.members.contains_key(node));
+    let source_epoch = AtomicU64::new(0);
     let note = |node: NodeId, reply: HeadReply| {
+        source_epoch.fetch_max(reply.source_epoch, Ordering::Relaxed);
         let position = reply.newest.map(position_from_wire).unwrap_or_default();
         // A rival whose claim this one has replaced may have fenced the log, which would hide the missing frames.
         if live.with_log(MountLog::fenced_below) < request.epoch {
@@ -222,6 +242,7 @@ async fn find_ends(
     };
     let requests: Vec<_> = view.catalog.members.keys().copied().filter(|id| *id != view.me).map(query).collect();
     join_all(requests).await;
+    source_epoch.load(Ordering::Relaxed)
 }
 
 async fn head_with_retries(ctx: &Context, node: NodeId, request: &HeadRequest, limit: Duration) -> Option<HeadReply> {
@@ -274,4 +295,17 @@ async fn fetch(ctx: &Context, live: &Arc<LiveMount>, node: NodeId, end: Position
         feed.copy_batch(ctx, live, || false).await?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn claim_is_repeated_only_for_a_higher_epoch_whose_source_has_ended() {
+        assert_eq!(epoch_to_exceed(5, 7, 0), Some(7));
+        assert_eq!(epoch_to_exceed(5, 7, 3), Some(7), "a replaced source is no rival");
+        assert_eq!(epoch_to_exceed(5, 7, 7), None);
+        assert_eq!(epoch_to_exceed(5, 3, 0), None);
+    }
 }
