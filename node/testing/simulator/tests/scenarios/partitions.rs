@@ -27,11 +27,13 @@ fn listener_who_ran_dry_without_a_fallback_skips_the_backlog() {
     assert_eq!([1, 3].map(|node| report.listener('A', node).letters()), ["A", "AA"]);
 }
 
+/// Node 2 gets no audio for over 10 s, and starts no fallback. Its Ogg copy has forked, so it cannot fetch what it missed.
 #[test]
 fn long_buffers_are_refilled() {
+    let source = encoder('A').on_nodes([2, 1]);
     cluster(2)
-        .mount(mount(MP3, encoder('A').on_nodes([1])).fallback(Fallback::Silence).burst_s(15))
-        .episode([(Partition(vec![2]), 46_000..57_000), (Absence('A'), 47_000..52_000)])
+        .mount(mount(Opus(25), source).fallback(Fallback::Silence).burst_s(15).fallback_after_s(14))
+        .episode([(Partition(vec![2]), 46_000..57_000), (Absence('A'), 46_500..47_500)])
         .run()
         .assert_buffers_kept();
 }
