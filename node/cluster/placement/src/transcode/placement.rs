@@ -14,8 +14,8 @@ use autoradio_text::{InvalidValue, invalid};
 use super::TranscoderLoad;
 use crate::{
     ClusterView,
-    deadline::RESPONSE_TIME,
-    eligibility::{IneligibleReason, alive_report, eligibility},
+    deadline::{RESPONSE_TIME, millis},
+    eligibility::{IneligibleReason, alive_report, eligibility, has_fresh_report},
     seeded_hash::{hash, mix},
     takeover::{Decision, HolderResponse, response_timeout_ms, take_over},
     task_assignment::turn,
@@ -106,12 +106,16 @@ pub fn by_lease(catalog: &Catalog, mount: &MountName, present: &Claim, newcomer:
 /// Whether the node that holds a lease is dead. The decision uses the age of the node's last report (`None` if it has
 /// never reported) and its response to a query. A missing report alone proves nothing, because a node that has just
 /// started or resumed has no recent reports from any peer.
+///
+/// If the node's mounts `lack_audio`, one unanswered query is enough, because their listeners cannot wait longer. A node
+/// that was only slow loses nothing by that: the next transcoder continues its audio.
 #[must_use]
-pub fn is_gone(report_age_ms: Option<u64>, answer: HolderResponse) -> bool {
+pub fn is_gone(report_age_ms: Option<u64>, answer: HolderResponse, lack_audio: bool) -> bool {
+    let timeout_ms = if lack_audio { millis(RESPONSE_TIME) } else { response_timeout_ms(report_age_ms) };
     match answer {
         HolderResponse::Responded { .. } => false,
         HolderResponse::Exited => true,
-        HolderResponse::NoResponse { waited_ms: asked_ms } => asked_ms >= response_timeout_ms(report_age_ms),
+        HolderResponse::NoResponse { waited_ms } => waited_ms >= timeout_ms,
     }
 }
 
@@ -126,7 +130,11 @@ fn can_encode(load: &TranscoderLoad, job: &Job) -> bool {
 #[must_use]
 pub fn claim_delay(view: &ClusterView, vacancy: &Vacancy) -> Option<Duration> {
     let job = &vacancy.job;
-    let is_capable = |node| alive_report(view, node).is_some_and(|report| can_encode(&report.load.transcoder, job));
+    // A node whose report is late may be the dead one, so it gets no turn.
+    let is_capable = |node| {
+        (node == view.me || has_fresh_report(view, node))
+            && alive_report(view, node).is_some_and(|report| can_encode(&report.load.transcoder, job))
+    };
     if !is_capable(view.me) || !view.catalog.members.contains_key(&view.me) {
         return None;
     }
@@ -320,8 +328,10 @@ mod tests {
             (Some(2_000), no_response(1_000), false),
             (Some(3_000), no_response(1_700), true),
         ] {
-            assert_eq!(is_gone(age, answer), gone, "{age:?} {answer:?}");
+            assert_eq!(is_gone(age, answer, false), gone, "{age:?} {answer:?}");
         }
+        let is_gone_without_audio = |answer| is_gone(Some(1_500), answer, true);
+        assert_eq!([answered, no_response(100), no_response(300)].map(is_gone_without_audio), [false, false, true]);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::{
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{
     ClusterView,
-    deadline::{CHECK_INTERVAL, millis},
+    deadline::{CHECK_INTERVAL, SENDING_WITHIN, millis},
     eligibility::has_fresh_report,
     takeover::HolderResponse,
     transcode::is_gone,
@@ -30,6 +30,8 @@ struct LateHolder {
     unanswered_since: Option<Duration>,
     probed: Option<Instant>,
     is_in_flight: bool,
+    /// Whether this node copies one of the holder's mounts, and that copy has stalled.
+    lacks_audio: bool,
     answer: Option<HolderResponse>,
 }
 
@@ -40,9 +42,16 @@ impl Holders {
         let is_late = |node| node != view.me && !has_fresh_report(view, node);
         let leases = view.catalog.transcoders.iter().filter(|(_, lease)| is_late(lease.node));
         let late: BTreeMap<NodeId, &MountName> = leases.map(|(name, lease)| (lease.node, name)).collect();
+        let has_stalled = |name| {
+            ctx.logs.get(name).is_some_and(|live| {
+                live.playout().deficit().is_some_and(|it| it >= SENDING_WITHIN + live.player_buffer(None).frame)
+            })
+        };
         self.late.retain(|node, _| late.contains_key(node));
         for (node, name) in late {
             let holder = self.late.entry(node).or_default();
+            holder.lacks_audio =
+                view.catalog.transcoders.iter().any(|(name, lease)| lease.node == node && has_stalled(name));
             if holder.is_in_flight || holder.probed.is_some_and(|probed| probed.elapsed() < CHECK_INTERVAL) {
                 continue;
             }
@@ -78,7 +87,7 @@ impl Holders {
     }
 
     pub(super) fn is_gone(&self, view: &ClusterView, node: NodeId) -> bool {
-        let answer = self.late.get(&node).and_then(|holder| holder.answer);
-        answer.is_some_and(|answer| is_gone(view.loads.get(&node).map(|report| report.net_age_ms(view.me)), answer))
+        let Some(LateHolder { answer: Some(answer), lacks_audio, .. }) = self.late.get(&node) else { return false };
+        is_gone(view.loads.get(&node).map(|report| report.net_age_ms(view.me)), *answer, *lacks_audio)
     }
 }

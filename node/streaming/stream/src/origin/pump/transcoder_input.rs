@@ -11,7 +11,7 @@ use crate::logs::LiveMount;
 /// The past audio with which a transcoder starts if it continues no other one.
 pub const TRANSCODER_BURST: Duration = Duration::from_secs(2);
 /// The most audio that a working transcoder holds back, in microseconds.
-const LATENCY_US_MAX: i64 = 300_000;
+const LATENCY_US_MAX: i64 = 500_000;
 /// A transcoder that stays further behind during this much output has dropped audio, in microseconds.
 const WINDOW_US: i64 = 10_000_000;
 
