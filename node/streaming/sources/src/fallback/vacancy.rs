@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::gaps::PAUSE_MAX;
 use crate::Context;
-use autoradio_machine::{Catalog, Mount, MountName, NodeId, Origin};
+use autoradio_machine::{Catalog, Mount, MountName, NodeId, Origin, TRANSCODER_PRIORITY};
 use autoradio_media::{MountLog, playout::PlayerBuffer};
 use autoradio_placement::{
     ClusterView,
@@ -15,7 +15,8 @@ use autoradio_placement::{
 use autoradio_stream::logs::LiveMount;
 
 /// How long `radioctl send` may take to send its first frames before the fallback starts. The sender first resends the
-/// audio that listeners missed, which takes several round trips if it is on another continent.
+/// audio that listeners missed, which takes several round trips if it is on another continent. A transcoder
+/// needs as long to start and to catch up.
 const NEW_SENDER_TIME: Duration = Duration::from_millis(1_500);
 
 /// For this long after its start, a show does not wait for the mount's last source to return.
@@ -94,9 +95,9 @@ impl Cause {
 
 /// Whether a source has had no time to fill the gap before its epoch. One that sends nothing gets only the time of a
 /// request or of a normal pause, because the listeners are running dry when this matters.
-fn is_new(held_for: Duration, idle: Duration, is_sender: bool, deadline: Deadline) -> bool {
+fn is_new(held_for: Duration, idle: Duration, resends: bool, deadline: Deadline) -> bool {
     let start_time = match idle >= held_for {
-        _ if is_sender => NEW_SENDER_TIME,
+        _ if resends => NEW_SENDER_TIME,
         true => request_time(deadline.round_trip).max(FRAME_INTERVAL_MAX),
         false => deadline.dead_holder_time(),
     };
@@ -138,11 +139,14 @@ impl Vacancy {
             .as_ref()
             .filter(|live| !is_behind || (!live.live() && !live.has_run_out(buffer) && live.feeds().listeners() > 0));
         let deficit = current.and_then(|live| live.playout().deficit());
-        let is_sender = catalog.origins.get(name).is_some_and(|claim| claim.origin.sender.is_some());
+        let holder = catalog.origins.get(name).map(|claim| &claim.origin);
+        let is_transcoded = holder.is_some_and(|origin| origin.priority == TRANSCODER_PRIORITY)
+            && mount.transcode.as_ref().is_some_and(|transcode| catalog.origins.contains_key(&transcode.source));
+        let resends = is_transcoded || holder.is_some_and(|origin| origin.sender.is_some());
         let deadline = Deadline::new(buffer.min, deficit.unwrap_or_default(), ctx.peers.longest_round_trip());
         let cause = match (source, catalog.origins.get(name)) {
             // A source without an epoch is still claiming the mount.
-            (Some(source), _) if source.epoch == 0 || is_new(source.held_for, source.idle, is_sender, deadline) => {
+            (Some(source), _) if source.epoch == 0 || is_new(source.held_for, source.idle, resends, deadline) => {
                 return None;
             }
             (Some(source), _) if source.is_dead_air => Cause::DeadAir,
@@ -180,11 +184,12 @@ impl Vacancy {
         let after = mount.fallback_after_ms.map(|ms| Duration::from_millis(ms.into()));
         let after = after.or(awaits_dj.then(|| PAUSE_MAX.min(buffer.stall_limit())));
         let after = if is_starting { Some(Duration::ZERO) } else { after };
-        Some(Self {
-            cause,
-            deficit: deficit.or(source.map(|source| source.idle)),
-            limit: cause.limit(after, buffer, deadline),
-        })
+        let limit = cause.limit(after, buffer, deadline);
+        // Another node's transcoder is about to continue the audio, so it gets the time that a stalled source would.
+        let awaits_transcoder = is_transcoded && matches!(cause, Cause::Unreachable(_));
+        let latest = buffer.stall_limit().min(buffer.min.saturating_sub(deadline.dead_holder_time()));
+        let limit = if awaits_transcoder { limit.max(latest) } else { limit };
+        Some(Self { cause, deficit: deficit.or(source.map(|source| source.idle)), limit })
     }
 }
 
