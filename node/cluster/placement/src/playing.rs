@@ -19,6 +19,7 @@ use crate::{
 /// time after the mount was claimed, it dates the change to the claim, so that all nodes show the same time.
 const NOTICED_WITHIN_MS: u64 = 5_000;
 const RELAY_FAILED: &str = "all relay URLs failed";
+const NO_INPUT: &str = "the transcoder's input has no audio";
 const SILENT: &str = "the source is silent";
 
 /// The kind of source that supplies a mount's audio. The numbers are the values of the metric `mount_playing`.
@@ -100,6 +101,11 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
         _ if relay_failure.is_some() => RELAY_FAILED.into(),
         (_, None) if rejection().is_some() => "the last source was rejected".into(),
         (_, None) => why_unclaimed(view, logs, name, mount),
+        (Kind::Nothing, Some(origin))
+            if kind_of(mount, origin).0 == Kind::Transcoder && input_kind(view, logs, mount) == Some(Kind::Nothing) =>
+        {
+            NO_INPUT.into()
+        }
         (Kind::Nothing, Some(origin)) => why_no_frames(view, origin, kind_of(mount, origin).0),
         // A silent source waits for the mount while it is connected. The claim keeps its reason after the source has left.
         (Kind::Fallback | Kind::Playout, Some(it)) if covers_silence(it) && !waiting_sources.is_empty() => {
@@ -228,7 +234,7 @@ fn why_unclaimed(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, mo
             return "the on-demand relay has no listeners".into();
         }
         (Some(_), _) => "the relay is not connected",
-        (None, Some(Kind::Nothing)) => "the transcoder's input has no audio",
+        (None, Some(Kind::Nothing)) => NO_INPUT,
         (None, Some(_)) => "no transcoder is running",
         (None, None) => "no source is connected",
     };
