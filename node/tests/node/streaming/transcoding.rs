@@ -58,6 +58,14 @@ async fn copy_keeps_its_format_and_gets_the_titles_whatever_the_sources_send() {
     drop(dj);
     wait_until_free(&cluster, "/live").await;
 
+    // A source in an unknown format must not count as a failure of this node.
+    let unknown = tokio::spawn(keep_sending(source(context, &mounted, "/live", "").await, vec![b'x'; 4_000], 250));
+    let names_source = |problem: &String| problem.contains("cannot transcode /live");
+    let is_reported = async || context.sources.problems.all().iter().any(names_source).then_some(());
+    eventually("the status names the format", is_reported).await;
+    unknown.abort();
+    wait_until_free(&cluster, "/live").await;
+
     // A damaged frame must not end the transcoder.
     let mut show = encode("sine=700:d=1", "-ar 32000 -f adts").await;
     show[2_000..2_100].fill(0x55);

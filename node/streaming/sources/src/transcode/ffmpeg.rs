@@ -7,7 +7,7 @@ use std::{
 };
 
 use autoradio_machine::{MountName, Transcode};
-use autoradio_media::{Encoding, FormatTracker, NumberedItem, Position, StreamItem};
+use autoradio_media::{Container, Encoding, FormatTracker, NumberedItem, Position, StreamItem};
 use autoradio_placement::deadline::{POLL_INTERVAL, REVIEW_INTERVAL};
 use autoradio_stream::{
     Context,
@@ -15,6 +15,7 @@ use autoradio_stream::{
     ingest::{Credentials, Ingest, PublishRequest},
     logs::LiveMount,
     origin::Body,
+    problems::Scope,
 };
 use tokio::{
     io::{AsyncWriteExt, DuplexStream, duplex},
@@ -38,7 +39,8 @@ enum Interruption {
 
 impl From<ConvertError> for Interruption {
     fn from(error: ConvertError) -> Self {
-        Self::Failed(error)
+        // Another source may follow, and no other node would do better.
+        if matches!(error, ConvertError::UnknownContainer) { Self::Restart } else { Self::Failed(error) }
     }
 }
 
@@ -67,15 +69,25 @@ pub(super) async fn transcode(
     }
 }
 
-/// Waits until the input plays. Returns false if it was deleted. The job ends if its input stays off air.
+/// Waits until the input plays in a known container. Returns false if it was deleted. The job ends if its input stays off air.
 async fn wait_for_audio(ctx: &Context, input: &LiveMount) -> bool {
-    let mut appends = input.appends();
-    while !input.is_current() || input.with_log(|log| log.join_point(0).is_none()) {
+    let (mut appends, mut problem) = (input.appends(), None);
+    loop {
+        let container = input.with_log(|log| log.container(log.join_point(0)?.first.epoch));
+        match container.filter(|_| input.is_current()) {
+            None => drop(problem.take()),
+            Some(Container::Bytes) => {
+                problem.get_or_insert_with(|| {
+                    let text = format!("cannot transcode {}: {}", input.name(), ConvertError::UnknownContainer);
+                    ctx.metrics.problems.raise(Scope::Mount(input.name().clone()), &text)
+                });
+            }
+            Some(_) => return true,
+        }
         if !input.is_in(&ctx.raft.catalog()) || matches!(timeout(POLL_INTERVAL, appends.changed()).await, Ok(Err(_))) {
             return false;
         }
     }
-    true
 }
 
 /// Publishes one stream, until the pump or the encoder ends.
