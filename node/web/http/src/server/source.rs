@@ -7,6 +7,7 @@ use autoradio_icy::{
     sender_messages::{SWITCHING_PROTOCOLS, SenderOptions, sender_of},
 };
 use autoradio_machine::{MountName, SenderTurn};
+use autoradio_media::Position;
 use autoradio_sources::TranscoderOutput;
 use autoradio_stream::{
     ingest::{IngestError, Publication, PublishRequest, Publisher},
@@ -67,9 +68,9 @@ pub(crate) async fn serve(front: ServerState, request: Request, mount: MountName
     visit.record_response(200, response.len() as u64);
     ctx.metrics.sources_total.inc();
     let (mut publication, body) = (publisher.start().await, Body::new(&head, rest));
-    if let Some(transcoder) = &transcoder {
+    if let Some((transcoder, start)) = &transcoder {
         let input = ctx.logs.open(transcoder.source(), &ctx.raft.catalog());
-        publication = publication.transcoding(input, transcoder.take_start(&mount));
+        publication = publication.transcoding(input, *start);
     }
     if is_sender {
         return sender::run(ctx, (mount, client), stream, (publication, body), SenderOptions::from_head(&head)).await;
@@ -84,12 +85,13 @@ pub(crate) fn prepare_socket(stream: &Transport) -> io::Result<()> {
     liveness::watch_source(socket)
 }
 
-/// Passes the request to `Ingest`. For a local transcoder, also returns the guard that counts its connection.
+/// Passes the request to `Ingest`. For a local transcoder, also returns the guard that counts its connection,
+/// and the frame of its input with which it starts.
 async fn publish(
     ctx: &Context,
     request: &Request,
     mount: &MountName,
-) -> Result<(Publisher, Option<TranscoderOutput>), IngestError> {
+) -> Result<(Publisher, Option<(TranscoderOutput, Option<Position>)>), IngestError> {
     let head = &request.head;
     let transcoder = ctx.transcoders.sender(&ctx.config.http_listen, mount, head, request.from.ip());
     let credentials = transcoder.as_ref().map_or_else(|| auth::basic_credentials(head), auth::transcoder_credentials);
@@ -101,6 +103,11 @@ async fn publish(
         sender_options: SenderOptions::from_head(head),
         ..PublishRequest::new(mount.clone(), request.from, credentials)
     };
+    // A transcoder that is refused reads on, so the start does not hold for its next attempt.
+    let transcoder = transcoder.map(|transcoder| {
+        let start = transcoder.take_start(mount);
+        (transcoder, start)
+    });
     Ok((ctx.ingest.publish(source, &request.permit).await?, transcoder))
 }
 

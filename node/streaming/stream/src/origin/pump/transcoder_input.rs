@@ -17,9 +17,10 @@ const WINDOW_US: i64 = 10_000_000;
 
 /// How much of the input's past audio a new transcoder plays, in microseconds. `unplayed_us` is the input that follows
 /// the end of the transcoded log, if that is known. Audio that is older than the players' `buffer` would only add delay.
-fn backlog_us(unplayed_us: Option<i64>, buffer: Duration) -> i64 {
+/// `deficit` is the audio that the transcoded log lacks, which is none while a fallback plays.
+fn backlog_us(unplayed_us: Option<i64>, deficit: Option<Duration>, buffer: Duration) -> i64 {
     match unplayed_us {
-        None => micros(TRANSCODER_BURST),
+        None => micros(deficit.map_or(TRANSCODER_BURST, |deficit| deficit.min(TRANSCODER_BURST))),
         Some(us) if us <= micros(buffer + TRANSCODER_BURST) => us,
         Some(_) => micros(buffer),
     }
@@ -63,8 +64,9 @@ impl Pump {
     /// The frame of `input` at which this source, a transcoder that has sent nothing yet, should start to read.
     pub(crate) fn transcoder_start(&self, input: &LiveMount) -> Option<Position> {
         let (played, buffer) = (self.transcoded_until(input), self.ctx().player_buffer(&self.live).max);
+        let deficit = self.live.playout().deficit();
         input.with_log(|log| {
-            let backlog_us = backlog_us(played.map(|point| log.audio_us_after_point(point)), buffer);
+            let backlog_us = backlog_us(played.map(|point| log.audio_us_after_point(point)), deficit, buffer);
             Some(log.join_point(backlog_us.unsigned_abs())?.first)
         })
     }
@@ -72,9 +74,10 @@ impl Pump {
     /// See [`crate::ingest::Publication::transcoding`].
     pub(crate) fn transcoding(mut self, input: Arc<LiveMount>, first: Option<Position>) -> Self {
         let (played, buffer) = (self.transcoded_until(&input), self.ctx().player_buffer(&self.live).max);
+        let deficit = self.live.playout().deficit();
         let (counted, received_us, backlog_us) = input.with_log(|log| {
             let received_us = first.map_or(0, |first| log.audio_us_after(first.before()));
-            let backlog_us = backlog_us(played.map(|point| log.audio_us_after_point(point)), buffer);
+            let backlog_us = backlog_us(played.map(|point| log.audio_us_after_point(point)), deficit, buffer);
             (log.newest().unwrap_or_default(), received_us, backlog_us)
         });
         if played.is_some() && received_us >= backlog_us {
@@ -122,9 +125,15 @@ mod tests {
 
     #[test]
     fn backlog_is_complete_unless_the_listeners_have_run_dry() {
-        let backlog = |unplayed_us| backlog_us(unplayed_us, Duration::from_secs(5));
+        let backlog = |unplayed_us| backlog_us(unplayed_us, None, Duration::from_secs(5));
         assert_eq!([Some(0), Some(4_300_000), Some(6_000_000)].map(backlog), [0, 4_300_000, 6_000_000]);
         assert_eq!([Some(20_000_000), None].map(backlog), [5_000_000, 2_000_000]);
+    }
+
+    #[test]
+    fn transcoder_that_follows_other_audio_makes_up_only_the_deficit() {
+        let backlog = |deficit_ms| backlog_us(None, Some(Duration::from_millis(deficit_ms)), Duration::from_secs(5));
+        assert_eq!([0, 700, 60_000].map(backlog), [0, 700_000, 2_000_000]);
     }
 
     /// Records seconds whose input arrives at once, and whose output follows in ten parts.
