@@ -11,16 +11,23 @@ use std::{
 
 use libc::{c_int, c_void, pid_t};
 
-use crate::{clock, protocol::ChildPace, scheduler::NEVER};
+use crate::{
+    clock,
+    protocol::ChildPace,
+    scheduler::{self, NEVER, Wait},
+};
 
 type Opaque = *const c_void;
 
 /// The range of the real time between two polls of a running child. Most turns only fill or drain one pipe.
 const POLL_NS: (i64, i64) = (250_000, 2_000_000);
 
+/// A child's start takes this many turns. Starting ffmpeg costs as much as encoding 5 s.
+const START_TURNS: u64 = 25;
+
 static CHILDREN: Mutex<Vec<pid_t>> = Mutex::new(Vec::new());
 
-static PACE: AtomicU64 = AtomicU64::new(0);
+static PACE: AtomicU64 = AtomicU64::new(ChildPace::USUAL);
 static LAST_TURN_NS: AtomicU64 = AtomicU64::new(0);
 
 pub(crate) fn set_pace(pace: u64) {
@@ -49,6 +56,12 @@ unsafe extern "C" fn posix_spawnp(
     envp: Opaque,
 ) -> c_int {
     let spawn = real!(posix_spawnp: fn(*mut pid_t, Opaque, Opaque, Opaque, Opaque, Opaque) -> c_int);
+    let turn_ns = match PACE.load(SeqCst) {
+        ChildPace::STUCK | ChildPace::KILLED => ChildPace::USUAL,
+        turn_ns => turn_ns,
+    };
+    // A node starts each child on a thread of its own, so nothing else waits.
+    scheduler::block(Wait::Time, clock::now_ns() + START_TURNS * turn_ns);
     let error = spawn(pid, file, actions, attributes, argv, envp);
     if error == 0 && run(*pid) {
         with(|children| children.push(*pid));

@@ -17,6 +17,7 @@ use self::{
     descriptors::Descriptors,
     links::{Host, Links},
     process::Process,
+    protocol::ChildPace,
     tcp::Tcp,
 };
 use crate::trace::Trace;
@@ -34,7 +35,7 @@ pub(crate) struct Machines {
     pub(crate) exited: BTreeMap<String, ExitStatus>,
     /// How far each wrong wall clock is ahead.
     pub(crate) clock_errors_ms: BTreeMap<Host, i64>,
-    /// The [`protocol::ChildPace`] of each host whose ffmpeg has a fault.
+    /// The [`ChildPace`] of each host whose ffmpeg has a fault.
     pub(crate) child_paces: BTreeMap<Host, u64>,
     /// The true time at the start.
     pub(crate) start_wall_ms: u64,
@@ -112,7 +113,7 @@ impl Machines {
             }
             let error_ms = self.clock_errors_ms.get(&host).copied().unwrap_or(0);
             let times_ms = (now_ms, (self.start_wall_ms + now_ms).saturating_add_signed(error_ms));
-            let child_pace = self.child_paces.get(&host).copied().unwrap_or(0);
+            let child_pace = self.child_paces.get(&host).copied().unwrap_or(ChildPace::USUAL);
             let status =
                 process.run(times_ms, child_pace, |request| self.descriptors.handle(&mut self.tcp, host, request))?;
             self.trace.add_log(now_ms, name, &process.read_log()?);

@@ -46,6 +46,8 @@ impl Request {
 pub(crate) struct ChildPace;
 
 impl ChildPace {
+    /// A pipe holds about 180 ms of playout's samples, so this is the 2 % of real time that MP3 takes on an idle core.
+    pub(crate) const USUAL: u64 = 4_000_000;
     pub(crate) const STUCK: u64 = u64::MAX;
     pub(crate) const KILLED: u64 = u64::MAX - 1;
 }

@@ -103,7 +103,8 @@ pub enum FaultKind {
 /// A fault of a node's ffmpeg processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FfmpegFault {
-    /// They take this many milliseconds to fill or drain their pipes. A pipe holds about 180 ms of playout's samples.
+    /// They take this many milliseconds instead of 4 to fill or drain their pipes, and start that much slower too. A pipe
+    /// holds about 180 ms of playout's samples.
     Slow(u64),
     /// They do not run.
     Stuck,

@@ -36,7 +36,7 @@ fn only_node_warns_in_time_and_repeats_songs_until_ffmpeg_works_again() {
     let runs = &report.assert_buffers_kept().listener('A', 1).runs;
     // The reserve begins with the first song. Afterwards, the programme continues where it had run out.
     assert!(runs.iter().any(|run| run.letter == 'P' && run.audio_ms.start == 0), "{runs:?}");
-    assert_eq!(runs.last().unwrap().audio_ms.start, runs[0].audio_ms.end, "{runs:?}");
+    assert!(runs.last().unwrap().audio_ms.contains(&runs[0].audio_ms.end), "{runs:?}");
     let states =
         Vec::from_iter(report.webhooks.iter().map(|(_, body)| format!("{} {}", body["condition"], body["state"])));
     assert_eq!(states, [r#""late-music" "firing""#, r#""late-music" "resolved""#]);
