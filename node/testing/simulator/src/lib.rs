@@ -7,6 +7,7 @@
 mod checks;
 mod machine;
 mod media;
+mod music;
 mod plan;
 mod programme;
 mod records;
@@ -27,6 +28,7 @@ use crate::{
     world::World,
 };
 pub use crate::{
+    music::Passage,
     plan::Plan,
     report::{Finding, Reception, Report, Run},
 };
@@ -108,7 +110,7 @@ fn undisturbed_programme(plan: &Plan, options: &Options, rng: &mut fastrand::Rng
     let (undisturbed, folder) = (plan.undisturbed(), tempfile::tempdir()?);
     let mut world =
         World::new(&undisturbed, machines(&undisturbed, &folder, options, rng.fork())?, options, rng.fork());
-    let programme = world.record_programme(plan.end_ms() + REFERENCE_MARGIN_MS);
+    let programme = world.record_programme(plan.compared_until_ms() + REFERENCE_MARGIN_MS);
     if programme.is_err() || !world.results.findings.is_empty() {
         let trace = Vec::from_iter(world.machines.trace.lines.iter().map(|(_, line)| line.as_str())).join("\n");
         let error = programme.err().map(|error| format!("{error:#}")).unwrap_or_default();

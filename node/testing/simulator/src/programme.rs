@@ -1,9 +1,16 @@
 //! Compares what a listener receives from playout with an undisturbed run. This module does no IO.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::BTreeSet,
+    hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
+};
 
 /// Marks the frames that the undisturbed run has too.
 pub(crate) const PLAYOUT_LETTER: char = 'P';
+
+pub(crate) fn fingerprint(frame: &[u8]) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(frame)
+}
 
 /// The frames and titles of one connection. Frames are numbered from 0.
 #[derive(Debug, Default)]

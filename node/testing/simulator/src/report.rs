@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::{
     machine::links::Host,
+    music::Passage,
     plan::{MountPlan, Plan},
     station::listener::Sequence,
 };
@@ -44,6 +45,8 @@ pub struct Reception {
     pub runs: Vec<Run>,
     /// The length of its buffer before and after each episode. Empty for HLS.
     pub buffers_ms: Vec<u64>,
+    /// The tracks of playout that it received. Empty for HLS.
+    pub music: Vec<Passage>,
 }
 
 impl Reception {
@@ -52,7 +55,7 @@ impl Reception {
             let (letter, number) = first.unwrap_or(('-', 0));
             Run { letter, audio_ms: mount.format.ms(number)..mount.format.ms(number + count) }
         });
-        Self { mount: mount.sources[0].letter, node, runs: runs.collect(), buffers_ms: Vec::new() }
+        Self { mount: mount.sources[0].letter, node, runs: runs.collect(), buffers_ms: Vec::new(), music: Vec::new() }
     }
 
     /// The letter of each run. `A-A` is a source, then silence, and then the source again.

@@ -43,6 +43,7 @@ pub fn mount(format: Format, source: SourcePlan) -> MountPlan {
         has_hls_players: false,
         sources: Vec::new(),
         playout: None,
+        plays_in_order: false,
     };
     empty.standby(source)
 }
@@ -127,6 +128,11 @@ impl MountPlan {
     /// Plays a library that is generated from the seed. The format must be `Mp3(44_100)` or `Opus(10)`.
     pub fn playout(self, library_seed: u32) -> Self {
         Self { playout: Some(library_seed), ..self }
+    }
+
+    /// Plays the songs by their numbers instead of shuffling them, so that a missing song is a finding after a skip too.
+    pub fn in_order(self) -> Self {
+        Self { plays_in_order: true, ..self }
     }
 }
 

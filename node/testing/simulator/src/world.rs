@@ -14,6 +14,7 @@ use crate::{
     Finding, Options, Report,
     checks::Situation,
     machine::{Machines, links::Host, protocol::ChildPace},
+    music::Library,
     plan::{Episode, Fault, FaultKind, FfmpegFault, MountPlan, Plan, WARM_UP_MS},
     programme::Programme,
     records,
@@ -59,7 +60,10 @@ pub(crate) struct World<'a> {
     /// The undisturbed run of playout.
     reference: Option<Rc<Programme>>,
     plan: &'a Plan,
-    episode: Option<(u64, Episode)>,
+    library: Option<Library>,
+    episode_starts_ms: Vec<u64>,
+    /// The faults of the episodes that have begun, with the nodes that they hit.
+    faults: Vec<Fault>,
     nodes: Nodes,
     sources: Vec<Source>,
     listeners: Vec<Listener>,
@@ -85,7 +89,9 @@ impl<'a> World<'a> {
             results,
             reference: None,
             plan,
-            episode: None,
+            library: None,
+            episode_starts_ms: Vec::new(),
+            faults: Vec::new(),
             nodes,
             sources,
             listeners,
@@ -108,7 +114,7 @@ impl<'a> World<'a> {
         }
         self.run_commands_until(self.plan.commands.last().map_or(0, |command| command.at_ms))?;
         self.listeners.iter_mut().for_each(|listener| listener.disconnect(&mut self.machines));
-        self.remove_listeners();
+        self.remove_listeners()?;
         std::mem::take(&mut self.hls_players).into_iter().for_each(|player| self.end_hls_player(player));
         if self.plan.checks_records {
             self.run_until(self.machines.now_ms() + WRITE_OUT_MS)?;
@@ -170,12 +176,13 @@ impl<'a> World<'a> {
     }
 
     fn run_episode(&mut self, mut episode: Episode) -> anyhow::Result<()> {
+        self.add_hls_players();
+        self.episode_starts_ms.push(self.machines.now_ms());
+        self.add_listeners()?;
         if episode.aims_at_origin {
             episode.aim_at(self.playing_node(&self.plan.mounts[0].name)?);
         }
-        self.add_hls_players();
-        self.episode = Some((self.machines.now_ms(), episode.clone()));
-        self.add_listeners();
+        self.faults.extend(episode.faults.iter().cloned());
         let starts = episode.faults.iter().map(|fault| (fault.from_ms, true, fault));
         let mut changes =
             Vec::from_iter(starts.chain(episode.faults.iter().map(|fault| (fault.until_ms, false, fault))));
@@ -187,7 +194,7 @@ impl<'a> World<'a> {
             self.switch(fault, begins)?;
         }
         self.run_commands_until(episode.end_ms - JOIN_MS)?;
-        self.add_listeners();
+        self.add_listeners()?;
         self.run_commands_until(episode.end_ms)?;
         self.sample_buffers();
         let check =
@@ -201,6 +208,7 @@ impl<'a> World<'a> {
     fn sample_buffers(&mut self) {
         for listener in self.listeners.iter_mut().filter(|listener| listener.is_connected()) {
             listener.buffer_samples_ms.push(listener.buffered_ms);
+            listener.dry_ms = 0;
         }
     }
 
@@ -273,17 +281,17 @@ impl<'a> World<'a> {
     }
 
     /// Gives each mount listeners on up to three nodes. One that has run dry without a fallback starts again.
-    fn add_listeners(&mut self) {
+    fn add_listeners(&mut self) -> anyhow::Result<()> {
         if !self.visitors.is_empty() {
-            return;
+            return Ok(());
         }
         for listener in &mut self.listeners {
             let is_drained = !self.plan.mounts[listener.mount].is_protected() && listener.was_dry_ms.is_some();
-            if is_drained && self.episode.as_ref().is_some_and(|(start_ms, _)| *start_ms == self.machines.now_ms()) {
+            if is_drained && self.episode_starts_ms.last() == Some(&self.machines.now_ms()) {
                 listener.disconnect(&mut self.machines);
             }
         }
-        self.remove_listeners();
+        self.remove_listeners()?;
         for mount in self.plan.mounts.iter().enumerate() {
             let taken = Vec::from_iter(self.listeners.iter().filter(|it| it.mount == mount.0).map(|it| it.node));
             let mut free = Vec::from_iter((1..=self.plan.nodes).filter(|node| !taken.contains(node)));
@@ -292,34 +300,37 @@ impl<'a> World<'a> {
                 self.listeners.push(Listener::connect(&mut self.machines, node, mount, self.reference.clone()));
             }
         }
+        Ok(())
     }
 
-    fn remove_listeners(&mut self) {
-        for listener in self.listeners.extract_if(.., |listener| !listener.is_connected()) {
+    fn remove_listeners(&mut self) -> anyhow::Result<()> {
+        for listener in Vec::from_iter(self.listeners.extract_if(.., |listener| !listener.is_connected())) {
+            let music = self.check_music(&listener)?;
             let reception = Reception::new(&self.plan.mounts[listener.mount], listener.node, &listener.sequence);
-            self.results.listeners.push(Reception { buffers_ms: listener.buffer_samples_ms, ..reception });
+            self.results.listeners.push(Reception { buffers_ms: listener.buffer_samples_ms, music, ..reception });
             let first_source = self.plan.mounts[listener.mount].sources[0].letter;
             for (first, count) in listener.sequence.runs {
                 let first = first.filter(|(letter, _)| *letter == first_source);
                 self.heard[listener.mount].extend(first.into_iter().flat_map(|(_, number)| number..number + count));
             }
         }
+        Ok(())
     }
 
     fn situation(&self, mount: usize) -> Situation<'_> {
-        let (now_ms, faults) = (self.machines.now_ms(), self.episode.iter().flat_map(|(_, episode)| &episode.faults));
-        let episode_start_ms = self.episode.as_ref().map_or(0, |(start_ms, _)| *start_ms);
-        let on_air = format!("on air mount={} ", self.plan.mounts[mount].name);
+        self.situation_at(mount, self.machines.now_ms())
+    }
+
+    fn situation_at(&self, mount: usize, at_ms: u64) -> Situation<'_> {
         Situation {
             plan: self.plan,
             mount: &self.plan.mounts[mount],
-            last_start: self.machines.trace.find(on_air, episode_start_ms).next(),
             sources: &self.sources,
             listeners: &self.listeners,
-            faults: faults.filter(|fault| fault.from_ms <= now_ms).collect(),
-            episode_start_ms,
-            has_played_fallback: self.fallback_starts_ms(&self.plan.mounts[mount], episode_start_ms).next().is_some(),
-            now_ms,
+            trace: &self.machines.trace,
+            all_faults: &self.faults,
+            episode_start_ms: self.episode_starts_ms.iter().copied().rfind(|ms| *ms <= at_ms).unwrap_or(0),
+            now_ms: at_ms,
         }
     }
 
@@ -384,11 +395,15 @@ impl<'a> World<'a> {
     }
 
     fn judge(&mut self, player: &str, symptom: &Symptom, is_excused: bool) {
+        self.judge_at(self.machines.now_ms(), player, &format!("{symptom:?}"), is_excused);
+    }
+
+    fn judge_at(&mut self, at_ms: u64, player: &str, symptom: &str, is_excused: bool) {
         if is_excused {
-            self.machines.note(player, format_args!("{symptom:?}, which the manual admits"));
-            self.results.allowed_symptoms.push(format!("at {} ms: {symptom:?} ({player})", self.machines.now_ms()));
+            self.machines.note(player, format_args!("{symptom}, which the manual admits"));
+            self.results.allowed_symptoms.push(format!("at {at_ms} ms: {symptom} ({player})"));
         } else {
-            self.report(self.machines.now_ms(), format!("{symptom:?} ({player})"));
+            self.report(at_ms, format!("{symptom} ({player})"));
         }
     }
 

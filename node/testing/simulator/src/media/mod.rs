@@ -4,8 +4,6 @@ mod mp3;
 mod opus;
 mod video;
 
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-
 /// Starts the mark of a frame. The source's letter and eight digits follow.
 const MARK: &[u8] = b"#!#";
 
@@ -23,8 +21,8 @@ pub enum Format {
 /// What a decoder finds in a stream.
 #[derive(Debug)]
 pub(crate) enum Decoded {
-    /// A frame with its mark, and for audio a hash of its bytes. Silence, fallback files and playout have no marks.
-    Frame(Option<(char, u64)>, u64),
+    /// A frame with its mark, and for audio its bytes. Silence, fallback files and playout have no marks.
+    Frame(Option<(char, u64)>, Vec<u8>),
     Title(String),
     /// Data that a player cannot decode, and why.
     Error(String),
@@ -97,6 +95,11 @@ impl Format {
         }
     }
 
+    /// A file with these audio frames.
+    pub(crate) fn file(self, frames: &[Vec<u8>]) -> Vec<u8> {
+        if let Self::Opus(packets) = self { opus::OpusEncoder::new(1, packets).file(frames) } else { frames.concat() }
+    }
+
     pub(crate) fn decoder(self) -> Box<dyn Decoder> {
         match self {
             Self::Mp3(rate_hz) => Box::new(mp3::Mp3(rate_hz)),
@@ -108,10 +111,6 @@ impl Format {
 
 fn mark(letter: char, number: u64) -> Vec<u8> {
     [MARK, format!("{letter}{number:08}").as_bytes()].concat()
-}
-
-fn fingerprint(frame: &[u8]) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::default().hash_one(frame)
 }
 
 /// Reads the mark at the start of `bytes`.

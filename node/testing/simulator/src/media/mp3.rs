@@ -1,6 +1,6 @@
 //! MP3 at 48 or 44.1 kHz, encoded without padding. The mark is in the ancillary data of a frame that hums.
 
-use super::{Decoded, Decoder, Encoder, fingerprint, mark, read_mark};
+use super::{Decoded, Decoder, Encoder, mark, read_mark};
 
 pub(super) const FRAME_SAMPLES: u64 = 1_152;
 /// The start of the side information. It gives the first granule of one channel one byte of audio data, which sets the
@@ -42,7 +42,7 @@ impl Decoder for Mp3 {
                 found.push(Decoded::Error("bytes that are no MP3 frame of the stream's sample rate".into()));
                 at = bytes.len();
             } else if let Some(frame) = bytes.get(at..at + length) {
-                found.push(Decoded::Frame(read_mark(&frame[MARK_AT..]), fingerprint(frame)));
+                found.push(Decoded::Frame(read_mark(&frame[MARK_AT..]), frame.to_vec()));
                 at += length;
             } else {
                 break;

@@ -2,7 +2,7 @@
 
 use crc::{Algorithm, CRC_32_CKSUM, Crc};
 
-use super::{Decoded, Decoder, Encoder, fingerprint, mark, read_mark};
+use super::{Decoded, Decoder, Encoder, mark, read_mark};
 
 pub(super) const PACKET_MS: u64 = 20;
 const PACKET_SAMPLES: u64 = 48 * PACKET_MS;
@@ -30,13 +30,28 @@ impl OpusEncoder {
         Self { serial, packets_per_page, pages: 0, packets: 0, pending: Vec::new() }
     }
 
-    /// Every packet is shorter than 255 bytes, and so has one lacing value.
+    /// One logical stream with these packets.
+    pub(super) fn file(mut self, packets: &[Vec<u8>]) -> Vec<u8> {
+        let mut bytes = self.headers();
+        for page in packets.chunks(self.packets_per_page as usize) {
+            self.packets += page.len() as u64;
+            bytes.extend(self.page(page));
+        }
+        bytes
+    }
+
+    fn headers(&mut self) -> Vec<u8> {
+        [self.page(&[HEAD.to_vec()]), self.page(&[TAGS.to_vec()])].concat()
+    }
+
     fn page(&mut self, packets: &[Vec<u8>]) -> Vec<u8> {
         let mut page = vec![b'O', b'g', b'g', b'S', 0, if self.pages == 0 { BEGINS_STREAM } else { 0 }];
         page.extend((self.packets * PACKET_SAMPLES).to_le_bytes());
         page.extend([self.serial, self.pages, 0].into_iter().flat_map(u32::to_le_bytes));
-        page.push(packets.len() as u8);
-        page.extend(packets.iter().map(|packet| packet.len() as u8));
+        let lacing = |length: usize| std::iter::repeat_n(u8::MAX, length / 255).chain([(length % 255) as u8]);
+        let lacing = Vec::from_iter(packets.iter().flat_map(|packet| lacing(packet.len())));
+        page.push(lacing.len() as u8);
+        page.extend(lacing);
         page.extend(packets.concat());
         let checksum = CHECKSUM.checksum(&page);
         page[22..26].copy_from_slice(&checksum.to_le_bytes());
@@ -47,10 +62,7 @@ impl OpusEncoder {
 
 impl Encoder for OpusEncoder {
     fn encode(&mut self, letter: char, number: u64) -> Vec<u8> {
-        let mut bytes = Vec::new();
-        if self.pages == 0 {
-            bytes = [self.page(&[HEAD.to_vec()]), self.page(&[TAGS.to_vec()])].concat();
-        }
+        let mut bytes = if self.pages == 0 { self.headers() } else { Vec::new() };
         let mut packet = [&[TABLE_OF_CONTENTS][..], &mark(letter, number)].concat();
         packet.resize(PACKET_BYTES, b'U');
         self.pending.push(packet);
@@ -108,7 +120,7 @@ fn read_packet(packet: &[u8]) -> Option<Decoded> {
         let title = at.and_then(|at| packet.get(at + 6..at + usize::from(packet[at - 4]))).unwrap_or_default();
         return Some(Decoded::Title(String::from_utf8_lossy(title).into_owned()));
     }
-    (!packet.starts_with(b"OpusHead")).then_some(Decoded::Frame(read_mark(packet.get(1..)?), fingerprint(packet)))
+    (!packet.starts_with(b"OpusHead")).then_some(Decoded::Frame(read_mark(packet.get(1..)?), packet.to_vec()))
 }
 
 impl Decoder for OpusDecoder {

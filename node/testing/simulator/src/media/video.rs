@@ -80,7 +80,7 @@ impl VideoDecoder {
         if self.previous.replace(mark) != Some(needed) && !has(IDR_SLICE) {
             found.push(Decoded::Error("video that resumes between two key frames".into()));
         }
-        found.push(Decoded::Frame(mark, 0));
+        found.push(Decoded::Frame(mark, Vec::new()));
     }
 }
 

@@ -63,6 +63,8 @@ pub struct MountPlan {
     pub(crate) sources: Vec<SourcePlan>,
     /// The seed of the mount's library and playlists. With one, the source connects only for a [`FaultKind::Show`].
     pub(crate) playout: Option<u32>,
+    /// Whether playout's songs follow their numbers, instead of being shuffled.
+    pub(crate) plays_in_order: bool,
 }
 
 /// A kind of fault.
@@ -115,6 +117,16 @@ pub enum FfmpegFault {
 impl FaultKind {
     pub(crate) fn is_of_source(&self) -> bool {
         matches!(self, Self::Stall(..) | Self::Absence(_))
+    }
+
+    /// Whether the fault disturbs a node's process or its links.
+    pub(crate) fn is_of_node(&self) -> bool {
+        !self.is_of_source() && !self.changes_music() && !matches!(self, Self::Ffmpeg(..))
+    }
+
+    /// Whether playout plays other frames afterwards than it would have.
+    pub(crate) fn changes_music(&self) -> bool {
+        matches!(self, Self::Show | Self::Skip)
     }
 
     /// The node that has no process during the fault.
@@ -227,6 +239,20 @@ impl Plan {
 
     pub(crate) fn has_playout(&self) -> bool {
         self.mounts.iter().any(|mount| mount.playout.is_some())
+    }
+
+    /// The first episode that changes the music, if it has only a show and faults of its source. The songs after that
+    /// show are compared with the undisturbed run.
+    pub(crate) fn compared_show(&self) -> Option<&Episode> {
+        let first = self.episodes.iter().find(|episode| episode.faults.iter().any(|it| it.kind.changes_music()))?;
+        first.faults.iter().all(|it| it.kind == FaultKind::Show || it.kind.is_of_source()).then_some(first)
+    }
+
+    /// Until when the undisturbed run is needed.
+    pub(crate) fn compared_until_ms(&self) -> u64 {
+        let changes = self.episodes.iter().flat_map(|episode| &episode.faults).filter(|it| it.kind.changes_music());
+        let first_change_ms = changes.map(|it| it.from_ms).min();
+        self.compared_show().map(|episode| episode.end_ms).or(first_change_ms).unwrap_or(self.end_ms())
     }
 
     /// When the last episode ends.

@@ -1,6 +1,9 @@
 //! An HLS player. It downloads each segment once, plays in real time, and moves to the next node when a request fails.
 
-use std::{collections::VecDeque, net::SocketAddrV4};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    net::SocketAddrV4,
+};
 
 use super::{
     listener::{Sequence, Symptom},
@@ -54,6 +57,8 @@ pub(crate) struct HlsPlayer {
     /// Differs between sessions, because the nodes recognize a player by it.
     pub(crate) agent: String,
     pub(crate) node: Host,
+    /// When it last left each node.
+    pub(crate) left_ms: BTreeMap<Host, u64>,
     node_count: Host,
     /// Fetches the first entry of `queue`, or the playlist if there is none.
     request: Option<Request>,
@@ -61,6 +66,8 @@ pub(crate) struct HlsPlayer {
     reload_at_ms: u64,
     /// The number of the next segment, and when the buffer runs empty. `None` before the first segment.
     progress: Option<(u64, u64)>,
+    /// The number of the last marked frame before the first missing segment.
+    pub(crate) received_until: Option<u64>,
     /// The marked frames of its segments.
     pub(crate) sequence: Sequence,
 }
@@ -75,11 +82,13 @@ impl HlsPlayer {
             mount,
             path,
             node,
+            left_ms: BTreeMap::new(),
             node_count,
             request,
             queue,
             reload_at_ms,
             progress,
+            received_until: None,
             sequence: Sequence::default(),
         }
     }
@@ -126,6 +135,9 @@ impl HlsPlayer {
                     .note(&self.name, format_args!("gets {number} of {length_ms} ms, with {buffered_ms} ms buffered"));
                 for mark in crate::media::marks(body) {
                     self.sequence.push(Some(mark));
+                    if number == due {
+                        self.received_until = Some(mark.1);
+                    }
                 }
                 self.progress = Some((number + 1, now_ms + buffered_ms));
                 return if number == due { Ok(()) } else { Err(Symptom::Skipped(number - due)) };
@@ -142,6 +154,7 @@ impl HlsPlayer {
             (status, _) => {
                 machines.note(&self.name, format_args!("leaves n{} after status {status}", self.node));
                 self.queue.clear();
+                self.left_ms.insert(self.node, now_ms);
                 (self.node, self.reload_at_ms) = (self.node % self.node_count + 1, now_ms + RETRY_AFTER_MS);
             }
         }

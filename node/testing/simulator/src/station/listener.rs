@@ -1,10 +1,10 @@
 //! A player that starts with its first audio, plays in real time, and notices what goes wrong.
 
-use std::{collections::BTreeMap, net::SocketAddrV4, rc::Rc};
+use std::{collections::BTreeMap, net::SocketAddrV4, ops::Range, rc::Rc};
 
 use autoradio_media::icy::{IcyExtractor, Part};
 
-use super::{split_response, status_of};
+use super::{split_response, status_of, tape::Tape};
 use crate::{
     machine::{
         Machines,
@@ -13,7 +13,7 @@ use crate::{
     },
     media::{Decoded, Decoder, Format},
     plan::{MountPlan, PLAYOUT_START_MS},
-    programme::{PLAYOUT_LETTER, Programme},
+    programme::{PLAYOUT_LETTER, Programme, fingerprint},
 };
 
 /// How far an ICY title can differ between two connections: ICY's interval of 1 s at 128 kbit/s, a chunk of 1 s, and
@@ -33,8 +33,8 @@ pub(crate) enum Symptom {
     /// The connection ended while the buffer held this many ms.
     Disconnected(u64),
     Rejected(u16),
-    /// A source's audio continued directly, this many frames later.
-    Lost(char, u64),
+    /// A source's audio continued directly, without these frames.
+    Lost(char, Range<u64>),
     /// A source's audio went back by this many frames.
     Repeated(char, u64),
     /// This many HLS segments were never listed.
@@ -74,7 +74,7 @@ impl Sequence {
         if number <= highest {
             return Some(Symptom::Repeated(letter, highest + 1 - number));
         }
-        expected.flatten().filter(|(before, _)| *before == letter).map(|_| Symptom::Lost(letter, number - highest - 1))
+        expected.flatten().filter(|(before, _)| *before == letter).map(|_| Symptom::Lost(letter, highest + 1..number))
     }
 }
 
@@ -100,6 +100,8 @@ pub(crate) struct Listener {
     pub(crate) buffered_ms: u64,
     /// `buffered_ms` before and after each episode.
     pub(crate) buffer_samples_ms: Vec<u64>,
+    /// How long the buffer has been empty since the last of those samples.
+    pub(crate) dry_ms: u64,
     /// When the player last ran dry, not counting the pauses within `rebuffer_ms`.
     pub(crate) was_dry_ms: Option<u64>,
     /// Set after lost audio has used up the buffer: how much longer the player may pause in total.
@@ -109,6 +111,8 @@ pub(crate) struct Listener {
     reference: Option<Rc<Programme>>,
     /// Filled only if there is no reference yet.
     pub(crate) received: Programme,
+    /// Kept only if there is a reference.
+    pub(crate) tape: Option<Tape>,
     titles: Vec<String>,
     /// The number of the last frame that the reference has, and how many titles came before it.
     matched: Option<(u64, usize)>,
@@ -141,9 +145,11 @@ impl Listener {
             dry_at_ms: None,
             buffered_ms: 0,
             buffer_samples_ms: Vec::new(),
+            dry_ms: 0,
             was_dry_ms: None,
             rebuffer_ms: None,
             frames: 0,
+            tape: reference.is_some().then(Tape::default),
             reference,
             received: Programme::default(),
             titles: Vec::new(),
@@ -222,11 +228,15 @@ impl Listener {
                     self.title = title;
                 }
                 Decoded::Error(error) => symptoms.push(Symptom::Undecodable(error)),
-                Decoded::Frame(mark, fingerprint) => {
-                    let mark = mark.or_else(|| self.identify(fingerprint, now_ms));
+                Decoded::Frame(mark, frame) => {
+                    let mark = mark.or_else(|| self.identify(fingerprint(&frame), now_ms));
+                    if let Some(tape) = &mut self.tape {
+                        tape.push(frame, &self.title, now_ms);
+                    }
                     let (dry_at_ms, runs) = (self.dry_at_ms.unwrap_or(now_ms), self.sequence.runs.len());
                     if dry_at_ms < now_ms {
                         symptoms.push(Symptom::Dry(now_ms - dry_at_ms));
+                        self.dry_ms += now_ms - dry_at_ms;
                         self.rebuffer_ms = self.rebuffer_ms.and_then(|left_ms| left_ms.checked_sub(now_ms - dry_at_ms));
                         if self.rebuffer_ms.is_none() {
                             self.was_dry_ms = Some(now_ms);
@@ -312,6 +322,6 @@ mod tests {
         let marks =
             [Some(('A', 1)), Some(('A', 2)), Some(('A', 5)), None, Some(('A', 9)), Some(('B', 9)), Some(('A', 8))];
         let symptoms: Vec<_> = marks.into_iter().filter_map(|mark| sequence.push(mark)).collect();
-        assert_eq!(symptoms, [Symptom::Lost('A', 2), Symptom::Repeated('A', 2)]);
+        assert_eq!(symptoms, [Symptom::Lost('A', 3..5), Symptom::Repeated('A', 2)]);
     }
 }

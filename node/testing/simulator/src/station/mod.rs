@@ -5,6 +5,7 @@ pub(crate) mod listener;
 pub(crate) mod nodes;
 pub(crate) mod recorder;
 pub(crate) mod source;
+pub(crate) mod tape;
 pub(crate) mod visitor;
 pub(crate) mod webhook_receiver;
 

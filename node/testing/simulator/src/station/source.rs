@@ -1,6 +1,6 @@
 //! A live encoder that reconnects when its connection fails, and sends a title for each song.
 
-use std::net::SocketAddrV4;
+use std::{net::SocketAddrV4, ops::Range};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 
@@ -22,7 +22,7 @@ pub(crate) const SONG_MS: u64 = 20_000;
 pub(crate) const WRITE_INTERVAL_MS: u64 = 100;
 const RECONNECT_AFTER_MS: u64 = 1_000;
 /// An encoder gives up on a node that does not acknowledge its data for this long.
-const NETWORK_TIMEOUT_MS: u64 = 3_000;
+pub(crate) const NETWORK_TIMEOUT_MS: u64 = 3_000;
 const RESPONSE_TIMEOUT_MS: u64 = 10_000;
 
 pub(crate) fn host(plan: &SourcePlan) -> Host {
@@ -57,8 +57,8 @@ pub(crate) struct Source {
     title_request: Option<(SocketId, String)>,
     /// The titles that a node has acknowledged, and when.
     pub(crate) titles: Vec<(u64, String)>,
-    /// When the encoder last lost its connection.
-    pub(crate) interrupted_ms: u64,
+    /// The times from the end of one connection until a node had accepted the next one. The last may end at `u64::MAX`.
+    pub(crate) interruptions: Vec<Range<u64>>,
     /// When each connection began, and its node.
     nodes: Vec<(u64, Host)>,
 }
@@ -76,7 +76,7 @@ impl Source {
             stall: None,
             title_request: None,
             titles: Vec::new(),
-            interrupted_ms: 0,
+            interruptions: Vec::new(),
             nodes: Vec::new(),
         }
     }
@@ -86,16 +86,27 @@ impl Source {
         self.plan.is_sender || self.connection_at(at_ms).is_some_and(|(_, own)| own == node)
     }
 
+    /// When each connection began, and its node.
+    pub(crate) fn connections(&self) -> impl DoubleEndedIterator<Item = (u64, Host)> {
+        self.nodes.iter().copied()
+    }
+
     /// When the newest connection up to this time began, and its node.
     pub(crate) fn connection_at(&self, at_ms: u64) -> Option<(u64, Host)> {
-        self.nodes.iter().copied().rfind(|(since_ms, _)| *since_ms <= at_ms)
+        self.connections().rfind(|(since_ms, _)| *since_ms <= at_ms)
     }
 
     /// Switches the encoder on or off.
     pub(crate) fn switch(&mut self, machines: &mut Machines, is_on: bool) {
-        (self.connect_at_ms, self.interrupted_ms) =
-            if is_on { (0, self.interrupted_ms) } else { (u64::MAX, machines.now_ms()) };
+        self.connect_at_ms = if is_on { 0 } else { u64::MAX };
+        self.note_interruption(machines.now_ms());
         self.connection.take().into_iter().for_each(|connection| machines.tcp.close(connection.socket));
+    }
+
+    fn note_interruption(&mut self, now_ms: u64) {
+        if self.interruptions.last().is_none_or(|last| last.end <= now_ms) {
+            self.interruptions.push(now_ms..u64::MAX);
+        }
     }
 
     /// Does what is due. A new connection goes to `node`, unless the plan names the nodes.
@@ -115,6 +126,9 @@ impl Source {
         if status == Some(200) {
             connection.encoder = Some(self.format.encoder(connection.socket as u32));
             self.next_frame = self.format.frames(now_ms);
+            if let Some(last) = self.interruptions.last_mut() {
+                last.end = now_ms;
+            }
         }
         is_open &=
             connection.encoder.is_some() || (status.is_none() && now_ms < connection.since_ms + RESPONSE_TIMEOUT_MS);
@@ -126,7 +140,8 @@ impl Source {
         }
         machines.tcp.close(connection.socket);
         machines.note(&format!("source {}", self.plan.letter), "lost its connection");
-        (self.connect_at_ms, self.interrupted_ms) = (now_ms + RECONNECT_AFTER_MS, now_ms);
+        self.connect_at_ms = now_ms + RECONNECT_AFTER_MS;
+        self.note_interruption(now_ms);
         let (head, body) = response.filter(|_| status != Some(200))?;
         Some(format!("{} {}", status_of(&head), String::from_utf8_lossy(body).trim()))
     }

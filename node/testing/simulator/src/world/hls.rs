@@ -10,7 +10,7 @@ impl World<'_> {
     /// Starts the players that are missing. Those whose buffers the last episode may have shortened start again.
     pub(super) fn add_hls_players(&mut self) {
         let mounts = 0..self.plan.mounts.len();
-        let drained = Vec::from_iter(mounts.filter(|mount| self.situation(*mount).may_drain_hls(self.plan.nodes)));
+        let drained = Vec::from_iter(mounts.filter(|mount| self.situation(*mount).may_drain_hls()));
         let is_drained = |player: &mut HlsPlayer| drained.contains(&player.mount);
         for player in Vec::from_iter(self.hls_players.extract_if(.., is_drained)) {
             self.end_hls_player(player);
@@ -31,7 +31,7 @@ impl World<'_> {
                 self.hls_players.push(player);
                 continue;
             };
-            let is_excused = self.situation(player.mount).excuses_hls(player.node, self.plan.nodes, &symptom);
+            let is_excused = self.situation(player.mount).excuses_hls(&player, &symptom);
             self.judge(&player.name, &symptom, is_excused);
             self.end_hls_player(player);
         }

@@ -4,9 +4,10 @@ use std::{f64::consts::TAU, fs};
 
 use anyhow::Context;
 
-use super::{START_MS, World, playout};
+use super::{START_MS, World};
 use crate::{
     machine::links::Host,
+    music::{RATE_HZ, wav},
     plan::{MountPlan, SourcePlan},
     scenario,
     station::{
@@ -25,10 +26,10 @@ const EPISODE_TOLERANCE_MS: u64 = 1_500;
 
 fn tones(parts: &[(u32, u32)]) -> Vec<u8> {
     let tone = |(tone_hz, seconds): (u32, u32)| {
-        let phase = move |at: u32| TAU * f64::from(tone_hz) * f64::from(at) / f64::from(playout::RATE_HZ);
-        (0..seconds * playout::RATE_HZ).map(move |at| (8_000.0 * phase(at).sin()) as i16)
+        let phase = move |at: u32| TAU * f64::from(tone_hz) * f64::from(at) / f64::from(RATE_HZ);
+        (0..seconds * RATE_HZ).map(move |at| (8_000.0 * phase(at).sin()) as i16)
     };
-    playout::wav(parts.iter().copied().flat_map(tone).collect())
+    wav(&Vec::from_iter(parts.iter().copied().flat_map(tone)))
 }
 
 impl World<'_> {
