@@ -20,7 +20,9 @@ pub use crate::{
         Fallback,
         FaultKind::{self, *},
         FfmpegFault::{self, *},
-        MountPlan, Plan, SourcePlan, Visit,
+        MountPlan,
+        MusicEdit::{self, *},
+        Plan, SourcePlan, Visit,
     },
     station::webhook_receiver::WEBHOOK_URL,
 };
@@ -56,6 +58,8 @@ pub fn encoder(letter: char) -> SourcePlan {
         show_start_minute: None,
         nodes: Vec::new(),
         is_sender: false,
+        is_relayed: false,
+        other_format: None,
         has_titles: true,
     }
 }
@@ -65,7 +69,17 @@ pub fn sender(letter: char) -> SourcePlan {
     SourcePlan { is_sender: true, ..encoder(letter) }
 }
 
+/// Another station's server, which the mount relays. It sends MP3 without titles.
+pub fn relayed(letter: char) -> SourcePlan {
+    SourcePlan { is_relayed: true, ..encoder(letter).without_titles() }
+}
+
 impl SourcePlan {
+    /// Sends another format than the mount's, for a [`Show`]. The converted frames have no marks.
+    pub fn in_format(self, format: Format) -> Self {
+        Self { other_format: Some(format), ..self }
+    }
+
     /// An encoder's connections go to these nodes in turn. A sender gets them as `--to`.
     pub fn on_nodes(self, nodes: impl Into<Vec<Host>>) -> Self {
         Self { nodes: nodes.into(), ..self }

@@ -1,21 +1,26 @@
 //! Runs one plan: sets up the station, injects the faults, and collects the findings.
 
+mod faults;
 mod hls;
+mod operator;
 mod playout;
 mod setup;
 mod week;
 
-use std::{collections::BTreeSet, rc::Rc};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    rc::Rc,
+};
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, bail};
 use serde_json::Value;
 
 use crate::{
     Finding, Options, Report,
     checks::Situation,
-    machine::{Machines, links::Host, protocol::ChildPace},
+    machine::{Machines, links::Host},
     music::Library,
-    plan::{Episode, Fault, FaultKind, FfmpegFault, MountPlan, Plan, WARM_UP_MS},
+    plan::{Episode, Fault, MountPlan, Plan, WARM_UP_MS},
     programme::Programme,
     records,
     report::Reception,
@@ -44,14 +49,6 @@ const UNEXPECTED_MESSAGES: [(&str, &str); 2] = [
     ("pending-accept streams reached limit", "cancelled requests closed a connection between nodes"),
 ];
 
-fn child_pace(fault: FfmpegFault) -> u64 {
-    match fault {
-        FfmpegFault::Slow(turn_ms) => turn_ms * 1_000_000,
-        FfmpegFault::Stuck => ChildPace::STUCK,
-        FfmpegFault::Killed => ChildPace::KILLED,
-    }
-}
-
 /// The state of a run.
 pub(crate) struct World<'a> {
     pub(crate) machines: Machines,
@@ -64,6 +61,7 @@ pub(crate) struct World<'a> {
     episode_starts_ms: Vec<u64>,
     /// The faults of the episodes that have begun, with the nodes that they hit.
     faults: Vec<Fault>,
+    orders: VecDeque<operator::Order>,
     nodes: Nodes,
     sources: Vec<Source>,
     listeners: Vec<Listener>,
@@ -92,6 +90,7 @@ impl<'a> World<'a> {
             library: None,
             episode_starts_ms: Vec::new(),
             faults: Vec::new(),
+            orders: VecDeque::new(),
             nodes,
             sources,
             listeners,
@@ -156,10 +155,14 @@ impl<'a> World<'a> {
         self.results.findings.push(Finding { at_ms, episode_start_ms: from_ms.unwrap_or(0), text });
     }
 
+    fn running_nodes(&self) -> impl Iterator<Item = Host> {
+        (1..=self.plan.nodes)
+            .filter(|node| self.machines.processes.get(&nodes::name(*node)).is_some_and(|it| !it.is_paused))
+    }
+
     /// Runs a command on the first node that is running, and returns its output.
     fn radioctl(&mut self, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
-        let is_running = |node: &Host| self.machines.processes.get(&nodes::name(*node)).is_some_and(|it| !it.is_paused);
-        let node = (1..=self.plan.nodes).find(is_running).context("radioctl needs a node that is running")?;
+        let node = self.running_nodes().next().context("radioctl needs a node that is running")?;
         self.nodes.start_radioctl(&mut self.machines, node, arguments)?;
         let deadline_ms = self.machines.now_ms() + RADIOCTL_TIMEOUT_MS;
         while self.machines.processes.contains_key(RADIOCTL) && self.machines.now_ms() < deadline_ms {
@@ -196,6 +199,9 @@ impl<'a> World<'a> {
         self.run_commands_until(episode.end_ms - JOIN_MS)?;
         self.add_listeners()?;
         self.run_commands_until(episode.end_ms)?;
+        if let Some(order) = self.orders.front() {
+            bail!("the command of {} has not succeeded", order.fault);
+        }
         self.sample_buffers();
         let check =
             |it: &Listener| self.situation(it.mount).check_healed(it).err().map(|why| format!("{why} ({})", it.name));
@@ -210,74 +216,6 @@ impl<'a> World<'a> {
             listener.buffer_samples_ms.push(listener.buffered_ms);
             listener.dry_ms = 0;
         }
-    }
-
-    /// Begins or ends a fault.
-    fn switch(&mut self, fault: &Fault, begins: bool) -> anyhow::Result<()> {
-        let machines = &mut self.machines;
-        machines.note("FAULT", format_args!("{} {:?}", if begins { "begins" } else { "ends" }, fault.kind));
-        let (all, links) = (1..=self.plan.nodes, &mut machines.tcp.links);
-        match (&fault.kind, begins) {
-            (FaultKind::Kill(node) | FaultKind::PowerCut(node), true) => {
-                if fault.kind == FaultKind::PowerCut(*node) {
-                    machines.tcp.cut_power(*node);
-                }
-                machines.kill(&nodes::name(*node))?;
-                self.listeners.iter_mut().filter(|it| it.node == *node).for_each(|it| it.disconnect(machines));
-            }
-            (FaultKind::Kill(node) | FaultKind::PowerCut(node), false) => self.nodes.start(machines, *node)?,
-            (FaultKind::Stop(node), true) => {
-                machines.processes.entry(nodes::name(*node)).and_modify(|it| it.signal = Some(libc::SIGTERM));
-                self.stopping.insert(*node);
-                self.nodes.take_stored(*node)?;
-                self.listeners.iter_mut().filter(|it| it.node == *node).for_each(|it| it.disconnect(machines));
-            }
-            (FaultKind::Stop(node), false) => {
-                ensure!(!self.stopping.contains(node), "n{node} has not stopped");
-                self.nodes.start(machines, *node)?;
-            }
-            (FaultKind::Restart(node), true) => {
-                machines.processes.entry(nodes::name(*node)).and_modify(|it| it.signal = Some(libc::SIGUSR2));
-                self.restarting.insert(*node);
-                self.nodes.take_stored(*node)?;
-            }
-            (FaultKind::Restart(_) | FaultKind::Skip, false) => {}
-            (FaultKind::Pause(node), _) => {
-                drop(machines.processes.entry(nodes::name(*node)).and_modify(|it| it.is_paused = begins))
-            }
-            (FaultKind::Partition(side), true) => {
-                for (one, other) in
-                    side.iter().flat_map(|one| all.clone().filter(|it| !side.contains(it)).map(|it| (*one, it)))
-                {
-                    links.cut.extend([(one, other), (other, one)]);
-                }
-            }
-            (FaultKind::OneWay(node, is_inbound), true) => {
-                let others = all.filter(|other| other != node);
-                links.cut.extend(others.map(|other| if *is_inbound { (other, *node) } else { (*node, other) }));
-            }
-            (FaultKind::Partition(_) | FaultKind::OneWay(..), false) => links.cut.clear(),
-            (FaultKind::Degrade(node, delay_ms, loss), _) => {
-                links.degraded = begins.then_some((*node, *delay_ms, *loss))
-            }
-            (FaultKind::Throttle(node, bytes_per_s), _) => links.throttled = begins.then_some((*node, *bytes_per_s)),
-            (FaultKind::WrongClock(node, error_s), _) => {
-                machines.clock_errors_ms.insert(*node, if begins { error_s * 1_000 } else { 0 });
-            }
-            (FaultKind::Stall(letter, is_sent), _) => {
-                let stalled = self.sources.iter_mut().filter(|source| source.plan.letter == *letter);
-                stalled.for_each(|source| source.stall = begins.then_some(*is_sent));
-            }
-            (FaultKind::Absence(letter), _) => {
-                let absent = self.sources.iter_mut().filter(|source| source.plan.letter == *letter);
-                absent.for_each(|source| source.switch(machines, !begins));
-            }
-            (FaultKind::Show, _) => self.sources[0].switch(machines, begins),
-            (FaultKind::Skip, true) => drop(self.radioctl(&["queue", &self.plan.mounts[0].name, "skip"])?),
-            (FaultKind::Ffmpeg(node, fault), true) => drop(machines.child_paces.insert(*node, child_pace(*fault))),
-            (FaultKind::Ffmpeg(node, _), false) => drop(machines.child_paces.remove(node)),
-        }
-        Ok(())
     }
 
     /// Gives each mount listeners on up to three nodes. One that has run dry without a fallback starts again.
@@ -345,6 +283,7 @@ impl<'a> World<'a> {
             self.machines.step(turn_ms.min(until_ms))?;
             if self.machines.now_ms() == turn_ms {
                 self.restart_nodes()?;
+                self.step_operator()?;
                 self.step_clients();
             }
         }

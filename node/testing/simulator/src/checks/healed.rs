@@ -65,15 +65,15 @@ impl Situation<'_> {
         }
     }
 
-    /// Checks that a show was on air, unless a node failed meanwhile, and that playout has returned.
+    /// Checks that a show was on air, unless it was converted or a node failed meanwhile, and that playout has returned.
     fn check_show(&self, listener: &Listener) -> Result<(), String> {
         let Some(show) = self.faults().find(|it| it.kind == FaultKind::Show) else { return Ok(()) };
-        let is_undisturbed = !self.has(FaultKind::is_of_node);
+        let is_expected = !self.has(FaultKind::is_of_node) && self.plan.mounts[0].sources[0].other_format.is_none();
         let last_source = listener.sequence.runs.iter().rev().find_map(|(first, _)| *first);
         let has_heard = last_source.is_some_and(|(letter, number)| {
             letter != PLAYOUT_LETTER && self.mount.format.ms(number) + self.mount.burst_ms() >= show.from_ms
         });
-        if (is_undisturbed && !has_heard) || listener.sequence.next().is_some_and(|(it, _)| it != PLAYOUT_LETTER) {
+        if (is_expected && !has_heard) || listener.sequence.next().is_some_and(|(it, _)| it != PLAYOUT_LETTER) {
             return Err("wrong source: it did not get the show, and then playout".into());
         }
         match self.plan.compared_show() {

@@ -57,7 +57,7 @@ impl Situation<'_> {
             deaths.any(|it| (it.from_ms..it.until_ms + LONG_FAULT_MS).contains(&at_ms))
         };
         let is_older = |at_ms: u64| player.received_until.is_some_and(|frame| self.mount.format.ms(frame) < at_ms);
-        let encoders = self.own_sources().filter(|it| !it.plan.is_sender);
+        let encoders = self.own_sources().filter(|it| it.plan.is_direct());
         matches!(self.mount.format, Format::Video(_))
             && encoders.filter_map(|it| it.connection_at(self.now_ms)).any(|(at_ms, node)| {
                 node == player.node && self.now_ms < at_ms + RECOVERY_MS && had_just_started(at_ms) && is_older(at_ms)

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::{
-    BUFFER_TOLERANCE_MS, LONG_FAULT_MS, RECOVERY_MS, SKIP_WITHIN_MS, Situation, WRITE_INTERVAL_MS,
+    BUFFER_TOLERANCE_MS, LONG_FAULT_MS, RECOVERY_MS, SIDES_DIFFER_MS_MAX, SKIP_WITHIN_MS, Situation, WRITE_INTERVAL_MS,
     outages::{longest_ms, nodes_during, separates},
     splits,
 };
@@ -45,9 +45,10 @@ impl<'a> Situation<'a> {
                 self.has_just_died(node) || (self.may_have_no_audio(node) && *buffered_ms < NEARLY_DRY_MS)
             }
             Symptom::Dry(length_ms) => !self.mount.has_low_latency && self.may_run_dry(listener, *length_ms),
-            Symptom::Repeated(letter, frames) => {
-                self.own_source(*letter).is_none() && self.may_repeat_fallback(node, self.mount.format.ms(*frames))
-            }
+            Symptom::Repeated(letter, frames) => match self.own_source(*letter) {
+                Some(source) => self.may_change_relay(source, node, self.mount.format.ms(*frames)),
+                None => self.may_repeat_fallback(node, self.mount.format.ms(*frames)),
+            },
             Symptom::Lost(letter, frames) => {
                 let lost_ms = self.mount.format.ms(frames.start)..self.mount.format.ms(frames.end);
                 match self.own_source(*letter) {
@@ -109,6 +110,7 @@ impl<'a> Situation<'a> {
         (unsent_ms > 0 && length_ms <= unsent_ms + IN_FLIGHT_MS + 2 * join_ms)
             || self.may_skip(source, node, length_ms)
             || self.may_skip_backlog(source, length_ms)
+            || self.may_change_relay(source, node, length_ms)
             || (self.faults().any(|it| splits(&it.kind) && self.now_ms < it.until_ms + SKIP_WITHIN_MS)
                 && (self.was_displaced(source.plan.letter) || self.may_await_join(source, length_ms))
                 && length_ms < longest_ms(self.long_faults(0)))
@@ -132,6 +134,18 @@ impl<'a> Situation<'a> {
                 && self.now_ms < fault.until_ms + SKIP_WITHIN_MS
                 && skipped_ms <= fault.until_ms - fault.from_ms + self.slack_ms()
         })
+    }
+
+    /// Whether a partition has just ended in which both sides relayed the source, and the other side has kept the mount.
+    fn may_change_relay(&self, source: &Source, node: Host, jump_ms: u64) -> bool {
+        let mut partitions = self.faults().filter(|it| (it.until_ms..it.until_ms + RECOVERY_MS).contains(&self.now_ms));
+        source.plan.is_relayed
+            && jump_ms <= SIDES_DIFFER_MS_MAX
+            && partitions.any(|fault| {
+                let relays = nodes_during(self.logged("relay connected", 0), fault);
+                let is_beyond = |other: &Host| separates(&fault.kind, node, *other);
+                relays.first().is_some_and(is_beyond) && !relays.iter().all(is_beyond)
+            })
     }
 
     /// Whether a source that may displace this one has reached a listener in the last seconds.

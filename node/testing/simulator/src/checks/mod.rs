@@ -28,6 +28,8 @@ pub(crate) const TITLE_DELAY_MS: u64 = 6_000;
 const RECOVERY_MS: u64 = 8_000;
 /// A node skips audio that has been a surplus for 10 s (`docs/architecture/continuity.md`).
 const SKIP_WITHIN_MS: u64 = RECOVERY_MS + 10_000;
+/// The jump at the end of a partition whose sides played the same playlists or relay (`docs/reference/failover.md`).
+const SIDES_DIFFER_MS_MAX: u64 = 1_500;
 /// A shorter fault starts no fallback, and leaves enough audio for a second fault.
 const LONG_FAULT_MS: u64 = 2_000;
 

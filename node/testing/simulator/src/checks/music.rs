@@ -3,14 +3,14 @@
 use std::ops::Range;
 
 use super::{
-    BUFFER_TOLERANCE_MS, RECOVERY_MS, SKIP_WITHIN_MS, Situation,
+    BUFFER_TOLERANCE_MS, RECOVERY_MS, SIDES_DIFFER_MS_MAX, SKIP_WITHIN_MS, Situation,
     outages::{Outages, nodes_during, separates},
     splits,
 };
 use crate::{
     machine::links::Host,
-    music::{CROSSFADE_MS, Flaw, SONG_MS_MIN},
-    plan::{Fault, FaultKind, FfmpegFault},
+    music::{CROSSFADE_MS, Flaw, SONG_MS_MIN, SONGS},
+    plan::{Fault, FaultKind, FfmpegFault, MusicEdit},
 };
 
 /// The number of nodes that have the programme.
@@ -28,14 +28,14 @@ const SKIP_MS_MAX: u64 = 8_000;
 /// A node that has measured a slow ffmpeg cuts further ahead, and takes this long to trust it again.
 const SLOW_SKIP_MS_MAX: u64 = 45_000;
 const SLOWNESS_REMEMBERED_MS: u64 = 120_000;
+/// The song after a requested or removed one begins within this: two songs of 25 s, a jingle, and a show or a request.
+const QUEUE_MS_MAX: u64 = 80_000;
 /// A track that begins normally is the louder one by this position, even after a skip's fade of 1 s.
 const START_MS_MAX: u64 = 1_300;
 /// A song from the reserve lacks its crossfade. The rest is the time that a passage needs to be recognized.
 const RESERVE_START_MS_MAX: u64 = CROSSFADE_MS + 500;
 /// Playout returns 3 s after a source has left, and its first write to a listener follows.
 const RETURN_MS_MAX: u64 = 5_000;
-/// Both sides of a partition play the same programme, and each keeps within this of its clock.
-const SIDES_DIFFER_MS_MAX: u64 = 1_500;
 
 impl Situation<'_> {
     /// Whether playout's frames may differ from those of the undisturbed run by now.
@@ -106,6 +106,7 @@ impl Situation<'_> {
             || is_jump(flaw, self.jump_ms_max(node))
             || self.faults().any(|it| it.kind == FaultKind::Show && self.is_of_source_change(it, flaw))
             || self.is_of_skip(flaw, spent)
+            || self.is_of_edit(flaw)
     }
 
     /// A source interrupts a track. The music returns with the start of a track, or where it stopped.
@@ -123,12 +124,25 @@ impl Situation<'_> {
     fn is_of_skip(&self, flaw: Flaw, spent: &mut Vec<u64>) -> bool {
         let Flaw::Cut { start_ms: ..=START_MS_MAX, .. } = flaw else { return false };
         let is_due = |skip: &&Fault| self.now_ms <= self.applied_by_ms(skip) && !spent.contains(&skip.from_ms);
-        let skip = self.past_faults().filter(|it| it.kind == FaultKind::Skip).find(is_due);
+        // An entry that begins before its removal takes effect is faded out.
+        let cuts = |it: &&Fault| matches!(it.kind, FaultKind::Skip | FaultKind::Edit(MusicEdit::RemoveNext));
+        let skip = self.past_faults().filter(cuts).find(is_due);
         spent.extend(skip.map(|it| it.from_ms));
         skip.is_some()
     }
 
-    /// When listeners get a skip at the latest. A fault of a node or of ffmpeg can hold it back.
+    /// A requested song comes between two others, and a removed one is missing.
+    fn is_of_edit(&self, flaw: Flaw) -> bool {
+        let Flaw::WrongOrder(last, next) = flaw else { return false };
+        let edits =
+            || self.past_faults().filter(|it| self.now_ms <= self.applied_by_ms(it) + QUEUE_MS_MAX).map(|it| &it.kind);
+        let removed = edits().filter(|kind| **kind == FaultKind::Edit(MusicEdit::RemoveNext)).count();
+        usize::from((next + 2 * SONGS - last - 1) % SONGS) <= removed
+            || edits()
+                .any(|kind| matches!(kind, FaultKind::Edit(MusicEdit::Request(song)) if [last, next].contains(song)))
+    }
+
+    /// When listeners get a skip or an edit at the latest. A fault of a node or of ffmpeg can hold it back.
     fn applied_by_ms(&self, skip: &Fault) -> u64 {
         let delayed_until_ms = |it: &Fault| match it.kind {
             _ if it.from_ms > skip.until_ms + SKIP_MS_MAX => None,

@@ -81,10 +81,10 @@ pub(super) fn nodes_during(starts: impl Iterator<Item = (u64, Host)>, fault: &Fa
 impl Situation<'_> {
     /// The nodes that received a source during a fault.
     fn origins(&self, source: &Source, fault: &Fault) -> Vec<Host> {
-        match source.plan.is_sender {
-            true => nodes_during(self.logged("on air", 0), fault),
-            false => nodes_during(source.connections().rev(), fault),
+        if source.plan.is_direct() {
+            return nodes_during(source.connections().rev(), fault);
         }
+        nodes_during(self.logged(if source.plan.is_relayed { "relay connected" } else { "on air" }, 0), fault)
     }
 
     /// The time in which a fault may keep a source's audio from `node`.

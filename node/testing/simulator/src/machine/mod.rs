@@ -93,6 +93,11 @@ impl Machines {
         Ok(())
     }
 
+    /// Lets a host's processes run at the next step. The simulator does not see what they send through a Unix socket.
+    pub(crate) fn wake(&mut self, host: Host) {
+        self.processes.values_mut().filter(|process| process.host == host).for_each(|process| process.wake_ms = 0);
+    }
+
     pub(crate) fn kill(&mut self, name: &str) -> anyhow::Result<()> {
         self.processes.remove(name);
         Ok(self.descriptors.collect_all(&mut self.tcp)?)

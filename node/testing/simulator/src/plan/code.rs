@@ -21,7 +21,11 @@ fn time(ms: u64) -> String {
 
 impl Display for SourcePlan {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        if self.is_relayed {
+            return write!(f, "relayed({:?})", self.letter);
+        }
         write!(f, "{}({:?})", if self.is_sender { "sender" } else { "encoder" }, self.letter)?;
+        setting(f, "in_format", self.other_format.map(|format| format!("{format:?}")))?;
         setting(f, "on_nodes", (!self.nodes.is_empty()).then(|| format!("{:?}", self.nodes)))?;
         match self.show_start_minute.zip(self.slot_end_minute) {
             Some((start, end)) => write!(f, ".show_in_minutes({start}..{end})")?,
@@ -101,11 +105,12 @@ mod tests {
             cluster(3).seed(7).round_trip_ms(80).loss_per_mille(10).check_records()
                 .mount(mount(Opus(25), sender('A').on_nodes([2, 1]).dj_until_minute(3)).standby(encoder('B').without_titles())
                     .fallback(Fallback::File).fallback_after_s(10).burst_s(15).recorded().hls_players())
-                .mount(mount(Mp3(44100), encoder('C').show_in_minutes(1..2)).low_latency().playout(5).in_order())
+                .mount(mount(Mp3(44100), encoder('C').in_format(Opus(10)).show_in_minutes(1..2)).low_latency().playout(5).in_order())
+                .mount(mount(Mp3(48000), relayed('D')))
                 .visits([Visit { agent: "VLC".into(), is_hls: true, node: 2, during_ms: 50000..60000 }])
                 .command(40_000, &["drain", "n3"])
                 .episode([(Partition(vec![2, 1]), 46_050..50_000), (Stall('A', true), 47_000..48_000)])
-                .episode([(WrongClock(1, -3600), 80_000..81_000)]).at_origin().healed_by_ms(120_000)
+                .episode([(WrongClock(1, -3600), 80_000..81_000), (Edit(Request(2)), 80_000..80_000)]).at_origin().healed_by_ms(120_000)
         }
     }
 }

@@ -2,6 +2,7 @@
 
 mod code;
 mod random;
+mod random_playout;
 mod validation;
 
 use std::ops::Range;
@@ -14,6 +15,8 @@ pub(crate) const HEALING_MS: u64 = 22_000;
 pub(crate) const WARM_UP_MS: u64 = 45_000;
 /// When a mount gets its playlists.
 pub(crate) const PLAYOUT_START_MS: u64 = 25_000;
+/// A DJ connects this long before their scheduled show.
+pub(crate) const SHOW_LEAD_MS: u64 = 10_000;
 /// The name of each fallback file without its extension, and so its title.
 pub(crate) const FALLBACK_FILE: &str = "night";
 
@@ -44,6 +47,10 @@ pub struct SourcePlan {
     pub(crate) nodes: Vec<Host>,
     /// Whether the encoder connects through `radioctl send`.
     pub(crate) is_sender: bool,
+    /// Whether the source is another station's server, which the mount relays.
+    pub(crate) is_relayed: bool,
+    /// The source's format, if it differs from the mount's, so that a node must convert it.
+    pub(crate) other_format: Option<Format>,
     pub(crate) has_titles: bool,
 }
 
@@ -78,6 +85,10 @@ pub enum FaultKind {
     Stop(Host),
     /// A restart with hand-over.
     Restart(Host),
+    /// The node is drained.
+    Drain(Host),
+    /// The node leaves the cluster, which it must have done when the fault ends. It then joins again.
+    Leave(Host),
     /// The node's process does not run.
     Pause(Host),
     /// These nodes and the others cannot reach each other.
@@ -98,8 +109,21 @@ pub enum FaultKind {
     Show,
     /// The track on the first mount is skipped when the fault begins.
     Skip,
+    /// An operator changes what the first mount plays next.
+    Edit(MusicEdit),
     /// Every ffmpeg on the node has this fault.
     Ffmpeg(Host, FfmpegFault),
+}
+
+/// A change of playout's future.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MusicEdit {
+    /// The song with this number is added to the queue.
+    Request(u8),
+    /// The next entry is removed from the queue.
+    RemoveNext,
+    /// The songs keep their own loudness during the fault, so each of them is encoded again, twice.
+    OwnLoudness,
 }
 
 /// A fault of a node's ffmpeg processes.
@@ -126,15 +150,19 @@ impl FaultKind {
 
     /// Whether playout plays other frames afterwards than it would have.
     pub(crate) fn changes_music(&self) -> bool {
-        matches!(self, Self::Show | Self::Skip)
+        matches!(self, Self::Show | Self::Skip | Self::Edit(_))
     }
 
-    /// The node that has no process during the fault.
+    /// The node that is out of service during the fault.
     pub(crate) fn dead_node(&self) -> Option<Host> {
         match self {
-            Self::Kill(node) | Self::PowerCut(node) | Self::Stop(node) => Some(*node),
+            Self::Kill(node) | Self::PowerCut(node) | Self::Stop(node) | Self::Leave(node) => Some(*node),
             _ => None,
         }
+    }
+
+    pub(crate) fn names(&self, node: Host) -> bool {
+        self.clone().nodes_mut().contains(&node)
     }
 
     /// The nodes that the fault names.
@@ -144,6 +172,8 @@ impl FaultKind {
             | Self::PowerCut(node)
             | Self::Stop(node)
             | Self::Restart(node)
+            | Self::Drain(node)
+            | Self::Leave(node)
             | Self::Pause(node)
             | Self::OneWay(node, _)
             | Self::Degrade(node, ..)
@@ -151,7 +181,7 @@ impl FaultKind {
             | Self::Ffmpeg(node, _)
             | Self::WrongClock(node, _) => std::slice::from_mut(node),
             Self::Partition(side) => side,
-            Self::Stall(..) | Self::Absence(_) | Self::Show | Self::Skip => &mut [],
+            Self::Stall(..) | Self::Absence(_) | Self::Show | Self::Skip | Self::Edit(_) => &mut [],
         }
     }
 }
@@ -258,6 +288,13 @@ impl Plan {
     /// When the last episode ends.
     pub(crate) fn end_ms(&self) -> u64 {
         self.episodes.last().map_or(WARM_UP_MS, |episode| episode.end_ms)
+    }
+}
+
+impl SourcePlan {
+    /// Whether the plan or the RNG decides the source's node. Otherwise `radioctl send` or the cluster does.
+    pub(crate) fn is_direct(&self) -> bool {
+        !self.is_sender && !self.is_relayed
     }
 }
 

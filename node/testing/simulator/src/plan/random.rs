@@ -2,22 +2,26 @@
 
 use fastrand::Rng;
 
-use super::{Episode, Fallback, Fault, FaultKind, HEALING_MS, MountPlan, Plan, SourcePlan};
+use super::{Episode, Fallback, Fault, FaultKind, MountPlan, Plan, SourcePlan};
 use crate::{
     Options,
     machine::links::Host,
     media::Format,
-    scenario::{self, encoder},
+    scenario::{self, encoder, relayed},
 };
 
 /// How far a variation of an episode moves a source's fault against the faults of nodes.
 const VARIATION_MS: u64 = 300;
+/// The longest shutdown (`docs/operating/nodes.md`).
+const STOP_MS_MAX: u64 = 15_000;
+/// The time that a node gets to hand over its data and to leave.
+const LEAVE_MS_MAX: u64 = 40_000;
 
-fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
+pub(super) fn pick<T: Copy>(rng: &mut Rng, choices: &[T]) -> T {
     choices[rng.usize(..choices.len())]
 }
 
-fn death(rng: &mut Rng) -> FaultKind {
+pub(super) fn death(rng: &mut Rng) -> FaultKind {
     if rng.bool() { FaultKind::Kill(1) } else { FaultKind::PowerCut(1) }
 }
 
@@ -39,7 +43,7 @@ impl Plan {
     }
 
     /// A cluster without mounts and faults.
-    fn cluster(rng: &mut Rng, nodes: Host) -> Self {
+    pub(super) fn cluster(rng: &mut Rng, nodes: Host) -> Self {
         let (round_trip_ms, loss_per_mille) = pick(rng, &[(0, 0), (0, 0), (20, 0), (80, 10), (120, 0), (150, 0)]);
         Self { nodes, round_trip_ms, loss_per_mille, ..Self::default() }
     }
@@ -49,6 +53,11 @@ impl Plan {
         let mut plan = Self::cluster(rng, nodes);
         for _ in 0..rng.usize(1..=3) {
             plan.add_mount(rng);
+        }
+        for mount in plan.mounts.iter_mut().filter(|it| matches!(it.format, Format::Mp3(_)) && it.sources.len() == 1) {
+            if rng.u8(..3) == 0 {
+                mount.sources[0] = relayed(mount.sources[0].letter);
+            }
         }
         for _ in 0..episodes {
             plan.add_episode(rng);
@@ -79,41 +88,6 @@ impl Plan {
             self.episodes.push(episode);
         }
         self
-    }
-
-    /// One mount that plays its playlists. The seed's last digit selects the shape of the run.
-    fn with_playout(rng: &mut Rng, seed: u64, episodes: usize) -> Self {
-        let (has_only_deaths, has_outage, has_show) = (seed.is_multiple_of(10), seed % 5 == 1, seed % 5 == 2);
-        let nodes = if has_outage { 2 } else { pick(rng, &[2, 2, 3, 3, 3, 4, 5]) };
-        let mut plan = Self::cluster(rng, nodes);
-        // Playout chooses these formats for a mount that has had no source.
-        let format = pick(rng, &[Format::Mp3(44_100), Format::Opus(10)]);
-        let mount = MountPlan {
-            // Only three nodes keep the programme. Another node that is cut off from them needs a fallback.
-            fallback: if rng.bool() || nodes > 3 { Fallback::Silence } else { Fallback::None },
-            burst_s: pick(rng, &[None, None, None, Some(15)]),
-            playout: Some(rng.u32(..)),
-            ..scenario::mount(format, encoder('A'))
-        };
-        if has_outage {
-            // The prepared queue is at most the current segment and three more, each of less than 30 s.
-            plan.add_single_fault(death(rng), rng.u64(150_000..180_000), rng);
-        }
-        while plan.episodes.len() < if has_only_deaths { 3 * episodes } else { episodes } {
-            if has_only_deaths {
-                plan.add_single_fault(death(rng), rng.u64(300..10_000), rng);
-            } else {
-                plan.add_episode(rng);
-                plan.episodes.last_mut().into_iter().for_each(|episode| episode.aims_at_origin = rng.u8(..4) > 0);
-            }
-        }
-        if has_show {
-            // The show comes last, because no later frame can be compared. A second song must begin after it.
-            plan.add_single_fault(FaultKind::Show, rng.u64(12_000..30_000), rng);
-            plan.episodes.last_mut().into_iter().for_each(|episode| episode.end_ms += HEALING_MS);
-        }
-        plan.mounts.push(mount);
-        plan
     }
 
     /// One mount with low latency on a LAN, whose origin dies in each episode.
@@ -147,7 +121,7 @@ impl Plan {
     }
 
     /// Adds an episode with one fault of the node that is playing.
-    fn add_single_fault(&mut self, kind: FaultKind, length_ms: u64, rng: &mut Rng) {
+    pub(super) fn add_single_fault(&mut self, kind: FaultKind, length_ms: u64, rng: &mut Rng) {
         let from_ms = self.end_ms() + rng.u64(1_000..4_000);
         let episode = Episode::new(vec![Fault { kind, from_ms, until_ms: from_ms + length_ms }]);
         self.episodes.push(Episode { aims_at_origin: true, ..episode });
@@ -189,7 +163,7 @@ impl Plan {
     }
 
     /// One node fails in an episode, in one or several ways. Sources may stall or leave meanwhile.
-    fn add_episode(&mut self, rng: &mut Rng) {
+    pub(super) fn add_episode(&mut self, rng: &mut Rng) {
         let start_ms = self.end_ms() + rng.u64(1_000..4_000);
         let (node, mut faults) = (rng.u8(1..=self.nodes), Vec::new());
         let mut add = |kind: FaultKind, from_ms: u64, length_ms: u64| {
@@ -199,7 +173,7 @@ impl Plan {
         let length_ms = if rng.bool() { rng.u64(300..4_000) } else { rng.u64(4_000..20_000) };
         let mut side = vec![node];
         side.extend((1..=self.nodes).filter(|other| *other != node && self.nodes > 3 && rng.u8(..3) == 0));
-        match rng.u8(..if self.nodes == 1 { 4 } else { 12 }) {
+        match rng.u8(..if self.nodes == 1 { 4 } else { 14 }) {
             0 => add(FaultKind::Kill(node), start_ms, length_ms),
             1 => add(FaultKind::PowerCut(node), start_ms, length_ms),
             2 => add(FaultKind::Restart(node), start_ms, 0),
@@ -211,6 +185,12 @@ impl Plan {
                 add(FaultKind::WrongClock(node, pick(rng, &[-3_600, 90, 3_600])), start_ms, length_ms + 10_000);
                 add(FaultKind::PowerCut(node), start_ms + pick(rng, &[0, 5_000]), length_ms)
             }
+            10 if rng.bool() => add(FaultKind::Drain(node), start_ms, length_ms),
+            10 => {
+                let stopped_until_ms = add(FaultKind::Stop(node), start_ms + length_ms, STOP_MS_MAX);
+                add(FaultKind::Drain(node), start_ms, stopped_until_ms - start_ms)
+            }
+            11 => add(FaultKind::Leave(node), start_ms, LEAVE_MS_MAX),
             _ => (0..rng.u8(2..6)).fold(start_ms, |from_ms, _| {
                 let kind = if rng.u8(..4) == 0 { FaultKind::Pause(node) } else { FaultKind::Partition(side.clone()) };
                 add(kind, from_ms, rng.u64(200..7_000)) + rng.u64(200..4_000)
@@ -232,6 +212,7 @@ impl Plan {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::HEALING_MS;
 
     #[test]
     fn variations_keep_the_faults_of_the_episode_however_many_there_are() {

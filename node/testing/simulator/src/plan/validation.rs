@@ -4,7 +4,8 @@ use std::{collections::BTreeSet, mem::discriminant};
 
 use anyhow::ensure;
 
-use super::{Fallback, Fault, FaultKind, MountPlan, Plan, WARM_UP_MS};
+use super::{Fallback, Fault, FaultKind, MountPlan, MusicEdit, Plan, WARM_UP_MS};
+use crate::{media::Format, music::SONGS};
 
 /// Whether the end of one of these faults would also end the other one.
 fn share_state(one: &FaultKind, other: &FaultKind) -> bool {
@@ -27,6 +28,10 @@ impl Plan {
                 "{source} needs a capital letter of its own"
             );
             ensure!(source.nodes.iter().all(|node| (1..=self.nodes).contains(node)), "{source} names an unknown node");
+        }
+        for mount in self.mounts.iter().filter(|mount| mount.sources.iter().any(|it| it.is_relayed)) {
+            let is_plain = mount.sources.len() == 1 && mount.playout.is_none();
+            ensure!(is_plain && matches!(mount.format, Format::Mp3(_)), "{mount} must be MP3, and have only its relay");
         }
         ensure!(
             self.mounts.is_empty() == self.episodes.is_empty(),
@@ -62,7 +67,9 @@ impl Plan {
     fn has_target(&self, fault: &Fault, letters: &BTreeSet<char>) -> bool {
         match fault.kind.clone() {
             FaultKind::Stall(letter, _) | FaultKind::Absence(letter) => letters.contains(&letter),
-            FaultKind::Show | FaultKind::Skip => self.has_playout(),
+            FaultKind::Edit(MusicEdit::Request(song)) => self.has_playout() && (1..=SONGS).contains(&song),
+            FaultKind::Show | FaultKind::Skip | FaultKind::Edit(_) => self.has_playout(),
+            FaultKind::Leave(_) if self.nodes == 1 => false,
             mut other => other.nodes_mut().iter().all(|node| (1..=self.nodes).contains(node)),
         }
     }
@@ -82,6 +89,7 @@ mod tests {
             (station().episode([(Kill(1), 1_000..47_000)]), "between 45000 and"),
             (station().episode([(Kill(1), 46_000..47_000)]).episode([(Kill(2), 50_000..51_000)]), "between 69000 and"),
             (station().episode([(Kill(1), 46_000..49_000), (Stop(1), 47_000..50_000)]), "must begin after"),
+            (station().mount(mount(Opus(10), relayed('B'))).episode([]), "must be MP3"),
             (station().mount(mount(Video(10), sender('A'))).episode([]), "letter of its own"),
         ] {
             let error = plan.validate().unwrap_err().to_string();

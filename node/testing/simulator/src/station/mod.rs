@@ -6,6 +6,7 @@ pub(crate) mod nodes;
 pub(crate) mod recorder;
 pub(crate) mod source;
 pub(crate) mod tape;
+mod upstream;
 pub(crate) mod visitor;
 pub(crate) mod webhook_receiver;
 

@@ -22,6 +22,11 @@ pub(crate) fn name(node: Host) -> String {
     format!("n{node}")
 }
 
+/// The path is relative to the run's folder, so that the logs are the same in every run.
+fn admin_socket(node: Host) -> String {
+    format!("./{}.admin", name(node))
+}
+
 /// The service manager of all nodes.
 pub(crate) struct Nodes {
     count: Host,
@@ -50,9 +55,10 @@ impl Nodes {
         let arguments = format!(
             "run --name {name} --data-dir {name} --domain radio.test --public-ip {address} --peer-ip {address} \
              --initial-cluster {} --listen-peer-urls http://{address}:2380 --initial-advertise-peer-urls \
-             http://{address}:2380 --http-listen {address}:80 --https-listen none --dns-listen none --admin-socket none \
+             http://{address}:2380 --http-listen {address}:80 --https-listen none --dns-listen none --admin-socket {} \
              --icecast off --liquidsoap off --max-clients 1000 --bwlimit 1000 --log-level {}",
             members.join(","),
+            admin_socket(node),
             self.log_level
         );
         let socket = machines.folder.join(format!("{name}.notify"));
@@ -77,11 +83,28 @@ impl Nodes {
         Ok(stored)
     }
 
-    /// Starts `radioctl` on a node. It reaches the node through the simulated network.
-    pub(crate) fn start_radioctl(&self, machines: &mut Machines, node: Host, arguments: &[&str]) -> anyhow::Result<()> {
+    /// A `radioctl` command that reaches its node through the simulated network.
+    pub(crate) fn radioctl(&self, arguments: &[&str]) -> Command {
         let mut command = self.command(RADIOCTL, "--server 127.0.0.1 -o json");
-        command.args(arguments).stdout(File::create(machines.folder.join(RADIOCTL))?);
-        machines.start(RADIOCTL, node, &mut command, None)
+        command.args(arguments);
+        command
+    }
+
+    /// The command with which a node leaves the cluster. It needs the admin socket, as joining does.
+    pub(crate) fn leave(&self, node: Host) -> Command {
+        self.command(RADIOCTL, &format!("--socket {} node leave --yes", admin_socket(node)))
+    }
+
+    /// The command with which a node that has left joins through the next node.
+    pub(crate) fn join(&self, node: Host) -> Command {
+        let (member, socket) = (ip(node % self.count + 1), admin_socket(node));
+        let own = format!("--name {0} --data-dir {0} --peer-ip {1} --public-ip {1}", name(node), ip(node));
+        self.command("autoradio-node", &format!("join http://{member}:2380 --admin-socket {socket} {own}"))
+    }
+
+    pub(crate) fn start_radioctl(&self, machines: &mut Machines, node: Host, arguments: &[&str]) -> anyhow::Result<()> {
+        let output = File::create(machines.folder.join(RADIOCTL))?;
+        machines.start(RADIOCTL, node, self.radioctl(arguments).stdout(output), None)
     }
 
     pub(crate) fn radioctl_output(machines: &Machines) -> std::io::Result<Vec<u8>> {

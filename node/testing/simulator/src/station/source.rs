@@ -4,7 +4,7 @@ use std::{net::SocketAddrV4, ops::Range};
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 
-use super::{split_response, status_of};
+use super::{split_response, status_of, upstream::Upstream};
 use crate::{
     machine::{
         Machines,
@@ -50,6 +50,8 @@ pub(crate) struct Source {
     format: Format,
     login: String,
     connection: Option<Connection>,
+    /// Replaces the connection if the source is relayed.
+    upstream: Option<Upstream>,
     connect_at_ms: u64,
     next_frame: u64,
     /// Set during a stall: whether the audio is sent afterwards.
@@ -68,9 +70,10 @@ impl Source {
         Self {
             plan: plan.clone(),
             mount: mount.name.clone(),
-            format: mount.format,
+            format: plan.other_format.unwrap_or(mount.format),
             login: BASE64_STANDARD.encode(format!("{}:{password}", user(plan))),
             connection: None,
+            upstream: plan.is_relayed.then(|| Upstream::new(SocketAddrV4::new(ip(host(plan)), 80), mount.format)),
             connect_at_ms,
             next_frame: 0,
             stall: None,
@@ -81,9 +84,9 @@ impl Source {
         }
     }
 
-    /// Whether the source's audio may have gone to `node` at that time. `radioctl send` chooses its node itself.
+    /// Whether the source's audio may have gone to `node` at that time.
     pub(crate) fn may_be_at(&self, node: Host, at_ms: u64) -> bool {
-        self.plan.is_sender || self.connection_at(at_ms).is_some_and(|(_, own)| own == node)
+        !self.plan.is_direct() || self.connection_at(at_ms).is_some_and(|(_, own)| own == node)
     }
 
     /// When each connection began, and its node.
@@ -101,6 +104,27 @@ impl Source {
         self.connect_at_ms = if is_on { 0 } else { u64::MAX };
         self.note_interruption(machines.now_ms());
         self.connection.take().into_iter().for_each(|connection| machines.tcp.close(connection.socket));
+        if let Some(upstream) = &mut self.upstream {
+            upstream.stop(&mut machines.tcp);
+            self.next_frame = self.format.frames(machines.now_ms());
+        }
+    }
+
+    fn end_interruption(&mut self, now_ms: u64) {
+        if let Some(last) = self.interruptions.last_mut() {
+            last.end = last.end.min(now_ms);
+        }
+    }
+
+    fn serve_relays(&mut self, machines: &mut Machines) {
+        let now_ms = machines.now_ms();
+        let Some(upstream) = self.upstream.as_mut().filter(|_| now_ms >= self.connect_at_ms) else { return };
+        let due = if self.stall == Some(true) { self.next_frame } else { self.format.frames(now_ms) };
+        let numbers = (std::mem::replace(&mut self.next_frame, due)..due).filter(|_| self.stall.is_none());
+        let mut encoder = self.format.encoder(0);
+        if upstream.step(&mut machines.tcp, numbers.map(|number| encoder.encode(self.plan.letter, number)).collect()) {
+            self.end_interruption(now_ms);
+        }
     }
 
     fn note_interruption(&mut self, now_ms: u64) {
@@ -112,6 +136,10 @@ impl Source {
     /// Does what is due. A new connection goes to `node`, unless the plan names the nodes.
     /// Returns the response if a node has rejected the source.
     pub(crate) fn step(&mut self, machines: &mut Machines, node: Host) -> Option<String> {
+        if self.plan.is_relayed {
+            self.serve_relays(machines);
+            return None;
+        }
         let now_ms = machines.now_ms();
         let is_in_slot = self.plan.slot_end_minute.is_none_or(|minute| now_ms + RESPONSE_TIMEOUT_MS < minute * 60_000);
         let Some(mut connection) = self.connection.take() else {
@@ -126,9 +154,7 @@ impl Source {
         if status == Some(200) {
             connection.encoder = Some(self.format.encoder(connection.socket as u32));
             self.next_frame = self.format.frames(now_ms);
-            if let Some(last) = self.interruptions.last_mut() {
-                last.end = now_ms;
-            }
+            self.end_interruption(now_ms);
         }
         is_open &=
             connection.encoder.is_some() || (status.is_none() && now_ms < connection.since_ms + RESPONSE_TIMEOUT_MS);

@@ -8,15 +8,12 @@ use serde_json::Value;
 use super::{JOIN_MS, START_MS, World};
 use crate::{
     machine::links::ip,
-    plan::{FALLBACK_FILE, Fallback, MountPlan, SourcePlan},
+    plan::{FALLBACK_FILE, Fallback, MountPlan, SHOW_LEAD_MS, SourcePlan},
     station::{
         nodes::RADIOCTL,
         source::{self, SENDER_PORT, Source},
     },
 };
-
-/// A DJ connects this long before their show.
-const SHOW_LEAD_MS: u64 = 10_000;
 
 /// The time of day at this minute of the run.
 fn time_of_day(minute: u64) -> String {
@@ -66,6 +63,9 @@ impl World<'_> {
         let burst = mount.burst_s.map(|seconds| format!("--burst={seconds}s"));
         let settings = burst.as_deref().into_iter().chain(mount.is_recorded.then_some("--record=1d"));
         let settings = settings.chain(mount.has_low_latency.then_some("--latency=low"));
+        let relayed = mount.sources.iter().filter(|it| it.is_relayed);
+        let relays = Vec::from_iter(relayed.map(|it| format!("--relay=http://{}/live", ip(source::host(it)))));
+        let settings = settings.chain(relays.iter().flat_map(|relay| [relay, "--allow-private"]));
         let created = self.radioctl_json(&Vec::from_iter(["create-mount", &mount.name].into_iter().chain(settings)))?;
         let connect_at_ms = self.machines.now_ms() + 2_000;
         for plan in &mount.sources {

@@ -5,10 +5,12 @@
 mod alerts;
 mod deaths;
 mod fallbacks;
+mod membership;
 mod music;
 mod partitions;
 mod pauses;
 mod records;
+mod relays;
 mod replay;
 mod shows;
 mod stalls;

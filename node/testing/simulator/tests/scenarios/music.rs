@@ -129,3 +129,15 @@ fn dropouts_of_a_dj_become_pauses() {
     let starts = report.trace.iter().filter(|(_, line)| line.contains("playing the playlists"));
     assert_eq!(starts.count(), 2);
 }
+
+#[test]
+fn skip_and_edits_of_the_queue_survive_the_death_of_the_playing_node() {
+    let report = cluster(2)
+        .mount(mount(Opus(10), encoder('A')).playout(5).in_order())
+        .episode([(Edit(Request(6)), 45_000..45_000), (Skip, 46_000..46_000), (PowerCut(1), 51_000..56_000)])
+        .at_origin()
+        .run();
+    let stayed = report.listeners.iter().max_by_key(|listener| listener.music.len()).unwrap();
+    let songs = Vec::from_iter(stayed.music.iter().map(|passage| passage.track).filter(|track| *track > 0));
+    assert_eq!(songs, [1, 2, 6, 3]);
+}

@@ -39,3 +39,17 @@ fn playlist_continues_after_a_show() {
         .run()
         .assert_buffers_kept();
 }
+
+/// One ffmpeg runs for the whole show, and the node feeds it through a pipe.
+#[test]
+fn show_in_another_format_is_converted_without_a_gap() {
+    let report = cluster(1)
+        .mount(mount(Mp3(44_100), encoder('A').in_format(Opus(10))).playout(5))
+        .episode([(Show, 46_000..66_000)])
+        .run();
+    let starts =
+        |text: &str| Vec::from_iter(report.trace.iter().filter(|it| it.1.contains(text)).map(|it| it.0 / 1_000));
+    assert_eq!(starts("converting the source"), [46]);
+    assert!(matches!(starts("playing the playlists")[..], [_, 66..=69]));
+    report.assert_buffers_kept();
+}
