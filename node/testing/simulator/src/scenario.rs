@@ -46,8 +46,15 @@ pub fn mount(format: Format, source: SourcePlan) -> MountPlan {
         sources: Vec::new(),
         playout: None,
         plays_in_order: false,
+        is_transcoded: false,
     };
     empty.standby(source)
+}
+
+/// A mount that ffmpeg transcodes from the first one, which must have playout. The format must be `Opus(10)`, or MP3 at
+/// 44.1 or 48 kHz.
+pub fn transcoded(format: Format, letter: char) -> MountPlan {
+    MountPlan { is_transcoded: true, ..mount(format, encoder(letter)) }
 }
 
 /// An encoder that marks its frames with a capital letter. It sends a title every 20 s, such as `A3` at 60 s.

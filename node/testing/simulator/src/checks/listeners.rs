@@ -31,6 +31,8 @@ impl<'a> Situation<'a> {
         let node = listener.node;
         match symptom {
             Symptom::Undecodable(_) | Symptom::Skipped(_) => false,
+            Symptom::Dry(length_ms) if *length_ms < self.copy_outage_ms() => true,
+            Symptom::Rejected(_) | Symptom::Disconnected(..NEARLY_DRY_MS) if self.copy_outage_ms() > 0 => true,
             // ICY can send a show's first title with the last chunk of playout.
             Symptom::WrongTitle(title) if matches!(self.mount.format, Format::Mp3(_)) && self.is_of_show(title) => true,
             Symptom::NeedlessChain if self.has_forked() => true,

@@ -7,6 +7,7 @@ mod hls;
 mod listeners;
 mod music;
 mod outages;
+mod transcoding;
 
 pub(crate) use healed::possible_titles;
 

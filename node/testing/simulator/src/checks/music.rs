@@ -44,8 +44,8 @@ impl Situation<'_> {
             .any(|it| it.kind.changes_music() || self.reserve_period(it).is_some_and(|it| it.start <= self.now_ms))
     }
 
-    /// When the reserve may play, if no node can encode during this fault of ffmpeg.
-    fn reserve_period(&self, fault: &Fault) -> Option<Range<u64>> {
+    /// The part of a fault of ffmpeg in which no node can encode.
+    pub(super) fn period_without_ffmpeg(&self, fault: &Fault) -> Option<Range<u64>> {
         let disables = |kind: &FaultKind, node: Host| match kind {
             FaultKind::Ffmpeg(_, FfmpegFault::Slow(..=TURN_MS_MAX)) => false,
             FaultKind::Ffmpeg(hit, _) | FaultKind::Pause(hit) => *hit == node,
@@ -59,6 +59,12 @@ impl Situation<'_> {
             let common = own.periods().map(|it| it.start.max(period.start)..it.end.min(period.end));
             period = common.filter(|it| !it.is_empty()).max_by_key(|it| it.end - it.start)?;
         }
+        Some(period)
+    }
+
+    /// When the reserve may play because of this fault.
+    fn reserve_period(&self, fault: &Fault) -> Option<Range<u64>> {
+        let period = self.period_without_ffmpeg(fault)?;
         let is_change = |it: &Fault| it.kind.changes_music() && period.start < it.until_ms + PREPARING_MS;
         let from_ms = period.start + if self.past_faults().any(is_change) { 0 } else { PREPARED_MS_MIN };
         (from_ms < period.end).then_some(from_ms..period.end + RESERVE_MS_MAX)
@@ -107,6 +113,7 @@ impl Situation<'_> {
             || self.faults().any(|it| it.kind == FaultKind::Show && self.is_of_source_change(it, flaw))
             || self.is_of_skip(flaw, spent)
             || self.is_of_edit(flaw)
+            || (self.mount.is_transcoded && is_jump(flaw, self.copy_jump_ms_max(node)))
     }
 
     /// A source interrupts a track. The music returns with the start of a track, or where it stopped.

@@ -37,7 +37,10 @@ impl Display for SourcePlan {
 
 impl Display for MountPlan {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "mount({:?}, {})", self.format, self.sources[0])?;
+        match self.is_transcoded {
+            true => write!(f, "transcoded({:?}, {:?})", self.format, self.sources[0].letter)?,
+            false => write!(f, "mount({:?}, {})", self.format, self.sources[0])?,
+        }
         self.sources[1..].iter().try_for_each(|source| write!(f, ".standby({source})"))?;
         setting(f, "fallback", (self.fallback != Fallback::None).then(|| format!("Fallback::{:?}", self.fallback)))?;
         setting(f, "fallback_after_s", self.fallback_after_s)?;
@@ -107,6 +110,7 @@ mod tests {
                     .fallback(Fallback::File).fallback_after_s(10).burst_s(15).recorded().hls_players())
                 .mount(mount(Mp3(44100), encoder('C').in_format(Opus(10)).show_in_minutes(1..2)).low_latency().playout(5).in_order())
                 .mount(mount(Mp3(48000), relayed('D')))
+                .mount(transcoded(Opus(10), 'E').hls_players())
                 .visits([Visit { agent: "VLC".into(), is_hls: true, node: 2, during_ms: 50000..60000 }])
                 .command(40_000, &["drain", "n3"])
                 .episode([(Partition(vec![2, 1]), 46_050..50_000), (Stall('A', true), 47_000..48_000)])

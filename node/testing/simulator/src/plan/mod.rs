@@ -72,6 +72,8 @@ pub struct MountPlan {
     pub(crate) playout: Option<u32>,
     /// Whether playout's songs follow their numbers, instead of being shuffled.
     pub(crate) plays_in_order: bool,
+    /// Whether this is a transcoding mount of the first one. Its source never connects, and only gives it a letter.
+    pub(crate) is_transcoded: bool,
 }
 
 /// A kind of fault.
@@ -318,9 +320,9 @@ impl MountPlan {
         1_000 * self.burst_s.unwrap_or(if matches!(self.format, Format::Opus(_)) { 8 } else { 5 })
     }
 
-    /// Whether the fallback starts before the players' buffers are empty.
+    /// Whether a fallback, or another node, steps in before the players' buffers are empty.
     pub(crate) fn is_protected(&self) -> bool {
-        (self.fallback != Fallback::None || self.playout.is_some())
+        (self.fallback != Fallback::None || self.playout.is_some() || self.is_transcoded)
             && self.fallback_after_s.is_none_or(|after_s| after_s * 1_000 < self.burst_ms())
     }
 }

@@ -12,6 +12,9 @@ use crate::{
     scenario::{self, encoder},
 };
 
+/// Playout chooses these formats for a mount that has had no source.
+const FORMATS: [Format; 2] = [Format::Mp3(44_100), Format::Opus(10)];
+
 /// What may change the music in an episode.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Changes {
@@ -49,8 +52,7 @@ impl Plan {
         let (has_only_deaths, has_outage, has_schedule) = (seed.is_multiple_of(10), seed % 5 == 1, seed % 5 == 2);
         let nodes = if has_outage { 2 } else { pick(rng, &[2, 2, 3, 3, 3, 4, 5]) };
         let mut plan = Self::cluster(rng, nodes);
-        // Playout chooses these formats for a mount that has had no source.
-        let format = pick(rng, &[Format::Mp3(44_100), Format::Opus(10)]);
+        let format = pick(rng, &FORMATS);
         let mut mount = MountPlan {
             // Only three nodes keep the programme. Another node that is cut off from them needs a fallback.
             fallback: if rng.bool() || nodes > 3 { Fallback::Silence } else { Fallback::None },
@@ -78,8 +80,10 @@ impl Plan {
             }
         }
         plan.mounts.push(mount);
-        if rng.u8(..3) == 0 {
-            plan.mounts.push(scenario::mount(format, encoder('B')).fallback(Fallback::FirstMount));
+        match rng.u8(..3) {
+            0 => plan.mounts.push(scenario::mount(format, encoder('B')).fallback(Fallback::FirstMount)),
+            1 => plan.mounts.push(scenario::transcoded(pick(rng, &FORMATS), 'B')),
+            _ => {}
         }
         plan
     }

@@ -37,10 +37,16 @@ impl Plan {
             self.mounts.is_empty() == self.episodes.is_empty(),
             "a plan needs a mount and an episode, which may be empty"
         );
-        let is_dependent = |mount: &MountPlan| mount.playout.is_none() && mount.fallback == Fallback::FirstMount;
+        let is_dependent = |mount: &MountPlan| {
+            mount.playout.is_none() && (mount.fallback == Fallback::FirstMount || mount.is_transcoded)
+        };
+        ensure!(
+            self.has_playout() || self.mounts.iter().all(|mount| !mount.is_transcoded),
+            "only playout can be checked after transcoding"
+        );
         ensure!(
             !self.has_playout() || (self.mounts.iter().skip(1).all(is_dependent) && !self.checks_records),
-            "a plan with playout cannot check records, and its other mounts must fall back to the first one"
+            "a plan with playout cannot check records, and its other mounts must transcode or fall back to the first one"
         );
         ensure!(self.commands.is_sorted_by_key(|it| it.at_ms), "the commands must be in the order of their times");
         let mut start_ms = WARM_UP_MS;

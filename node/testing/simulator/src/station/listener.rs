@@ -109,9 +109,9 @@ pub(crate) struct Listener {
     frames: u64,
     /// The undisturbed run of playout, which gives marks to its frames.
     reference: Option<Rc<Programme>>,
-    /// Filled only if there is no reference yet.
+    /// Filled only if there is no reference.
     pub(crate) received: Programme,
-    /// Kept only if there is a reference.
+    /// Kept only in a run with playout.
     pub(crate) tape: Option<Tape>,
     titles: Vec<String>,
     /// The number of the last frame that the reference has, and how many titles came before it.
@@ -150,7 +150,7 @@ impl Listener {
             rebuffer_ms: None,
             frames: 0,
             tape: reference.is_some().then(Tape::default),
-            reference,
+            reference: reference.filter(|_| !plan.is_transcoded),
             received: Programme::default(),
             titles: Vec::new(),
             matched: None,

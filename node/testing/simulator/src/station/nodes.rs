@@ -32,12 +32,14 @@ pub(crate) struct Nodes {
     count: Host,
     programs: PathBuf,
     log_level: String,
+    /// Whether the nodes transcode with ffmpeg. Earlier releases lack that option.
+    pub(crate) transcodes: bool,
     notifications: BTreeMap<Host, UnixDatagram>,
 }
 
 impl Nodes {
     pub(crate) fn new(count: Host, programs: PathBuf, log_level: String) -> Self {
-        Self { count, programs, log_level, notifications: BTreeMap::new() }
+        Self { count, programs, log_level, transcodes: false, notifications: BTreeMap::new() }
     }
 
     /// A command without the settings of the machine that runs the simulation.
@@ -56,10 +58,11 @@ impl Nodes {
             "run --name {name} --data-dir {name} --domain radio.test --public-ip {address} --peer-ip {address} \
              --initial-cluster {} --listen-peer-urls http://{address}:2380 --initial-advertise-peer-urls \
              http://{address}:2380 --http-listen {address}:80 --https-listen none --dns-listen none --admin-socket {} \
-             --icecast off --liquidsoap off --max-clients 1000 --bwlimit 1000 --log-level {}",
+             --icecast off --liquidsoap off --max-clients 1000 --bwlimit 1000 --log-level {} {}",
             members.join(","),
             admin_socket(node),
-            self.log_level
+            self.log_level,
+            if self.transcodes { "--transcoder ffmpeg" } else { "" }
         );
         let socket = machines.folder.join(format!("{name}.notify"));
         if let Entry::Vacant(entry) = self.notifications.entry(node) {

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::{JOIN_MS, START_MS, World};
 use crate::{
     machine::links::ip,
+    media::Format,
     plan::{FALLBACK_FILE, Fallback, MountPlan, SHOW_LEAD_MS, SourcePlan},
     station::{
         nodes::RADIOCTL,
@@ -23,6 +24,7 @@ fn time_of_day(minute: u64) -> String {
 
 impl World<'_> {
     pub(super) fn set_up(&mut self) -> anyhow::Result<()> {
+        self.nodes.transcodes = self.plan.mounts.iter().any(|mount| mount.is_transcoded);
         for node in 1..=self.plan.nodes {
             self.nodes.start(&mut self.machines, node)?;
         }
@@ -66,6 +68,9 @@ impl World<'_> {
         let relayed = mount.sources.iter().filter(|it| it.is_relayed);
         let relays = Vec::from_iter(relayed.map(|it| format!("--relay=http://{}/live", ip(source::host(it)))));
         let settings = settings.chain(relays.iter().flat_map(|relay| [relay, "--allow-private"]));
+        if mount.is_transcoded {
+            return self.create_copy(mount, settings);
+        }
         let created = self.radioctl_json(&Vec::from_iter(["create-mount", &mount.name].into_iter().chain(settings)))?;
         let connect_at_ms = self.machines.now_ms() + 2_000;
         for plan in &mount.sources {
@@ -96,6 +101,19 @@ impl World<'_> {
             self.sources.push(Source::new(mount, plan, password, connect_at_ms));
         }
         Ok(())
+    }
+
+    /// At a lower bit rate, the burst's minimum in bytes would make it longer than the checks expect.
+    fn create_copy<'s>(&mut self, mount: &MountPlan, settings: impl Iterator<Item = &'s str>) -> anyhow::Result<()> {
+        let encoding = match mount.format {
+            Format::Mp3(rate_hz) => format!("--codec=mp3 --samplerate={rate_hz}"),
+            _ => "--codec=opus".into(),
+        };
+        let source = &self.plan.mounts[0].name;
+        let command = format!("create-transcoding-mount {} --source={source} --bitrate=112 {encoding}", mount.name);
+        let mut arguments = Vec::from_iter(command.split(' '));
+        settings.for_each(|setting| arguments.push(setting));
+        self.radioctl(&arguments).map(drop)
     }
 
     /// Creates a DJ with their slot or their show, and returns their login.

@@ -14,6 +14,7 @@ mod relays;
 mod replay;
 mod shows;
 mod stalls;
+mod transcoding;
 
 use autoradio_simulator::scenario::Format;
 
