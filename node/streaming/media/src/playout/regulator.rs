@@ -181,10 +181,14 @@ impl Regulator {
         if !is_expected && pause >= PAUSE {
             (self.trend, self.shortfall) = (LeadTrend::default(), None);
         }
-        let has_stalled = !is_expected && pause > buffer.max + PAUSE;
-        // Rejoin after a stall that emptied the players' buffers. Sending the whole backlog now would add permanent
-        // latency.
-        if has_stalled && self.state == State::Playing && self.kind != SourceKind::LiveSender {
+        if !is_expected && self.state == State::Playing {
+            self.note_stall(pause, buffer);
+        }
+    }
+
+    /// Rejoins after a stall that has emptied the players' buffers. Its whole backlog would add permanent latency.
+    pub fn note_stall(&mut self, stall: Duration, buffer: PlayerBuffer) {
+        if stall > buffer.max + PAUSE && self.kind != SourceKind::LiveSender {
             (self.state, self.is_covered, self.has_run_dry) = (State::Joining, self.kind != SourceKind::File, true);
         }
     }

@@ -339,6 +339,11 @@ impl Pump {
         if let Some(left_out_ms @ 1..) = left_out_ms {
             tracing::info!(mount = %self.live.name(), epoch = self.epoch(), left_out_ms, "skipped resent audio that was already played");
         }
+        // A relay that has reconnected during a stall did not see it begin, so the mount's clock measures it.
+        if self.intake.resumes_with(&cuts) && self.is_on_air() {
+            let (stall, buffer) = (self.live.playout().deficit().unwrap_or_default(), self.output.player_buffer());
+            self.output.regulator().note_stall(stall, buffer);
+        }
         self.append(cuts);
     }
 

@@ -41,6 +41,8 @@ pub(super) struct Intake {
     /// Finds the audio at the start of a stream that the log already has, and knows when the first frames arrived.
     overlap: Option<(Overlap, Instant)>,
     skip_overlap: bool,
+    /// Set from the first frame that the log already had until the first new one.
+    awaits_new_audio: bool,
     /// The total of skipped bytes at the last check, and when the first byte after the last valid frame was skipped.
     junk: (u64, Option<Duration>),
     pace: Pacer,
@@ -64,6 +66,7 @@ impl Intake {
             parser,
             overlap,
             skip_overlap,
+            awaits_new_audio: false,
             junk,
             pace,
             play_time,
@@ -183,8 +186,14 @@ impl Intake {
         if let Some((overlap, since)) = &mut self.overlap {
             cuts = overlap.push(cuts, now.saturating_duration_since(*since));
         }
+        self.awaits_new_audio |= self.is_skipping();
         self.resume_at = now + self.pace.record(now.into_std(), cuts.iter().map(|cut| self.play_time.of(cut)));
         (cuts, self.overlap.take_if(|(overlap, _)| overlap.is_over()).map(|(overlap, _)| overlap.dropped_us() / 1_000))
+    }
+
+    /// Whether these admitted frames are the first ones after audio that was left out.
+    pub(super) fn resumes_with(&mut self, cuts: &[Cut]) -> bool {
+        !cuts.is_empty() && std::mem::take(&mut self.awaits_new_audio)
     }
 
     /// Counts a sender's frames towards the pace.
