@@ -94,22 +94,22 @@ fn low_latency_listeners_notice_no_power_cut() {
         .assert_lossless('A');
 }
 
-/// The first two deaths hit a crossfade, which is the first two seconds of a song.
+/// The first and the last death hit a crossfade, which is the first two seconds of a song.
 #[test]
 fn deaths_of_the_playing_node_change_no_frame() {
     let report = cluster(3)
         .mount(mount(Mp3(44_100), encoder('A')).playout(5))
-        .command(47_000, &["queue", "/a.mp3"])
-        .command(62_500, &["queue", "/a.mp3"])
-        .episode([(Kill(1), 47_000..49_000)])
+        .command(55_000, &["queue", "/a.mp3"])
+        .command(84_500, &["queue", "/a.mp3"])
+        .episode([(Kill(1), 55_000..57_000)])
         .at_origin()
-        .healed_by_ms(62_000)
-        .episode([(PowerCut(1), 62_500..65_000)])
+        .healed_by_ms(70_000)
+        .episode([(Kill(1), 70_500..71_500)])
         .at_origin()
-        .healed_by_ms(78_000)
-        .episode([(Kill(1), 79_000..81_000)])
+        .healed_by_ms(84_000)
+        .episode([(PowerCut(1), 84_500..87_000)])
         .at_origin()
-        .healed_by_ms(94_000)
+        .healed_by_ms(100_000)
         .run();
     report.assert_no_symptom().assert_lossless('A');
     for queue in &report.outputs {
