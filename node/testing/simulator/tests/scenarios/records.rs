@@ -66,7 +66,8 @@ fn group(name: &str, count: u64, nodes: &[u8], during_ms: Range<u64>) -> Vec<Vis
 
 #[test]
 fn history_matches_200_scripted_listeners_when_the_origin_dies() {
-    let death_ms = 85_000;
+    // The replicas get a record within 7 s, so they know that node 1 had listeners during the title of 80 s.
+    let death_ms = 88_000;
     let mut stranded = group("stranded", 3, &[1], 41_000..death_ms);
     stranded.iter_mut().for_each(|visit| visit.during_ms.end = death_ms);
     let visits = [
