@@ -91,13 +91,15 @@ pub(super) struct Failure {
     /// The job, with the outputs that it had when the transcoder failed.
     pub(super) job: Job,
     pub(super) why: String,
+    /// How long this node leaves the job to other nodes.
+    pub(super) retry_after: Duration,
 }
 
 /// Acquires the leases, and transcodes until no output is left. `stored` is the catalog from the time when the mounts
 /// were found to need a transcoder.
 ///
 /// # Errors
-/// The transcoder exited several times in a row.
+/// The transcoder has stalled, or exited several times in a row.
 pub(super) async fn work(
     ctx: &Context,
     ingest: &Ingest,
@@ -112,7 +114,7 @@ pub(super) async fn work(
     let names = outputs.active().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ");
     tracing::info!(source = %outputs.source, outputs = names, "transcoding");
     let transcode = async {
-        let ended = run(ctx, ingest, outputs).await.map_err(|why| Failure { job: outputs.job(), why });
+        let ended = run(ctx, ingest, outputs).await;
         outputs.stop.cancel();
         ended
     };

@@ -51,7 +51,7 @@ struct Reconciler {
     /// The mounts that shared a liquidsoap process that kept exiting. Any of them may be the cause, so each mount gets
     /// its own process until it is edited.
     isolated: BTreeSet<MountName>,
-    /// The mounts whose dedicated process kept exiting, and when to retry each of them. Until then
+    /// The mounts whose dedicated process has failed, and when to retry each of them. Until then
     /// they are left to other nodes.
     failed: BTreeMap<MountName, (Instant, Problem)>,
 }
@@ -106,12 +106,12 @@ impl Reconciler {
 
     /// Waits for a task that has ended or was cancelled, and records a failure.
     async fn finish(&mut self, ctx: &Context, task: Task) {
-        let Failure { job, why } = match task.handle.await {
+        let Failure { job, why, retry_after } = match task.handle.await {
             Ok(Ok(())) => return,
             Ok(Err(failure)) => failure,
             Err(error) => {
                 leases::release(ctx, task.outputs.reserved()).await;
-                Failure { job: task.outputs.job(), why: error.to_string() }
+                Failure { job: task.outputs.job(), why: error.to_string(), retry_after: RETRY_AFTER }
             }
         };
         self.isolated.extend(job.outputs.keys().cloned());
@@ -122,7 +122,7 @@ impl Reconciler {
             let problem = ctx
                 .problems
                 .raise(Scope::Mount(mount.clone()), &format!("cannot transcode {mount} on this node: {why}"));
-            self.failed.insert(mount, (Instant::now() + RETRY_AFTER, problem));
+            self.failed.insert(mount, (Instant::now() + retry_after, problem));
         }
     }
 

@@ -8,10 +8,16 @@ use std::{
 use autoradio_media::is_video_only;
 use autoradio_placement::deadline::POLL_INTERVAL;
 use autoradio_runtime::{address::reachable, backoff::Backoff, child::Password};
-use autoradio_stream::{ingest::Ingest, problems::Scope};
+use autoradio_stream::{convert::ConvertError, ingest::Ingest, problems::Scope};
 use tokio::time::sleep;
 
-use super::{ffmpeg, job::Outputs, liquidsoap::Liquidsoap, program::Program, titles};
+use super::{
+    ffmpeg,
+    job::{Failure, Outputs},
+    liquidsoap::{Liquidsoap, RETRY_AFTER},
+    program::Program,
+    titles,
+};
 use crate::Context;
 use crate::transcode::script::{Endpoint, script};
 
@@ -24,28 +30,44 @@ const FAILURES_MAX: u32 = 3;
 /// liquidsoap is restarted if it sends nothing for this long while its source is live. It normally reconnects by itself
 /// after three seconds.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(20);
+/// After a stall, other nodes have this long to take the job, because the next ffmpeg on this node may hang too.
+const STALLED_RETRY_AFTER: Duration = Duration::from_millis(1_500);
+
+/// Why one run of a transcoder has failed.
+enum RunError {
+    Exited(String),
+    /// ffmpeg has stopped producing audio.
+    Stalled,
+}
 
 /// Runs until the job is stopped.
 ///
 /// # Errors
-/// The transcoder failed [`FAILURES_MAX`] times in a row. The message describes the last failure.
-pub(super) async fn run(ctx: &Context, ingest: &Ingest, outputs: &Outputs) -> Result<(), String> {
+/// ffmpeg has stalled, or the transcoder failed [`FAILURES_MAX`] times in a row.
+pub(super) async fn run(ctx: &Context, ingest: &Ingest, outputs: &Outputs) -> Result<(), Failure> {
     let (mut backoff, mut failures) = (Backoff::new(BACK_OFF.0, BACK_OFF.1), 0);
     loop {
         outputs.stop.run_until_cancelled(wait_for_audio(ctx, outputs)).await;
         let began = Instant::now();
-        let Some(why) = run_once(ctx, ingest, outputs).await else { return Ok(()) };
+        let Some(error) = run_once(ctx, ingest, outputs).await else { return Ok(()) };
         if lacks_audio(ctx, outputs) {
             continue;
         }
         ctx.metrics.transcoder_failures_total.inc();
+        let why = match error {
+            RunError::Exited(why) => why,
+            RunError::Stalled => {
+                let why = ConvertError::Stalled.to_string();
+                return Err(Failure { job: outputs.job(), why, retry_after: STALLED_RETRY_AFTER });
+            }
+        };
         if began.elapsed() >= STABLE_AFTER {
             backoff.reset();
             failures = 0;
         }
         failures += 1;
         if failures >= FAILURES_MAX {
-            return Err(why);
+            return Err(Failure { job: outputs.job(), why, retry_after: RETRY_AFTER });
         }
         let wait = backoff.next_delay();
         tracing::warn!(source = %outputs.source, %why, wait_ms = wait.as_millis(), "the transcoder exited; restarting it");
@@ -77,15 +99,15 @@ async fn wait_for_audio(ctx: &Context, outputs: &Outputs) {
 }
 
 /// Runs the transcoder once. Returns why it failed, or `None` if the job was stopped.
-async fn run_once(ctx: &Context, ingest: &Ingest, outputs: &Outputs) -> Option<String> {
+async fn run_once(ctx: &Context, ingest: &Ingest, outputs: &Outputs) -> Option<RunError> {
     if outputs.stop.is_cancelled() {
         return None;
     }
     match Program::find(&ctx.config) {
-        None => Some("neither liquidsoap nor ffmpeg is installed".into()),
+        None => Some(RunError::Exited("neither liquidsoap nor ffmpeg is installed".into())),
         Some(Program::Ffmpeg(_)) => run_ffmpeg(ctx, ingest, outputs).await,
         Some(Program::Liquidsoap(liquidsoap)) => {
-            run_liquidsoap(ctx, &liquidsoap, outputs).await.map(|why| format!("liquidsoap {why}"))
+            run_liquidsoap(ctx, &liquidsoap, outputs).await.map(|why| RunError::Exited(format!("liquidsoap {why}")))
         }
     }
 }
@@ -98,21 +120,25 @@ async fn copy_titles(ctx: &Context, outputs: &Outputs) {
     }
 }
 
-async fn run_ffmpeg(ctx: &Context, ingest: &Ingest, outputs: &Outputs) -> Option<String> {
+async fn run_ffmpeg(ctx: &Context, ingest: &Ingest, outputs: &Outputs) -> Option<RunError> {
     let job = outputs.job();
     let [(mount, settings)] = Vec::from_iter(&job.outputs)[..] else {
         // The job was made for liquidsoap. After this failure, each of its outputs gets a job of its own.
-        return Some("liquidsoap is no longer installed".into());
+        return Some(RunError::Exited("liquidsoap is no longer installed".into()));
     };
     ctx.metrics.transcoder_starts_total.inc();
     // A job stops when its last output is retired.
     let stop = outputs.stop.child_token();
     let mut transcode = pin!(ffmpeg::transcode(ingest, mount, settings, &stop));
     tokio::select! {
-        ended = &mut transcode => ended.err().map(|error| error.to_string()),
+        ended = &mut transcode => match ended.err()? {
+            ConvertError::Stalled => Some(RunError::Stalled),
+            error => Some(RunError::Exited(error.to_string())),
+        },
         () = copy_titles(ctx, outputs) => {
             stop.cancel();
-            Some(transcode.await.map_or_else(|error| error.to_string(), |()| "ffmpeg received no audio".into()))
+            let why = transcode.await.map_or_else(|error| error.to_string(), |()| "ffmpeg received no audio".into());
+            Some(RunError::Exited(why))
         }
     }
 }

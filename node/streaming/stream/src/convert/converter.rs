@@ -22,12 +22,23 @@ const INPUT_FRAMES_MAX: usize = 8_192;
 const PAUSE_FRAMES: usize = 256;
 /// The capacity of the queue behind ffmpeg, in reads.
 const OUTPUTS_MAX: usize = 16;
-/// ffmpeg must produce output once it has received this much audio, in microseconds.
-const OUTPUT_DUE_US: u64 = 5_000_000;
-/// How long ffmpeg may produce nothing after output is due.
+/// How long ffmpeg may produce nothing after output is due. It covers a start on an overloaded machine.
 pub(super) const OUTPUT_TIMEOUT: Duration = Duration::from_secs(15);
+const STALL_LIMIT: StallLimit = StallLimit { input_us: 5_000_000, timeout: OUTPUT_TIMEOUT };
+/// The limit of a transcoder that has produced output. The next one continues its audio, so it is replaced while the
+/// listeners' buffers last.
+const RUNNING_TRANSCODER_STALL_LIMIT: StallLimit = StallLimit { input_us: 1_000_000, timeout: Duration::from_secs(1) };
 
 static PERMITS: Semaphore = Semaphore::const_new(CONVERSIONS_MAX);
+
+/// When ffmpeg counts as stalled.
+#[derive(Clone, Copy)]
+struct StallLimit {
+    /// Output is due once ffmpeg has received this much audio, in microseconds.
+    input_us: u64,
+    /// How long ffmpeg may produce nothing after that.
+    timeout: Duration,
+}
 
 /// Why a conversion could not start or continue.
 #[derive(Debug, thiserror::Error)]
@@ -70,6 +81,9 @@ pub struct Converter {
     /// The audio that was queued since ffmpeg's last output.
     unconverted_us: u64,
     output_due_since: Option<Duration>,
+    stall_limit: StallLimit,
+    /// Replaces `stall_limit` when ffmpeg produces output.
+    running_stall_limit: StallLimit,
     _permit: Option<SemaphorePermit<'static>>,
     _task: AbortOnDropHandle<()>,
 }
@@ -96,7 +110,8 @@ impl Converter {
         source_type: &str,
         encoding: Encoding,
     ) -> Result<Self, ConvertError> {
-        Self::spawn(ctx, mount, source_type, Target { format: None, encodings: vec![encoding] })
+        let converter = Self::spawn(ctx, mount, source_type, Target { format: None, encodings: vec![encoding] })?;
+        Ok(Self { running_stall_limit: RUNNING_TRANSCODER_STALL_LIMIT, ..converter })
     }
 
     fn spawn(ctx: &Context, mount: &MountName, source_type: &str, target: Target) -> Result<Self, ConvertError> {
@@ -126,6 +141,8 @@ impl Converter {
             clock: ctx.logs.clock().clone(),
             unconverted_us: 0,
             output_due_since: None,
+            stall_limit: STALL_LIMIT,
+            running_stall_limit: STALL_LIMIT,
             _permit: None,
             _task: AbortOnDropHandle::new(ctx.tasks.spawn(process.run())),
         })
@@ -156,6 +173,8 @@ impl Converter {
         self.unconverted_us += u64::from(cut.duration_us);
         if is_new_format {
             self.merger = Splicer::single_chain(&self.source_type);
+            // Another ffmpeg process must start.
+            self.stall_limit = STALL_LIMIT;
         }
         for frame in self.merger.push(cut) {
             let input = Input { data: frame.data, is_new_stream: is_new_format || frame.kind == FrameKind::Header };
@@ -183,8 +202,8 @@ impl Converter {
     /// ffmpeg has stalled.
     pub fn poll(&mut self) -> Result<Vec<NumberedItem>, ConvertError> {
         let now = self.clock.now();
-        if (self.unconverted_us >= OUTPUT_DUE_US || self.is_full())
-            && now >= *self.output_due_since.get_or_insert(now) + OUTPUT_TIMEOUT
+        if (self.unconverted_us >= self.stall_limit.input_us || self.is_full())
+            && now >= *self.output_due_since.get_or_insert(now) + self.stall_limit.timeout
         {
             return Err(ConvertError::Stalled);
         }
@@ -207,6 +226,7 @@ impl Converter {
             None => return Err(ConvertError::Ffmpeg("the conversion ended unexpectedly".into())),
         };
         (self.codec, self.unconverted_us, self.output_due_since) = (codec, 0, None);
+        self.stall_limit = self.running_stall_limit;
         Ok(Some(Converted { content_type, items: self.timeline.push_output(cuts, self.clock.now()) }))
     }
 }
