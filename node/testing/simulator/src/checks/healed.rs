@@ -47,11 +47,11 @@ impl Situation<'_> {
     /// Playout follows no outside clock, so a listener's delay is measured against the listener that is furthest ahead.
     fn check_playout(&self, listener: &Listener) -> Result<(), String> {
         let (format, burst_ms) = (self.mount.format, self.mount.burst_ms());
-        if !self.mount.is_transcoded {
+        if !self.mount.has_transcoded_audio() {
             self.check_show(listener)?;
         }
         let position = |it: &Listener| Some(it.sequence.next().filter(|(letter, _)| *letter == PLAYOUT_LETTER)?.1);
-        let behind_ms = if self.has_left_reference() || self.mount.is_transcoded {
+        let behind_ms = if self.has_left_reference() || self.mount.has_transcoded_audio() {
             0
         } else {
             let own = position(listener).ok_or("wrong source: it does not get the programme")?;

@@ -113,7 +113,7 @@ impl Situation<'_> {
             || self.faults().any(|it| it.kind == FaultKind::Show && self.is_of_source_change(it, flaw))
             || self.is_of_skip(flaw, spent)
             || self.is_of_edit(flaw)
-            || (self.mount.is_transcoded && is_jump(flaw, self.copy_jump_ms_max(node)))
+            || (self.mount.has_transcoded_audio() && is_jump(flaw, self.copy_jump_ms_max(node)))
     }
 
     /// A source interrupts a track. The music returns with the start of a track, or where it stopped.

@@ -31,6 +31,8 @@ pub enum Fallback {
     File,
     /// The first mount, and then silence.
     FirstMount,
+    /// The second mount, which must be transcoded, and then silence.
+    TranscodedMount,
 }
 
 /// An encoder.
@@ -318,6 +320,11 @@ impl MountPlan {
             return 2_500;
         }
         1_000 * self.burst_s.unwrap_or(if matches!(self.format, Format::Opus(_)) { 8 } else { 5 })
+    }
+
+    /// Whether the mount plays a transcoder's frames, which have no marks.
+    pub(crate) fn has_transcoded_audio(&self) -> bool {
+        self.is_transcoded || self.fallback == Fallback::TranscodedMount
     }
 
     /// Whether a fallback, or another node, steps in before the players' buffers are empty.

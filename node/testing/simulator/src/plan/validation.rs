@@ -38,11 +38,17 @@ impl Plan {
             "a plan needs a mount and an episode, which may be empty"
         );
         let is_dependent = |mount: &MountPlan| {
-            mount.playout.is_none() && (mount.fallback == Fallback::FirstMount || mount.is_transcoded)
+            mount.playout.is_none() && (mount.fallback == Fallback::FirstMount || mount.has_transcoded_audio())
         };
         ensure!(
             self.has_playout() || self.mounts.iter().all(|mount| !mount.is_transcoded),
             "only playout can be checked after transcoding"
+        );
+        ensure!(
+            self.mounts.iter().enumerate().all(|(index, mount)| {
+                mount.is_transcoded == (index == 1 && self.mounts.iter().any(MountPlan::has_transcoded_audio))
+            }),
+            "the second mount, and no other, must be the transcoded one"
         );
         ensure!(
             !self.has_playout() || (self.mounts.iter().skip(1).all(is_dependent) && !self.checks_records),

@@ -150,7 +150,7 @@ impl Listener {
             rebuffer_ms: None,
             frames: 0,
             tape: reference.is_some().then(Tape::default),
-            reference: reference.filter(|_| !plan.is_transcoded),
+            reference: reference.filter(|_| !plan.has_transcoded_audio()),
             received: Programme::default(),
             titles: Vec::new(),
             matched: None,

@@ -46,6 +46,7 @@ impl World<'_> {
             Fallback::None => return Ok(()),
             Fallback::Silence => "silence".into(),
             Fallback::FirstMount => format!("{},silence", self.plan.mounts[0].name),
+            Fallback::TranscodedMount => format!("{},silence", self.plan.mounts[1].name),
             Fallback::File => {
                 let (file, mut encoder) =
                     (format!("{FALLBACK_FILE}.{}", mount.format.extension()), mount.format.encoder(1));
