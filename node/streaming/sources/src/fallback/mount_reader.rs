@@ -119,10 +119,14 @@ impl MountReader {
         let is_resume_point =
             |at: Position| progress.is_some_and(|it| it.next == at.seq + 1 && it.sender == self.progress_id(at.epoch));
         let found = self.live.with_log(|log| {
+            let has_video = Format::of(log).is_some_and(|format| format.picture_size().is_some());
+            // The other mount may be changing its origin at the same moment. Its next frames then fill the gap.
+            if let Some(last) = log.newest().filter(|at| !has_video && is_resume_point(*at)) {
+                return Some((last, log.header_for(last), log.title(), wanted_us));
+            }
             let mut later = log.frames().skip_while(|frame| !is_resume_point(frame.position)).skip(1);
             let next = later.find(|frame| frame.kind == FrameKind::Join).map(|frame| frame.position);
             // The next key frame may be seconds away, and silence cannot make up for skipped video. Repeat some instead.
-            let has_video = Format::of(log).is_some_and(|format| format.picture_size().is_some());
             let next = next.filter(|next| !has_video || log.audio_us_after(next.before()) >= wanted_us);
             let first = next.or_else(|| Some(log.join_point(wanted_us.unsigned_abs())?.first))?;
             Some((first.before(), log.header_for(first), log.title_before(first), log.audio_us_after(first.before())))

@@ -106,6 +106,19 @@ fn mount_that_falls_back_to_playout_loses_nothing_when_a_node_dies() {
 }
 
 #[test]
+fn mount_that_falls_back_to_playout_repeats_nothing_when_both_change_their_node() {
+    station(2, MP3)
+        .round_trip_ms(20)
+        .mount(mount(MP3, encoder('B')).fallback(Fallback::FirstMount))
+        .episode([(Leave(1), 47_000..77_000)])
+        .at_origin()
+        .episode([(Leave(2), 100_300..130_300)])
+        .at_origin()
+        .run()
+        .assert_no_symptom();
+}
+
+#[test]
 fn mount_that_falls_back_to_playout_waits_until_that_covers_a_stalled_dj() {
     let report = station(2, MP3)
         .round_trip_ms(80)
