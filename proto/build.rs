@@ -12,6 +12,7 @@ const CLIENTS: &[&str] = &[
     "proto/history.proto",
     "proto/recordings.proto",
     "proto/logins.proto",
+    "proto/bin.proto",
     "proto/library.proto",
     "proto/shows.proto",
     "proto/episodes.proto",
@@ -93,6 +94,9 @@ const RESPONSES: &[&str] = &[
     "BroadcastInfo",
     "PutShowReply",
     "DeleteShowReply",
+    "ItemInfo",
+    "ItemsReply",
+    "ListMissingReply",
 ];
 const DERIVE_RESPONSE: &str = "#[derive(serde::Serialize, utoipa::ToSchema)]";
 

@@ -7,6 +7,7 @@ use clap::{Parser, Subcommand, ValueEnum};
 use crate::{
     api_tokens::ApiTokenCommand,
     bans::BanCommand,
+    bin::{BinCommand, Purge},
     cert::CertCommand,
     cluster_settings::ClusterCommand,
     dj::{DjCommand, SourceCommand},
@@ -15,7 +16,7 @@ use crate::{
     episode::EpisodeCommand,
     exit,
     files::FileCommand,
-    full_backup::BucketOptions,
+    full_backup::{BackupCommand, BucketOptions, RESTORE_HELP, RestoreChoice},
     library::LibraryCommand,
     links::LinkSecretCommand,
     listeners::ListenerCommand,
@@ -163,10 +164,12 @@ pub(crate) enum Command {
         #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = mount_settings::clearable())]
         clear: Vec<String>,
     },
-    /// Delete a mount with its shows and episodes, and disconnect its source
+    /// Move a mount to the bin with its shows and episodes, and disconnect its source
     DeleteMount {
         /// The mount's path
         name: String,
+        #[command(flatten)]
+        purge: Purge,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
@@ -196,6 +199,9 @@ pub(crate) enum Command {
     /// Manage the episodes of shows, and upload files for coming broadcasts
     #[command(subcommand)]
     Episode(EpisodeCommand),
+    /// List, bring back or delete for good the deleted tracks, playlists, shows, DJs and mounts
+    #[command(subcommand)]
+    Bin(BinCommand),
     /// Manage DJs, who stream to a mount with their own passwords
     Dj {
         #[command(subcommand)]
@@ -261,8 +267,11 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Node(NodeCommand),
     /// Write a backup of the configuration to standard output, or a full backup with --to
+    #[command(args_conflicts_with_subcommands = true)]
     Backup {
-        /// Save the configuration, files, history and recordings in this folder or at s3://BUCKET/PREFIX. Only what is new is copied
+        #[command(subcommand)]
+        command: Option<BackupCommand>,
+        /// Save the configuration, files, music, history and recordings in this folder or at s3://BUCKET/PREFIX. Only what is new is copied
         #[arg(long, value_name = "PLACE")]
         to: Option<PathBuf>,
         /// Also read everything that the backup already has, and replace what is damaged
@@ -272,6 +281,7 @@ pub(crate) enum Command {
         bucket: BucketOptions,
     },
     /// Create a new cluster from a backup, or add what a running cluster lacks from a full backup
+    #[command(after_help = RESTORE_HELP)]
     Restore {
         /// A backup of the configuration, or - for standard input; run this on a node that is not in a cluster
         #[arg(required_unless_present = "from")]
@@ -279,13 +289,12 @@ pub(crate) enum Command {
         /// The folder or s3://BUCKET/PREFIX of a full backup
         #[arg(long, value_name = "PLACE", conflicts_with = "file")]
         from: Option<PathBuf>,
-        /// In a running cluster, restore only the history and the recordings, and no mounts, files or settings
-        #[arg(long, requires = "from", conflicts_with = "file")]
-        data_only: bool,
+        #[command(flatten)]
+        choice: RestoreChoice,
         #[command(flatten)]
         bucket: BucketOptions,
     },
-    /// Delete expired recordings, episodes and history now, instead of 24 hours after a shorter retention time or a jump of the clock
+    /// Delete expired recordings, episodes, history and items of the bin now, instead of 24 hours after a shorter retention time or a jump of the clock
     DeleteExpired {
         /// Delete the data; without this option, the command only lists it
         #[arg(long)]

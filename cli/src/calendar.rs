@@ -77,6 +77,13 @@ impl Calendar {
         Ok(millis(&self.parse(text, Side::Past)?))
     }
 
+    /// Like [`Self::parse_ms`], but a day without a time stands for its last millisecond.
+    pub(crate) fn parse_end_ms(&self, text: &str) -> Result<u64, TimeError> {
+        let time = self.parse(text, Side::Past)?;
+        let is_day = !text.contains(':') && self.date(&text.trim().to_ascii_lowercase()).is_some();
+        Ok(if is_day { millis(&time.checked_add(1.day())?).saturating_sub(1) } else { millis(&time) })
+    }
+
     /// Parses a time into milliseconds since 1970. `2h` and `14:00` lie in the future.
     pub(crate) fn parse_future_ms(&self, text: &str) -> Result<u64, TimeError> {
         let time = self.parse(text, Side::Future)?;

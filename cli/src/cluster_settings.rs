@@ -49,6 +49,8 @@ Settings:
   backup-region     region of the backup's bucket, unless it is the archive's
   backup-credentials
                     KEY_ID:SECRET for the backup (a secret), unless it is the archive's
+  backup-keep       how many runs a backup keeps, such as last=7,daily=7,weekly=4,monthly=6
+  bin-retention     how long deleted items stay in the bin, such as 30d or forever
   library-cache     keep the tracks only in the archive, and cache this much of them on each node
   station-name      name of the station on the public page and in the console
   station-color     colour of the public page and the player, such as 4f3fd0

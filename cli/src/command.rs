@@ -12,6 +12,7 @@ use tonic::{Response, Status, service::interceptor::InterceptedService, transpor
 
 use crate::{
     args::{Command, Output},
+    bin::Purge,
     cluster_settings::ClusterCommand,
     connect::Target,
     error::{CliError, Effect},
@@ -68,6 +69,7 @@ impl Session {
             Command::Queue(args) => self.queue(args).await,
             Command::Show(command) => self.shows(command).await,
             Command::Episode(command) => self.episode(command).await,
+            Command::Bin(command) => self.bin(command).await,
             Command::Dj { command } => self.dj(command).await,
             Command::Source { command } => self.source(command).await,
             Command::Listener { command } => self.listener(command).await,
@@ -82,7 +84,7 @@ impl Session {
             Command::EditMount { name, username, settings, clear } => {
                 self.edit(name, username.as_deref(), settings, clear).await
             }
-            Command::DeleteMount { name, .. } => self.delete(name).await,
+            Command::DeleteMount { name, purge, .. } => self.delete(name, *purge).await,
             Command::ResetPassword { name, .. } => self.reset(name).await,
             Command::Drain { node, wait } => {
                 let drained = self.set_drained(node, true).await?;
@@ -92,9 +94,12 @@ impl Session {
             Command::Undrain { node } => self.set_drained(node, false).await,
             Command::Node(command) => self.node(command).await,
             Command::Send(_) => Err(CliError::Usage("send uses a node's HTTP port, not the admin API".into())),
-            Command::Backup { to, verify, bucket } => self.backup_to(to.as_deref(), *verify, bucket).await,
-            Command::Restore { file, from, data_only, bucket } => {
-                self.restore_from((file.as_deref(), from.as_deref()), *data_only, bucket).await
+            Command::Backup { command: Some(command), .. } => self.backup_command(command).await,
+            Command::Backup { command: None, to, verify, bucket } => {
+                self.backup_to(to.as_deref(), *verify, bucket).await
+            }
+            Command::Restore { file, from, choice, bucket } => {
+                self.restore_from((file.as_deref(), from.as_deref()), choice, bucket).await
             }
             Command::DeleteExpired { confirm } => self.delete_expired(*confirm).await,
             Command::Raft(command) => self.raft(command).await,
@@ -176,11 +181,12 @@ impl Session {
         Ok(self.one_mount(&mount))
     }
 
-    async fn delete(&self, name: &str) -> Result<Outcome, CliError> {
+    async fn delete(&self, name: &str, purge: Purge) -> Result<Outcome, CliError> {
         let request = DeleteMountRequest { name: name.into() };
         let call = async |mut admin: Admin| admin.delete_mount(request).await;
-        self.call(&format!("delete-mount {name}"), Effect::Changes, call).await?;
-        let to_text = || format!("Deleted {}.\n", sanitize::line(name));
+        let reply = self.call(&format!("delete-mount {name}"), Effect::Changes, call).await?;
+        let undo = self.after_deletion(&reply.bin_ids, purge).await?;
+        let to_text = || format!("Deleted {}.\n{undo}", sanitize::line(name));
         Ok(self.format_outcome(to_text, || json::Deletion { deleted: name.into() }))
     }
 
@@ -304,6 +310,7 @@ macro_rules! rpc_clients {
 rpc_clients!(
     admin_client::AdminClient,
     alerts_client::AlertsClient,
+    bin_client::BinClient,
     episodes_client::EpisodesClient,
     library_client::LibraryClient,
     logins_client::LoginsClient,

@@ -75,7 +75,7 @@ impl admin_server::Admin for MockDaemon {
     }
 
     async fn delete_dj(&self, _: Request<DeleteDjRequest>) -> RpcResult<DeleteDjReply> {
-        Ok(Response::new(DeleteDjReply {}))
+        Ok(Response::new(DeleteDjReply::default()))
     }
 
     async fn take_over(&self, _: Request<TakeOverRequest>) -> RpcResult<TakeOverReply> {
@@ -168,7 +168,7 @@ async fn responses_map_to_exit_codes() {
         (Command::ListMounts, Exit::Failed),
         (Command::ShowMount { name: name() }, Exit::NotFound),
         (edit, Exit::Conflict),
-        (Command::DeleteMount { name: name(), yes: true }, Exit::TimedOut),
+        (Command::DeleteMount { name: name(), purge: crate::bin::Purge { purge: false }, yes: true }, Exit::TimedOut),
         (Command::ResetPassword { name: name(), yes: true }, Exit::NoMajority),
         (Command::Undrain { node: "host1".into() }, Exit::Ok),
     ];

@@ -60,10 +60,12 @@ struct Question {
 #[allow(clippy::too_many_lines, reason = "a table of all commands")]
 fn question(command: &Command) -> Option<Question> {
     let (what, text, yes) = match command {
-        Command::DeleteMount { name, yes } => {
+        Command::DeleteMount { name, purge, yes } => {
             let name = sanitize::line(name);
-            let text =
-                format!("Delete {name} with its password, settings, shows and episodes, and disconnect its source?");
+            let text = format!(
+                "Delete {name} with its password, settings, shows and episodes, and disconnect its source?{}",
+                purge.warning()
+            );
             (format!("delete-mount {name}"), text, yes)
         }
         Command::Ops(OpsCommand::Apply { prune: true, dry_run: false, yes, .. }) => (
@@ -99,12 +101,13 @@ fn question(command: &Command) -> Option<Question> {
             let text = format!("Reset the password of the DJ {name} on {mount} and disconnect them?");
             (format!("dj reset-password {mount} {name}"), text, yes)
         }
-        Command::Dj { command: DjCommand::Delete { mount, name, yes } } => {
+        Command::Dj { command: DjCommand::Delete { mount, name, purge, yes } } => {
             let (mount, name) = (sanitize::line(mount), sanitize::line(name));
             (
                 format!("dj delete {mount} {name}"),
                 format!(
-                    "Delete the DJ {name} from {mount} and disconnect them? Files that they uploaded for shows still play."
+                    "Delete the DJ {name} from {mount} and disconnect them? Files that they uploaded for shows still play.{}",
+                    purge.warning()
                 ),
                 yes,
             )
@@ -125,18 +128,22 @@ fn question(command: &Command) -> Option<Question> {
         Command::File(FileCommand::Delete { name, yes }) => {
             (format!("delete-file {}", sanitize::line(name)), "Delete the file on all nodes?".into(), yes)
         }
-        Command::Playlist(PlaylistCommand::Delete { name, yes }) => {
+        Command::Playlist(PlaylistCommand::Delete { name, purge, yes }) => {
             let name = sanitize::line(name);
-            let text = format!("Delete the playlist {name}? Its tracks stay in the library.");
+            let text = format!("Delete the playlist {name}? Its tracks stay in the library.{}", purge.warning());
             (format!("playlist delete {name}"), text, yes)
         }
-        Command::Show(ShowCommand::Delete { show, delete_episodes, yes }) => {
+        Command::Show(ShowCommand::Delete { show, delete_episodes, purge, yes }) => {
             let (mount, name) = (sanitize::line(&show.mount), sanitize::line(&show.show));
             let audio = if *delete_episodes { ", with all its episodes and uploaded files" } else { "" };
-            (format!("show delete {mount} {name}"), format!("Delete the show {name} from {mount}{audio}?"), yes)
+            (
+                format!("show delete {mount} {name}"),
+                format!("Delete the show {name} from {mount}{audio}?{}", purge.warning()),
+                yes,
+            )
         }
-        // `library delete` calls `ask` itself, after the node has listed the tracks.
-        Command::Library(_) => return None,
+        // `library delete` and `bin empty` call `ask` themselves, after the node has listed the items.
+        Command::Library(_) | Command::Bin(_) => return None,
         Command::Source { command: SourceCommand::Kick { mount, yes } } => {
             let mount = sanitize::line(mount);
             (format!("source kick {mount}"), format!("Disconnect the source of {mount}?"), yes)
@@ -204,7 +211,7 @@ fn question(command: &Command) -> Option<Question> {
 fn runs_unconfirmed_in_scripts(command: &Command) -> bool {
     matches!(
         command,
-        Command::DeleteMount { .. }
+        Command::DeleteMount { purge: crate::bin::Purge { purge: false }, .. }
             | Command::ResetPassword { .. }
             | Command::User { command: UserCommand::Delete { .. } | UserCommand::ResetPassword { .. } }
             | Command::Node(NodeCommand::Remove { .. } | NodeCommand::Leave { .. })

@@ -10,6 +10,7 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use crate::{
+    bin::Purge,
     calendar::check_future,
     command::{Admin, Outcome, Session},
     duration,
@@ -72,12 +73,14 @@ pub(crate) enum DjCommand {
         #[arg(short, long)]
         yes: bool,
     },
-    /// Delete a DJ and disconnect them immediately
+    /// Move a DJ to the bin, and disconnect them immediately
     Delete {
         /// The mount's path
         mount: String,
         /// The DJ's name
         name: String,
+        #[command(flatten)]
+        purge: Purge,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
@@ -200,11 +203,13 @@ impl Session {
                 let to_json = || OneDj { dj: Dj::new(dj.clone(), Some(password.clone())) };
                 Ok(self.format_outcome(|| render::new_dj(&mount, &dj, &password), to_json))
             }
-            DjCommand::Delete { mount, name, .. } => {
+            DjCommand::Delete { mount, name, purge, .. } => {
                 let request = DeleteDjRequest { mount: mount.clone(), name: name.clone() };
                 let call = async |mut admin: Admin| admin.delete_dj(request).await;
-                self.call(&format!("dj delete {mount} {name}"), Effect::Changes, call).await?;
-                let to_text = || format!("Deleted the DJ {} from {}.\n", sanitize::line(name), sanitize::line(mount));
+                let reply = self.call(&format!("dj delete {mount} {name}"), Effect::Changes, call).await?;
+                let undo = self.after_deletion(&reply.bin_ids, *purge).await?;
+                let to_text =
+                    || format!("Deleted the DJ {} from {}.\n{undo}", sanitize::line(name), sanitize::line(mount));
                 Ok(self.format_outcome(to_text, || json::Deletion { deleted: name.into() }))
             }
         }

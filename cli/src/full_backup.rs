@@ -1,5 +1,5 @@
-//! `backup --to` and `restore --from`. The daemon does the work. radioctl reads and writes a folder for it, so the folder
-//! needs only the permissions of the user who runs the command.
+//! `backup --to`, its subcommands, and `restore --from`. The daemon does the work. radioctl reads and writes a folder for
+//! it, so the folder needs only the permissions of the user who runs the command.
 
 use std::{
     fs, io,
@@ -7,21 +7,26 @@ use std::{
     time::Duration,
 };
 
+use autoradio_machine::Setting;
+use autoradio_proto::admin::ListSettingsRequest;
 use autoradio_proto::keep::{
-    FolderEntry, FolderResponse, TransferInput, TransferResult, TransferStart, transfer_input, transfer_output::Message,
+    FolderEntry, FolderResponse, ResetBackupRequest, Selection, TransferInput, TransferResult, TransferStart,
+    selection, transfer_input, transfer_output::Message,
 };
 use autoradio_runtime::object_folder::{CHUNK_BYTES, ObjectFolder};
 use bytes::Bytes;
 use tokio::{sync::mpsc, task::spawn_blocking, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::Status;
 
 use crate::{
-    command::{Outcome, Session},
-    error::CliError,
+    calendar::Calendar,
+    command::{Admin, Outcome, Session},
+    error::{CliError, Effect},
     exit::Exit,
     json, login,
     members_and_backups::{Keep, next_message},
-    progress, render,
+    progress, render, sanitize,
 };
 
 /// The most names in one message. A name has at most 255 bytes.
@@ -30,8 +35,56 @@ const ENTRIES_PER_MESSAGE: usize = 1_000;
 const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 const S3: &str = "s3://";
 
-/// How to reach the bucket of a full backup. The defaults are the cluster's settings `backup-*`, and then `archive-*`.
+pub(crate) const RESTORE_HELP: &str = "\
+An ITEM is a name, a folder of tracks, or a kind: mounts, djs, shows, episodes, uploads, playlists, tracks, files, dns,
+settings, history or recordings. KIND:NAME limits a name to one kind, as in show:Jazz. A mount includes its DJs, shows
+and own music, and a show includes its episodes.";
+
+/// Subcommands of `backup`.
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum BackupCommand {
+    /// List the runs that a full backup has kept
+    List {
+        /// The folder or s3://BUCKET/PREFIX of the backup [default: the setting backup]
+        #[arg(value_name = "PLACE")]
+        place: Option<PathBuf>,
+        /// The same as PLACE
+        #[arg(long, value_name = "PLACE", conflicts_with = "place")]
+        from: Option<PathBuf>,
+        #[command(flatten)]
+        bucket: BucketOptions,
+    },
+    /// Accept that a place has lost its backup, so that the next run starts a new one there
+    Reset {
+        /// The folder or s3://BUCKET/PREFIX [default: the setting backup]
+        #[arg(value_name = "PLACE")]
+        place: Option<PathBuf>,
+    },
+}
+
+/// The options that choose what a restore brings back.
 #[derive(Debug, clap::Args)]
+#[command(about = None, long_about = None)]
+pub(crate) struct RestoreChoice {
+    /// In a running cluster, restore only the history, the recordings and missing audio, and no mounts, files or settings
+    #[arg(long, requires = "from", conflicts_with_all = ["file", "only", "except"])]
+    data_only: bool,
+    /// The run to restore: its number from backup list, a date, or a time such as 3d or "2026-12-27 14:00", which chooses the last run until then [default: the newest]
+    #[arg(long, value_name = "RUN", requires = "from", conflicts_with = "file")]
+    at: Option<String>,
+    /// Restore only this item (can be repeated)
+    #[arg(long, value_name = "ITEM", requires = "from", conflicts_with = "file")]
+    only: Vec<String>,
+    /// Leave this item out (can be repeated)
+    #[arg(long, value_name = "ITEM", requires = "from", conflicts_with = "file")]
+    except: Vec<String>,
+    /// Only show what would be restored and skipped
+    #[arg(long, requires = "from", conflicts_with = "file")]
+    dry_run: bool,
+}
+
+/// How to reach the bucket of a full backup. The defaults are the cluster's settings `backup-*`, and then `archive-*`.
+#[derive(Debug, Default, clap::Args)]
 #[command(about = None, long_about = None)]
 pub(crate) struct BucketOptions {
     /// URL of the bucket's server [default: the setting backup-endpoint or archive-endpoint, or else Amazon S3]
@@ -96,13 +149,69 @@ impl Session {
             return self.backup().await;
         };
         let (start, folder) = bucket.start(place)?;
-        self.transfer("backup", TransferStart { verify, ..start }, folder).await
+        let start = TransferStart { verify, ..start };
+        Ok(self.transfer_outcome(&start, &self.transfer("backup", &start, folder).await?))
+    }
+
+    pub(crate) async fn backup_command(&self, command: &BackupCommand) -> Result<Outcome, CliError> {
+        match command {
+            BackupCommand::List { place, from, bucket } => {
+                let (start, folder) = bucket.start(&self.place_or_nightly(place.as_ref().or(from.as_ref())).await?)?;
+                let selection = Some(Selection { lists_runs: true, ..Selection::default() });
+                let start = TransferStart { selection, ..start };
+                let (runs, calendar) =
+                    (self.transfer("backup list", &start, folder).await?.runs, self.any_calendar().await?);
+                let to_text = || render::backup_runs(&start.place, &runs, &calendar, self.style);
+                Ok(self.format_outcome(to_text, || json::backup_runs(&start.place, &runs)))
+            }
+            BackupCommand::Reset { place } => {
+                let place = BucketOptions::default().start(&self.place_or_nightly(place.as_ref()).await?)?.0.place;
+                let request = ResetBackupRequest { place: place.clone() };
+                self.call_keep("backup reset", self.timeout, async |mut keep: Keep| keep.reset_backup(request).await)
+                    .await?;
+                let to_text = || format!("The next run may start a new backup in {}.\n", sanitize::line(&place));
+                Ok(self.format_outcome(to_text, || serde_json::json!({"reset": place})))
+            }
+        }
+    }
+
+    async fn place_or_nightly(&self, place: Option<&PathBuf>) -> Result<PathBuf, CliError> {
+        if let Some(place) = place {
+            return Ok(place.clone());
+        }
+        let call = async |mut admin: Admin| admin.list_settings(ListSettingsRequest {}).await;
+        let settings = self.call("read the setting backup", Effect::Reads, call).await?.settings;
+        let nightly = settings.into_iter().find(|it| it.name == Setting::Backup.name() && !it.value.is_empty());
+        let none = || {
+            CliError::Usage("this cluster has no nightly backup; add the backup's folder or s3://BUCKET/PREFIX".into())
+        };
+        nightly.map(|setting| setting.value.into()).ok_or_else(none)
+    }
+
+    /// The cluster's calendar, or that of UTC if the node is not part of a cluster.
+    async fn any_calendar(&self) -> Result<Calendar, CliError> {
+        match self.calendar("read the time zone").await {
+            Err(CliError::Rejected { .. }) => Ok(Calendar::utc()),
+            result => Ok(result?.1),
+        }
+    }
+
+    /// `None` for the whole of the newest run, which a daemon of any release can restore.
+    async fn selection(&self, choice: &RestoreChoice) -> Result<Option<Selection>, CliError> {
+        let run = match choice.at.as_deref().map(|text| (text, text.trim().parse())) {
+            None => None,
+            Some((_, Ok(number))) => Some(selection::Run::Number(number)),
+            Some((text, Err(_))) => Some(selection::Run::UntilMs(self.any_calendar().await?.parse_end_ms(text)?)),
+        };
+        let (only, except) = (choice.only.clone(), choice.except.clone());
+        let selection = Selection { run, only, except, dry_run: choice.dry_run, lists_runs: false };
+        Ok(Some(selection).filter(|it| *it != Selection::default()))
     }
 
     pub(crate) async fn restore_from(
         &self,
         source: (Option<&Path>, Option<&Path>),
-        data_only: bool,
+        choice: &RestoreChoice,
         bucket: &BucketOptions,
     ) -> Result<Outcome, CliError> {
         let place = match source {
@@ -114,23 +223,29 @@ impl Session {
             _ => return Err(CliError::Usage("to restore a full backup, use: radioctl restore --from PLACE".into())),
         };
         let (start, folder) = bucket.start(place)?;
-        self.transfer("restore", TransferStart { is_restore: true, data_only, ..start }, folder).await
+        let (selection, data_only) = (self.selection(choice).await?, choice.data_only);
+        let start = TransferStart { is_restore: true, data_only, wants_items: true, selection, ..start };
+        Ok(self.transfer_outcome(&start, &self.transfer("restore", &start, folder).await?))
     }
 
     async fn transfer(
         &self,
         what: &'static str,
-        start: TransferStart,
+        start: &TransferStart,
         folder: Option<ObjectFolder>,
-    ) -> Result<Outcome, CliError> {
+    ) -> Result<TransferResult, CliError> {
         let (bar, (responses, sent), mut object) = (progress::spinner(what), mpsc::channel(1), Vec::new());
-        let first = TransferInput { message: Some(transfer_input::Message::Start(start.clone())) };
+        let message = match start.selection {
+            Some(_) => transfer_input::Message::SelectiveStart(start.clone()),
+            None => transfer_input::Message::Start(start.clone()),
+        };
+        let first = TransferInput { message: Some(message) };
         let input = tokio_stream::StreamExt::chain(tokio_stream::once(first), ReceiverStream::new(sent));
         let mut messages =
             self.call_keep(what, self.timeout, async |mut keep: Keep| keep.transfer(input).await).await?;
         loop {
-            let request = match next_message(&mut messages, what).await?.message {
-                Some(Message::Result(result)) => return Ok(self.transfer_outcome(&start, &result)),
+            let request = match next_message(&mut messages, what).await.map_err(explain_earlier_daemon)?.message {
+                Some(Message::Result(result)) => return Ok(result),
                 Some(Message::Progress(step)) => {
                     progress::step(&bar, step);
                     continue;
@@ -159,6 +274,17 @@ impl Session {
         let exit = if result.problems.is_empty() { Exit::Ok } else { Exit::Failed };
         let to_json = || json::Transfer::new(&start.place, result.clone());
         Outcome { exit, ..self.format_outcome(|| render::transferred(start, result, self.style), to_json) }
+    }
+}
+
+/// A daemon of an earlier release does not know the first message of a request that has a selection.
+fn explain_earlier_daemon(error: CliError) -> CliError {
+    match error {
+        CliError::Rejected { what, status } if status.message() == "the first message must describe the backup" => {
+            let reason = "this node's daemon is of an earlier release, which cannot choose runs or items; upgrade and restart it";
+            CliError::Rejected { what, status: Status::failed_precondition(reason) }
+        }
+        other => other,
     }
 }
 

@@ -3,12 +3,12 @@
 mod upload;
 mod walk;
 
-use std::{collections::BTreeSet, path::PathBuf};
+use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use autoradio_machine::{MountName, library::Track};
 use autoradio_proto::admin::{
-    DeleteTracksRequest, EditTrackRequest, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackEdit, TrackInfo,
-    library_client::LibraryClient,
+    DeleteTracksRequest, EditTrackRequest, ListMissingRequest, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackEdit,
+    TrackInfo, library_client::LibraryClient,
 };
 use autoradio_text::InvalidValue;
 use clap::{Args, Subcommand};
@@ -20,13 +20,18 @@ pub(crate) use self::{
     walk::library_path,
 };
 use crate::{
+    bin::Purge,
     command::{Connection, Outcome, Session},
     confirm,
     error::{CliError, Effect},
+    exit::Exit,
     json, render,
 };
 
 pub(crate) type Library = LibraryClient<Connection>;
+
+/// The least time that `library missing` may take. It lists the files of every node and of the archive.
+const MISSING_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Subcommands of `library`.
 #[derive(Debug, Subcommand)]
@@ -45,7 +50,12 @@ pub(crate) enum LibraryCommand {
         /// The library's folder in which to put the files and folders
         #[arg(long, value_parser = parse_folder)]
         folder: Option<String>,
+        /// Wait up to this long, such as 10m, until every track has a second copy; fail if one has none by then
+        #[arg(long, value_name = "TIME", value_parser = crate::duration::parse_limit)]
+        wait: Option<Duration>,
     },
+    /// List the tracks and episodes whose audio is on no reachable node; exits with 1 if there are any
+    Missing,
     /// List or search the tracks
     #[command(alias = "search")]
     List {
@@ -68,7 +78,7 @@ pub(crate) enum LibraryCommand {
         #[command(flatten)]
         edit: EditArgs,
     },
-    /// Delete tracks from the library and from all playlists
+    /// Move tracks to the bin, which takes them out of all playlists
     Delete(DeleteArgs),
 }
 
@@ -108,6 +118,8 @@ pub(crate) struct DeleteArgs {
     /// Delete only the tracks that belong to this mount; "" selects the shared ones
     #[arg(long)]
     mount: Option<String>,
+    #[command(flatten)]
+    purge: Purge,
     /// Do not ask for confirmation
     #[arg(short, long)]
     yes: bool,
@@ -124,9 +136,18 @@ pub(crate) fn parse_folder(text: &str) -> Result<String, InvalidValue> {
 impl Session {
     pub(crate) async fn library(&self, command: &LibraryCommand) -> Result<Outcome, CliError> {
         match command {
-            LibraryCommand::Add { paths, mount, folder } => {
+            LibraryCommand::Add { paths, mount, folder, wait } => {
                 let mount = mount.as_ref().map(ToString::to_string).unwrap_or_default();
-                self.add_tracks(paths, &mount, folder.as_deref().unwrap_or_default()).await
+                self.add_tracks(paths, &mount, folder.as_deref().unwrap_or_default(), *wait).await
+            }
+            LibraryCommand::Missing => {
+                let session = Self { timeout: self.timeout.max(MISSING_TIMEOUT), ..self.clone() };
+                let call = async |mut library: Library| library.list_missing(ListMissingRequest {}).await;
+                let reply = session.call("library missing", Effect::Reads, call).await?;
+                let to_json =
+                    || json!({"items": json::items(&reply.items), "unreachable_nodes": reply.unreachable_nodes});
+                let outcome = self.format_outcome(|| render::missing_audio(&reply, self.style), to_json);
+                Ok(Outcome { exit: if reply.items.is_empty() { Exit::Ok } else { Exit::Failed }, ..outcome })
             }
             LibraryCommand::List { search, folder, playlist, mount } => {
                 let request = ListTracksRequest {
@@ -181,8 +202,8 @@ impl Session {
             let status = Status::not_found("no track matches; see radioctl library list");
             return Err(CliError::Rejected { what: WHAT.into(), status });
         }
-        confirm::ask(WHAT.into(), &render::deletion_question(&tracks, &folder), args.yes)?;
-        let mut deleted = Vec::new();
+        confirm::ask(WHAT.into(), &(render::deletion_question(&tracks, &folder) + args.purge.warning()), args.yes)?;
+        let (mut deleted, mut bin_ids) = (Vec::new(), Vec::new());
         for batch in tracks.chunks(TRACKS_PER_CALL_MAX) {
             let request = DeleteTracksRequest { tracks: batch.iter().map(|track| track.id.clone()).collect() };
             let call = async |mut library: Library| library.delete_tracks(request).await;
@@ -190,9 +211,13 @@ impl Session {
                 0 => WHAT.to_owned(),
                 count => format!("{WHAT} (after {count} tracks were deleted)"),
             };
-            deleted.extend(self.call(&what, Effect::Changes, call).await?.deleted);
+            let reply = self.call(&what, Effect::Changes, call).await?;
+            deleted.extend(reply.deleted);
+            bin_ids.extend(reply.bin_ids);
         }
-        Ok(self.format_outcome(|| render::deleted_tracks(&deleted), || json!({"deleted": json::tracks(&deleted)})))
+        let undo = self.after_deletion(&bin_ids, args.purge).await?;
+        Ok(self
+            .format_outcome(|| render::deleted_tracks(&deleted) + &undo, || json!({"deleted": json::tracks(&deleted)})))
     }
 }
 

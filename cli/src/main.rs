@@ -7,6 +7,7 @@
 mod api_tokens;
 mod args;
 mod bans;
+mod bin;
 mod calendar;
 mod cert;
 mod cluster_settings;

@@ -9,8 +9,8 @@ use std::{
 use autoradio_proto::{
     admin::StatusRequest,
     keep::{
-        BackupRequest, DeleteExpiredRequest, LeaveRequest, Piece, RecoverRequest, RemoveNodeReply, RemoveNodeRequest,
-        RestoreReply, keep_client::KeepClient, leave_output,
+        BackupRequest, DeleteExpiredRequest, LeaveRequest, Piece, RecoverReply, RecoverRequest, RemoveNodeReply,
+        RemoveNodeRequest, RestoreReply, keep_client::KeepClient, leave_output, recover_output,
     },
 };
 use clap::Subcommand;
@@ -24,7 +24,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Response, Status, Streaming, transport::Channel};
 
 use crate::{
-    command::{Outcome, Session, rpc_error},
+    command::{Outcome, RESPONSE_BYTES_MAX, Session, rpc_error},
     error::{CliError, Effect},
     input::{self, Input},
     json, progress,
@@ -80,7 +80,7 @@ pub(crate) enum RaftCommand {
         /// Id of the cluster to abandon; without this option, the command only shows what it would do
         #[arg(long, value_name = "CLUSTER-ID")]
         confirm: Option<String>,
-        /// Give up the recordings and history that this node lacks
+        /// Give up the tracks, recordings and history that no reachable node has
         #[arg(long, requires = "confirm")]
         discard_data: bool,
     },
@@ -151,12 +151,30 @@ impl Session {
 
     pub(crate) async fn raft(&self, command: &RaftCommand) -> Result<Outcome, CliError> {
         let RaftCommand::Recover { confirm, discard_data } = command;
-        let _progress = progress::spinner("raft recover");
         let request = RecoverRequest { confirm: confirm.clone().unwrap_or_default(), discard_data: *discard_data };
-        let call = async |mut keep: Keep| keep.recover(request).await;
-        let reply = self.call_keep("raft recover", CLUSTER_START_TIMEOUT, call).await?;
+        let reply = self.recover(request).await?;
         let look = OutputStyle { colour: false, ..self.style };
         Ok(self.format_outcome(|| render::recovery(&reply, look), || json::Recovery::from(reply.clone())))
+    }
+
+    async fn recover(&self, request: RecoverRequest) -> Result<RecoverReply, CliError> {
+        const WHAT: &str = "raft recover";
+        let (bar, first) = (progress::spinner(WHAT), request.clone());
+        let call = async |mut keep: Keep| keep.recover_with_progress(first).await;
+        let mut messages = match self.call_keep(WHAT, CLUSTER_START_TIMEOUT, call).await {
+            Err(CliError::Rejected { status, .. }) if status.code() == Code::Unimplemented => {
+                let call = async |mut keep: Keep| keep.recover(request).await;
+                return self.call_keep(WHAT, CLUSTER_START_TIMEOUT, call).await;
+            }
+            messages => messages?,
+        };
+        loop {
+            match next_message(&mut messages, WHAT).await?.message {
+                Some(recover_output::Message::Reply(reply)) => return Ok(reply),
+                Some(recover_output::Message::Progress(step)) => progress::step(&bar, step),
+                None => {}
+            }
+        }
     }
 
     /// Writes a backup to standard output.
@@ -225,7 +243,8 @@ impl Session {
         F: Future<Output = Result<Response<T>, Status>>,
     {
         let deadline = Instant::now() + limit;
-        let keep = KeepClient::new(self.target.connect_to_socket(what, deadline).await?);
+        let keep = KeepClient::new(self.target.connect_to_socket(what, deadline).await?)
+            .max_decoding_message_size(RESPONSE_BYTES_MAX);
         match timeout_at(deadline, call(keep)).await {
             Ok(Ok(response)) => Ok(response.into_inner()),
             Ok(Err(status)) => Err(rpc_error(what.into(), Effect::Changes, status)),

@@ -14,6 +14,7 @@ use tonic::Status;
 
 use self::{content::ContentArgs, settings::SettingsArgs};
 use crate::{
+    bin::Purge,
     command::{Outcome, Session},
     error::{CliError, Effect},
     json,
@@ -42,10 +43,12 @@ pub(crate) enum PlaylistCommand {
         /// The playlist's name
         name: String,
     },
-    /// Delete a playlist that no mount plays; its tracks stay in the library
+    /// Move a playlist that no mount plays to the bin; its tracks stay in the library
     Delete {
         /// The playlist's name
         name: String,
+        #[command(flatten)]
+        purge: Purge,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
@@ -84,11 +87,12 @@ impl Session {
                 let to_json = || json!({"playlist": json::playlist(&playlist), "tracks": json::tracks(&tracks)});
                 Ok(self.format_outcome(|| render::playlist(&playlist, &tracks, self.style), to_json))
             }
-            PlaylistCommand::Delete { name, .. } => {
+            PlaylistCommand::Delete { name, purge, .. } => {
                 let request = DeletePlaylistRequest { name: name.clone() };
                 let call = async |mut library: Library| library.delete_playlist(request).await;
-                self.call(&format!("playlist delete {name}"), Effect::Changes, call).await?;
-                let to_text = || format!("Deleted the playlist {}.\n", sanitize::line(name));
+                let reply = self.call(&format!("playlist delete {name}"), Effect::Changes, call).await?;
+                let undo = self.after_deletion(&reply.bin_ids, *purge).await?;
+                let to_text = || format!("Deleted the playlist {}.\n{undo}", sanitize::line(name));
                 Ok(self.format_outcome(to_text, || json::Deletion { deleted: name.clone() }))
             }
         }

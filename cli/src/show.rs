@@ -13,6 +13,7 @@ use tonic::Status;
 use self::settings::{Clearable, SettingsArgs};
 use crate::{
     args::Output,
+    bin::Purge,
     command::{Connection, Outcome, Session},
     error::{CliError, Effect},
     history::notify,
@@ -76,13 +77,15 @@ pub(crate) enum ShowCommand {
     },
     /// Return a cancelled or moved broadcast to its regular time
     Restore(BroadcastName),
-    /// Delete a show
+    /// Move a show to the bin
     Delete {
         #[command(flatten)]
         show: ShowName,
-        /// Delete the show even if it has episodes or uploaded files, which are deleted with it
+        /// Delete the show even if it has episodes or uploaded files, which go with it
         #[arg(long)]
         delete_episodes: bool,
+        #[command(flatten)]
+        purge: Purge,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
@@ -144,14 +147,15 @@ impl Session {
                 self.change_broadcast("move", broadcast, Change::MoveTo(to.clone())).await
             }
             ShowCommand::Restore(broadcast) => self.change_broadcast("restore", broadcast, Change::Restore(true)).await,
-            ShowCommand::Delete { show: ShowName { mount, show }, delete_episodes, .. } => {
+            ShowCommand::Delete { show: ShowName { mount, show }, delete_episodes, purge, .. } => {
                 let request =
                     DeleteShowRequest { mount: mount.clone(), show: show.clone(), delete_episodes: *delete_episodes };
                 let call = async |mut shows: Shows| shows.delete_show(request).await;
                 let reply = self.call(&format!("show delete {mount} {show}"), Effect::Changes, call).await?;
                 self.warn(&reply.warnings)?;
+                let undo = self.after_deletion(&reply.bin_ids, *purge).await?;
                 let to_json = || json!({"deleted": show, "warnings": reply.warnings});
-                Ok(self.format_outcome(|| format!("Deleted the show {}.\n", sanitize::line(show)), to_json))
+                Ok(self.format_outcome(|| format!("Deleted the show {}.\n{undo}", sanitize::line(show)), to_json))
             }
         }
     }

@@ -21,7 +21,7 @@ const VERBS: [&[&str]; 5] = [
 
 /// Each entry has three parts: the synonyms, the command that they stand for, and the subcommand to use if the user
 /// gives none.
-const NOUNS: [(&[&str], &str, &str); 16] = [
+const NOUNS: [(&[&str], &str, &str); 18] = [
     (&["mount", "mounts", "streams", "sources", "ls"], "mount", "list"),
     (&["nodes", "member", "members", "servers", "peers", "list-nodes"], "node", "list"),
     (&["users"], "user", "list"),
@@ -35,19 +35,22 @@ const NOUNS: [(&[&str], &str, &str); 16] = [
     (&["djs"], "dj", "list"),
     (&["listeners", "account", "accounts"], "listener", "list"),
     (&["bans"], "ban", "list"),
+    (&["trash"], "bin", "list"),
+    (&["backups"], "backup", "list"),
     (&["settings", "config"], "cluster", "show"),
     (&["health"], "status", ""),
     (&["top", "watch"], "status", "--watch"),
 ];
 
 /// Hints for unknown commands whose job is done some other way.
-const HINTS: [(&[&str], &str); 8] = [
+const HINTS: [(&[&str], &str); 9] = [
     (&["init", "join"], "to create a cluster, run autoradio-node init; to join one, run autoradio-node join HOST"),
     (&["start", "stop", "restart"], "use systemctl to start, stop or restart autoradio-node"),
     (&["log", "logs"], "see journalctl -u autoradio-node, radioctl events, or radioctl audit"),
     (&["kick"], "see radioctl source kick"),
     (&["upload"], "see radioctl library add, or radioctl put-file"),
     (&["skip", "next"], "see radioctl queue MOUNT skip"),
+    (&["undo", "undelete"], "see radioctl bin restore"),
     (&["unban"], "see radioctl ban delete"),
     (&["snapshot", "export"], "see radioctl backup"),
 ];

@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, path::Path};
 
-use autoradio_proto::admin::TrackInfo;
+use autoradio_proto::admin::{CheckCopiesReply, TrackInfo};
 use serde::Serialize;
 
 /// An error or a warning about one local file.
@@ -28,4 +28,6 @@ pub(crate) struct UploadSummary {
     pub(crate) passed_over: usize,
     /// The number of files that an error of the node left unfinished.
     pub(crate) remaining: usize,
+    /// The tracks that lack a second copy; `None` if the node could not tell.
+    pub(crate) copies: Option<CheckCopiesReply>,
 }

@@ -1,6 +1,6 @@
-//! JSON output of `library`, `playlist` and `queue`.
+//! JSON output of `library`, `bin`, `playlist` and `queue`.
 
-use autoradio_proto::admin::{PlaylistInfo, QueueEntry, QueueReply, TrackInfo};
+use autoradio_proto::admin::{ItemInfo, PlaylistInfo, QueueEntry, QueueReply, TrackInfo};
 use serde_json::{Value, json};
 
 use crate::upload_summary::UploadSummary;
@@ -33,6 +33,24 @@ pub(crate) fn tracks(tracks: &[TrackInfo]) -> Value {
     tracks.iter().map(track).collect()
 }
 
+pub(crate) fn items(items: &[ItemInfo]) -> Value {
+    let item = |it: &ItemInfo| {
+        json!({
+            "id": it.id,
+            "kind": it.kind,
+            "mount": text(&it.mount),
+            "name": it.name,
+            "bytes": it.bytes,
+            "deleted_ms": it.deleted_ms,
+            "deleted_by": text(&it.deleted_by),
+            "expires_ms": it.expires_ms,
+            "state": text(&it.state),
+            "notes": it.notes,
+        })
+    };
+    items.iter().map(item).collect()
+}
+
 pub(crate) fn upload(it: &UploadSummary) -> Value {
     json!({
         "added": tracks(&it.added),
@@ -41,6 +59,7 @@ pub(crate) fn upload(it: &UploadSummary) -> Value {
         "warnings": it.warnings,
         "passed_over": it.passed_over,
         "remaining": it.remaining,
+        "without_second_copy": it.copies.as_ref().map(|copies| &copies.single),
     })
 }
 

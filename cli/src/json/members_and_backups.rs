@@ -2,6 +2,7 @@
 
 use autoradio_proto::keep as wire;
 use serde::Serialize;
+use serde_json::{Value, json};
 
 use super::Node;
 
@@ -73,6 +74,12 @@ pub(crate) struct Transfer {
     notes: Vec<String>,
     /// The cluster that a restore created.
     new_cluster: Option<RestoreResult>,
+    /// The number of the run that was written or restored.
+    run: Option<u64>,
+    /// What a restore has brought back, has skipped or has failed to restore.
+    items: Vec<Value>,
+    /// The number of further items that the cluster already had.
+    present_items: u64,
 }
 
 #[derive(Debug, Serialize)]
@@ -85,12 +92,27 @@ struct Copied {
 
 impl Transfer {
     pub(crate) fn new(place: &str, result: wire::TransferResult) -> Self {
-        let wire::TransferResult { time_ms, data, problems, notes, new_cluster } = result;
+        let wire::TransferResult { time_ms, data, problems, notes, new_cluster, run, items, present_items, runs: _ } =
+            result;
+        let item = |it: wire::RestoredItem| {
+            let mount = Some(it.mount).filter(|mount| !mount.is_empty());
+            json!({"kind": it.kind, "mount": mount, "name": it.name, "state": it.state, "notes": it.notes})
+        };
+        let (run, items) = (Some(run).filter(|run| *run > 0), items.into_iter().map(item).collect());
         let copied =
             data.into_iter().map(|it| Copied { name: it.name, objects: it.objects, bytes: it.bytes }).collect();
         let (place, complete, new_cluster) = (place.to_owned(), problems.is_empty(), new_cluster.map(Into::into));
-        Self { place, time_ms, complete, copied, problems, notes, new_cluster }
+        Self { place, time_ms, complete, copied, problems, notes, new_cluster, run, items, present_items }
     }
+}
+
+/// JSON output of `backup list`.
+pub(crate) fn backup_runs(place: &str, runs: &[wire::BackupRun]) -> Value {
+    let run = |it: &wire::BackupRun| {
+        let time_ms = Some(it.time_ms).filter(|ms| *ms > 0);
+        json!({"number": it.number, "time_ms": time_ms, "state": it.state, "tracks": it.tracks, "kept_as": it.kept_as})
+    };
+    json!({"place": place, "runs": Value::from_iter(runs.iter().map(run))})
 }
 
 /// JSON output of `raft recover`.
@@ -114,8 +136,10 @@ pub(crate) struct Recovery {
     new_node_id: Option<String>,
     /// The directory to which the previous data was moved.
     kept_in: Option<String>,
-    /// The data of which this node has no copy.
+    /// The data of which no reachable node has a copy.
     missing_data: Vec<String>,
+    /// The other reachable nodes, whose data this node copies first.
+    survivors: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -140,6 +164,7 @@ impl From<wire::RecoverReply> for Recovery {
             new_node_id: non_empty(reply.new_node_id),
             kept_in: non_empty(reply.kept_in),
             missing_data: reply.missing_data,
+            survivors: reply.survivors,
         }
     }
 }

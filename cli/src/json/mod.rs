@@ -7,8 +7,8 @@ mod convert;
 mod library;
 mod members_and_backups;
 
-pub(crate) use library::{playlist, queue, track, tracks, upload};
-pub(crate) use members_and_backups::{NodeRemoval, Nodes, Recovery, RestoreResult, Transfer};
+pub(crate) use library::{items, playlist, queue, track, tracks, upload};
+pub(crate) use members_and_backups::{NodeRemoval, Nodes, Recovery, RestoreResult, Transfer, backup_runs};
 
 use autoradio_proto::admin as wire;
 use serde::Serialize;

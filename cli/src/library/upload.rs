@@ -6,11 +6,13 @@ use std::{
     cell::{Cell, RefCell},
     collections::BTreeSet,
     path::PathBuf,
+    time::Duration,
 };
 
-use autoradio_proto::admin::UploadTrackRequest;
+use autoradio_proto::admin::{CheckCopiesReply, CheckCopiesRequest, TRACKS_PER_CALL_MAX, UploadTrackRequest};
 use indicatif::ProgressBar;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
+use tonic::Code;
 
 use self::transfer::{CHUNK_TIMEOUT, Transfer, TransferError};
 use super::{
@@ -20,12 +22,14 @@ use super::{
 use crate::{
     args::Output,
     command::{Outcome, RpcClient, Session},
-    error::CliError,
+    error::{CliError, Effect},
     exit::Exit,
     history::notify,
     json, progress, render, sanitize,
     upload_summary::{FileNote, UploadSummary},
 };
+
+const COPIES_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The state that the concurrent transfers share.
 struct Upload<'a> {
@@ -40,7 +44,13 @@ struct Upload<'a> {
 }
 
 impl Session {
-    pub(super) async fn add_tracks(&self, paths: &[PathBuf], mount: &str, folder: &str) -> Result<Outcome, CliError> {
+    pub(super) async fn add_tracks(
+        &self,
+        paths: &[PathBuf],
+        mount: &str,
+        folder: &str,
+        wait: Option<Duration>,
+    ) -> Result<Outcome, CliError> {
         let library = Library::on(self.connect(Instant::now() + self.timeout).await?);
         let bar = progress::spinner("Looking for files");
         let walk::Scan { files, failed, passed_over, .. } = walk::scan(paths, folder);
@@ -58,14 +68,46 @@ impl Session {
         // The node measures one file while it receives the others.
         let result = tokio::try_join!(upload.work(library.clone()), upload.work(library.clone()), upload.work(library));
         upload.bar.finish_and_clear();
-        let summary = upload.summary.into_inner();
+        let mut summary = upload.summary.into_inner();
+        if result.is_ok() {
+            let ids =
+                BTreeSet::from_iter(summary.added.iter().chain(&summary.duplicates).map(|track| track.id.clone()));
+            match self.check_copies(Vec::from_iter(ids), wait.unwrap_or_default()).await {
+                Ok(copies) => summary.copies = Some(copies),
+                Err(CliError::Rejected { status, .. }) if status.code() == Code::Unimplemented && wait.is_none() => {}
+                Err(error) => self.warn(&[error.to_string()])?,
+            }
+        }
         let to_text = || render::uploaded(&summary, files.iter().map(|file| file.path.as_str()), mount);
         let outcome = self.format_outcome(to_text, || json::upload(&summary));
         if result.is_err() && summary.remaining < files.len() {
             crate::print(&outcome.text)?;
         }
-        let exit = if summary.failed.is_empty() && !files.is_empty() { Exit::Ok } else { Exit::Failed };
+        let has_copies = wait.is_none() || summary.copies.as_ref().is_some_and(|copies| copies.single.is_empty());
+        let exit = if summary.failed.is_empty() && !files.is_empty() && has_copies { Exit::Ok } else { Exit::Failed };
         result.map(|_| Outcome { exit, ..outcome })
+    }
+
+    /// Finds the tracks that still have only one copy after waiting up to `wait` for the second.
+    async fn check_copies(&self, mut tracks: Vec<String>, wait: Duration) -> Result<CheckCopiesReply, CliError> {
+        let (bar, total, deadline) =
+            (progress::spinner("Waiting for second copies"), tracks.len(), Instant::now() + wait);
+        loop {
+            let mut all = CheckCopiesReply::default();
+            for batch in tracks.chunks(TRACKS_PER_CALL_MAX) {
+                let request = CheckCopiesRequest { tracks: batch.to_vec() };
+                let call = async |mut library: Library| library.check_copies(request).await;
+                let reply = self.call("count the copies", Effect::Reads, call).await?;
+                all.single.extend(reply.single);
+                all.expects_copy = reply.expects_copy;
+            }
+            if all.single.is_empty() || !all.expects_copy || Instant::now() >= deadline {
+                return Ok(all);
+            }
+            tracks = all.single;
+            progress::count(&bar, (total - tracks.len()) as u64, total as u64);
+            sleep(COPIES_POLL_INTERVAL).await;
+        }
     }
 }
 

@@ -90,11 +90,25 @@ pub(crate) fn uploaded<'a>(summary: &UploadSummary, paths: impl Iterator<Item = 
         out.extend((count > 0).then(|| format!("{verb} {}{rest}.\n", plural(count, "file"))));
     }
     if *remaining == 0 && added.len() + duplicates.len() > 0 {
+        out.extend(summary.copies.as_ref().map(copies));
         let options = [("folder", common_folder(paths)), ("mount", mount)].into_iter().filter(|it| !it.1.is_empty());
         let options: String = options.map(|(name, value)| format!(" --{name} {}", shell::quote(value))).collect();
         out += &format!("To make a playlist: radioctl playlist create NAME{options} --shuffle\n");
     }
     out
+}
+
+fn copies(reply: &autoradio_proto::admin::CheckCopiesReply) -> String {
+    match (reply.single.len(), reply.expects_copy) {
+        (0, _) => "Every track has a second copy.\n".into(),
+        (_, false) => {
+            "There is no second copy, because the cluster has one node. Keep your files, or make a backup.\n".into()
+        }
+        (count, true) => format!(
+            "There is no second copy of {} yet. Keep your files until radioctl status shows 2 copies, or add --wait 10m.\n",
+            plural(count, "track")
+        ),
+    }
 }
 
 /// The innermost folder that contains all the paths.

@@ -3,8 +3,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_proto::{
-    admin::{NodeInfo, StatusReply},
-    keep::{RecoverReply, RemoveNodeReply, RestoreReply, TransferResult, TransferStart, Voter},
+    admin::{ItemInfo, NodeInfo, StatusReply},
+    keep::{
+        BackupRun, RecoverReply, RemoveNodeReply, RestoreReply, RestoredItem, TransferResult, TransferStart, Voter,
+    },
 };
 use autoradio_text::{shell, size};
 
@@ -14,7 +16,7 @@ use super::{
     table::{Column, table},
     units::plural,
 };
-use crate::{duration, sanitize};
+use crate::{calendar::Calendar, duration, sanitize};
 
 /// The node table, followed by link quality and how many failures the cluster tolerates.
 pub(crate) fn nodes(reply: &StatusReply, style: OutputStyle) -> String {
@@ -118,19 +120,67 @@ pub(crate) fn transferred(start: &TransferStart, result: &TransferResult, style:
         .ok()
         .and_then(|s| jiff::Timestamp::from_second(s).ok())
         .unwrap_or_default();
+    let is_dry_run = start.selection.as_ref().is_some_and(|selection| selection.dry_run);
+    let run = if result.run > 0 { format!(" (run {})", result.run) } else { String::new() };
     let mut out = match (start.is_restore, result.problems.is_empty()) {
         (false, true) => format!("The backup in {place} is complete.\n"),
         (false, false) => format!("The backup in {place} is incomplete.\n"),
-        (true, true) => format!("Restored the backup of {time} from {place}.\n"),
-        (true, false) => format!("Restored only a part of the backup of {time} from {place}.\n"),
+        _ if is_dry_run => format!("Dry run for the backup of {time} from {place}{run}. Nothing was changed.\n"),
+        (true, true) => format!("Restored the backup of {time} from {place}{run}.\n"),
+        (true, false) => format!("Restored only a part of the backup of {time} from {place}{run}.\n"),
     };
+    let item = |RestoredItem { kind, mount, name, state, notes }| ItemInfo {
+        kind,
+        mount,
+        name,
+        state,
+        notes,
+        ..ItemInfo::default()
+    };
+    // The failures are among the problems.
+    let items = Vec::from_iter(result.items.iter().filter(|it| it.state != "failed").cloned().map(item));
+    out += &super::items::results(&items, is_dry_run, style);
+    if result.present_items > 0 {
+        let count = plural(
+            usize::try_from(result.present_items).unwrap_or(usize::MAX),
+            if items.is_empty() { "item" } else { "other item" },
+        );
+        out += &format!("The cluster already has {count} of this run.\n");
+    }
     let row = |data: &autoradio_proto::keep::TransferredData| vec![data.name.clone(), size::show(data.bytes)];
-    let columns = [("DATA", Column::Text), (if start.is_restore { "RESTORED" } else { "ADDED" }, Column::Number)];
-    out += &table(style, &columns, result.data.iter().map(row).collect());
+    let amount = match (start.is_restore, is_dry_run) {
+        (false, _) => "ADDED",
+        (true, false) => "RESTORED",
+        (true, true) => "TO RESTORE",
+    };
+    out += &table(style, &[("DATA", Column::Text), (amount, Column::Number)], result.data.iter().map(row).collect());
     for (sign, sentences) in [('!', &result.problems), ('-', &result.notes)] {
         out.extend(sentences.iter().map(|text| format!("{sign} {}\n", style.wrap(&sanitize::line(text), 2))));
     }
     out + &result.new_cluster.as_ref().map(restored).unwrap_or_default()
+}
+
+/// The result of `backup list`.
+pub(crate) fn backup_runs(place: &str, runs: &[BackupRun], calendar: &Calendar, style: OutputStyle) -> String {
+    let time = format!("TIME ({})", calendar.zone_name());
+    let columns = [
+        ("RUN", Column::Number),
+        (&time[..], Column::Text),
+        ("STATE", Column::Text),
+        ("TRACKS", Column::Number),
+        ("KEPT AS", Column::Truncated),
+    ];
+    let row = |run: &BackupRun| {
+        let time = if run.time_ms > 0 { calendar.local(run.time_ms) } else { "-".into() };
+        let tracks = run.tracks.map_or_else(|| "-".into(), |count| count.to_string());
+        vec![run.number.to_string(), time, run.state.clone(), tracks, run.kept_as.join(", ")]
+    };
+    let command = format!("radioctl restore --from {} --at RUN --dry-run", shell::quote(place));
+    format!(
+        "{}\nTo see what a run would bring back: {}\n",
+        table(style, &columns, runs.iter().map(row).collect()),
+        sanitize::line(&command)
+    )
 }
 
 /// The result of `delete-expired`.
@@ -184,8 +234,13 @@ pub(crate) fn recovery(reply: &RecoverReply, style: OutputStyle) -> String {
         To add such a node to the new cluster, stop the node, move its data directory away, and run autoradio-node join there."
             .into(),
     ];
-    let missing = reply.missing_data.iter().map(|what| format!("{name} has no copy of {}.", sanitize::line(what)));
-    for warning in warnings.into_iter().chain(missing) {
+    let missing =
+        reply.missing_data.iter().map(|what| format!("No reachable node has a copy of {}.", sanitize::line(what)));
+    let survivors = (!reply.survivors.is_empty()).then(|| {
+        let others = sanitize::line(&reply.survivors.join(", "));
+        format!("{name} will first copy the tracks, recordings and history that only these nodes have: {others}. Keep them running until then.")
+    });
+    for warning in warnings.into_iter().chain(survivors).chain(missing) {
         out += &format!("\n! {}\n", style.wrap(&warning, 2));
     }
     let discard = if reply.missing_data.is_empty() { "" } else { " --discard-data" };

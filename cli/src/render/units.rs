@@ -1,5 +1,7 @@
 //! Human-readable numbers.
 
+pub(super) use autoradio_text::plural;
+
 /// Groups digits with spaces, as in `1 284`. A comma would read as a decimal separator in many countries.
 pub(super) fn count(number: u32) -> String {
     let digits = number.to_string();
@@ -30,11 +32,6 @@ pub(super) fn playing_time(ms: u64) -> String {
         s @ ..3_600 => format!("{}:{:02}", s / 60, s % 60),
         s => format!("{}:{:02}:{:02}", s / 3_600, s / 60 % 60, s % 60),
     }
-}
-
-/// Formats a number with a singular or plural noun: `1 node`, `3 nodes`.
-pub(super) fn plural(number: usize, noun: &str) -> String {
-    if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
 }
 
 #[cfg(test)]

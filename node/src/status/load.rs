@@ -83,6 +83,8 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         claims: ctx.raft.claims().own(),
         dead_air: silent.map(|live| live.name().clone()).collect(),
         music: ctx.sources.playout.shortfalls(),
+        missing_audio: ctx.sources.playout.library().missing_audio(),
+        bin_bytes: ctx.sources.playout.library().bin_bytes(),
         ledger: Some(deliveries.ledger),
         sending_alerts: deliveries.sending_alerts,
     }

@@ -7,6 +7,7 @@ declare namespace Api {
   type ApiTokenWithSecret = { info: ApiTokenInfo; token: string };
   type AuditEntry = { action: string; at_ms: number; from: string; new: string; old: string; seq: number; target: string; who: string };
   type BackupInfo = { age_s: number; node: string; place: string; time_ms: number };
+  type BackupRun = { kept_as: Array<string>; number: number; state: string; time_ms: number; tracks: number | null };
   type BanInfo = { added_ms: number; network: string; reason: string; until_ms: number | null; user_agent: string };
   type BroadcastInfo = { end: string; end_ms: number; has_upload: boolean; loses_to: Array<string>; mount: string; regular_start: string; show_id: string; show_name: string; start: string; start_ms: number; state: string };
   type Broadcasts = { broadcasts: Array<BroadcastInfo>; timezone: string };
@@ -16,7 +17,7 @@ declare namespace Api {
   type ClusterSetting = SettingInfo & { etag: string; help: string; kind: string; limits: string; secret: boolean };
   type ClusterStatus = { answered_by: string; can_lose: number; cluster_id: string; data: Array<DataInfo>; domain: string; health: string; last_backup: BackupInfo | null; listeners: number; mounts: number; mounts_impaired: number; mounts_playing: number; nodes: Array<NodeInfo>; now_ms: number; problems: Array<string>; quorum: boolean; rejected_sources: Array<string>; voters: number; voters_spare: number; without_majority: string };
   type DataInfo = { copies: number | null; lacking_bytes: number; name: string; repair_s: number | null; wanted_copies: number };
-  type DeleteShowReply = { warnings: Array<string> };
+  type DeleteShowReply = { bin_ids: Array<string>; warnings: Array<string> };
   type DeliveryInfo = { error: string | null; node: string; time_ms: number };
   type Dj = DjInfo & { etag: string; mount: string };
   type DjInfo = { from_ms: number | null; may_send: boolean; name: string; on_air: boolean; priority: number; shows: Array<string>; slots: Array<string>; until_ms: number | null };
@@ -35,7 +36,10 @@ declare namespace Api {
   type IncompletePlay = { missing: Array<string>; mount: string; plays: number; start_ms: number; text: string };
   type InvitationInfo = { expires_ms: number; name: string };
   type InviteUserReply = { advice: string; invitation: InvitationInfo | null; url: string };
+  type ItemInfo = { bytes: number; deleted_by: string; deleted_ms: number | null; expires_ms: number | null; id: string; kind: string; mount: string; name: string; notes: Array<string>; state: string };
+  type ItemsReply = { items: Array<ItemInfo> };
   type JoinCommand = { command: string; expires_ms: number | null };
+  type ListMissingReply = { backup_place: string; items: Array<ItemInfo>; unreachable_nodes: Array<string> };
   type ListRecordingsReply = { gaps: Array<RecordingGap>; keep_s: number; shows: Array<RecordedShow>; spans: Array<RecordingSpan>; warnings: Array<string> };
   type Listener = { connected_s: number; id: number; ip: string; node: string; user_agent: string };
   type ListenerInfo = { hash_scheme: string; name: string };
@@ -50,6 +54,7 @@ declare namespace Api {
   type Page_AlertInfo = { items: Array<AlertInfo>; next_cursor: string | null; total: number };
   type Page_ApiTokenInfo = { items: Array<ApiTokenInfo>; next_cursor: string | null; total: number };
   type Page_AuditEntry = { items: Array<AuditEntry>; next_cursor: string | null; total: number };
+  type Page_BackupRun = { items: Array<BackupRun>; next_cursor: string | null; total: number };
   type Page_BanInfo = { items: Array<BanInfo>; next_cursor: string | null; total: number };
   type Page_ClusterSetting = { items: Array<ClusterSetting>; next_cursor: string | null; total: number };
   type Page_Dj = { items: Array<Dj>; next_cursor: string | null; total: number };
@@ -57,6 +62,7 @@ declare namespace Api {
   type Page_FileInfo = { items: Array<FileInfo>; next_cursor: string | null; total: number };
   type Page_HookInfo = { items: Array<HookInfo>; next_cursor: string | null; total: number };
   type Page_InvitationInfo = { items: Array<InvitationInfo>; next_cursor: string | null; total: number };
+  type Page_ItemInfo = { items: Array<ItemInfo>; next_cursor: string | null; total: number };
   type Page_Listener = { items: Array<Listener>; next_cursor: string | null; total: number };
   type Page_ListenerInfo = { items: Array<ListenerInfo>; next_cursor: string | null; total: number };
   type Page_MountRow = { items: Array<MountRow>; next_cursor: string | null; total: number };
@@ -86,7 +92,7 @@ declare namespace Api {
   type RelaySettings = { allow_private: boolean; on_demand: boolean; urls: Array<string> };
   type RemovalResult = { discarded: Array<string>; removed: boolean };
   type ReportSummary = { bytes: number; coverage: HistoryCoverage; file_name: string; incomplete: Array<IncompletePlay>; incomplete_plays: number; plays: number };
-  type RequestedBackup = { run: OperationState | null };
+  type RequestedBackup = { restore: OperationState | null; run: OperationState | null };
   type Session = { csrf_token: string | null; expires_ms: number | null; is_self_signed: boolean; kind: string; mount: string | null; name: string; nodes: Array<string>; prefixes: Array<string>; role: string; station_name: string; ticket: string | null; timezone: string };
   type SessionLengthCount = { from_s: number; sessions: number };
   type SettingField = { choices: Array<string>; default: string | null; field: string; help: string; kind: string; limits: string | null; max: number | null; min: number | null; name: string; placeholder: string | null; required: boolean };
@@ -120,9 +126,16 @@ declare namespace Api {
     "PUT auth": { query: {}; body: { enabled: boolean }; reply: ClientAuth };
     "GET backup": { query: {}; body: undefined; reply: RequestedBackup };
     "POST backup": { query: {}; body: undefined; reply: RequestedBackup };
+    "POST backup/reset": { query: {}; body: undefined; reply: null };
+    "GET backup/runs": { query: {limit?: number; cursor?: string}; body: undefined; reply: Page_BackupRun };
+    "GET backup/runs/{}/items": { query: {limit?: number; cursor?: string; q?: string}; body: undefined; reply: Page_ItemInfo };
+    "POST backup/runs/{}/restore": { query: {}; body: { dry_run?: boolean; items: Array<string> }; reply: ItemsReply };
     "DELETE bans": { query: {network?: string; user_agent?: string}; body: undefined; reply: null };
     "GET bans": { query: {limit?: number; cursor?: string; q?: string}; body: undefined; reply: Page_BanInfo };
     "POST bans": { query: {}; body: { network?: string | null; reason?: string | null; replace?: boolean; until_ms?: number | null; user_agent?: string | null }; reply: BanInfo };
+    "GET bin": { query: {limit?: number; cursor?: string; q?: string}; body: undefined; reply: Page_ItemInfo };
+    "POST bin/empty": { query: {}; body: { dry_run?: boolean; items: Array<string> }; reply: ItemsReply };
+    "POST bin/restore": { query: {}; body: { dry_run?: boolean; items: Array<string> }; reply: ItemsReply };
     "GET certificate": { query: {}; body: undefined; reply: ShowCertificateReply };
     "POST certificate/renewal": { query: {}; body: { skip_check?: boolean }; reply: null };
     "GET dj": { query: {}; body: undefined; reply: DjStatus };
@@ -155,6 +168,7 @@ declare namespace Api {
     "GET invitations": { query: {limit?: number; cursor?: string}; body: undefined; reply: Page_InvitationInfo };
     "POST invitations": { query: {}; body: { name: string; prefix?: string | null; role?: string | null }; reply: InviteUserReply };
     "POST join-commands": { query: {}; body: undefined; reply: JoinCommand };
+    "GET missing-audio": { query: {}; body: undefined; reply: ListMissingReply };
     "GET mount-settings": { query: {limit?: number; cursor?: string}; body: undefined; reply: Page_MountSetting };
     "GET mounts": { query: {limit?: number; cursor?: string; q?: string; prefix?: string; state?: "playing" | "idle" | "impaired"; sort?: "name" | "listeners"}; body: undefined; reply: Page_MountRow };
     "POST mounts": { query: {}; body: { name: string; settings?: { allow_countries?: Array<string>; auth_forward_headers?: Array<string>; auth_header?: string | null; auth_header_prefix?: string | null; auth_remove_url?: string | null; auth_timelimit_header?: string | null; auth_url?: string | null; burst_ms?: number | null; chain?: boolean | null; charset?: string | null; convert_sources?: boolean | null; cover?: string | null; deny_countries?: Array<string>; description?: string | null; fallback?: Array<string>; fallback_after_ms?: number | null; genre?: string | null; hidden?: boolean | null; hls_aac?: boolean | null; hold_ms?: number | null; intro?: string | null; latency?: string | null; max_listen_time_ms?: number | null; max_listeners?: number | null; playlist?: Array<string>; playout_bitrate_kbit_per_s?: number | null; playout_format?: string | null; private?: boolean | null; public?: boolean | null; public_queue?: boolean | null; record_s?: number | null; relay?: { allow_private?: boolean; on_demand?: boolean; urls?: Array<string> } | null; require_account?: boolean | null; rewind_s?: number | null; shortcode?: string | null; shoutcast?: boolean | null; shoutcast_port?: number | null; sid?: number | null; silence_after_ms?: number | null; source_timeout_ms?: number | null; title?: string | null; transcode?: { bitrate_kbit_per_s?: number | null; channels?: number | null; codec?: string; quality?: number | null; samplerate_hz?: number | null; source?: string; stereo_mode?: string | null } | null; url?: string | null; variants?: Array<string> } | null; username?: string | null }; reply: MountWithPassword };

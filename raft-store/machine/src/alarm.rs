@@ -94,6 +94,7 @@ pub(crate) fn is_internal(command: &Command) -> bool {
         | Command::Raise { .. }
         | Command::List(_)
         | Command::Library(_)
+        | Command::Bin(_)
         | Command::Login(_)
         | Command::Reassign(_) => true,
         Command::As(attributed) => is_internal(&attributed.command),

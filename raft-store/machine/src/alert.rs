@@ -29,6 +29,8 @@ pub enum Condition {
     NoMajority,
     /// Some data outside Raft has fewer than two copies.
     OneCopy,
+    /// No node has the audio of some tracks or episodes.
+    MissingAudio,
     /// A node's disk is nearly full.
     Disk,
     /// The nightly backup fails.
@@ -41,7 +43,7 @@ pub enum Condition {
 
 impl Condition {
     /// All conditions.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::DeadAir,
         Self::LateMusic,
         Self::Fallback,
@@ -49,6 +51,7 @@ impl Condition {
         Self::NodeDown,
         Self::NoMajority,
         Self::OneCopy,
+        Self::MissingAudio,
         Self::Disk,
         Self::Backup,
         Self::Archive,
@@ -66,6 +69,7 @@ impl Condition {
             Self::NodeDown => "node-down",
             Self::NoMajority => "no-majority",
             Self::OneCopy => "one-copy",
+            Self::MissingAudio => "missing-audio",
             Self::Disk => "disk",
             Self::Backup => "backup",
             Self::Archive => "archive",
@@ -76,7 +80,7 @@ impl Condition {
     /// The lowest feature level at which every node knows the condition.
     #[must_use]
     pub const fn level(self) -> Level {
-        if matches!(self, Self::LateMusic) { Level::NINTH } else { Level::EIGHTH }
+        if matches!(self, Self::LateMusic | Self::MissingAudio) { Level::NINTH } else { Level::EIGHTH }
     }
 
     /// The delay of an alert that sets none. It outlasts a hand-over, a reboot, or the cluster's own repair.
@@ -85,7 +89,7 @@ impl Condition {
         match self {
             Self::LateMusic => 5,
             Self::DeadAir => 30,
-            Self::NodeDown | Self::NoMajority => 120,
+            Self::NodeDown | Self::NoMajority | Self::MissingAudio => 120,
             Self::Fallback | Self::MissedShow | Self::Disk => 300,
             Self::OneCopy | Self::Backup | Self::Archive | Self::Certificate => 900,
         }

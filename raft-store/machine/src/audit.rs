@@ -3,6 +3,7 @@
 //! `apply` writes entries for every successful [`crate::Command::As`]. Commands that nodes issue themselves are not
 //! logged. The log holds no passwords or hashes and, from [`crate::Level::THIRD`] on, no secret parts of URLs.
 
+mod bin;
 mod describe;
 mod difference;
 mod library;

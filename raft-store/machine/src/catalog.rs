@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use crate::{
     ACME_CHALLENGE_KEY, ALERTS_KEY, Accounts, Alert, Ban, Bans, Event, EventKind, HOOKS_KEY, Hook, KeyValue, LinkKey,
-    ListenerAccount, Member, Mount, MountIdentity, MountName, NodeId, Origin, Revision, Settings, Transcoding, dns,
-    identity,
+    ListenerAccount, Member, Mount, MountIdentity, MountName, NodeId, Origin, Revision, Settings, Transcoding,
+    bin::{Bin, BinId},
+    dns, identity,
     library::{Library, LibraryKey},
     listening::ListeningKey,
     login::{self, Logins},
@@ -55,6 +56,8 @@ pub struct Catalog {
     pub logins: Logins,
     /// The tracks and playlists.
     pub library: Library,
+    /// The deleted items.
+    pub bin: Bin,
 }
 
 /// A node's claim to be a mount's origin.
@@ -83,6 +86,10 @@ impl Catalog {
             let put = (event.kind == EventKind::Put).then_some(&event.kv);
             if let Some(key) = LibraryKey::of(&event.kv.key) {
                 self.library.apply(key, put.map(|kv| &kv.value[..]));
+                continue;
+            }
+            if let Some(id) = BinId::of(&event.kv.key) {
+                self.bin.apply(id, put.map(|kv| &kv.value[..]));
                 continue;
             }
             match kind {

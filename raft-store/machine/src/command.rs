@@ -83,6 +83,8 @@ pub enum Command {
     Reassign(crate::Reassignment),
     /// Change tracks, playlists or queues.
     Library(crate::library::LibraryWrite),
+    /// Restore items, or remove them from the bin.
+    Bin(Box<crate::bin::BinWrite>),
 }
 
 impl Command {

@@ -50,8 +50,9 @@ impl Level {
     /// delete the files, and could not read recordings or history records that carry an identity. Also adds the
     /// music library and playout.
     pub const EIGHTH: Self = Self(8);
-    /// The level of all changes between 1.0.0 and 1.1.0. It adds the mount setting `playout_format`, and the alert
-    /// condition `late-music`. Earlier versions could read neither alerts nor load reports that name that condition.
+    /// The level of all changes between 1.0.0 and 1.1.0. It adds the bin, the mount setting `playout_format`, the
+    /// cluster settings `bin-retention` and `backup-keep`, and the alert conditions `late-music` and `missing-audio`.
+    /// Earlier versions could read neither alerts nor load reports that name those conditions.
     pub const NINTH: Self = Self(9);
     /// The highest level that this version supports.
     pub const LATEST: Self = Self::NINTH;
@@ -111,6 +112,7 @@ impl Command {
             Self::List(_) => Level::FIFTH,
             Self::Login(command) => command.level(),
             Self::Reassign(_) | Self::Library(_) => Level::EIGHTH,
+            Self::Bin(_) => Level::NINTH,
             Self::As(asked) => asked.command.level().max(match asked.caller.who {
                 CallerIdentity::Nobody | CallerIdentity::User { .. } | CallerIdentity::Trusted { .. } => Level::FIRST,
                 CallerIdentity::Login { .. } => Level::SEVENTH,

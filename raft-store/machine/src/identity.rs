@@ -36,7 +36,7 @@ impl UniqueId {
         Self::derive([0; 3], name)
     }
 
-    fn derive(numbers: [u64; 3], name: &str) -> Self {
+    pub(crate) fn derive(numbers: [u64; 3], name: &str) -> Self {
         let mut hash = Sha256::new();
         numbers.iter().for_each(|number| hash.update(number.to_be_bytes()));
         hash.update(name);
@@ -98,7 +98,7 @@ enum FallbackGrant {
 pub struct MountIdentity {
     /// The identity of the mount itself.
     pub own: Identity,
-    djs: BTreeMap<String, Identity>,
+    pub(crate) djs: BTreeMap<String, Identity>,
     /// The revision at which the mount's key was created.
     created: u64,
     /// The revision from which the mount has its id. It is later than `created` if the mount has lost a protected or
@@ -142,7 +142,7 @@ impl MountIdentity {
     }
 }
 
-fn key(mount: &MountName) -> Bytes {
+pub(crate) fn key(mount: &MountName) -> Bytes {
     format!("{PREFIX}{mount}").into()
 }
 
@@ -168,6 +168,12 @@ impl Catalog {
     #[must_use]
     pub fn dj_id(&self, mount: &MountName, dj: &str) -> Option<UniqueId> {
         Some(self.identity(mount)?.djs.get(dj)?.id)
+    }
+
+    /// Whether the mount is the one that had this id. It is, unless both have ids and these differ.
+    #[must_use]
+    pub fn is_same_mount(&self, mount: &MountName, id: UniqueId) -> bool {
+        id.is_none() || self.identity(mount).is_none_or(|it| it.own.owns(id))
     }
 
     /// Whether the mount has a DJ of this name, to whom the shows with this id belong.

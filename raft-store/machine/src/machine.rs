@@ -81,8 +81,14 @@ impl Machine {
                 match command {
                     // These commands write identities themselves, and change no mount.
                     _ if matches!(command.inner(), Command::Raise { .. } | Command::Reassign(_)) => {}
-                    Command::As(attributed) => self.update_identities(Some(&attributed.caller)),
+                    Command::As(attributed) => {
+                        self.fill_bin(&attributed.caller);
+                        self.update_identities(Some(&attributed.caller));
+                    }
                     _ => self.update_identities(None),
+                }
+                if let Command::Bin(write) = command.inner() {
+                    self.restore_identities(write);
                 }
                 self.commit()
             }
@@ -137,6 +143,7 @@ impl Machine {
             Command::Raise { to } => self.raise(*to),
             Command::List(write) => self.write_list(write),
             Command::Library(write) => self.write_library(write),
+            Command::Bin(write) => self.write_bin(write, &mut budget),
             Command::Login(command) => self.execute_login(index, command),
             Command::Reassign(request) => self.reassign(request),
             Command::Auth(change) => {
@@ -175,7 +182,7 @@ impl Machine {
         events
     }
 
-    fn put(&mut self, request: &PutRequest, budget: &mut Budget) -> Outcome {
+    pub(crate) fn put(&mut self, request: &PutRequest, budget: &mut Budget) -> Outcome {
         let before = self.store.get(&request.key);
         if before.is_none() && (request.ignore_value || request.ignore_lease) {
             return Err(Refusal::KeyNotFound);

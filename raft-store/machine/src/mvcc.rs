@@ -188,6 +188,12 @@ impl Mvcc {
         })
     }
 
+    /// A key as it was before the pending changes.
+    pub(crate) fn committed<'a>(&'a self, key: &'a Bytes) -> Option<Pair<'a>> {
+        let newest = self.last(key).filter(|version| version.mod_revision <= self.current);
+        Pair::of(key, newest.or_else(|| self.before(key, self.current))?)
+    }
+
     /// Among a key's superseded versions, returns the newest one that was written at or before `revision`.
     fn before(&self, key: &Bytes, revision: Revision) -> Option<&Version> {
         let ((of, _), version) = self.older.get_prev(&(key.clone(), revision))?;

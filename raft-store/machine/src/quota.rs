@@ -70,13 +70,14 @@ pub(crate) fn cost(command: &Command) -> u64 {
         Command::LeaseGrant { .. } | Command::NodeLease { .. } => LEASE_BYTES,
         Command::List(write) => write.cost(),
         Command::Library(write) => write.cost(),
+        Command::Bin(write) => write.cost(),
         Command::Login(command) => command.cost(),
         Command::As(attributed) => cost(&attributed.command),
         _ => 0,
     }
 }
 
-fn put_cost(put: &PutRequest) -> u64 {
+pub(crate) fn put_cost(put: &PutRequest) -> u64 {
     VERSION_BYTES + (put.key.len() + put.value.len()) as u64
 }
 

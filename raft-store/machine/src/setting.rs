@@ -1,5 +1,6 @@
 //! Cluster settings, stored as text under `autoradio/cluster/NAME`: `etcdctl put autoradio/cluster/hold 2m`.
 
+mod kept_runs;
 mod parse;
 
 use std::{collections::BTreeMap, fmt};
@@ -7,6 +8,7 @@ use std::{collections::BTreeMap, fmt};
 use autoradio_text::duration::{self, DurationError};
 use bytes::Bytes;
 
+pub use kept_runs::KeptRuns;
 use parse::{
     ARCHIVE_BYTES_MAX, DNS_NS_TTL_MS_MAX, DNS_TTL_MS_MAX, DOMAIN_BYTES_MAX, EXTRA_PORTS_MAX, HOLD_MS_MAX, HSTS_MS_MAX,
     KEY_PAIR_BYTES_MAX, NAME_BYTES_MAX, NAMESERVERS_MAX, PATH_BYTES_MAX, RETENTION_MS_MAX, STATION_NAME_BYTES_MAX,
@@ -94,6 +96,10 @@ pub enum Setting {
     RtmpPort,
     /// The size of each node's cache of tracks. Setting it moves the tracks to the archive.
     LibraryCache,
+    /// How long deleted items stay in the bin.
+    BinRetention,
+    /// The earlier runs that a backup keeps.
+    BackupKeep,
 }
 
 /// Why the name or the value of a cluster setting was rejected.
@@ -116,7 +122,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// Every setting, in display order.
-    pub const ALL: [Self; 35] = [
+    pub const ALL: [Self; 37] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -152,6 +158,8 @@ impl Setting {
         Self::BackupCredentials,
         Self::RtmpPort,
         Self::LibraryCache,
+        Self::BinRetention,
+        Self::BackupKeep,
     ];
 
     /// The lowest feature level at which the setting may be stored.
@@ -176,6 +184,7 @@ impl Setting {
             | Self::BackupCredentials
             | Self::RtmpPort
             | Self::LibraryCache => Level::EIGHTH,
+            Self::BinRetention | Self::BackupKeep => Level::NINTH,
             _ => Level::FIRST,
         }
     }
@@ -224,6 +233,8 @@ impl Setting {
             Self::BackupRegion => "backup-region",
             Self::RtmpPort => "rtmp-port",
             Self::LibraryCache => "library-cache",
+            Self::BinRetention => "bin-retention",
+            Self::BackupKeep => "backup-keep",
             Self::BackupCredentials => "backup-credentials",
         }
     }
@@ -262,9 +273,13 @@ impl Setting {
             Self::InsecureLogins => "Accept console logins and API tokens over plain HTTP from any address",
             Self::PublicMetrics => "Serve /metrics and /status.json without a login or an API token",
             Self::Backup => "S3 bucket and prefix, or folder on a node, that receives a full backup every night",
-            Self::BackupEndpoint => "URL of the backup's server. Without it, the archive's server is used",
+            Self::BackupEndpoint => {
+                "URL of the backup's server. Without it, archive-endpoint is used, or else Amazon S3"
+            }
             Self::RtmpPort => "Port on which every node accepts RTMP and RTMPS encoders such as OBS, usually 1935",
             Self::LibraryCache => "Keep the tracks only in the archive, and cache this much of them on each node",
+            Self::BinRetention => "How long deleted tracks, playlists, shows, DJs and mounts stay in the bin",
+            Self::BackupKeep => "How many runs a backup keeps: the last ones, and the last of each day, week and month",
             Self::BackupRegion => "Region of the backup's bucket. Without it, the archive's region is used",
             Self::BackupCredentials => "Access key id and secret key for the backup. Without it, the archive's is used",
         }
@@ -290,13 +305,14 @@ impl Setting {
             Self::AcmeDirectory => ("https URL", format!("{WORD_BYTES_MAX} bytes")),
             Self::Hsts => (DURATION, format!("0s to {}", format_time(HSTS_MS_MAX))),
             Self::LibraryCache => ("size", "at least 100 MB".into()),
+            Self::BackupKeep => ("list of counts", format!("{} of each kind", KeptRuns::COUNT_MAX)),
             Self::RtmpPort => ("port", "1 to 65535".into()),
             Self::ExtraHttpPorts => ("list of ports", format!("{EXTRA_PORTS_MAX} items")),
             Self::Directory => ("http or https URL", format!("{} bytes", relay::URL_BYTES_MAX)),
             Self::CountryDatabase => ("absolute path", format!("{PATH_BYTES_MAX} bytes")),
             Self::AcmeEab => ("secret KEY_ID:HMAC_KEY", format!("{KEY_PAIR_BYTES_MAX} bytes")),
             Self::Timezone => ("IANA time zone", format!("{NAME_BYTES_MAX} bytes")),
-            Self::HistoryRetention | Self::HistoryTotalsRetention => {
+            Self::HistoryRetention | Self::HistoryTotalsRetention | Self::BinRetention => {
                 (DURATION, format!("1d to {}, whole days; or {FOREVER}", format_time(RETENTION_MS_MAX)))
             }
             Self::Archive => ("s3 URL", format!("{ARCHIVE_BYTES_MAX} bytes")),
@@ -372,6 +388,7 @@ impl Setting {
             Self::Hsts => parse::time(text, HSTS_MS_MAX),
             Self::ExtraHttpPorts => parse::ports(text),
             Self::LibraryCache => parse::cache_size(text),
+            Self::BackupKeep => text.parse().map(|kept: KeptRuns| kept.to_string()).map_err(String::from),
             Self::RtmpPort => parse::rtmp_port(text),
             Self::Directory => parse::yp_directory(text),
             Self::CountryDatabase => parse::absolute_path(text),
@@ -385,7 +402,7 @@ impl Setting {
             Self::StationName => parse::station_name(text),
             Self::MainMount => Ok(MountName::parse(text)?.to_string()),
             Self::ArchiveCredentials | Self::BackupCredentials => parse::key_pair(text),
-            Self::HistoryRetention | Self::HistoryTotalsRetention => parse::retention(text),
+            Self::HistoryRetention | Self::HistoryTotalsRetention | Self::BinRetention => parse::retention(text),
         }
     }
 }

@@ -10,7 +10,9 @@ use serde_json::Value;
 
 use crate::{
     ALERTS_KEY, Alert, Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountIdentity, MountName, Op, PutRequest,
-    Refusal, Setting, TxnRequest, dns, identity,
+    Refusal, Setting, TxnRequest,
+    bin::{BinEntry, BinId},
+    dns, identity,
     library::LibraryKey,
     listening::ListeningKey,
     schema::{self, KeyKind},
@@ -32,6 +34,7 @@ impl Command {
         match self.inner() {
             Self::Put(put) => visit(put),
             Self::Txn(txn) => of_txn(txn, visit),
+            Self::Bin(write) => write.mount.iter().try_for_each(|mount| visit(&mount.put)),
             _ => Ok(()),
         }
     }
@@ -47,6 +50,7 @@ impl Machine {
         match command.inner() {
             Command::List(write) => return self.check_list_write(write),
             Command::Library(write) => return self.check_library_write(write),
+            Command::Bin(write) => self.check_library_write(&write.library)?,
             _ => {}
         }
         self.check_dns_records(command)?;
@@ -69,6 +73,9 @@ impl Machine {
         }
         if LibraryKey::of(&put.key).is_some() {
             return Err(schema::invalid(&put.key, "use radioctl library, playlist or queue to write this key"));
+        }
+        if BinId::of(&put.key).is_some() {
+            return Err(schema::invalid(&put.key, "the cluster writes this key itself; see radioctl bin"));
         }
         let needed = match ListeningKey::of(&put.key) {
             // Reject a plain put, because only `Command::List` enforces the limits and checks that an account's mount
@@ -112,6 +119,9 @@ pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
     }
     if let Some(kind) = LibraryKey::of(key) {
         return kind.check(value).map_err(|reason| schema::invalid(key, reason));
+    }
+    if BinId::of(key).is_some() {
+        return BinEntry::from_json(value).map(drop).map_err(|reason| schema::invalid(key, reason));
     }
     match schema::kind(key)? {
         KeyKind::Mount(_) => {

@@ -90,6 +90,19 @@ async fn put_if_unchanged(
     Err(mounts::conflict(setting.name()))
 }
 
+/// The warning for a nightly backup that goes to the archive's server only because no other one is set.
+fn inherited_server(raft: &RaftHandle, changed: Setting) -> Option<String> {
+    let (backup, stored) = (raft.settings().backup.clone(), raft.catalog().settings);
+    let is_inherited = !backup.endpoint.is_empty() && stored.get(&Setting::BackupEndpoint).is_none_or(String::is_empty);
+    let is_affected = matches!(changed, Setting::Backup | Setting::BackupEndpoint | Setting::ArchiveEndpoint);
+    (is_affected && is_inherited && backup.url.starts_with("s3://")).then(|| {
+        format!(
+            "the nightly backup goes to {}, as archive-endpoint says; for another server, set backup-endpoint",
+            backup.server()
+        )
+    })
+}
+
 /// Changes a setting for all nodes. An empty value selects the default.
 pub(super) async fn set(
     context: &Context,
@@ -127,6 +140,7 @@ pub(super) async fn set(
     } else {
         put_if_unchanged(&context.raft, caller, setting, put, expected).await?;
     }
-    let warning = Box::pin(crate::expiry::after_setting(context, setting, &before)).await.unwrap_or_default();
+    let warning = Box::pin(crate::expiry::after_setting(context, setting, &before)).await;
+    let warning = warning.or_else(|| inherited_server(&context.raft, setting)).unwrap_or_default();
     Ok(SettingInfo { warning, ..info(setting, &Settings::from([(setting, value)]), &Settings::new()) })
 }

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use autoradio_episodes::expired_count;
 use autoradio_files::{layout::timestamp, rules::deletion::DELAY_MS};
-use autoradio_machine::{Catalog, MountName, Setting};
+use autoradio_library::bin;
+use autoradio_machine::{Catalog, KeptRuns, MountName, Setting};
 use autoradio_placement::settings::ClusterSettings;
 use autoradio_proto::admin::{StatsRequest, stats_request::Grouping};
-use autoradio_text::size;
+use autoradio_text::{plural, size};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::time::{Instant, timeout_at};
 use tonic::Status;
@@ -26,6 +27,7 @@ fn kept_ms(settings: &ClusterSettings, setting: Setting) -> Option<u64> {
     let time = match setting {
         Setting::HistoryRetention => settings.history_retention,
         Setting::HistoryTotalsRetention => settings.history_totals_retention,
+        Setting::BinRetention => settings.bin_retention,
         _ => None,
     };
     time?.as_millis().try_into().ok()
@@ -68,6 +70,17 @@ async fn recordings(context: &Context, mounts: Vec<MountName>, time_ms: u64, dea
     stream::iter(counts).buffered(CONCURRENT_MOUNTS_MAX).collect::<Vec<_>>().await.into_iter().flatten().collect()
 }
 
+/// Describes the items of the bin that have expired at `time_ms`.
+fn bin_items(context: &Context, time_ms: u64) -> Option<String> {
+    let deleted_by_ms = time_ms.checked_sub(kept_ms(&context.raft.settings(), Setting::BinRetention)?);
+    let count = bin::expired(&context.raft.catalog(), deleted_by_ms).len();
+    (count > 0).then(|| format!("{} in the bin", plural(count, "item")))
+}
+
+fn keeps_fewer_runs(before: KeptRuns, now: KeptRuns) -> bool {
+    now.last < before.last || now.daily < before.daily || now.weekly < before.weekly || now.monthly < before.monthly
+}
+
 fn announce(what: &str, time_ms: u64, setting: &str) -> String {
     format!("{what} will be deleted in 24 h, at {}; raise {setting} before then to keep them", timestamp(time_ms))
 }
@@ -75,9 +88,16 @@ fn announce(what: &str, time_ms: u64, setting: &str) -> String {
 /// The warning for a cluster setting that has just been changed, if it is shorter than it was.
 pub(crate) async fn after_setting(context: &Context, setting: Setting, before: &ClusterSettings) -> Option<String> {
     let (now_ms, before_ms) = (context.history.calendar().now_ms, kept_ms(before, setting).unwrap_or(u64::MAX));
+    if setting == Setting::BackupKeep && keeps_fewer_runs(before.backup_keep, context.raft.settings().backup_keep) {
+        let what = "the runs of a backup that are no longer kept, and the audio that only they have,";
+        return Some(announce(what, now_ms + DELAY_MS, setting.name()));
+    }
     kept_ms(&context.raft.settings(), setting).filter(|kept_ms| *kept_ms < before_ms)?;
     let range_ms = (now_ms.saturating_sub(before_ms), now_ms + DELAY_MS);
-    let what = history(context, setting, range_ms, Instant::now() + COUNT_TIMEOUT).await?;
+    let what = match setting {
+        Setting::BinRetention => bin_items(context, range_ms.1)?,
+        _ => history(context, setting, range_ms, Instant::now() + COUNT_TIMEOUT).await?,
+    };
     Some(announce(&what, range_ms.1, setting.name()))
 }
 
@@ -124,6 +144,10 @@ pub(crate) async fn expired(context: &Context) -> Vec<String> {
         Ok(1) => expired.push("1 episode or uploaded file".into()),
         Ok(count) => expired.push(format!("{count} episodes and uploaded files")),
         Err(_) => expired.push("any expired episodes".into()),
+    }
+    expired.extend(bin_items(context, now_ms));
+    if keeps_fewer_runs(context.data.kept_runs(), context.raft.settings().backup_keep) {
+        expired.push("the runs of a backup that backup-keep no longer keeps, during its next run".into());
     }
     expired
 }

@@ -5,6 +5,7 @@
 //! [`AdminService`] in process.
 
 mod backup;
+mod bin;
 mod certificates;
 mod cluster_settings;
 mod connected_listeners;
@@ -17,6 +18,7 @@ mod etag;
 mod expiry;
 mod files;
 mod history;
+mod items;
 mod library;
 mod listening;
 pub mod logins;
@@ -28,6 +30,7 @@ mod overview;
 mod panel;
 mod progress;
 mod recordings;
+mod recovery;
 mod redacted_urls;
 mod replies;
 mod roles;
@@ -75,6 +78,7 @@ pub fn services(node: &NodeHandle) -> Routes {
         .add_service(PasswordsServer::new(admin()))
         .add_service(dns::dns_service(node.clone()))
         .add_service(history::history(node.clone()))
+        .add_service(bin::service(node.clone()))
         .add_service(library::service(node.clone()))
         .add_service(shows::service(node.clone()))
         .add_service(episodes::service(node.clone()))

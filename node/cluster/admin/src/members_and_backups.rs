@@ -1,18 +1,19 @@
 //! The Keep service: member removal, backup, restore and recovery. It is served only on the admin socket, which only
 //! its owner and group can open.
 
-use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use autoradio_cluster::caller::Requester;
 use autoradio_etcd::backup::{self, Upload};
-use autoradio_files::data::{Gap, Progress};
+use autoradio_files::data::Progress;
 use autoradio_machine::{Command, Machine, Member, MemberUpdate, NodeId, Response as Answer, hex_id};
-use autoradio_placement::{ClusterView, eligibility, label::node_label, membership};
+use autoradio_placement::{ClusterView, membership};
 use autoradio_proto::keep::{
-    BackupRequest, DeleteExpiredReply, DeleteExpiredRequest, LeaveOutput, LeaveRequest, Piece, RecoverReply,
-    RecoverRequest, RemoveNodeReply, RemoveNodeRequest, RestoreReply, TransferInput, TransferOutput, Voter,
+    BackupRequest, DeleteExpiredReply, DeleteExpiredRequest, LeaveOutput, LeaveRequest, Piece, RecoverOutput,
+    RecoverReply, RecoverRequest, RemoveNodeReply, RemoveNodeRequest, ResetBackupReply, ResetBackupRequest,
+    RestoreReply, TransferInput, TransferOutput,
     keep_server::{Keep, KeepServer},
-    leave_output,
+    leave_output, recover_output,
 };
 use autoradio_store::Identity;
 use tokio_stream::wrappers::ReceiverStream;
@@ -23,6 +24,7 @@ use crate::{
     error::from_raft,
     expiry,
     progress::{self, Messages},
+    recovery,
 };
 
 /// How long a leaving node waits for the leadership transfer.
@@ -165,6 +167,7 @@ pub(super) fn find(view: &ClusterView, node: &str) -> Result<NodeId, Status> {
 impl Keep for KeepService {
     type BackupStream = ReceiverStream<Result<Piece, Status>>;
     type LeaveWithProgressStream = Messages<LeaveOutput>;
+    type RecoverWithProgressStream = Messages<RecoverOutput>;
     type TransferStream = Messages<TransferOutput>;
 
     async fn remove_node(&self, request: Request<RemoveNodeRequest>) -> Result<Response<RemoveNodeReply>, Status> {
@@ -228,58 +231,26 @@ impl Keep for KeepService {
     }
 
     async fn recover(&self, request: Request<RecoverRequest>) -> Result<Response<RecoverReply>, Status> {
-        let context = self.node.context()?;
-        let RecoverRequest { confirm, discard_data } = request.into_inner();
-        let own = hex_id(context.raft.cluster_id());
-        if !confirm.is_empty() && confirm != own {
-            return Err(Status::invalid_argument(format!("wrong cluster id {confirm}: this cluster's id is {own}")));
-        }
-        if context.raft.barrier().await.is_ok() {
-            let reason = "the cluster has a majority, so there is nothing to recover; remove a dead node with \
-                          radioctl node remove NAME";
-            return Err(Status::failed_precondition(reason));
-        }
-        let mut others: BTreeSet<_> = context.raft.catalog().members.keys().copied().collect();
-        others.remove(&context.raft.node_id());
-        let losses = Box::pin(context.data.losses(&others)).await;
-        let missing_data = losses.iter().filter_map(|loss| loss.what.clone()).collect();
-        let mut reply = RecoverReply { missing_data, ..recovery_preview(&context) };
-        if confirm.is_empty() {
-            return Ok(Response::new(reply));
-        }
-        if !reply.missing_data.is_empty() && !discard_data {
-            return Err(Status::failed_precondition(format!(
-                "this node has no copy of {}. Recover on a node that has more, or add --discard-data",
-                reply.missing_data.join(", or of ")
-            )));
-        }
-        let gap = |(number, gap): (usize, Gap)| gap.command(&format!("{own}-{number}"));
-        let gaps = losses.into_iter().map(|loss| loss.gap).enumerate().map(gap).collect();
-        drop(context);
-        let (made, kept) = self.daemon.recover(gaps).await?;
-        reply.done = true;
-        reply.new_cluster_id = hex_id(made.identity.cluster_id);
-        reply.new_node_id = hex_id(made.identity.node_id);
-        reply.revision = made.revision;
-        reply.kept_in = kept.display().to_string();
-        Ok(Response::new(reply))
+        let (context, progress) = (self.node.context()?, Progress::default());
+        Box::pin(recovery::recover(context, &*self.daemon, request.into_inner(), &progress)).await.map(Response::new)
     }
-}
 
-/// Describes the voters that a recovery would drop, and this node's log position.
-fn recovery_preview(context: &Context) -> RecoverReply {
-    let (view, status) = (context.view.now(), context.raft.status());
-    let voter = |id: &NodeId| Voter {
-        name: node_label(&view, *id),
-        answers: eligibility::is_alive(&view, *id),
-        heard_ms: view.loads.get(id).map(|report| report.age_ms),
-    };
-    RecoverReply {
-        cluster_id: hex_id(context.raft.cluster_id()),
-        name: context.name.clone(),
-        voters: status.voters.iter().map(voter).collect(),
-        last_index: status.last_log_index,
-        revision: context.raft.read(Machine::revision),
-        ..RecoverReply::default()
+    async fn recover_with_progress(
+        &self,
+        request: Request<RecoverRequest>,
+    ) -> Result<Response<Messages<RecoverOutput>>, Status> {
+        let (context, daemon) = (self.node.context()?, self.daemon.clone());
+        let to_message = |progress| RecoverOutput { message: Some(recover_output::Message::Progress(progress)) };
+        Ok(Response::new(progress::report(to_message, |progress, _| {
+            Box::pin(async move {
+                let reply = recovery::recover(context, &*daemon, request.into_inner(), &progress).await?;
+                Ok(RecoverOutput { message: Some(recover_output::Message::Reply(reply)) })
+            })
+        })))
+    }
+
+    async fn reset_backup(&self, request: Request<ResetBackupRequest>) -> Result<Response<ResetBackupReply>, Status> {
+        crate::backup::reset(&self.node.context()?, &request.get_ref().place).await?;
+        Ok(Response::new(ResetBackupReply {}))
     }
 }

@@ -1,4 +1,4 @@
-//! Long operations that the HTTP API requests: a backup, and the removal of a node.
+//! Long operations that the HTTP API requests: a backup, the copy of restored audio, and the removal of a node.
 //!
 //! The request and its progress are one key among the jobs. Any node can therefore start and show an operation that
 //! another node runs, and a node that restarts resumes its own.
@@ -26,6 +26,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Kind {
     Backup,
+    /// Copies the audio that the cluster lacks from the nightly backup.
+    Restore,
     Removal(NodeId),
 }
 
@@ -33,6 +35,7 @@ impl Kind {
     fn key(self) -> Bytes {
         match self {
             Self::Backup => format!("{PREFIX}backup").into(),
+            Self::Restore => format!("{PREFIX}restore").into(),
             Self::Removal(node) => format!("{PREFIX}removal/{}", hex_id(node)).into(),
         }
     }

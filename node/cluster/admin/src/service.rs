@@ -3,7 +3,7 @@
 use autoradio_cluster::{caller::Requester, password};
 use autoradio_files::data::LastBackup;
 use autoradio_http::hls::rules as hls;
-use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, hex_id};
+use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, bin::Item, hex_id};
 use autoradio_placement::{ClusterView, alias, fallback, log_holders::LogHolders, transcode};
 use autoradio_proto::admin::{
     AddBansReply, AddBansRequest, AddListenersReply, AddListenersRequest, BackupInfo, CreateDjRequest, CreateLinkReply,
@@ -20,7 +20,7 @@ use autoradio_sources::relay::rules as relay;
 use tonic::{Request, Response, Status};
 
 use super::{
-    cluster_settings,
+    bin, cluster_settings,
     context::NodeHandle,
     djs,
     error::{from_raft, from_refusal},
@@ -199,8 +199,10 @@ impl Admin for AdminService {
     async fn delete_mount(&self, request: Request<DeleteMountRequest>) -> Result<Response<DeleteMountReply>, Status> {
         let (asker, name) = (Requester::of(&request), parse(&request.get_ref().name)?);
         let context = self.for_mount(&asker, &name).await?;
+        let before = context.raft.catalog();
         mounts::delete(&context.raft, &asker, &name, &IfMatch::of(&request)).await?;
-        Ok(Response::new(DeleteMountReply {}))
+        let bin_ids = bin::ids_since(&context.raft, &before, |item| matches!(item, Item::Mount(it) if it.name == name));
+        Ok(Response::new(DeleteMountReply { bin_ids }))
     }
 
     async fn reset_password(
@@ -266,8 +268,10 @@ impl Admin for AdminService {
         let (asker, DeleteDjRequest { mount, name: dj }) = (Requester::of(&request), request.into_inner());
         let name = parse(&mount)?;
         let context = self.for_mount(&asker, &name).await?;
+        let before = context.raft.catalog();
         djs::delete(&context.raft, &asker, &name, &dj, &expected).await?;
-        Ok(Response::new(DeleteDjReply {}))
+        let is_it = |item: &Item| matches!(item, Item::Dj(it) if it.mount == name && it.name == dj);
+        Ok(Response::new(DeleteDjReply { bin_ids: bin::ids_since(&context.raft, &before, is_it) }))
     }
 
     async fn kick_source(&self, request: Request<KickSourceRequest>) -> Result<Response<KickSourceReply>, Status> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterView, eligibility::alive_report, history::HistoryRole};
+use crate::{ClusterView, eligibility::alive_report, history::HistoryRole, missing_audio::MissingAudio};
 
 /// The number of nodes that keep each file.
 pub const FILE_COPIES: usize = 2;
@@ -12,6 +12,8 @@ pub const FILE_COPIES: usize = 2;
 pub const HISTORY_COPIES: usize = 3;
 /// The name of the history among the kinds of data.
 pub const HISTORY: &str = "history";
+/// The name of the library's audio among the kinds of data.
+pub const TRACKS: &str = "tracks";
 
 /// What a node reports about its files of one kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +57,7 @@ pub fn data_copies(view: &ClusterView) -> Vec<DataCopies> {
         let sole_bytes = reports.iter().map(|it| it.sole_bytes).fold(0, u64::saturating_add);
         let unreachable_bytes = reports.iter().map(|it| it.unreachable_bytes).max().unwrap_or(0);
         let copies = match (unreachable_bytes, sole_bytes) {
+            _ if name == TRACKS && MissingAudio::of(view).is_some_and(|missing| missing.is_any()) => Some(0),
             (1.., _) => Some(0),
             (0, 1..) => Some(1),
             (0, 0) => reports.iter().all(|it| it.is_counted).then_some(wanted),

@@ -61,6 +61,8 @@ pub struct Health {
     pub problems: Vec<String>,
     /// The problems of mounts, which have no effect on `status`.
     pub mount_warnings: Vec<MountWarning>,
+    /// Advice that has no effect on `status`, and that no monitor counts.
+    pub notes: Vec<String>,
     /// How many voter failures the cluster can survive.
     pub fault_tolerance: FaultTolerance,
     /// The copies of the data outside Raft.
@@ -79,7 +81,12 @@ impl Health {
     /// Everything that a status lists: the cluster's problems, then the warnings of mounts.
     #[must_use]
     pub fn messages(&self) -> Vec<String> {
-        self.problems.iter().chain(self.mount_warnings.iter().map(|warning| &warning.text)).cloned().collect()
+        self.problems
+            .iter()
+            .chain(&self.notes)
+            .chain(self.mount_warnings.iter().map(|warning| &warning.text))
+            .cloned()
+            .collect()
     }
 }
 
@@ -89,6 +96,7 @@ pub fn health(view: &ClusterView) -> Health {
     let mut health = public_health(view);
     health.problems.extend(crate::zone::problems(view));
     health.problems.extend(crate::ledger::problems(view));
+    health.notes.extend(crate::disk_space::bin_advice(view));
     // List configuration mistakes without marking the cluster as degraded, because a node ignores the invalid lines and
     // keeps running.
     for id in members_by_name(view) {
@@ -136,6 +144,8 @@ pub fn public_health(view: &ClusterView) -> Health {
         node_problems(view, *id, &mut problems);
     }
     problems.extend(music::problems(view));
+    problems.extend(crate::dead_air::problem(view));
+    problems.extend(crate::missing_audio::problem(view));
     problems.extend(link::problems(view, &closed).into_iter().map(|problem| problem.text));
     let status = match (view.quorum, problems.is_empty()) {
         (false, _) => HealthStatus::Unavailable,
@@ -148,6 +158,7 @@ pub fn public_health(view: &ClusterView) -> Health {
         status,
         problems,
         mount_warnings: mount_warnings::all(view),
+        notes: Vec::new(),
         fault_tolerance,
         data: data_copies(view),
         music_spare: music::nodes_to_spare(view),

@@ -3,7 +3,7 @@
 
 use std::{fmt, time::Duration};
 
-use autoradio_machine::{DEFAULT_LB_POLICY, FOREVER, LbPolicy, Level, MountName, Setting, Settings, time_ms};
+use autoradio_machine::{DEFAULT_LB_POLICY, FOREVER, KeptRuns, LbPolicy, Level, MountName, Setting, Settings, time_ms};
 use autoradio_text::{redact, shell, size};
 
 /// The settings in force.
@@ -59,6 +59,10 @@ pub struct ClusterSettings {
     /// The place of the nightly backup, and the store for any backup. `url` is empty if there is no nightly backup, and
     /// may be the path of a folder.
     pub backup: ArchiveSettings,
+    /// The earlier runs that a backup keeps.
+    pub backup_keep: KeptRuns,
+    /// How long deleted items stay in the bin. `None` means for ever.
+    pub bin_retention: Option<Duration>,
     /// The station's name; empty if none is set.
     pub station_name: String,
     /// The colour of the public page, as `#rrggbb`; empty if none is set.
@@ -91,6 +95,14 @@ pub struct KeyPair {
     pub id: String,
     /// The secret.
     pub secret: String,
+}
+
+impl ArchiveSettings {
+    /// The server's URL without secrets, or the name of the default provider.
+    #[must_use]
+    pub fn server(&self) -> String {
+        if self.endpoint.is_empty() { format!("Amazon S3 in {}", self.region) } else { redact::urls_in(&self.endpoint) }
+    }
 }
 
 impl KeyPair {
@@ -157,6 +169,8 @@ impl ClusterSettings {
                 region: either(Setting::BackupRegion, Setting::ArchiveRegion).to_owned(),
                 credentials: KeyPair::parse(either(Setting::BackupCredentials, Setting::ArchiveCredentials)),
             },
+            backup_keep: text(Setting::BackupKeep).parse().unwrap_or_default(),
+            bin_retention: time_ms(text(Setting::BinRetention)).map(Duration::from_millis),
             station_name: text(Setting::StationName).to_owned(),
             station_color: text(Setting::StationColor).to_owned(),
             main_mount: MountName::parse(text(Setting::MainMount)).ok(),
@@ -196,6 +210,8 @@ pub const fn default_of(setting: Setting) -> &'static str {
         | Setting::StationColor
         | Setting::MainMount => "",
         Setting::ArchiveRegion => "us-east-1",
+        Setting::BackupKeep => "last=7,daily=7,weekly=4,monthly=6",
+        Setting::BinRetention => "30d",
         Setting::Timezone => "UTC",
         Setting::HistoryRetention => "400d",
         Setting::HistoryTotalsRetention => FOREVER,

@@ -74,6 +74,12 @@ impl ClusterView {
         alive_loads(self).find_map(|(_, load)| load.refused.get(mount))
     }
 
+    /// The size of the tracks and episodes in the bin.
+    #[must_use]
+    pub fn bin_bytes(&self) -> u64 {
+        self.loads.get(&self.me).map_or(0, |own| own.load.bin_bytes)
+    }
+
     /// Whether the source that holds the mount's claim has been silent or frozen for longer than the mount allows.
     #[must_use]
     pub fn has_silent_source(&self, mount: &MountName) -> bool {
@@ -235,6 +241,12 @@ pub struct Load {
     /// The first few mounts whose music is late on this node, or that it could not take over.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub music: BTreeMap<MountName, crate::music::MusicShortfall>,
+    /// Set by the node that compares the library with the stored files.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missing_audio: Option<crate::missing_audio::MissingAudio>,
+    /// The size of the audio that only the bin keeps. This field is not sent to other nodes.
+    #[serde(skip)]
+    pub bin_bytes: u64,
     /// The node's copy of the record of deliveries. Earlier releases have none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ledger: Option<Arc<Ledger>>,

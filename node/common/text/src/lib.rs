@@ -15,6 +15,7 @@ pub mod duration;
 pub mod file;
 mod invalid_value;
 mod mount_name;
+mod plural;
 pub mod quantity;
 pub mod redact;
 pub mod reserved;
@@ -25,4 +26,5 @@ mod title;
 
 pub use invalid_value::InvalidValue;
 pub use mount_name::{MOUNTS_PREFIX, MountName};
+pub use plural::plural;
 pub use title::{Tags, Title};

@@ -36,6 +36,8 @@ const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(300);
 const BYTES_PER_S_MIN: u64 = 62_500;
 /// Retries within one call. They cover a closed connection or a busy store, not an outage.
 pub(crate) const RETRIES: usize = 2;
+/// How long a backup repeats a request while the store is busy.
+const BACKUP_BUSY_TIMEOUT: Duration = Duration::from_secs(60);
 /// The most versions of one object that are deleted. An object has several only if its upload was repeated.
 const VERSIONS_MAX: usize = 20;
 /// The metadata in which an upload states its MD5, so that any node can compare it with the store's own checksum.
@@ -85,13 +87,29 @@ async fn md5(data: Bytes) -> Result<String, ArchiveError> {
 }
 
 impl Archive {
-    pub(crate) async fn new(settings: ArchiveSettings) -> Result<Self, ArchiveError> {
+    /// Returns a client for a backup, without contacting the store. It waits for a busy store, because one failed
+    /// request ends a backup or a restore.
+    ///
+    /// # Errors
+    /// The credentials are not set, or the machine has no CA certificates.
+    pub async fn for_backup(settings: ArchiveSettings) -> Result<Self, ArchiveError> {
+        Box::pin(Self::new(settings, BACKUP_BUSY_TIMEOUT)).await
+    }
+
+    /// The URL of the store's server, for messages.
+    #[must_use]
+    pub fn server(&self) -> String {
+        self.0.settings.server()
+    }
+
+    pub(crate) async fn new(settings: ArchiveSettings, busy_timeout: Duration) -> Result<Self, ArchiveError> {
         // Without credentials, `object_store` would query the cloud provider's metadata service.
         let key = settings.credentials.as_ref().ok_or(ArchiveError::NoCredentials)?;
         let location = settings.url.trim_start_matches("s3://");
         let (bucket, prefix) = location.split_once('/').unwrap_or((location, ""));
         let is_https = !settings.endpoint.to_ascii_lowercase().starts_with("http://");
-        let transport = Transport::new(is_https).await.map_err(ArchiveError::Certificates)?;
+        let transport = Transport::new(is_https, busy_timeout).await.map_err(ArchiveError::Certificates)?;
+        let signer = Signer::new(transport, key, &settings.region);
         let builder = AmazonS3Builder::new()
             .with_bucket_name(bucket)
             .with_region(&settings.region)
@@ -102,14 +120,14 @@ impl Archive {
             .with_virtual_hosted_style_request(true)
             // Not every S3-compatible store has the bulk operation.
             .with_disable_bulk_delete(true)
-            .with_retry(RetryConfig { max_retries: RETRIES, ..RetryConfig::default() })
-            .with_http_connector(transport.clone());
+            .with_retry(RetryConfig { max_retries: RETRIES, retry_timeout: CALL_TIMEOUT, ..RetryConfig::default() })
+            .with_http_connector(signer.clone());
         let route = |url: String| builder.clone().with_endpoint(&url).build().map(|store| (url, store));
         let routes = bucket_urls(&settings, bucket).into_iter().map(route).collect::<Result<_, _>>();
         Ok(Self(Arc::new(Bucket {
             routes: routes.map_err(|error| ArchiveError::from_store(&error, Some(key)))?,
             proven: OnceLock::new(),
-            signer: Signer::new(transport, key, &settings.region),
+            signer,
             keeps_versions: AtomicBool::new(false),
             prefix: prefix.to_owned(),
             settings,
@@ -153,6 +171,7 @@ impl Archive {
         limit: Duration,
         call: impl Future<Output = object_store::Result<T>>,
     ) -> Result<T, ArchiveError> {
+        let limit = limit + self.0.signer.busy_timeout();
         let result = timeout(limit, Box::pin(call)).await.map_err(|_| ArchiveError::TimedOut(limit))?;
         result.map_err(|error| ArchiveError::from_store(&error, self.0.settings.credentials.as_ref()))
     }

@@ -1,6 +1,6 @@
 //! Keeps the client for the current archive settings, so that its connections are reused.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use autoradio_placement::settings::ArchiveSettings;
 use tokio::sync::Mutex;
@@ -21,7 +21,7 @@ impl Archives {
         if let Some(archive) = cached.filter(|archive| archive.settings() == settings) {
             return Ok(archive);
         }
-        let archive = Box::pin(Archive::new(settings.clone())).await?;
+        let archive = Box::pin(Archive::new(settings.clone(), Duration::ZERO)).await?;
         *self.0.lock().await = Some(archive.clone());
         Ok(archive)
     }

@@ -1,7 +1,7 @@
 //! The client for an S3-compatible store: the archive of finished recordings and daily session exports, or a backup.
 //!
 //! [`Archives`] turns the cluster settings into an [`Archive`], which reads and writes objects. A call fails after a
-//! few seconds of retries. The caller keeps its data and tries again later.
+//! few seconds of retries, or after a minute in a backup. The caller keeps its data and tries again later.
 
 mod addressing;
 mod archive;

@@ -63,3 +63,35 @@ async fn endpoint_that_contains_the_bucket_reaches_the_same_objects() {
     archive.delete("a/b").await.unwrap();
     assert!(archive.list("a").await.unwrap().objects.is_empty() && !archive.keeps_versions());
 }
+
+/// Answers the first requests with `503`, and the next one with `404`. Returns its URL, and the requests' heads.
+async fn busy_store(refusals: usize) -> (String, tokio::task::JoinHandle<Vec<String>>) {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let serve = async move {
+        let mut heads = Vec::new();
+        while heads.len() <= refusals {
+            let (mut socket, mut head) = (listener.accept().await.unwrap().0, Vec::new());
+            while !head.ends_with(b"\r\n\r\n") {
+                head.push(socket.read_u8().await.unwrap());
+            }
+            let status = if heads.len() < refusals { "503 Slow Down" } else { "404 Not Found" };
+            let response = format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n");
+            socket.write_all(response.as_bytes()).await.unwrap();
+            heads.push(String::from_utf8(head).unwrap());
+        }
+        heads
+    };
+    (url, tokio::spawn(serve))
+}
+
+#[tokio::test]
+async fn backup_waits_for_a_store_that_is_busy_for_longer_than_the_usual_retries() {
+    let refusals = crate::archive::RETRIES + 1;
+    let (endpoint, server) = busy_store(refusals).await;
+    let credentials = Some(KeyPair { id: "id".into(), secret: "secret".into() });
+    let settings = ArchiveSettings { url: "s3://radio".into(), endpoint, region: "here".into(), credentials };
+    assert_eq!(crate::Archive::for_backup(settings).await.unwrap().size("a").await.unwrap(), None);
+    assert_eq!(server.await.unwrap().len(), refusals + 1);
+}

@@ -4,7 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     ops::RangeInclusive,
-    sync::Arc,
+    sync::{Arc, atomic::AtomicBool},
     time::{Duration, Instant},
 };
 
@@ -80,6 +80,8 @@ pub struct Files<K: Kind> {
     pub(crate) metrics: Metrics,
     pub(crate) peer_states: Locked<BTreeMap<NodeId, PeerState>>,
     pub(crate) count: Locked<Count>,
+    /// Whether the repair leaves surplus copies alone, because this node is about to be the only one.
+    pub(crate) keeps_surplus: AtomicBool,
     estimate: Locked<Estimate>,
     index: Locked<Index<K::File>>,
     /// `None` until the folder has been listed.
@@ -99,6 +101,7 @@ impl<K: Kind> Files<K> {
             metrics,
             peer_states: Locked::default(),
             count: Locked::default(),
+            keeps_surplus: AtomicBool::new(false),
             estimate: Locked::default(),
             index: Locked::default(),
             summary: Locked::default(),
@@ -152,6 +155,52 @@ impl<K: Kind> Files<K> {
         let (peers, catalog) = (self.peers(), self.ctx.raft.catalog());
         let has_files = |node: &NodeId| peers.get(node).is_none_or(|peer| peer.groups.contains_key(group));
         catalog.members.keys().copied().filter(has_files).map(Holder::Node).collect()
+    }
+
+    /// The reachable nodes that have files of a group and a day, each with a digest of those files.
+    pub fn holders_of(&self, group: &Group, day: Day) -> Vec<(NodeId, u64)> {
+        let view = self.ctx.view.now();
+        let own = self.summary().get(group).and_then(|days| Some((view.me, days.get(&day)?.digest)));
+        self.peer_states.with(|states| {
+            let reachable = states.iter().filter(|(node, _)| is_alive(&view, **node));
+            let others = reachable.filter_map(|(node, peer)| Some((*node, *peer.groups.get(group)?.get(&day)?)));
+            own.into_iter().chain(others).collect()
+        })
+    }
+
+    /// The groups and days of which another reachable node has files.
+    pub(crate) fn days_elsewhere(&self) -> BTreeSet<(Group, Day)> {
+        let (view, mut all) = (self.ctx.view.now(), BTreeSet::new());
+        for (_, peer) in self.peers().into_iter().filter(|(node, _)| is_alive(&view, *node)) {
+            for (group, days) in peer.groups.iter() {
+                all.extend(days.keys().map(|day| (group.clone(), *day)));
+            }
+        }
+        all
+    }
+
+    /// Brings [`Self::holders_of`] up to date.
+    pub async fn refresh_holders(&self) -> Result<(), DataError> {
+        self.refresh_summary().await?;
+        self.survey().await;
+        Ok(())
+    }
+
+    /// The name of a reachable node that has never reported its files.
+    pub fn unsurveyed_node(&self) -> Option<String> {
+        let (peers, view) = (self.peers(), self.ctx.view.now());
+        let mut others = view.catalog.members.keys().copied().filter(|node| *node != view.me && is_alive(&view, *node));
+        let node = others.find(|node| peers.get(node).is_none_or(|peer| !peer.has_responded))?;
+        Some(crate::node_name(&view, node))
+    }
+
+    /// Fails if this node's disk takes no more files.
+    pub(crate) fn check_room(&self) -> Result<(), DataError> {
+        let fix = "free some space or add nodes, and run the command again";
+        match self.health.with(|health| health.is_full) {
+            true => Err(DataError::Blocked(format!("this node has no room for more {}; {fix}", K::NAME))),
+            false => Ok(()),
+        }
     }
 
     /// Whether every reachable node has been surveyed.

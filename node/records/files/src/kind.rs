@@ -112,6 +112,8 @@ pub trait Policy<F>: Clone + Hash + Send + Sync {
 pub trait Kind: Sized + Send + Sync + 'static {
     /// The plural noun for the files. It is also their folder on the nodes, in the archive and in backups.
     const NAME: &'static str;
+    /// Whether messages name the groups, because these mean something to an administrator.
+    const HAS_NAMED_GROUPS: bool = true;
     /// The description of a file.
     type File: File;
     /// The retention of a group.

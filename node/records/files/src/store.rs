@@ -36,7 +36,7 @@ pub struct Bucket {
 
 impl Bucket {
     pub(crate) fn explained<T>(&self, result: Result<T, ArchiveError>) -> Result<T, DataError> {
-        result.map_err(|error| DataError::Store(error.explain(self.setting)))
+        result.map_err(|error| DataError::Store(format!("{}: {}", self.client.server(), error.explain(self.setting))))
     }
 }
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use autoradio_files::{
     DataError, ObjectStore,
-    data::{Dataset, Gap, HAND_OVER_STALL, Loss, Progress, Transferred, leaving_nodes},
+    data::{Dataset, Gap, HAND_OVER_STALL, Loss, Progress, TransferScope, Transferred, leaving_nodes},
     node_name,
     rules::deletion::Rules,
 };
@@ -123,11 +123,33 @@ impl Dataset for Fetcher {
         losses
     }
 
-    async fn back_up(&self, to: &dyn ObjectStore, verify: bool, progress: &Progress) -> Result<Transferred, DataError> {
-        backup::write(self, to, verify, progress).await
+    async fn gather(&self, progress: &Progress) -> Result<(), DataError> {
+        progress.begin("copying the history of the other survivors".into());
+        for node in self.nodes().into_iter().skip(1).filter(Peer::is_readable) {
+            self.fetch(node.id, Scope::Observed).await?;
+        }
+        Ok(())
     }
 
-    async fn restore(&self, from: &dyn ObjectStore, progress: &Progress) -> Result<Transferred, DataError> {
+    async fn back_up(
+        &self,
+        to: &dyn ObjectStore,
+        scope: &TransferScope,
+        progress: &Progress,
+    ) -> Result<Transferred, DataError> {
+        backup::write(self, to, scope.verify, progress).await
+    }
+
+    async fn restore(
+        &self,
+        from: &dyn ObjectStore,
+        scope: &TransferScope,
+        progress: &Progress,
+    ) -> Result<Transferred, DataError> {
+        if scope.is_dry_run {
+            let note = "the history would get the records that it lacks; a dry run does not count them";
+            return Ok(Transferred { notes: vec![note.into()], ..Transferred::default() });
+        }
         backup::restore(self, from, progress).await
     }
 }

@@ -1,18 +1,19 @@
-//! Deletes the audio of deleted tracks and the keys that are no longer needed, and trims the cache.
+//! Removes what has expired from the bin, deletes discarded audio and unused keys, and trims the cache.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, io, time::Duration};
 
 use autoradio_files::{DataError, Notice, ObjectFiles, layout::day_of, rules::copies::Holder};
 use autoradio_machine::{
-    Command,
+    Command, Response,
     library::{AudioId, LibraryWrite},
 };
 use autoradio_runtime::aligned;
+use tokio::task::spawn_blocking;
 
-use crate::{Shared, cache, file::group_of, kind::Tracks};
+use crate::{Shared, bin, cache, file::group_of, kind::Tracks};
 
 const INTERVAL: Duration = Duration::from_secs(30);
-/// Deleted audio stays listed for this long, so that backups and nodes that were down also delete it.
+/// Deleted audio stays listed for this long, so that nodes that were down also delete it.
 const LISTED_MS: u64 = 90 * 24 * 3_600_000;
 
 pub(crate) async fn run(shared: &Shared) {
@@ -20,8 +21,32 @@ pub(crate) async fn run(shared: &Shared) {
     loop {
         aligned::sleep(INTERVAL).await;
         shared.jobs.with(|jobs| jobs.retain(|_, job| !job.is_abandoned()));
-        let failure = sweep(shared, &mut gone_from_archive).await.and(forget_old_keys(shared).await).err();
+        let emptied = expire_bin(shared).await;
+        let swept = sweep(shared, &mut gone_from_archive).await;
+        let failure = emptied.and(swept).and(forget_old_keys(shared).await).err();
         notice.set(&shared.files.ctx.problems, failure.map(|error| format!("cannot delete unused tracks: {error}")));
+    }
+}
+
+/// Removes the expired entries of the bin. A round that meets another write leaves the rest to the next one.
+async fn expire_bin(shared: &Shared) -> Result<(), DataError> {
+    let (raft, guard) = (&shared.files.ctx.raft, &shared.files.ctx.guard);
+    if !raft.is_leader() || raft.with_catalog(|catalog| catalog.bin.entries.is_empty()) || raft.barrier().await.is_err()
+    {
+        return Ok(());
+    }
+    let ((subject, rule), now_ms) = (bin::rule(&raft.settings()), guard.time().limits.trusted_ms);
+    let limit_ms =
+        now_ms.checked_sub(rule.keep_s.saturating_mul(1_000)).filter(|_| guard.hold(&subject, &rule).is_none());
+    loop {
+        let catalog = raft.catalog();
+        let next = move || bin::next_removal(&catalog, &bin::expired(&catalog, limit_ms), now_ms);
+        let Some(write) = spawn_blocking(next).await.map_err(io::Error::other)? else { return Ok(()) };
+        let proposed = raft.propose(Command::Bin(Box::new(write))).await;
+        let response = proposed.map_err(|error| DataError::Blocked(error.to_string()))?.response;
+        if !matches!(response, Response::Txn { succeeded: true, .. }) {
+            return Ok(());
+        }
     }
 }
 

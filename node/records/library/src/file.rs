@@ -41,6 +41,12 @@ pub(crate) fn ids_of(group: &Group) -> Option<(TrackId, TrackId)> {
     group_starts().nth(number).map(|first| (first, TrackId(first.0 | u64::MAX >> GROUP_BITS)))
 }
 
+/// The series of the files that hold this audio.
+#[must_use]
+pub fn series_of(audio: AudioId) -> u128 {
+    u128::from(audio.track.0) << 64 | u128::from(audio.added_ms)
+}
+
 /// The number of blocks that hold the uploaded file. This is also the number of the cover's block.
 pub(crate) fn audio_blocks(bytes: u64) -> u32 {
     u32::try_from(bytes.div_ceil(BLOCK_BYTES as u64)).unwrap_or(u32::MAX)
@@ -103,8 +109,7 @@ impl File for TrackFile {
     }
 
     fn extent(&self) -> Extent {
-        let series = u128::from(self.audio.track.0) << 64 | u128::from(self.audio.added_ms);
-        Extent { series, first: self.first.into(), last: self.last.into() }
+        Extent { series: series_of(self.audio), first: self.first.into(), last: self.last.into() }
     }
 
     fn time_ms(&self) -> (u64, u64) {

@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_files::{Files, Kind, Policy, layout::Group, rules::deletion::Rules};
 use autoradio_machine::library::AudioId;
+use autoradio_placement::data_copies::TRACKS;
 
 use crate::file::{TrackFile, group_of, group_start, group_starts, ids_of};
 use crate::retention::collections;
 
-/// The audio of a deleted track stays for this long, so that a mistake can be undone from a backup's index.
+/// Audio that was replaced stays for this long. So does that of a deleted track in a cluster that has no bin yet.
 pub const UNDO_MS: u64 = 24 * 3_600_000;
 
 pub(crate) struct Tracks;
@@ -21,13 +22,16 @@ pub(crate) struct Retention {
 }
 
 impl Kind for Tracks {
-    const NAME: &'static str = "tracks";
+    const NAME: &'static str = TRACKS;
+    const HAS_NAMED_GROUPS: bool = false;
     type File = TrackFile;
     type Policy = Retention;
 
     fn written_groups(files: &Files<Self>) -> BTreeSet<Group> {
-        let (library, now_ms) = (files.ctx.raft.with_catalog(|catalog| catalog.library.clone()), files.now_ms());
+        let (library, bin) = files.ctx.raft.with_catalog(|catalog| (catalog.library.clone(), catalog.bin.clone()));
+        let now_ms = files.now_ms();
         let tracks = group_starts().filter_map(|first| library.tracks.range(first..).next().map(|(id, _)| *id));
+        let tracks = tracks.chain(group_starts().filter_map(|first| bin.track_from(first)));
         // Audio that is being stored is listed as discarded.
         let unexpired = library.discarded.iter().filter(|(_, ms)| **ms > now_ms).map(|(audio, _)| audio.track);
         let starts: BTreeSet<_> =
@@ -36,7 +40,8 @@ impl Kind for Tracks {
     }
 
     fn rules(files: &Files<Self>) -> Rules {
-        collections(&files.ctx.raft.catalog()).iter().map(|it| (it.subject(), it.rule())).collect()
+        let (catalog, bin) = (files.ctx.raft.catalog(), crate::bin::rule(&files.ctx.raft.settings()));
+        collections(&catalog).iter().map(|it| (it.subject(), it.rule())).chain([bin]).collect()
     }
 
     fn policy(files: &Files<Self>, group: &Group) -> Retention {

@@ -5,13 +5,16 @@
 
 mod analysis;
 mod audio;
+pub mod bin;
 mod cache;
+mod census;
 mod clips;
 mod error;
 mod expiry;
 mod file;
 mod kind;
 mod meter;
+mod needed;
 pub mod retention;
 mod spans;
 pub mod tags;
@@ -21,7 +24,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use autoradio_files::{Context, Files, Kind, Locked, Metrics, data::Dataset};
 use autoradio_machine::library::{Track, TrackId};
-use autoradio_placement::data_copies::FileCopies;
+use autoradio_placement::{data_copies::FileCopies, missing_audio::MissingAudio};
 use autoradio_proto::peer::{RecordingReply, RecordingRequest};
 use futures_util::future::BoxFuture;
 use tokio::sync::Semaphore;
@@ -30,7 +33,9 @@ use tonic::Status;
 use self::{cache::Cache, kind::Tracks};
 pub use self::{
     error::LibraryError,
+    file::series_of,
     kind::UNDO_MS,
+    needed::{AudioUse, NeededAudio, needed_audio, referenced_audio},
     spans::{Span, Spans},
     upload::{Receiver, Upload, UploadState},
 };
@@ -48,6 +53,7 @@ struct Shared {
     /// The complete uploads that are being added, or whose result nobody has collected yet.
     jobs: Locked<BTreeMap<String, upload::Job>>,
     measurements: Semaphore,
+    census: Locked<census::Census>,
 }
 
 /// The path at which every node serves a track's cover; empty if the track has none.
@@ -65,7 +71,7 @@ impl Library {
     pub fn new(ctx: Context, metrics: Metrics) -> Self {
         let cache = Cache::new(&ctx.data_dir.join(Self::NAME));
         let (files, measurements) = (Arc::new(Files::new(ctx, metrics)), Semaphore::new(MEASUREMENTS_MAX));
-        Self(Arc::new(Shared { files, cache, jobs: Locked::default(), measurements }))
+        Self(Arc::new(Shared { files, cache, jobs: Locked::default(), measurements, census: Locked::default() }))
     }
 
     /// Starts the background tasks.
@@ -75,6 +81,11 @@ impl Library {
             Box::pin(async move {
                 stop.run_until_cancelled(expiry::run(&library.0)).await;
                 library.0.jobs.with(BTreeMap::clear);
+            })
+        });
+        self.0.files.ctx.supervisor.supervise("library census", self.clone(), |library, stop| {
+            Box::pin(async move {
+                stop.run_until_cancelled(census::run(&library.0)).await;
             })
         });
     }
@@ -95,6 +106,18 @@ impl Library {
     #[must_use]
     pub fn copies(&self) -> Option<FileCopies> {
         self.0.files.copies()
+    }
+
+    /// The audio that no node has, if this node counts it for the cluster.
+    #[must_use]
+    pub fn missing_audio(&self) -> Option<MissingAudio> {
+        self.0.census.with(|census| census.missing)
+    }
+
+    /// The size of the audio in the bin, as of a few seconds ago.
+    #[must_use]
+    pub fn bin_bytes(&self) -> u64 {
+        self.0.census.with(|census| census.bin_bytes)
     }
 
     /// Handles another node's request.

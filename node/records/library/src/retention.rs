@@ -3,7 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_files::rules::deletion::Rule;
-use autoradio_machine::{Catalog, Mount, MountName, UniqueId, library::BroadcastKey, show::Show};
+use autoradio_machine::{
+    Catalog, Mount, MountName, SharedMap, UniqueId,
+    bin::BinId,
+    library::{BroadcastKey, Clip},
+    show::Show,
+};
 
 /// An episode can be built for this long after its broadcast. It is stored for at least as long, so a deleted episode
 /// is never built again.
@@ -23,6 +28,8 @@ pub struct Collection<'a> {
     pub mount: UniqueId,
     /// `None` if the show or its mount has been deleted.
     pub owner: Option<(&'a MountName, &'a Mount, &'a Show)>,
+    /// If it has no owner, the entries of the bin with which it would return. Nothing expires while there are any.
+    pub in_bin: Vec<BinId>,
 }
 
 impl Collection<'_> {
@@ -32,11 +39,27 @@ impl Collection<'_> {
         format!("episodes/{}/{}", self.mount, self.show)
     }
 
+    /// Its entries among the library's episodes or uploads.
+    pub fn entries<'m, T: Clone>(
+        &self,
+        map: &'m SharedMap<BroadcastKey, T>,
+    ) -> impl Iterator<Item = (&'m BroadcastKey, &'m T)> + use<'m, T> {
+        let mount = self.mount;
+        map.range(BroadcastKey::all_of(self.show, mount)).filter(move |(key, _)| key.mount == mount)
+    }
+
+    /// The audio of its episodes and uploads.
+    pub fn clips<'c>(&self, catalog: &'c Catalog) -> impl Iterator<Item = &'c Clip> + use<'c> {
+        let episodes = self.entries(&catalog.library.episodes).flat_map(|(_, episode)| episode.clips());
+        episodes.chain(self.entries(&catalog.library.uploads).map(|(_, clip)| &**clip))
+    }
+
     /// Its retention setting. The deletion of a show thus takes effect as late as a shorter setting does.
     #[must_use]
     pub fn rule(&self) -> Rule {
+        let without_owner_s = if self.in_bin.is_empty() { BUILD_WINDOW_S } else { u64::MAX };
         Rule {
-            keep_s: self.owner.map_or(BUILD_WINDOW_S, |(_, mount, show)| keep_ms(mount, show) / 1_000),
+            keep_s: self.owner.map_or(without_owner_s, |(_, mount, show)| keep_ms(mount, show) / 1_000),
             scope: self.owner.is_some().into(),
         }
     }
@@ -55,7 +78,9 @@ pub fn collections(catalog: &Catalog) -> Vec<Collection<'_>> {
     }
     let collection = |key: &BroadcastKey| {
         let owner = shows.get(&key.show).into_iter().flatten().find(|(name, ..)| catalog.owns_broadcast(name, key));
-        Collection { show: key.show, mount: key.mount, owner: owner.copied() }
+        let entries = catalog.bin.except_tracks().take_while(|_| owner.is_none());
+        let in_bin = entries.filter(|(_, item)| item.has_episodes_of(key.show, key.mount)).map(|(id, _)| id).collect();
+        Collection { show: key.show, mount: key.mount, owner: owner.copied(), in_bin }
     };
     samples.into_iter().map(collection).collect()
 }

@@ -38,6 +38,10 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET doctor", Owner, 200, ""),
     ("GET backup", Viewer, 200, ""),
     ("POST backup", Owner, 409, ""),
+    ("POST backup/reset", Owner, 409, ""),
+    ("GET backup/runs", Owner, 409, ""),
+    ("GET backup/runs/{run}/items", Owner, 409, ""),
+    ("POST backup/runs/{run}/restore", Owner, 409, r#"{"items": ["tracks"]}"#),
     ("GET domain", Viewer, 200, ""),
     ("GET domain/check", Owner, 200, ""),
     ("GET certificate", Viewer, 200, ""),
@@ -106,6 +110,10 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("DELETE playlists/{name}", Music, 204, ""),
     ("DELETE tracks/{track}", Music, 204, ""),
     ("POST tracks/delete", Music, 204, r#"{"tracks": ["two.mp3"]}"#),
+    ("GET missing-audio", Viewer, 200, ""),
+    ("GET bin", Viewer, 200, ""),
+    ("POST bin/restore", Music, 200, r#"{"items": ["one.mp3"], "dry_run": true}"#),
+    ("POST bin/empty", Music, 200, r#"{"items": ["one.mp3"]}"#),
     ("GET mounts/{mount}/queue", Viewer, 409, ""),
     ("POST mounts/{mount}/queue", Operator, 409, r#"{"track": "one.mp3"}"#),
     ("POST mounts/{mount}/queue/skip", Operator, 409, "{}"),
@@ -213,7 +221,7 @@ async fn add_music(owner: &Client, caller: &Caller) {
 async fn try_route(caller: &Caller, route: &str, body: &str, id: &str) -> Reply {
     let mount = if route == "DELETE mounts/{mount}" { "dj%2F{name}" } else { "dj%2Flive" };
     let line = route.replace("settings/{name}", "settings/station-name").replace("{mount}", mount);
-    let line = line.replace("{episode}", "20990106-2000");
+    let line = line.replace("{episode}", "20990106-2000").replace("{run}", "1");
     let line = line.replace("{track}", "one.mp3").replace("{entry}", "1").replace("{date}", "2099-01-06");
     let line =
         line.replace("{node}", "n0").replace("{kind}", "ppl").replace("{id}", id).replace("{name}", &caller.name);

@@ -74,7 +74,7 @@ async fn a_node_that_restarts_alone_becomes_ready() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_problem_of_a_mount_is_its_warning_on_every_node_and_the_cluster_stays_healthy() {
+async fn silent_source_is_a_warning_of_its_mount_and_dead_air_on_every_node() {
     let cluster = Cluster::start(2).await;
     let settings = MountSettings { silence_after_ms: Some(1_000), ..Default::default() };
     let mounted = create(cluster.context(0), "/live", settings).await;
@@ -84,13 +84,14 @@ async fn a_problem_of_a_mount_is_its_warning_on_every_node_and_the_cluster_stays
     for context in cluster.running() {
         let warned = async || {
             let status = admin(context).await.status(StatusRequest {}).await.ok()?.into_inner();
-            (status.health == "healthy" && !status.problems.is_empty()).then_some(status)
+            let has_dead_air = status.problems.first().is_some_and(|problem| problem.starts_with("Dead air on /live:"));
+            (has_dead_air && !status.mounts[0].warnings.is_empty()).then_some(status)
         };
-        let status = eventually("a healthy cluster shows a warning", warned).await;
-        assert!(status.problems[0].contains("/live"), "{status:?}");
-        assert_eq!((&status.mounts[0].warnings, status.mounts[1].warnings.len()), (&status.problems, 0));
+        let status = eventually("the status shows dead air and a warning", warned).await;
+        assert_eq!(status.health, "degraded");
+        assert_eq!((&status.mounts[0].warnings[..], status.mounts[1].warnings.len()), (&status.problems[1..], 0));
         wait_for_page(context, &mounted, "/metrics", "autoradio_mount_warnings 1").await;
-        wait_for_page(context, &mounted, "/metrics", "autoradio_problems 0").await;
+        wait_for_page(context, &mounted, "/metrics", "autoradio_problems 1").await;
         wait_for_page(context, &mounted, "/healthz", " 200 ").await;
     }
     cluster.shutdown().await;

@@ -2,12 +2,13 @@
 
 use autoradio_text::redact;
 
-use super::{Audit, Change, difference::difference, library, logins};
+use super::{Audit, Change, bin, difference::difference, library, logins};
 use crate::{
     Alarm, AttributedCommand, AuthCommand, Command, Event, EventKind, KeyValue, Level, Machine, Permission,
     PermissionKind, Reassignment, Setting, TrustCommand,
     alarm::is_internal_key,
     auth::Auth,
+    bin::BinId,
     dns, identity,
     listening::ListeningKey,
     schema::{self, KeyKind},
@@ -54,10 +55,19 @@ impl Audit {
         if matches!(attributed.command, Command::Library(_)) {
             return self.record(&attributed.caller, library::change(events).into_iter(), 1);
         }
+        if matches!(attributed.command, Command::Bin(_)) {
+            let mounts = events.iter().filter(|event| matches!(schema::kind(&event.kv.key), Ok(KeyKind::Mount(_))));
+            let restored = library::change(events).into_iter().chain(mounts.map(|it| key_change(before.level, it)));
+            let changes = Vec::from_iter(restored.chain(bin::removal(events)));
+            return self.record(&attributed.caller, changes.iter().cloned(), changes.len());
+        }
         // Describe the changes lazily, because a command may change 100,000 keys.
         let is_audited = |event: &Event| {
             (before.level < Level::SEVENTH || logins::is_audited(event))
                 && (before.level < Level::EIGHTH || identity::mount_in(&event.kv.key).is_none())
+                && (before.level < Level::NINTH
+                    || event.kind == EventKind::Delete
+                    || BinId::of(&event.kv.key).is_none())
         };
         let internal = events.iter().filter(|event| is_internal_key(&event.kv.key) && is_audited(event));
         let count = before.changes.len() + internal.clone().count();
@@ -116,6 +126,10 @@ fn key_change(level: Level, event: &Event) -> Change {
         let new = (event.kind == EventKind::Put).then_some(&event.kv.value[..]);
         let (old, new) = dns::audit_texts(event.prev_kv.as_ref().map(|kv| &kv.value[..]), new);
         return Change { action: format!("DNS records {}", verb(event)), target: name.to_owned(), old, new };
+    }
+    // An entry holds password hashes in places that `difference` does not know.
+    if let Some(change) = bin::removal(std::slice::from_ref(event)).filter(|_| level >= Level::NINTH) {
+        return change;
     }
     if let Some(change) = logins::change(event).filter(|_| level >= Level::SEVENTH) {
         return change;

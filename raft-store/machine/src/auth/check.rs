@@ -197,6 +197,10 @@ impl Machine {
                 None => self.check_root(who),
             },
             Command::Library(write) => self.permit_library(who, write.mount()),
+            Command::Bin(write) => {
+                self.permit_library(who, write.library.mount())?;
+                write.mount.iter().try_for_each(|mount| self.permit_put(who, &mount.put))
+            }
             Command::Login(LoginCommand::ChoosePassword { user, .. }) => self.permit(who, Access::User(user)),
             // All other commands, including future ones, require root.
             _ => self.check_root(who),

@@ -131,6 +131,23 @@ impl Machine {
         }
     }
 
+    /// Gives a mount's DJs their earlier identities, and the mount too if it `is_new`.
+    pub(crate) fn adopt_identity(&mut self, name: &MountName, mut saved: MountIdentity, is_new: bool) {
+        let stored = self.store.get(&key(name)).and_then(|pair| MountIdentity::from_json(pair.value).ok());
+        let Some(mut identity) = stored else { return };
+        for (dj, current) in &mut identity.djs {
+            if let Some(earlier) = saved.djs.remove(dj) {
+                *current = earlier;
+            }
+        }
+        if is_new {
+            identity.own = saved.own;
+            identity.migrated_from_ms = saved.migrated_from_ms;
+            identity.had_protected_fallback = saved.had_protected_fallback;
+        }
+        self.put_identity(name, &identity);
+    }
+
     pub(super) fn put_identity(&mut self, name: &MountName, identity: &MountIdentity) {
         let (key, value) = (key(name), values::json(identity));
         if self.store.get(&key).is_none_or(|stored| *stored.value != value || stored.version.lease != 0) {

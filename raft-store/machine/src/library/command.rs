@@ -58,6 +58,12 @@ impl LibraryWrite {
         self.with(&LibraryKey::Track(audio.track), None::<&Track>).discard(audio, Some(from_ms))
     }
 
+    /// Also deletes a track, and keeps its audio for the bin.
+    #[must_use]
+    pub fn move_track_to_bin(self, id: TrackId) -> Self {
+        self.with(&LibraryKey::Track(id), None::<&Track>)
+    }
+
     /// Also writes or deletes a playlist.
     #[must_use]
     pub fn playlist(self, name: &PlaylistName, playlist: Option<&Playlist>) -> Self {
@@ -108,6 +114,10 @@ impl LibraryWrite {
     /// The most bytes that the command can add to the store.
     pub(crate) fn cost(&self) -> u64 {
         self.writes().filter_map(|(key, value)| Some(VERSION_BYTES + (key.len() + value?.len()) as u64)).sum()
+    }
+
+    pub(crate) fn read_revision(&self) -> Revision {
+        self.read_revision
     }
 
     /// The mount whose operators may make this write; `None` if it needs the permission for all mounts.

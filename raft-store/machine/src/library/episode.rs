@@ -2,7 +2,12 @@
 //!
 //! Their audio is stored like a track's. It is not among [`Library::tracks`], so no listing or playlist includes it.
 
-use std::{fmt, ops::Range, str::FromStr, sync::Arc};
+use std::{
+    fmt,
+    ops::{Range, RangeInclusive},
+    str::FromStr,
+    sync::Arc,
+};
 
 use autoradio_text::{InvalidValue, invalid};
 use jiff::civil::DateTime;
@@ -30,6 +35,13 @@ impl BroadcastKey {
     #[must_use]
     pub fn episode_id(&self) -> String {
         self.regular_start.strftime(START_FORMAT).to_string()
+    }
+
+    /// The range that holds all keys of a show and a mount. It also holds keys of the same show under other mounts.
+    #[must_use]
+    pub fn all_of(show: UniqueId, mount: UniqueId) -> RangeInclusive<Self> {
+        let key = |regular_start| Self { show, regular_start, mount };
+        key(DateTime::MIN)..=key(DateTime::MAX)
     }
 
     /// The regular start that an episode's id stands for.

@@ -5,6 +5,7 @@
 mod alarms;
 mod audit;
 mod auth;
+mod bin;
 mod catalog;
 mod costs;
 mod faults;

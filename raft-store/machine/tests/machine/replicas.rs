@@ -38,6 +38,7 @@ fn kind(command: &Command) -> &'static str {
         Command::Login(_) => "Login",
         Command::Reassign(_) => "Reassign",
         Command::Library(_) => "Library",
+        Command::Bin(_) => "Bin",
     }
 }
 

@@ -7,7 +7,7 @@ use autoradio_machine::{Machine, hex_id};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-const FOLDER: &str = "runs";
+pub(super) const FOLDER: &str = "runs";
 pub(super) const CHUNKS: &str = "configuration";
 const VERSION: u32 = 1;
 
@@ -30,6 +30,13 @@ pub(super) struct Manifest {
     pub datasets: Vec<String>,
     /// For each kind of data that the run saved completely, the number of its objects in the backup.
     pub complete: BTreeMap<String, u64>,
+    /// Whether the run has reached its end. Read it through [`Self::has_ended`].
+    pub is_finished: bool,
+    /// The SHA-256 of the chunk that lists the audio which the snapshot refers to. The next run adds it to the
+    /// manifests of earlier releases.
+    pub audio: Option<String>,
+    /// The number of tracks in the snapshot.
+    pub tracks: Option<u64>,
 }
 
 /// The kinds of data of a manifest that does not list them.
@@ -51,21 +58,12 @@ pub(super) fn key(number: u64) -> String {
 }
 
 /// The numbers of a backup's runs, oldest first.
-async fn numbers(store: &dyn ObjectStore) -> Result<Vec<u64>, DataError> {
+pub(super) async fn numbers(store: &dyn ObjectStore) -> Result<Vec<u64>, DataError> {
     let names = store.list(FOLDER).await?;
     let number = |name: &str| name.strip_suffix(".json")?.parse::<u32>().ok().map(u64::from);
     let mut numbers: Vec<_> = names.iter().filter_map(|(name, _)| number(name)).collect();
     numbers.sort_unstable();
     Ok(numbers)
-}
-
-/// The number of each run with its manifest, oldest first. A damaged manifest is `None`.
-pub(super) async fn runs(store: &dyn ObjectStore) -> Result<Vec<(u64, Option<Manifest>)>, DataError> {
-    let mut runs = Vec::new();
-    for number in numbers(store).await? {
-        runs.push((number, Manifest::read(store, number).await?));
-    }
-    Ok(runs)
 }
 
 impl Manifest {
@@ -75,7 +73,7 @@ impl Manifest {
     }
 
     /// Returns `None` if the manifest is damaged.
-    async fn read(store: &dyn ObjectStore, number: u64) -> Result<Option<Self>, DataError> {
+    pub(super) async fn read(store: &dyn ObjectStore, number: u64) -> Result<Option<Self>, DataError> {
         match serde_json::from_slice::<Self>(&store.get(&key(number)).await?).ok() {
             Some(Self { version, .. }) if version > VERSION => Err(DataError::Store(format!(
                 "the backup has format version {version}, which this release cannot read; upgrade this node"
@@ -86,6 +84,16 @@ impl Manifest {
 
     pub(super) async fn write(&self, store: &dyn ObjectStore, number: u64) -> Result<(), DataError> {
         store.put(&key(number), serde_json::to_vec_pretty(self).expect("plain data always serializes").into()).await
+    }
+
+    /// Earlier releases wrote `complete` at the end, and had no `is_finished`.
+    pub(super) fn has_ended(&self) -> bool {
+        self.is_finished || !self.complete.is_empty()
+    }
+
+    /// The digests of all chunks that the run needs.
+    pub(super) fn digests(&self) -> impl Iterator<Item = &String> {
+        self.chunks.iter().chain(&self.audio)
     }
 
     pub(super) fn is_complete(&self) -> bool {

@@ -1,18 +1,26 @@
 //! Full backups and their restore: the replicated store, and each kind of data outside it.
 //! `docs/architecture/files.md` describes the layout.
 
+mod audio_index;
+pub(crate) mod browse;
 mod client_folder;
-mod fill;
+mod contents;
 mod manifest;
+mod new_cluster;
 mod nightly;
+mod places;
+mod probe;
 mod restore;
+mod restore_data;
+mod restore_items;
+mod retention;
+mod runs;
 mod write;
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_archive::Archives;
 use autoradio_cluster::caller::Requester;
-use autoradio_files::{Bucket, DataError, ObjectStore, data::Transferred};
+use autoradio_files::{ObjectStore, data::Transferred};
 use autoradio_machine::Setting;
 use autoradio_placement::settings::{ArchiveSettings, ClusterSettings, KeyPair};
 use autoradio_proto::keep::{
@@ -22,11 +30,15 @@ use autoradio_proto::keep::{
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
 
-use self::client_folder::ClientFolder;
 pub use self::nightly::run_nightly_backups;
+use self::{
+    client_folder::ClientFolder,
+    places::{Place, S3},
+};
 pub(crate) use self::{
+    new_cluster::{create_cluster, parse_store},
     nightly::writer,
-    restore::{create_cluster, parse_store},
+    places::reset,
 };
 use crate::{
     NoNode, NodeHandle, Recovery,
@@ -36,13 +48,6 @@ use crate::{
 /// The name of the replicated store among the kinds of data.
 const CONFIGURATION: &str = "configuration";
 const START_TIMEOUT: Duration = Duration::from_secs(30);
-const S3: &str = "s3://";
-
-async fn open_bucket(settings: &ArchiveSettings) -> Result<Bucket, DataError> {
-    let setting = Setting::Backup.name();
-    let client = Archives::default().get(settings).await.map_err(|error| DataError::Store(error.explain(setting)))?;
-    Ok(Bucket { client, setting })
-}
 
 /// The store that a request names. Its own values override the cluster's settings.
 fn bucket_settings(start: &TransferStart, node: &NodeHandle) -> Result<ArchiveSettings, Status> {
@@ -73,6 +78,12 @@ fn add(result: &mut TransferResult, name: &str, part: Transferred) {
     result.notes.extend(part.notes);
 }
 
+async fn list(node: &NodeHandle, store: &dyn ObjectStore, place: &str) -> Result<TransferResult, Status> {
+    let keep = node.context().map_or_else(|_| ClusterSettings::default().backup_keep, |it| it.data.kept_runs());
+    let runs = runs::describe(&runs::read(store).await?, keep);
+    if runs.is_empty() { Err(runs::no_backup(place)) } else { Ok(TransferResult { runs, ..TransferResult::default() }) }
+}
+
 /// Handles the RPC `Transfer`.
 pub(crate) fn transfer(
     node: NodeHandle,
@@ -84,19 +95,27 @@ pub(crate) fn transfer(
     progress::report(to_message, |progress, requests| {
         Box::pin(async move {
             let first = timeout(START_TIMEOUT, input.message()).await.unwrap_or(Ok(None))?;
-            let Some(transfer_input::Message::Start(start)) = first.and_then(|input| input.message) else {
+            let Some(transfer_input::Message::Start(start) | transfer_input::Message::SelectiveStart(start)) =
+                first.and_then(|input| input.message)
+            else {
                 return Err(Status::invalid_argument("the first message must describe the backup"));
             };
-            let store: Box<dyn ObjectStore> = if start.place.starts_with(S3) {
-                Box::new(open_bucket(&bucket_settings(&start, &node)?).await?)
+            let (settings, store): (_, Box<dyn ObjectStore>) = if start.place.starts_with(S3) {
+                let settings = bucket_settings(&start, &node)?;
+                let bucket = places::open(&settings).await?;
+                (settings, bucket)
             } else {
-                Box::new(ClientFolder::new(requests, input))
+                let settings = ArchiveSettings { url: start.place.clone(), ..ClusterSettings::default().backup };
+                (settings, Box::new(ClientFolder::new(requests, input)))
             };
-            let result = if start.is_restore {
+            let result = if start.selection.as_ref().is_some_and(|it| it.lists_runs) {
+                list(&node, &*store, &start.place).await?
+            } else if start.is_restore {
                 restore::run(&node, &*daemon, &asker, (&*store, &start), &progress).await?
             } else {
                 let (context, options) = (node.context()?, write::Options { verify: start.verify, is_nightly: false });
-                let run = write::run(&context, &*store, &start.place, options, &progress);
+                let place = Place::new(&context, &settings);
+                let run = write::run(&context, &*store, &place, options, &progress);
                 context.stop.run_until_cancelled(run).await.ok_or(NoNode::Stopping)??
             };
             Ok(TransferOutput { message: Some(Message::Result(result)) })

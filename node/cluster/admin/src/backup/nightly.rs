@@ -1,25 +1,32 @@
 //! Writes the backup that the cluster setting `backup` asks for: every night, and when an owner requests one.
+//! Also copies the audio of the items that an owner has restored from it.
 
 use std::time::Duration;
 
 use autoradio_files::{
-    DataError, LocalFolder, Notice, ObjectStore,
+    DataError, Notice,
     data::{LastBackup, Progress},
 };
 use autoradio_machine::NodeId;
 use autoradio_placement::{ClusterView, eligibility::is_alive, settings::ArchiveSettings};
-use autoradio_runtime::{aligned, backoff::Backoff, object_folder::ObjectFolder};
+use autoradio_runtime::{aligned, backoff::Backoff};
 use autoradio_stream::problems::Problems;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use super::{S3, open_bucket, write};
+use super::{
+    places::{self, Place},
+    probe,
+    restore_data::{Source, WantedAudio},
+    write,
+};
 use crate::{
     Context,
     operations::{self, Kind, Operation},
 };
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
+const RESTORE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The first and the longest pause after a failure.
 const RETRY_DELAY: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs(3_600));
 /// A backup is due at 02:00 UTC, as the nodes' own snapshots are.
@@ -41,46 +48,92 @@ pub(crate) fn writer(view: &ClusterView) -> NodeId {
 /// Runs until it is dropped.
 pub fn run_nightly_backups(context: Context, problems: Problems) -> BoxFuture<'static, ()> {
     Box::pin(async move {
-        let (mut failure, mut backoff) = (Notice::default(), Backoff::new(RETRY_DELAY.0, RETRY_DELAY.1));
-        let mut failed = None::<(ArchiveSettings, Instant)>;
-        // The time and the error of the last request that this node has run.
-        let mut finished = None::<(u64, Option<String>)>;
-        loop {
-            aligned::sleep(POLL_INTERVAL).await;
-            let (view, settings) = (context.view.now(), context.raft.settings().backup.clone());
-            let requested = operations::read(&context.raft, Kind::Backup).map(|(operation, _)| operation);
-            let requested = requested.filter(|operation| operation.is_waiting_for(view.me));
-            if let Some((operation, (requested_ms, error))) = requested.as_ref().zip(finished.as_ref())
-                && operation.requested_ms == *requested_ms
-            {
-                // Only its outcome could not be stored.
-                operations::end(&context.raft, Kind::Backup, operation, error.clone()).await;
-                continue;
-            }
-            let (last, now_ms) = (|| LastBackup::read(&context.raft, true), context.peers.keyring().time().now_ms());
-            let is_needed = || writer(&view) == view.me && is_due(last().as_ref(), &settings.url, now_ms);
-            if requested.is_none() && (settings.url.is_empty() || !is_needed()) {
-                failure.set(&problems, None);
-                backoff.reset();
-                failed = None;
-                continue;
-            }
-            let is_waiting =
-                failed.as_ref().is_some_and(|(tried, until)| *tried == settings && Instant::now() < *until);
-            if (is_waiting && requested.is_none()) || !view.quorum || !context.life.ready() {
-                continue;
-            }
-            let error = match &requested {
-                Some(operation) => back_up_on_request(&context, &settings, operation).await,
-                None => back_up(&context, &settings, &Progress::default()).await.err(),
-            };
-            finished = requested.map(|operation| (operation.requested_ms, error.as_ref().map(ToString::to_string)));
-            failure
-                .set(&problems, error.map(|error| format!("the nightly backup to {} failed: {error}", settings.url)));
-            // A backup that could not be noted waits too.
-            failed = Some((settings, Instant::now() + backoff.next_delay()));
-        }
+        tokio::join!(
+            Box::pin(write_backups(&context, &problems)),
+            probe::run(&context, &problems),
+            Box::pin(restore_audio(&context))
+        );
     })
+}
+
+async fn write_backups(context: &Context, problems: &Problems) {
+    let (mut failure, mut backoff) = (Notice::default(), Backoff::new(RETRY_DELAY.0, RETRY_DELAY.1));
+    let mut failed = None::<(ArchiveSettings, bool, Instant)>;
+    // The time and the error of the last request that this node has run.
+    let mut finished = None::<(u64, Option<String>)>;
+    loop {
+        aligned::sleep(POLL_INTERVAL).await;
+        let (view, settings) = (context.view.now(), context.raft.settings().backup.clone());
+        let requested = operations::read(&context.raft, Kind::Backup).map(|(operation, _)| operation);
+        let requested = requested.filter(|operation| operation.is_waiting_for(view.me));
+        if let Some((operation, (requested_ms, error))) = requested.as_ref().zip(finished.as_ref())
+            && operation.requested_ms == *requested_ms
+        {
+            // Only its outcome could not be stored.
+            operations::end(&context.raft, Kind::Backup, operation, error.clone()).await;
+            continue;
+        }
+        let (last, now_ms) = (|| LastBackup::read(&context.raft, true), context.peers.keyring().time().now_ms());
+        let is_needed = || writer(&view) == view.me && is_due(last().as_ref(), &settings.url, now_ms);
+        if requested.is_none() && (settings.url.is_empty() || !is_needed()) {
+            failure.set(problems, None);
+            backoff.reset();
+            failed = None;
+            continue;
+        }
+        // A place that has been reset is tried at once.
+        let is_known = Place::new(context, &settings).is_known(context);
+        let is_waiting = failed.as_ref().is_some_and(|(tried, was_known, until)| {
+            *tried == settings && (is_known || !was_known) && Instant::now() < *until
+        });
+        if (is_waiting && requested.is_none()) || !view.quorum || !context.life.ready() {
+            continue;
+        }
+        let error = match &requested {
+            Some(operation) => back_up_on_request(context, &settings, operation).await,
+            None => back_up(context, &settings, &Progress::default()).await.err(),
+        };
+        let has_failed = error.is_some();
+        finished = requested.map(|operation| (operation.requested_ms, error.as_ref().map(ToString::to_string)));
+        failure.set(problems, error.map(|error| format!("the nightly backup to {} failed: {error}", settings.url)));
+        // A backup that could not be noted waits too.
+        failed =
+            (has_failed || is_needed()).then(|| (settings.clone(), is_known, Instant::now() + backoff.next_delay()));
+        if failed.is_none() {
+            backoff.reset();
+        }
+    }
+}
+
+/// Runs the requests for restored audio. Each covers all audio that the cluster lacks, so it replaces the one before.
+async fn restore_audio(context: &Context) {
+    let raft = &context.raft;
+    loop {
+        aligned::sleep(RESTORE_POLL_INTERVAL).await;
+        let Some((operation, _)) = operations::read(raft, Kind::Restore) else { continue };
+        if !operation.is_waiting_for(raft.node_id()) || !context.life.ready() || !raft.has_majority() {
+            continue;
+        }
+        let progress = Progress::default();
+        let work = Box::pin(async {
+            let store = open(&raft.settings().backup.clone()).await?;
+            let source = Source { context, store: &*store, progress: &progress, is_dry_run: false };
+            first_problem(source.audio(&raft.catalog(), &WantedAudio::ALL).await?.problems)
+        });
+        let error = operations::with_reports(raft, Kind::Restore, &operation, &progress, work).await.err();
+        operations::end(raft, Kind::Restore, &operation, error.as_ref().map(ToString::to_string)).await;
+    }
+}
+
+async fn open(settings: &ArchiveSettings) -> Result<Box<dyn autoradio_files::ObjectStore>, DataError> {
+    if settings.url.is_empty() {
+        return Err(DataError::Blocked("the place for backups was removed before the work began".into()));
+    }
+    places::open(settings).await
+}
+
+fn first_problem(problems: Vec<String>) -> Result<(), DataError> {
+    problems.into_iter().next().map_or(Ok(()), |problem| Err(DataError::Blocked(problem)))
 }
 
 /// Runs a requested backup, and returns its error.
@@ -93,19 +146,12 @@ async fn back_up_on_request(context: &Context, settings: &ArchiveSettings, opera
 }
 
 async fn back_up(context: &Context, settings: &ArchiveSettings, progress: &Progress) -> Result<(), DataError> {
-    if settings.url.is_empty() {
-        return Err(DataError::Blocked("the place for backups was removed before the backup began".into()));
-    }
-    let store: Box<dyn ObjectStore> = if settings.url.starts_with(S3) {
-        Box::new(open_bucket(settings).await?)
-    } else {
-        Box::new(LocalFolder(ObjectFolder(settings.url.clone().into())))
-    };
+    let store = open(settings).await?;
     let options = write::Options { verify: false, is_nightly: true };
-    let result = write::run(context, &*store, &settings.url, options, progress).await?;
+    let result = write::run(context, &*store, &Place::new(context, settings), options, progress).await?;
     let bytes: u64 = result.data.iter().map(|data| data.bytes).sum();
     tracing::info!(place = settings.url, bytes, notes = ?result.notes, "wrote the nightly backup");
-    result.problems.into_iter().next().map_or(Ok(()), |problem| Err(DataError::Blocked(problem)))
+    first_problem(result.problems)
 }
 
 #[cfg(test)]

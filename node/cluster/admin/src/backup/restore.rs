@@ -1,74 +1,80 @@
-//! Restores a backup: as a new cluster, or to fill what a running one lacks.
+//! Restores a run of a backup: as a new cluster, or to fill what a running one lacks.
 
-use autoradio_cluster::{caller::Requester, trust};
-use autoradio_etcd::backup;
+use autoradio_cluster::caller::Requester;
 use autoradio_files::{
-    DataError, ObjectStore,
-    data::{Gap, Progress, Transferred},
-    layout::timestamp,
+    ObjectStore,
+    data::{Progress, Transferred},
 };
-use autoradio_machine::{Command, DeleteRequest, Machine, Setting, hex_id};
-use autoradio_placement::data_copies::HISTORY;
-use autoradio_proto::keep::{RestoreReply, TransferResult, TransferStart};
-use autoradio_recording::Recordings;
-use autoradio_text::shell;
+use autoradio_library::{Library, needed_audio};
+use autoradio_machine::Machine;
+use autoradio_proto::keep::{RestoredItem, Selection, TransferResult, TransferStart};
 use futures_util::future::BoxFuture;
-use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use super::{
-    CONFIGURATION, add, fill,
+    CONFIGURATION, add, contents,
     manifest::{self, Manifest},
+    new_cluster::{create_cluster, parse_store},
+    restore_data::{Source, WantedAudio},
+    restore_items::{self, Restored},
+    runs::{self, Run},
 };
-use crate::{Context, NoNode, NodeHandle, Recovery, error::from_refusal};
+use crate::{
+    NoNode, NodeHandle, Recovery,
+    items::{Candidate, Kind, State, name_some},
+};
 
-/// Decodes a snapshot of the replicated store.
-pub(crate) async fn parse_store(file: Vec<u8>) -> Result<Machine, Status> {
-    let state =
-        spawn_blocking(move || backup::read(&file)).await.map_err(|error| Status::internal(error.to_string()))?;
-    state.map_err(|error| Status::invalid_argument(error.to_string()))
+/// The run that a restore uses.
+pub(super) struct Chosen<'a> {
+    pub number: u64,
+    manifest: &'a Manifest,
+    /// The snapshot, or nothing if it is not needed.
+    pub file: Vec<u8>,
+    /// One sentence for each later run that is damaged.
+    problems: Vec<String>,
 }
 
-/// Creates a cluster from a snapshot. The cluster notes that it lacks the data outside the store, until that is restored.
-pub(crate) async fn create_cluster(daemon: &dyn Recovery, mut state: Machine) -> Result<RestoreReply, Status> {
-    let (now_ms, catalog) = (trust::now_ms(), state.catalog());
-    let reason = || "the cluster was then restored from a backup".to_owned();
-    let recorded = catalog.mounts.iter().filter(|(_, mount)| mount.record_s.is_some());
-    let groups: Vec<_> = recorded.map(|(name, _)| name.to_string()).collect();
-    let recordings = (!groups.is_empty()).then(|| Gap { groups, ..Gap::new(Recordings::NAME, 0, now_ms, reason()) });
-    // A store without mounts, such as one from etcd, has had no listeners.
-    let history = (!catalog.mounts.is_empty()).then(|| Gap::new(HISTORY, 0, now_ms, reason()));
-    for gap in history.into_iter().chain(recordings) {
-        if let Err(refusal) = state.apply(0, &gap.command(&format!("restore-{now_ms}-{}", gap.data))).result {
-            tracing::warn!(%refusal, "cannot note which data the restored cluster lacks");
+/// The last of these runs whose snapshot is intact.
+pub(super) async fn last_intact<'a>(
+    store: &dyn ObjectStore,
+    runs: &'a [Run],
+    place: &str,
+    needs_store: bool,
+) -> Result<Chosen<'a>, Status> {
+    let mut problems = Vec::new();
+    for Run { number, manifest, .. } in runs.iter().rev() {
+        let read = match manifest {
+            None => Err(manifest::key(*number)),
+            Some(manifest) if needs_store => runs::read_snapshot(store, manifest).await?.map(|file| (manifest, file)),
+            Some(manifest) => Ok((manifest, Vec::new())),
+        };
+        match read {
+            Ok((manifest, file)) => return Ok(Chosen { number: *number, manifest, file, problems }),
+            Err(key) => {
+                problems.push(format!("{key} is damaged or missing, so the configuration comes from an earlier run"))
+            }
         }
     }
-    let notes = release_shared_places(&mut state)?;
-    let made = daemon.restore(state).await?;
-    Ok(RestoreReply {
-        cluster_id: hex_id(made.identity.cluster_id),
-        node_id: hex_id(made.identity.node_id),
-        revision: made.revision,
-        mounts: u32::try_from(made.mounts).unwrap_or(u32::MAX),
-        notes,
-    })
+    let what = match runs {
+        [run] => format!("the saved configuration of run {}", run.number),
+        _ => "every saved configuration".into(),
+    };
+    Err(Status::data_loss(format!(
+        "{what} in {place} is damaged; to restore the rest into a running cluster, add --data-only"
+    )))
 }
 
-/// A restore may be a trial beside the original cluster, which must keep its nightly backup to itself.
-fn release_shared_places(state: &mut Machine) -> Result<Vec<String>, Status> {
-    let settings = state.catalog().settings;
-    let place = |setting| settings.get(&setting).filter(|place| !place.is_empty());
-    let mut notes = Vec::new();
-    if let Some(place) = place(Setting::Backup) {
-        let delete = Command::Delete(DeleteRequest { key: Setting::Backup.key(), ..DeleteRequest::default() });
-        state.apply(0, &delete).result.map_err(|refusal| from_refusal(&refusal))?;
-        let command = format!("radioctl cluster set backup {}", shell::quote(place));
-        notes.push(format!("the nightly backup is off. If this cluster replaces the old one, run: {command}"));
+fn check(start: &TransferStart, selection: &Selection, is_member: bool) -> Result<(), Status> {
+    let has_names = !selection.only.is_empty() || !selection.except.is_empty();
+    if has_names && !is_member {
+        return Err(Status::failed_precondition(
+            "a new cluster gets the whole run; to restore only some items, run autoradio-node init first",
+        ));
     }
-    notes.extend(place(Setting::Archive).map(|place| {
-        format!("this cluster uses the archive {place}. If the old one still runs, run: radioctl cluster unset archive")
-    }));
-    Ok(notes)
+    if has_names && start.data_only {
+        return Err(Status::invalid_argument("--data-only cannot be combined with --only or --except"));
+    }
+    Ok(())
 }
 
 pub(super) fn run<'a>(
@@ -80,115 +86,120 @@ pub(super) fn run<'a>(
 ) -> BoxFuture<'a, Result<TransferResult, Status>> {
     Box::pin(async move {
         progress.begin("reading the configuration".into());
-        let (running, mut result) = (node.context().ok(), TransferResult::default());
-        let needs_store = running.is_none() || !start.data_only;
-        let runs = manifest::runs(store).await?;
-        let (manifest, file) = newest_run(store, &runs, &start.place, needs_store, &mut result).await?;
-        let bytes = file.len() as u64;
-        match running {
-            None => {
-                progress.begin("starting the new cluster".into());
-                result.new_cluster = Some(create_cluster(daemon, parse_store(file).await?).await?);
-                add(&mut result, CONFIGURATION, Transferred { objects: 1, bytes, ..Transferred::default() });
+        let (is_member, selection) = (node.context().is_ok(), start.selection.clone().unwrap_or_default());
+        check(start, &selection, is_member)?;
+        let (runs, needs_store) = (runs::read(store).await?, !is_member || !start.data_only);
+        let usable = runs::usable(&runs, selection.run, &start.place)?;
+        let Chosen { number, manifest, file, problems } = last_intact(store, usable, &start.place, needs_store).await?;
+        let mut result =
+            TransferResult { time_ms: manifest.time_ms, run: number, problems, ..TransferResult::default() };
+        let whole = Transferred { objects: 1, bytes: file.len() as u64, ..Transferred::default() };
+        let mut saved = if needs_store { Some(parse_store(file).await?) } else { None };
+        if let Some(state) = saved.take_if(|_| !is_member) {
+            add(&mut result, CONFIGURATION, whole);
+            if selection.dry_run {
+                daemon.check_no_node()?;
+                return preview_new_cluster(store, &state, result).await;
             }
-            Some(context) if needs_store => {
-                let filled = fill::run(&context, asker, parse_store(file).await?).await?;
-                add(&mut result, CONFIGURATION, filled);
-            }
-            Some(_) => {}
+            progress.begin("starting the new cluster".into());
+            result.new_cluster = Some(create_cluster(daemon, state).await?);
         }
         let context = node.context()?;
-        let data = restore_data(&context, store, (manifest, &runs), progress, &mut result);
-        context.stop.run_until_cancelled(data).await.ok_or(NoNode::Stopping)??;
-        Ok(TransferResult { time_ms: manifest.time_ms, ..result })
-    })
-}
-
-/// The newest run whose snapshot is intact, with that snapshot if it is needed.
-async fn newest_run<'a>(
-    store: &dyn ObjectStore,
-    runs: &'a [(u64, Option<Manifest>)],
-    place: &str,
-    needs_store: bool,
-    result: &mut TransferResult,
-) -> Result<(&'a Manifest, Vec<u8>), Status> {
-    let present = store.list(manifest::CHUNKS).await?;
-    'runs: for (number, manifest) in runs.iter().rev() {
-        let damaged =
-            |key: String| format!("{key} is damaged or missing, so the configuration comes from an earlier run");
-        let Some(manifest) = manifest else {
-            result.problems.push(damaged(manifest::key(*number)));
-            continue;
-        };
-        let mut file = Vec::new();
-        for digest in manifest.chunks.iter().filter(|_| needs_store) {
-            let key = manifest::chunk_key(digest);
-            let data = if present.iter().any(|(name, _)| name == digest) { Some(store.get(&key).await?) } else { None };
-            let Some(data) = data.filter(|data| manifest::digest(data) == *digest) else {
-                result.problems.push(damaged(key));
-                continue 'runs;
+        let source = Source { context: &context, store, progress, is_dry_run: selection.dry_run };
+        let work = async {
+            let Some(saved) = saved else {
+                let mut all = Restored { items: Vec::new(), catalog: context.raft.catalog(), audio: WantedAudio::ALL };
+                copy_data(source, &runs, &mut all, &mut result).await?;
+                return note_lost_audio(source, &mut result).await;
             };
-            file.extend_from_slice(&data);
-        }
-        return Ok((manifest, file));
-    }
-    Err(match result.problems.is_empty() {
-        true => Status::not_found(format!("{place} holds no backup; give the place that radioctl backup --to wrote")),
-        false => Status::data_loss(format!(
-            "every saved configuration in {place} is damaged; to restore the rest into a running cluster, add --data-only"
-        )),
+            let mut restored = Box::pin(restore_items::run(source, asker, (number, saved), &selection)).await?;
+            copy_data(source, &runs, &mut restored, &mut result).await?;
+            report(&restored.items, start.wants_items, &mut result);
+            Ok(())
+        };
+        context.stop.run_until_cancelled(Box::pin(work)).await.ok_or(NoNode::Stopping)??;
+        Ok(result)
     })
 }
 
-async fn restore_data(
-    context: &Context,
+async fn preview_new_cluster(
     store: &dyn ObjectStore,
-    (newest, runs): (&Manifest, &[(u64, Option<Manifest>)]),
-    progress: &Progress,
+    saved: &Machine,
+    mut result: TransferResult,
+) -> Result<TransferResult, Status> {
+    let (catalog, items) = (saved.catalog(), contents::all(saved, None));
+    result.items.extend(items.into_iter().map(|item| describe(&Candidate { state: State::Restored, ..item })));
+    result.notes.push("this node is not part of a cluster, so the restore would create one".into());
+    let lost = Library::missing_in(store, &needed_audio(&catalog)).await?;
+    result
+        .problems
+        .extend((!lost.is_empty()).then(|| format!("the backup lacks the audio of {}", name_some(&catalog, &lost))));
+    Ok(result)
+}
+
+/// Copies the chosen kinds of data. Without a list of items, these are all kinds.
+async fn copy_data(
+    source: Source<'_>,
+    runs: &[Run],
+    restored: &mut Restored,
     result: &mut TransferResult,
-) -> Result<(), DataError> {
-    let is_own = context.raft.read(|machine| newest.belongs_to(machine));
+) -> Result<(), Status> {
+    let is_whole = restored.items.is_empty() && matches!(restored.audio, WantedAudio::Except(_));
     // The history comes first, because it is small.
-    for dataset in context.data.datasets().iter().rev() {
+    for dataset in source.context.data.datasets().iter().rev() {
         let name = dataset.name();
-        let saved = |manifest: &Manifest| Some((manifest.saved_ms(), *manifest.complete.get(name)?));
-        let complete = runs.iter().rev().find_map(|(_, manifest)| saved(manifest.as_ref()?));
-        // A run of an earlier release does not lack the kinds of data that were added later.
-        let is_expected = newest.datasets.iter().any(|it| it == name);
-        // The gaps come first, because the restore may be interrupted.
-        let unknown = match is_own || !is_expected {
-            true => None,
-            false => Some(adopt_gaps(context, newest, name).await?),
-        };
-        let mut restored = dataset.restore(store, progress).await?;
-        match (complete, unknown) {
-            (Some((_, saved)), _) if restored.stored < saved => {
-                restored.problem(format!("the backup has only {} of its {saved} files of {name}", restored.stored));
-            }
-            (Some((saved_ms, _)), unknown) if restored.problems.is_empty() => match unknown {
-                Some((id, gap)) => Gap { from_ms: saved_ms, ..gap }.store(&context.raft, &id).await?,
-                None => Gap::fill(&context.raft, name, &[saved_ms]).await?,
-            },
-            _ => {}
+        if name == Library::NAME {
+            add(result, name, source.audio(&restored.catalog, &restored.audio).await?);
+            continue;
         }
-        if is_expected && !newest.complete.contains_key(name) {
-            restored.problem(format!("the backup's run of {} did not save all {name}", timestamp(newest.time_ms)));
+        let item = restored.items.iter_mut().find(|it| it.kind.name() == name && it.state == State::Pending);
+        if is_whole || item.is_some() {
+            let copied = source.records(&**dataset, runs).await?;
+            item.into_iter()
+                .for_each(|it| it.end(if copied.objects > 0 { State::Restored } else { State::Present }, ""));
+            add(result, name, copied);
         }
-        add(result, name, restored);
     }
     Ok(())
 }
 
-/// Stores the gaps of another cluster's backup. Returns a further gap, for all of that cluster's time.
-async fn adopt_gaps(context: &Context, manifest: &Manifest, name: &str) -> Result<(String, Gap), DataError> {
-    let (id, known) = (format!("adopted-{}-{name}", manifest.time_ms), Gap::all(&context.raft, name));
-    for (id, gap) in manifest.gaps.iter().filter(|(_, gap)| gap.data == name) {
-        gap.store(&context.raft, id).await?;
+/// Names the audio that the cluster still lacks, although it is older than the run.
+async fn note_lost_audio(source: Source<'_>, result: &mut TransferResult) -> Result<(), Status> {
+    let catalog = source.context.raft.catalog();
+    let needed = Vec::from_iter(needed_audio(&catalog).into_iter().filter(|it| it.audio.added_ms <= result.time_ms));
+    let (_, lost) = source.missing(&needed).await?;
+    result
+        .problems
+        .extend((!lost.is_empty()).then(|| format!("the backup lacks the audio of {}", name_some(&catalog, &lost))));
+    Ok(())
+}
+
+fn describe(item: &Candidate) -> RestoredItem {
+    let info = item.info();
+    RestoredItem { kind: info.kind, mount: info.mount, name: info.name, state: info.state, notes: info.notes }
+}
+
+/// Adds the items to the result. An earlier radioctl shows only notes and problems.
+fn report(items: &[Candidate], wants_items: bool, result: &mut TransferResult) {
+    let mut configuration = Transferred::default();
+    for item in items {
+        let is_configuration = !matches!(item.kind, Kind::History | Kind::Recordings);
+        match item.state {
+            State::Restored if is_configuration => configuration.count(item.stored_bytes()),
+            State::Failed => {
+                configuration.problem(format!("cannot restore {}: {}", item.label(), item.notes.join("; ")))
+            }
+            _ => {}
+        }
+        match item.state {
+            State::Pending | State::Present => result.present_items += 1,
+            _ if wants_items => result.items.push(describe(item)),
+            State::Restored if is_configuration => configuration.note(format!("restored {}", item.label())),
+            State::Skipped => configuration.note(format!("left out {}: {}", item.label(), item.notes.join("; "))),
+            State::Restored | State::Failed => {}
+        }
     }
-    if let Some(found) = known.into_iter().find(|(known, _)| *known == id) {
-        return Ok(found);
-    }
-    let gap = Gap::new(name, 0, trust::now_ms(), "they are not in the restored backup of another cluster".into());
-    gap.store(&context.raft, &id).await?;
-    Ok((id, gap))
+    add(result, CONFIGURATION, configuration);
+    // The configuration was restored first.
+    result.data.rotate_right(1);
 }

@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use autoradio_etcd::backup::{Backup, Position};
 use autoradio_files::{
     DataError, ObjectStore,
-    data::{Gap, LastBackup, Progress, Transferred},
+    data::{Gap, LastBackup, Progress, TransferScope, Transferred},
 };
-use autoradio_machine::Machine;
+use autoradio_library::{Library, needed_audio};
+use autoradio_machine::{Catalog, KeptRuns, Machine};
 use autoradio_placement::eligibility::is_alive;
 use autoradio_proto::keep::TransferResult;
 use bytes::Bytes;
@@ -15,15 +16,16 @@ use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
 use super::{
-    CONFIGURATION, add,
+    CONFIGURATION, add, audio_index,
     manifest::{self, Manifest},
+    places::Place,
+    retention,
+    runs::{self, Run},
 };
-use crate::Context;
+use crate::{Context, items::name_some};
 
 /// A snapshot is stored in chunks of about this size, so that it is never in memory as a whole.
 const CHUNK_BYTES: usize = 4 << 20;
-/// The number of runs whose snapshots a backup keeps.
-const RUNS_KEPT: usize = 7;
 
 #[derive(Clone, Copy)]
 pub(super) struct Options {
@@ -34,37 +36,54 @@ pub(super) struct Options {
 pub(super) fn run<'a>(
     context: &'a Context,
     store: &'a dyn ObjectStore,
-    place: &'a str,
+    place: &'a Place,
     Options { verify, is_nightly }: Options,
     progress: &'a Progress,
 ) -> BoxFuture<'a, Result<TransferResult, DataError>> {
     Box::pin(async move {
-        progress.begin("saving the configuration".into());
-        let runs = manifest::runs(store).await?;
-        let manifests: Vec<_> = runs.iter().filter_map(|(_, manifest)| manifest.as_ref()).collect();
-        if !manifests.is_empty() && !manifests.iter().any(|it| context.raft.read(|machine| it.belongs_to(machine))) {
-            return Err(DataError::Blocked(format!(
-                "{place} holds the backup of another cluster; choose an empty place"
-            )));
-        }
-        let (number, time_ms) = (runs.last().map_or(1, |(last, _)| last + 1), context.peers.keyring().time().now_ms());
-        let mut result = TransferResult { time_ms, ..TransferResult::default() };
-        if context.raft.barrier().await.is_err() {
+        progress.begin("reading the earlier runs".into());
+        let mut runs = runs::read(store).await?;
+        check_place(context, place, &runs)?;
+        let (number, time_ms) =
+            (runs.last().map_or(1, |last| last.number + 1), context.peers.keyring().time().now_ms());
+        let mut result = TransferResult { time_ms, run: number, ..TransferResult::default() };
+        // Without a majority, this node might not know that more runs are to be kept.
+        let keep = context.raft.barrier().await.is_ok().then(|| context.data.kept_runs());
+        if keep.is_none() {
             result.problems.push("the configuration may be out of date, because this node has no majority".into());
         }
-        let mut manifest = context.raft.read(|machine| Manifest::new(machine, time_ms));
+        let (status, machine) = (context.raft.status(), context.raft.read(Machine::clone));
+        let (mut manifest, catalog) = (Manifest::new(&machine, time_ms), machine.catalog());
         manifest.datasets = context.data.datasets().iter().map(|dataset| dataset.name().to_owned()).collect();
         note_missing_data(context, &mut manifest, &mut result);
-        add(&mut result, CONFIGURATION, save_store(context, store, &mut manifest, verify, progress).await?);
+        let position = Position { index: status.applied_index, term: status.applied_term };
+        add(&mut result, CONFIGURATION, save_store((machine, position), store, &mut manifest, verify, progress).await?);
+        let mut series = audio_index::write(store, &catalog, &mut manifest).await?;
         manifest.write(store, number).await?;
-        drop_old_runs(store, runs, &manifest).await?;
+        if let Err(error) = place.remember(context).await {
+            result.notes.push(format!("a later run will not notice if this place is emptied: {error}"));
+        }
+        // Runs are also dropped first, so that a backup whose place is full can free some room.
+        drop_old_runs(store, &mut runs, keep, &manifest).await?;
+        for run in &mut runs {
+            series.extend(audio_index::read(store, run).await?);
+        }
+        let mut series = Some(series);
         for dataset in context.data.datasets() {
-            let saved = dataset.back_up(store, verify, progress).await?;
+            let has_audio = dataset.name() == Library::NAME;
+            let scope = TransferScope { series: series.take_if(|_| has_audio), verify, is_dry_run: false };
+            let mut saved = dataset.back_up(store, &scope, progress).await?;
+            if has_audio && let Some(names) = lacking_audio(context, store, catalog.clone()).await? {
+                saved.problem(format!("the backup lacks the audio of {names}; see radioctl library missing"));
+            }
             manifest.complete.extend(saved.problems.is_empty().then(|| (dataset.name().to_owned(), saved.stored)));
             add(&mut result, dataset.name(), saved);
         }
+        manifest.is_finished = true;
         manifest.write(store, number).await?;
-        let last = LastBackup { time_ms, place: place.to_owned(), node: context.name.clone() };
+        runs.push(Run { number, manifest: Some(manifest.clone()), is_damaged: false });
+        drop_old_runs(store, &mut runs, keep, &manifest).await?;
+        let last = LastBackup { time_ms, place: place.location.clone(), node: context.name.clone() };
         if result.problems.is_empty()
             && let Err(error) = last.store(&context.raft, is_nightly).await
         {
@@ -72,6 +91,34 @@ pub(super) fn run<'a>(
         }
         Ok(result)
     })
+}
+
+fn check_place(context: &Context, place: &Place, runs: &[Run]) -> Result<(), DataError> {
+    if runs.is_empty() && place.is_known(context) {
+        return Err(place.emptied());
+    }
+    let manifests = Vec::from_iter(runs.iter().filter_map(|run| run.manifest.as_ref()));
+    if !manifests.is_empty() && !manifests.iter().any(|it| context.raft.read(|machine| it.belongs_to(machine))) {
+        let place = &place.location;
+        return Err(DataError::Blocked(format!("{place} holds the backup of another cluster; choose an empty place")));
+    }
+    Ok(())
+}
+
+/// Names the audio of a run's snapshot that the backup lacks, unless it was deleted during the run.
+async fn lacking_audio(
+    context: &Context,
+    store: &dyn ObjectStore,
+    saved: Catalog,
+) -> Result<Option<String>, DataError> {
+    let needed_by =
+        async |catalog: Catalog| spawn_blocking(move || needed_audio(&catalog)).await.map_err(std::io::Error::other);
+    let mut lacking = Library::missing_in(store, &needed_by(saved.clone()).await?).await?;
+    if !lacking.is_empty() {
+        let current = BTreeSet::from_iter(needed_by(context.raft.catalog()).await?.iter().map(|it| it.audio));
+        lacking.retain(|it| current.contains(&it.audio));
+    }
+    Ok((!lacking.is_empty()).then(|| name_some(&saved, &lacking)))
 }
 
 /// Notes the cluster's gaps, and the members that may be making records which this run cannot get.
@@ -88,17 +135,14 @@ fn note_missing_data(context: &Context, manifest: &mut Manifest, result: &mut Tr
 }
 
 async fn save_store(
-    context: &Context,
+    (machine, position): (Machine, Position),
     store: &dyn ObjectStore,
     manifest: &mut Manifest,
     verify: bool,
     progress: &Progress,
 ) -> Result<Transferred, DataError> {
-    let (raft, failed) = (context.raft.clone(), std::io::Error::other);
-    let prepare = spawn_blocking(move || {
-        let status = raft.status();
-        Backup::new(&raft.read(Machine::clone), Position { index: status.applied_index, term: status.applied_term })
-    });
+    progress.begin("saving the configuration".into());
+    let (prepare, failed) = (spawn_blocking(move || Backup::new(&machine, position)), std::io::Error::other);
     let (mut snapshot, present) = (prepare.await.map_err(failed)?, store.list(manifest::CHUNKS).await?);
     let (total_bytes, mut result) = (snapshot.bytes(), Transferred::default());
     loop {
@@ -130,22 +174,23 @@ fn next_chunk(snapshot: &mut Backup) -> std::io::Result<(String, Bytes)> {
     Ok((manifest::digest(&data), data.into()))
 }
 
-/// Deletes the incomplete runs, the oldest complete ones, and the chunks that only they need.
+/// Deletes the runs that `keep` does not keep, and the chunks that only they need. Their audio goes when a run next
+/// compares the tracks.
 async fn drop_old_runs(
     store: &dyn ObjectStore,
-    runs: Vec<(u64, Option<Manifest>)>,
+    runs: &mut Vec<Run>,
+    keep: Option<KeptRuns>,
     newest: &Manifest,
 ) -> Result<(), DataError> {
-    let (mut kept, mut runs): (Vec<_>, Vec<_>) =
-        runs.into_iter().partition(|(_, manifest)| manifest.as_ref().is_some_and(Manifest::is_complete));
-    runs.extend(kept.drain(..kept.len().saturating_sub(RUNS_KEPT - 1)));
-    let kept = kept.iter().filter_map(|(_, manifest)| manifest.as_ref()).chain([newest]);
-    let needed: BTreeSet<_> = kept.flat_map(|manifest| &manifest.chunks).collect();
-    for (number, manifest) in runs {
-        for digest in manifest.map(|manifest| manifest.chunks).unwrap_or_default() {
-            if !needed.contains(&digest) {
-                store.delete(&manifest::chunk_key(&digest)).await?;
-            }
+    let Some(keep) = keep else { return Ok(()) };
+    let kept = retention::kept(&Vec::from_iter(runs.iter().filter_map(Run::ended)), keep);
+    let dropped = Vec::from_iter(runs.extract_if(.., |run| !kept.contains_key(&run.number)));
+    let manifests = runs.iter().filter_map(|run| run.manifest.as_ref()).chain([newest]);
+    let needed = BTreeSet::from_iter(manifests.flat_map(Manifest::digests));
+    for Run { number, manifest, .. } in dropped {
+        let unused = Vec::from_iter(manifest.iter().flat_map(Manifest::digests).filter(|it| !needed.contains(it)));
+        for digest in unused {
+            store.delete(&manifest::chunk_key(digest)).await?;
         }
         store.delete(&manifest::key(number)).await?;
     }

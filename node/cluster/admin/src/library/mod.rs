@@ -1,27 +1,29 @@
 //! The calls of the Library service.
 
+mod copies;
 mod playlists;
 mod queue;
 mod references;
-mod restore;
 mod tracks;
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_library::LibraryError;
+use autoradio_library::{LibraryError, UNDO_MS};
 use autoradio_machine::{
-    Catalog, Command, MountName, Response as Applied,
+    Catalog, Command, Level, Machine, MountName, Response as Applied,
+    bin::Item,
     library::{self, LibraryWrite},
 };
 use autoradio_proto::admin::{
-    DeletePlaylistReply, DeletePlaylistRequest, DeleteTracksReply, DeleteTracksRequest, EditQueueRequest,
-    EditTrackRequest, GetQueueRequest, ListPlaylistsReply, ListPlaylistsRequest, ListTracksReply, ListTracksRequest,
-    PutPlaylistReply, PutPlaylistRequest, QueueReply, TrackInfo, UploadTrackReply, UploadTrackRequest,
+    CheckCopiesReply, CheckCopiesRequest, DeletePlaylistReply, DeletePlaylistRequest, DeleteTracksReply,
+    DeleteTracksRequest, EditQueueRequest, EditTrackRequest, GetQueueRequest, ListMissingReply, ListMissingRequest,
+    ListPlaylistsReply, ListPlaylistsRequest, ListTracksReply, ListTracksRequest, PutPlaylistReply, PutPlaylistRequest,
+    QueueReply, TrackInfo, UploadTrackReply, UploadTrackRequest,
     library_server::{Library, LibraryServer},
 };
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
 
-pub(crate) use self::restore::restore;
+pub(crate) use self::copies::missing_audio;
 pub use self::tracks::{ReadTrack, TrackPart};
 use crate::{
     context::{Context, NodeHandle},
@@ -168,10 +170,21 @@ impl Library for AdminService {
         request: Request<DeleteTracksRequest>,
     ) -> Result<Response<DeleteTracksReply>, Status> {
         let (context, asker, request) = self.library_call(request).await?;
-        let now_ms = context.peers.keyring().time().now_ms();
-        change(&context, &asker, move |visible| tracks::delete(visible, &request.tracks, now_ms))
+        let has_bin = context.raft.read(Machine::level) >= Level::NINTH;
+        let discard_ms = (!has_bin).then(|| context.peers.keyring().time().now_ms() + UNDO_MS);
+        change(&context, &asker, move |visible| tracks::delete(visible, &request.tracks, discard_ms))
             .await
             .map(Response::new)
+    }
+
+    async fn list_missing(&self, request: Request<ListMissingRequest>) -> Result<Response<ListMissingReply>, Status> {
+        let (context, asker, _) = self.library_call(request).await?;
+        Box::pin(copies::list_missing(&context, &asker)).await.map(Response::new)
+    }
+
+    async fn check_copies(&self, request: Request<CheckCopiesRequest>) -> Result<Response<CheckCopiesReply>, Status> {
+        let (context, _, request) = self.library_call(request).await?;
+        Box::pin(copies::check(&context, &request.tracks)).await.map(Response::new)
     }
 
     async fn put_playlist(&self, request: Request<PutPlaylistRequest>) -> Result<Response<PutPlaylistReply>, Status> {
@@ -197,7 +210,10 @@ impl Library for AdminService {
         request: Request<DeletePlaylistRequest>,
     ) -> Result<Response<DeletePlaylistReply>, Status> {
         let (context, asker, request) = self.library_call(request).await?;
-        change(&context, &asker, move |visible| playlists::delete(visible, &request.name)).await.map(Response::new)
+        let before = context.raft.catalog();
+        let deleted = change(&context, &asker, move |visible| playlists::delete(visible, &request.name)).await?;
+        let is_it = |item: &Item| matches!(item, Item::Playlist { name, .. } if *name == deleted);
+        Ok(Response::new(DeletePlaylistReply { bin_ids: crate::bin::ids_since(&context.raft, &before, is_it) }))
     }
 
     async fn get_queue(&self, request: Request<GetQueueRequest>) -> Result<Response<QueueReply>, Status> {

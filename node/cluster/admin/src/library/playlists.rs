@@ -1,9 +1,10 @@
 //! Creates, changes, lists and deletes playlists. This module does no IO.
 
-use autoradio_machine::library::{JingleRule, LibraryWrite, Playlist, PlaylistName, Track};
+use std::collections::{BTreeMap, BTreeSet};
+
+use autoradio_machine::library::{JingleRule, LibraryWrite, Playlist, PlaylistName, Track, TrackId};
 use autoradio_proto::admin::{
-    DeletePlaylistReply, ListPlaylistsReply, PlaylistContent, PlaylistInfo, PlaylistSettings, PutPlaylistReply,
-    PutPlaylistRequest,
+    ListPlaylistsReply, PlaylistContent, PlaylistInfo, PlaylistSettings, PutPlaylistReply, PutPlaylistRequest,
 };
 use autoradio_text::shell;
 use tonic::Status;
@@ -79,6 +80,27 @@ fn apply(playlist: &mut Playlist, settings: &PlaylistSettings) -> Result<(), Sta
     Ok(())
 }
 
+/// The `new` tracks, and those of the `earlier` list that keep their places. Each of these follows the nearest track
+/// that came before it and is still there, as far as the playlist has room.
+fn with_places(new: &[TrackId], earlier: &[TrackId], keeps_place: impl Fn(TrackId) -> bool) -> Vec<TrackId> {
+    let (staying, mut room) = (BTreeSet::from_iter(new), Playlist::TRACKS_MAX.saturating_sub(new.len()));
+    let (mut followers, mut last) = (BTreeMap::<Option<TrackId>, Vec<TrackId>>::new(), None);
+    for id in earlier {
+        if staying.contains(id) {
+            last = Some(*id);
+        } else if room > 0 && keeps_place(*id) {
+            followers.entry(last).or_default().push(*id);
+            room -= 1;
+        }
+    }
+    let mut all = followers.remove(&None).unwrap_or_default();
+    for id in new {
+        all.push(*id);
+        all.extend(followers.remove(&Some(*id)).unwrap_or_default());
+    }
+    all
+}
+
 /// Returns the warnings.
 fn fill(visible: &Visible, playlist: &mut Playlist, content: &PlaylistContent) -> Result<Vec<String>, Status> {
     if content.tracks.len() > Playlist::TRACKS_MAX {
@@ -89,7 +111,7 @@ fn fill(visible: &Visible, playlist: &mut Playlist, content: &PlaylistContent) -
     }
     let (library, owner, mut warnings) = (&visible.catalog.library, playlist.mount.clone(), Vec::new());
     let references = References::new(library, |track: &Track| track.is_usable_by(owner.as_ref()));
-    playlist.tracks.clear();
+    let earlier = std::mem::take(&mut playlist.tracks);
     for reference in &content.tracks {
         match if content.skip_unknown { references.find_imported(reference) } else { references.find(reference) } {
             Ok((id, _)) => playlist.tracks.push(id),
@@ -103,6 +125,8 @@ fn fill(visible: &Visible, playlist: &mut Playlist, content: &PlaylistContent) -
             "the playlist would have no tracks; add them first with radioctl library add",
         ));
     }
+    let is_in_bin = |id| !library.tracks.contains_key(&id) && visible.catalog.bin.track_from(id) == Some(id);
+    playlist.tracks = with_places(&playlist.tracks, &earlier, is_in_bin);
     if warnings.len() > WARNINGS_MAX {
         let more = warnings.split_off(WARNINGS_MAX).len();
         warnings.push(format!("{more} more tracks were left out"));
@@ -140,7 +164,7 @@ pub(super) fn put(
     Ok((write, PutPlaylistReply { playlist: Some(info(visible, &name, &playlist)), warnings }))
 }
 
-pub(super) fn delete(visible: &Visible, name: &str) -> Result<(LibraryWrite, DeletePlaylistReply), Status> {
+pub(super) fn delete(visible: &Visible, name: &str) -> Result<(LibraryWrite, PlaylistName), Status> {
     let (name, playlist) = find(visible, name)?;
     for (mount, settings) in &visible.catalog.mounts {
         if let Some(show) = settings.shows.iter().find(|show| show.playlist() == Some(&name)) {
@@ -157,8 +181,17 @@ pub(super) fn delete(visible: &Visible, name: &str) -> Result<(LibraryWrite, Del
             "{mount} plays {name}; give it other playlists, or run: {fix}"
         )));
     }
-    Ok((
-        LibraryWrite::new(playlist.mount.clone(), visible.catalog.revision).playlist(&name, None),
-        DeletePlaylistReply {},
-    ))
+    Ok((LibraryWrite::new(playlist.mount.clone(), visible.catalog.revision).playlist(&name, None), name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn deleted_tracks_keep_their_places_when_the_others_move() {
+        let ids = |numbers: &[u64]| Vec::from_iter(numbers.iter().copied().map(TrackId));
+        let kept = with_places(&ids(&[3, 1, 4]), &ids(&[10, 1, 2, 11, 12, 3]), |id| id.0 >= 10);
+        assert_eq!(kept, ids(&[10, 3, 1, 11, 12, 4]));
+    }
 }

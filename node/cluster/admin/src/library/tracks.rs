@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 
 use autoradio_cluster::caller::Requester;
-use autoradio_library::{UNDO_MS, Upload, UploadState, cover_path};
-use autoradio_machine::library::{Library, LibraryWrite, Track, TrackId};
+use autoradio_library::{Upload, UploadState, cover_path};
+use autoradio_machine::{
+    bin::BinId,
+    library::{Library, LibraryWrite, Track, TrackId},
+};
 use autoradio_proto::admin::{
     DeleteTracksReply, EditTrackRequest, ListTracksReply, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackInfo,
     UploadTrackReply, UploadTrackRequest,
@@ -195,10 +198,11 @@ pub(super) fn edit(visible: &Visible, request: &EditTrackRequest) -> Result<(Lib
     Ok((LibraryWrite::new(track.mount.clone(), visible.catalog.revision).track(id, &track), info(id, &track)))
 }
 
+/// `discard_ms` is the time from which the audio may be deleted, in a cluster that has no bin.
 pub(super) fn delete(
     visible: &Visible,
     tracks: &[String],
-    now_ms: u64,
+    discard_ms: Option<u64>,
 ) -> Result<(LibraryWrite, DeleteTracksReply), Status> {
     if !(1..=TRACKS_PER_CALL_MAX).contains(&tracks.len()) {
         return Err(Status::invalid_argument(format!("delete 1 to {TRACKS_PER_CALL_MAX} tracks at a time")));
@@ -207,6 +211,12 @@ pub(super) fn delete(
     let found = tracks.iter().map(|it| references.find(it)).collect::<Result<BTreeMap<_, _>, _>>()?;
     let owner = found.values().map(|track| track.mount.clone()).reduce(|a, b| a.filter(|a| Some(a) == b.as_ref()));
     let write = LibraryWrite::new(owner.flatten(), visible.catalog.revision);
-    let write = found.iter().fold(write, |write, (id, track)| write.delete_track(track.audio(*id), now_ms + UNDO_MS));
-    Ok((write, DeleteTracksReply { deleted: found.iter().map(|(id, track)| info(*id, track)).collect() }))
+    let write = found.iter().fold(write, |write, (id, track)| match discard_ms {
+        Some(from_ms) => write.delete_track(track.audio(*id), from_ms),
+        None => write.move_track_to_bin(*id),
+    });
+    let bin_ids =
+        found.iter().filter(|_| discard_ms.is_none()).map(|(id, track)| BinId::Track(track.audio(*id)).to_string());
+    let deleted = found.iter().map(|(id, track)| info(*id, track)).collect();
+    Ok((write, DeleteTracksReply { deleted, bin_ids: bin_ids.collect() }))
 }

@@ -7,7 +7,7 @@ mod tests;
 mod warnings;
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_machine::{Mount, MountName, UniqueId, show::Show};
+use autoradio_machine::{Mount, MountName, UniqueId, bin::Item, show::Show};
 use autoradio_placement::ClusterView;
 use autoradio_proto::admin::{
     ChangeBroadcastRequest, DeleteShowReply, DeleteShowRequest, ListBroadcastsReply, ListBroadcastsRequest,
@@ -161,6 +161,7 @@ impl Shows for AdminService {
         let name = parse(&request.mount)?;
         let context = self.for_mount(&asker, &name).await?;
         let deleted = find(&name, &mounts::get(&context.raft, &name).await?.0, &request.show)?.clone();
+        let before = context.raft.catalog();
         let changed = mounts::try_change(&context.raft, &asker, &name, |mount| {
             let show = find(&name, mount, &deleted.id.to_string())?;
             check_version(&expected, mount, show)?;
@@ -175,7 +176,8 @@ impl Shows for AdminService {
             Ok(())
         });
         let warnings = warnings::about_djs(&changed.await?, Some(&deleted), None);
-        Ok(Response::new(DeleteShowReply { warnings }))
+        let is_it = |item: &Item| matches!(item, Item::Show(it) if it.mount == name && it.show.id == deleted.id);
+        Ok(Response::new(DeleteShowReply { warnings, bin_ids: crate::bin::ids_since(&context.raft, &before, is_it) }))
     }
 
     async fn list_shows(&self, request: Request<ListShowsRequest>) -> Result<Response<ListShowsReply>, Status> {

@@ -1,24 +1,31 @@
-//! Requests a backup to the place of the nightly one. `backup/nightly.rs` runs it.
+//! Requests a backup to the place of the nightly one, and restores from it. `backup/nightly.rs` runs the long work.
 
 use autoradio_cluster::caller::Requester;
 use autoradio_placement::{ClusterView, eligibility::is_alive, label::node_label};
+use autoradio_proto::{admin::ItemInfo, keep::BackupRun};
 use tonic::Status;
 
 use crate::{
-    AdminService, Context, mounts,
+    AdminService, Context,
+    backup::{self, browse},
+    mounts,
     operations::{self, Kind, Operation},
     service::view_now,
 };
 
-/// The last requested backup. One whose node is unreachable counts as failed, so that another node can take over.
-fn last_request(context: &Context, view: &ClusterView) -> Option<Operation> {
-    let (operation, _) = operations::read(&context.raft, Kind::Backup)?;
+/// The last request of a kind. One whose node is unreachable counts as failed, so that another node can take over.
+fn last_request(context: &Context, view: &ClusterView, kind: Kind) -> Option<Operation> {
+    let (operation, _) = operations::read(&context.raft, kind)?;
     // A restored cluster finds the request that made its backup.
     view.catalog.members.get(&operation.node)?;
     if operation.has_ended || is_alive(view, operation.node) {
         return Some(operation);
     }
-    let error = format!("{} became unreachable during the backup", node_label(view, operation.node));
+    let error = format!(
+        "{} became unreachable during the {}",
+        node_label(view, operation.node),
+        if matches!(kind, Kind::Restore) { "restore" } else { "backup" }
+    );
     Some(Operation { has_ended: true, error: Some(error), ..operation })
 }
 
@@ -29,7 +36,7 @@ impl AdminService {
     /// The caller may not view the cluster.
     pub async fn requested_backup(&self, caller: &Requester) -> Result<Option<Operation>, Status> {
         let context = self.for_viewer(caller).await?;
-        Ok(last_request(&context, &view_now(&context)))
+        Ok(last_request(&context, &view_now(&context), Kind::Backup))
     }
 
     /// Starts a backup, unless a requested one is still running.
@@ -42,12 +49,54 @@ impl AdminService {
         operations::check_supported(&context.raft)?;
         let view = view_now(&context);
         if view.settings.backup.url.is_empty() {
-            let text = "no place for backups is set; to choose one, run: radioctl cluster set backup PLACE";
-            return Err(Status::failed_precondition(text));
+            return Err(Status::failed_precondition(browse::NO_PLACE));
         }
-        if last_request(&context, &view).is_some_and(|operation| !operation.has_ended) {
+        if last_request(&context, &view, Kind::Backup).is_some_and(|operation| !operation.has_ended) {
             return Ok(());
         }
-        operations::request(&context.raft, caller, Kind::Backup, crate::backup::writer(&view), false).await
+        operations::request(&context.raft, caller, Kind::Backup, backup::writer(&view), false).await
+    }
+
+    /// The state of the last copy of restored audio.
+    ///
+    /// # Errors
+    /// The caller may not view the cluster.
+    pub async fn requested_restore(&self, caller: &Requester) -> Result<Option<Operation>, Status> {
+        let context = self.for_viewer(caller).await?;
+        Ok(last_request(&context, &view_now(&context), Kind::Restore))
+    }
+
+    /// The runs of the nightly backup, oldest first.
+    ///
+    /// # Errors
+    /// The caller is not an owner, or this node cannot read the backup.
+    pub async fn backup_runs(&self, caller: &Requester) -> Result<Vec<BackupRun>, Status> {
+        Box::pin(browse::list(&self.for_owner(caller).await?)).await
+    }
+
+    /// Restores the named items of a run, or all of them if none is named. Their audio follows in the background.
+    ///
+    /// # Errors
+    /// The caller is not an owner, this node cannot read the run, or a name is unknown.
+    pub async fn restore_items(
+        &self,
+        caller: &Requester,
+        run: u64,
+        items: Vec<String>,
+        is_dry_run: bool,
+    ) -> Result<Vec<ItemInfo>, Status> {
+        Box::pin(browse::restore(&self.for_owner(caller).await?, caller, run, items, is_dry_run)).await
+    }
+
+    /// Accepts that the place of the nightly backup has lost it.
+    ///
+    /// # Errors
+    /// The caller is not an owner, or the place has had no backup.
+    pub async fn reset_nightly_backup(&self, caller: &Requester) -> Result<(), Status> {
+        let context = self.for_owner(caller).await?;
+        match context.raft.settings().backup.url.clone() {
+            place if place.is_empty() => Err(Status::failed_precondition(browse::NO_PLACE)),
+            place => backup::reset(&context, &place).await,
+        }
     }
 }

@@ -112,6 +112,7 @@ pub fn headline(condition: Condition, name: &str) -> String {
         Condition::NodeDown => format!("Node {name} is down"),
         Condition::NoMajority => "The cluster has no majority".into(),
         Condition::OneCopy => "Some data has no second copy".into(),
+        Condition::MissingAudio => "Some music or episodes are missing".into(),
         Condition::Disk => format!("The disk of {name} is filling up"),
         Condition::Backup => "The nightly backup is failing".into(),
         Condition::Archive => "The archive is failing".into(),
@@ -128,6 +129,7 @@ fn recovery(condition: Condition, name: &str) -> String {
         Condition::NodeDown => format!("node {name} is back"),
         Condition::NoMajority => "the cluster has a majority again".into(),
         Condition::OneCopy => "all data has enough copies again".into(),
+        Condition::MissingAudio => "no music or episode is missing any more".into(),
         Condition::Disk => format!("the disk of {name} is no longer short of space"),
         Condition::Backup => "the nightly backup no longer fails".into(),
         Condition::Archive => "the archive no longer fails".into(),
@@ -155,6 +157,9 @@ fn advice(view: &ClusterView, condition: Condition, key: &str) -> String {
         }
         Condition::OneCopy => {
             "Another failure would lose this data. Start any node that is down, and check that the others have disk space."
+        }
+        Condition::MissingAudio => {
+            "Start any node that is down. Otherwise restore a backup, or upload the files again. The Music page lists them."
         }
         Condition::Disk => {
             "Recording, uploads and changes stop when it is full. Free some space, or shorten the retention of recordings."

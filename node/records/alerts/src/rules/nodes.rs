@@ -3,15 +3,12 @@
 use autoradio_machine::{Condition, NodeId, hex_id};
 use autoradio_placement::{
     ClusterView, DiskLoad, Load, data_copies::data_copies, eligibility::is_alive, history::HistoryRole,
-    label::node_label, reach::is_up,
+    label::node_label, missing_audio::MissingAudio, reach::is_up,
 };
 use autoradio_text::size;
 
 use super::findings::{Facts, Finding, Findings, State};
 
-/// The range of the spare space below which a disk counts as filling. Within the range, it is a tenth of the disk.
-/// Recordings and uploads stop later, at a twentieth.
-const SPARE_BYTES: (u64, u64) = (256 << 20, 10 << 30);
 /// A node that has run for less time may not have met a lasting failure again.
 const RETRIED_WITHIN_S: u64 = 30;
 const DAY_MS: u64 = 86_400_000;
@@ -57,6 +54,9 @@ pub(super) fn observe(facts: &Facts<'_>, findings: &mut Findings) {
     }
     findings.set(Condition::NoMajority, "", majority(view));
     findings.set(Condition::OneCopy, "", copies(view));
+    if facts.level >= Condition::MissingAudio.level() {
+        findings.set(Condition::MissingAudio, "", missing_audio(view));
+    }
     let has_retried = loads(view).all(|(_, load)| load.uptime_s >= RETRIED_WITHIN_S);
     let has_backup = view.settings.backup.url.is_empty()
         || facts.last_backup_ms.is_some_and(|time_ms| facts.now_ms.saturating_sub(time_ms) < DAY_MS);
@@ -87,15 +87,22 @@ fn majority(view: &ClusterView) -> State {
 }
 
 fn disk(name: String, disk: DiskLoad) -> State {
-    let low_bytes = (disk.total_bytes / 10).clamp(SPARE_BYTES.0, SPARE_BYTES.1);
-    match disk.available_bytes.saturating_sub(disk.needed_bytes) {
-        // A store in memory has no disk.
-        _ if disk.total_bytes == 0 => State::Clear,
-        spare_bytes if spare_bytes < low_bytes => {
-            holds(name, format!("{} of {} are free", size::show(disk.available_bytes), size::show(disk.total_bytes)))
+    if disk.is_short() {
+        return holds(
+            name,
+            format!("{} of {} are free", size::show(disk.available_bytes), size::show(disk.total_bytes)),
+        );
+    }
+    // The margin keeps a disk near the limit from causing a series of messages. A store in memory has no disk.
+    clear_if(disk.total_bytes == 0 || disk.spare_bytes() >= disk.low_bytes() + disk.low_bytes() / 4)
+}
+
+fn missing_audio(view: &ClusterView) -> State {
+    match MissingAudio::of(view) {
+        Some(missing) if missing.is_any() => {
+            holds(String::new(), format!("no reachable node has the audio of {missing}"))
         }
-        // The margin keeps a disk near the limit from causing a series of messages.
-        spare_bytes => clear_if(spare_bytes >= low_bytes + low_bytes / 4),
+        count => clear_if(count.is_some()),
     }
 }
 

@@ -2,12 +2,12 @@
 
 use autoradio_library::retention::{BUILD_WINDOW_S, Collection, keep_ms};
 use autoradio_machine::{
-    Catalog, Mount, MountName, SharedMap, UniqueId,
+    Catalog, Mount, MountName,
     library::{BroadcastKey, Episode},
     show::Show,
 };
 use autoradio_schedule::{broadcast_at, day_ms};
-use jiff::{civil::DateTime, tz::TimeZone};
+use jiff::tz::TimeZone;
 
 /// No broadcast is longer.
 const WEEK_MS: u64 = 7 * 86_400_000;
@@ -34,18 +34,13 @@ pub(crate) struct Expired {
     pub uploads: Vec<BroadcastKey>,
 }
 
-fn entries<T: Clone>(
-    map: &SharedMap<BroadcastKey, T>,
-    (show, mount): (UniqueId, UniqueId),
-) -> impl Iterator<Item = (&BroadcastKey, &T)> {
-    let key = |regular_start| BroadcastKey { show, regular_start, mount };
-    map.range(key(DateTime::MIN)..=key(DateTime::MAX)).filter(move |(key, _)| key.mount == mount)
-}
-
 /// An upload stays for a week after its broadcast. So does one whose broadcast has left the schedule.
 pub(crate) fn expired(catalog: &Catalog, collection: &Collection<'_>, zone: &TimeZone, now_ms: u64) -> Expired {
-    let (ids, library) = ((collection.show, collection.mount), &catalog.library);
-    let episodes = entries(&library.episodes, ids).filter(|(key, episode)| match collection.owner {
+    if !collection.in_bin.is_empty() {
+        return Expired::default();
+    }
+    let library = &catalog.library;
+    let episodes = collection.entries(&library.episodes).filter(|(key, episode)| match collection.owner {
         Some(owner) => {
             // The first condition spares most episodes the search for repeats.
             episode.aired_ms.end.saturating_add(keep_ms(owner.1, owner.2)) <= now_ms
@@ -53,7 +48,7 @@ pub(crate) fn expired(catalog: &Catalog, collection: &Collection<'_>, zone: &Tim
         }
         None => episode.aired_ms.end.saturating_add(BUILD_WINDOW_S * 1_000) <= now_ms,
     });
-    let uploads = entries(&library.uploads, ids).filter(|(key, _)| {
+    let uploads = collection.entries(&library.uploads).filter(|(key, _)| {
         collection.owner.is_none_or(|(.., show)| {
             let end_ms = broadcast_at(show, zone, key.regular_start).map(|broadcast| broadcast.period.end);
             end_ms.unwrap_or_else(|| day_ms(zone, key.regular_start.date()).end) + WEEK_MS <= now_ms

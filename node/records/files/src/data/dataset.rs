@@ -81,6 +81,17 @@ pub struct Loss {
     pub gap: Gap,
 }
 
+/// What a backup or a restore of one kind of data covers.
+#[derive(Clone, Debug, Default)]
+pub struct TransferScope {
+    /// The series of files that are needed, in place of the kind's retention. A backup deletes all others.
+    pub series: Option<BTreeSet<u128>>,
+    /// Whether a backup also reads what it has, and replaces what is damaged.
+    pub verify: bool,
+    /// Whether a restore only counts what it would copy.
+    pub is_dry_run: bool,
+}
+
 /// A kind of data that nodes keep outside Raft.
 #[async_trait::async_trait]
 pub trait Dataset: Send + Sync {
@@ -92,8 +103,21 @@ pub trait Dataset: Send + Sync {
     async fn hand_over(&self, progress: &Progress) -> Result<(), DataError>;
     /// The data that the reachable nodes lack if the nodes in `gone` are given up.
     async fn losses(&self, gone: &BTreeSet<NodeId>) -> Vec<Loss>;
-    /// Adds to a backup what it lacks. With `verify`, also reads what it has, and replaces what is damaged.
-    async fn back_up(&self, to: &dyn ObjectStore, verify: bool, progress: &Progress) -> Result<Transferred, DataError>;
+    /// Copies to this node what only the other reachable nodes have. This node then keeps its surplus copies until it
+    /// stops.
+    async fn gather(&self, progress: &Progress) -> Result<(), DataError>;
+    /// Adds to a backup what it lacks.
+    async fn back_up(
+        &self,
+        to: &dyn ObjectStore,
+        scope: &TransferScope,
+        progress: &Progress,
+    ) -> Result<Transferred, DataError>;
     /// Adds to the cluster what it lacks.
-    async fn restore(&self, from: &dyn ObjectStore, progress: &Progress) -> Result<Transferred, DataError>;
+    async fn restore(
+        &self,
+        from: &dyn ObjectStore,
+        scope: &TransferScope,
+        progress: &Progress,
+    ) -> Result<Transferred, DataError>;
 }

@@ -13,6 +13,7 @@ const GAPS: &str = "gaps/";
 const LEAVING: &str = "leaving/";
 const BACKUP: &str = "last-backup";
 const NIGHTLY_BACKUP: &str = "nightly-backup";
+const PLACES: &str = "backup-places";
 const CONFIRMATION: &str = "delete-expired";
 
 /// The keys that start with `name`, each with the rest of its name. Values that this release cannot read are left out.
@@ -175,6 +176,38 @@ impl LastBackup {
             propose(raft, put(NIGHTLY_BACKUP, self)).await?;
         }
         propose(raft, put(BACKUP, self)).await
+    }
+
+    /// Forgets the last backups, if they were in a place that has lost them.
+    pub async fn forget(raft: &RaftHandle, place: &str) -> Result<(), DataError> {
+        for (name, is_nightly) in [(NIGHTLY_BACKUP, true), (BACKUP, false)] {
+            if Self::read(raft, is_nightly)
+                .is_some_and(|last| last.place.trim_end_matches('/') == place.trim_end_matches('/'))
+            {
+                propose(raft, delete(name)).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The places that have had a backup of this cluster, oldest first. Each name tells its place from all others.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupPlaces(pub Vec<String>);
+
+impl BackupPlaces {
+    /// A script may choose a new folder for each backup.
+    const MAX: usize = 100;
+
+    /// `None` until a release that keeps the list has made a backup.
+    #[must_use]
+    pub fn read(raft: &RaftHandle) -> Option<Self> {
+        read(raft, PLACES).pop().map(|(_, places)| places)
+    }
+
+    /// Stores the newest names.
+    pub async fn store(&self, raft: &RaftHandle) -> Result<(), DataError> {
+        propose(raft, put(PLACES, &&self.0[self.0.len().saturating_sub(Self::MAX)..])).await
     }
 }
 

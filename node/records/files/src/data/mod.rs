@@ -5,7 +5,7 @@ mod guard;
 mod keys;
 mod removal;
 
-pub use dataset::{Dataset, HAND_OVER_STALL, Loss, Progress, Transferred};
+pub use dataset::{Dataset, HAND_OVER_STALL, Loss, Progress, TransferScope, Transferred};
 pub use guard::{DeletionGuard, GuardedTime, LEDGER_FILE};
-pub use keys::{Gap, LastBackup, leaving_nodes};
+pub use keys::{BackupPlaces, Gap, LastBackup, leaving_nodes};
 pub use removal::Data;

@@ -2,13 +2,26 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use autoradio_machine::{NodeId, hex_id};
+use autoradio_machine::{KeptRuns, NodeId, Setting, hex_id};
 use autoradio_runtime::aligned;
 
 use super::{Dataset, Gap, Loss, Progress, keys};
-use crate::{Context, DataError, layout::timestamp, rules::deletion::Rules};
+use crate::{
+    Context, DataError,
+    layout::timestamp,
+    rules::deletion::{Rule, Rules},
+};
 
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(3);
+
+const DAY_S: u64 = 86_400;
+
+/// The counts of `backup-keep` in the ledger of the deletion guard. A run counts as a day there.
+fn backup_rules(KeptRuns { last, daily, weekly, monthly }: KeptRuns) -> [(String, Rule); 4] {
+    [("last", last), ("daily", daily), ("weekly", weekly), ("monthly", monthly)].map(|(kind, count)| {
+        (format!("{} {kind}", Setting::BackupKeep), Rule { keep_s: u64::from(count) * DAY_S, scope: 0 })
+    })
+}
 
 /// All kinds of data outside Raft. Cheap to clone.
 #[derive(Clone)]
@@ -51,7 +64,18 @@ impl Data {
     }
 
     fn rules(&self) -> Rules {
-        self.datasets.iter().flat_map(|dataset| dataset.rules()).collect()
+        let backups = backup_rules(self.ctx.raft.settings().backup_keep);
+        self.datasets.iter().flat_map(|dataset| dataset.rules()).chain(backups).collect()
+    }
+
+    /// The runs that a backup keeps now. A lower count takes effect after the usual wait.
+    #[must_use]
+    pub fn kept_runs(&self) -> KeptRuns {
+        let [last, daily, weekly, monthly] = backup_rules(self.ctx.raft.settings().backup_keep).map(|(name, rule)| {
+            let keep_s = self.ctx.guard.hold(&name, &rule).map_or(0, |hold| hold.previous_s).max(rule.keep_s);
+            u32::try_from(keep_s / DAY_S).unwrap_or(KeptRuns::COUNT_MAX)
+        });
+        KeptRuns { last, daily, weekly, monthly }
     }
 
     /// Makes the reachable nodes delete expired data without the usual wait.
@@ -65,6 +89,14 @@ impl Data {
         keys::begin_leaving(&self.ctx.raft).await?;
         for dataset in self.datasets.iter() {
             dataset.hand_over(progress).await?;
+        }
+        Ok(())
+    }
+
+    /// Copies to this node what only the other reachable nodes have, before it starts a new cluster without them.
+    pub async fn gather(&self, progress: &Progress) -> Result<(), DataError> {
+        for dataset in self.datasets.iter() {
+            dataset.gather(progress).await?;
         }
         Ok(())
     }

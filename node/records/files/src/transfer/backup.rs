@@ -7,7 +7,7 @@ use autoradio_placement::eligibility::is_alive;
 
 use crate::{
     DataError, Extent, File, Files, Kind, ObjectFiles, ObjectStore, Policy,
-    data::{Progress, Transferred},
+    data::{Progress, TransferScope, Transferred},
     layout::{Day, Group, around},
     rules::copies::{Holder, Stored, missing},
 };
@@ -18,6 +18,7 @@ type Sources = BTreeMap<Group, BTreeMap<Day, BTreeSet<Holder>>>;
 struct Backup<'a, K: Kind> {
     files: &'a Files<K>,
     objects: ObjectFiles<'a, K>,
+    scope: &'a TransferScope,
     progress: &'a Progress,
     total_bytes: u64,
     result: Transferred,
@@ -26,18 +27,18 @@ struct Backup<'a, K: Kind> {
 pub(super) async fn run<K: Kind>(
     files: &Files<K>,
     store: &dyn ObjectStore,
-    verify: bool,
+    scope: &TransferScope,
     progress: &Progress,
 ) -> Result<Transferred, DataError> {
     progress.begin(format!("comparing the {} with the backup", K::NAME));
     let objects = ObjectFiles::new(store);
-    let mut backup = Backup { files, objects, progress, total_bytes: 0, result: Transferred::default() };
+    let mut backup = Backup { files, objects, scope, progress, total_bytes: 0, result: Transferred::default() };
     let (mut sources, mut pending, mut damaged) = (backup.sources().await?, Vec::new(), Vec::new());
     for group in backup.objects.groups().await? {
         sources.entry(group).or_default();
     }
     for (group, days) in &sources {
-        let (saved, unusable) = backup.review(group, verify).await?;
+        let (saved, unusable) = backup.review(group).await?;
         damaged.extend(unusable.into_iter().map(|file| (group, file)));
         for (day, holders) in days {
             let held = around(*day).filter_map(|day| saved.get(&day)).flatten().copied().collect();
@@ -101,12 +102,8 @@ impl<K: Kind> Backup<'_, K> {
         Ok(sources)
     }
 
-    /// Deletes a group's expired files from the backup. Returns the data in its other files by day, and the damaged files.
-    async fn review(
-        &mut self,
-        group: &Group,
-        verify: bool,
-    ) -> Result<(BTreeMap<Day, Vec<Extent>>, Vec<K::File>), DataError> {
+    /// Deletes a group's files that are no longer needed from the backup. Returns the data in its other files by day, and the damaged files.
+    async fn review(&mut self, group: &Group) -> Result<(BTreeMap<Day, Vec<Extent>>, Vec<K::File>), DataError> {
         let (mut policy, mut all) = (K::policy(self.files, group), Vec::new());
         for day in self.objects.days(group).await? {
             all.extend(self.objects.all_of(group, day).await?);
@@ -115,14 +112,15 @@ impl<K: Kind> Backup<'_, K> {
         let limits = self.files.ctx.guard.time().limits;
         // Without a majority, this node might not know that a retention time was raised.
         let may_delete = self.files.ctx.raft.has_majority()
-            && all.iter().all(|(file, _)| policy.expiry_ms(file) >= limits.earliest_ms);
+            && (self.scope.series.is_some()
+                || all.iter().all(|(file, _)| policy.expiry_ms(file) >= limits.earliest_ms));
         let (mut saved, mut damaged) = (BTreeMap::<Day, Vec<Extent>>::new(), Vec::new());
         for (checked, (file, mut is_intact)) in (0..).zip(all.iter().copied()) {
-            if may_delete && policy.expiry_ms(&file) <= limits.trusted_ms {
+            if may_delete && !self.scope.needs(&file, &policy, limits.trusted_ms) {
                 self.objects.delete(group, &file).await?;
                 continue;
             }
-            if verify && is_intact {
+            if self.scope.verify && is_intact {
                 self.progress.items(format!("verifying the {} of {group}", K::NAME), checked, all.len() as u64);
                 let data = self.objects.get(group, &file).await?;
                 is_intact = self.files.on_disk(move |_| Ok::<_, DataError>(file.verify(&data).is_ok())).await?;
@@ -147,7 +145,7 @@ impl<K: Kind> Backup<'_, K> {
         for holder in holders {
             found.extend(self.files.list(*holder, group, day..=day).await?);
         }
-        found.retain(|it| !it.file.is_temporary() && policy.expiry_ms(&it.file) > time.limits.trusted_ms);
+        found.retain(|it| !it.file.is_temporary() && self.scope.needs(&it.file, &policy, time.limits.trusted_ms));
         found.sort_by_key(|it| (it.holder != Holder::Node(self.files.me()), it.holder, it.file));
         let mut parts = Vec::new();
         for from in found.into_iter().filter(|it| !failed.contains(it)) {
@@ -206,7 +204,7 @@ impl<K: Kind> Backup<'_, K> {
         }
         let (policy, trusted_ms) = (K::policy(self.files, group), self.files.ctx.guard.time().limits.trusted_ms);
         for (file, part, error) in failures {
-            if policy.expiry_ms(&file) > trusted_ms && !missing(part, held.iter().copied()).is_empty() {
+            if self.scope.needs(&file, &policy, trusted_ms) && !missing(part, held.iter().copied()).is_empty() {
                 self.result.problem(format!("no copy of {} can be read: {error}", ObjectFiles::<K>::key(group, &file)));
             }
         }

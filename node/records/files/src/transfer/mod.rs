@@ -1,6 +1,7 @@
 //! The handover of files when a node leaves, and their backup and restore.
 
 mod backup;
+mod gather;
 mod hand_over;
 mod restore;
 
@@ -12,7 +13,7 @@ use autoradio_text::size;
 
 use crate::{
     DataError, File, Files, Kind, ObjectStore, Policy,
-    data::{Dataset, Gap, Loss, Progress, Transferred},
+    data::{Dataset, Gap, Loss, Progress, TransferScope, Transferred},
     layout::{Group, around, timestamp},
     node_name,
     rules::{
@@ -77,7 +78,10 @@ impl<K: Kind> Dataset for Files<K> {
             let named: Vec<_> = lost.groups.iter().take(NAMED_GROUPS_MAX).map(Group::as_str).collect();
             let more = if lost.groups.len() > named.len() { " and others" } else { "" };
             let (amount, from, until) = (size::show(lost.bytes), timestamp(from_ms), timestamp(until_ms));
-            let what = format!("{amount} of {} of {}{more} between {from} and {until}", K::NAME, named.join(", "));
+            let what = match K::HAS_NAMED_GROUPS {
+                true => format!("{amount} of {} of {}{more} between {from} and {until}", K::NAME, named.join(", ")),
+                false => format!("{amount} of {} that were added between {from} and {until}", K::NAME),
+            };
             let reason = format!("their only copy was on {}", names(&Vec::from_iter(gone.iter().copied())));
             let groups = lost.groups.iter().map(ToString::to_string).collect();
             // An open file has grown since it was counted.
@@ -104,8 +108,21 @@ impl<K: Kind> Dataset for Files<K> {
         losses
     }
 
-    async fn back_up(&self, to: &dyn ObjectStore, verify: bool, progress: &Progress) -> Result<Transferred, DataError> {
-        let mut result = backup::run(self, to, verify, progress).await?;
+    async fn gather(&self, progress: &Progress) -> Result<(), DataError> {
+        gather::run(self, progress).await
+    }
+
+    async fn back_up(
+        &self,
+        to: &dyn ObjectStore,
+        scope: &TransferScope,
+        progress: &Progress,
+    ) -> Result<Transferred, DataError> {
+        let mut result = backup::run(self, to, scope, progress).await?;
+        // The caller knows exactly which series it needs, and checks that the backup has them.
+        if scope.series.is_some() {
+            return Ok(result);
+        }
         let view = self.ctx.view.now();
         let absent = view.catalog.members.keys().copied().filter(|node| !is_alive(&view, *node)).collect();
         let missing = self.losses(&absent).await.into_iter().filter_map(|loss| loss.what);
@@ -113,7 +130,22 @@ impl<K: Kind> Dataset for Files<K> {
         Ok(result)
     }
 
-    async fn restore(&self, from: &dyn ObjectStore, progress: &Progress) -> Result<Transferred, DataError> {
-        restore::run(self, from, progress).await
+    async fn restore(
+        &self,
+        from: &dyn ObjectStore,
+        scope: &TransferScope,
+        progress: &Progress,
+    ) -> Result<Transferred, DataError> {
+        restore::run(self, from, scope, progress).await
+    }
+}
+
+impl TransferScope {
+    /// Whether a file is needed. `trusted_ms` is the time by which files expire.
+    fn needs<F: File>(&self, file: &F, policy: &impl Policy<F>, trusted_ms: u64) -> bool {
+        match &self.series {
+            Some(series) => series.contains(&file.extent().series),
+            None => policy.expiry_ms(file) > trusted_ms,
+        }
     }
 }

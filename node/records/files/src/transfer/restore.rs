@@ -4,7 +4,7 @@ use autoradio_placement::eligibility::is_alive;
 
 use crate::{
     Assembly, DataError, File, Files, Kind, ObjectFiles, ObjectStore, Policy,
-    data::{Progress, Transferred},
+    data::{Progress, TransferScope, Transferred},
     layout::{Group, around},
     rules::copies::{Holder, is_covered, missing},
 };
@@ -12,6 +12,7 @@ use crate::{
 pub(super) async fn run<K: Kind>(
     files: &Files<K>,
     store: &dyn ObjectStore,
+    scope: &TransferScope,
     progress: &Progress,
 ) -> Result<Transferred, DataError> {
     progress.begin(format!("comparing the {} with the backup", K::NAME));
@@ -19,12 +20,16 @@ pub(super) async fn run<K: Kind>(
     let (objects, mut result) = (ObjectFiles::<K>::new(store), Transferred::default());
     let (mut pending, mut total_bytes) = (Vec::new(), 0_u64);
     for group in objects.groups().await? {
-        let lacking = lacking(files, &objects, &group, &mut result).await?;
+        let lacking = lacking(files, &objects, &group, scope, &mut result).await?;
         total_bytes = lacking.iter().map(File::bytes).fold(total_bytes, u64::saturating_add);
-        pending.extend((!lacking.is_empty()).then_some(group));
+        if scope.is_dry_run {
+            lacking.iter().for_each(|file| result.count(file.bytes()));
+        } else if !lacking.is_empty() {
+            pending.push(group);
+        }
     }
     for group in pending {
-        for file in lacking(files, &objects, &group, &mut Transferred::default()).await? {
+        for file in lacking(files, &objects, &group, scope, &mut Transferred::default()).await? {
             progress.bytes(format!("restoring the {}", K::NAME), result.bytes, total_bytes);
             restore_file(files, &objects, &group, file, &mut result).await?;
         }
@@ -38,6 +43,7 @@ async fn lacking<K: Kind>(
     files: &Files<K>,
     objects: &ObjectFiles<'_, K>,
     group: &Group,
+    scope: &TransferScope,
     result: &mut Transferred,
 ) -> Result<Vec<K::File>, DataError> {
     let (mut saved, mut held, mut policy) = (Vec::new(), Vec::new(), K::policy(files, group));
@@ -60,8 +66,8 @@ async fn lacking<K: Kind>(
         !is_covered(file.extent(), near.iter().take_while(|other| around(file.day()).contains(&other.day())))
     });
     let (count, trusted_ms) = (saved.len(), files.ctx.guard.time().limits.trusted_ms);
-    saved.retain(|file| policy.expiry_ms(file) > trusted_ms);
-    if saved.len() < count {
+    saved.retain(|file| scope.needs(file, &policy, trusted_ms));
+    if saved.len() < count && scope.series.is_none() {
         let (expired, name) = (count - saved.len(), K::NAME);
         result
             .note(format!("{expired} files of the {name} of {group} have expired; to restore them, keep them longer"));
@@ -77,10 +83,7 @@ async fn restore_file<K: Kind>(
     file: K::File,
     result: &mut Transferred,
 ) -> Result<(), DataError> {
-    if files.health.with(|health| health.is_full) {
-        let fix = "free some space or add nodes, and run the command again";
-        return Err(DataError::Blocked(format!("this node has no room for more {}; {fix}", K::NAME)));
-    }
+    files.check_room()?;
     let (data, extent) = (objects.get(group, &file).await?, file.extent());
     let check = move |_: &_| {
         let Err(error) = file.verify(&data) else { return Ok::<_, DataError>((vec![(file, data)], None)) };

@@ -6,7 +6,7 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     hash::{DefaultHasher, Hash, Hasher},
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
@@ -204,7 +204,7 @@ impl<P: Hash> Job<P> {
             .filter(|file| file.day() == self.day)
             .partition(|file| file.is_open() && file.time_ms().0.abs_diff(now_ms) < SETTLE_MS);
         *holdings = Some(files.holdings(group, &self.policy, &settled, &others).await);
-        for file in settled.iter().filter(|file| !file.is_open()) {
+        for file in settled.iter().filter(|file| !file.is_open() && !files.keeps_surplus.load(Ordering::Relaxed)) {
             let Some(copies) = replacements(file.extent(), &self.earlier, &others) else { continue };
             if Instant::now() > deadline {
                 return Ok(false);

@@ -37,7 +37,8 @@ struct NewAlert {
     to: Vec<String>,
     /// The mail's sender. Default: the server's user name if that is an address, or else the first recipient.
     from: Option<String>,
-    /// `dead-air`, `late-music`, `fallback`, `missed-show`, `node-down`, `no-majority`, `one-copy`, `disk`, `backup`,
+    /// `dead-air`, `late-music`, `fallback`, `missed-show`, `node-down`, `no-majority`, `one-copy`,
+    /// `missing-audio`, `disk`, `backup`,
     /// `archive` or `certificate`. Default: all.
     #[serde(default)]
     conditions: Vec<String>,

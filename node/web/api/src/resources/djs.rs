@@ -197,7 +197,7 @@ async fn reset_dj_password(
 
 /// Delete a DJ
 ///
-/// A DJ who is on air is disconnected.
+/// The DJ moves to the bin, and is disconnected.
 #[utoipa::path(
     delete, path = "/mounts/{mount}/djs/{name}", tag = "djs", params(MountPath, NamePath),
     responses((status = 204, description = "Deleted"))

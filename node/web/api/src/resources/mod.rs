@@ -5,6 +5,7 @@ mod alerts;
 mod api_tokens;
 mod backups;
 mod bans;
+mod bin;
 mod change;
 mod cluster;
 mod djs;
@@ -44,6 +45,7 @@ pub(crate) fn routes() -> OpenApiRouter<Api> {
         api_tokens::routes(),
         backups::routes(),
         bans::routes(),
+        bin::routes(),
         cluster::routes(),
         djs::routes(),
         domain::routes(),

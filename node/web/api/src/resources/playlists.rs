@@ -129,7 +129,7 @@ async fn edit_playlist(
 
 /// Delete a playlist
 ///
-/// A playlist that a mount plays cannot be deleted. Its tracks stay in the library.
+/// A playlist that a mount plays cannot be deleted. It moves to the bin, and its tracks stay in the library.
 #[utoipa::path(
     delete, path = "/playlists/{name}", tag = "music", params(NamePath),
     responses((status = 204, description = "Deleted"))

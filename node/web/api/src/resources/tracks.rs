@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use autoradio_proto::admin::{
-    DeleteTracksRequest, EditTrackRequest, ListTracksRequest, TRACK_CHUNK_BYTES, TrackEdit, TrackInfo,
-    UploadTrackReply, UploadTrackRequest, library_server::Library,
+    DeleteTracksRequest, EditTrackRequest, ListMissingReply, ListMissingRequest, ListTracksRequest, TRACK_CHUNK_BYTES,
+    TrackEdit, TrackInfo, UploadTrackReply, UploadTrackRequest, library_server::Library,
 };
 use axum::{
     extract::{Request, State},
@@ -24,11 +24,11 @@ use crate::{
 pub(super) const CHUNK_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
-    OpenApiRouter::default().routes(routes!(list_tracks, upload_track)).routes(routes!(delete_tracks)).routes(routes!(
-        get_track,
-        edit_track,
-        delete_track
-    ))
+    OpenApiRouter::default()
+        .routes(routes!(list_tracks, upload_track))
+        .routes(routes!(delete_tracks))
+        .routes(routes!(list_missing_audio))
+        .routes(routes!(get_track, edit_track, delete_track))
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -158,6 +158,8 @@ async fn edit_track(
 }
 
 /// Delete a track
+///
+/// It moves to the bin.
 #[utoipa::path(
     delete, path = "/tracks/{track}", tag = "music", params(TrackPath),
     responses((status = 204, description = "Deleted"))
@@ -191,4 +193,15 @@ async fn delete_tracks(
 ) -> Result<StatusCode, Problem> {
     api.admin.delete_tracks(login.request(DeleteTracksRequest { tracks })).await?;
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// List the tracks and episodes whose audio is missing
+///
+/// Their audio is on no reachable node, and not in the archive.
+#[utoipa::path(
+    get, path = "/missing-audio", tag = "music",
+    responses((status = 200, description = "The items", body = ListMissingReply))
+)]
+async fn list_missing_audio(State(api): State<Api>, login: Login) -> Result<Json<ListMissingReply>, Problem> {
+    Ok(Json(api.admin.list_missing(login.request(ListMissingRequest {})).await?.into_inner()))
 }

@@ -45,6 +45,8 @@ export const PLACES = new Map(
     ...["edit-mount", "edit-transcoding-mount", "delete-mount"].map(name => [name, mountSetting]),
     ["reset-password", mountTab("Encoder")],
     ["library", MUSIC],
+    ["library missing", `the Missing audio tab of ${MUSIC}`],
+    ["bin", "the Bin page"],
     ["playlist", `the Playlists tab of ${MUSIC}`],
     ["queue", mountTab("Playlists")],
     ["dj", mountTab("DJs")],

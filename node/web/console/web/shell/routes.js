@@ -66,6 +66,7 @@ export const ROUTES = [
     menu: { label: "Recordings", icon: "disc", group: "Station" },
   },
   { name: "files", module: "files", isAllowed: isStaff, menu: { label: "Files", icon: "file", group: "Station" } },
+  { name: "bin", module: "bin", isAllowed: canCreateMounts, menu: { label: "Bin", icon: "trash", group: "Station" } },
   {
     name: "servers",
     module: "servers",

@@ -127,10 +127,30 @@ fn backup_in_a_versioned_bucket_frees_old_runs_and_is_restored() {
     let place = ["s3://radio/backup", "--endpoint", &endpoint, "--credentials-file", &key.display().to_string()];
     round_trip(cluster, &place, |cluster| {
         let versions = || request_bucket(cluster, "?versions=", &[]).expect("the versions are listed");
-        assert!(versions().contains("backup/runs/00000001.json"));
+        assert!(versions().contains("backup/runs/00000002.json"));
         (0..7).for_each(|_| _ = transfer(cluster, 1, &[&["backup", "--to"], &place[..]].concat()));
         let versions = versions();
-        assert!(!versions.contains("backup/runs/00000001.json") && !versions.contains("DeleteMarker"), "{versions}");
+        assert!(!versions.contains("backup/runs/00000002.json") && !versions.contains("DeleteMarker"), "{versions}");
+    });
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn bucket_with_object_lock_keeps_its_versions_and_takes_further_runs() {
+    let cluster = two_nodes();
+    let Some(_minio) = start_minio(&cluster) else { return };
+    request_bucket(&cluster, "-locked", &["-X", "PUT", "-H", "x-amz-bucket-object-lock-enabled: true"])
+        .expect("a bucket");
+    let rule = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>\
+                <Mode>COMPLIANCE</Mode><Days>30</Days></DefaultRetention></Rule></ObjectLockConfiguration>";
+    request_bucket(&cluster, "-locked?object-lock=", &["-X", "PUT", "--data", rule]).expect("the lock is set");
+    let (key, endpoint) = (cluster.testbed.folder("keys").join("s3"), format!("http://{}:9000", Host::Client.ip()));
+    fs::write(&key, KEY).expect("the key is written");
+    let place = ["s3://radio-locked/backup", "--endpoint", &endpoint, "--credentials-file", &key.display().to_string()];
+    round_trip(cluster, &place, |cluster| {
+        (0..7).for_each(|_| _ = transfer(cluster, 1, &[&["backup", "--to"], &place[..]].concat()));
+        let runs = cluster.json(1, &[&["backup", "list"], &place[..]].concat());
+        assert_eq!(runs["runs"].as_array().map(Vec::len), Some(8), "{runs}");
     });
 }
 

@@ -276,7 +276,7 @@ async function deleteMount(mount, settingsForm) {
     h(
       "p",
       {},
-      "Its source and listeners are disconnected, and its settings, DJs, shows and episodes are deleted. This cannot be undone.",
+      "Its source and listeners are disconnected, and it moves to the bin with its settings, DJs, shows and episodes.",
     ),
     field("Type the mount's path to confirm", input("path", { required: true, spellcheck: "false" }), {
       hint: `The path is ${name}`,

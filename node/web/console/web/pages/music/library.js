@@ -99,7 +99,7 @@ async function remove(tracks) {
       while (ids.length > 0) await api.post("tracks/delete", { tracks: ids.splice(0, DELETIONS_PER_REQUEST) });
     }
   };
-  const text = "The audio is removed from the library and from every playlist. This cannot be undone.";
+  const text = "The audio leaves the library and every playlist, and moves to the bin.";
   if (await confirmDialog({ title: `Delete ${name}?`, text, confirm: "Delete", action })) toast(`Deleted ${name}.`);
 }
 

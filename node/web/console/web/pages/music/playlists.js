@@ -38,7 +38,7 @@ async function remove(name) {
   if (
     await confirmDialog({
       title: `Delete ${name}?`,
-      text: "Its tracks stay in the library.",
+      text: "It moves to the bin. Its tracks stay in the library.",
       confirm: "Delete playlist",
       action,
     })

@@ -11,6 +11,7 @@ const STORED_KEYS = [
   { prefix: "autoradio/cluster/hooks", text: "Webhooks changed" },
   { prefix: "autoradio/cluster/alerts", text: "Alerts changed" },
   { prefix: "autoradio/jobs/operations/backup", text: "Backup started" },
+  { prefix: "autoradio/jobs/operations/restore", text: "Copy of restored audio started" },
   { prefix: "autoradio/jobs/operations/removal/", text: "Removal of a server started" },
 ];
 

@@ -225,7 +225,7 @@ export async function deleteShow({ mount, id, settings: { name } }) {
   const onSubmit = () => api.delete(mountPath(mount, "shows", id), { query: { delete_episodes: Boolean(lost) } });
   const reply = await formDialog(
     { title: `Delete ${name}?`, submit: "Delete show", danger: true, onSubmit },
-    h("p", {}, "It leaves the schedule. This cannot be undone."),
+    h("p", {}, "It leaves the schedule, and moves to the bin."),
     lost &&
       h(
         "p",

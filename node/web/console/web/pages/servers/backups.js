@@ -1,7 +1,7 @@
-// The place for backups, the last one, and a backup on request.
+// The place for backups, the last one, a backup on request, and the earlier runs.
 
 import { api, apiPath, errorText } from "../../lib/api.js";
-import { formDialog } from "../../lib/dialog.js";
+import { confirmDialog, formDialog } from "../../lib/dialog.js";
 import { h, patch } from "../../lib/dom.js";
 import { field, input, select, showFields } from "../../lib/form.js";
 import { formatDateTime } from "../../lib/format.js";
@@ -9,6 +9,7 @@ import { isOwner } from "../../lib/session.js";
 import { clusterStatus } from "../../lib/status.js";
 import { button, card, emptyState, facts, notice } from "../../lib/ui.js";
 import { loadSettings, saveSettings } from "../settings/values.js";
+import { runPage, runsCard } from "./backup-runs.js";
 import { backupText, progressOf } from "./wording.js";
 
 const REFRESH_MS = 2000;
@@ -43,7 +44,7 @@ function placeFields(settings) {
     field(
       "Server",
       text("endpoint", settings["backup-endpoint"], { type: "url", placeholder: "https://s3.example.net" }),
-      { hint: "Leave it empty for Amazon S3, or for the archive's server." },
+      { hint: "If it is empty, the archive's server is used, or else Amazon S3." },
     ),
     field("Region", text("region", settings["backup-region"]), { hint: "Only if your provider names one." }),
     field("Access key id", text("keyId", "", { required: !hasKey }), {
@@ -115,8 +116,21 @@ function runState(run, last) {
   );
 }
 
+function startAgain() {
+  return confirmDialog({
+    title: "Start a new backup?",
+    text: "Do this only if the earlier backup is really gone. If the place is a network share, mount it instead.",
+    confirm: "Start a new backup",
+    action: () => api.post("backup/reset"),
+  });
+}
+
 /** @param {import("../../lib/page.js").Page} page */
-export async function backupsTab({ signal, every }) {
+export async function backupsTab(page) {
+  if (page.params[1] && isOwner()) return runPage(page, page.params[1]);
+  const { signal, every } = page;
+  const runs = runsCard(signal);
+  let runsVersion = "";
   const [state, details, actions] = [
     h("div", { "aria-live": "polite" }),
     h("div", { class: "servers-text" }),
@@ -132,10 +146,20 @@ export async function backupsTab({ signal, every }) {
     ]);
     const last = clusterStatus()?.last_backup ?? null;
     patch(state, runState(run, last));
+    const isEmptied = clusterStatus()?.problems.some(problem => problem.includes("had a backup, and is now empty"));
     patch(
       actions,
-      place && [control("Change the place", choose), control("Back up now", () => api.post("backup"), "primary")],
+      place && [
+        isEmptied && control("Start a new backup", startAgain),
+        control("Change the place", choose),
+        control("Back up now", () => api.post("backup"), "primary"),
+      ],
     );
+    runs.element.hidden = !(place && isOwner());
+    const version = JSON.stringify([place, last?.time_ms, run?.requested_ms, run?.state]);
+    // A slow store must not hold up the rest of the page.
+    if (!runs.element.hidden && version !== runsVersion) void runs.load();
+    runsVersion = version;
     patch(
       details,
       place
@@ -158,5 +182,5 @@ export async function backupsTab({ signal, every }) {
   every(REFRESH_MS, refresh);
   const description =
     "A backup holds the settings, the music, the recordings and the history. Each run copies only what is new.";
-  return [card({ title: "Backups", description, actions }, state, details)];
+  return [card({ title: "Backups", description, actions }, state, details), runs.element];
 }

@@ -72,6 +72,7 @@ export const CONDITIONS = new Map([
   ["node-down", ["A server is down", "2 minutes"]],
   ["no-majority", ["Too few servers to accept changes", "2 minutes"]],
   ["one-copy", ["Data has only one copy", "15 minutes"]],
+  ["missing-audio", ["Music or episodes are missing", "2 minutes"]],
   ["disk", ["A disk is filling up", "5 minutes"]],
   ["backup", ["The backup fails", "15 minutes"]],
   ["archive", ["The archive fails", "15 minutes"]],

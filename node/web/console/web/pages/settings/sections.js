@@ -77,8 +77,10 @@ export const SECTIONS = [
           "backup-endpoint": "Backup server",
           "backup-region": "Backup region",
           "backup-credentials": "Backup key",
+          "backup-keep": "Runs to keep",
         },
       },
+      { title: "Bin", labels: { "bin-retention": "Keep deleted items for" } },
     ],
   },
   {

@@ -1,0 +1,157 @@
+//! Lists the items of a run, and finds those that a user has chosen. This module does no IO.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use autoradio_http::hls::rules::is_sibling;
+use autoradio_machine::{
+    ALERTS_KEY, Catalog, HOOKS_KEY, LINK_KEY, Machine, Mount, RangeRequest, Setting, Settings,
+    bin::{Item, MountItem},
+    dns,
+};
+use bytes::Bytes;
+use tonic::Status;
+
+use crate::{
+    cluster_settings::shown,
+    items::{Candidate, Content, Kind, Selection, State},
+};
+
+/// The key by which the history recognizes returning listeners.
+const HISTORY_SECRET_KEY: &str = "autoradio/jobs/history/secret";
+/// These settings delete data, write to another cluster's places, or weaken logins, so they need a decision.
+const MANUAL_SETTINGS: [Setting; 7] = [
+    Setting::HistoryRetention,
+    Setting::HistoryTotalsRetention,
+    Setting::BinRetention,
+    Setting::BackupKeep,
+    Setting::Archive,
+    Setting::Backup,
+    Setting::InsecureLogins,
+];
+const NOT_RESTORED: &str =
+    "a restore never brings it back, because it may have been revoked; create it again if you want it";
+
+/// The cluster into which a run is restored.
+pub(super) struct Target {
+    pub machine: Machine,
+    /// The settings that the node's options give.
+    pub options: Settings,
+}
+
+fn key_item(saved: &Machine, kind: Kind, name: &str, key: Bytes) -> Option<Candidate> {
+    let pair = saved.range(&RangeRequest { key: key.clone(), ..RangeRequest::default() }).ok()?.kvs.pop()?;
+    (!pair.value.is_empty()).then(|| Candidate::new(kind, name, Content::Key(key, pair.value)))
+}
+
+fn settings(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
+    let (catalog, running) = (saved.catalog(), target.map(|it| (it.machine.catalog().settings, &it.options)));
+    let item = |(setting, value): (&Setting, &String)| {
+        let mut item = key_item(saved, Kind::Setting, setting.name(), setting.key())?;
+        let needs_decision = running.as_ref().is_some_and(|(stored, options)| {
+            !stored.contains_key(setting) && (MANUAL_SETTINGS.contains(setting) || options.contains_key(setting))
+        });
+        if needs_decision {
+            let value = shown(*setting, value);
+            item.end(State::Skipped, format!("it was {value}; apply it with radioctl cluster set if you want it"));
+        }
+        Some(item)
+    };
+    let others = [
+        ("alerts", ALERTS_KEY),
+        ("webhooks", HOOKS_KEY),
+        ("link-secret", LINK_KEY),
+        ("history-key", HISTORY_SECRET_KEY),
+    ];
+    let others = others.into_iter().filter_map(|(name, key)| key_item(saved, Kind::Setting, name, key.into()));
+    catalog.settings.iter().filter_map(item).chain(others).collect()
+}
+
+/// The users, API tokens and bans.
+fn access(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
+    let (catalog, running) = (saved.catalog(), target.map(|it| (&it.machine, it.machine.catalog())));
+    let item = |kind, name: String, is_present: &dyn Fn(&Machine, &Catalog) -> bool| {
+        let mut item = Candidate::new(kind, name, Content::None);
+        match &running {
+            Some((machine, catalog)) if is_present(machine, catalog) => item.end(State::Present, ""),
+            Some(_) => item.end(State::Skipped, NOT_RESTORED),
+            None => {}
+        }
+        item
+    };
+    let users =
+        saved.auth_users().map(|(name, _)| item(Kind::User, name.clone(), &|it, _| it.auth_user(name).is_some()));
+    let tokens = catalog.logins.tokens.iter().map(|(hash, token)| {
+        let name = if token.name.is_empty() { format!("of {}", token.created_by) } else { token.name.clone() };
+        item(Kind::ApiToken, name, &|_, it| it.logins.tokens.contains_key(hash))
+    });
+    let bans = catalog.bans.keys().map(|ban| item(Kind::Ban, ban.to_string(), &|_, it| it.bans.contains_key(ban)));
+    users.chain(tokens).chain(bans).collect()
+}
+
+/// A mount's DJs and shows are items of their own, so that each can be left out.
+fn without_parts(item: Item) -> Item {
+    let Item::Mount(whole) = item else { return item };
+    let mount = Arc::new(Mount { djs: Default::default(), shows: Vec::new(), ..Mount::clone(&whole.mount) });
+    Item::Mount(Arc::new(MountItem { mount, ..MountItem::clone(&whole) }))
+}
+
+/// All items of a snapshot. `target` is `None` if the snapshot is to become a new cluster.
+pub(super) fn all(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
+    let (catalog, mut all) = (saved.catalog(), settings(saved, target));
+    // The cluster creates the siblings itself.
+    let mounts = catalog.mounts.iter().filter(|(_, mount)| !is_sibling(mount));
+    let mounts = mounts.flat_map(|(name, _)| catalog.items_of_mount(name)).map(without_parts);
+    let library = &catalog.library;
+    let playlists =
+        library.playlists.iter().map(|(name, it)| Item::Playlist { name: name.clone(), playlist: it.clone() });
+    let tracks = library.tracks.iter().map(|(id, track)| Item::Track { id: *id, track: track.clone() });
+    all.extend(mounts.chain(playlists).chain(tracks).map(Candidate::of_item));
+    all.extend(Candidate::of_broadcasts(&catalog));
+    let file = |(name, file): (autoradio_machine::FileName, _)| {
+        Candidate::new(Kind::File, name.to_string(), Content::File(name, file))
+    };
+    all.extend(saved.files().into_iter().map(file));
+    let names = catalog.dns_records.keys().map(ToString::to_string);
+    all.extend(names.filter_map(|name| key_item(saved, Kind::Dns, &name, format!("{}{name}", dns::PREFIX).into())));
+    all.extend(access(saved, target));
+    all.extend([Kind::History, Kind::Recordings].map(|kind| Candidate::new(kind, kind.name(), Content::None)));
+    all.sort_by(|one, other| (one.kind, &one.mount, &one.name).cmp(&(other.kind, &other.mount, &other.name)));
+    all
+}
+
+/// The positions of the items that some texts name, and of their parts: all that belongs to a mount, and the episodes of
+/// a show.
+fn with_parts(items: &[Candidate], texts: &[String], place: &str) -> Result<BTreeSet<usize>, Status> {
+    let mut chosen = Selection::of(items, texts, place)?.all;
+    let wholes = || chosen.iter().map(|at| &items[*at].content);
+    let mounts = BTreeSet::from_iter(wholes().filter_map(|it| match it {
+        Content::Item(Item::Mount(item)) => Some(&item.name),
+        _ => None,
+    }));
+    let shows = BTreeSet::from_iter(wholes().filter_map(|it| match it {
+        Content::Item(Item::Show(item)) => Some(item.show.id),
+        _ => None,
+    }));
+    let is_part = |item: &Candidate| {
+        item.mount.as_ref().is_some_and(|mount| mounts.contains(mount))
+            || matches!(&item.content, Content::Episode(key, _) | Content::Upload(key, _) if shows.contains(&key.show))
+    };
+    chosen.extend((0..items.len()).filter(|at| is_part(&items[*at])));
+    Ok(chosen)
+}
+
+/// Splits the items that `only` names, or all, into those to restore and those that `except` names.
+pub(super) fn choose(
+    items: Vec<Candidate>,
+    only: &[String],
+    except: &[String],
+    run: u64,
+) -> Result<(Vec<Candidate>, Vec<Candidate>), Status> {
+    let place = format!("run {run} of the backup");
+    let (included, excluded) = (with_parts(&items, only, &place)?, with_parts(&items, except, &place)?);
+    let (mut chosen, mut left_out) = (Vec::new(), Vec::new());
+    for (at, item) in items.into_iter().enumerate().filter(|(at, _)| only.is_empty() || included.contains(at)) {
+        if excluded.contains(&at) { left_out.push(item) } else { chosen.push(item) }
+    }
+    Ok((chosen, left_out))
+}

@@ -1,0 +1,112 @@
+//! Reads the runs of a backup.
+
+use std::collections::BTreeSet;
+
+use autoradio_files::{DataError, ObjectStore, layout::timestamp};
+use autoradio_machine::KeptRuns;
+use autoradio_proto::keep::{BackupRun, selection};
+use tonic::Status;
+
+use super::{
+    manifest::{self, Manifest},
+    retention::{self, Ended},
+};
+
+/// One run of a backup.
+pub(super) struct Run {
+    pub number: u64,
+    /// `None` if it is damaged.
+    pub manifest: Option<Manifest>,
+    /// Whether its snapshot is known to be damaged, or to lack a chunk.
+    pub is_damaged: bool,
+}
+
+impl Run {
+    /// What the retention needs to know, unless the run was interrupted or is damaged.
+    pub(super) fn ended(&self) -> Option<Ended> {
+        let manifest = self.manifest.as_ref().filter(|it| it.has_ended() && !self.is_damaged)?;
+        Some(Ended { number: self.number, time_ms: manifest.time_ms, is_complete: manifest.is_complete() })
+    }
+
+    fn state(&self) -> &'static str {
+        match self.ended() {
+            _ if self.is_damaged => "damaged",
+            None => "interrupted",
+            Some(run) if run.is_complete => "complete",
+            Some(_) => "incomplete",
+        }
+    }
+}
+
+/// The runs of a backup, oldest first.
+pub(super) async fn read(store: &dyn ObjectStore) -> Result<Vec<Run>, DataError> {
+    let mut manifests = Vec::new();
+    for number in manifest::numbers(store).await? {
+        manifests.push((number, Manifest::read(store, number).await?));
+    }
+    let present = BTreeSet::from_iter(store.list(manifest::CHUNKS).await?.into_iter().map(|(name, _)| name));
+    let run = |(number, manifest): (u64, Option<Manifest>)| {
+        let is_damaged = manifest.as_ref().is_none_or(|it| !it.chunks.iter().all(|digest| present.contains(digest)));
+        Run { number, manifest, is_damaged }
+    };
+    Ok(manifests.into_iter().map(run).collect())
+}
+
+pub(super) fn no_backup(place: &str) -> Status {
+    Status::not_found(format!("{place} holds no backup; give the place that radioctl backup --to wrote"))
+}
+
+/// The rows of `radioctl backup list`.
+pub(super) fn describe(runs: &[Run], keep: KeptRuns) -> Vec<BackupRun> {
+    let mut kept = retention::kept(&Vec::from_iter(runs.iter().filter_map(Run::ended)), keep);
+    let describe = |run: &Run| BackupRun {
+        number: run.number,
+        time_ms: run.manifest.as_ref().map_or(0, |it| it.time_ms),
+        state: run.state().into(),
+        tracks: run.manifest.as_ref().and_then(|it| it.tracks),
+        kept_as: kept.remove(&run.number).unwrap_or_default().into_iter().map(String::from).collect(),
+    };
+    runs.iter().map(describe).collect()
+}
+
+/// Reads a chunk. Returns `None` if it is missing or damaged.
+pub(super) async fn read_chunk(store: &dyn ObjectStore, digest: &str) -> Result<Option<bytes::Bytes>, DataError> {
+    match store.get(&manifest::chunk_key(digest)).await {
+        Ok(data) => Ok(Some(data).filter(|data| manifest::digest(data) == digest)),
+        Err(error) if store.list(manifest::CHUNKS).await?.iter().any(|(name, _)| name == digest) => Err(error),
+        Err(_) => Ok(None),
+    }
+}
+
+/// Reads a run's snapshot. The inner error is the key of a chunk that is missing or damaged.
+pub(super) async fn read_snapshot(
+    store: &dyn ObjectStore,
+    manifest: &Manifest,
+) -> Result<Result<Vec<u8>, String>, DataError> {
+    let mut file = Vec::new();
+    for digest in &manifest.chunks {
+        let Some(data) = read_chunk(store, digest).await? else { return Ok(Err(manifest::chunk_key(digest))) };
+        file.extend_from_slice(&data);
+    }
+    Ok(Ok(file))
+}
+
+/// The runs that a restore may use, oldest first. It tries the last one first.
+pub(super) fn usable<'a>(runs: &'a [Run], wanted: Option<selection::Run>, place: &str) -> Result<&'a [Run], Status> {
+    let time_of = |run: &Run| run.manifest.as_ref().map(|it| it.time_ms);
+    let advice = "radioctl backup list shows its runs";
+    match wanted {
+        _ if runs.is_empty() => Err(no_backup(place)),
+        None => Ok(runs),
+        Some(selection::Run::Number(number)) => {
+            let found = runs.iter().find(|run| run.number == number).map(std::slice::from_ref);
+            found.ok_or_else(|| Status::not_found(format!("{place} has no run {number}; {advice}")))
+        }
+        Some(selection::Run::UntilMs(until_ms)) => {
+            let last = runs.iter().rposition(|run| time_of(run).is_some_and(|time_ms| time_ms <= until_ms));
+            let none =
+                || Status::not_found(format!("{place} has no run from {} or earlier; {advice}", timestamp(until_ms)));
+            Ok(&runs[..=last.ok_or_else(none)?])
+        }
+    }
+}

@@ -1,0 +1,435 @@
+//! Restores items. It changes nothing that the cluster has. Each command is atomic, so an interrupted restore can be
+//! run again. A dry run applies the same commands to a copy of the store.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use autoradio_cluster::caller::Requester;
+use autoradio_episodes::kept_until_ms;
+use autoradio_machine::{
+    Catalog, Command, Level, ListWrite, Machine, MountName, Op, PutRequest, RangeRequest, Response, TxnRequest,
+    bin::{BinId, BinWrite, Item, MountItem, RestoredMount},
+    library::{LibraryWrite, Track},
+};
+use autoradio_placement::{ClusterView, alias};
+use autoradio_proto::admin::PutFileRequest;
+use tokio::{runtime::Handle, task::spawn_blocking};
+use tonic::{Code, Status};
+
+use super::{
+    Candidate, Content, Kind, State,
+    mount_parts::{self, OLD_PASSWORD},
+    warnings,
+};
+use crate::{
+    Context, NoNode,
+    error::{from_raft, from_refusal},
+    files, mounts,
+    service::view_now,
+    settings,
+};
+
+/// With the longest paths and tags, this many tracks still fit into one log entry.
+const LONG_TRACKS_PER_WRITE: usize = 50;
+/// The number for tracks with at most [`SHORT_TRACK_BYTES`] of text. Each write is an entry of the audit log.
+const SHORT_TRACKS_PER_WRITE: usize = 500;
+const SHORT_TRACK_BYTES: usize = 1_000;
+/// With the longest chapters, this many episodes still fit into one log entry.
+const EPISODES_PER_WRITE: usize = 6;
+
+type Outcome = (State, String);
+
+/// A request to restore items.
+pub(crate) struct Restoration {
+    pub(crate) items: Vec<Candidate>,
+    /// The backup that has the content of the uploaded files.
+    pub(crate) saved: Option<Arc<Machine>>,
+    pub(crate) is_dry_run: bool,
+}
+
+/// Gives each pending item its result. Also returns the catalog as it is afterwards, or as it would be.
+///
+/// # Errors
+/// The cluster has no majority. Some items may have been restored.
+pub(crate) async fn restore(
+    context: &Context,
+    asker: &Requester,
+    Restoration { mut items, saved, is_dry_run }: Restoration,
+) -> Result<(Vec<Candidate>, Catalog), Status> {
+    mounts::current(&context.raft).await?;
+    let copy = is_dry_run.then(|| context.raft.read(Machine::clone));
+    let mut restorer = Restorer { context: context.clone(), asker: asker.clone(), runtime: Handle::current(), copy };
+    // A library has up to 200,000 tracks, which would hold up the runtime's thread.
+    let work = spawn_blocking(move || restorer.run(&mut items, saved.as_deref()).map(|()| (items, restorer.catalog())));
+    work.await.map_err(|error| Status::internal(error.to_string()))?
+}
+
+struct Restorer {
+    context: Context,
+    asker: Requester,
+    runtime: Handle,
+    /// The store of a dry run.
+    copy: Option<Machine>,
+}
+
+fn pending<'a>(items: &'a mut [Candidate], kinds: &[Kind]) -> Vec<&'a mut Candidate> {
+    items.iter_mut().filter(|it| it.state == State::Pending && kinds.contains(&it.kind)).collect()
+}
+
+/// The result for an item that the cluster has in some form.
+fn existing(is_equal: bool, otherwise: &str) -> Outcome {
+    if is_equal { (State::Present, String::new()) } else { (State::Skipped, otherwise.into()) }
+}
+
+fn restored() -> Outcome {
+    (State::Restored, String::new())
+}
+
+fn text_bytes(item: &Candidate) -> usize {
+    let Content::Item(Item::Track { track, .. }) = &item.content else { return usize::MAX };
+    track.paths.iter().map(String::len).chain(track.tags.all().map(str::len)).sum()
+}
+
+impl Restorer {
+    fn read<T>(&self, read: impl FnOnce(&Machine) -> T) -> T {
+        match &self.copy {
+            Some(copy) => read(copy),
+            None => self.context.raft.read(read),
+        }
+    }
+
+    fn catalog(&self) -> Catalog {
+        self.read(Machine::catalog)
+    }
+
+    /// Returns false if another write came first.
+    fn apply(&mut self, mut command: Command) -> Result<bool, Status> {
+        if self.context.stop.is_cancelled() {
+            return Err(NoNode::Stopping.into());
+        }
+        if let Command::Bin(write) = command {
+            if self.read(Machine::level) < Level::NINTH {
+                let mut commands = write.into_earlier_commands().into_iter();
+                return commands.try_fold(true, |has_succeeded, command| Ok(has_succeeded && self.apply(command)?));
+            }
+            command = Command::Bin(write);
+        }
+        let response = match &mut self.copy {
+            None => {
+                let proposed = self.runtime.block_on(self.context.raft.propose_as(&self.asker, command));
+                proposed.map_err(|error| from_raft(&error))?.response
+            }
+            Some(copy) => {
+                let permitted = copy.identify(&self.asker.credentials).and_then(|who| {
+                    copy.permit_command(&who, &command)?;
+                    copy.permit_mount_changes(&who, &command)?;
+                    copy.check_values(&command)
+                });
+                permitted.and_then(|()| copy.apply(0, &command).result).map_err(|refusal| from_refusal(&refusal))?
+            }
+        };
+        Ok(!matches!(response, Response::Txn { succeeded: false, .. }))
+    }
+
+    /// Plans a command for some items and applies it, again if another write came first. Then gives them their results.
+    fn step(
+        &mut self,
+        items: &mut [&mut Candidate],
+        plan: impl Fn(&Self, &Catalog, &[&mut Candidate]) -> (Option<Command>, Vec<Outcome>),
+    ) -> Result<(), Status> {
+        let (mut outcomes, mut failure) = (Vec::new(), Some(mounts::conflict("it")));
+        for _ in 0..mounts::ATTEMPTS_MAX {
+            let command;
+            (command, outcomes) = plan(self, &self.catalog(), items);
+            match command.map_or(Ok(true), |command| self.apply(command)) {
+                Ok(false) => continue,
+                Ok(true) => failure = None,
+                // Every further item would fail too.
+                Err(status) if matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded) => {
+                    return Err(status);
+                }
+                Err(status) if self.context.stop.is_cancelled() => return Err(status),
+                Err(status) => failure = Some(status),
+            }
+            break;
+        }
+        for (item, (state, note)) in items.iter_mut().zip(outcomes) {
+            match failure.as_ref().filter(|_| state == State::Restored) {
+                Some(status) => item.end(State::Failed, status.message()),
+                None => item.end(state, note),
+            }
+        }
+        Ok(())
+    }
+
+    fn run(&mut self, items: &mut [Candidate], saved: Option<&Machine>) -> Result<(), Status> {
+        for item in pending(items, &[Kind::Setting, Kind::Dns]) {
+            self.step(&mut [item], Self::plan_key)?;
+        }
+        for (item, saved) in pending(items, &[Kind::File]).into_iter().zip(saved.into_iter().cycle()) {
+            let (state, note) =
+                self.copy_file(item, saved).unwrap_or_else(|error| (State::Failed, error.message().into()));
+            item.end(state, note);
+        }
+        let mut tracks = pending(items, &[Kind::Track]);
+        tracks.sort_by_key(|it| (it.mount.clone(), text_bytes(it) > SHORT_TRACK_BYTES));
+        let is_alike = |one: &&mut Candidate, other: &&mut Candidate| {
+            one.mount == other.mount && (text_bytes(one) > SHORT_TRACK_BYTES) == (text_bytes(other) > SHORT_TRACK_BYTES)
+        };
+        for alike in tracks.chunk_by_mut(is_alike) {
+            let count =
+                if text_bytes(alike[0]) > SHORT_TRACK_BYTES { LONG_TRACKS_PER_WRITE } else { SHORT_TRACKS_PER_WRITE };
+            alike.chunks_mut(count).try_for_each(|batch| self.step(batch, Self::plan_library))?;
+        }
+        pending(items, &[Kind::Playlist])
+            .into_iter()
+            .try_for_each(|item| self.step(&mut [item], Self::plan_library))?;
+        self.restore_mounts(pending(items, &[Kind::Mount]))?;
+        let mut parts = pending(items, &[Kind::Dj, Kind::Show]);
+        parts.sort_by_key(|part| (part.mount.clone(), mount_parts::order(part)));
+        parts.chunk_by_mut(|one, other| one.mount == other.mount).try_for_each(|it| self.step(it, Self::plan_parts))?;
+        for of_mount in
+            pending(items, &[Kind::Episode, Kind::Upload]).chunk_by_mut(|one, other| one.mount == other.mount)
+        {
+            self.restore_broadcasts(of_mount)?;
+        }
+        self.finish(items)
+    }
+
+    fn plan_key(&self, _: &Catalog, items: &[&mut Candidate]) -> (Option<Command>, Vec<Outcome>) {
+        let Content::Key(key, value) = items[0].content.clone() else { return (None, Vec::new()) };
+        let request = RangeRequest { key: key.clone(), ..RangeRequest::default() };
+        if let Some(stored) = self.read(|machine| machine.range(&request).ok()?.kvs.pop()) {
+            return (None, vec![existing(stored.value == value, "the cluster has another value")]);
+        }
+        let compare = vec![mounts::unchanged_since(key.clone(), 0)];
+        let success = vec![Op::Put(PutRequest { key, value, ..PutRequest::default() })];
+        (Some(Command::Txn(TxnRequest { compare, success, failure: vec![] })), vec![restored()])
+    }
+
+    fn copy_file(&self, item: &Candidate, saved: &Machine) -> Result<Outcome, Status> {
+        let Content::File(name, file) = &item.content else { return Ok((State::Pending, String::new())) };
+        if let Some(present) = self.read(|machine| machine.file(name)) {
+            return Ok(existing(present.bytes == file.bytes, "the cluster has another file of this name"));
+        }
+        let mut request =
+            PutFileRequest { name: name.to_string(), total_bytes: file.bytes as u64, ..Default::default() };
+        let chunks = saved.file_chunks(*file).ok_or_else(|| Status::data_loss("a part of it is missing"))?;
+        for chunk in chunks.iter().filter(|_| self.copy.is_none()) {
+            request.data = chunk.load()?;
+            request.upload = self.runtime.block_on(files::put(&self.context.raft, &self.asker, request.clone()))?;
+            request.offset_bytes += request.data.len() as u64;
+        }
+        Ok(restored())
+    }
+
+    /// The command for a write that restores some of the items, and takes those from the bin.
+    fn command(
+        library: LibraryWrite,
+        mount: Option<RestoredMount>,
+        items: &[&mut Candidate],
+        outcomes: &[Outcome],
+    ) -> Option<Command> {
+        let returning = items.iter().zip(outcomes).filter(|(_, (state, _))| *state == State::Restored);
+        let entries = Vec::from_iter(returning.clone().filter_map(|(item, _)| item.bin_id));
+        (returning.count() > 0).then(|| Command::Bin(Box::new(BinWrite::new(library, mount, &entries))))
+    }
+
+    /// Plans tracks or playlists of one mount.
+    fn plan_library(&self, catalog: &Catalog, items: &[&mut Candidate]) -> (Option<Command>, Vec<Outcome>) {
+        let (library, mut write) = (&catalog.library, LibraryWrite::new(items[0].mount.clone(), catalog.revision));
+        let (mut outcomes, mut added) = (Vec::new(), BTreeSet::new());
+        for item in items {
+            outcomes.push(match &item.content {
+                Content::Item(Item::Track { id, track }) => match library.tracks.get(id) {
+                    Some(present) => {
+                        let is_equal = Track { added_ms: track.added_ms, ..Track::clone(present) } == **track;
+                        existing(is_equal, "the library has this track, with other tags or another path")
+                    }
+                    None if !added.insert(*id) => (State::Skipped, "another copy of this track was restored".into()),
+                    None => {
+                        write = write.track(*id, track);
+                        restored()
+                    }
+                },
+                Content::Item(Item::Playlist { name, playlist }) => match library.playlists.get(name) {
+                    Some(present) => existing(present == playlist, "another playlist has this name"),
+                    None => {
+                        write = write.playlist(name, Some(playlist));
+                        restored()
+                    }
+                },
+                _ => (State::Pending, String::new()),
+            });
+        }
+        (Self::command(write, None, items, &outcomes), outcomes)
+    }
+
+    /// A source comes before the mounts that are transcoded from it.
+    fn restore_mounts(&mut self, mut waiting: Vec<&mut Candidate>) -> Result<(), Status> {
+        let item_of =
+            |it: &Candidate| if let Content::Item(Item::Mount(item)) = &it.content { Some(item.clone()) } else { None };
+        while !waiting.is_empty() {
+            let names = BTreeSet::from_iter(waiting.iter().map(|it| it.name.clone()));
+            let source = |it: &Candidate| Some(item_of(it)?.mount.transcode.as_ref()?.source.to_string());
+            let (later, now): (Vec<_>, Vec<_>) =
+                waiting.into_iter().partition(|it| source(it).is_some_and(|source| names.contains(&source)));
+            // If all wait, they form a cycle, which only an etcd client can have stored.
+            let (now, later) = if now.is_empty() { (later, now) } else { (now, later) };
+            for candidate in now {
+                let Some(item) = item_of(candidate) else { continue };
+                self.step(&mut [&mut *candidate], |this, catalog, items| this.plan_mount(catalog, &item, items))?;
+                if candidate.state == State::Restored && !item.accounts.is_empty() {
+                    self.restore_accounts(candidate, &item)?;
+                }
+            }
+            waiting = later;
+        }
+        Ok(())
+    }
+
+    fn plan_mount(
+        &self,
+        catalog: &Catalog,
+        item: &MountItem,
+        items: &[&mut Candidate],
+    ) -> (Option<Command>, Vec<Outcome>) {
+        let MountItem { name, mount, .. } = item;
+        if let Some(present) = catalog.mounts.get(name) {
+            let is_same = item.identity.as_ref().is_none_or(|it| catalog.is_same_mount(name, it.own.id));
+            let is_equal = mounts::etag(present) == mounts::etag(mount);
+            return match is_same {
+                // An interrupted restore has left the entry, because listener accounts were still to be written.
+                true if items[0].bin_id.is_some() && present == mount && !item.accounts.is_empty() => {
+                    (None, vec![(State::Restored, OLD_PASSWORD.into())])
+                }
+                true => (None, vec![existing(is_equal, "the cluster has this mount, with other settings")]),
+                false => (None, vec![(State::Skipped, "another mount has this name; delete that one first".into())]),
+            };
+        }
+        let view = ClusterView { catalog: catalog.clone(), ..view_now(&self.context) };
+        if let Err(reason) = alias::check_sid(catalog, name, mount).and(settings::check_source_port(&view, name, mount))
+        {
+            return (None, vec![(State::Skipped, reason.into())]);
+        }
+        // The recordings of a copy are protected by its source's rules, and another source has other rules.
+        let has_its_source = mount.transcode.as_ref().zip(item.source_id).is_none_or(|(transcode, id)| {
+            catalog.mounts.contains_key(&transcode.source) && catalog.is_same_mount(&transcode.source, id)
+        });
+        let note = match (has_its_source, mount.djs.is_empty() && item.accounts.is_empty()) {
+            (false, _) => "its source is gone, so it returns without its recordings",
+            (true, true) => OLD_PASSWORD,
+            (true, false) => "the old passwords of its source, its DJs and its listeners work again",
+        };
+        let restored = RestoredMount::new(name, mount, item.identity.as_ref().filter(|_| has_its_source));
+        let (entry, start) = (Vec::from_iter(items[0].bin_id), LibraryWrite::new(Some(name.clone()), catalog.revision));
+        let write = match item.accounts.is_empty() {
+            true => BinWrite::new(start, Some(restored), &entry),
+            false => BinWrite::new(start, Some(restored), &[]).while_in_bin(&entry),
+        };
+        (Some(Command::Bin(Box::new(write))), vec![(State::Restored, note.into())])
+    }
+
+    /// Writes a restored mount's listener accounts, and then takes it from the bin.
+    fn restore_accounts(&mut self, candidate: &mut Candidate, item: &MountItem) -> Result<(), Status> {
+        let accounts = Vec::from_iter(item.accounts.iter().map(|(name, it)| (name.as_str(), Some(&**it))));
+        for chunk in accounts.chunks(ListWrite::ENTRIES_MAX) {
+            self.step(&mut [&mut *candidate], |_, catalog, items| {
+                let present = catalog.accounts.get(&item.name);
+                let lacking =
+                    chunk.iter().copied().filter(|(name, _)| present.is_none_or(|it| !it.contains_key(*name)));
+                let write = Command::List(ListWrite::accounts(&item.name, catalog.revision, lacking));
+                (Some(write), vec![(items[0].state, String::new())])
+            })?;
+        }
+        match candidate.bin_id.filter(|_| candidate.state == State::Restored) {
+            Some(id) => self.take_from_bin(Some(&item.name), &[id]),
+            None => Ok(()),
+        }
+    }
+
+    fn take_from_bin(&mut self, owner: Option<&MountName>, ids: &[BinId]) -> Result<(), Status> {
+        let write = BinWrite::new(LibraryWrite::new(owner.cloned(), self.catalog().revision), None, ids);
+        // If another client came first, the entries that remain do no harm.
+        self.apply(Command::Bin(Box::new(write))).map(drop)
+    }
+
+    fn plan_parts(&self, catalog: &Catalog, parts: &[&mut Candidate]) -> (Option<Command>, Vec<Outcome>) {
+        let Some(name) = &parts[0].mount else { return (None, Vec::new()) };
+        let (mut mount, outcomes) = mount_parts::add(catalog, name, parts);
+        if let Some(mount) = &mut mount
+            && let Err(refusal) = self.read(|machine| machine.keep_unknown_fields(mount.put_mut()))
+        {
+            return (None, vec![(State::Failed, refusal.to_string()); parts.len()]);
+        }
+        (Self::command(LibraryWrite::new(Some(name.clone()), catalog.revision), mount, parts, &outcomes), outcomes)
+    }
+
+    /// Restores episodes and uploads of one mount.
+    fn restore_broadcasts(&mut self, items: &mut [&mut Candidate]) -> Result<(), Status> {
+        let now_ms = self.context.peers.keyring().time().now_ms();
+        for batch in items.chunks_mut(EPISODES_PER_WRITE) {
+            self.step(batch, |_, catalog, items| plan_broadcasts(catalog, items, now_ms))?;
+        }
+        Ok(())
+    }
+
+    /// Notes what the restored items lack, and takes from the bin what has returned from a backup in the same form.
+    fn finish(&mut self, items: &mut [Candidate]) -> Result<(), Status> {
+        let (catalog, mut unnecessary) = (self.catalog(), Vec::new());
+        let files = BTreeSet::from_iter(items.iter().filter(|it| it.kind == Kind::File).map(|it| it.name.clone()));
+        let has_file =
+            |name: &_| self.read(|machine| machine.file(name)).is_some() || files.contains(&name.to_string());
+        for candidate in items.iter_mut().filter(|it| it.state == State::Restored) {
+            let Content::Item(item) = &candidate.content else { continue };
+            candidate.notes.extend(warnings::lacking(&catalog, item, has_file));
+            let current = match item {
+                Item::Mount(mount) => catalog.items_of_mount(&mount.name).into_iter().next(),
+                _ => Some(item.clone()),
+            };
+            let entries = match item {
+                _ if candidate.bin_id.is_some() => Vec::new(),
+                Item::Track { id, track } => vec![BinId::Track(track.audio(*id))],
+                _ => catalog.bin.except_tracks().map(|(id, _)| id).collect(),
+            };
+            let is_same =
+                |id: &BinId| catalog.bin.entries.get(id).zip(current.as_ref()).is_some_and(|(a, b)| a.item.is_same(b));
+            unnecessary.extend(entries.into_iter().filter(is_same));
+        }
+        unnecessary.chunks(BinWrite::ENTRIES_MAX).try_for_each(|ids| self.take_from_bin(None, ids))
+    }
+}
+
+fn plan_broadcasts(catalog: &Catalog, items: &[&mut Candidate], now_ms: u64) -> (Option<Command>, Vec<Outcome>) {
+    let (library, mut write) = (&catalog.library, LibraryWrite::new(items[0].mount.clone(), catalog.revision));
+    let mut outcomes = Vec::new();
+    for item in items {
+        let (Content::Episode(key, _) | Content::Upload(key, _)) = &item.content else { continue };
+        let mount = item.mount.as_ref().filter(|name| catalog.owns_broadcast(name, key));
+        let owner = mount.and_then(|name| {
+            let mount = &**catalog.mounts.get(name)?;
+            Some((name, mount, mount.show(key.show)?))
+        });
+        outcomes.push(match (&item.content, owner) {
+            (_, None) => (State::Skipped, "its show does not exist".into()),
+            (Content::Episode(_, episode), Some(owner)) => match library.episodes.get(key) {
+                Some(present) => existing(present == episode, "the show has this episode in another form"),
+                None if kept_until_ms(catalog, owner, (key, episode), now_ms).is_some_and(|ms| ms <= now_ms) => {
+                    (State::Skipped, "it has expired; raise the show's --expire first".into())
+                }
+                None => {
+                    write = write.episode(*key, None, Some(episode), 0);
+                    restored()
+                }
+            },
+            (Content::Upload(_, clip), _) => match library.uploads.get(key) {
+                Some(present) => existing(present == clip, "the broadcast has another file"),
+                None => {
+                    write = write.upload(*key, None, Some(clip), 0);
+                    restored()
+                }
+            },
+            _ => (State::Pending, String::new()),
+        });
+    }
+    (Restorer::command(write, None, items, &outcomes), outcomes)
+}

@@ -1,0 +1,80 @@
+//! Lists the audio that the index refers to. This module does no IO.
+
+use std::collections::BTreeSet;
+
+use autoradio_machine::{
+    Catalog,
+    bin::BinId,
+    library::{AudioId, BroadcastKey, Clip, Track, TrackId},
+};
+use autoradio_placement::missing_audio::MissingAudio;
+
+use crate::{file::audio_blocks, retention::collections};
+
+/// The entry of the index that refers to some audio.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum AudioUse {
+    /// The track with the audio's id.
+    Track,
+    /// An episode. If it is trimmed, it has two clips.
+    Episode(BroadcastKey),
+    /// The file that was uploaded for a broadcast.
+    Upload(BroadcastKey),
+}
+
+/// Audio that must exist.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NeededAudio {
+    /// Its id.
+    pub audio: AudioId,
+    /// The number of its blocks, without a cover. A track plays without that.
+    pub(crate) blocks: u32,
+    /// What needs it.
+    pub used_by: AudioUse,
+}
+
+impl NeededAudio {
+    /// The audio of a track.
+    #[must_use]
+    pub fn of_track(id: TrackId, track: &Track) -> Self {
+        Self { audio: track.audio(id), blocks: audio_blocks(track.bytes), used_by: AudioUse::Track }
+    }
+
+    /// The audio of an episode or an upload.
+    #[must_use]
+    pub fn of_clip(clip: &Clip, used_by: AudioUse) -> Self {
+        Self { used_by, ..Self::of_track(clip.id, &clip.track) }
+    }
+
+    /// Counts the tracks and the episodes that need this audio.
+    #[must_use]
+    pub fn count(all: &[Self]) -> MissingAudio {
+        let others = BTreeSet::from_iter(all.iter().map(|it| it.used_by).filter(|it| *it != AudioUse::Track));
+        MissingAudio { tracks: all.iter().filter(|it| it.used_by == AudioUse::Track).count(), episodes: others.len() }
+    }
+}
+
+/// The audio of all tracks, and of the episodes and uploads of existing shows.
+#[must_use]
+pub fn needed_audio(catalog: &Catalog) -> Vec<NeededAudio> {
+    let library = &catalog.library;
+    let mut needed = Vec::from_iter(library.tracks.iter().map(|(id, track)| NeededAudio::of_track(*id, track)));
+    for collection in collections(catalog).iter().filter(|it| it.owner.is_some()) {
+        for (key, episode) in collection.entries(&library.episodes) {
+            needed.extend(episode.clips().map(|clip| NeededAudio::of_clip(clip, AudioUse::Episode(*key))));
+        }
+        let uploads = collection.entries(&library.uploads);
+        needed.extend(uploads.map(|(key, clip)| NeededAudio::of_clip(clip, AudioUse::Upload(*key))));
+    }
+    needed
+}
+
+/// All audio that the index or the bin refers to.
+pub fn referenced_audio(catalog: &Catalog) -> impl Iterator<Item = AudioId> {
+    let tracks = catalog.library.tracks.iter().map(|(id, track)| track.audio(*id));
+    let deleted = catalog.bin.entries.keys().filter_map(|id| match id {
+        BinId::Track(audio) => Some(*audio),
+        BinId::Other(_) => None,
+    });
+    tracks.chain(catalog.library.clips().map(Clip::audio)).chain(deleted)
+}
