@@ -116,6 +116,23 @@ pub fn check_full_backup(release: &Release) {
     let (state, cluster) = restore(release, FULL_BACKUP, "radioctl restore --from .");
     state.assert_reports(&cluster, 1, &state.full_backup);
     state.assert_sources_play();
+    continue_backup(&cluster);
+}
+
+/// The release's run must stay the first generation when its tracks are gone from the cluster and from later runs.
+fn continue_backup(cluster: &Cluster) {
+    let tracks = || shell_ok(cluster, 1, "radioctl -o json library list");
+    let before = tracks();
+    if before.contains("paths") {
+        shell_ok(cluster, 1, "radioctl library delete --folder / --yes --purge");
+    }
+    shell_ok(
+        cluster,
+        1,
+        "radioctl backup --to . && radioctl backup --to . && radioctl restore --from . --at 1 --only tracks",
+    );
+    assert_eq!(tracks(), before);
+    shell_ok(cluster, 1, "radioctl library missing");
 }
 
 /// Unpacks a fixture, runs the command that makes a new cluster of it, and checks the store.

@@ -1,6 +1,11 @@
 //! Recordings and the history across joins, leaves, failures, backups and restores.
 
 mod backup;
+mod bin;
+mod generations;
+mod missing;
+mod month;
+mod music;
 mod operations;
 
 use std::{
