@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable, Sequence
 
 import audience
+import backup
 import delay
 import dns
 import episodes
@@ -65,6 +66,7 @@ GOALS = {
     "audience": "all listeners play, and only the dead node's have a gap",
     "playout": "per mount, at most 0.5 times Liquidsoap's CPU time and 0.25 times its mean memory; "
     "the library adds under 100 MB, and a search takes under 200 ms",
+    "backup": f"no audio is written again, and the node stays under {backup.MEMORY_MB_MAX} MB",
     "episodes": f"a download costs at most {episodes.CPU_RATIO_MAX} times nginx's CPU time and "
     f"{episodes.DOWNLOAD_KB_MAX} KB; a seek costs at most {episodes.SEEK_RATIO_MAX} times as much in the long episode",
     "video": "per viewer, at most {MediaMTX} times MediaMTX's CPU time and {nginx-rtmp} times nginx-rtmp's; "
@@ -197,6 +199,10 @@ def make_parser() -> argparse.ArgumentParser:
     option("--mounts", type=int, default=2, help="of 128 kbit/s")
     option("--warm-up", type=float, default=30, help="seconds before each measurement")
     option("--tracks", type=int, default=50_000, help="of the part `library`")
+
+    summary = "a nightly backup of a large library that has not changed; three minutes"
+    option = benchmark(backup.backup, summary, 0, "etcd-server etcd-client")
+    option("--tracks", type=int, default=50_000, help="in the library")
 
     summary = "CPU and memory for downloads of episodes, beside nginx, and the cost of a seek; one minute"
     option = benchmark(episodes.episodes, summary, 2, "nginx openssl ffmpeg")

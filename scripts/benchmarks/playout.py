@@ -8,7 +8,7 @@ import time
 import urllib.parse
 from argparse import Namespace
 from base64 import b64encode
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import astuple, dataclass
 from pathlib import Path
 
@@ -200,13 +200,13 @@ def put_request(track_id: str, track: object) -> object:
     return {"requestPut": {"key": b64encode(key.encode()).decode(), "value": b64encode(value.encode()).decode()}}
 
 
-def make_snapshot(cluster: Cluster, count: int) -> Path:
+def make_snapshot(cluster: Cluster, entries: Iterable[tuple[str, object]]) -> Path:
     """A node rejects plain writes to the library's keys, but it restores them from a snapshot of etcd."""
     urls = [f"--listen-client-urls={ETCD_URL}", f"--advertise-client-urls={ETCD_URL}"]
     etcd = cluster.spawn("etcd", "etcd", "--listen-peer-urls=http://127.0.0.1:12380", *urls)
     wait_until("etcd is ready", lambda: HTTP.open(f"{ETCD_URL}/health").status == 200)
-    puts = [put_request(*entry) for entry in index_entries(count)]
-    for start in range(0, count, PUTS_MAX):
+    puts = [put_request(*entry) for entry in entries]
+    for start in range(0, len(puts), PUTS_MAX):
         HTTP.open(f"{ETCD_URL}/v3/kv/txn", json.dumps({"success": puts[start : start + PUTS_MAX]}).encode()).close()
     snapshot = cluster.folder / "snapshot"
     run("env", "ETCDCTL_API=3", "etcdctl", "--endpoints", ETCD_URL, "snapshot", "save", snapshot)
@@ -233,7 +233,7 @@ def search(cluster: Cluster, words: str) -> tuple[int, float]:
 
 def measure_library(tracks: int) -> LibraryCost:
     with temporary(Cluster, 1) as cluster:
-        snapshot = make_snapshot(cluster, tracks)
+        snapshot = make_snapshot(cluster, index_entries(tracks))
         cluster.start(1)
         wait_until("the node waits to be set up", (cluster.folder / "admin1").exists)
         cluster.radioctl("--timeout", "300s", "restore", snapshot)
