@@ -202,11 +202,11 @@ fn stored_data(reply: &StatusReply, style: OutputStyle) -> String {
         }
     };
     let backup = reply.last_backup.as_ref().map_or_else(
-        || "none".into(),
-        |backup| format!("{} ago, to {}", time(backup.age_s), sanitize::line(&backup.place)),
+        || "No backup yet".into(),
+        |backup| format!("Last backup: {} ago, to {}", time(backup.age_s), sanitize::line(&backup.place)),
     );
     let copies: Vec<_> = reply.data.iter().map(describe).collect();
-    style.wrap(&format!("Copies: {}. Last backup: {backup}.", copies.join(", ")), 0) + "\n"
+    style.wrap(&format!("Copies: {}. {backup}.", copies.join(", ")), 0) + "\n"
 }
 
 fn node_table(nodes: &[&NodeInfo], style: OutputStyle) -> String {
