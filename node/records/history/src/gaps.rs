@@ -16,8 +16,13 @@ const DISK_TIMEOUT: Duration = Duration::from_secs(30);
 /// The start of the name of a *mark*, which the start of an open gap follows. The file is empty, so it needs no space.
 const MARK: &str = "unstored-from-";
 
-/// The warnings for a result. Blocks.
-pub(crate) fn warnings(context: &Context, reader: &Reader, selection: &Selection) -> db::Result<Vec<String>> {
+/// The warnings for a result, in a process that started at `started_ms`. Blocks.
+pub(crate) fn warnings(
+    context: &Context,
+    started_ms: u64,
+    reader: &Reader,
+    selection: &Selection,
+) -> db::Result<Vec<String>> {
     let mut gaps = Gap::all(&context.raft, HISTORY);
     // A node that has just started has not stored the gaps of its marks yet.
     let marked =
@@ -29,7 +34,11 @@ pub(crate) fn warnings(context: &Context, reader: &Reader, selection: &Selection
         }
     }
     let writers = if gaps.is_empty() { Vec::new() } else { reader.writers()? };
-    let warning = |(_, mut gap): (String, Gap)| {
+    let warning = |(id, mut gap): (String, Gap)| {
+        // A process cannot close the gaps of earlier ones while its disk is still full.
+        if gap.until_ms == 0 && gap.from_ms < started_ms && id.starts_with(&own_prefix(context)) {
+            gap.until_ms = started_ms;
+        }
         let heartbeats = writers.iter().filter(|it| it.node == gap.node).map(|it| it.heartbeat_ms.unsigned_abs());
         gap.from_ms = heartbeats.filter(|ms| *ms < gap.until_ms).fold(gap.from_ms, u64::max);
         gap.overlaps(selection.from_ms.unsigned_abs(), selection.until_ms.unsigned_abs())
@@ -53,10 +62,14 @@ fn own_gap(context: &Context, from_ms: u64, until_ms: u64) -> Gap {
 
 /// Runs until it is dropped.
 pub(crate) async fn store(database: &Database) {
-    let (started_ms, mut own) = (database.context.now_ms().unsigned_abs(), Own::default());
+    let mut own = Own::default();
     loop {
-        aligned::sleep(POLL_INTERVAL).await;
-        if let Err(error) = update(database, started_ms, &mut own).await {
+        tokio::select! {
+            biased;
+            () = database.has_unstored_records(), if own.open_from_ms.is_none() => {}
+            () = aligned::sleep(POLL_INTERVAL) => {}
+        }
+        if let Err(error) = update(database, &mut own).await {
             tracing::debug!(%error, "cannot note a gap in the history; retrying");
         }
     }
@@ -97,7 +110,8 @@ struct Own {
 /// process ends first, the next one closes the gap.
 ///
 /// An open gap is noted in the replicated store, and by a mark. A full disk rejects the first, and a broken one the second.
-async fn update(database: &Database, started_ms: u64, own: &mut Own) -> Result<(), DataError> {
+async fn update(database: &Database, own: &mut Own) -> Result<(), DataError> {
+    let started_ms = database.started_ms;
     let context @ Context { raft, name, .. } = &*database.context;
     let (now_ms, prefix) = (context.now_ms().unsigned_abs(), own_prefix(context));
     let (id_of, gap) = (|from_ms| own_id(context, from_ms), |from_ms, until_ms| own_gap(context, from_ms, until_ms));

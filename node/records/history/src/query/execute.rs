@@ -40,6 +40,7 @@ pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
         if replicas::should_yield_query(role, copy.role, &peers) {
             return Err(HistoryError::Replaced);
         }
+        let started_ms = database.started_ms;
         let work = move |reader: &Reader| {
             let (zone, settings) = (context.time_zone()?, context.raft.settings());
             let query = Query::parse(&query, now_ms, &zone, settings.domain().unwrap_or("autoradio"))?;
@@ -47,7 +48,7 @@ pub(crate) fn execute(fetcher: Fetcher, query: HistoryQuery) -> Encoded {
             if warnings.is_empty() {
                 check_mount(&context, reader, &query)?;
             }
-            warnings.extend(gaps::warnings(&context, reader, query.selection())?);
+            warnings.extend(gaps::warnings(&context, started_ms, reader, query.selection())?);
             let found = HistoryCoverage { node: copy.node, warnings, timezone: settings.timezone.clone() };
             results::run(reader, &query, found, (&zone, &context.raft.catalog()), &sink)
         };

@@ -33,6 +33,8 @@ type Job = Box<dyn FnOnce(&mut Writer) + Send>;
 #[derive(Clone)]
 pub(crate) struct Database {
     pub(crate) context: Arc<Context>,
+    /// When this process began to keep the history.
+    pub(crate) started_ms: u64,
     state: Arc<watch::Sender<State>>,
     jobs: mpsc::Sender<Job>,
     readers: Arc<Semaphore>,
@@ -68,11 +70,18 @@ impl Database {
         if let Err(error) = thread::Builder::new().name("history-write".into()).spawn(run) {
             tracing::error!(%error, "cannot start the history thread; restart the node");
         }
-        Self { context: Arc::new(context), state, jobs, readers: Arc::new(Semaphore::new(READERS_MAX)) }
+        let started_ms = context.now_ms().unsigned_abs();
+        Self { context: Arc::new(context), started_ms, state, jobs, readers: Arc::new(Semaphore::new(READERS_MAX)) }
     }
 
     pub(crate) fn state<T>(&self, read: impl FnOnce(&State) -> T) -> T {
         self.state.with_value(read)
+    }
+
+    /// Completes once records cannot be stored.
+    pub(crate) async fn has_unstored_records(&self) {
+        // The sender is part of `self`, so the channel stays open.
+        drop(self.state.subscribe().wait_for(|state| state.unstored_from_ms.is_some()).await);
     }
 
     pub(crate) fn update(&self, change: impl FnOnce(&mut State)) {

@@ -74,16 +74,22 @@ fn history_that_a_full_disk_has_lost_stays_missing_after_a_restart() {
     cluster.form(1);
     cluster.testbed.enter(Host::Client);
     let (credentials, ballast) = (create_recorded_mount(&cluster, "/live.mp3", "1h"), cluster.data_dir(1).join("x"));
-    let key = || cluster.etcdctl(1, &["get", "--keys-only", "autoradio/jobs/history/secret"]).1;
-    wait_for("the history has begun", || key().contains("secret"));
     let script = r#"fallocate -l $(($(stat --file-system --format='%a*%S' "${1%/*}") - (8 << 20))) "$1""#;
     assert!(Command::new("bash").args(["-c", script, "bash"]).arg(&ballast).status().expect("bash runs").success());
     wait_for("the disk is full", || cluster.radioctl(1, &["status"]).1.contains("cannot store the listener history"));
     drop(Show::air(1, &credentials));
     cluster.kill(1);
+    let assert_loss_is_known = |cluster: &Cluster| {
+        let stats = json(cluster, 1, "stats --from 1h");
+        assert!(stats["total"]["sessions"] == 1 || stats["complete"] == false, "{stats}");
+    };
+    cluster.restart(1);
+    wait_for("the node answers", || cluster.radioctl(1, &["status"]).1.contains("cannot store the listener history"));
     fs::remove_file(ballast).expect("the ballast is deleted");
+    cluster.wait_healthy(1);
+    assert_loss_is_known(&cluster);
+    cluster.kill(1);
     cluster.restart(1);
     cluster.wait_healthy(1);
-    let stats = json(&cluster, 1, "stats --from 1h");
-    assert!(stats["total"]["sessions"] == 1 || stats["complete"] == false, "{stats}");
+    assert_loss_is_known(&cluster);
 }
