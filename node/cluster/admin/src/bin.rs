@@ -7,10 +7,13 @@ use std::{
 };
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_library::bin::{next_removal, sizes};
+use autoradio_library::{
+    AudioUse, audio_in_bin,
+    bin::{next_removal, sizes},
+};
 use autoradio_machine::{
-    Catalog, Command, Machine, Response as Applied,
-    bin::{BinId, Item},
+    Access, Catalog, Command, Machine, Response as Applied,
+    bin::{BinEntry, BinId, Item},
 };
 use autoradio_proto::admin::{
     BinRequest, ItemInfo, ItemsReply,
@@ -22,7 +25,7 @@ use tonic::{Request, Response, Status};
 use crate::{
     AdminService, Context, NodeHandle,
     error::{from_raft, from_refusal},
-    items::{self, Candidate, Restoration, Selection, State},
+    items::{self, Candidate, Content, Restoration, Selection, State},
     mounts,
 };
 
@@ -42,6 +45,62 @@ async fn compute<T: Send + 'static>(work: impl FnOnce() -> Result<T, Status> + S
     spawn_blocking(work).await.map_err(|error| Status::internal(error.to_string()))?
 }
 
+/// Whether an operator of the entry's mount may use it. A mount brings its recordings back, and its name may have passed
+/// to other people since. So only an owner gets what others have deleted with an earlier mount.
+fn is_for_operator(catalog: &Catalog, entry: &BinEntry, operator: &str) -> bool {
+    let is_present =
+        |id| entry.item.owner().is_some_and(|it| catalog.mounts.contains_key(it) && catalog.is_same_mount(it, id));
+    entry.deleted_by == operator
+        || match &entry.item {
+            Item::Track { .. } | Item::Playlist { .. } => true,
+            Item::Dj(item) => is_present(item.mount_id),
+            Item::Show(item) => is_present(item.mount_id),
+            Item::Mount(_) => false,
+        }
+}
+
+/// Keeps the newest of the items that have one name, and skips the others unless they were chosen by their ids.
+fn skip_older(items: &mut [Candidate], is_by_id: &[bool]) {
+    let mut seen = BTreeSet::new();
+    for (item, is_by_id) in items.iter_mut().zip(is_by_id) {
+        // Several tracks may have one path.
+        let track = if let Content::Item(Item::Track { id, .. }) = &item.content { Some(*id) } else { None };
+        if !seen.insert((item.kind, item.mount.clone(), item.name.clone(), track)) && !is_by_id {
+            item.end(
+                State::Skipped,
+                format!("a newer item has this name; to restore this one, give its id {}", item.id()),
+            );
+        }
+    }
+}
+
+/// Tells which of the restored items have returned without their audio. `before` still has them in its bin.
+async fn note_lost_audio(context: &Context, before: &Catalog, items: &mut [Candidate]) -> Result<(), Status> {
+    let (catalog, restored) = (before.clone(), items.iter().filter(|it| it.state == State::Restored));
+    let (mut by_track, mut by_show) = (BTreeMap::new(), BTreeMap::new());
+    for item in restored {
+        match &item.content {
+            Content::Item(Item::Track { id, track }) => drop(by_track.insert(track.audio(*id), item.bin_id)),
+            Content::Item(Item::Show(it)) => drop(by_show.insert(it.show.id, item.bin_id)),
+            Content::Item(Item::Mount(it)) => by_show.extend(it.mount.shows.iter().map(|show| (show.id, item.bin_id))),
+            _ => {}
+        }
+    }
+    let entry_of = |it: &autoradio_library::NeededAudio| match it.used_by {
+        AudioUse::Track => by_track.get(&it.audio),
+        AudioUse::Episode(key) | AudioUse::Upload(key) => by_show.get(&key.show),
+    };
+    let mut needed = compute(move || Ok(audio_in_bin(&catalog))).await?;
+    needed.retain(|it| entry_of(it).is_some());
+    // If the nodes cannot be asked now, the status reports a loss later.
+    let missing = context.playout.library().missing(&needed).await.unwrap_or_default();
+    let lacking = BTreeSet::from_iter(missing.iter().filter_map(entry_of));
+    for item in items.iter_mut().filter(|item| lacking.contains(&item.bin_id)) {
+        item.notes.push("no reachable node has all of its audio; see radioctl library missing".into());
+    }
+    Ok(())
+}
+
 /// The entries that a request has chosen, newest first.
 struct Chosen {
     catalog: Catalog,
@@ -59,9 +118,11 @@ impl Chosen {
         let keep_ms = context.raft.settings().bin_retention.and_then(|time| time.as_millis().try_into().ok());
         compute(move || {
             let (catalog, mut permitted) = (machine.catalog(), BTreeMap::new());
+            let is_owner = machine.permit(&who, Access::Root).is_ok();
             let mut entries = Vec::from_iter(catalog.bin.entries.iter().filter(|(_, entry)| {
                 let owner = entry.item.owner();
                 entry.deleted_ms >= request.since_ms
+                    && (is_owner || is_for_operator(&catalog, entry, who.name()))
                     && *permitted.entry(owner).or_insert_with(|| machine.permit_library(&who, owner).is_ok())
             }));
             entries.sort_by_key(|(id, entry)| (Reverse(entry.deleted_ms), **id));
@@ -126,13 +187,10 @@ impl Bin for AdminService {
             ));
         }
         let mut chosen = Chosen::of(&context, &asker, request).await?;
-        let mut names = BTreeSet::new();
-        let newest =
-            chosen.items.drain(..).zip(&chosen.is_by_id).filter(|(item, is_by_id)| {
-                names.insert((item.kind, item.mount.clone(), item.name.clone())) || **is_by_id
-            });
-        let restoration = Restoration { items: newest.map(|(item, _)| item).collect(), saved: None, is_dry_run };
+        skip_older(&mut chosen.items, &chosen.is_by_id);
+        let restoration = Restoration { items: std::mem::take(&mut chosen.items), saved: None, is_dry_run };
         (chosen.items, _) = Box::pin(items::restore(&context, &asker, restoration)).await?;
+        Box::pin(note_lost_audio(&context, &chosen.catalog, &mut chosen.items)).await?;
         for item in chosen.items.iter_mut().filter(|item| item.state == State::Present) {
             item.end(State::Skipped, "it exists again");
         }

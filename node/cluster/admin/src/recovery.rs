@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 
 use autoradio_files::data::{Gap, Progress};
-use autoradio_library::Library;
+use autoradio_library::{Library, NeededAudio, audio_in_bin, needed_audio};
 use autoradio_machine::{Machine, NodeId, hex_id};
 use autoradio_placement::{
     eligibility,
     label::{node_label, sorted_labels},
 };
 use autoradio_proto::keep::{RecoverReply, RecoverRequest, Voter};
+use tokio::task::spawn_blocking;
 use tonic::Status;
 
-use crate::{Context, NoNode, Recovery, items::name_some, library::missing_audio};
+use crate::{Context, NoNode, Recovery, items::name_some};
 
 /// The gaps that the new cluster has without the nodes in `gone`, and one sentence for each kind of data that it lacks.
 async fn losses(context: &Context, gone: &BTreeSet<NodeId>) -> Result<(Vec<Gap>, Vec<String>), Status> {
@@ -21,8 +22,18 @@ async fn losses(context: &Context, gone: &BTreeSet<NodeId>) -> Result<(Vec<Gap>,
     let records = losses.iter().filter(|loss| loss.gap.data != Library::NAME);
     let mut missing_data = Vec::from_iter(records.filter_map(|loss| loss.what.clone()));
     let catalog = context.raft.catalog();
-    let audio = missing_audio(context, &catalog).await?;
-    missing_data.extend((!audio.is_empty()).then(|| format!("the audio of {}", name_some(&catalog, &audio))));
+    let listed = catalog.clone();
+    let listed = spawn_blocking(move || [(needed_audio(&listed), false), (audio_in_bin(&listed), true)]).await;
+    for (needed, is_in_bin) in listed.map_err(|error| Status::internal(error.to_string()))? {
+        let (audio, archive_error) = context.playout.library().missing_or_out_of_reach(&needed).await?;
+        if audio.is_empty() {
+            continue;
+        }
+        let items =
+            if is_in_bin { format!("{} in the bin", NeededAudio::count(&audio)) } else { name_some(&catalog, &audio) };
+        let doubt = archive_error.map(|error| format!(", unless the archive has it ({error})")).unwrap_or_default();
+        missing_data.push(format!("the audio of {items}{doubt}"));
+    }
     Ok((losses.into_iter().map(|loss| loss.gap).collect(), missing_data))
 }
 

@@ -33,6 +33,9 @@ const SHORT_LISTING_TRUSTED: Duration = Duration::from_secs(600);
 /// The files of one group and one day.
 type Folder = (Group, Day);
 
+/// The audio that was not found, and the archive's error if it could not be searched.
+type OutOfReach = (Vec<NeededAudio>, Option<DataError>);
+
 /// What this node last found in a folder.
 struct Listing {
     holders: Vec<(NodeId, u64)>,
@@ -71,21 +74,36 @@ fn copies(needed: &NeededAudio, files: &[(TrackFile, Holder)]) -> usize {
 }
 
 impl Shared {
-    /// The audio of one folder that has fewer than `wanted` copies on these nodes and in the archive.
+    /// The audio of one folder that has fewer than `wanted` copies among these holders.
     async fn short_in_folder(
         &self,
         (group, day): &Folder,
         mut needed: Vec<NeededAudio>,
-        nodes: Vec<NodeId>,
+        holders: Vec<Holder>,
         wanted: usize,
     ) -> Result<Vec<NeededAudio>, DataError> {
-        let (mut holders, mut files) = (nodes.into_iter().map(Holder::Node).chain([Holder::Archive]), Vec::new());
+        let (mut holders, mut files) = (holders.into_iter(), Vec::new());
         while let Some(holder) = holders.next().filter(|_| !needed.is_empty()) {
             files.extend(self.files.list(holder, group, *day..=*day).await?.iter().map(|it| (it.file, it.holder)));
             files.sort_unstable();
             needed.retain(|it| copies(it, &files) < wanted);
         }
         Ok(needed)
+    }
+
+    async fn short_on_reachable_nodes(
+        &self,
+        needed: &[NeededAudio],
+        wanted: usize,
+        archive: Option<Holder>,
+    ) -> Result<Vec<NeededAudio>, DataError> {
+        let (view, mut short) = (self.files.ctx.view.now(), Vec::new());
+        let nodes = view.catalog.members.keys().copied().filter(|node| *node == view.me || is_alive(&view, *node));
+        let holders = Vec::from_iter(nodes.map(Holder::Node).chain(archive));
+        for (folder, needed) in by_folder(needed) {
+            short.extend(self.short_in_folder(&folder, needed, holders.clone(), wanted).await?);
+        }
+        Ok(short)
     }
 
     /// See [`Library::missing`]. A folder is listed again unless it is unchanged since its entry in `known`. If that
@@ -111,9 +129,9 @@ impl Shared {
             let listing = match known.remove(&folder).filter(is_current) {
                 Some(listing) => listing,
                 None => {
-                    let nodes = holders.iter().map(|(node, _)| *node).collect();
+                    let asked = holders.iter().map(|(node, _)| Holder::Node(*node)).chain([Holder::Archive]).collect();
                     let mut complete = BTreeSet::from_iter(needed.iter().map(|it| it.audio));
-                    for short in self.short_in_folder(&folder, needed.clone(), nodes, 1).await? {
+                    for short in self.short_in_folder(&folder, needed.clone(), asked, 1).await? {
                         complete.remove(&short.audio);
                     }
                     Listing { holders, complete, at: Instant::now() }
@@ -143,14 +161,21 @@ impl Library {
         needed: &'a [NeededAudio],
         wanted: usize,
     ) -> BoxFuture<'a, Result<Vec<NeededAudio>, DataError>> {
+        Box::pin(self.0.short_on_reachable_nodes(needed, wanted, Some(Holder::Archive)))
+    }
+
+    /// Like [`Self::missing`], for work that must go on while the archive fails. The archive then counts as empty, and
+    /// the result includes its error.
+    pub fn missing_or_out_of_reach<'a>(
+        &'a self,
+        needed: &'a [NeededAudio],
+    ) -> BoxFuture<'a, Result<OutOfReach, DataError>> {
         Box::pin(async move {
-            let (view, mut short) = (self.0.files.ctx.view.now(), Vec::new());
-            let nodes = view.catalog.members.keys().copied().filter(|node| *node == view.me || is_alive(&view, *node));
-            let nodes = Vec::from_iter(nodes);
-            for (folder, needed) in by_folder(needed) {
-                short.extend(self.0.short_in_folder(&folder, needed, nodes.clone(), wanted).await?);
+            match self.missing(needed).await {
+                Err(error @ DataError::Peer { .. }) => Err(error),
+                Err(error) => Ok((self.0.short_on_reachable_nodes(needed, 1, None).await?, Some(error))),
+                Ok(missing) => Ok((missing, None)),
             }
-            Ok(short)
         })
     }
 

@@ -35,7 +35,7 @@ pub use self::{
     error::LibraryError,
     file::series_of,
     kind::UNDO_MS,
-    needed::{AudioUse, NeededAudio, needed_audio, referenced_audio},
+    needed::{AudioUse, NeededAudio, audio_in_bin, needed_audio, referenced_audio},
     spans::{Span, Spans},
     upload::{Receiver, Upload, UploadState},
 };

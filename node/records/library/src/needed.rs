@@ -4,12 +4,15 @@ use std::collections::BTreeSet;
 
 use autoradio_machine::{
     Catalog,
-    bin::BinId,
+    bin::{BinId, Item},
     library::{AudioId, BroadcastKey, Clip, Track, TrackId},
 };
 use autoradio_placement::missing_audio::MissingAudio;
 
-use crate::{file::audio_blocks, retention::collections};
+use crate::{
+    file::audio_blocks,
+    retention::{Collection, collections},
+};
 
 /// The entry of the index that refers to some audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,9 +60,28 @@ impl NeededAudio {
 /// The audio of all tracks, and of the episodes and uploads of existing shows.
 #[must_use]
 pub fn needed_audio(catalog: &Catalog) -> Vec<NeededAudio> {
+    let tracks = catalog.library.tracks.iter().map(|(id, track)| NeededAudio::of_track(*id, track));
+    with_broadcasts(tracks.collect(), catalog, |collection| collection.owner.is_some())
+}
+
+/// The audio with which the items in the bin would return.
+#[must_use]
+pub fn audio_in_bin(catalog: &Catalog) -> Vec<NeededAudio> {
+    let tracks = catalog.bin.entries.values().filter_map(|entry| match &entry.item {
+        Item::Track { id, track } => Some(NeededAudio::of_track(*id, track)),
+        _ => None,
+    });
+    with_broadcasts(tracks.collect(), catalog, |collection| collection.owner.is_none() && !collection.in_bin.is_empty())
+}
+
+/// Adds the episodes and uploads of some shows.
+fn with_broadcasts(
+    mut needed: Vec<NeededAudio>,
+    catalog: &Catalog,
+    is_included: impl Fn(&Collection<'_>) -> bool,
+) -> Vec<NeededAudio> {
     let library = &catalog.library;
-    let mut needed = Vec::from_iter(library.tracks.iter().map(|(id, track)| NeededAudio::of_track(*id, track)));
-    for collection in collections(catalog).iter().filter(|it| it.owner.is_some()) {
+    for collection in collections(catalog).iter().filter(|it| is_included(it)) {
         for (key, episode) in collection.entries(&library.episodes) {
             needed.extend(episode.clips().map(|clip| NeededAudio::of_clip(clip, AudioUse::Episode(*key))));
         }

@@ -95,6 +95,17 @@ fn without_parts(item: Item) -> Item {
     Item::Mount(Arc::new(MountItem { mount, ..MountItem::clone(&whole) }))
 }
 
+/// The items in a run's bin, apart from those that have the id of one of its `others`.
+fn in_bin(catalog: &Catalog, others: &[Candidate]) -> Vec<Candidate> {
+    let mut ids = BTreeSet::from_iter(others.iter().filter(|_| !catalog.bin.entries.is_empty()).map(Candidate::id));
+    let deleted = catalog.bin.entries.values().map(|entry| Candidate::of_item(entry.item.clone()));
+    let skipped = deleted.filter(|item| ids.insert(item.id())).map(|mut item| {
+        item.end(State::Skipped, "it was in the bin at this run; use radioctl bin restore, or an earlier run");
+        item
+    });
+    skipped.collect()
+}
+
 /// All items of a snapshot. `target` is `None` if the snapshot is to become a new cluster.
 pub(super) fn all(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
     let (catalog, mut all) = (saved.catalog(), settings(saved, target));
@@ -114,6 +125,11 @@ pub(super) fn all(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
     let names = catalog.dns_records.keys().map(ToString::to_string);
     all.extend(names.filter_map(|name| key_item(saved, Kind::Dns, &name, format!("{}{name}", dns::PREFIX).into())));
     all.extend(access(saved, target));
+    // A new cluster gets the run's bin as it is.
+    if target.is_some() {
+        let deleted = in_bin(&catalog, &all);
+        all.extend(deleted);
+    }
     all.extend([Kind::History, Kind::Recordings].map(|kind| Candidate::new(kind, kind.name(), Content::None)));
     all.sort_by(|one, other| (one.kind, &one.mount, &one.name).cmp(&(other.kind, &other.mount, &other.name)));
     all

@@ -5,6 +5,8 @@ mod audio_index;
 pub(crate) mod browse;
 mod client_folder;
 mod contents;
+mod damage;
+mod lock;
 mod manifest;
 mod new_cluster;
 mod nightly;

@@ -38,9 +38,12 @@ impl Place {
         format!("{}{}", prefix(&self.location), self.host)
     }
 
-    /// Whether this place has had a backup of the cluster.
+    /// Whether this place has had a backup of the cluster. All nodes must share the nightly folder, so a run on any of
+    /// them counts for that one.
     pub(super) fn is_known(&self, context: &Context) -> bool {
-        known(context).0.contains(&self.name())
+        let (own, prefix) = (self.name(), prefix(&self.location));
+        let is_shared = !self.location.starts_with(S3) && self::prefix(&context.raft.settings().backup.url) == prefix;
+        known(context).0.iter().any(|name| *name == own || (is_shared && name.starts_with(&prefix)))
     }
 
     /// Notes that this place has a backup of the cluster.

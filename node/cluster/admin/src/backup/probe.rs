@@ -59,7 +59,7 @@ async fn check(context: &Context, place: &Place, on_timeout: impl FnOnce()) -> O
             job.await
         }
     };
-    match result.map_err(io::Error::other).flatten() {
+    match result.unwrap_or_else(|error| Err(io::Error::other(error))) {
         Err(error) => Some(explain(&error)),
         Ok(false) => is_known.then(|| place.emptied().to_string()),
         Ok(true) => {

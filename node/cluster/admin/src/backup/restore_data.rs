@@ -56,7 +56,7 @@ impl Source<'_> {
         self,
         needed: &[NeededAudio],
     ) -> Result<(Vec<NeededAudio>, Vec<NeededAudio>), DataError> {
-        let missing = self.context.playout.library().missing(needed).await?;
+        let (missing, _) = self.context.playout.library().missing_or_out_of_reach(needed).await?;
         let lost = Library::missing_in(self.store, &missing).await?;
         Ok((missing, lost))
     }

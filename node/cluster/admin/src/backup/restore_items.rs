@@ -53,7 +53,7 @@ pub(super) async fn run(
     let [missing, lost] = [missing, lost].map(|all| BTreeSet::from_iter(all.iter().map(|it| it.audio)));
     let needs_any =
         |item: &Candidate, audio: &BTreeSet<_>| audio_of(item, &running).iter().any(|it| audio.contains(&it.audio));
-    for item in items.iter_mut().filter(|item| needs_any(item, &lost)) {
+    for item in items.iter_mut().filter(|item| item.state == State::Pending && needs_any(item, &lost)) {
         item.end(State::Failed, "neither the backup nor a reachable node has its audio");
     }
     source.progress.begin("restoring the configuration".into());

@@ -24,6 +24,9 @@ pub(super) struct Ended {
 /// For each run that stays, the rules that keep it.
 pub(super) type Kept = BTreeMap<u64, Vec<&'static str>>;
 
+/// Numbers the day, week or other period of a run.
+type Period = fn(&Ended) -> u64;
+
 fn month(run: &Ended) -> u64 {
     let date = timestamp(run.time_ms).to_zoned_datetime(TimeZone::UTC);
     u64::from(date.year().unsigned_abs()) * 12 + u64::from(date.month().unsigned_abs())
@@ -34,7 +37,7 @@ fn apply(runs: &[Ended], keep: KeptRuns, kept: &mut Kept) {
         let reasons = kept.entry(run.number).or_default();
         reasons.extend((!reasons.contains(&reason)).then_some(reason));
     };
-    let rules: [(_, _, fn(&Ended) -> u64); 4] = [
+    let rules: [(_, _, Period); 4] = [
         ("last", keep.last, |run| run.number),
         ("daily", keep.daily, |run| run.time_ms / DAY_MS),
         ("weekly", keep.weekly, |run| (run.time_ms / DAY_MS + WEEK_OFFSET_DAYS) / 7),

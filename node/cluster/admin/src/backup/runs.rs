@@ -22,10 +22,15 @@ pub(super) struct Run {
 }
 
 impl Run {
-    /// What the retention needs to know, unless the run was interrupted or is damaged.
+    /// What the retention needs to know, unless the run was interrupted or its manifest is damaged. A damaged run stays
+    /// like an incomplete one, because its chunks may return.
     pub(super) fn ended(&self) -> Option<Ended> {
-        let manifest = self.manifest.as_ref().filter(|it| it.has_ended() && !self.is_damaged)?;
-        Some(Ended { number: self.number, time_ms: manifest.time_ms, is_complete: manifest.is_complete() })
+        let manifest = self.manifest.as_ref().filter(|it| it.has_ended())?;
+        Some(Ended {
+            number: self.number,
+            time_ms: manifest.time_ms,
+            is_complete: manifest.is_complete() && !self.is_damaged,
+        })
     }
 
     fn state(&self) -> &'static str {

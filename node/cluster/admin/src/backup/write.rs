@@ -1,13 +1,13 @@
 //! Writes one run of a backup.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_etcd::backup::{Backup, Position};
 use autoradio_files::{
     DataError, ObjectStore,
     data::{Gap, LastBackup, Progress, TransferScope, Transferred},
 };
-use autoradio_library::{Library, needed_audio};
+use autoradio_library::{Library, NeededAudio, audio_in_bin, needed_audio};
 use autoradio_machine::{Catalog, KeptRuns, Machine};
 use autoradio_placement::eligibility::is_alive;
 use autoradio_proto::keep::TransferResult;
@@ -16,7 +16,7 @@ use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
 
 use super::{
-    CONFIGURATION, add, audio_index,
+    CONFIGURATION, add, audio_index, damage, lock,
     manifest::{self, Manifest},
     places::Place,
     retention,
@@ -34,6 +34,17 @@ pub(super) struct Options {
 }
 
 pub(super) fn run<'a>(
+    context: &'a Context,
+    store: &'a dyn ObjectStore,
+    place: &'a Place,
+    options: Options,
+    progress: &'a Progress,
+) -> BoxFuture<'a, Result<TransferResult, DataError>> {
+    let run = run_alone(context, store, place, options, progress);
+    Box::pin(lock::exclusively(&context.raft, &place.location, progress, run))
+}
+
+fn run_alone<'a>(
     context: &'a Context,
     store: &'a dyn ObjectStore,
     place: &'a Place,
@@ -64,17 +75,24 @@ pub(super) fn run<'a>(
             result.notes.push(format!("a later run will not notice if this place is emptied: {error}"));
         }
         // Runs are also dropped first, so that a backup whose place is full can free some room.
+        let unreadable = runs.iter().filter(|run| run.manifest.is_none() && keep.is_some());
+        result.notes.extend(unreadable.map(|run| format!("run {} was dropped, because it cannot be read", run.number)));
         drop_old_runs(store, &mut runs, keep, &manifest).await?;
+        let mut older = BTreeMap::new();
         for run in &mut runs {
-            series.extend(audio_index::read(store, run).await?);
+            older.insert(run.number, &audio_index::read(store, run).await? - &series);
         }
+        series.extend(older.values().flatten());
+        // The damage of earlier runs fails this command, but leaves the new run complete.
+        let mut earlier_damage = damage::check_snapshots(store, &mut runs, verify).await?;
         let mut series = Some(series);
         for dataset in context.data.datasets() {
             let has_audio = dataset.name() == Library::NAME;
             let scope = TransferScope { series: series.take_if(|_| has_audio), verify, is_dry_run: false };
             let mut saved = dataset.back_up(store, &scope, progress).await?;
-            if has_audio && let Some(names) = lacking_audio(context, store, catalog.clone()).await? {
-                saved.problem(format!("the backup lacks the audio of {names}; see radioctl library missing"));
+            if has_audio {
+                earlier_damage.extend(damage::check_audio(store, &mut runs, &older, &mut saved).await?);
+                note_lacking_audio(context, store, &catalog, &mut saved).await?;
             }
             manifest.complete.extend(saved.problems.is_empty().then(|| (dataset.name().to_owned(), saved.stored)));
             add(&mut result, dataset.name(), saved);
@@ -89,6 +107,7 @@ pub(super) fn run<'a>(
         {
             result.notes.push(format!("radioctl status will not show this backup: {error}"));
         }
+        result.problems.extend(earlier_damage);
         Ok(result)
     })
 }
@@ -105,20 +124,39 @@ fn check_place(context: &Context, place: &Place, runs: &[Run]) -> Result<(), Dat
     Ok(())
 }
 
-/// Names the audio of a run's snapshot that the backup lacks, unless it was deleted during the run.
+/// The audio in a list of a run's snapshot that the backup lacks, unless it was deleted during the run.
 async fn lacking_audio(
     context: &Context,
     store: &dyn ObjectStore,
-    saved: Catalog,
-) -> Result<Option<String>, DataError> {
+    saved: &Catalog,
+    list: fn(&Catalog) -> Vec<NeededAudio>,
+) -> Result<Vec<NeededAudio>, DataError> {
     let needed_by =
-        async |catalog: Catalog| spawn_blocking(move || needed_audio(&catalog)).await.map_err(std::io::Error::other);
+        async |catalog: Catalog| spawn_blocking(move || list(&catalog)).await.map_err(std::io::Error::other);
     let mut lacking = Library::missing_in(store, &needed_by(saved.clone()).await?).await?;
     if !lacking.is_empty() {
         let current = BTreeSet::from_iter(needed_by(context.raft.catalog()).await?.iter().map(|it| it.audio));
         lacking.retain(|it| current.contains(&it.audio));
     }
-    Ok((!lacking.is_empty()).then(|| name_some(&saved, &lacking)))
+    Ok(lacking)
+}
+
+async fn note_lacking_audio(
+    context: &Context,
+    store: &dyn ObjectStore,
+    catalog: &Catalog,
+    saved: &mut Transferred,
+) -> Result<(), DataError> {
+    let lacking = lacking_audio(context, store, catalog, needed_audio).await?;
+    if !lacking.is_empty() {
+        let names = name_some(catalog, &lacking);
+        saved.problem(format!("the backup lacks the audio of {names}; see radioctl library missing"));
+    }
+    let deleted = lacking_audio(context, store, catalog, audio_in_bin).await?;
+    if !deleted.is_empty() {
+        saved.notes.push(format!("the backup lacks the audio of {} in the bin", NeededAudio::count(&deleted)));
+    }
+    Ok(())
 }
 
 /// Notes the cluster's gaps, and the members that may be making records which this run cannot get.

@@ -382,6 +382,7 @@ impl Restorer {
         for candidate in items.iter_mut().filter(|it| it.state == State::Restored) {
             let Content::Item(item) = &candidate.content else { continue };
             candidate.notes.extend(warnings::lacking(&catalog, item, has_file));
+            candidate.notes.extend(warnings::lost_fallbacks(&catalog, item));
             let current = match item {
                 Item::Mount(mount) => catalog.items_of_mount(&mount.name).into_iter().next(),
                 _ => Some(item.clone()),

@@ -86,7 +86,18 @@ impl Selection {
         let mut all = by_id.clone();
         for text in unknown {
             let pattern = Pattern::new(text);
-            let found = Vec::from_iter((0..items.len()).filter(|index| pattern.matches(&items[*index])));
+            let matching = |it: &Pattern| Vec::from_iter((0..items.len()).filter(|index| it.matches(&items[*index])));
+            let found = matching(&pattern);
+            if kind_named(text).is_some() {
+                let named = matching(&Pattern { kind: None, name: text.to_lowercase() });
+                if let Some(first) = named.first().filter(|_| named != found) {
+                    let (kind, word) = (items[*first].kind.name(), text.to_lowercase());
+                    return Err(Status::invalid_argument(format!(
+                        "{text:?} is both a name and a kind of items; write {kind}:{text} for the name, or {word}: for \
+                         the kind"
+                    )));
+                }
+            }
             if found.is_empty() && !(pattern.kind.is_some() && pattern.name.is_empty()) {
                 return Err(Status::not_found(format!("nothing in {place} is named {text:?}; nothing was changed")));
             }
@@ -133,9 +144,11 @@ mod tests {
             ("0000000000000002", &[5]),
             ("track:shows", &[5]),
             ("playlists", &[]),
+            ("shows:", &[2]),
         ] {
             assert_eq!(chosen(text), Ok(expected.to_vec()), "{text}");
         }
+        assert_eq!(chosen("Shows"), Err(tonic::Code::InvalidArgument));
         for text in ["", "/", "Jaz", "dj:Jazz", "song:Jazz"] {
             assert_eq!(chosen(text), Err(tonic::Code::NotFound), "{text}");
         }

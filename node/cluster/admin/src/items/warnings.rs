@@ -1,7 +1,7 @@
 //! Names what a restored item refers to, and the cluster lacks. This module does no IO.
 
-use autoradio_machine::{Catalog, FileName, Mount, bin::Item, library::PlaylistName, show::Show};
-use autoradio_text::plural;
+use autoradio_machine::{Audio, AudioCaller, Catalog, FileName, Mount, bin::Item, library::PlaylistName, show::Show};
+use autoradio_text::{plural, shell};
 
 fn playlists<'a>(catalog: &Catalog, names: impl Iterator<Item = &'a PlaylistName>) -> Vec<String> {
     let lacking = names.filter(|name| !catalog.library.playlists.contains_key(*name));
@@ -29,4 +29,18 @@ pub(super) fn lacking(catalog: &Catalog, item: &Item, has_file: impl Fn(&FileNam
     };
     lacking.dedup();
     (!lacking.is_empty()).then(|| format!("it refers to what the cluster lacks: {}", lacking.join(", ")))
+}
+
+/// The notes for a restored mount that other mounts may no longer play as their fallback.
+pub(super) fn lost_fallbacks(catalog: &Catalog, item: &Item) -> Vec<String> {
+    let Item::Mount(item) = item else { return Vec::new() };
+    let refused = catalog.mounts.iter().filter(|(name, mount)| {
+        mount.fallback_mounts().any(|fallback| *fallback == item.name)
+            && catalog.permit_audio(AudioCaller::Fallback(name), Audio::Live(&item.name)).is_err()
+    });
+    let note = |name| {
+        let command = format!("radioctl edit-mount {} --clear fallback", shell::quote(name));
+        format!("{name} no longer plays it as a fallback; as an owner, run {command}, and set the fallback again")
+    };
+    refused.map(|(name, _)| note(name)).collect()
 }

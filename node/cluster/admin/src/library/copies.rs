@@ -15,7 +15,7 @@ use super::permit;
 use crate::{Context, items::describe_audio, mounts};
 
 /// The audio that the catalog needs, and that is on no reachable node.
-pub(crate) async fn missing_audio(context: &Context, catalog: &Catalog) -> Result<Vec<NeededAudio>, Status> {
+async fn missing_audio(context: &Context, catalog: &Catalog) -> Result<Vec<NeededAudio>, Status> {
     let catalog = catalog.clone();
     let needed = spawn_blocking(move || needed_audio(&catalog)).await.map_err(|it| Status::internal(it.to_string()))?;
     Ok(context.playout.library().missing(&needed).await?)

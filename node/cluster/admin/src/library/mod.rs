@@ -23,7 +23,6 @@ use autoradio_proto::admin::{
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
 
-pub(crate) use self::copies::missing_audio;
 pub use self::tracks::{ReadTrack, TrackPart};
 use crate::{
     context::{Context, NodeHandle},

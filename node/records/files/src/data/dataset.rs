@@ -48,6 +48,11 @@ pub struct Transferred {
     pub problems: Vec<String>,
     /// Other things that the administrator should know.
     pub notes: Vec<String>,
+    /// For a backup of chosen series, those of which it has any file.
+    pub present_series: BTreeSet<u128>,
+    /// For such a backup, the damaged files that have no other copy, each with its series. The caller knows who needs
+    /// them.
+    pub damaged_files: Vec<(u128, String)>,
 }
 
 impl Transferred {

@@ -126,6 +126,7 @@ impl<K: Kind> Backup<'_, K> {
                 is_intact = self.files.on_disk(move |_| Ok::<_, DataError>(file.verify(&data).is_ok())).await?;
             }
             self.result.stored += 1;
+            self.result.present_series.extend(self.scope.series.as_ref().map(|_| file.extent().series));
             if is_intact { saved.entry(file.day()).or_default().push(file.extent()) } else { damaged.push(file) }
         }
         Ok((saved, damaged))
@@ -187,6 +188,7 @@ impl<K: Kind> Backup<'_, K> {
                             self.objects.put(group, &file, data).await?;
                             self.result.count(file.bytes());
                             self.result.stored += u64::from(!unusable.contains(&file));
+                            self.result.present_series.extend(self.scope.series.as_ref().map(|_| file.extent().series));
                             held.push(file.extent());
                             written.push(file);
                         }
@@ -218,7 +220,11 @@ impl<K: Kind> Backup<'_, K> {
             return self.objects.delete(group, &file).await;
         }
         let key = ObjectFiles::<K>::key(group, &file);
-        self.result.problem(format!("{key} in the backup is damaged, and the cluster has no other copy"));
+        let text = format!("{key} in the backup is damaged, and the cluster has no other copy");
+        match self.scope.series {
+            Some(_) => self.result.damaged_files.push((file.extent().series, text)),
+            None => self.result.problem(text),
+        }
         Ok(())
     }
 }

@@ -80,8 +80,8 @@ impl Database {
 
     /// Completes once records cannot be stored.
     pub(crate) async fn has_unstored_records(&self) {
-        // The sender is part of `self`, so the channel stays open.
-        drop(self.state.subscribe().wait_for(|state| state.unstored_from_ms.is_some()).await);
+        let mut changes = self.state.subscribe();
+        while self.state(|state| state.unstored_from_ms.is_none()) && changes.changed().await.is_ok() {}
     }
 
     pub(crate) fn update(&self, change: impl FnOnce(&mut State)) {

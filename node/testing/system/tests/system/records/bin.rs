@@ -63,7 +63,13 @@ fn deleted_items_give_no_access_and_return_as_they_were() {
     assert!(restored.contains("DJ anna on /live.mp3: the old password works again"), "{restored}");
     assert_eq!(state(&cluster), before);
     assert!(is_accepted(&source));
-    wait_for("the DJ follows the source", || is_accepted(&dj));
+    run(&cluster, 1, "dj delete /live.mp3 anna --yes");
+    run(&cluster, 1, "show delete /live.mp3 Jazz --yes");
+    assert!(fail(&cluster, 1, "bin restore anna").contains("restore a show together with them"));
+    run(&cluster, 1, "bin restore anna Jazz");
+    assert_eq!(state(&cluster), before);
+    run(&cluster, 1, "show delete /live.mp3 Jazz --yes --purge");
+    wait_for("the DJ, who has no show any more, follows the source", || is_accepted(&dj));
     assert_eq!(run(&cluster, 1, "bin list"), "The bin is empty.\n");
 }
 
@@ -92,4 +98,22 @@ fn audio_stays_until_its_item_is_purged_or_expires() {
     run(&cluster, 1, "delete-expired --confirm");
     wait_for("the expired item and its audio are deleted", || in_bin().is_empty() && stored() == 1);
     run(&cluster, 1, "library missing");
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn tracks_with_one_path_all_return_and_lost_audio_is_named() {
+    let cluster = Cluster::up(1);
+    (1..=2).for_each(|number| drop(add_track(&cluster, 1, "DJs", number)));
+    run(&cluster, 1, "library edit DJs/2.wav --path DJs/1.wav");
+    run(&cluster, 1, "library delete --folder DJs --yes");
+    let backup = format!("backup --to {}", cluster.testbed.folder("backup").display());
+    std::fs::remove_file(audio_files(&cluster.data_dir(1)).pop_first().expect("a file")).expect("the file is deleted");
+    let saved = json(&cluster, 1, &backup).to_string();
+    assert!(saved.contains("the audio of 1 track in the bin"), "{saved}");
+
+    assert!(fail(&cluster, 1, "bin restore DJs").contains("track:DJs"));
+    let restored = json(&cluster, 1, "bin restore track:DJs");
+    assert_eq!(items(&restored, "restored"), ["track DJs/1.wav"; 2]);
+    assert_eq!(restored.to_string().matches("radioctl library missing").count(), 1, "{restored}");
 }

@@ -121,3 +121,42 @@ fn node_that_could_not_write_the_nightly_backup_says_so() {
     wait_for("the status names the node", || problems().contains("could not write the nightly backup"));
     assert!(problems().contains(&format!("host{other}")) && problems().contains("ReadWritePaths"), "{}", problems());
 }
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn damage_of_an_earlier_run_is_reported_once_and_leaves_later_runs_complete() {
+    let cluster = Cluster::up(1);
+    let folder = cluster.testbed.folder("backup");
+    let (back_up, list) = (format!("backup --to {}", folder.display()), format!("backup list {}", folder.display()));
+    add_track(&cluster, 1, "Old", 1);
+    run(&cluster, 1, &back_up);
+    let only_in_first_run = audio_files(&folder).pop_first().expect("a file");
+    run(&cluster, 1, "library delete --folder Old --yes --purge");
+    wait_for("the audio is deleted", || audio_files(&cluster.data_dir(1)).is_empty());
+    fs::write(only_in_first_run, "truncated").expect("the file is damaged");
+
+    assert!(fail(&cluster, 1, &back_up).contains("the earlier run 1 is now incomplete"));
+    run(&cluster, 1, &back_up);
+    assert_eq!(texts(&json(&cluster, 1, &list)["runs"], "/state"), ["incomplete", "complete", "complete"]);
+}
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn simultaneous_runs_to_one_place_follow_each_other() {
+    let cluster = Cluster::up(2);
+    let folder = cluster.testbed.folder("backup").display().to_string();
+    (1..=3).for_each(|number| drop(add_track(&cluster, 1, "Old", number)));
+    let start = |n| {
+        let mut radioctl = std::process::Command::new(cluster.program(n, "radioctl"));
+        radioctl
+            .arg("--socket")
+            .arg(cluster.socket(n))
+            .args(["backup", "--to", &folder])
+            .spawn()
+            .expect("radioctl runs")
+    };
+    for mut backup in [1, 2, 1, 2].map(start) {
+        assert!(backup.wait().expect("radioctl ends").success());
+    }
+    assert_eq!(texts(&json(&cluster, 1, &format!("backup list {folder}"))["runs"], "/state"), ["complete"; 4]);
+}
