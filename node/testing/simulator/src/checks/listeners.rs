@@ -144,7 +144,7 @@ impl<'a> Situation<'a> {
         source.plan.is_relayed
             && jump_ms <= SIDES_DIFFER_MS_MAX
             && partitions.any(|fault| {
-                let relays = nodes_during(self.logged("relay connected", 0), fault);
+                let relays = self.relays_during(fault);
                 let is_beyond = |other: &Host| separates(&fault.kind, node, *other);
                 relays.first().is_some_and(is_beyond) && !relays.iter().all(is_beyond)
             })

@@ -84,7 +84,16 @@ impl Situation<'_> {
         if source.plan.is_direct() {
             return nodes_during(source.connections().rev(), fault);
         }
-        nodes_during(self.logged(if source.plan.is_relayed { "relay connected" } else { "on air" }, 0), fault)
+        if source.plan.is_relayed { self.relays_during(fault) } else { nodes_during(self.logged("on air", 0), fault) }
+    }
+
+    /// The nodes that relayed the mount's station during a fault, the latest first.
+    pub(super) fn relays_during(&self, fault: &Fault) -> Vec<Host> {
+        // A relay that takes over from a fallback logs only the second message.
+        let messages = ["relay connected", "the mount is now fetched from another station"];
+        let mut starts = Vec::from_iter(messages.into_iter().flat_map(|message| self.logged(message, 0)));
+        starts.sort_by_key(|(at_ms, _)| std::cmp::Reverse(*at_ms));
+        nodes_during(starts.into_iter(), fault)
     }
 
     /// The time in which a fault may keep a source's audio from `node`.
