@@ -20,7 +20,7 @@ jobs:
     container: rust:1.95-bookworm
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - name: Install cargo-deny
@@ -36,7 +36,7 @@ jobs:
       options: --privileged --init
     timeout-minutes: 300
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           persist-credentials: false
           # The upgrade tests build earlier releases.
@@ -56,7 +56,7 @@ jobs:
         run: |
           rustup component add clippy rustfmt
           .ci/run all
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: long-tier-passed
           path: target/long-tier-passed
@@ -69,13 +69,13 @@ jobs:
     container: rust:1.95-bookworm
     timeout-minutes: 300
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           persist-credentials: false
       # The checkout belongs to the runner's user, but the container runs as root.
       - name: Let git read the checkout
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           name: long-tier-passed
           path: target
@@ -100,14 +100,14 @@ jobs:
           . scripts/need
           need_apt lintian
           lintian --allow-root --display-info --fail-on error,warning target/artifacts/*.deb
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         with:
           name: downloads
           path: |
             target/artifacts
             !target/artifacts/apt
           compression-level: 0
-      - uses: actions/upload-pages-artifact@v3
+      - uses: actions/upload-pages-artifact@v5
         with:
           path: target/artifacts/apt
 
@@ -117,7 +117,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           name: downloads
       - name: Create the release
@@ -127,27 +127,43 @@ jobs:
           gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --title "autoradio ${GITHUB_REF_NAME#v}" \
             --notes "See the [changelog]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)." ./*
 
+  # A later release of an older series must not replace the apt repository, or the image's tag "latest".
+  newest:
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: read
+    outputs:
+      tag: ${{ steps.find.outputs.tag }}
+    steps:
+      - id: find
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          tags=$(gh api --paginate "repos/$GITHUB_REPOSITORY/tags" --jq '.[].name')
+          echo "tag=$(grep -E '^v[0-9.]+$' <<<"$tags" | sort --version-sort | tail -n 1)" >>"$GITHUB_OUTPUT"
+
   apt:
-    needs: build
+    needs: [build, newest]
+    if: needs.newest.outputs.tag == github.ref_name
     runs-on: ubuntu-24.04
     permissions:
       pages: write
       id-token: write
     environment: github-pages
     steps:
-      - uses: actions/deploy-pages@v4
+      - uses: actions/deploy-pages@v5
 
   image:
-    needs: build
+    needs: [build, newest]
     runs-on: ubuntu-24.04
     permissions:
       contents: read
       packages: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v7
         with:
           name: downloads
           path: target/artifacts
@@ -165,9 +181,12 @@ jobs:
         env:
           IMAGE: ${{ vars.IMAGE }}
           TOKEN: ${{ github.token }}
+          NEWEST: ${{ needs.newest.outputs.tag }}
         run: |
           : "${IMAGE:?set the variable IMAGE}"
+          tags=(--tag "$IMAGE:${GITHUB_REF_NAME#v}")
+          [[ $NEWEST != "$GITHUB_REF_NAME" ]] || tags+=(--tag "$IMAGE:latest")
           docker login --username "$GITHUB_ACTOR" --password-stdin "${IMAGE%%/*}" <<<"$TOKEN"
           docker buildx build --platform linux/amd64,linux/arm64 --build-context build=target/image \
             --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
-            --tag "$IMAGE:${GITHUB_REF_NAME#v}" --tag "$IMAGE:latest" --push .
+            "${tags[@]}" --push .
