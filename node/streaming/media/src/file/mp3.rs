@@ -1,4 +1,7 @@
 //! MPEG audio files. A silent first frame (the Xing frame) holds the length and a seek table.
+//!
+//! The table is only exact to a 256th of the file. If the frame says `Info` instead of `Xing`, the bit rate is constant,
+//! and players compute the position themselves.
 
 use super::Muxer;
 use crate::{
@@ -22,6 +25,7 @@ pub(super) fn is_same_format(one: &[u8], other: &[u8]) -> bool {
 #[derive(Default)]
 pub(super) struct Mp3 {
     first_header: Option<[u8; 4]>,
+    has_several_bit_rates: bool,
     frames: u64,
     bytes: u64,
     offsets: Vec<u64>,
@@ -37,11 +41,12 @@ impl Mp3 {
         let side_info = vec![0; side_info_bytes(&parsed)?];
         let file_bytes = self.bytes + parsed.len as u64;
         let fields = [XING_FLAGS, u32::try_from(self.frames).ok()?, u32::try_from(file_bytes).ok()?];
-        let mut frame = [&header[..], &side_info, b"Xing", &fields.map(u32::to_be_bytes).concat()].concat();
+        let name = if self.has_several_bit_rates { b"Xing" } else { b"Info" };
+        let mut frame = [&header[..], &side_info, name, &fields.map(u32::to_be_bytes).concat()].concat();
         // Each entry is the offset of one per cent of the play time, in 256ths of the file.
         let offsets =
             (0..SEEK_POINTS).filter_map(|percent| self.offsets.get(percent * self.offsets.len() / SEEK_POINTS));
-        frame.extend(offsets.map(|offset| (offset * 256 / file_bytes) as u8));
+        frame.extend(offsets.map(|offset| ((offset * 256 + file_bytes / 2) / file_bytes).min(255) as u8));
         frame.resize(parsed.len, 0);
         Some(frame)
     }
@@ -50,6 +55,8 @@ impl Mp3 {
 impl Muxer for Mp3 {
     fn push(&mut self, _: &Track, _: u64, packet: &Packet, body: &mut Vec<u8>) {
         self.first_header = self.first_header.or(packet.data.first_chunk().copied());
+        let bit_rate = |header: &[u8]| header.get(2).map(|rates| rates >> 4);
+        self.has_several_bit_rates |= self.first_header.is_some_and(|first| bit_rate(&first) != bit_rate(&packet.data));
         if self.frames.is_multiple_of(INDEX_STEP_FRAMES) {
             self.offsets.push(self.bytes);
         }
