@@ -12,6 +12,11 @@ const FAMILIES: &[(&[&str], &str)] = &[
         "Robot",
     ),
     (&["blackbox exporter", "blackbox-exporter", "kube-probe", "elb-healthchecker", "censysinspect", "zgrab"], "Robot"),
+    // Podcast directories, hosts and transcribers. OPAWG's list of user agents names these and many rarer ones.
+    (&["podcastindex", "podchaser", "listennotes", "podcast sync", "podcast-sync", "amazon music podcast"], "Robot"),
+    (&["itunesstored", "google-podcast", "deezer podcasters", "podbeanfeedreader", "podtrac", "fyyd-poll"], "Robot"),
+    (&["podscribe", "rephonic", "magellanai", "podverse/feed", "taddy podcast", "op3-fetcher", "feedly/"], "Robot"),
+    (&["importer", "anchorimport", "transcrib", "feedvalidator", "feedparser", "podcast-archiver"], "Robot"),
     (&["sonos"], "Sonos"),
     (&["alexa", "echo/"], "Alexa"),
     (&["crkey", "chromecast"], "Chromecast"),
@@ -42,8 +47,18 @@ const FAMILIES: &[(&[&str], &str)] = &[
     (&["mozilla/"], "Other browser"),
 ];
 
+/// Apple's and Spotify's own fetchers, and the Apple Watch, which repeats a download of its phone. Their names are too
+/// short to search for.
+fn is_directory_or_watch(agent: &str) -> bool {
+    matches!(agent, "spotify/1.0" | "itms")
+        || ["atc/", "itms/", "(null) watchos/"].iter().any(|it| agent.starts_with(it))
+}
+
 pub(super) fn of(user_agent: &str) -> &'static str {
     let agent = user_agent.to_ascii_lowercase();
+    if is_directory_or_watch(&agent) {
+        return "Robot";
+    }
     let found = FAMILIES.iter().find(|(parts, _)| parts.iter().any(|part| agent.contains(part)));
     found.map_or("Other", |(_, family)| family)
 }
@@ -67,6 +82,11 @@ mod tests {
             ("Linux UPnP/1.0 Sonos/80.1-55240 (ZPS27)", "Sonos"),
             ("VLC/3.0.18 LibVLC/3.0.18", "VLC"),
             ("libmpv", "mpv"),
+            ("atc/1.0 watchOS/10.1 model/Watch6,2", "Robot"),
+            ("Spotify/1.0", "Robot"),
+            ("Spotify/8.9.2 Android/34 (Pixel 8)", "Other"),
+            ("Overcast/1.0 Podcast Sync (3 subscribers)", "Robot"),
+            ("Overcast/3.0 (+http://overcast.fm/; iOS podcast app)", "Other"),
             ("Lavf/59.27.100", "FFmpeg"),
             ("", "Other"),
         ] {
