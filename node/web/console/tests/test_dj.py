@@ -42,6 +42,27 @@ class DjTest(support.BrowserTest):
         self.addCleanup(stream.close)
         return stream
 
+    def test_interrupted_audio_is_reported_and_continues_after_a_tap(self) -> None:
+        page = self.log_in("/call.mp3", "carl")
+        expect(page.get_by_role("button", name="Go on air")).to_be_visible()
+        # As on a phone during a call: the browser suspends the audio, and refuses to resume it.
+        page.add_init_script("""
+            window.AudioContext = class extends AudioContext {
+                constructor(...options) { super(...options); window.audio = this; }
+                resume() { return window.isInCall ? Promise.reject(new Error("in a call")) : super.resume(); }
+            };""")
+        page.reload()
+        self.go_on_air(page)
+        page.evaluate("() => { window.isInCall = true; return audio.suspend(); }")
+        notice = page.get_by_text("has paused your audio")
+        expect(notice).to_be_visible()
+        expect(page.locator(".dj-level")).to_contain_text("nothing is sent")
+
+        page.evaluate("() => { window.isInCall = false; }")
+        notice.click()
+        expect(notice).to_have_count(0)
+        self.assertEqual(page.evaluate("() => audio.state"), "running")
+
     def test_show_is_audible_survives_the_death_of_its_node_and_ends_with_a_kick(self):
         page = self.log_in("/live.mp3", "anna")
         self.go_on_air(page)

@@ -13,7 +13,7 @@ const ERRORS = {
   NotReadableError: "The microphone cannot be opened. Close other programs that use it, and try again.",
 };
 
-/** Fires `change` when an input is opened, muted or lost. */
+/** Fires `change` when an input is opened, muted, interrupted or lost. */
 export class Microphone extends EventTarget {
   #context = new AudioContext();
   #gain = new GainNode(this.#context, { channelCountMode: "explicit" });
@@ -24,10 +24,24 @@ export class Microphone extends EventTarget {
   #source;
   /** Counts requests for a device, so that only the newest takes effect. */
   #requests = 0;
+  #closed = new AbortController();
 
   constructor() {
     super();
     this.#gain.connect(this.#analyser).connect(this.#output);
+    const options = { signal: this.#closed.signal };
+    // After a call or a locked screen, a browser may leave the audio suspended. Some resume it only during a tap.
+    const resume = () => {
+      if (this.#context.state !== "running" && this.isOpen) this.#context.resume().catch(() => {});
+    };
+    for (const event of ["click", "keydown", "visibilitychange"]) document.addEventListener(event, resume, options);
+    this.#context.addEventListener("statechange", resume, options);
+    this.#context.addEventListener("statechange", () => this.dispatchEvent(new Event("change")), options);
+  }
+
+  /** Whether the browser or the system has paused an open input, so that nothing is sent. */
+  get isInterrupted() {
+    return this.isOpen && (this.#context.state !== "running" || Boolean(this.#track?.muted));
   }
 
   get stream() {
@@ -85,7 +99,8 @@ export class Microphone extends EventTarget {
     this.#gain.channelCount = stereo ? 2 : 1;
     this.#source = new MediaStreamAudioSourceNode(this.#context, { mediaStream });
     this.#source.connect(this.#gain);
-    this.#track?.addEventListener("ended", () => this.dispatchEvent(new Event("change")));
+    for (const event of ["ended", "mute", "unmute"])
+      this.#track?.addEventListener(event, () => this.dispatchEvent(new Event("change")));
     this.dispatchEvent(new Event("change"));
   }
 
@@ -102,6 +117,7 @@ export class Microphone extends EventTarget {
 
   close() {
     this.#requests += 1;
+    this.#closed.abort();
     this.#release();
     this.#context.close();
   }

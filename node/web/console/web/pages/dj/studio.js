@@ -40,6 +40,7 @@ function warnings({ state, problem, isCongested, silence }, microphone) {
     isCongested &&
       notice("warn", "Your internet connection is too slow, so listeners may hear gaps. Stop other uploads."),
     microphone?.isLost && notice("bad", "The microphone was disconnected. Connect it again, or choose another."),
+    microphone?.isInterrupted && notice("bad", "A call or another app has paused your audio. Tap here to continue."),
   ];
 }
 
@@ -127,6 +128,8 @@ export function studio({ signal, hold }, broadcast) {
   }
   const readLevel = () => {
     if (!microphone?.isOpen) return "Test your microphone before you go on air. Nobody hears the test.";
+    // The meter would otherwise repeat the last level before the interruption.
+    if (microphone.isInterrupted) return "The microphone is paused, so nothing is sent.";
     return microphone.isMuted ? "The microphone is muted." : microphone.peakDb();
   };
   /** @param {boolean} isSilent */
