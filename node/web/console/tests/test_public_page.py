@@ -135,6 +135,7 @@ class ScheduleTest(support.BrowserTest):
         rows = json.loads(cluster.get(1, "/api/station/harbour/schedule?rows=2"))
         self.assertEqual([(it["name"], it["is_now"]) for it in rows], [(self.JAZZ, True), ("News", False)])
         self.assertEqual(cluster.request("/api/station/harbour/schedule?start=soon")[0], 400)
+        self.assertLess(cluster.request("/api/station/harbour/art/0")[0], 400)
         stations = json.loads(cluster.get(1, "/api/stations"))
         self.assertEqual([it["shortcode"] for it in stations], ["harbour"])
         self.assertEqual(json.loads(cluster.get(1, "/api/station/1"))["id"], stations[0]["id"])

@@ -41,6 +41,7 @@ pub(crate) fn router(site: Arc<Site>) -> Router {
         .route("/api/stations", get(now_playing::stations))
         .route("/api/station/{station}", get(now_playing::station))
         .route("/api/station/{station}/nowplaying", get(now_playing::one))
+        .route("/api/station/{station}/art/0", get(now_playing::station_art))
         .route("/api/station/{station}/schedule", get(schedule::azuracast))
         .route("/api/station/{station}/{*other}", get(unsupported))
         .route("/api/time", get(now_playing::time))

@@ -111,6 +111,13 @@ pub(super) async fn art(State(site): State<Arc<Site>>, Path(ArtPath { station })
     redirect(broadcast.art(broadcast.current.as_ref()).url(""))
 }
 
+/// Redirects to the picture for songs without one, which programme guides use as the station's icon.
+pub(super) async fn station_art(State(site): State<Arc<Site>>, Path(ArtPath { station }): Path<ArtPath>) -> Response {
+    let snapshot = site.snapshot();
+    let Some(station) = snapshot.stations.get(&station) else { return unknown_station() };
+    redirect(snapshot.broadcast(station).art(None).url(""))
+}
+
 pub(super) async fn time(State(site): State<Arc<Site>>) -> Response {
     Json(azuracast::time(site.context.now_ms())).into_response()
 }

@@ -39,7 +39,8 @@ pub(crate) struct NowPlaying<'a> {
     playing_next: Option<QueuedPlay<'a>>,
     song_history: Vec<Play<'a>>,
     is_online: bool,
-    cache: (),
+    /// Some clients reject a pushed message without it.
+    cache: &'static str,
 }
 
 #[derive(Debug, Serialize)]
@@ -155,7 +156,7 @@ impl<'a> NowPlaying<'a> {
             playing_next: broadcast.next.as_ref().map(|song| QueuedPlay { play: play(Some(song), 0), cued_at: 0 }),
             song_history: broadcast.history.iter().map(|it| play(Some(&it.song), it.duration_ms)).collect(),
             is_online: broadcast.current.is_some(),
-            cache: (),
+            cache: "event",
         }
     }
 }
