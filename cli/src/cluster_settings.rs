@@ -2,9 +2,10 @@
 
 use std::{path::Path, time::Duration};
 
-use autoradio_proto::admin::{ListSettingsRequest, SetSettingRequest, SettingInfo};
+use autoradio_proto::admin::{ListSettingsRequest, SetSettingRequest, SettingInfo, StatusRequest};
 use clap::Subcommand;
 use serde::Serialize;
+use tokio::time::{sleep, timeout};
 
 use crate::{
     command::{Admin, Outcome, Session},
@@ -12,6 +13,10 @@ use crate::{
     error::{CliError, Effect},
     login, render, sanitize,
 };
+
+/// How long `cluster set backup` waits for the first run, which starts within five seconds.
+const FIRST_BACKUP_TIMEOUT: Duration = Duration::from_secs(10);
+const FIRST_BACKUP_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Summary of the cluster settings, appended to the help of `cluster set`.
 const CLUSTER_SETTINGS_HELP: &str = "\
@@ -149,11 +154,32 @@ impl Session {
         let call = async |mut admin: Admin| admin.set_setting(request).await;
         let info = self.call(&format!("cluster set {name}"), Effect::Changes, call).await?;
         let warning = Some(info.warning.clone()).filter(|warning| !warning.is_empty());
+        let is_new_backup = name == autoradio_machine::Setting::Backup.name() && !info.value.is_empty();
+        let first_backup = if is_new_backup { self.first_backup(&info.value).await } else { String::new() };
         let message = || {
             let warning = warning.iter().map(|text| format!("! {}.\n", self.style.wrap(&sanitize::line(text), 2)));
             let done = format!("{} is now {} on all nodes.\n", sanitize::line(&info.name), render::setting(&info));
-            done + &warning.collect::<String>()
+            done + &warning.collect::<String>() + &first_backup
         };
         Ok(self.format_outcome(message, || OneSetting { setting: info.clone().into(), warning: warning.clone() }))
+    }
+
+    /// Waits briefly for the first run of a nightly backup, so that a wrong place shows at once. Returns a line about it.
+    async fn first_backup(&self, place: &str) -> String {
+        let outcome = async {
+            loop {
+                let call = async |mut admin: Admin| admin.status(StatusRequest {}).await;
+                let status = self.call("status", Effect::Reads, call).await.ok()?;
+                let failure = format!("the nightly backup to {place} failed");
+                if let Some(problem) = status.problems.iter().find(|problem| problem.contains(&failure)) {
+                    return Some(format!("! {}.\n", self.style.wrap(&sanitize::line(problem), 2)));
+                } else if status.last_backup.is_some_and(|backup| backup.place == place) {
+                    return Some("A complete backup is there.\n".into());
+                }
+                sleep(FIRST_BACKUP_POLL_INTERVAL).await;
+            }
+        };
+        let outcome = timeout(FIRST_BACKUP_TIMEOUT, outcome).await.ok().flatten();
+        outcome.unwrap_or_else(|| "The first backup has not finished yet; radioctl status will show it.\n".into())
     }
 }
