@@ -65,6 +65,7 @@ const RESPONSES: &[&str] = &[
     "ListenerInfo",
     "BanInfo",
     "UserInfo",
+    "GrantInfo",
     "AuditEntry",
     "HookInfo",
     "AlertInfo",
@@ -97,6 +98,8 @@ const RESPONSES: &[&str] = &[
     "ItemInfo",
     "ItemsReply",
     "ListMissingReply",
+    "UnfinishedList",
+    "UnfinishedInfo",
 ];
 const DERIVE_RESPONSE: &str = "#[derive(serde::Serialize, utoipa::ToSchema)]";
 

@@ -222,7 +222,7 @@ pub(crate) enum Command {
         /// The mount's path
         mount: String,
         /// How long the links are valid
-        #[arg(long, value_name = "TIME", default_value = "24h", value_parser = duration::parse_limit)]
+        #[arg(long, value_name = "TIME", default_value = "24h", value_parser = |text: &str| duration::parse_validity(text, duration::HOUR))]
         expires: Duration,
     },
     /// Show or replace the secret that signs links

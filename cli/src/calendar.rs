@@ -1,5 +1,6 @@
 //! Parses and formats times in the cluster's time zone. `docs/reference/values.md` lists the forms.
 
+use autoradio_proto::admin::CalendarReply;
 use autoradio_text::{
     clock::{ClockTime, Notation},
     duration::{DurationError, Period},
@@ -61,6 +62,14 @@ pub(crate) struct Calendar {
 }
 
 impl Calendar {
+    /// Creates a calendar with the cluster's rules, or else with this machine's.
+    pub(crate) fn of_cluster(reply: &CalendarReply) -> Result<Self, TimeError> {
+        match TimeZone::tzif(&reply.timezone, &reply.tzif) {
+            Ok(zone) => Ok(Self { now: timestamp(reply.now_ms).to_zoned_datetime(zone) }),
+            Err(_) => Self::new(&reply.timezone, reply.now_ms),
+        }
+    }
+
     /// Creates a calendar for an IANA time zone.
     pub(crate) fn new(timezone: &str, now_ms: u64) -> Result<Self, TimeError> {
         let zone = TimeZone::get(timezone).map_err(|_| TimeError::UnknownZone(timezone.to_owned()))?;

@@ -87,7 +87,7 @@ fn question(command: &Command) -> Option<Question> {
             let text = "Remove this node from its cluster? Its listeners will be disconnected. The node can only rejoin with a new id.";
             ("node leave".into(), text.into(), yes)
         }
-        Command::User { command: UserCommand::Delete { name, yes } } => {
+        Command::User { command: UserCommand::Delete { name, yes, .. } } => {
             let name = sanitize::line(name);
             (format!("user delete {name}"), format!("Delete the user {name} and end all their sessions?"), yes)
         }

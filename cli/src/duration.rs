@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-pub(crate) use autoradio_text::duration::show;
 use autoradio_text::duration::{self, DurationError, MILLISECOND, SECOND};
+pub(crate) use autoradio_text::duration::{HOUR, MINUTE, show};
 
 /// The longest timeout or validity. It keeps deadlines far from overflow.
 const LIMIT_MAX: Duration = Duration::from_secs(366 * 86_400);
@@ -15,6 +15,12 @@ pub(crate) fn parse_limit(text: &str) -> Result<Duration, DurationError> {
         limit if limit > LIMIT_MAX => Err(DurationError::TooLong(LIMIT_MAX)),
         limit => Ok(limit),
     }
+}
+
+/// Parses how long a link or a token is valid. Nobody can pass one on in less than a minute.
+pub(crate) fn parse_validity(text: &str, likely_unit: Duration) -> Result<Duration, DurationError> {
+    duration::check_bare_number(text, MINUTE, likely_unit)?;
+    parse_limit(text)
 }
 
 /// Parses whole seconds.

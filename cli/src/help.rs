@@ -38,6 +38,8 @@ const EXAMPLES: &[&str] = &[
     "library delete Jazz/One.flac",
     "library delete --folder Christmas",
     "library missing",
+    "library unfinished",
+    "library discard 5f0c2a9e41d7b386",
     "bin list --since 2d",
     "bin restore Christmas",
     "bin restore show:Jazz --dry-run",

@@ -52,7 +52,7 @@ impl Session {
         let mut client =
             HistoryClient::new(self.connect(deadline).await?).max_decoding_message_size(RESPONSE_BYTES_MAX);
         let reply = self.await_response(what, Effect::Reads, deadline, client.calendar(CalendarRequest {})).await?;
-        Ok((client, Calendar::new(&reply.timezone, reply.now_ms)?))
+        Ok((client, Calendar::of_cluster(&reply)?))
     }
 
     /// Parses the time of a DJ or a ban. Only a local time needs the cluster's time zone, which earlier releases cannot

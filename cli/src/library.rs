@@ -7,8 +7,8 @@ use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use autoradio_machine::{MountName, library::Track};
 use autoradio_proto::admin::{
-    DeleteTracksRequest, EditTrackRequest, ListMissingRequest, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackEdit,
-    TrackInfo, library_client::LibraryClient,
+    DeleteTracksRequest, DeleteUnfinishedRequest, EditTrackRequest, ListMissingRequest, ListTracksRequest,
+    ListUnfinishedRequest, TRACKS_PER_CALL_MAX, TrackEdit, TrackInfo, library_client::LibraryClient,
 };
 use autoradio_text::InvalidValue;
 use clap::{Args, Subcommand};
@@ -56,6 +56,14 @@ pub(crate) enum LibraryCommand {
     },
     /// List the tracks and episodes whose audio is on no reachable node; exits with 1 if there are any
     Missing,
+    /// List the uploads and edits that have not finished, with the disk space that they use
+    Unfinished,
+    /// Stop unfinished uploads or edits, and delete their files
+    Discard {
+        /// Their ids, as shown by library unfinished
+        #[arg(required = true, value_name = "ID")]
+        ids: Vec<String>,
+    },
     /// List or search the tracks
     #[command(alias = "search")]
     List {
@@ -148,6 +156,19 @@ impl Session {
                     || json!({"items": json::items(&reply.items), "unreachable_nodes": reply.unreachable_nodes});
                 let outcome = self.format_outcome(|| render::missing_audio(&reply, self.style), to_json);
                 Ok(Outcome { exit: if reply.items.is_empty() { Exit::Ok } else { Exit::Failed }, ..outcome })
+            }
+            LibraryCommand::Unfinished => {
+                let call = async |mut library: Library| library.list_unfinished(ListUnfinishedRequest {}).await;
+                let list = self.call("library unfinished", Effect::Reads, call).await?;
+                Ok(self.format_outcome(|| render::unfinished(&list, self.style), || json!(list)))
+            }
+            LibraryCommand::Discard { ids } => {
+                let request = DeleteUnfinishedRequest { ids: ids.clone() };
+                let call = async |mut library: Library| library.delete_unfinished(request).await;
+                let list = self.call("library discard", Effect::Changes, call).await?;
+                let is_whole = ids.iter().all(|id| list.items.iter().any(|item| item.id == *id));
+                let outcome = self.format_outcome(|| render::discarded(&list, ids), || json!(list));
+                Ok(Outcome { exit: if is_whole { Exit::Ok } else { Exit::Failed }, ..outcome })
             }
             LibraryCommand::List { search, folder, playlist, mount } => {
                 let request = ListTracksRequest {

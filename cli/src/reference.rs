@@ -26,7 +26,11 @@ fn syntax(arg: &Arg) -> String {
     let value = arg.get_value_names().and_then(<[_]>::first).filter(|_| arg.get_action().takes_values());
     let short = arg.get_short().map(|short| format!("-{short},"));
     let words = [short, arg.get_long().map(|long| format!("--{long}")), value.map(ToString::to_string)];
-    words.into_iter().flatten().collect::<Vec<_>>().join(" ")
+    let words = words.into_iter().flatten().collect::<Vec<_>>();
+    match words.split_last() {
+        Some((value, names)) if arg.is_require_equals_set() => format!("{}[={value}]", names.join(" ")),
+        _ => words.join(" "),
+    }
 }
 
 fn row(arg: &Arg) -> String {

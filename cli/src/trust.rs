@@ -29,7 +29,7 @@ pub(crate) enum TokenCommand {
     /// Create a single-use join token (shown only once)
     Create {
         /// How long the token is valid, up to 7d
-        #[arg(long, value_name = "TIME", default_value = "60m", value_parser = duration::parse_limit)]
+        #[arg(long, value_name = "TIME", default_value = "60m", value_parser = |text: &str| duration::parse_validity(text, duration::MINUTE))]
         ttl: Duration,
         /// Role of the new node; a learner serves listeners but never votes
         #[arg(long, value_enum, default_value_t)]
@@ -74,6 +74,7 @@ struct Token {
     ends_ms: u64,
     /// Name of the node that joined with the token.
     used_by: Option<String>,
+    created_by: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -103,8 +104,9 @@ struct SecureOutput {
 
 impl From<TokenInfo> for Token {
     fn from(info: TokenInfo) -> Self {
-        let TokenInfo { id, role, state, made_ms, ends_ms, used_by, .. } = info;
-        Self { id, role, state, made_ms, ends_ms, used_by: Some(used_by).filter(|name| !name.is_empty()) }
+        let TokenInfo { id, role, state, made_ms, ends_ms, used_by, created_by, .. } = info;
+        let known = |name: String| Some(name).filter(|name| !name.is_empty());
+        Self { id, role, state, made_ms, ends_ms, used_by: known(used_by), created_by: known(created_by) }
     }
 }
 

@@ -12,7 +12,7 @@ use serde::Serialize;
 use crate::{
     command::{Connection, Outcome, Session},
     error::{CliError, Effect},
-    json, render, sanitize,
+    render,
 };
 
 type People = PeopleClient<Connection>;
@@ -52,10 +52,13 @@ pub(crate) enum UserCommand {
     },
     /// List all users
     List,
-    /// Delete a user
+    /// Delete a user, and list the API tokens and passwords that they made
     Delete {
         /// The user's name
         name: String,
+        /// Also revoke the API tokens that they made
+        #[arg(long)]
+        revoke_tokens: bool,
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
@@ -170,12 +173,12 @@ impl Session {
                 };
                 Ok(self.format_outcome(|| render::users(&reply.users, reply.enabled, self.style), to_json))
             }
-            UserCommand::Delete { name, .. } => {
-                let request = DeleteUserRequest { name: name.clone() };
+            UserCommand::Delete { name, revoke_tokens, .. } => {
+                let request = DeleteUserRequest { name: name.clone(), revoke_tokens: *revoke_tokens, dry_run: false };
                 let call = async |mut people: People| people.delete_user(request).await;
-                self.call(&format!("user delete {name}"), Effect::Changes, call).await?;
-                let to_text = || format!("Deleted the user {} and ended all their sessions.\n", sanitize::line(name));
-                Ok(self.format_outcome(to_text, || json::Deletion { deleted: name.into() }))
+                let grants = self.call(&format!("user delete {name}"), Effect::Changes, call).await?.grants;
+                let to_json = || serde_json::json!({"deleted": name, "grants": grants});
+                Ok(self.format_outcome(|| render::deleted_user(name, &grants), to_json))
             }
             UserCommand::ResetPassword { name, .. } => {
                 let request = ResetUserPasswordRequest { name: name.clone() };

@@ -9,7 +9,7 @@ use autoradio_cluster::{
 };
 use autoradio_placement::doctor::{Certificate, Diagnostics, Probe, Service, probes};
 use autoradio_proto::peer::{AnnouncedEvent, ExamineReply};
-use autoradio_runtime::{input, open_files::ConnectionLimits};
+use autoradio_runtime::{child::Ffmpeg, input, open_files::ConnectionLimits};
 use futures_util::{StreamExt, future::join_all};
 use rustix::process::{Resource, getrlimit};
 use rustls::pki_types::{CertificateDer, pem::PemObject};
@@ -44,7 +44,9 @@ async fn examine(context: &Context) -> Diagnostics {
         certificates(context),
         spawn_blocking(|| std::fs::read_dir("/proc/self/fd").map_or(0, Iterator::count)),
     );
+    let missing_confinement = spawn_blocking(Ffmpeg::missing_confinement).await.ok();
     Diagnostics {
+        missing_confinement,
         open_files: open_files.unwrap_or_default() as u64,
         open_files_max: getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX),
         open_files_wanted: ConnectionLimits::files_wanted(context.config.places.requested_listeners()),

@@ -4,7 +4,8 @@ use std::{path::Path, time::Duration};
 
 use anyhow::Context;
 use autoradio_proto::admin::{
-    CreateConsoleLinkReply, CreateConsoleLinkRequest, SetupReply, logins_client::LoginsClient,
+    CreateConsoleLinkReply, CreateConsoleLinkRequest, SetupReply, ShowCertificateRequest,
+    certificates_client::CertificatesClient, logins_client::LoginsClient,
 };
 use autoradio_text::shell;
 use tokio::time::{Instant, sleep, timeout};
@@ -18,6 +19,9 @@ use crate::{
 /// How long a new cluster may take to reach the feature level that logins need.
 const LINK_TIMEOUT: Duration = Duration::from_secs(10);
 const LINK_RETRY_INTERVAL: Duration = Duration::from_millis(100);
+/// How long `init` waits for the first certificate. An order takes a few seconds.
+const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(45);
+const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// After `init`, requests a login link from the daemon at `admin_socket`, if that is given.
 pub(crate) async fn print(reply: &SetupReply, start: &Start, admin_socket: Option<&Path>) {
@@ -41,12 +45,35 @@ pub(crate) async fn print(reply: &SetupReply, start: &Start, admin_socket: Optio
         ));
     }
     let Some(path) = admin_socket else { return print_output("For a link to the web console, run: radioctl console") };
+    match timeout(CERTIFICATE_TIMEOUT, await_certificate(path)).await {
+        Ok(Ok(())) => {}
+        Ok(Err(error)) => print_output(format_args!("HTTPS has no trusted certificate yet: {error}")),
+        Err(_) => print_output("HTTPS has no trusted certificate yet; radioctl cert show has the progress."),
+    }
     match console_link(path).await {
         Ok(link) => {
             print_output("Next, open this link to the web console. It works once; radioctl console prints a new one.");
             ["", &link.url, ""].into_iter().chain(link.advice.lines()).for_each(print_output);
         }
         Err(error) => print_error(format_args!("cannot print a link to the web console: {error}")),
+    }
+}
+
+/// If the owner has accepted the CA's terms, waits for the certificate, so that the first link opens without a warning.
+async fn await_certificate(admin_socket: &Path) -> anyhow::Result<()> {
+    let mut client = CertificatesClient::new(socket::connect(admin_socket).await?.context("the daemon has stopped")?);
+    let started = Instant::now();
+    loop {
+        // A daemon that is still starting gets another request.
+        if let Ok(reply) = client.show_certificate(ShowCertificateRequest {}).await.map(tonic::Response::into_inner) {
+            let Some(acme) = reply.acme.filter(|_| reply.certificate.is_none()) else { return Ok(()) };
+            // A new cluster reports a problem until it has reached the feature level of HTTP-01.
+            let has_failed = acme.failures > 0 || acme.delegation == "failed" || started.elapsed() > LINK_TIMEOUT;
+            anyhow::ensure!(acme.problem.is_empty() || !has_failed, "{}", acme.problem);
+        } else if started.elapsed() > LINK_TIMEOUT {
+            return Ok(());
+        }
+        sleep(CERTIFICATE_POLL_INTERVAL).await;
     }
 }
 

@@ -4,6 +4,7 @@ use autoradio_cluster::server::{HistoryReplies, RecordsService};
 use autoradio_library::Library;
 use autoradio_proto::peer::{
     HistoryRequest, ProgrammeReply, ProgrammeRequest, RecordingReply, RecordingRequest, SongsReply, SongsRequest,
+    UnfinishedReply, UnfinishedRequest,
 };
 use autoradio_recording::Recordings;
 use tonic::Status;
@@ -26,6 +27,10 @@ impl RecordsService for Context {
 
     async fn programme(&self, request: ProgrammeRequest) -> Result<ProgrammeReply, Status> {
         self.sources.playout.serve_peer(request).await
+    }
+
+    async fn unfinished(&self, request: UnfinishedRequest) -> Result<UnfinishedReply, Status> {
+        self.sources.playout.library().unfinished(request).await.map_err(|error| Status::internal(error.to_string()))
     }
 
     fn songs(&self, request: SongsRequest) -> Result<SongsReply, Status> {

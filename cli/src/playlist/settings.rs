@@ -1,12 +1,15 @@
 //! The options for a playlist's settings.
 
-use std::ops::RangeInclusive;
+use std::{ops::RangeInclusive, time::Duration};
 
 use autoradio_machine::library::Playlist;
 use autoradio_proto::admin::PlaylistSettings;
 use autoradio_settings::Kind;
-use autoradio_text::duration::{DurationError, MILLISECOND};
-use clap::{Args, value_parser};
+use autoradio_text::duration::{DurationError, HOUR, MILLISECOND, MINUTE, check_bare_number};
+use clap::Args;
+
+/// A shorter distance is less than two songs.
+const REPEAT_PLAUSIBLE: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Args)]
 pub(super) struct SettingsArgs {
@@ -23,16 +26,16 @@ pub(super) struct SettingsArgs {
     #[arg(long, value_name = "true|false")]
     normalize: Option<bool>,
     /// When shuffling, the shortest time before a track plays again, up to 24h [default: 2h]
-    #[arg(long, value_name = "TIME|off", value_parser = |text: &str| parse_ms(text, Playlist::REPEAT_MS))]
+    #[arg(long, value_name = "TIME|off", value_parser = |text: &str| parse_repeat_ms(text, HOUR))]
     repeat_track: Option<u32>,
     /// When shuffling, the shortest time before an artist plays again, up to 24h [default: 30m]
-    #[arg(long, value_name = "TIME|off", value_parser = |text: &str| parse_ms(text, Playlist::REPEAT_MS))]
+    #[arg(long, value_name = "TIME|off", value_parser = |text: &str| parse_repeat_ms(text, MINUTE))]
     repeat_artist: Option<u32>,
     /// Make the tracks jingles, and play one after this many songs; 0 makes them songs again
     #[arg(long, value_name = "SONGS", conflicts_with = "jingle_at")]
     jingle_every: Option<u32>,
     /// Make the tracks jingles, and play one after the song that is on air at this minute of each hour
-    #[arg(long, value_name = "MINUTE", value_parser = value_parser!(u32).range(0..=59))]
+    #[arg(long, value_name = "MINUTE", value_parser = parse_minute)]
     jingle_at: Option<u32>,
 }
 
@@ -49,6 +52,18 @@ impl SettingsArgs {
             jingle_at_minute: self.jingle_at,
         }
     }
+}
+
+fn parse_repeat_ms(text: &str, likely_unit: Duration) -> Result<u32, DurationError> {
+    let may_be_hours = text.trim().parse().is_ok_and(|number: f64| number <= 24.0);
+    check_bare_number(text, REPEAT_PLAUSIBLE, if may_be_hours { likely_unit } else { MINUTE })?;
+    parse_ms(text, Playlist::REPEAT_MS)
+}
+
+/// Stations write the minute of each hour as `:30`.
+fn parse_minute(text: &str) -> Result<u32, &'static str> {
+    let minute = text.strip_prefix(':').unwrap_or(text).parse().ok();
+    minute.filter(|minute| *minute < 60).ok_or("give a minute from 0 to 59")
 }
 
 fn parse_ms(text: &str, valid_ms: RangeInclusive<u32>) -> Result<u32, DurationError> {

@@ -1,7 +1,9 @@
 //! Text output of the `library` commands.
 
-use autoradio_proto::admin::TrackInfo;
-use autoradio_text::shell;
+use std::time::Duration;
+
+use autoradio_proto::admin::{TrackInfo, UnfinishedInfo, UnfinishedList};
+use autoradio_text::{duration, shell};
 use indicatif::HumanBytes;
 
 use super::{
@@ -45,6 +47,43 @@ pub(super) fn track_table(tracks: &[TrackInfo], style: OutputStyle) -> String {
         cells.into_iter().take(count).cloned().collect()
     };
     table(style, &columns[..count], tracks.iter().map(row).collect())
+}
+
+/// The output of `library unfinished`.
+pub(crate) fn unfinished(list: &UnfinishedList, style: OutputStyle) -> String {
+    let columns = [
+        ("ID", Column::Text),
+        ("NODE", Column::Text),
+        ("BY", Column::Truncated),
+        ("WHAT", Column::Truncated),
+        ("SIZE", Column::Number),
+        ("STATE", Column::Text),
+    ];
+    let row = |it: &UnfinishedInfo| {
+        let idle = duration::roughly(Duration::from_secs(it.idle_s));
+        let state = if it.idle_s >= 60 { format!("idle for {idle}") } else { it.state.clone() };
+        let size = HumanBytes(it.bytes).to_string();
+        vec![it.id.clone(), it.node.clone(), it.person.clone(), it.label.clone(), size, state]
+    };
+    let listed = if list.items.is_empty() {
+        "No unfinished uploads.\n".into()
+    } else {
+        table(style, &columns, list.items.iter().map(row).collect()) + "To delete one: radioctl library discard ID\n"
+    };
+    listed + &without_response(&list.unreachable_nodes)
+}
+
+fn without_response(nodes: &[String]) -> String {
+    if nodes.is_empty() { String::new() } else { format!("No response from {}.\n", sanitize::line(&nodes.join(", "))) }
+}
+
+/// The output of `library discard` for these `ids`.
+pub(crate) fn discarded(list: &UnfinishedList, ids: &[String]) -> String {
+    let line = |id: &String| match list.items.iter().find(|item| item.id == *id) {
+        Some(item) => format!("Deleted {} ({}).\n", sanitize::line(&item.label), HumanBytes(item.bytes)),
+        None => format!("Found no unfinished upload {}.\n", sanitize::line(id)),
+    };
+    ids.iter().map(line).collect::<String>() + &without_response(&list.unreachable_nodes)
 }
 
 /// One track's tags and measurements.

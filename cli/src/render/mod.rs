@@ -44,7 +44,7 @@ pub(crate) use files::files;
 pub(crate) use history::{incomplete_result, plays, report_summary, stats};
 pub(crate) use import::{ImportReport, imported};
 pub(crate) use items::{bin, emptied, emptying_question, missing_audio, restored_items};
-pub(crate) use library::{deleted_tracks, deletion_question, track, tracks, uploaded};
+pub(crate) use library::{deleted_tracks, deletion_question, discarded, track, tracks, unfinished, uploaded};
 pub(crate) use listening::{added_bans, bans, deleted_bans, imported_listeners, listeners, new_listener, signed_link};
 pub(crate) use members_and_backups::{backup_runs, expired, left, nodes, recovery, removed, restored, transferred};
 pub(crate) use mount::{created, list, reset, show};
@@ -57,7 +57,7 @@ pub(crate) use route::route;
 pub(crate) use shows::{broadcasts, show_details, shows};
 pub(crate) use status::status;
 pub(crate) use token::tokens;
-pub(crate) use users::{added, audit, invitation_notes, password_reset, users};
+pub(crate) use users::{added, audit, deleted_user, invitation_notes, password_reset, users};
 
 /// Width and colour support of the output.
 #[derive(Clone, Copy, Debug, Default)]

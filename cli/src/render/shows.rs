@@ -64,6 +64,9 @@ pub(crate) fn show_details(show: &ShowInfo) -> String {
         ("author", settings.author().into()),
         ("language", settings.language().into()),
         ("category", settings.category().into()),
+        ("email", settings.email().into()),
+        ("guid", settings.guid().into()),
+        ("moved to", settings.moved_to().into()),
         ("explicit", if settings.explicit() { "yes".into() } else { String::new() }),
     ]);
     rows.extend(show.feed_problems.iter().map(|problem| ("feed problem", problem.clone())));

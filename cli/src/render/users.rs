@@ -1,6 +1,6 @@
 //! Text output of `user` and `audit`.
 
-use autoradio_proto::admin::{AuditEntry, InvitationInfo, UserInfo};
+use autoradio_proto::admin::{AuditEntry, GrantInfo, InvitationInfo, UserInfo};
 
 use super::{
     OutputStyle,
@@ -36,9 +36,40 @@ pub(crate) fn password_reset(user: &UserInfo, password: &str) -> String {
     )
 }
 
+/// The result of `user delete`, with a command that ends each grant that remains.
+pub(crate) fn deleted_user(name: &str, grants: &[GrantInfo]) -> String {
+    let mut out = format!("Deleted the user {} and ended all their sessions.\n", sanitize::line(name));
+    let (ended, lasting): (Vec<_>, Vec<_>) = grants.iter().partition(|grant| grant.ended);
+    for token in ended {
+        out += &format!("Revoked the {}.\n", sanitize::line(&describe_grant(token).0));
+    }
+    if !lasting.is_empty() {
+        out += "These still work, and the user may know their secrets:\n";
+    }
+    for (what, command) in lasting.into_iter().map(describe_grant) {
+        out += &format!("- {}\n    radioctl {}\n", sanitize::line(&what), sanitize::line(&command));
+    }
+    out
+}
+
+/// What a grant is, and the command that ends or renews it.
+fn describe_grant(grant: &GrantInfo) -> (String, String) {
+    let GrantInfo { kind, name, label, mount, .. } = grant;
+    let (quoted_name, quoted_mount) = (autoradio_text::shell::quote(name), autoradio_text::shell::quote(mount));
+    match kind.as_str() {
+        "api-token" if label.is_empty() => (format!("API token {name}"), format!("api-token revoke {name}")),
+        "api-token" => (format!("API token {name} ({label})"), format!("api-token revoke {name}")),
+        "user" => (format!("user {name}"), format!("user reset-password {quoted_name}")),
+        "source-password" => (format!("source password of {mount}"), format!("reset-password {quoted_mount}")),
+        "dj" => (format!("DJ {name} of {mount}"), format!("dj reset-password {quoted_mount} {quoted_name}")),
+        "listeners" => (format!("listener accounts of {mount}"), format!("listener list {quoted_mount}")),
+        _ => (format!("{kind} {name} {mount}"), "audit".into()),
+    }
+}
+
 /// The notes that accompany the link of `user invite`.
 pub(crate) fn invitation_notes(invitation: &InvitationInfo, advice: &str, style: OutputStyle) -> String {
-    let InvitationInfo { name, expires_ms } = invitation;
+    let InvitationInfo { name, expires_ms, .. } = invitation;
     let usage =
         format!("Send this link to {name}, who chooses a password there. It works once, until {}.", time(*expires_ms));
     advice.lines().chain([usage.as_str()]).map(|line| style.wrap(&sanitize::line(line), 0) + "\n").collect()

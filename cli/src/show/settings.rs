@@ -5,6 +5,11 @@ use autoradio_proto::admin::ShowSettings;
 use autoradio_text::duration::{self, SECOND};
 use clap::{Args, ValueEnum};
 
+fn parse_expiry(text: &str) -> Result<u32, duration::DurationError> {
+    duration::check_bare_number(text, duration::HOUR, duration::DAY)?;
+    duration::parse_count(text, SECOND)
+}
+
 #[derive(Debug, Args)]
 pub(crate) struct SettingsArgs {
     /// A weekly time such as "Tue 20:00-22:00", or one date such as "2027-01-05 20:00-22:00"; can be repeated, and
@@ -36,7 +41,7 @@ pub(crate) struct SettingsArgs {
     #[arg(long, value_name = "URL", conflicts_with = "repeat_of")]
     relay: Vec<String>,
     /// Let the relay fetch from private addresses; needs the owner role
-    #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[arg(long, alias = "allow-private", value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     relay_allow_private: Option<bool>,
     /// Play the latest episode of this show
     #[arg(long, value_name = "SHOW")]
@@ -51,7 +56,7 @@ pub(crate) struct SettingsArgs {
     #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     podcast: Option<bool>,
     /// How long an episode is public [default: 14d]
-    #[arg(long, value_name = "TIME", value_parser = |text: &str| duration::parse_count(text, SECOND))]
+    #[arg(long, value_name = "TIME", value_parser = parse_expiry)]
     expire: Option<u32>,
     /// The feed's author [default: the stream's name]
     #[arg(long, value_name = "TEXT")]
@@ -59,12 +64,21 @@ pub(crate) struct SettingsArgs {
     /// The feed's language, such as en
     #[arg(long, value_name = "CODE")]
     language: Option<String>,
-    /// The feed's category, one of Apple's, such as Music
+    /// The feed's category, one of Apple's, such as Music or "Music History"
     #[arg(long, value_name = "NAME")]
     category: Option<String>,
     /// Mark the feed as explicit
     #[arg(long, value_name = "true|false", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     explicit: Option<bool>,
+    /// The owner's address in the feed, which Spotify needs; it becomes public
+    #[arg(long, value_name = "ADDRESS")]
+    email: Option<String>,
+    /// The podcast:guid of a podcast that moves here from another host
+    #[arg(long, value_name = "UUID")]
+    guid: Option<String>,
+    /// Send subscribers to the feed at another host
+    #[arg(long, value_name = "URL")]
+    moved_to: Option<String>,
 }
 
 impl SettingsArgs {
@@ -90,6 +104,9 @@ impl SettingsArgs {
             language: self.language.clone(),
             category: self.category.clone(),
             explicit: self.explicit,
+            email: self.email.clone(),
+            guid: self.guid.clone(),
+            moved_to: self.moved_to.clone(),
         }
     }
 }
@@ -109,6 +126,9 @@ pub(crate) enum Clearable {
     Author,
     Language,
     Category,
+    Email,
+    Guid,
+    MovedTo,
 }
 
 impl Clearable {
@@ -126,6 +146,9 @@ impl Clearable {
             Self::Author => "author",
             Self::Language => "language",
             Self::Category => "category",
+            Self::Email => "email",
+            Self::Guid => "guid",
+            Self::MovedTo => "moved_to",
         }
     }
 }

@@ -112,7 +112,7 @@ pub struct Options {
     #[arg(long, value_delimiter = ',')]
     pub http_listen: Vec<String>,
     /// Contact email for ACME. Setting this option accepts the CA's terms and makes the cluster request HTTPS
-    /// certificates. Cluster-wide.
+    /// certificates, for the domain or else for the nodes' addresses. Cluster-wide.
     #[arg(long)]
     pub acme_email: Option<String>,
     /// URL of the ACME directory. Cluster-wide [default: Let's Encrypt].

@@ -35,16 +35,7 @@ pub(super) async fn start(
     context.supervisor.supervise_to_completion("nightly snapshots", context.etcd.clone(), |etcd, _| {
         backup::run_nightly_backups(etcd.clone())
     });
-    context.supervisor.supervise("login upkeep", context.raft.clone(), |raft, stop| {
-        Box::pin(async move {
-            stop.run_until_cancelled(autoradio_admin::logins::remove_expired_logins(raft.clone())).await;
-        })
-    });
-    context.supervisor.supervise("listener access upkeep", context.raft.clone(), |raft, stop| {
-        Box::pin(async move {
-            stop.run_until_cancelled(autoradio_admin::maintain_listener_access(raft.clone())).await;
-        })
-    });
+    start_upkeep(context);
     let icecast = autoradio_icecast::start(&icecast_context(context)).map_err(|error| failed("Icecast", &error))?;
     let pages = status::router(context.clone());
     Box::pin(http.access.start()).await;
@@ -82,6 +73,25 @@ pub(super) async fn start(
     context.sources.playout.start();
     context.public.start();
     Ok(())
+}
+
+/// Starts the jobs that keep the replicated state up to date.
+fn start_upkeep(context: &Context) {
+    context.supervisor.supervise("login upkeep", context.raft.clone(), |raft, stop| {
+        Box::pin(async move {
+            stop.run_until_cancelled(autoradio_admin::logins::remove_expired_logins(raft.clone())).await;
+        })
+    });
+    context.supervisor.supervise("listener access upkeep", context.raft.clone(), |raft, stop| {
+        Box::pin(async move {
+            stop.run_until_cancelled(autoradio_admin::maintain_listener_access(raft.clone())).await;
+        })
+    });
+    context.supervisor.supervise("time zone upkeep", context.raft.clone(), |raft, stop| {
+        Box::pin(async move {
+            stop.run_until_cancelled(autoradio_admin::share_zone_rules(raft.clone())).await;
+        })
+    });
 }
 
 /// Starts the jobs that need the whole administration API.

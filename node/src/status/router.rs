@@ -87,6 +87,7 @@ fn routes(status: StatusPages, metrics_page: &MetricsPage) -> Router {
         Page::IcecastStatus => get(pages::icecast_json),
         Page::Metrics => get(metrics).with_state(metrics_page.clone()),
         Page::Health => get(pages::healthz),
+        Page::AcmeChallenge => get(pages::acme_challenge),
     };
     status_pages()
         .fold(Router::new(), |router, (path, page)| router.route(path, handler(page)))

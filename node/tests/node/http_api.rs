@@ -6,6 +6,7 @@ mod episodes;
 mod live;
 mod roles;
 mod shows;
+mod volunteers;
 
 use std::net::SocketAddr;
 

@@ -173,7 +173,7 @@ async fn only_owners_manage_users_and_read_the_audit_log() {
     assert_eq!(code(port.status(with(&viewer, StatusRequest {})).await), Code::Unauthenticated);
     let viewer = station.log_in("vera", renewed.unwrap().into_inner().password).await;
     port.status(with(&viewer, StatusRequest {})).await.unwrap();
-    people.delete_user(with(&owner, DeleteUserRequest { name: "vera".into() })).await.unwrap();
+    people.delete_user(with(&owner, DeleteUserRequest { name: "vera".into(), ..Default::default() })).await.unwrap();
     assert_eq!(code(port.status(with(&viewer, StatusRequest {})).await), Code::Unauthenticated);
     assert_eq!(
         code(

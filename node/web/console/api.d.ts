@@ -30,11 +30,13 @@ declare namespace Api {
   type FileInfo = { bytes: number; mounts: Array<string>; name: string; ready: Array<string> };
   type FindingInfo = { cure: string; severity: string; text: string; topic: string };
   type Findings = { findings: Array<FindingInfo> };
+  type GrantInfo = { ended: boolean; kind: string; label: string; mount: string; name: string };
+  type Grants = { items: Array<GrantInfo> };
   type HistoryCoverage = { node: string; timezone: string; warnings: Array<string> };
   type HookInfo = { event: string; id: number; last_delivery: DeliveryInfo | null; method: string; mount: string | null; url: string };
   type IncidentInfo = { condition: string; since_ms: number; title: string };
   type IncompletePlay = { missing: Array<string>; mount: string; plays: number; start_ms: number; text: string };
-  type InvitationInfo = { expires_ms: number; name: string };
+  type InvitationInfo = { created_by: string; expires_ms: number; name: string };
   type InviteUserReply = { advice: string; invitation: InvitationInfo | null; url: string };
   type ItemInfo = { bytes: number; deleted_by: string; deleted_ms: number | null; expires_ms: number | null; id: string; kind: string; mount: string; name: string; notes: Array<string>; state: string };
   type ItemsReply = { items: Array<ItemInfo> };
@@ -99,7 +101,7 @@ declare namespace Api {
   type SettingInfo = { default: string; is_default: boolean; name: string; value: string; warning: string };
   type ShowCertificateReply = { acme: AcmeInfo | null; certificate: CertificateInfo | null; loading_problem: string };
   type ShowInfo = { changes: Array<BroadcastInfo>; etag: string; feed_path: string; feed_problems: Array<string>; id: string; mount: string; next: BroadcastInfo | null; settings: ShowSettings | null };
-  type ShowSettings = { author: string | null; category: string | null; cover: string | null; description: string | null; djs: Array<string>; expire_s: number | null; explicit: boolean | null; finish_track: boolean | null; from: string | null; language: string | null; listen_again: boolean | null; name: string | null; playlist: string | null; podcast: boolean | null; relay_allow_private: boolean | null; relay_urls: Array<string>; repeat_of: string | null; runs: string | null; slots: Array<string>; until: string | null };
+  type ShowSettings = { author: string | null; category: string | null; cover: string | null; description: string | null; djs: Array<string>; email: string | null; expire_s: number | null; explicit: boolean | null; finish_track: boolean | null; from: string | null; guid: string | null; language: string | null; listen_again: boolean | null; moved_to: string | null; name: string | null; playlist: string | null; podcast: boolean | null; relay_allow_private: boolean | null; relay_urls: Array<string>; repeat_of: string | null; runs: string | null; slots: Array<string>; until: string | null };
   type SignedLink = { expires_ms: number; hls_url: string; player_url: string; playlist_url: string; query: string; stream_url: string };
   type Source = { address: string; bitrate_bits_per_s: number; codec: string; content_type: string; dj: string; kind: string; mount: string; node: string; since_ms: number | null; user_agent: string; waiting: boolean };
   type StatsReply = { coverage: HistoryCoverage | null; rows: Array<StatsRow>; total: StatsRow | null };
@@ -108,6 +110,8 @@ declare namespace Api {
   type TrackInfo = { added_ms: number; album: string; artist: string; bytes: number; cover: string; id: string; isrc: string; label: string; leading_silence_ms: number; length_ms: number; loudness_lufs: number | null; mount: string; paths: Array<string>; title: string; trailing_silence_ms: number };
   type TrackPage = Page_TrackInfo & { total_bytes: number; total_length_ms: number };
   type TranscodeSettings = { bitrate_kbit_per_s: number | null; channels: number | null; codec: string; quality: number | null; samplerate_hz: number | null; source: string; stereo_mode: string | null };
+  type UnfinishedInfo = { bytes: number; id: string; idle_s: number; label: string; node: string; person: string; state: string; total_bytes: number };
+  type UnfinishedList = { items: Array<UnfinishedInfo>; unreachable_nodes: Array<string> };
   type UploadInfo = { added_ms: number; bytes: number; end_ms: number; id: string; length_ms: number; mount: string; name: string; regular_start: string; show_id: string; show_name: string; start_ms: number };
   type UploadShowAudioReply = { episode: EpisodeInfo | null; offset: number; state: string; upload: UploadInfo | null; warning: string };
   type UploadTrackReply = { offset: number; state: string; track: TrackInfo | null; warning: string };
@@ -198,10 +202,10 @@ declare namespace Api {
     "GET mounts/{}/recordings/audio": { query: {from_ms: number; until_ms: number; download?: boolean}; body: undefined; reply: Blob };
     "POST mounts/{}/recordings/reassign": { query: {}; body: { dj?: string | null; id: string; undo?: boolean }; reply: null };
     "GET mounts/{}/shows": { query: {limit?: number; cursor?: string}; body: undefined; reply: Page_ShowInfo };
-    "POST mounts/{}/shows": { query: {}; body: { author?: string | null; category?: string | null; cover?: string | null; description?: string | null; djs?: Array<string>; expire_s?: number | null; explicit?: boolean | null; finish_track?: boolean | null; from?: string | null; language?: string | null; listen_again?: boolean | null; name?: string | null; playlist?: string | null; podcast?: boolean | null; relay_allow_private?: boolean | null; relay_urls?: Array<string>; repeat_of?: string | null; runs?: string | null; slots?: Array<string>; until?: string | null }; reply: PutShowReply };
+    "POST mounts/{}/shows": { query: {}; body: { author?: string | null; category?: string | null; cover?: string | null; description?: string | null; djs?: Array<string>; email?: string | null; expire_s?: number | null; explicit?: boolean | null; finish_track?: boolean | null; from?: string | null; guid?: string | null; language?: string | null; listen_again?: boolean | null; moved_to?: string | null; name?: string | null; playlist?: string | null; podcast?: boolean | null; relay_allow_private?: boolean | null; relay_urls?: Array<string>; repeat_of?: string | null; runs?: string | null; slots?: Array<string>; until?: string | null }; reply: PutShowReply };
     "DELETE mounts/{}/shows/{}": { query: {delete_episodes?: boolean}; body: undefined; reply: DeleteShowReply };
     "GET mounts/{}/shows/{}": { query: {}; body: undefined; reply: ShowInfo };
-    "PATCH mounts/{}/shows/{}": { query: {}; body: { clear?: Array<string>; settings?: { author?: string | null; category?: string | null; cover?: string | null; description?: string | null; djs?: Array<string>; expire_s?: number | null; explicit?: boolean | null; finish_track?: boolean | null; from?: string | null; language?: string | null; listen_again?: boolean | null; name?: string | null; playlist?: string | null; podcast?: boolean | null; relay_allow_private?: boolean | null; relay_urls?: Array<string>; repeat_of?: string | null; runs?: string | null; slots?: Array<string>; until?: string | null } | null }; reply: PutShowReply };
+    "PATCH mounts/{}/shows/{}": { query: {}; body: { clear?: Array<string>; settings?: { author?: string | null; category?: string | null; cover?: string | null; description?: string | null; djs?: Array<string>; email?: string | null; expire_s?: number | null; explicit?: boolean | null; finish_track?: boolean | null; from?: string | null; guid?: string | null; language?: string | null; listen_again?: boolean | null; moved_to?: string | null; name?: string | null; playlist?: string | null; podcast?: boolean | null; relay_allow_private?: boolean | null; relay_urls?: Array<string>; repeat_of?: string | null; runs?: string | null; slots?: Array<string>; until?: string | null } | null }; reply: PutShowReply };
     "PUT mounts/{}/shows/{}/broadcasts/{}": { query: {}; body: { state: "regular" | "cancelled" | "moved"; to?: string | null }; reply: PutShowReply };
     "DELETE mounts/{}/shows/{}/broadcasts/{}/upload": { query: {}; body: undefined; reply: null };
     "GET mounts/{}/shows/{}/broadcasts/{}/upload": { query: {}; body: undefined; reply: Blob };
@@ -243,10 +247,13 @@ declare namespace Api {
     "GET tracks/{}": { query: {}; body: undefined; reply: TrackInfo };
     "PATCH tracks/{}": { query: {}; body: { album?: string | null; artist?: string | null; isrc?: string | null; label?: string | null; path?: string | null; title?: string | null }; reply: TrackInfo };
     "GET tracks/{}/audio": { query: {}; body: undefined; reply: Blob };
+    "GET unfinished-uploads": { query: {}; body: undefined; reply: UnfinishedList };
+    "DELETE unfinished-uploads/{}": { query: {}; body: undefined; reply: null };
     "GET uploads": { query: {limit?: number; cursor?: string; mount?: string; show?: string}; body: undefined; reply: Page_UploadInfo };
     "GET users": { query: {limit?: number; cursor?: string}; body: undefined; reply: Page_UserInfo };
     "POST users": { query: {}; body: { name: string; prefix?: string | null; role: string }; reply: UserWithPassword };
-    "DELETE users/{}": { query: {}; body: undefined; reply: null };
+    "DELETE users/{}": { query: {revoke_tokens?: boolean}; body: undefined; reply: null };
+    "GET users/{}/grants": { query: {}; body: undefined; reply: Grants };
     "POST users/{}/password": { query: {}; body: undefined; reply: UserWithPassword };
   }
 }

@@ -13,6 +13,7 @@ use crate::{
     mvcc::{Mvcc, Pair},
     schema::{self, KeyKind},
     span::Span,
+    zone::{ZONE_RULES_KEY, ZoneRules},
 };
 
 /// A persistent ordered map. Clones share structure, so cloning is free and a change does not copy the whole map.
@@ -44,6 +45,8 @@ pub struct Catalog {
     pub settings: Arc<Settings>,
     /// The value of [`ACME_CHALLENGE_KEY`].
     pub acme_challenge: Option<Arc<str>>,
+    /// The rules of the time zone that was set when they were stored.
+    pub zone_rules: Option<Arc<ZoneRules>>,
     /// The listener accounts of each mount that has any.
     pub accounts: SharedMap<MountName, Accounts>,
     /// The banned networks and user agents.
@@ -134,9 +137,7 @@ impl Catalog {
                         None => self.transcoders.remove(&name),
                     };
                 }
-                KeyKind::Job(None) if event.kv.key == ACME_CHALLENGE_KEY => {
-                    self.acme_challenge = put.map(|kv| String::from_utf8_lossy(&kv.value).into());
-                }
+                KeyKind::Job(None) => self.apply_job_event(&event.kv.key, put),
                 KeyKind::Setting(None) if dns::name_in(&event.kv.key).is_some() => {
                     dns::apply(&mut self.dns_records, &event.kv.key, put.map(|kv| &kv.value[..]));
                 }
@@ -147,8 +148,16 @@ impl Catalog {
                     Some(name) => self.apply_identity_event(name, put.map(|kv| &kv.value[..])),
                     None => self.apply_listening_event(&event.kv.key, put.map(|kv| &kv.value[..])),
                 },
-                KeyKind::Job(None) | KeyKind::Foreign => {}
+                KeyKind::Foreign => {}
             }
+        }
+    }
+
+    fn apply_job_event(&mut self, key: &[u8], put: Option<&KeyValue>) {
+        if key == ACME_CHALLENGE_KEY.as_bytes() {
+            self.acme_challenge = put.map(|kv| String::from_utf8_lossy(&kv.value).into());
+        } else if key == ZONE_RULES_KEY.as_bytes() {
+            self.zone_rules = put.and_then(ZoneRules::of).map(Arc::new);
         }
     }
 

@@ -13,6 +13,9 @@ pub const TRANSCODERS_PREFIX: &str = "autoradio/jobs/transcode";
 /// Holds the TXT records of `_acme-challenge`, one per line, while the leader orders a certificate.
 pub const ACME_CHALLENGE_KEY: &str = "autoradio/jobs/acme/challenge";
 
+/// Holds the key authorizations of HTTP-01, one per line, while the leader orders a certificate.
+pub const ACME_HTTP_CHALLENGE_KEY: &str = "autoradio/jobs/acme/http-challenge";
+
 /// The stored value of a transcoding claim.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Transcoder {

@@ -60,6 +60,7 @@ mod trust;
 mod txn;
 mod value;
 mod values;
+mod zone;
 
 pub use alarm::{Alarm, AlarmKind};
 pub use alert::{ALERTS_KEY, Alert, Channel, Condition};
@@ -89,7 +90,8 @@ pub use hook::{HOOKS_KEY, Hook, Topic};
 pub use identity::{Identity, MountIdentity, Reassignment, UniqueId};
 pub use ids::{ClusterId, LeaseId, LogIndex, NodeId, Revision, hex_id};
 pub use job::{
-    ACME_CHALLENGE_KEY, TRANSCODERS_PREFIX, Transcoder, Transcoding, claim_transcoding, release_transcoding,
+    ACME_CHALLENGE_KEY, ACME_HTTP_CHALLENGE_KEY, TRANSCODERS_PREFIX, Transcoder, Transcoding, claim_transcoding,
+    release_transcoding,
 };
 pub use kv::{Event, EventKind, KeyValue};
 pub use lb_policy::{DEFAULT_LB_POLICY, Filter, LbPolicy, LbPolicyError, Policy};
@@ -119,3 +121,4 @@ pub use trust::{
     TOKEN_TTL_MAX_MS, TlsChange, Token, TokenId, TokenJoin, TokenState, Trust, TrustCommand, TrustRefusal,
 };
 pub use value::{ContentStore, StoredContent, Value};
+pub use zone::{StationZone, ZoneRules};

@@ -5,6 +5,7 @@
 //! writes these keys. `apply` reads the records to authorize a caller, so their format is frozen.
 
 mod command;
+mod grants;
 mod passwords;
 mod revocation;
 
@@ -17,6 +18,7 @@ use sha2::{Digest, Sha256};
 pub use command::{
     API_TOKENS_MAX, LINKS_MAX, LoginCommand, Proof, REMOVALS_MAX, SESSIONS_MAX, SESSIONS_PER_SUBJECT_MAX,
 };
+pub use grants::{Grant, GrantRecord, Maker};
 
 use crate::{Machine, MountName, SharedMap, TOKEN_HASH_BYTES};
 
@@ -171,6 +173,8 @@ pub struct Logins {
     pub tokens: SharedMap<SecretHash, Arc<ApiToken>>,
     /// The unused invitations.
     pub invitations: SharedMap<SecretHash, Arc<Invitation>>,
+    /// Who made these and other grants. Read it through [`Logins::maker`].
+    pub grants: SharedMap<SecretHash, Arc<GrantRecord>>,
 }
 
 impl Logins {
@@ -203,6 +207,7 @@ impl Logins {
             Some((RecordKind::Link, hash)) => update(&mut self.links, hash, value),
             Some((RecordKind::Token, hash)) => update(&mut self.tokens, hash, value),
             Some((RecordKind::Invitation, hash)) => update(&mut self.invitations, hash, value),
+            Some((RecordKind::Grant, hash)) => update(&mut self.grants, hash, value),
             None => {}
         }
     }
@@ -221,9 +226,9 @@ pub(crate) fn is_login_key(key: &[u8]) -> bool {
     key.starts_with(PREFIX.as_bytes())
 }
 
-/// Whether a key belongs to an API token or an invitation, which a restored cluster keeps.
+/// Whether a key belongs to an API token, an invitation or the record of a grant, which a restored cluster keeps.
 pub(crate) fn survives_restore(key: &[u8]) -> bool {
-    matches!(RecordKind::parse_key(key), Some((RecordKind::Token | RecordKind::Invitation, _)))
+    matches!(RecordKind::parse_key(key), Some((RecordKind::Token | RecordKind::Invitation | RecordKind::Grant, _)))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -232,10 +237,11 @@ pub(crate) enum RecordKind {
     Link,
     Token,
     Invitation,
+    Grant,
 }
 
 impl RecordKind {
-    const ALL: [Self; 4] = [Self::Session, Self::Link, Self::Token, Self::Invitation];
+    const ALL: [Self; 5] = [Self::Session, Self::Link, Self::Token, Self::Invitation, Self::Grant];
 
     fn folder(self) -> &'static str {
         match self {
@@ -243,6 +249,7 @@ impl RecordKind {
             Self::Link => "links",
             Self::Token => "tokens",
             Self::Invitation => "invitations",
+            Self::Grant => "grants",
         }
     }
 

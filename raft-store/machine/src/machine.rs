@@ -73,7 +73,7 @@ type Outcome = Result<Response, Refusal>;
 impl Machine {
     /// Applies the command of the entry at `index`. Never panics, whatever the command.
     pub fn apply(&mut self, index: LogIndex, command: &Command) -> ApplyResult {
-        let before = self.audit_before(command);
+        let (before, maker) = (self.audit_before(command), self.maker_of(command));
         let checked = self.check_level(command).and_then(|()| command.inner().check_with_rules(self.rules));
         let result = checked.and_then(|()| self.execute(index, command));
         let events = match &result {
@@ -90,6 +90,7 @@ impl Machine {
                 if let Command::Bin(write) = command.inner() {
                     self.restore_identities(write);
                 }
+                self.update_grants(command, maker.as_ref());
                 self.commit()
             }
             Err(_) => {

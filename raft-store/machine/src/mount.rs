@@ -296,7 +296,9 @@ impl Mount {
     pub fn level(&self) -> Level {
         let fields = values::object(self);
         let has_slots = self.djs.values().any(|dj| !dj.slots.is_empty());
-        if NINTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
+        if NINTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field))
+            || self.shows.iter().any(|show| show.publishing.needs_ninth_level())
+        {
             Level::NINTH
         } else if EIGHTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {
             Level::EIGHTH

@@ -354,6 +354,12 @@ impl Setting {
     /// # Errors
     /// The value is invalid or ambiguous.
     pub fn parse(self, text: &str) -> Result<String, SettingError> {
+        if self == Self::Hsts
+            && let Err(DurationError::Ambiguous(readings)) =
+                duration::check_bare_number(text, 5 * duration::MINUTE, duration::DAY)
+        {
+            return Err(SettingError::Ambiguous(readings));
+        }
         let stored = match (self.type_and_limits().0 == DURATION).then(|| duration::parse(text)) {
             Some(Ok(length) | Err(DurationError::TooLong(length))) => duration::exact(length),
             Some(Err(DurationError::Ambiguous(readings))) => return Err(SettingError::Ambiguous(readings)),

@@ -16,6 +16,7 @@ use super::{
     etag::{ETag, IfMatch},
     mounts,
     service::view_now,
+    zone_rules,
 };
 
 /// A setting's value without secrets.
@@ -25,7 +26,7 @@ pub(crate) fn shown(setting: Setting, value: &str) -> String {
 
 /// Looks up a time zone, and returns its name as the database spells it.
 fn known_time_zone(name: &str) -> Result<String, Status> {
-    let zone = jiff::tz::TimeZone::get(name).map_err(|_| {
+    let zone = autoradio_schedule::local_zone(name).ok_or_else(|| {
         Status::invalid_argument(format!(
             "timezone {name:?} is not in this node's time zone database; timedatectl list-timezones lists the names"
         ))
@@ -139,6 +140,12 @@ pub(super) async fn set(
         context.raft.propose_as(caller, Command::Put(put)).await.map_err(|error| from_raft(&error))?;
     } else {
         put_if_unchanged(&context.raft, caller, setting, put, expected).await?;
+    }
+    // If this fails, the nodes' upkeep stores the rules later.
+    if setting == Setting::Timezone
+        && let Err(error) = zone_rules::offer(&context.raft, zone_rules::Tie::Replace).await
+    {
+        tracing::info!(%error, "cannot store the rules of the time zone");
     }
     let warning = Box::pin(crate::expiry::after_setting(context, setting, &before)).await;
     let warning = warning.or_else(|| inherited_server(&context.raft, setting)).unwrap_or_default();

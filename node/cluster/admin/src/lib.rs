@@ -17,6 +17,7 @@ mod error;
 mod etag;
 mod expiry;
 mod files;
+mod grants;
 mod history;
 mod items;
 mod library;
@@ -40,6 +41,7 @@ mod shows;
 mod station;
 mod trust;
 mod users;
+mod zone_rules;
 
 pub use backup::run_nightly_backups;
 pub use connected_listeners::ConnectedListener;
@@ -58,6 +60,7 @@ pub use service::AdminService;
 pub use station::{DomainCheck, JoinCommand, ParentRecord, Removal, run_removals};
 pub use trust::trust_service;
 pub use users::PeopleService;
+pub use zone_rules::share_zone_rules;
 
 use autoradio_proto::admin::{
     APPLY_BYTES_MAX, admin_server::AdminServer, logins_server::LoginsServer, ops_server::OpsServer,

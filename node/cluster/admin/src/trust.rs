@@ -6,7 +6,7 @@ use autoradio_cluster::{
     membership,
     trust::{JoinToken, TlsMode, TrustError},
 };
-use autoradio_machine::{Catalog, Command, Member, Token, TokenState, TrustCommand, hex_id};
+use autoradio_machine::{Catalog, Command, Member, Token, TokenState, TrustCommand, hex_id, login::Grant};
 use autoradio_proto::admin::{
     CreateTokenReply, CreateTokenRequest, ListTokensReply, ListTokensRequest, RevokeTokenReply, RevokeTokenRequest,
     SecureReply, SecureRequest, TokenInfo,
@@ -79,7 +79,9 @@ impl Trust for Service {
         let now_ms = context.peers.keyring().time().now_ms();
         let mut tokens = context.raft.read(|machine| {
             let all = machine.trust().tokens.iter();
-            all.map(|(id, token)| info(*id, token, now_ms)).collect::<Vec<_>>()
+            let created_by = |id| crate::grants::maker_name(&machine.catalog(), &Grant::JoinToken(id));
+            all.map(|(id, token)| TokenInfo { created_by: created_by(*id), ..info(*id, token, now_ms) })
+                .collect::<Vec<_>>()
         });
         tokens.sort_by(|a, b| (a.made_ms, &a.id).cmp(&(b.made_ms, &b.id)));
         Ok(Response::new(ListTokensReply { tokens }))
@@ -146,5 +148,6 @@ fn info(id: u64, token: &Token, now_ms: u64) -> TokenInfo {
         used_by,
         at_ms,
         left_ms: token.ends_ms.saturating_sub(now_ms),
+        created_by: String::new(),
     }
 }

@@ -2,7 +2,9 @@
 //! them.
 
 use autoradio_cluster::{caller::Requester, password};
-use autoradio_machine::{Access, AuthCommand, AuthRefusal, Command, Machine, ROOT, Refusal, User};
+use autoradio_machine::{
+    Access, AuthCommand, AuthRefusal, Catalog, Command, Machine, ROOT, Refusal, User, login::LoginCommand,
+};
 use autoradio_proto::admin::{
     AddUserRequest, AuditEntry, AuditReply, AuditRequest, DeleteUserReply, DeleteUserRequest, ListUsersReply,
     ListUsersRequest, ResetUserPasswordRequest, SetAuthReply, SetAuthRequest, UserInfo, UserReply,
@@ -13,7 +15,7 @@ use tonic::{Request, Response, Status};
 use super::{
     context::NodeHandle,
     error::{from_raft, from_refusal},
-    mounts,
+    grants, mounts,
     roles::{self, Role},
 };
 use crate::context::Context;
@@ -150,10 +152,36 @@ impl People for PeopleService {
     }
 
     async fn delete_user(&self, request: Request<DeleteUserRequest>) -> Result<Response<DeleteUserReply>, Status> {
-        let (asker, name) = (Requester::of(&request), request.into_inner().name);
+        let (asker, DeleteUserRequest { name, revoke_tokens, dry_run }) =
+            (Requester::of(&request), request.into_inner());
         let context = self.for_owner(&asker).await?;
-        change(&context, &asker, AuthCommand::UserDelete { name }).await?;
-        Ok(Response::new(DeleteUserReply {}))
+        let (raft, not_found) = (&context.raft, || from_refusal(&Refusal::Auth(AuthRefusal::UserNotFound)));
+        let exists = user_now(&context, &name).is_some();
+        // What a deleted user has left behind can still be listed and revoked.
+        let has_grants =
+            |catalog: &Catalog| !grants::lasting(catalog, &name, &grants::tokens_of(catalog, &name)).is_empty();
+        if !(exists || ((dry_run || revoke_tokens) && has_grants(&raft.catalog()))) {
+            return Err(not_found());
+        }
+        // The caller may be the deleted user, or one of their tokens. So the node revokes them under the caller's name.
+        let caller = raft.read_as(&asker, |_, who| Ok(who.name().to_owned())).await.map_err(|it| from_refusal(&it))?;
+        if exists && !dry_run {
+            change(&context, &asker, AuthCommand::UserDelete { name: name.clone() }).await?;
+        }
+        let catalog = raft.catalog();
+        let tokens = grants::tokens_of(&catalog, &name);
+        let mut grants = grants::lasting(&catalog, &name, &tokens);
+        if revoke_tokens && !dry_run && !tokens.is_empty() {
+            let remove = Command::Login(LoginCommand::Remove(tokens.into_iter().collect()));
+            raft.propose_as(&Requester::trusted(caller, "user delete"), remove).await.map_err(|error| {
+                let next = "revoke them with radioctl api-token revoke";
+                Status::aborted(format!("the user is deleted, but their API tokens may still work ({error}); {next}"))
+            })?;
+        }
+        for token in grants.iter_mut().filter(|grant| grant.kind == "api-token") {
+            token.ended = revoke_tokens;
+        }
+        Ok(Response::new(DeleteUserReply { grants }))
     }
 
     async fn reset_user_password(

@@ -40,6 +40,9 @@ pub struct Delivery {
     pub failures: u32,
     /// The error, without secrets; empty after a success.
     pub error: String,
+    /// The pause that the receiver has asked for with `Retry-After`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retry_after_ms: Option<u64>,
 }
 
 impl Delivery {
@@ -48,7 +51,7 @@ impl Delivery {
     pub fn after(before: Option<&Self>, node: NodeId, now_ms: u64, error: Option<String>) -> Self {
         let (at_ms, failures) = before.map_or((0, 0), |it| (it.at_ms.saturating_add(1), it.failures));
         let failures = if error.is_some() { failures.saturating_add(1) } else { 0 };
-        Self { at_ms: at_ms.max(now_ms), node, failures, error: error.unwrap_or_default() }
+        Self { at_ms: at_ms.max(now_ms), node, failures, error: error.unwrap_or_default(), retry_after_ms: None }
     }
 }
 

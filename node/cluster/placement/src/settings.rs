@@ -1,9 +1,12 @@
 //! Cluster-wide settings. The value stored in the cluster takes precedence. A cluster that was created by an earlier
 //! release may have no stored value; the node's own option then applies, or else the default.
 
-use std::{fmt, time::Duration};
+use std::{fmt, sync::Arc, time::Duration};
 
-use autoradio_machine::{DEFAULT_LB_POLICY, FOREVER, KeptRuns, LbPolicy, Level, MountName, Setting, Settings, time_ms};
+use autoradio_machine::{
+    DEFAULT_LB_POLICY, FOREVER, KeptRuns, LbPolicy, Level, MountName, Setting, Settings, StationZone, ZoneRules,
+    time_ms,
+};
 use autoradio_text::{redact, shell, size};
 
 /// The settings in force.
@@ -48,6 +51,8 @@ pub struct ClusterSettings {
     pub acme_eab: Option<KeyPair>,
     /// The IANA name of the time zone in which days begin and end.
     pub timezone: String,
+    /// The stored rules of a time zone. Read them through [`Self::zone`].
+    pub zone_rules: Option<Arc<ZoneRules>>,
     /// Whether listener sessions, titles and source sessions are recorded.
     pub history: bool,
     /// How long individual sessions are kept; `None` for ever.
@@ -154,6 +159,7 @@ impl ClusterSettings {
             country_database: text(Setting::CountryDatabase).to_owned(),
             acme_eab: KeyPair::parse(text(Setting::AcmeEab)),
             timezone: text(Setting::Timezone).to_owned(),
+            zone_rules: None,
             history: text(Setting::History) != "false",
             history_retention: time_ms(text(Setting::HistoryRetention)).map(Duration::from_millis),
             history_totals_retention: time_ms(text(Setting::HistoryTotalsRetention)).map(Duration::from_millis),
@@ -176,6 +182,15 @@ impl ClusterSettings {
             main_mount: MountName::parse(text(Setting::MainMount)).ok(),
             insecure_logins: text(Setting::InsecureLogins) == "true",
             public_metrics: text(Setting::PublicMetrics) != "false",
+        }
+    }
+
+    /// The time zone, with its rules if the cluster has them.
+    #[must_use]
+    pub fn zone(&self) -> StationZone {
+        StationZone {
+            name: self.timezone.clone(),
+            rules: self.zone_rules.clone().filter(|it| it.name == self.timezone),
         }
     }
 

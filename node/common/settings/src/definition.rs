@@ -65,6 +65,10 @@ impl Kind {
         let typed = if unit * *valid.end() < 30 * duration::DAY { text.to_lowercase() } else { text.to_owned() };
         let count = duration::count(duration::parse(&typed)?, unit)?;
         let is_valid_in_days = duration::parse_count(&format!("{text}d"), unit).is_ok_and(|it| valid.contains(&it));
+        // A limit of days, such as that of a listener's time, is not meant to be under a minute.
+        if matches!(self, Self::Duration(_)) && valid.contains(&count) && unit * *valid.end() >= 30 * duration::DAY {
+            duration::check_bare_number(text, duration::MINUTE, duration::HOUR)?;
+        }
         if matches!(self, Self::LongDuration(_)) && valid.contains(&count) && is_valid_in_days {
             return Err(Ambiguous(format!("{}s", text.trim()), format!("{}d", text.trim())).into());
         }

@@ -6,6 +6,10 @@ use crate::quantity::{Ambiguous, Number, skip, take_while};
 
 /// The unit of settings whose names end in `_ms`.
 pub const MILLISECOND: Duration = Duration::from_millis(1);
+/// 60 seconds.
+pub const MINUTE: Duration = Duration::from_secs(60);
+/// 60 minutes.
+pub const HOUR: Duration = Duration::from_secs(3_600);
 /// The unit of a number without one, unless an option names another.
 pub const SECOND: Duration = Duration::from_secs(1);
 /// 24 hours.
@@ -138,6 +142,22 @@ pub fn parse_count(text: &str, unit: Duration) -> Result<u32, DurationError> {
     count(parse_or_in(text, unit)?, unit)
 }
 
+/// Rejects a number without a unit that is too small to be meant as seconds. `likely_unit` is the unit in which people
+/// think of the option, and `plausible` the least that they might give in seconds. Zero has only one reading.
+///
+/// # Errors
+/// [`DurationError::Ambiguous`], with both readings.
+pub fn check_bare_number(text: &str, plausible: Duration, likely_unit: Duration) -> Result<(), DurationError> {
+    let (number, unit) = (text.trim(), exact(likely_unit));
+    match (parse(number), parse_or_in(number, MILLISECOND)) {
+        // Only a bare number depends on the default unit.
+        (Ok(length), Ok(other)) if length != other && length < plausible => {
+            Err(Ambiguous(format!("{number}s"), format!("{number}{}", unit.trim_start_matches('1'))).into())
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Parses a duration. A number without a unit counts `default_unit`s.
 pub fn parse_or_in(text: &str, default_unit: Duration) -> Result<Duration, DurationError> {
     let text = text.trim();
@@ -210,6 +230,14 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn bare_number_below_the_plausible_seconds_has_two_readings() {
+        let check = |text| check_bare_number(text, HOUR, DAY).map_err(|error| error.to_string());
+        assert_eq!(check(" 90"), Err(r#"it can mean "90s" or "90d"; write the one that you mean"#.into()));
+        assert!(check("1.5").is_err() && check("3599").is_err());
+        assert!(["0", "3600", "86400", "90s", "90d", "0:01:30", "never"].iter().all(|text| check(text).is_ok()));
+    }
 
     #[test]
     fn every_form_is_parsed() {

@@ -1,16 +1,18 @@
 //! Checks an alert's address, and delivers a message there.
 
+mod answer;
 mod chat;
 mod mail;
 
 use std::time::Duration;
 
-use autoradio_events::http_client::{HttpClient, Post, PostError, require_success};
+use autoradio_events::http_client::{HttpClient, Post, PostError};
 use autoradio_machine::{Alert, Channel};
 use autoradio_text::{InvalidValue, invalid, sanitize};
 use url::Url;
 
-use crate::rules::{Message, shortened};
+pub(crate) use self::mail::Greeting;
+use crate::rules::{Failure, Message, shortened};
 
 /// The timeout of one attempt. A shorter one would repeat messages that a slow receiver has accepted.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -26,6 +28,10 @@ enum SendError {
     Invalid(#[from] InvalidValue),
     #[error("{0}")]
     Mail(String),
+    #[error("{}{}", PostError::Status(*status), reason.as_ref().map(|it| format!(": {it}")).unwrap_or_default())]
+    Refused { status: u16, reason: Option<String>, retry_after_ms: Option<u64> },
+    #[error("the receiver has ignored the heartbeat, and answered: {0}; check the URL")]
+    Ignored(String),
 }
 
 /// Completes and checks an alert as a user has typed it.
@@ -60,21 +66,39 @@ fn example_url(channel: Channel) -> &'static str {
     }
 }
 
-/// Makes one attempt to deliver a message. Returns the error as one line, if there is one.
-pub(crate) async fn deliver(client: &HttpClient, alert: &Alert, message: &Message) -> Option<String> {
-    let error = send(client, alert, message).await.err()?;
-    Some(shortened(&sanitize::line(&error.to_string()), ERROR_CHARS_MAX))
+/// Makes one attempt to deliver a message. Returns the failure, if there is one.
+pub(crate) async fn deliver(
+    client: &HttpClient,
+    greeting: Greeting,
+    alert: &Alert,
+    message: &Message,
+) -> Option<Failure> {
+    let error = send(client, greeting, alert, message).await.err()?;
+    let retry_after_ms = if let SendError::Refused { retry_after_ms, .. } = error { retry_after_ms } else { None };
+    Some(Failure { error: shortened(&sanitize::line(&error.to_string()), ERROR_CHARS_MAX), retry_after_ms })
 }
 
-async fn send(client: &HttpClient, alert: &Alert, message: &Message) -> Result<(), SendError> {
+async fn send(client: &HttpClient, greeting: Greeting, alert: &Alert, message: &Message) -> Result<(), SendError> {
     let mut url = Url::parse(&alert.url).map_err(PostError::from)?;
     let response = match alert.channel {
-        Channel::Mail => return Box::pin(mail::send(alert, &url, message)).await,
+        Channel::Mail => return Box::pin(mail::send(alert, greeting, &url, message)).await,
         Channel::Heartbeat => client.get(&url, TIMEOUT).await?,
         _ => {
             let (content_type, body) = chat::request(alert, message, &mut url);
-            client.post(&Post { url: &url, content_type, body: &body, authorization: None, timeout: TIMEOUT }).await?
+            client
+                .post_for_answer(&Post { url: &url, content_type, body: &body, authorization: None, timeout: TIMEOUT })
+                .await?
         }
     };
-    Ok(require_success(response).map(drop)?)
+    let (status, is_heartbeat) = (response.head.status, alert.channel == Channel::Heartbeat);
+    if (200..300).contains(&status) && !is_heartbeat {
+        return Ok(());
+    }
+    let retry_after_s = response.head.header("retry-after").and_then(|seconds| seconds.trim().parse::<u64>().ok());
+    let (retry_after_ms, body) = (retry_after_s.map(|seconds| seconds.saturating_mul(1_000)), response.text().await);
+    match (status, answer::reason(&body, &url)) {
+        (200..300, Some(reason)) if answer::is_ignored_heartbeat(&body) => Err(SendError::Ignored(reason)),
+        (200..300, _) => Ok(()),
+        (_, reason) => Err(SendError::Refused { status, reason, retry_after_ms }),
+    }
 }

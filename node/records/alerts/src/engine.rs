@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     Context, channel,
-    rules::{Dispatch, Facts, Monitor},
+    rules::{Dispatch, Facts, Failure, Monitor},
     saved::Saved,
 };
 
@@ -38,12 +38,12 @@ struct Engine<'a> {
     ctx: &'a Context,
     client: HttpClient,
     monitor: Monitor,
-    in_flight: FuturesUnordered<BoxFuture<'static, (Dispatch, Option<String>)>>,
+    in_flight: FuturesUnordered<BoxFuture<'static, (Dispatch, Option<Failure>)>>,
     /// Each node's ledger as it was last merged.
     merged: BTreeMap<NodeId, Arc<Ledger>>,
     pruned: Instant,
-    /// The name of the cluster's time zone, and the zone if this node knows it.
-    zone: (String, Option<TimeZone>),
+    /// The cluster's time zone, and the loaded zone if this node knows it.
+    zone: (autoradio_machine::StationZone, Option<TimeZone>),
     throttle: LogThrottle,
 }
 
@@ -101,10 +101,10 @@ impl<'a> Engine<'a> {
     async fn step(&mut self) {
         let view = self.ctx.view.now();
         self.merge(&view);
-        if !view.catalog.alerts.is_empty() && self.zone.0 != view.settings.timezone {
-            let zone = autoradio_schedule::time_zone(&view.settings.timezone).await;
+        if !view.catalog.alerts.is_empty() && self.zone.0 != view.settings.zone() {
+            let zone = autoradio_schedule::time_zone(&view.settings.zone()).await;
             let zone = zone.inspect_err(|error| tracing::warn!("alerts cannot notice missed shows: {error}")).ok();
-            self.zone = (view.settings.timezone.clone(), zone);
+            self.zone = (view.settings.zone(), zone);
         }
         self.poll(&view);
         tokio::select! {
@@ -139,21 +139,21 @@ impl<'a> Engine<'a> {
         let is_idle = |id| !report.sending_alerts.contains(&id);
         for dispatch in self.monitor.poll(&facts, &report.ledger, is_idle, raft.now_ms()) {
             shared.set_sending(dispatch.alert.id, true);
-            let client = self.client.with_own_lookups();
+            let (client, greeting) = (self.client.with_own_lookups(), channel::Greeting::of(view));
             self.in_flight.push(Box::pin(async move {
-                let error = channel::deliver(&client, &dispatch.alert, &dispatch.message).await;
+                let error = channel::deliver(&client, greeting, &dispatch.alert, &dispatch.message).await;
                 (dispatch, error)
             }));
         }
     }
 
-    fn record(&self, dispatch: Dispatch, error: Option<String>) {
+    fn record(&self, dispatch: Dispatch, error: Option<Failure>) {
         let (raft, shared, id) = (&self.ctx.raft, &self.ctx.reporter.ledger, dispatch.alert.id);
         match &error {
             None if dispatch.message.condition.is_some() => {
                 tracing::info!("sent alert {id}: {}", dispatch.message.title)
             }
-            Some(error) if self.throttle.is_due() => {
+            Some(Failure { error, .. }) if self.throttle.is_due() => {
                 let origin = redact::origin(&dispatch.alert.url);
                 tracing::warn!("cannot deliver alert {id} to {origin}: {error}; see radioctl alert list");
             }

@@ -45,8 +45,9 @@ pub fn test<'a>(
     alert: &Alert,
 ) -> BoxFuture<'a, ()> {
     let dispatch = Dispatch::without_incident(alert, Message::test(view, alert, now_ms(raft)));
+    let greeting = channel::Greeting::of(view);
     Box::pin(async move {
-        let error = channel::deliver(&HttpClient::default(), &dispatch.alert, &dispatch.message).await;
+        let error = channel::deliver(&HttpClient::default(), greeting, &dispatch.alert, &dispatch.message).await;
         ledger.update(|ledger| dispatch.record(ledger, raft.node_id(), now_ms(raft), error));
     })
 }

@@ -59,8 +59,8 @@ impl Dispatch {
     }
 
     /// Records the outcome of the attempt that `node` has made.
-    pub(crate) fn record(self, ledger: &mut Ledger, node: u64, now_ms: u64, error: Option<String>) {
-        let (id, has_failed) = (self.alert.id, error.is_some());
+    pub(crate) fn record(self, ledger: &mut Ledger, node: u64, now_ms: u64, failure: Option<Failure>) {
+        let (id, has_failed) = (self.alert.id, failure.is_some());
         for ((condition, subject), incident) in self.incidents {
             let stage = match incident.stage {
                 Stage::Ended if has_failed => continue,
@@ -69,8 +69,18 @@ impl Dispatch {
             };
             ledger.put_incident(id, condition, &subject, &Incident { stage, ..incident });
         }
-        ledger.alerts.insert(id, Delivery::after(ledger.alerts.get(&id), node, now_ms, error));
+        let retry_after_ms = failure.as_ref().and_then(|failure| failure.retry_after_ms);
+        let delivery = Delivery::after(ledger.alerts.get(&id), node, now_ms, failure.map(|failure| failure.error));
+        ledger.alerts.insert(id, Delivery { retry_after_ms, ..delivery });
     }
+}
+
+/// Why an attempt has failed.
+pub(crate) struct Failure {
+    /// One line, without secrets.
+    pub(crate) error: String,
+    /// The pause that the receiver has asked for.
+    pub(crate) retry_after_ms: Option<u64>,
 }
 
 /// The state that a node keeps between polls.

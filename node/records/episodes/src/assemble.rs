@@ -1,8 +1,8 @@
 //! Builds one episode from the recording and the history.
 
-use std::{fs::File, ops::Range, path::Path, time::Duration};
+use std::{fs::File, ops::Range, time::Duration};
 
-use autoradio_library::LibraryError;
+use autoradio_library::{LibraryError, Person, Task, WorkPermit, length_max};
 use autoradio_machine::{
     Audio, AudioCaller, Catalog, MountName, Recording, UniqueId,
     library::{Episode, EpisodeSource, LibraryWrite},
@@ -80,9 +80,19 @@ pub(crate) async fn build(context: &Context, pending: &Pending, is_overdue: bool
     };
     let live_ms = recorded(context, pending, &|it| filter(it) && !it.is_fallback).await.0;
     let is_fallback = !logged.had_dj && !pending.had_content(&catalog, live_ms >= PRESENT_MS_MIN);
-    let folder = context.library.work_folder().await.map_err(LibraryError::from)?;
-    let (file, positions) = download(context, pending, &filter, &folder).await?;
-    let (untrimmed, format, _) = store_episode_audio(&context.library, file, (mount, show), key).await?;
+    let task = Task {
+        person: Person { name: "the station".into(), dj: None },
+        label: format!("episode of {} from {}", show.name, key.regular_start.strftime("%Y-%m-%d %H:%M")),
+        permission: None,
+    };
+    let filter: Filter<'_> = &filter;
+    let work = |permit: WorkPermit| async move {
+        let (file, positions) = download(context, pending, filter, &permit).await?;
+        // A recording of silence may be small, so its size says nothing about its length.
+        let stored = store_episode_audio(&permit, file, length_max(u64::MAX), (mount, show), key).await?;
+        Ok::<_, BuildError>((stored, positions))
+    };
+    let ((untrimmed, format, _), positions) = context.library.run_task(task, work).await?;
     let episode = Episode {
         aired_ms: pending.aired_ms(),
         available_ms: ctx.guard.time().now_ms,
@@ -129,9 +139,10 @@ async fn download(
     context: &Context,
     pending: &Pending,
     filter: Filter<'_>,
-    folder: &Path,
+    permit: &WorkPermit,
 ) -> Result<(File, Positions), BuildError> {
-    let (aired_ms, spool) = (pending.aired_ms(), folder.to_owned());
+    let folder = permit.work_folder().await.map_err(LibraryError::from)?;
+    let (aired_ms, spool, mut spooled_bytes) = (pending.aired_ms(), folder.clone(), 0);
     let (mut file, mut positions) =
         (blocking(move || Download::in_folder(aired_ms, &spool)).await?, Positions::default());
     for part in &pending.parts {
@@ -145,11 +156,15 @@ async fn download(
                 Some(Item::Start(start)) => file.start(&start.content_type),
                 Some(Item::Frames(batch)) => {
                     positions.push(batch.time_ms, batch.frames.iter().map(|it| u64::from(it.duration_us)).sum());
+                    // The finished file is a second copy of what is spooled.
+                    let bytes: u64 = batch.frames.iter().map(|it| it.data.len() as u64).sum();
+                    spooled_bytes += bytes;
+                    permit.claim_room(spooled_bytes + bytes).await?;
                     file = blocking(move || file.push(batch).map(|()| file)).await?;
                 }
                 Some(Item::Gap(_) | Item::Warning(_)) | None => {}
             }
         }
     }
-    Ok((convert::finish(file, folder).await?.0, positions))
+    Ok((convert::finish(file, &folder).await?.0, positions))
 }

@@ -82,7 +82,7 @@ async fn find_pending(context: &Context) -> Vec<Pending> {
     if !ctx.peers.keyring().time().is_settled() || !catalog.mounts.values().any(|mount| makes_episodes(mount)) {
         return Vec::new();
     }
-    match autoradio_schedule::time_zone(&ctx.raft.settings().timezone.clone()).await {
+    match autoradio_schedule::time_zone(&ctx.raft.settings().zone()).await {
         Ok(zone) => pending(&catalog, &zone, ctx.guard.time().now_ms),
         Err(error) => {
             tracing::debug!(%error, "leaving the episodes to another node");

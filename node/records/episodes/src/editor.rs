@@ -3,7 +3,7 @@
 use std::{fs::File, ops::Range, sync::Arc, time::Duration};
 
 use autoradio_cluster::caller::Requester;
-use autoradio_library::{Library, LibraryError, UNDO_MS};
+use autoradio_library::{Library, LibraryError, Task, UNDO_MS, WorkPermit, length_max};
 use autoradio_machine::{
     Catalog, MountName,
     library::{
@@ -19,8 +19,6 @@ use crate::{convert::convert, index};
 
 /// Trimming leaves at least this much.
 const TRIMMED_MS_MIN: u64 = 1_000;
-/// Longer audio is converted up to here, and then rejected by its measurement.
-const CONVERTED_MS_MAX: u64 = 24 * 3_600_000 + 1_000;
 /// An upload whose length differs from its broadcast's by less than this gets no warning.
 const LENGTH_TOLERANCE_MS: u64 = 5_000;
 
@@ -85,21 +83,22 @@ fn show_ms(ms: u64) -> String {
     duration::show(Duration::from_secs(ms / 1_000))
 }
 
-/// Converts, measures and stores the whole audio of an episode. Also returns the decoder's last error, if any.
+/// Converts, measures and stores the audio of an episode, up to `length`. Also returns the decoder's last error, if any.
 pub(crate) async fn store_episode_audio(
-    library: &Library,
+    permit: &WorkPermit,
     input: File,
+    length: Duration,
     (mount, show): (&MountName, &Show),
     key: &BroadcastKey,
 ) -> Result<(Clip, EpisodeFormat, String), LibraryError> {
-    let converted = convert(&input, 0..CONVERTED_MS_MAX, &library.work_folder().await?).await?;
+    let converted = convert(permit, &input, 0..(length.as_secs() + 1) * 1_000).await?;
     drop(input);
     let name = format!("{}.{}", key.episode_id(), converted.format.extension());
-    let (track, damage) = library.measure(&converted.file, mount, &name).await?;
+    let (track, damage) = permit.measure(&converted.file, mount, &name).await?;
     // A repeat plays the silence too, so that the chapters stay in place.
     let levels = Levels { start_us: 0, end_us: track.levels.length_us, ..track.levels };
     let track = Track { levels, tags: tags_of(show), ..track };
-    Ok((library.store_clip(converted.file, track).await?, converted.format, damage))
+    Ok((permit.store_clip(converted.file, track).await?, converted.format, damage))
 }
 
 fn tags_of(show: &Show) -> TrackTags {
@@ -118,6 +117,8 @@ pub struct Editor {
     pub library: Library,
     /// The operator or the DJ, for the audit log.
     pub requester: Requester,
+    /// The same person, for the node's queue of heavy work.
+    pub task: Task,
     /// The show's mount.
     pub mount: MountName,
     /// The show.
@@ -165,7 +166,10 @@ impl Editor {
             edit.describe(&before, 0)?;
             let trim = match (edit.trimmed_range(&before)?, &before.trim) {
                 (Some(range), Some(trim)) if range == trim.range_ms => Some(trim.clone()),
-                (Some(range), _) => Some(self.cut(&before.untrimmed, range).await?),
+                (Some(range), _) => {
+                    let cut = |permit| self.cut(permit, &before.untrimmed, range);
+                    Some(self.library.run_task(self.task.clone(), cut).await?)
+                }
                 (None, _) => None,
             };
             let build = |catalog: &Catalog, write: LibraryWrite, now_ms: u64| {
@@ -183,22 +187,28 @@ impl Editor {
         })
     }
 
-    async fn cut(&self, whole: &Clip, range_ms: Range<u64>) -> Result<Trim, LibraryError> {
+    async fn cut(&self, permit: WorkPermit, whole: &Clip, range_ms: Range<u64>) -> Result<Trim, LibraryError> {
+        permit.claim_room(whole.track.bytes).await?;
         let input = self.library.open(whole.audio(), whole.track.bytes).await?;
-        let converted = convert(&input, range_ms.clone(), &self.library.work_folder().await?).await?;
+        let converted = convert(&permit, &input, range_ms.clone()).await?;
         let length_us = u64::try_from(converted.length.as_micros()).unwrap_or(u64::MAX);
         let track =
             Track { levels: Levels { length_us, end_us: length_us, ..whole.track.levels }, ..whole.track.clone() };
-        Ok(Trim { range_ms, clip: self.library.store_clip(converted.file, track).await? })
+        Ok(Trim { range_ms, clip: permit.store_clip(converted.file, track).await? })
     }
 
     /// Makes a file the episode's audio, without a trim or chapters. If there is no episode, it creates one for a
     /// broadcast at `aired_ms`. Returns a warning, or an empty text.
-    pub fn replace(self, file: File, aired_ms: Range<u64>) -> BoxFuture<'static, Result<String, LibraryError>> {
+    pub fn replace(
+        self,
+        file: File,
+        permit: WorkPermit,
+        aired_ms: Range<u64>,
+    ) -> BoxFuture<'static, Result<String, LibraryError>> {
         Box::pin(async move {
-            let key = self.new_key(&self.catalog());
+            let (key, length) = (self.new_key(&self.catalog()), length_max(file.metadata()?.len()));
             let (untrimmed, format, damage) =
-                store_episode_audio(&self.library, file, (&self.mount, &self.show), &key).await?;
+                store_episode_audio(&permit, file, length, (&self.mount, &self.show), &key).await?;
             let build = |catalog: &Catalog, write: LibraryWrite, now_ms: u64| {
                 let (key, old) = self.episode(catalog).map_or((key, None), |(key, old)| (key, Some(old)));
                 let first = || Episode { aired_ms: aired_ms.clone(), available_ms: now_ms, ..Episode::default() };
@@ -231,13 +241,19 @@ impl Editor {
     }
 
     /// Stores the file that plays during the broadcast, which lasts `airtime_ms`. Returns a warning, or an empty text.
-    pub fn upload(self, file: File, name: String, airtime_ms: u64) -> BoxFuture<'static, Result<String, LibraryError>> {
+    pub fn upload(
+        self,
+        file: File,
+        permit: WorkPermit,
+        name: String,
+        airtime_ms: u64,
+    ) -> BoxFuture<'static, Result<String, LibraryError>> {
         Box::pin(async move {
-            let (mut track, damage) = self.library.measure(&file, &self.mount, &name).await?;
+            let (mut track, damage) = permit.measure(&file, &self.mount, &name).await?;
             if track.tags.title.is_empty() {
                 track.tags = tags_of(&self.show);
             }
-            let clip = self.library.store_clip(file, track).await?;
+            let clip = permit.store_clip(file, track).await?;
             self.set_upload(Some(&clip)).await?;
             let (length, airtime) = (show_ms(clip.length_ms()), show_ms(airtime_ms));
             let effect = if clip.length_ms() > airtime_ms { "its end will be cut off" } else { "it will end early" };

@@ -29,7 +29,7 @@ pub(crate) async fn run(library: &Library) {
 
 async fn sweep(library: &Library) -> Result<(), LibraryError> {
     let ctx = library.context();
-    let zone = autoradio_schedule::time_zone(&ctx.raft.settings().timezone.clone()).await;
+    let zone = autoradio_schedule::time_zone(&ctx.raft.settings().zone()).await;
     let zone = zone.map_err(|error| DataError::Blocked(error.to_string()))?;
     let build = |catalog: &Catalog, write: LibraryWrite| {
         let (now_ms, mut all) = (ctx.guard.time().limits.trusted_ms, Expired::default());

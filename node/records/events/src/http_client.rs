@@ -6,8 +6,9 @@ use std::{
     time::Duration,
 };
 
-use autoradio_http_client::{Client, Error, request};
+use autoradio_http_client::{Body, Client, Error, request};
 use autoradio_icy::response::{ResponseHead, authorization};
+use http_body_util::BodyExt;
 use hyper::{
     Method,
     header::{AUTHORIZATION, CONNECTION, CONTENT_TYPE},
@@ -25,6 +26,34 @@ static DNS_LOOKUPS: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semapho
 /// Maximum number of concurrent DNS lookups per `HttpClient`. With this limit, one client's unresponsive name server
 /// cannot block the lookups of other clients.
 const CLIENT_LOOKUPS_MAX: usize = 8;
+
+/// How much of a response's body is read, and for how long. It only explains the status.
+const ANSWER_BYTES_MAX: usize = 4_096;
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A response whose body is still to be read.
+pub struct Answer {
+    /// The status and the headers.
+    pub head: ResponseHead,
+    body: Body,
+}
+
+impl Answer {
+    /// The start of the body, as far as it arrives soon.
+    pub async fn text(mut self) -> String {
+        let mut data = Vec::new();
+        let read = async {
+            while data.len() < ANSWER_BYTES_MAX
+                && let Some(Ok(frame)) = self.body.frame().await
+            {
+                data.extend(frame.into_data().unwrap_or_default());
+            }
+        };
+        let _may_be_incomplete = timeout(ANSWER_TIMEOUT, read).await;
+        data.truncate(ANSWER_BYTES_MAX);
+        String::from_utf8_lossy(&data).into_owned()
+    }
+}
 
 /// Why a request failed. No message contains the URL's credentials, path or query.
 #[derive(Debug, thiserror::Error)]
@@ -97,16 +126,24 @@ impl HttpClient {
     /// # Errors
     /// No response arrived.
     pub async fn post(&self, post: &Post<'_>) -> Result<ResponseHead, PostError> {
+        Ok(self.post_for_answer(post).await?.head)
+    }
+
+    /// Like [`Self::post`], for a caller that reads the response's body.
+    ///
+    /// # Errors
+    /// No response arrived.
+    pub async fn post_for_answer(&self, post: &Post<'_>) -> Result<Answer, PostError> {
         let request = request(Method::POST, post.url)?.header(CONTENT_TYPE, post.content_type);
         let credentials = authorization(post.url).or(post.authorization.map(str::to_owned));
         self.send(request, credentials, post.body, post.timeout).await
     }
 
-    /// Like [`Self::post`], for a GET request.
+    /// Like [`Self::post_for_answer`], for a GET request.
     ///
     /// # Errors
     /// No response arrived.
-    pub async fn get(&self, url: &Url, limit: Duration) -> Result<ResponseHead, PostError> {
+    pub async fn get(&self, url: &Url, limit: Duration) -> Result<Answer, PostError> {
         self.send(request(Method::GET, url)?, authorization(url), "", limit).await
     }
 
@@ -116,15 +153,16 @@ impl HttpClient {
         credentials: Option<String>,
         body: &str,
         limit: Duration,
-    ) -> Result<ResponseHead, PostError> {
+    ) -> Result<Answer, PostError> {
         if let Some(credentials) = credentials {
             request = request.header(AUTHORIZATION, credentials);
         }
         let response = self.0.send(request.header(CONNECTION, "close").body(body.to_owned().into())?);
         let response = timeout(limit, response).await.map_err(|_| PostError::TimedOut(limit))??;
-        Ok(ResponseHead::decode(response.status().as_u16(), response.headers(), |value| {
+        let head = ResponseHead::decode(response.status().as_u16(), response.headers(), |value| {
             String::from_utf8_lossy(value).into()
-        }))
+        });
+        Ok(Answer { head, body: response.into_body() })
     }
 }
 

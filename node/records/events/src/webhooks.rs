@@ -165,7 +165,7 @@ async fn send_with_retries(client: &HttpClient, hook: &Hook, announced: &TimedEv
 async fn send(client: &HttpClient, hook: &Hook, announced: &TimedEvent) -> Result<(), PostError> {
     let (url, body, timeout) = (&hook_url::filled(hook, &announced.event)?, &announced.json(), RESPONSE_TIMEOUT);
     let response = if hook.uses_get {
-        client.get(url, timeout).await
+        client.get(url, timeout).await.map(|answer| answer.head)
     } else {
         client.post(&Post { url, content_type: "application/json", body, authorization: None, timeout }).await
     };

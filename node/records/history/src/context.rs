@@ -79,14 +79,11 @@ impl Context {
 
     /// The cluster's time zone. This may read a file, so do not call it on a runtime thread.
     pub(crate) fn time_zone(&self) -> Result<TimeZone, Error> {
-        let name = &self.raft.settings().timezone;
-        if name == "UTC" {
-            return Ok(TimeZone::UTC);
-        }
-        TimeZone::get(name).map_err(|_| {
+        let zone = self.raft.settings().zone();
+        autoradio_schedule::cached_time_zone(&zone).map_err(|_| {
             Error::Invalid(format!(
-                "{} does not know the time zone {name}: install the package tzdata there",
-                self.name
+                "{} does not know the time zone {}: install the package tzdata there",
+                self.name, zone.name
             ))
         })
     }

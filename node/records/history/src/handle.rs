@@ -94,7 +94,9 @@ impl History {
     #[must_use]
     pub fn calendar(&self) -> CalendarReply {
         let context = self.context();
-        CalendarReply { timezone: context.raft.settings().timezone.clone(), now_ms: context.observer.now_ms() }
+        let zone = context.raft.settings().zone();
+        let tzif = zone.rules.map(|rules| rules.tzif.clone().into()).unwrap_or_default();
+        CalendarReply { timezone: zone.name, now_ms: context.observer.now_ms(), tzif }
     }
 
     async fn query<T: Message + Default + 'static>(&self, kind: Kind, request: Vec<u8>) -> Result<Replies<T>, Status> {

@@ -1,4 +1,4 @@
-//! This node's plain files: uploads in progress, and copies of tracks and covers. All can be deleted at any time.
+//! This node's plain files: temporary files, and copies of tracks and covers. All can be deleted at any time.
 
 use std::{
     collections::BTreeSet,
@@ -12,12 +12,12 @@ use std::{
 use autoradio_machine::library::{AudioId, TrackId};
 use tempfile::NamedTempFile;
 
+use crate::unfinished::UPLOAD_TIMEOUT;
+
 /// The size of the cache if the setting `library-cache` is not set. It covers the queues of a few mounts.
 pub(crate) const DEFAULT_BYTES: u64 = 256 << 20;
 /// A file that was used this recently stays even in a full cache, because a long track is opened every few minutes.
 const IN_USE: Duration = Duration::from_secs(15 * 60);
-/// An upload that has not grown for this long is deleted.
-const UPLOAD_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 
 /// The ending of a copy that holds a part of some audio. Its readers keep it open, so it can go at any time.
 pub(crate) const SPAN_ENDING: &str = ".span";
@@ -26,7 +26,6 @@ pub(crate) const SPAN_ENDING: &str = ".span";
 #[derive(Clone)]
 pub(crate) struct Cache {
     copies: PathBuf,
-    uploads: PathBuf,
     work: PathBuf,
 }
 
@@ -39,16 +38,16 @@ pub(crate) fn found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 }
 
 /// ffmpeg runs as another user, and opens the files through their descriptors. Only the folders keep others out.
-fn share_with_ffmpeg(file: &File) -> io::Result<()> {
+pub(crate) fn share_with_ffmpeg(file: &File) -> io::Result<()> {
     file.set_permissions(Permissions::from_mode(0o644))
 }
 
-fn create_folder(path: &Path) -> io::Result<()> {
+pub(crate) fn create_folder(path: &Path) -> io::Result<()> {
     fs::DirBuilder::new().recursive(true).mode(0o700).create(path)
 }
 
 /// The files in a folder with their sizes, the least recently changed first.
-fn by_age(folder: &Path) -> io::Result<Vec<(Duration, u64, PathBuf)>> {
+pub(crate) fn by_age(folder: &Path) -> io::Result<Vec<(Duration, u64, PathBuf)>> {
     let mut files = Vec::new();
     for entry in found(fs::read_dir(folder))?.into_iter().flatten() {
         let entry = entry?;
@@ -62,7 +61,7 @@ fn by_age(folder: &Path) -> io::Result<Vec<(Duration, u64, PathBuf)>> {
 
 impl Cache {
     pub(crate) fn new(root: &Path) -> Self {
-        Self { copies: root.join("cache"), uploads: root.join("uploads"), work: root.join("work") }
+        Self { copies: root.join("cache"), work: root.join("work") }
     }
 
     /// Opens a copy, and marks it as used.
@@ -79,6 +78,11 @@ impl Cache {
         share_with_ffmpeg(file.as_file()).map(|()| file)
     }
 
+    /// Deletes the temporary files of an earlier process. Call it before any task starts.
+    pub(crate) fn clear_work_folder(&self) -> io::Result<()> {
+        found(fs::remove_dir_all(&self.work)).map(drop)
+    }
+
     pub(crate) fn keep(&self, file: NamedTempFile, name: &str) -> io::Result<File> {
         file.as_file().sync_data()?;
         Ok(file.persist(self.copies.join(name))?)
@@ -90,27 +94,13 @@ impl Cache {
         Ok(by_age(&self.copies)?.into_iter().filter_map(|(.., path)| track(path)).collect())
     }
 
-    /// Opens an upload, and creates it if necessary.
-    pub(crate) fn upload(&self, name: &str) -> io::Result<File> {
-        create_folder(&self.uploads)?;
-        let file = File::options().read(true).write(true).create(true).truncate(false).open(self.uploads.join(name))?;
-        share_with_ffmpeg(&file).map(|()| file)
-    }
-
     /// The folder for temporary files and folders.
     pub(crate) fn work_folder(&self) -> io::Result<PathBuf> {
         create_folder(&self.work).map(|()| self.work.clone())
     }
 
-    pub(crate) fn delete_upload(&self, name: &str) -> io::Result<()> {
-        found(fs::remove_file(self.uploads.join(name))).map(drop)
-    }
-
-    /// Deletes abandoned uploads and temporary folders, and the least recently used copies beyond `limit_bytes`.
+    /// Deletes abandoned temporary folders, and the least recently used copies beyond `limit_bytes`.
     pub(crate) fn trim(&self, limit_bytes: u64) -> io::Result<()> {
-        for (.., path) in by_age(&self.uploads)?.into_iter().take_while(|(age, ..)| *age > UPLOAD_TIMEOUT) {
-            found(fs::remove_file(path))?;
-        }
         for (.., path) in by_age(&self.work)?.into_iter().take_while(|(age, ..)| *age > UPLOAD_TIMEOUT) {
             found(if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) })?;
         }

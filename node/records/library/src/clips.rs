@@ -1,6 +1,6 @@
 //! Stores the audio of episodes and of files that were uploaded for broadcasts.
 
-use std::{fs::File, io, sync::Arc, time::Duration};
+use std::{fs::File, path::PathBuf, sync::Arc, time::Duration};
 
 use autoradio_files::DataError;
 use autoradio_machine::{
@@ -9,16 +9,17 @@ use autoradio_machine::{
 };
 use autoradio_placement::eligibility::is_alive;
 use futures_util::future::BoxFuture;
-use ring::rand::{SystemRandom, generate};
 use tokio::time::{sleep, timeout};
 
-use crate::{Library, LibraryError, analysis::analyse, audio::Reader, file::audio_blocks};
+use crate::{
+    Library, LibraryError, Shared, WorkPermit, analysis::analyse, audio::Reader, file::audio_blocks, work::random,
+};
 
 /// New audio waits this long for its second copy. A slower repair goes on afterwards.
 const COPY_TIMEOUT: Duration = Duration::from_secs(20);
 const COPY_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-impl Library {
+impl WorkPermit {
     /// Measures a file, and describes it as a track of `mount`. Also returns the decoder's last error, or an empty text.
     /// The tags are empty if the file has none.
     pub fn measure<'a>(
@@ -28,7 +29,7 @@ impl Library {
         name: &'a str,
     ) -> BoxFuture<'a, Result<(Track, String), LibraryError>> {
         Box::pin(async move {
-            let found = analyse(file, "").await?;
+            let found = analyse(self, file, "").await?;
             let (mount, paths) = (Some(mount.clone()), vec![name.to_owned()]);
             Ok((Track { mount, paths, levels: found.levels, tags: found.tags, ..Track::default() }, found.damage))
         })
@@ -38,25 +39,29 @@ impl Library {
     /// clip to the index within a day.
     pub fn store_clip(&self, file: File, track: Track) -> BoxFuture<'_, Result<Clip, LibraryError>> {
         Box::pin(async move {
-            let (shared, file) = (&*self.0, Arc::new(file));
-            let random = generate(&SystemRandom::new()).map_err(|_| io::Error::other("no random numbers"))?;
-            let (files, measured) = (shared.files.clone(), file.clone());
-            let sizes = move |_: &_| Ok::<_, io::Error>((measured.metadata()?.len(), files.measure_room()?));
-            let (bytes, room_bytes) = shared.files.on_disk(sizes).await?;
-            if room_bytes < bytes {
-                return Err(LibraryError::NoRoom);
-            }
+            let (shared, file) = (&*self.library.0, Arc::new(file));
+            let bytes = file.metadata()?.len();
+            self.claim_room(bytes).await?;
             let track = Track { bytes, has_cover: false, added_ms: shared.files.now_ms(), ..track };
             track.check()?;
-            let clip = Clip { id: TrackId(u64::from_be_bytes(random.expose())), track };
+            let clip = Clip { id: TrackId(random()?), track };
+            self.count_stored(clip.audio(), bytes);
             shared.store_audio(clip.audio(), &file, bytes).await?;
-            if timeout(COPY_TIMEOUT, self.wait_for_copy(&clip)).await.is_err() {
+            self.release_room();
+            if timeout(COPY_TIMEOUT, self.library.wait_for_copy(&clip)).await.is_err() {
                 tracing::info!(audio = %clip.audio(), "new audio has only one copy so far");
             }
             Ok(clip)
         })
     }
 
+    /// The folder for temporary files. It is on the data folder's disk, because `/tmp` may be in memory.
+    pub fn work_folder(&self) -> BoxFuture<'_, Result<PathBuf, DataError>> {
+        Box::pin(self.library.0.work_folder())
+    }
+}
+
+impl Library {
     async fn wait_for_copy(&self, clip: &Clip) {
         let files = &self.0.files;
         loop {
@@ -70,10 +75,12 @@ impl Library {
             sleep(COPY_POLL_INTERVAL).await;
         }
     }
+}
 
-    /// The folder for temporary files. It is on the data folder's disk, because `/tmp` may be in memory.
-    pub fn work_folder(&self) -> BoxFuture<'_, Result<std::path::PathBuf, DataError>> {
-        let cache = self.0.cache.clone();
-        Box::pin(self.0.files.on_disk(move |_| cache.work_folder()))
+impl Shared {
+    pub(crate) async fn work_folder(&self) -> Result<PathBuf, DataError> {
+        let (old, new) = (self.cache.clone(), self.cache.clone());
+        self.work_folder_cleared.get_or_try_init(|| self.files.on_disk(move |_| old.clear_work_folder())).await?;
+        self.files.on_disk(move |_| new.work_folder()).await
     }
 }

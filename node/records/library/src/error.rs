@@ -16,6 +16,12 @@ pub enum LibraryError {
     /// This node lacks disk space.
     #[error("this node has no room for the file; free some space, or upload to another node")]
     NoRoom,
+    /// The person has reached a limit of their own.
+    #[error("{0}")]
+    Limit(String),
+    /// An upload or an edit was stopped, for this reason.
+    #[error("the upload or edit was stopped, because {0}")]
+    Stopped(&'static str),
     /// This node has too many complete uploads to measure.
     #[error("this node is busy with other uploads; try again in a moment")]
     Busy,
@@ -42,6 +48,10 @@ impl From<io::Error> for LibraryError {
 impl From<FfmpegError> for LibraryError {
     fn from(error: FfmpegError) -> Self {
         match error {
+            FfmpegError::OutOfTime => Self::Invalid(format!("{error}; convert it to MP3 or FLAC first").into()),
+            FfmpegError::Failed(_, line) if line.contains("Cannot allocate memory") => Self::Invalid(
+                "ffmpeg needs more memory for the file than its size allows; convert it to MP3 or FLAC first".into(),
+            ),
             FfmpegError::Failed(_, line) => {
                 let reason = line.rsplit(": ").next().unwrap_or_default();
                 Self::Invalid(format!("it is damaged, or has no audio in a supported format ({reason})").into())

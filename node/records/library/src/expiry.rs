@@ -18,6 +18,9 @@ const LISTED_MS: u64 = 90 * 24 * 3_600_000;
 
 pub(crate) async fn run(shared: &Shared) {
     let (mut notice, mut gone_from_archive) = (Notice::default(), BTreeSet::new());
+    if let Err(error) = shared.work_folder().await {
+        tracing::debug!(%error, "cannot delete the temporary files of an earlier process");
+    }
     loop {
         aligned::sleep(INTERVAL).await;
         shared.jobs.with(|jobs| jobs.retain(|_, job| !job.is_abandoned()));
@@ -54,6 +57,8 @@ async fn sweep(shared: &Shared, gone_from_archive: &mut BTreeSet<AudioId>) -> Re
     let (files, raft, cache) = (&shared.files, &shared.files.ctx.raft, shared.cache.clone());
     let limit_bytes = raft.settings().library_cache_bytes.unwrap_or(cache::DEFAULT_BYTES);
     files.on_disk(move |_| cache.trim(limit_bytes)).await?;
+    let (partial_files, catalog) = (shared.partial_files.clone(), raft.catalog());
+    files.on_disk(move |_| partial_files.trim(&catalog)).await?;
     // A node that lags may not know that a track was restored.
     if raft.with_catalog(|catalog| catalog.library.discarded.is_empty()) || raft.barrier().await.is_err() {
         return Ok(());

@@ -18,7 +18,9 @@ mod needed;
 pub mod retention;
 mod spans;
 pub mod tags;
+mod unfinished;
 mod upload;
+mod work;
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -27,21 +29,20 @@ use autoradio_machine::library::{Track, TrackId};
 use autoradio_placement::{data_copies::FileCopies, missing_audio::MissingAudio};
 use autoradio_proto::peer::{RecordingReply, RecordingRequest};
 use futures_util::future::BoxFuture;
-use tokio::sync::Semaphore;
+use tokio::sync::{OnceCell, Semaphore};
 use tonic::Status;
 
-use self::{cache::Cache, kind::Tracks};
 pub use self::{
+    analysis::length_max,
     error::LibraryError,
     file::series_of,
     kind::UNDO_MS,
     needed::{AudioUse, NeededAudio, audio_in_bin, needed_audio, referenced_audio},
     spans::{Span, Spans},
     upload::{Receiver, Upload, UploadState},
+    work::{Permission, Task, WorkPermit, share::Person},
 };
-
-/// Each measurement takes a core, and the streams need the rest.
-const MEASUREMENTS_MAX: usize = 2;
+use self::{cache::Cache, kind::Tracks, unfinished::PartialFiles, work::Work};
 
 /// The audio of all tracks, as seen from one node. Cheap to clone.
 #[derive(Clone)]
@@ -52,7 +53,12 @@ struct Shared {
     cache: Cache,
     /// The complete uploads that are being added, or whose result nobody has collected yet.
     jobs: Locked<BTreeMap<String, upload::Job>>,
-    measurements: Semaphore,
+    partial_files: PartialFiles,
+    /// Its one permit admits new uploads one after another, so that each counts the earlier ones.
+    admission: Semaphore,
+    work: Work,
+    /// Set once the temporary files of earlier processes are deleted.
+    work_folder_cleared: OnceCell<()>,
     census: Locked<census::Census>,
 }
 
@@ -69,9 +75,17 @@ impl Library {
     /// Creates the handle. It does no IO.
     #[must_use]
     pub fn new(ctx: Context, metrics: Metrics) -> Self {
-        let cache = Cache::new(&ctx.data_dir.join(Self::NAME));
-        let (files, measurements) = (Arc::new(Files::new(ctx, metrics)), Semaphore::new(MEASUREMENTS_MAX));
-        Self(Arc::new(Shared { files, cache, jobs: Locked::default(), measurements, census: Locked::default() }))
+        let root = ctx.data_dir.join(Self::NAME);
+        Self(Arc::new(Shared {
+            files: Arc::new(Files::new(ctx, metrics)),
+            cache: Cache::new(&root),
+            jobs: Locked::default(),
+            partial_files: PartialFiles(root.join("uploads")),
+            admission: Semaphore::new(1),
+            work: Work::default(),
+            work_folder_cleared: OnceCell::new(),
+            census: Locked::default(),
+        }))
     }
 
     /// Starts the background tasks.

@@ -19,26 +19,31 @@ use tokio::time::{Instant, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
-    Library, LibraryError, Shared, UNDO_MS,
-    analysis::analyse,
+    Library, LibraryError, Shared, Task, UNDO_MS, WorkPermit,
+    analysis::{analyse, check_length},
     audio::Reader,
     file::{BLOCK_BYTES, FILE_BLOCKS, TrackFile, audio_blocks, group_of},
+    unfinished::{Note, id_of},
+    work::share,
 };
 
 const KEY_BYTES_MAX: usize = 2_048;
-/// The most complete uploads that wait for their measurement.
-const JOBS_MAX: usize = 64;
+/// The most complete uploads that wait for their measurement. Each person has a lower limit.
+const JOBS_MAX: usize = 256;
 /// How long a call waits for the result. It is well below the timeouts of clients and proxies.
 const POLL_TIMEOUT: Duration = Duration::from_secs(5);
 /// A result that nobody collects is dropped after this time.
 const RESULT_TIMEOUT: Duration = Duration::from_secs(600);
 /// How often a write of the index is tried while other writes change the same track.
 const ATTEMPTS_MAX: usize = 5;
+const DELETED: &str = "its file was deleted";
 const FILE_BYTES: u64 = FILE_BLOCKS as u64 * BLOCK_BYTES as u64;
 
 /// A file that is being uploaded.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct Upload {
+    /// Who uploads it.
+    pub task: Task,
     /// The mount that the track belongs to. `None` if it is shared.
     pub mount: Option<MountName>,
     /// The file's path in the library.
@@ -65,7 +70,7 @@ pub enum UploadState {
 }
 
 /// Takes a complete upload that does not become a track. It returns a warning, or an empty text.
-pub type Receiver = Box<dyn FnOnce(File) -> BoxFuture<'static, Result<String, LibraryError>> + Send>;
+pub type Receiver = Box<dyn FnOnce(File, WorkPermit) -> BoxFuture<'static, Result<String, LibraryError>> + Send>;
 
 type Outcome = Result<UploadState, Arc<LibraryError>>;
 
@@ -135,7 +140,7 @@ impl Library {
             });
             let job = match known {
                 Some(job) => job,
-                None => match self.0.receive(&upload, offset, data, receiver.is_none()).await? {
+                None => match self.receive(&upload, offset, data, receiver.is_none()).await? {
                     UploadState::Measuring => self.start_job(upload, receiver)?,
                     state => return Ok(state),
                 },
@@ -147,9 +152,9 @@ impl Library {
     }
 
     fn start_job(&self, upload: Upload, receiver: Option<Receiver>) -> Result<Job, LibraryError> {
-        let (shared, name) = (self.0.clone(), upload.name());
+        let (library, name) = (self.clone(), upload.name());
         let start = move || {
-            let task = AbortOnDropHandle::new(tokio::spawn(async move { shared.finish(&upload, receiver).await }));
+            let task = AbortOnDropHandle::new(tokio::spawn(async move { library.finish(&upload, receiver).await }));
             let (handle, polled) = (task.abort_handle(), Instant::now());
             let outcome = async { task.await.map_err(io::Error::other).map_err(LibraryError::from)?.map_err(Arc::new) };
             Job { outcome: outcome.boxed().shared(), task: handle, polled }
@@ -161,9 +166,7 @@ impl Library {
             Ok(jobs.entry(name).or_insert_with(start).clone())
         })
     }
-}
 
-impl Shared {
     async fn receive(
         &self,
         upload: &Upload,
@@ -173,12 +176,12 @@ impl Shared {
     ) -> Result<UploadState, LibraryError> {
         upload.check(&data)?;
         if data.is_empty() {
-            let level = self.files.ctx.raft.read(|machine| machine.require_level(Level::EIGHTH));
+            let level = self.0.files.ctx.raft.read(|machine| machine.require_level(Level::EIGHTH));
             level.map_err(|refusal| autoradio_files::DataError::Blocked(refusal.to_string()))?;
             // Without a majority, fail before the data is sent.
-            self.files.ctx.raft.barrier().await?;
+            self.0.files.ctx.raft.barrier().await?;
             if let Some(hash) = upload.stated_hash().filter(|_| is_track)
-                && let Some(state) = self.add_duplicate(upload, upload.track_id(&hash)).await?
+                && let Some(state) = self.0.add_duplicate(upload, upload.track_id(&hash)).await?
             {
                 return Ok(state);
             }
@@ -186,9 +189,9 @@ impl Shared {
         if offset.saturating_add(data.len() as u64) > upload.bytes {
             return Err(invalid!("the data ends after the stated size of the file").into());
         }
-        let (files, cache, name, total) = (self.files.clone(), self.cache.clone(), upload.name(), upload.bytes);
+        let (files, total) = (self.0.files.clone(), upload.bytes);
+        let file = self.partial_file(upload).await?;
         let write = move |_: &_| {
-            let file = cache.upload(&name)?;
             let length = file.metadata()?.len();
             // The stored copy needs as much room as the upload.
             if files.measure_room()? < (2 * total).saturating_sub(length) {
@@ -198,25 +201,61 @@ impl Shared {
             }
             file.metadata().map(|it| Some(it.len()))
         };
-        let length = self.files.on_disk(write).await?.ok_or(LibraryError::NoRoom)?;
+        let length = self.0.files.on_disk(write).await?.ok_or(LibraryError::NoRoom)?;
         Ok(if length < total { UploadState::Receiving(length) } else { UploadState::Measuring })
     }
 
-    async fn finish(&self, upload: &Upload, receiver: Option<Receiver>) -> Result<UploadState, LibraryError> {
-        let _permit = self.measurements.acquire().await.map_err(io::Error::other)?;
-        let (cache, name) = (self.cache.clone(), upload.name());
-        let file = Arc::new(self.files.on_disk(move |_| cache.upload(&name)).await?);
-        let result = match (self.checked_hash(upload, &file).await, receiver) {
-            (Ok(hash), None) => self.add(upload, &file, upload.track_id(hash.as_ref())).await,
-            (Ok(_), Some(receiver)) => receiver(file.try_clone()?).await.map(UploadState::Taken),
-            (Err(error), _) => Err(error),
+    /// Opens the file of an upload. A new one must first fit into the limits.
+    async fn partial_file(&self, upload: &Upload) -> Result<File, LibraryError> {
+        if let Some(file) = self.0.open_partial(upload).await? {
+            return Ok(file);
+        }
+        let _permit = self.0.admission.acquire().await.map_err(io::Error::other)?;
+        let (files, folder, name) = (self.0.files.clone(), self.0.partial_files.clone(), upload.name());
+        let survey = move |_: &_| Ok::<_, io::Error>((folder.list()?, files.measure_room()?));
+        let ((mut others, room_bytes), person) = (self.0.files.on_disk(survey).await?, &upload.task.person);
+        others.retain(|other| other.name != name);
+        let queued = self.0.work.list();
+        let has_task = |name: &str| queued.iter().any(|task| task.id == id_of(name));
+        let seen = Vec::from_iter(others.iter().map(|other| other.as_seen_by(person, has_task(&other.name))));
+        let evicted = share::admit(upload.bytes, &seen, room_bytes, self.stored_bytes(person))?;
+        let note = Note { person: person.clone(), label: upload.task.label.clone(), bytes: upload.bytes };
+        let folder = self.0.partial_files.clone();
+        let create = move |_: &_| {
+            evicted.into_iter().try_for_each(|index| folder.delete(&others[index].name))?;
+            folder.create(&name, &note)
         };
+        self.0.files.on_disk(create).await?;
+        self.0.open_partial(upload).await?.ok_or(LibraryError::Stopped(DELETED))
+    }
+
+    async fn finish(&self, upload: &Upload, receiver: Option<Receiver>) -> Result<UploadState, LibraryError> {
+        let (shared, name) = (&self.0, upload.name());
+        let work = |permit: WorkPermit| async move {
+            let file = Arc::new(shared.open_partial(upload).await?.ok_or(LibraryError::Stopped(DELETED))?);
+            let hash = shared.checked_hash(upload, &file).await?;
+            match receiver {
+                None => shared.add(&permit, upload, &file, upload.track_id(hash.as_ref())).await,
+                Some(receiver) => {
+                    check_length(&permit, &file, upload.bytes).await?;
+                    receiver(file.try_clone()?, permit).await.map(UploadState::Taken)
+                }
+            }
+        };
+        let result = self.run_task_with_id(id_of(&name).to_owned(), upload.task.clone(), work).await;
         // After any other error, the next attempt needs no new upload.
-        if matches!(result, Ok(_) | Err(LibraryError::Invalid(_))) {
-            let (cache, name) = (self.cache.clone(), upload.name());
-            self.files.on_disk(move |_| cache.delete_upload(&name)).await?;
+        if matches!(result, Ok(_) | Err(LibraryError::Invalid(_) | LibraryError::Stopped(_) | LibraryError::Limit(_))) {
+            let folder = shared.partial_files.clone();
+            shared.files.on_disk(move |_| folder.delete(&name)).await?;
         }
         result
+    }
+}
+
+impl Shared {
+    async fn open_partial(&self, upload: &Upload) -> Result<Option<File>, LibraryError> {
+        let (folder, name) = (self.partial_files.clone(), upload.name());
+        Ok(self.files.on_disk(move |_| folder.open(&name)).await?)
     }
 
     async fn checked_hash(&self, upload: &Upload, file: &Arc<File>) -> Result<digest::Digest, LibraryError> {
@@ -233,11 +272,18 @@ impl Shared {
         Ok(hash)
     }
 
-    async fn add(&self, upload: &Upload, file: &Arc<File>, id: TrackId) -> Result<UploadState, LibraryError> {
+    async fn add(
+        &self,
+        permit: &WorkPermit,
+        upload: &Upload,
+        file: &Arc<File>,
+        id: TrackId,
+    ) -> Result<UploadState, LibraryError> {
         if let Some(state) = self.add_duplicate(upload, id).await? {
             return Ok(state);
         }
-        let found = analyse(file, upload.path.rsplit('/').next().unwrap_or_default()).await?;
+        check_length(permit, file, upload.bytes).await?;
+        let found = analyse(permit, file, upload.path.rsplit('/').next().unwrap_or_default()).await?;
         let track = Track {
             mount: upload.mount.clone(),
             paths: vec![upload.path.clone()],
@@ -249,6 +295,7 @@ impl Shared {
         };
         track.check()?;
         let audio = track.audio(id);
+        permit.claim_room(upload.bytes).await?;
         self.store_audio(audio, file, upload.bytes).await?;
         if track.has_cover {
             self.store(audio, audio_blocks(track.bytes), move || Ok(found.cover)).await?;
@@ -311,7 +358,7 @@ impl Shared {
 
     /// Writes the index, based on the current state of one track. An import would flood the audit log, so the write
     /// names no caller.
-    async fn write(
+    pub(crate) async fn write(
         &self,
         build: impl Fn(LibraryWrite, Option<&Track>) -> LibraryWrite,
         id: TrackId,

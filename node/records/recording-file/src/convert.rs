@@ -4,10 +4,11 @@ use std::{
     fs::File,
     io::{self, Read, Seek},
     path::Path,
-    process::{Command, ExitStatus, Stdio},
+    process::{Child, Command, ExitStatus, Stdio},
 };
 
 use autoradio_media::{AudioCodec, Container, file::FileEnd};
+use autoradio_runtime::child::{ProgramMode, Sandbox, find};
 
 use crate::part::Part;
 
@@ -50,9 +51,15 @@ fn pcm_options(model: &FileEnd) -> String {
 }
 
 pub(crate) fn ffmpeg(errors: &File) -> io::Result<Command> {
-    let mut command = Command::new("ffmpeg");
+    let mut command = Command::new(find(&ProgramMode::Auto, &["ffmpeg"]).ok_or(io::ErrorKind::NotFound)?);
     command.args(["-nostdin", "-loglevel", "error"]).stderr(errors.try_clone()?);
     Ok(command)
+}
+
+/// Starts ffmpeg with access to only the folder of `output`, which also holds the parts.
+pub(crate) fn start(command: &mut Command, output: &Path) -> io::Result<Child> {
+    let folder = output.parent().ok_or(io::ErrorKind::InvalidInput)?;
+    Sandbox::new(Path::new(command.get_program())).with_folder(folder).spawn(command)
 }
 
 pub(crate) fn input<'a>(command: &'a mut Command, part: &Part) -> &'a mut Command {
@@ -74,11 +81,11 @@ pub(crate) fn join(parts: &[Part], model: &FileEnd, bits_per_s: u64, output: &Pa
     let (errors, pcm, (reader, writer)) = (tempfile::tempfile()?, pcm_options(model), io::pipe()?);
     let options = format!("{pcm} -i pipe:0 {}", encoder_options(model, bits_per_s));
     let mut encoder =
-        ffmpeg(&errors)?.args(options.split(' ')).arg(output).stdin(reader).stdout(Stdio::null()).spawn()?;
+        start(ffmpeg(&errors)?.args(options.split(' ')).arg(output).stdin(reader).stdout(Stdio::null()), output)?;
     let decoded = parts.iter().filter(|part| part.has_audio()).try_for_each(|part| {
         let mut decoder = ffmpeg(&errors)?;
         input(&mut decoder, part).args(pcm.split(' ')).arg("pipe:1");
-        check(decoder.stdin(Stdio::null()).stdout(writer.try_clone()?).status()?, &errors)
+        check(start(decoder.stdin(Stdio::null()).stdout(writer.try_clone()?), output)?.wait()?, &errors)
     });
     // Closing the pipe ends the encoder.
     drop(writer);

@@ -5,7 +5,7 @@ use std::{fs, io, path::Path, process::Stdio, time::Duration};
 use autoradio_media::{Container, FileStreams, Format, VideoTarget};
 
 use crate::{
-    convert::{check, ffmpeg, input},
+    convert::{check, ffmpeg, input, start},
     part::{Media, Part, VideoFormat},
     video_stream::VideoStream,
 };
@@ -84,5 +84,5 @@ fn run(part: &Part, options: &str, output: &Path) -> io::Result<()> {
     let errors = tempfile::tempfile()?;
     let mut command = ffmpeg(&errors)?;
     input(&mut command, part).args(options.split(' ')).arg("-y").arg(output);
-    check(command.stdin(Stdio::null()).stdout(Stdio::null()).status()?, &errors)
+    check(start(command.stdin(Stdio::null()).stdout(Stdio::null()), output)?.wait()?, &errors)
 }

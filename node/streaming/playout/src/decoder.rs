@@ -4,7 +4,7 @@
 use std::{fs::File, io, ops::Range, os::unix::fs::FileExt, sync::Arc, time::Duration};
 
 use autoradio_machine::library::AudioId;
-use autoradio_runtime::child::{Ffmpeg, FfmpegError};
+use autoradio_runtime::child::{Ffmpeg, FfmpegError, FfmpegLimits};
 use tokio::{io::AsyncReadExt, process::ChildStdout, task::spawn_blocking};
 
 use crate::{
@@ -65,7 +65,7 @@ impl Decoder {
             audio: clip.audio,
             options: clip.options.clone(),
             format,
-            process: Some(Ffmpeg::start_on(file.try_clone()?, &seek, &clip.options).await?),
+            process: Some(Ffmpeg::start_on(file.try_clone()?, &seek, &clip.options, FfmpegLimits::AUDIO).await?),
             has_reached_end: false,
             buffer: Vec::new(),
             first: second * u64::from(format.rate_hz),

@@ -199,7 +199,7 @@ impl Playout {
         if mount.shows.is_empty() && !is_waiting {
             return Ok(Agenda::default());
         }
-        let zone = cached_time_zone(&ctx.raft.settings().timezone)?;
+        let zone = cached_time_zone(&ctx.raft.settings().zone())?;
         let during = now_ms..now_ms + horizon.as_secs() * 1_000;
         Ok(Agenda::new(&ctx.raft.catalog(), (name, mount), &zone, &during, is_waiting))
     }
@@ -248,7 +248,7 @@ impl Playout {
         let ms = self.now_ms();
         let offset_s = || {
             let now = Timestamp::from_millisecond(i64::try_from(ms).ok()?).ok()?;
-            Some(cached_time_zone(&ctx.raft.settings().timezone).ok()?.to_offset(now).seconds())
+            Some(cached_time_zone(&ctx.raft.settings().zone()).ok()?.to_offset(now).seconds())
         };
         let now = is_on_air.then(|| LocalTime { ms, offset_ms: i64::from(offset_s().unwrap_or(0)) * 1_000 });
         let is_playing = self.deck(name).is_some_and(|deck| deck.with(|deck| deck.players > 0));

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use autoradio_machine::{Dj, Mount, Slot};
+use autoradio_machine::{Dj, Mount, Slot, StationZone};
 use jiff::tz::TimeZone;
 
 use crate::{
@@ -78,12 +78,12 @@ impl<'a> DjTimes<'a> {
         self.mount.shows.iter().any(|show| show.has_dj(self.name))
     }
 
-    /// Loads the time zone `name`. A DJ who is not scheduled needs none, and gets UTC.
+    /// Loads the time zone. A DJ who is not scheduled needs none, and gets UTC.
     ///
     /// # Errors
     /// This node does not know the zone.
-    pub async fn time_zone(&self, name: &str) -> Result<TimeZone, UnknownTimeZone> {
-        if self.is_scheduled() { crate::time_zone(name).await } else { Ok(TimeZone::UTC) }
+    pub async fn time_zone(&self, zone: &StationZone) -> Result<TimeZone, UnknownTimeZone> {
+        if self.is_scheduled() { crate::time_zone(zone).await } else { Ok(TimeZone::UTC) }
     }
 
     /// Decides whether the DJ may send at `now_ms`.

@@ -107,6 +107,8 @@ unsafe extern "C" fn syscall(
     match number {
         libc::SYS_futex if scheduler::is_scheduled() => futex(a as usize, b as c_int, c as u32, d as *const _).into(),
         libc::SYS_getrandom => crate::getrandom(a as *mut c_void, b as usize, 0) as c_long,
+        // The thread that starts a child must stay able to stop it and to read its state, so nothing is confined.
+        libc::SYS_landlock_create_ruleset | libc::SYS_seccomp => fail(libc::ENOSYS).into(),
         _ => real_syscall(number, [a, b, c, d, e, f]),
     }
 }

@@ -53,6 +53,33 @@ class People(support.BrowserTest):
         viewer.reload()
         expect(viewer.get_by_role("button", name="Log in")).to_be_visible()
 
+    def test_deleting_an_owner_offers_to_revoke_their_tokens(self) -> None:
+        password = self.cluster.radioctl_json("user", "add", "olga", "--role", "owner")["password"]
+        login = json.dumps({"username": "olga", "password": password}).encode()
+        ticket = json.loads(self.cluster.request("/api/v1/session", 1, "POST", support.JSON, login)[2])["ticket"]
+        headers = {**support.JSON, "Authorization": f"Bearer {ticket}"}
+        new = json.dumps({"name": "<b>cron", "role": "viewer"}).encode()
+        token = json.loads(self.cluster.request("/api/v1/api-tokens", 1, "POST", headers, new)[2])["token"]
+
+        owner = self.open("people")
+        owner.get_by_role("button", name="Delete olga").click()
+        expect(owner.get_by_role("dialog")).to_contain_text("<b>cron")
+        expect(owner.get_by_label("Revoke the 1 API token")).to_be_checked()
+        self.assert_accessible(owner)
+        submit(owner, "Delete user")
+        expect(owner.get_by_text("Deleted olga.")).to_be_visible()
+        self.assertEqual(self.cluster.request("/api/v1/status", headers={"Authorization": f"Bearer {token}"})[0], 401)
+
+    def test_owner_deletes_an_unfinished_upload(self) -> None:
+        path = "/api/v1/tracks?path=%3Cb%3Ehalf.mp3&key=half&bytes=9000"
+        self.assertEqual(self.cluster.request(path, 1, "POST", self.cluster.log_in(), bytes(4500))[0], 200)
+        owner = self.open("music/unfinished")
+        expect(owner.get_by_role("row").filter(has_text="<b>half.mp3")).to_contain_text("receiving")
+        self.assert_accessible(owner)
+        owner.get_by_role("button", name="Delete <b>half.mp3").click()
+        submit(owner, "Delete")
+        expect(owner.get_by_text("No unfinished uploads")).to_be_visible()
+
     def logs_in(self, name: str, password: str) -> bool:
         login = json.dumps({"username": name, "password": password}).encode()
         return self.cluster.request("/api/v1/session", method="POST", headers=support.JSON, body=login)[0] == 200

@@ -92,7 +92,7 @@ class PodcastTest(support.BrowserTest):
             self.cover = self.cluster.folder / name
             run("ffmpeg", "-v", "error", "-f", "lavfi", "-i", f"color=red:{pixels}x{pixels}", "-frames", 1, self.cover)
             self.cluster.radioctl("put-file", self.cover)
-            self.edit_show("--cover", f"file:{name}")
+            self.edit_show("--cover", f"file:{name}", "--email", "owner@radio.test")
             return list(self.cluster.radioctl_json("show", "info", MOUNT, SHOW)["show"]["feed_problems"])
 
         [problem] = problems_with("small.png", 600)

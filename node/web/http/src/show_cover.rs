@@ -23,6 +23,18 @@ pub(crate) async fn load(chunk: Value) -> io::Result<Bytes> {
     spawn_blocking(move || chunk.load()).await?
 }
 
+/// The content of the uploaded cover, and the media type that its first bytes show.
+pub(crate) async fn identify(
+    raft: &RaftHandle,
+    feed: &Feed<'_>,
+) -> Option<(autoradio_machine::ContentId, &'static str)> {
+    let (file, chunks) = find(raft, feed)?;
+    let start = load(chunks.into_iter().next()?)
+        .await
+        .inspect_err(|error| tracing::warn!(%error, "cannot read a show's cover"));
+    Some((file.content, autoradio_media::sniff::image_type(&start.ok()?).unwrap_or_default()))
+}
+
 /// Reads only the chunks up to the image's size.
 async fn measure(chunks: Vec<Value>) -> io::Result<Option<Image>> {
     let mut start = Vec::new();

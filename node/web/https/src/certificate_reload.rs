@@ -36,17 +36,33 @@ pub(crate) async fn keep_loaded(ctx: &Context) {
     }
 }
 
-async fn reload(ctx: &Context, seen: &mut Option<Bytes>) -> Result<(), Error> {
+/// The certificate that was last read from the store.
+struct Loaded {
+    sealed: Bytes,
+    bundle: CertificateBundle,
+    is_for_addresses: bool,
+}
+
+async fn reload(ctx: &Context, seen: &mut Option<Loaded>) -> Result<(), Error> {
     let certified = match (ctx.files.clone(), store::get(&ctx.raft, CERTIFICATE_KEY)) {
         (Some(files), _) => tokio::task::spawn_blocking(move || CertificateBundle::read(&files)).await??,
-        (None, None) => return install_self_signed(ctx).await,
-        (None, sealed) if sealed == *seen => return Ok(()),
-        (None, sealed) => {
-            let Some(issued) = Secrets::open(&ctx.raft).await?.get::<StoredCertificate>(CERTIFICATE_KEY) else {
-                install_self_signed(ctx).await?;
-                return Err(Error::Unreadable);
-            };
-            issued.certified().inspect(|_| *seen = sealed)?
+        (None, None) => return install_self_signed(ctx, Replaces::Nothing).await,
+        (None, Some(sealed)) => {
+            if seen.as_ref().is_none_or(|loaded| loaded.sealed != sealed) {
+                let Some(issued) = Secrets::open(&ctx.raft).await?.get::<StoredCertificate>(CERTIFICATE_KEY) else {
+                    install_self_signed(ctx, Replaces::Nothing).await?;
+                    return Err(Error::Unreadable);
+                };
+                *seen =
+                    Some(Loaded { sealed, bundle: issued.certified()?, is_for_addresses: issued.domain.is_empty() });
+            } else if ctx.certificate.get().is_some() && seen.as_ref().is_some_and(|it| !it.is_for_addresses) {
+                return Ok(());
+            }
+            match seen {
+                Some(it) if !it.is_for_addresses || ctx.covered_address(&it.bundle).is_some() => it.bundle.clone(),
+                // Browsers warn about both, but the self-signed one has a fingerprint to compare.
+                _ => return install_self_signed(ctx, Replaces::Any).await,
+            }
         }
     };
     let days_left = certified.info.not_after_s.saturating_sub(ctx.now_s()) / 86_400;
@@ -56,10 +72,18 @@ async fn reload(ctx: &Context, seen: &mut Option<Bytes>) -> Result<(), Error> {
     Ok(())
 }
 
+/// The real certificates that the self-signed one may replace.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Replaces {
+    Nothing,
+    Any,
+}
+
 /// Call this only when no real certificate is about to load. Otherwise, listeners who reconnect after a restart would
 /// get a certificate that they reject.
-async fn install_self_signed(ctx: &Context) -> Result<(), Error> {
-    let is_needed = ctx.certificate.self_signed().is_none() && ctx.certificate.get().is_none();
+async fn install_self_signed(ctx: &Context, replaces: Replaces) -> Result<(), Error> {
+    let is_needed =
+        ctx.certificate.self_signed().is_none() && (replaces == Replaces::Any || ctx.certificate.get().is_none());
     let Some(path) = ctx.self_signed_file.as_ref().filter(|_| is_needed).cloned() else { return Ok(()) };
     let view = ctx.view.now();
     let name = view.catalog.members.get(&view.me).map(|me| me.name.clone()).unwrap_or_default();

@@ -1,12 +1,13 @@
 //! The inputs of the certificate tasks, and the status that they report.
 
-use std::path::PathBuf;
+use std::{net::IpAddr, path::PathBuf};
 
 use autoradio_cluster::{
     raft::RaftHandle,
     tls::{CertificateBundle, PublicCertificate, TlsFiles},
     view::ViewHandle,
 };
+use autoradio_machine::{Level, Machine};
 use autoradio_placement::{
     host::node_host,
     https::{HttpsLoad, Lifetime},
@@ -14,7 +15,7 @@ use autoradio_placement::{
 use autoradio_runtime::watched::WatchExt;
 use tokio::sync::watch;
 
-use crate::rules::RenewalState;
+use crate::{acme::certified_address, rules::RenewalState};
 
 /// The node state that the certificate tasks use. Cheap to clone.
 #[derive(Clone)]
@@ -46,6 +47,29 @@ impl Context {
     /// Unix time according to the majority of the voters' clocks.
     pub(crate) fn now_s(&self) -> i64 {
         i64::try_from(self.raft.peers().keyring().time().now_ms() / 1_000).unwrap_or(i64::MAX)
+    }
+
+    /// Whether every node answers the challenges of HTTP-01.
+    pub(crate) fn all_nodes_answer_http(&self) -> bool {
+        self.raft.read(Machine::level) >= Level::NINTH
+    }
+
+    /// This node's address, if `certified` is valid for it now.
+    pub(crate) fn covered_address(&self, certified: &CertificateBundle) -> Option<IpAddr> {
+        let view = self.view.now();
+        let address = certified_address(view.catalog.members.get(&view.me)?)?;
+        (self.now_s() <= certified.info.not_after_s && certified.covers(&address.to_string())).then_some(address)
+    }
+
+    /// The host of a URL at which browsers trust this node although its own name is not certified: the domain, or the
+    /// node's address.
+    #[must_use]
+    pub fn trusted_host(&self) -> Option<String> {
+        let certified = self.certificate.get().filter(|it| self.now_s() <= it.info.not_after_s)?;
+        let domain = self.raft.settings().domain().filter(|domain| certified.covers(domain)).map(str::to_owned);
+        domain.or_else(|| {
+            self.covered_address(&certified).map(|ip| if ip.is_ipv6() { format!("[{ip}]") } else { ip.to_string() })
+        })
     }
 
     /// The HTTPS status for this node's load report. `port` is the HTTPS port, if the node has one.

@@ -1,5 +1,7 @@
 //! Reads the fields of a certificate that `radioctl cert show` and renewal information need.
 
+use std::net::IpAddr;
+
 use autoradio_cluster::tls::CertificateBundle;
 use autoradio_placement::https::Lifetime;
 use instant_acme::CertificateIdentifier;
@@ -11,7 +13,7 @@ use crate::context::lifetime;
 /// The public fields of a leaf certificate.
 #[derive(Clone, Debug)]
 pub struct CertificateDetails {
-    /// The DNS names that the certificate covers.
+    /// The DNS names and the addresses that the certificate covers.
     pub names: Vec<String>,
     /// The issuer's distinguished name.
     pub issuer: String,
@@ -31,7 +33,7 @@ impl CertificateDetails {
         for extension in leaf.iter_extensions() {
             match extension.parsed_extension() {
                 ParsedExtension::SubjectAlternativeName(all) => {
-                    names.extend(all.general_names.iter().filter_map(dns_name));
+                    names.extend(all.general_names.iter().filter_map(name_or_address));
                 }
                 ParsedExtension::AuthorityKeyIdentifier(authority) => {
                     authority_key = authority.key_identifier.as_ref().map(|key| key.0);
@@ -51,6 +53,13 @@ impl CertificateDetails {
     }
 }
 
-fn dns_name(name: &GeneralName<'_>) -> Option<String> {
-    if let GeneralName::DNSName(name) = name { Some((*name).to_owned()) } else { None }
+fn name_or_address(name: &GeneralName<'_>) -> Option<String> {
+    match *name {
+        GeneralName::DNSName(name) => Some(name.to_owned()),
+        GeneralName::IPAddress(bytes) => {
+            let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
+            v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok().map(|ip| ip.to_string())
+        }
+        _ => None,
+    }
 }

@@ -11,7 +11,9 @@ const SUMMARY_CHARS_MAX: usize = 600;
 /// A failure to order or load a certificate.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error("acme-email is set, but the cluster has no domain: run radioctl cluster set domain NAME")]
+    #[error(
+        "acme-email is set, but the cluster has no domain: run radioctl cluster set domain NAME, or upgrade all nodes"
+    )]
     NoDomain,
     #[error("private keys cannot be shared without TLS between the nodes: run radioctl cluster secure")]
     NoPeerTls,
@@ -27,6 +29,8 @@ pub(crate) enum Error {
         "the CA could not validate the domain ({0}); is it delegated to the nodes, and is port 53 open? See radioctl doctor"
     )]
     ValidationFailed(String),
+    #[error("the CA could not validate the names or addresses ({0}); is port 80 open on every node?")]
+    HttpValidationFailed(String),
     #[error("the name server {0} does not serve the ACME challenge; check that it can reach the cluster")]
     NotPropagated(String),
     #[error("the certificate order timed out after {0:?}")]

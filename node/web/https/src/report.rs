@@ -98,7 +98,7 @@ impl Context {
 
     /// The reason why the cluster cannot use ACME at all, if there is one.
     pub(crate) fn missing_prerequisite(&self) -> Option<Error> {
-        if self.raft.settings().domain.is_empty() {
+        if self.raft.settings().domain.is_empty() && !self.all_nodes_answer_http() {
             return Some(Error::NoDomain);
         }
         (self.raft.peers().keyring().tls_mode() == TlsMode::Plain).then_some(Error::NoPeerTls)

@@ -2,7 +2,7 @@
 
 use autoradio_icy::paths::url_path;
 use autoradio_machine::{
-    FileName, MountName, UniqueId,
+    MountName, UniqueId,
     library::{PublicEpisode, TrackId},
     show::Show,
 };
@@ -73,14 +73,14 @@ pub fn feed_path(mount: &MountName, show: &Show) -> Option<String> {
 /// The path of the show's own cover; `None` unless that is an uploaded file.
 #[must_use]
 pub fn cover_path(mount: &MountName, show: &Show) -> Option<String> {
-    show.cover_file().map(|file| versioned_cover_path(mount, show, &file, ""))
+    show.cover_file().map(|file| versioned_cover_path(mount, show, "", &file.to_string().to_ascii_lowercase()))
 }
 
-/// Podcast directories fetch a cover again only if its URL changes, so the feed adds a `suffix` to the name.
-pub(crate) fn versioned_cover_path(mount: &MountName, show: &Show, file: &FileName, suffix: &str) -> String {
-    let name = file.to_string().to_ascii_lowercase();
-    let extension = [".png", ".webp"].into_iter().find(|extension| name.ends_with(extension)).unwrap_or(".jpg");
-    path(mount, show, &format!("{COVER}{suffix}{extension}"))
+/// Podcast directories fetch a cover again only if its URL changes, so the feed adds a `suffix` to the name. `kind` is a
+/// media type or a file name.
+pub(crate) fn versioned_cover_path(mount: &MountName, show: &Show, suffix: &str, kind: &str) -> String {
+    let extension = ["png", "webp"].into_iter().find(|extension| kind.ends_with(extension)).unwrap_or("jpg");
+    path(mount, show, &format!("{COVER}{suffix}.{extension}"))
 }
 
 /// The path of an episode's current audio.

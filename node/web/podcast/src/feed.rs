@@ -85,9 +85,10 @@ impl<'a> Feed<'a> {
     }
 
     /// The feed, or `None` if the show's podcast is off. `base` is the node's URL as the client sees it. `query` holds
-    /// the client's credentials, which each URL repeats. `cover` is the content of an uploaded [`Self::artwork`].
+    /// the client's credentials, which each URL repeats. `cover` is the content of an uploaded [`Self::artwork`],
+    /// and its media type.
     #[must_use]
-    pub fn to_xml(&self, base: &str, query: &str, cover: Option<ContentId>) -> Option<String> {
+    pub fn to_xml(&self, base: &str, query: &str, cover: Option<(ContentId, &str)>) -> Option<String> {
         let (Self { catalog, mount, show, .. }, mut xml) = (*self, Xml(START.to_owned()));
         let url = |path: &str| format!("{base}{path}{}{query}", if query.is_empty() { "" } else { "?" });
         let (path, home) = (feed_path(mount, show)?, format!("{base}/"));
@@ -99,18 +100,31 @@ impl<'a> Feed<'a> {
             &as_description(if show.description.is_empty() { &show.name } else { &show.description }),
         );
         // The host is left out, so that the id is the same under each of the cluster's names.
-        xml.text("podcast:guid", &guid(&path));
+        xml.text("podcast:guid", &show.publishing.guid.clone().unwrap_or_else(|| guid(&path)));
+        xml.text("itunes:new-feed-url", show.publishing.moved_to.as_deref().unwrap_or_default());
+        if let Some(email) = &show.publishing.email {
+            xml.0 += "<itunes:owner>\n";
+            xml.text("itunes:name", self.author().unwrap_or(&show.name));
+            xml.text("itunes:email", email);
+            xml.0 += "</itunes:owner>\n";
+        }
         xml.text("language", show.publishing.language.as_deref().unwrap_or_default());
         xml.text("itunes:author", self.author().unwrap_or_default());
         xml.text("itunes:explicit", &show.publishing.explicit.to_string());
         xml.text("itunes:block", if self.is_unlisted() { "Yes" } else { "" });
-        if let Some(category) = &show.publishing.category {
-            xml.empty("itunes:category", &[("text", category)]);
+        match (show.publishing.parent_category(), &show.publishing.category) {
+            (Some(parent), Some(category)) => {
+                xml.0 += &format!("<itunes:category text=\"{}\">\n", escaped(parent));
+                xml.empty("itunes:category", &[("text", category)]);
+                xml.0 += "</itunes:category>\n";
+            }
+            (None, Some(category)) => xml.empty("itunes:category", &[("text", category)]),
+            (_, None) => {}
         }
         match (self.artwork(), cover) {
             (Some(Artwork::Remote(image)), _) => xml.empty("itunes:image", &[("href", image)]),
-            (Some(Artwork::File(file)), Some(content)) => {
-                let image = url(&versioned_cover_path(mount, show, &file, &format!("-{content:x}")));
+            (Some(Artwork::File(_)), Some((content, media_type))) => {
+                let image = url(&versioned_cover_path(mount, show, &format!("-{content:x}"), media_type));
                 xml.empty("itunes:image", &[("href", &image)]);
             }
             _ => {}

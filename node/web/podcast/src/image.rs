@@ -12,6 +12,8 @@ pub struct Image {
     pub height: u32,
     /// False for greyscale and CMYK.
     pub is_rgb: bool,
+    /// Whether it has an alpha channel.
+    pub has_alpha: bool,
 }
 
 impl Image {
@@ -26,8 +28,9 @@ impl Image {
 
     fn of_png(header: &[u8]) -> Option<Self> {
         let number = |at: usize| Some(u32::from_be_bytes(*header.get(at..)?.first_chunk()?));
-        // Bit 1 of the colour type is set for RGB, RGBA and palettes.
-        Some(Self { width: number(0)?, height: number(4)?, is_rgb: header.get(9)? & 2 != 0 })
+        // Bit 1 of the colour type is set for RGB, RGBA and palettes, and bit 2 for an alpha channel.
+        let colours = header.get(9)?;
+        Some(Self { width: number(0)?, height: number(4)?, is_rgb: colours & 2 != 0, has_alpha: colours & 4 != 0 })
     }
 
     fn of_jpeg(mut rest: &[u8]) -> Option<Self> {
@@ -39,7 +42,12 @@ impl Image {
                 // A start of frame. The other three markers in this range are not.
                 [0xff, marker @ 0xc0..=0xcf, ..] if !matches!(marker, 0xc4 | 0xc8 | 0xcc) => {
                     let is_rgb = *rest.get(9)? == 3;
-                    return Some(Self { width: number(7)?.into(), height: number(5)?.into(), is_rgb });
+                    return Some(Self {
+                        width: number(7)?.into(),
+                        height: number(5)?.into(),
+                        is_rgb,
+                        has_alpha: false,
+                    });
                 }
                 [0xff, ..] => 2 + usize::from(number(2)?),
                 _ => return None,

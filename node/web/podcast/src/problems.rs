@@ -21,6 +21,7 @@ impl Feed<'_> {
             (publishing.language.is_none(), "The feed has no language. Set one, such as en."),
             (publishing.category.is_none(), "The feed has no category. Set one, such as Music."),
             (self.author().is_none(), "The feed has no author. Set one, or give the mount a name."),
+            (publishing.email.is_none(), "The feed has no email address, which Spotify needs. It becomes public."),
             (self.episodes().is_empty(), "The feed has no episode. Submit it after the next broadcast."),
             (is_hidden(catalog, mount), "The mount is hidden, so the feed asks directories not to list it."),
             (
@@ -38,12 +39,13 @@ impl Feed<'_> {
             (None, _) => "The show has no cover".to_owned(),
             (Some(Artwork::Remote(_)), _) => "The cover is a URL, so its size was not checked".to_owned(),
             (Some(Artwork::File(name)), None) => format!("The cover {name} is not a readable JPEG or PNG image"),
-            (Some(Artwork::File(_)), Some(Image { width, height, is_rgb })) => {
+            (Some(Artwork::File(_)), Some(Image { width, height, is_rgb, has_alpha })) => {
                 let checks = [
                     (width != height, "not square"),
                     (width.min(height) < *COVER_PIXELS.start(), "too small"),
                     (width.max(height) > *COVER_PIXELS.end(), "too large"),
                     (!is_rgb, "not in RGB colours"),
+                    (has_alpha, "transparent (it has an alpha channel)"),
                 ];
                 let failed: Vec<_> = checks.into_iter().filter(|it| it.0).map(|it| it.1).collect();
                 if failed.is_empty() {

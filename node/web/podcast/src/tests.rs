@@ -10,7 +10,7 @@ use crate::*;
 
 /// 2027-01-05T20:00Z.
 const AIRED_MS: u64 = 1_799_179_200_000;
-const VALID: Image = Image { width: 1_400, height: 1_400, is_rgb: true };
+const VALID: Image = Image { width: 1_400, height: 1_400, is_rgb: true, has_alpha: false };
 
 struct Station {
     catalog: Catalog,
@@ -23,14 +23,15 @@ impl Station {
     fn new(settings: Mount) -> Self {
         let (mut catalog, mount) = (Catalog::default(), MountName::parse("/dj/café.mp3").unwrap());
         catalog.mounts.insert(mount.clone(), settings.into());
-        let [author, language, category] = ["Radio", "en", "Kids & Family"].map(|text| Some(text.to_owned()));
+        let [author, language, category, email] =
+            ["Radio", "en", "Kids & Family", "o&a@radio.test"].map(|text| Some(text.to_owned()));
         let show = Show {
             id: UniqueId(7),
             name: "R&B <live>".into(),
             description: "One\nTwo & three".into(),
             cover: Some("file:show.PNG".into()),
             djs: vec!["secret-login".into()],
-            publishing: Publishing { podcast: true, author, language, category, ..Publishing::default() },
+            publishing: Publishing { podcast: true, author, language, category, email, ..Publishing::default() },
             ..Show::default()
         };
         let mut untrimmed = Clip { id: TrackId(9), ..Clip::default() };
@@ -80,12 +81,13 @@ fn every_path_is_ascii_and_leads_back_to_its_file() {
 #[test]
 fn feed_keeps_text_as_text_and_repeats_the_credentials() {
     let station = Station::new(Mount { private: true, ..Mount::default() });
-    let xml = station.feed().to_xml("https://radio.test", "a=1&b=2", Some(0xab)).unwrap();
+    let xml = station.feed().to_xml("https://radio.test", "a=1&b=2", Some((0xab, "image/png"))).unwrap();
     for expected in [
         "<title>R&amp;B &lt;live&gt;</title>",
         "<description>One\nTwo &amp; three</description>",
         "<description>&lt;p&gt;&amp;#60;script&amp;#62;&amp;#38;amp;&lt;/p&gt;</description>",
         "<itunes:category text=\"Kids &amp; Family\"/>",
+        "<itunes:email>o&amp;a@radio.test</itunes:email>",
         "<itunes:block>Yes</itunes:block>",
         "<pubDate>Tue, 05 Jan 2027 20:00:00 GMT</pubDate>",
         "<itunes:duration>60</itunes:duration>",
@@ -111,6 +113,24 @@ fn feed_needs_its_own_switch_and_drops_expired_episodes() {
     assert_eq!(station.feed().to_xml("", "", None), None);
 }
 
+#[test]
+fn moved_podcast_keeps_its_guid_and_names_its_new_feed() {
+    let mut station = Station::new(Mount::default());
+    assert!(!station.feed().to_xml("", "", None).unwrap().contains("new-feed-url"));
+    let publishing = &mut station.show.publishing;
+    publishing.guid = Some("917393e3-1b1e-5cef-ace4-edaa54e1f810".into());
+    publishing.moved_to = Some("https://other.test/feed?a&b".into());
+    publishing.category = Some("Music History".into());
+    let xml = station.feed().to_xml("", "", None).unwrap();
+    for expected in [
+        "<podcast:guid>917393e3-1b1e-5cef-ace4-edaa54e1f810<",
+        "<itunes:new-feed-url>https://other.test/feed?a&amp;b<",
+        "<itunes:category text=\"Music\">\n<itunes:category text=\"Music History\"/>",
+    ] {
+        assert!(xml.contains(expected), "{expected} in {xml}");
+    }
+}
+
 /// The example in the specification of `podcast:guid`.
 #[test]
 fn guid_is_a_uuid_of_version_5() {
@@ -125,6 +145,7 @@ fn each_missing_requirement_is_named() {
         (Some(Image { width: 1_399, height: 1_399, ..VALID }), "(1399 by 1399 pixels) is too small."),
         (Some(Image { width: 3_001, ..VALID }), "is not square and too large."),
         (Some(Image { is_rgb: false, ..VALID }), "is not in RGB colours."),
+        (Some(Image { has_alpha: true, ..VALID }), "is transparent (it has an alpha channel)."),
         (None, "is not a readable JPEG or PNG image."),
     ] {
         let problems = station.feed().problems(cover);
@@ -136,7 +157,8 @@ fn each_missing_requirement_is_named() {
     let mut station = Station::new(Mount { hidden: true, require_account: true, ..Mount::default() });
     station.show = Show { id: UniqueId(8), ..Show::default() };
     let problems = station.feed().problems(None).join("\n");
-    for word in ["no cover", "description", "language", "category", "author", "no episode", "hidden", "login"] {
+    for word in ["no cover", "description", "language", "category", "author", "email", "no episode", "hidden", "login"]
+    {
         assert!(problems.contains(word), "{word} in {problems}");
     }
 }
@@ -146,7 +168,10 @@ fn image_headers_are_read_and_truncated_ones_are_not() {
     let png = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\0\0\x05\x78\0\0\x05\x78\x08\x06";
     // A comment that contains a frame's marker, a Huffman table, padding, and a progressive frame in CMYK.
     let jpeg = b"\xff\xd8\xff\xfe\0\x04\xff\xc0\xff\xc4\0\x02\xff\xff\xc2\0\x14\x08\0\x02\x01\0\x04";
-    for (data, expected) in [(&png[..], VALID), (jpeg, Image { width: 256, height: 2, is_rgb: false })] {
+    for (data, expected) in [
+        (&png[..], Image { has_alpha: true, ..VALID }),
+        (jpeg, Image { width: 256, height: 2, is_rgb: false, has_alpha: false }),
+    ] {
         assert_eq!(Image::parse(data), Some(expected));
         assert!((0..data.len()).all(|length| Image::parse(&data[..length]).is_none()));
     }

@@ -50,16 +50,21 @@ impl Audit {
     /// Records the changes of a successful command.
     pub(crate) fn record_command(&mut self, attributed: &AttributedCommand, before: PendingAudit, events: &[Event]) {
         if matches!(attributed.command, Command::List(_)) && events.len() > LIST_CHANGES_MAX {
-            return self.record(&attributed.caller, std::iter::once(list_summary(before.level, events)), 1);
+            return self.record(
+                before.level,
+                &attributed.caller,
+                std::iter::once(list_summary(before.level, events)),
+                1,
+            );
         }
         if matches!(attributed.command, Command::Library(_)) {
-            return self.record(&attributed.caller, library::change(events).into_iter(), 1);
+            return self.record(before.level, &attributed.caller, library::change(events).into_iter(), 1);
         }
         if matches!(attributed.command, Command::Bin(_)) {
             let mounts = events.iter().filter(|event| matches!(schema::kind(&event.kv.key), Ok(KeyKind::Mount(_))));
             let restored = library::change(events).into_iter().chain(mounts.map(|it| key_change(before.level, it)));
             let changes = Vec::from_iter(restored.chain(bin::removal(events)));
-            return self.record(&attributed.caller, changes.iter().cloned(), changes.len());
+            return self.record(before.level, &attributed.caller, changes.iter().cloned(), changes.len());
         }
         // Describe the changes lazily, because a command may change 100,000 keys.
         let is_audited = |event: &Event| {
@@ -72,6 +77,7 @@ impl Audit {
         let internal = events.iter().filter(|event| is_internal_key(&event.kv.key) && is_audited(event));
         let count = before.changes.len() + internal.clone().count();
         self.record(
+            before.level,
             &attributed.caller,
             before.changes.into_iter().chain(internal.map(|event| key_change(before.level, event))),
             count,

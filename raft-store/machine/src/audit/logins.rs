@@ -10,7 +10,7 @@ use crate::{
 /// removal of links and invitations.
 pub(super) fn is_audited(event: &Event) -> bool {
     match RecordKind::parse_key(&event.kv.key) {
-        Some((RecordKind::Session, _)) => false,
+        Some((RecordKind::Session | RecordKind::Grant, _)) => false,
         Some((RecordKind::Link | RecordKind::Invitation, _)) => event.kind == EventKind::Put,
         Some((RecordKind::Token, _)) | None => true,
     }

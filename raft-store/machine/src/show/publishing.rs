@@ -7,27 +7,76 @@ use serde::{Deserialize, Serialize};
 
 use crate::mount::{check_long_duration, check_text, is_default};
 
-/// The top-level categories of Apple's podcast directory.
-const CATEGORIES: [&str; 19] = [
-    "Arts",
-    "Business",
-    "Comedy",
-    "Education",
-    "Fiction",
-    "Government",
-    "Health & Fitness",
-    "History",
-    "Kids & Family",
-    "Leisure",
-    "Music",
-    "News",
-    "Religion & Spirituality",
-    "Science",
-    "Society & Culture",
-    "Sports",
-    "Technology",
-    "True Crime",
-    "TV & Film",
+/// The categories of Apple's podcast directory, each with its subcategories.
+const CATEGORIES: [(&str, &[&str]); 19] = [
+    ("Arts", &["Books", "Design", "Fashion & Beauty", "Food", "Performing Arts", "Visual Arts"]),
+    ("Business", &["Careers", "Entrepreneurship", "Investing", "Management", "Marketing", "Non-Profit"]),
+    ("Comedy", &["Comedy Interviews", "Improv", "Stand-Up"]),
+    ("Education", &["Courses", "How To", "Language Learning", "Self-Improvement"]),
+    ("Fiction", &["Comedy Fiction", "Drama", "Science Fiction"]),
+    ("Government", &[]),
+    ("Health & Fitness", &["Alternative Health", "Fitness", "Medicine", "Mental Health", "Nutrition", "Sexuality"]),
+    ("History", &[]),
+    ("Kids & Family", &["Education for Kids", "Parenting", "Pets & Animals", "Stories for Kids"]),
+    (
+        "Leisure",
+        &["Animation & Manga", "Automotive", "Aviation", "Crafts", "Games", "Hobbies", "Home & Garden", "Video Games"],
+    ),
+    ("Music", &["Music Commentary", "Music History", "Music Interviews"]),
+    (
+        "News",
+        &[
+            "Business News",
+            "Daily News",
+            "Entertainment News",
+            "News Commentary",
+            "Politics",
+            "Sports News",
+            "Tech News",
+        ],
+    ),
+    (
+        "Religion & Spirituality",
+        &["Buddhism", "Christianity", "Hinduism", "Islam", "Judaism", "Religion", "Spirituality"],
+    ),
+    (
+        "Science",
+        &[
+            "Astronomy",
+            "Chemistry",
+            "Earth Sciences",
+            "Life Sciences",
+            "Mathematics",
+            "Natural Sciences",
+            "Nature",
+            "Physics",
+            "Social Sciences",
+        ],
+    ),
+    ("Society & Culture", &["Documentary", "Personal Journals", "Philosophy", "Places & Travel", "Relationships"]),
+    (
+        "Sports",
+        &[
+            "Baseball",
+            "Basketball",
+            "Cricket",
+            "Fantasy Sports",
+            "Football",
+            "Golf",
+            "Hockey",
+            "Rugby",
+            "Running",
+            "Soccer",
+            "Swimming",
+            "Tennis",
+            "Volleyball",
+            "Wilderness",
+            "Wrestling",
+        ],
+    ),
+    ("Technology", &[]),
+    ("True Crime", &[]),
+    ("TV & Film", &["After Shows", "Film History", "Film Interviews", "Film Reviews", "TV Reviews"]),
 ];
 
 /// How a show's episodes are published. By default they are not, because streaming licences do not cover that.
@@ -49,12 +98,21 @@ pub struct Publishing {
     /// The feed's language, such as `en` or `pt-br`.
     #[serde(skip_serializing_if = "is_default")]
     pub language: Option<String>,
-    /// The feed's category, as Apple spells it.
+    /// The feed's category or subcategory, as Apple spells it.
     #[serde(skip_serializing_if = "is_default")]
     pub category: Option<String>,
     /// Whether the feed is marked as explicit.
     #[serde(skip_serializing_if = "is_default")]
     pub explicit: bool,
+    /// The owner's address in the feed, to which Spotify sends its code.
+    #[serde(skip_serializing_if = "is_default")]
+    pub email: Option<String>,
+    /// The `podcast:guid` that the podcast had at an earlier host.
+    #[serde(skip_serializing_if = "is_default")]
+    pub guid: Option<String>,
+    /// The URL of the feed at a later host.
+    #[serde(skip_serializing_if = "is_default")]
+    pub moved_to: Option<String>,
 }
 
 impl Publishing {
@@ -78,13 +136,40 @@ impl Publishing {
     /// Apple's spelling of a category. Case is ignored, and "and" may stand for "&".
     pub fn category_named(text: &str) -> Result<&'static str, InvalidValue> {
         let text = text.trim().to_lowercase().replace(" and ", " & ");
-        let found = CATEGORIES.into_iter().find(|category| category.eq_ignore_ascii_case(&text));
-        found.ok_or_else(|| invalid!("the category must be one of: {}", CATEGORIES.join(", ")))
+        let mut all = CATEGORIES.iter().flat_map(|(category, below)| below.iter().chain([category]));
+        all.find(|category| category.eq_ignore_ascii_case(&text)).copied().ok_or_else(|| {
+            let names = CATEGORIES.map(|(category, _)| category).join(", ");
+            invalid!("the category must be one of: {names}; or one of Apple's subcategories, such as Music History")
+        })
+    }
+
+    /// The category above the feed's, if that is a subcategory.
+    #[must_use]
+    pub fn parent_category(&self) -> Option<&'static str> {
+        let own = self.category.as_deref()?;
+        CATEGORIES.iter().find(|(_, below)| below.contains(&own)).map(|(category, _)| *category)
+    }
+
+    /// Whether a node below [`crate::Level::NINTH`] would drop or reject a setting.
+    pub(crate) fn needs_ninth_level(&self) -> bool {
+        self.email.is_some() || self.guid.is_some() || self.moved_to.is_some() || self.parent_category().is_some()
     }
 
     pub(super) fn check(&self) -> Result<(), InvalidValue> {
         check_long_duration("expire_s", self.expire_s, Self::EXPIRE_S)?;
         check_text("author", self.author.as_deref())?;
+        for (name, text) in [("email", &self.email), ("moved_to", &self.moved_to)] {
+            check_text(name, text.as_deref())?;
+        }
+        if self.email.as_deref().is_some_and(|email| !is_email(email)) {
+            return Err("the email must be one address, such as jazz@example.org".into());
+        }
+        if self.guid.as_deref().is_some_and(|guid| !is_uuid(guid)) {
+            return Err("the guid must be the UUID from the earlier feed's podcast:guid".into());
+        }
+        if self.moved_to.as_deref().is_some_and(|url| !is_public_url(url)) {
+            return Err("moved_to must be the http or https URL of the new feed, without a login".into());
+        }
         if self.language.as_deref().is_some_and(|language| !is_language(language)) {
             return Err("the language must be an ISO 639 code, such as en, de or pt-br".into());
         }
@@ -93,6 +178,21 @@ impl Publishing {
             _ => Ok(()),
         }
     }
+}
+
+fn is_email(text: &str) -> bool {
+    let is_plain = |part: &str| !part.is_empty() && !part.contains(|c: char| c.is_whitespace() || "@,;<>".contains(c));
+    text.split_once('@').is_some_and(|(user, host)| is_plain(user) && is_plain(host) && host.contains('.'))
+}
+
+fn is_uuid(text: &str) -> bool {
+    text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.chars().all(|c| c == '-' || c.is_ascii_hexdigit())
+}
+
+fn is_public_url(text: &str) -> bool {
+    let host =
+        text.strip_prefix("https://").or_else(|| text.strip_prefix("http://")).and_then(|it| it.split('/').next());
+    host.is_some_and(|host| !host.is_empty() && !host.contains('@')) && !text.contains(char::is_whitespace)
 }
 
 fn is_language(text: &str) -> bool {

@@ -98,6 +98,39 @@ fn entry_count_and_entry_size_are_limited() {
     assert_eq!(newest(&run).seq, 1_200 + 1 + 51);
 }
 
+#[test]
+fn nobody_pushes_out_the_entries_of_people_who_have_fewer() {
+    let mut run = cluster();
+    run.raise(Level::NINTH);
+    let mut change = |who: &str, times: u64| {
+        for n in 0..times {
+            run.ok(by(who, n, Command::Put(put(&format!("autoradio/jobs/{who}"), &n.to_string()))));
+        }
+        ["owner", "a", "b", "c", "d"].map(|who| run.machine.audit().filter(|entry| entry.who == who).count())
+    };
+    change("owner", 200);
+    assert_eq!(change("a", 1_100), [200, 1_000, 0, 0, 0]);
+    change("b", 1_000);
+    change("c", 1_000);
+    assert_eq!(change("d", 1_000), [200, 700, 700, 700, 700]);
+}
+
+#[test]
+fn many_djs_push_out_only_each_other() {
+    let mut run = cluster();
+    run.raise(Level::NINTH);
+    for n in 0..3_300 {
+        let who = if n < 900 { "owner".to_owned() } else { format!("DJ {} of /live", n % 200) };
+        run.ok(by(&who, n, Command::Put(put("autoradio/jobs/a", &n.to_string()))));
+    }
+    assert_eq!(run.machine.audit().filter(|entry| entry.who == "owner").count(), 900);
+    assert_eq!(run.machine.audit().count(), 3_000);
+    for n in 0..600 {
+        run.ok(by("DJ busy of /live", n, Command::Put(put("autoradio/jobs/a", &n.to_string()))));
+    }
+    assert!(run.machine.audit().filter(|entry| entry.who == "DJ busy of /live").count() <= 500);
+}
+
 /// A command from a node whose clock shows 2099 must not set the time of later entries.
 #[test]
 fn wrong_clock_affects_only_one_entry() {

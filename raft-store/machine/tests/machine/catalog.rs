@@ -214,3 +214,13 @@ fn transcoding_claims_are_atomic_and_end_with_their_lease() {
     run.ok(Command::LeaseRevoke { id: 5 });
     assert!(run.machine.catalog().transcoders.is_empty());
 }
+
+#[test]
+fn stored_zone_rules_are_read_and_written_the_same() {
+    let (mut run, stored) = (cluster(), include_str!("../fixtures/zone-rules-1.json").trim_end());
+    let rules = put("autoradio/jobs/timezone/rules", stored);
+    run.ok(Command::Put(rules.clone()));
+    let read = run.machine.catalog().zone_rules.clone().unwrap();
+    assert_eq!(read.zone.to_offset(jiff::Timestamp::UNIX_EPOCH).seconds(), 9 * 3_600);
+    assert_eq!(autoradio_machine::ZoneRules::clone(&read).replace(None).success, [autoradio_machine::Op::Put(rules)]);
+}

@@ -1,5 +1,7 @@
 //! Console sessions, login links and API tokens.
 
+mod grants;
+
 use autoradio_machine::{login::*, *};
 
 use crate::{Run, bytes, cluster, delete, member, put, txn};

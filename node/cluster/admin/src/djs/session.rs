@@ -80,7 +80,7 @@ impl DjSession {
         let (view, now_ms) = (view_now(&self.context), self.context.peers.keyring().time().now_ms());
         let mount = view.catalog.mounts.get(&self.mount).ok_or_else(deleted)?;
         let times = DjTimes::of(mount, &self.name).ok_or_else(deleted)?;
-        let zone = times.time_zone(&view.settings.timezone).await;
+        let zone = times.time_zone(&view.settings.zone()).await;
         let zone = zone.map_err(|error| Status::unavailable(error.to_string()))?;
         let access = times.access(&zone, now_ms);
         let mut periods = times.periods(&zone, now_ms);

@@ -30,9 +30,11 @@ pub(crate) fn service(node: NodeHandle) -> EpisodesServer<AdminService> {
     EpisodesServer::new(AdminService::new(node))
 }
 
-fn editor(scope: &Scope, target: Target<'_>, regular_start: DateTime) -> Editor {
-    let (library, requester) = (scope.context.playout.library().clone(), scope.requester());
-    Editor { library, requester, mount: target.name.clone(), show: target.show.clone(), regular_start }
+/// `what` names the work in the list of unfinished uploads.
+async fn editor(target: Target<'_>, regular_start: DateTime, what: &str) -> Result<Editor, Status> {
+    let (library, requester) = (target.scope.context.playout.library().clone(), target.scope.requester());
+    let task = target.task(what, regular_start).await?;
+    Ok(Editor { library, requester, task, mount: target.name.clone(), show: target.show.clone(), regular_start })
 }
 
 /// Checks that a file may become the audio of an episode, and returns the step that makes it so.
@@ -51,7 +53,7 @@ fn episode_receiver(target: Target<'_>, editor: Editor) -> Result<Receiver, Stat
             "the episode would have expired already; raise the show's expiry first",
         ));
     }
-    Ok(Box::new(move |file| editor.replace(file, aired_ms)))
+    Ok(Box::new(move |file, permit| editor.replace(file, permit, aired_ms)))
 }
 
 /// Checks that a file may be uploaded for a broadcast, and returns the step that stores it.
@@ -69,7 +71,7 @@ fn broadcast_receiver(target: Target<'_>, editor: Editor, name: String) -> Resul
         ));
     }
     editor.check_room(&target.scope.catalog).map_err(Status::resource_exhausted)?;
-    Ok(Box::new(move |file| editor.upload(file, name, period.end - period.start)))
+    Ok(Box::new(move |file, permit| editor.upload(file, permit, name, period.end - period.start)))
 }
 
 impl Target<'_> {
@@ -94,9 +96,14 @@ async fn upload(mut scope: Scope, request: UploadShowAudioRequest) -> Result<Upl
     }
     let target = scope.permitted(&mount, &show).await?;
     let start = target.regular_start(&broadcast, &if is_episode { target.episode_starts() } else { Vec::new() })?;
-    let (editor, show) = (editor(&scope, target, start), target.show.id.to_string());
-    let file =
-        Upload { mount: Some(target.name.clone()), path: format!("{show}/{start}/{is_episode}/{name}"), bytes, key };
+    let (editor, show) = (editor(target, start, &name).await?, target.show.id.to_string());
+    let file = Upload {
+        task: editor.task.clone(),
+        mount: Some(target.name.clone()),
+        path: format!("{show}/{start}/{is_episode}/{name}"),
+        bytes,
+        key,
+    };
     let receiver =
         if is_episode { episode_receiver(target, editor) } else { broadcast_receiver(target, editor, name.clone()) };
     let state = scope.context.playout.library().upload(file, offset, data, Some(receiver?)).await;
@@ -123,7 +130,7 @@ async fn edit(mut scope: Scope, request: EditEpisodeRequest) -> Result<EpisodeIn
     let EpisodeEdit { title, description, withdrawn, trim_start_ms, trim_end_ms } = request.edit.unwrap_or_default();
     let is_by_dj = target.dj().is_some();
     let edit = Edit { title, description, is_withdrawn: withdrawn, is_by_dj, trim_start_ms, trim_end_ms };
-    editor(&scope, target, start).edit(&edit).await.map_err(|error| from_library(&error))?;
+    editor(target, start, "trim").await?.edit(&edit).await.map_err(|error| from_library(&error))?;
     scope.refresh();
     let target = scope.find(&request.mount, &show)?;
     Ok(describe::episode(target, target.episode(start)?))
@@ -210,7 +217,7 @@ impl Episodes for AdminService {
         let target = scope.permitted(&request.mount, &request.show).await?;
         let start = target.regular_start(&request.broadcast, &target.upload_starts())?;
         let deleted = describe::upload(target, target.upload(start)?);
-        editor(&scope, target, start).delete_upload().await.map_err(|error| from_library(&error))?;
+        editor(target, start, "deletion").await?.delete_upload().await.map_err(|error| from_library(&error))?;
         Ok(Response::new(deleted))
     }
 }

@@ -1,6 +1,9 @@
 //! Finds the show and the broadcast that a request names, and decides whether the caller may use them.
 
+use std::sync::Arc;
+
 use autoradio_cluster::caller::Requester;
+use autoradio_library::{Permission, Person, Task};
 use autoradio_machine::{
     Audio, AudioCaller, Catalog, Dj, Mount, MountName,
     library::{BroadcastKey, Clip, Episode},
@@ -14,6 +17,7 @@ use tonic::{Request, Status};
 use crate::{
     Context,
     error::{from_refusal, no_mount},
+    library::person,
     mounts,
     service::{AdminService, parse},
     shows,
@@ -31,6 +35,7 @@ pub struct DjCaller {
     pub name: String,
 }
 
+#[derive(Clone)]
 pub(super) enum Caller {
     Account(Requester),
     Dj(DjCaller),
@@ -138,7 +143,8 @@ impl Scope {
             permitted.await.map_err(|refusal| from_refusal(&refusal))?;
         }
         let target = self.find(mount, show)?;
-        if target.dj().is_some_and(|dj| dj.until_ms.is_some_and(|until_ms| until_ms <= self.now_ms)) {
+        let has_ended = |dj: &Dj| dj.until_ms.is_some_and(|until_ms| until_ms <= self.now_ms);
+        if matches!(self.caller, Caller::Dj(_)) && target.dj().is_none_or(has_ended) {
             return Err(Status::permission_denied("your time as a DJ has ended; ask an operator to extend it"));
         }
         Ok(target)
@@ -149,6 +155,23 @@ impl<'a> Target<'a> {
     /// The caller's account, if they are a DJ.
     pub(super) fn dj(&self) -> Option<&'a Dj> {
         if let Caller::Dj(dj) = &self.scope.caller { self.mount.djs.get(&dj.name) } else { None }
+    }
+
+    /// Describes the caller's heavy work on a broadcast. It ends when they may no longer change the show's audio.
+    pub(super) async fn task(&self, what: &str, start: DateTime) -> Result<Task, Status> {
+        let Scope { context, zone, caller, .. } = self.scope;
+        let dj = if let Caller::Dj(dj) = caller { Some((dj.mount.clone(), dj.name.clone())) } else { None };
+        let person = Person { dj, ..person(&context.raft, &self.scope.requester()).await? };
+        let label = format!("{what} for {} on {}", self.show.name, start.strftime("%Y-%m-%d %H:%M"));
+        let (context, zone, caller) = (context.clone(), zone.clone(), caller.clone());
+        let (mount, show) = (self.name.to_string(), self.show.id.to_string());
+        let permission: Permission = Arc::new(move || {
+            let (catalog, now_ms) = (context.raft.catalog(), context.peers.keyring().time().now_ms());
+            let scope = Scope { context: context.clone(), catalog, zone: zone.clone(), now_ms, caller: caller.clone() };
+            let (mount, show) = (mount.clone(), show.clone());
+            Box::pin(async move { scope.permitted(&mount, &show).await.is_ok() })
+        });
+        Ok(Task { person, label, permission: Some(permission) })
     }
 
     /// The regular starts of the episodes, newest first.

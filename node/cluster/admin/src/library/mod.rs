@@ -5,9 +5,10 @@ mod playlists;
 mod queue;
 mod references;
 mod tracks;
+mod unfinished;
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_library::{LibraryError, UNDO_MS};
+use autoradio_library::{LibraryError, Person, UNDO_MS};
 use autoradio_machine::{
     Catalog, Command, Level, Machine, MountName, Response as Applied,
     bin::Item,
@@ -15,9 +16,10 @@ use autoradio_machine::{
 };
 use autoradio_proto::admin::{
     CheckCopiesReply, CheckCopiesRequest, DeletePlaylistReply, DeletePlaylistRequest, DeleteTracksReply,
-    DeleteTracksRequest, EditQueueRequest, EditTrackRequest, GetQueueRequest, ListMissingReply, ListMissingRequest,
-    ListPlaylistsReply, ListPlaylistsRequest, ListTracksReply, ListTracksRequest, PutPlaylistReply, PutPlaylistRequest,
-    QueueReply, TrackInfo, UploadTrackReply, UploadTrackRequest,
+    DeleteTracksRequest, DeleteUnfinishedRequest, EditQueueRequest, EditTrackRequest, GetQueueRequest,
+    ListMissingReply, ListMissingRequest, ListPlaylistsReply, ListPlaylistsRequest, ListTracksReply, ListTracksRequest,
+    ListUnfinishedRequest, PutPlaylistReply, PutPlaylistRequest, QueueReply, TrackInfo, UnfinishedList,
+    UploadTrackReply, UploadTrackRequest,
     library_server::{Library, LibraryServer},
 };
 use tokio::task::spawn_blocking;
@@ -56,9 +58,11 @@ fn owner_text(mount: Option<&MountName>) -> String {
 pub(crate) fn from_library(error: &LibraryError) -> Status {
     match error {
         LibraryError::Invalid(_) => Status::invalid_argument(error.to_string()),
-        LibraryError::NoRoom => Status::resource_exhausted(error.to_string()),
+        LibraryError::NoRoom | LibraryError::Limit(_) => Status::resource_exhausted(error.to_string()),
         LibraryError::Busy | LibraryError::Missing(_) => Status::unavailable(error.to_string()),
-        LibraryError::Ffmpeg(_) | LibraryError::Data(_) => Status::failed_precondition(error.to_string()),
+        LibraryError::Ffmpeg(_) | LibraryError::Data(_) | LibraryError::Stopped(_) => {
+            Status::failed_precondition(error.to_string())
+        }
         LibraryError::Raft(error) => from_raft(error),
     }
 }
@@ -72,6 +76,12 @@ async fn permit(raft: &RaftHandle, asker: &Requester, owner: Option<&MountName>)
         ),
         other => other,
     })
+}
+
+/// The caller as the limits of uploads count them.
+pub(crate) async fn person(raft: &RaftHandle, asker: &Requester) -> Result<Person, Status> {
+    let name = raft.read_as(asker, |_, who| Ok(who.name().to_owned())).await;
+    Ok(Person { name: name.map_err(|refusal| from_refusal(&refusal))?, dj: None })
 }
 
 /// The part of the library that a caller may see: what is shared, and what belongs to the mounts that they may change.
@@ -184,6 +194,22 @@ impl Library for AdminService {
     async fn check_copies(&self, request: Request<CheckCopiesRequest>) -> Result<Response<CheckCopiesReply>, Status> {
         let (context, _, request) = self.library_call(request).await?;
         Box::pin(copies::check(&context, &request.tracks)).await.map(Response::new)
+    }
+
+    async fn list_unfinished(
+        &self,
+        request: Request<ListUnfinishedRequest>,
+    ) -> Result<Response<UnfinishedList>, Status> {
+        let context = self.for_owner(&Requester::of(&request)).await?;
+        Ok(Response::new(unfinished::list(&context).await))
+    }
+
+    async fn delete_unfinished(
+        &self,
+        request: Request<DeleteUnfinishedRequest>,
+    ) -> Result<Response<UnfinishedList>, Status> {
+        let context = self.for_owner(&Requester::of(&request)).await?;
+        unfinished::delete(&context, request.into_inner().ids).await.map(Response::new)
     }
 
     async fn put_playlist(&self, request: Request<PutPlaylistRequest>) -> Result<Response<PutPlaylistReply>, Status> {

@@ -1,9 +1,9 @@
 //! Uploads, lists, edits and deletes tracks.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use autoradio_cluster::caller::Requester;
-use autoradio_library::{Upload, UploadState, cover_path};
+use autoradio_library::{Permission, Task, Upload, UploadState, cover_path};
 use autoradio_machine::{
     bin::BinId,
     library::{Library, LibraryWrite, Track, TrackId},
@@ -16,7 +16,7 @@ use bytes::Bytes;
 use tonic::Status;
 
 use super::{
-    Visible, existing_owner, from_library, owner_text, parse_owner, permit, playlists, references::References,
+    Visible, existing_owner, from_library, owner_text, parse_owner, permit, person, playlists, references::References,
 };
 use crate::{Context, error::from_refusal};
 
@@ -82,7 +82,13 @@ pub(super) async fn upload(
     let UploadTrackRequest { mount, path, bytes, key, offset, data } = request;
     permit(&context.raft, asker, parse_owner(&mount)?.as_ref()).await?;
     let mount = existing_owner(&context.raft.catalog(), &mount)?;
-    let state = context.playout.library().upload(Upload { mount, path, bytes, key }, offset, data, None).await;
+    let (raft, caller, owner) = (context.raft.clone(), asker.clone(), mount.clone());
+    let permission: Permission = Arc::new(move || {
+        let (raft, caller, owner) = (raft.clone(), caller.clone(), owner.clone());
+        Box::pin(async move { permit(&raft, &caller, owner.as_ref()).await.is_ok() })
+    });
+    let task = Task { person: person(&context.raft, asker).await?, label: path.clone(), permission: Some(permission) };
+    let state = context.playout.library().upload(Upload { task, mount, path, bytes, key }, offset, data, None).await;
     let reply =
         |state: &str, track| UploadTrackReply { state: state.into(), offset: bytes, track, warning: String::new() };
     Ok(match state.map_err(|error| from_library(&error))? {

@@ -33,7 +33,11 @@ pub(super) async fn choose(context: &Context) -> Result<ConsoleUrl, Status> {
     let members = &view.catalog.members;
     let me = members.get(&view.me);
     let https = me.into_iter().chain(members.values()).find_map(|member| base_url_for(view, member, true, None));
-    if let Some(base) = https {
+    let trusted = context.https.trusted_host().zip(context.http.https_ports.open()).map(|(host, port)| match port {
+        443 => format!("https://{host}"),
+        port => format!("https://{host}:{port}"),
+    });
+    if let Some(base) = https.or(trusted) {
         return Ok(ConsoleUrl { base, advice: String::new() });
     }
     let (insecure_logins, is_port_usable) =

@@ -5,7 +5,7 @@ use std::time::Duration;
 use autoradio_cluster::{caller::Requester, password};
 use autoradio_machine::{
     Access, AuthRefusal, Command, Level, Machine, Refusal,
-    login::{Invitation, LoginCommand, Proof, SecretHash},
+    login::{Grant, Invitation, LoginCommand, Proof, SecretHash},
 };
 use autoradio_proto::admin::{
     DjReply, InvitationInfo, InviteUserReply, InviteUserRequest, ListInvitationsReply, ListInvitationsRequest,
@@ -21,6 +21,7 @@ use super::{
 use crate::{
     djs,
     error::{from_raft, from_refusal},
+    grants::maker_name,
     mounts,
     service::{self, AdminService},
     users,
@@ -57,7 +58,12 @@ impl Passwords for AdminService {
         context.raft.propose_as(&caller, command).await.map_err(|error| from_raft(&error))?;
         let user: String = url::form_urlencoded::byte_serialize(name.as_bytes()).collect();
         let url = format!("{base}/admin/#invitation={}&user={user}", secret.as_str());
-        Ok(Response::new(InviteUserReply { invitation: Some(InvitationInfo { name, expires_ms }), url, advice }))
+        let created_by = maker_name(&context.raft.catalog(), &Grant::Invitation(secret.hash()));
+        Ok(Response::new(InviteUserReply {
+            invitation: Some(InvitationInfo { name, expires_ms, created_by }),
+            url,
+            advice,
+        }))
     }
 
     async fn list_invitations(
@@ -66,8 +72,11 @@ impl Passwords for AdminService {
     ) -> Result<Response<ListInvitationsReply>, Status> {
         let context = self.for_owner(&Requester::of(&request)).await?;
         let (catalog, now_ms) = (mounts::latest(&context.raft).await, now_ms(&context.raft));
-        let open = catalog.logins.invitations.values().filter(|it| now_ms < it.expires_ms);
-        let invitations = open.map(|it| InvitationInfo { name: it.user.clone(), expires_ms: it.expires_ms }).collect();
+        let open = catalog.logins.invitations.iter().filter(|(_, it)| now_ms < it.expires_ms);
+        let invitations = Vec::from_iter(open.map(|(hash, it)| {
+            let created_by = maker_name(&catalog, &Grant::Invitation(hash.clone()));
+            InvitationInfo { name: it.user.clone(), expires_ms: it.expires_ms, created_by }
+        }));
         Ok(Response::new(ListInvitationsReply { invitations }))
     }
 

@@ -136,6 +136,9 @@ pub(super) fn settings(mount: &Mount, show: &Show) -> ShowSettings {
         author: publishing.author.clone(),
         language: publishing.language.clone(),
         category: publishing.category.clone(),
+        email: publishing.email.clone(),
+        guid: publishing.guid.clone(),
+        moved_to: publishing.moved_to.clone(),
         explicit: Some(publishing.explicit),
     }
 }

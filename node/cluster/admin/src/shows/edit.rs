@@ -98,6 +98,9 @@ fn clear_field(show: &mut Show, given: &ShowSettings, field: &str) -> Result<(),
         "author" => reset(&mut show.publishing.author, given.author.is_some()),
         "language" => reset(&mut show.publishing.language, given.language.is_some()),
         "category" => reset(&mut show.publishing.category, given.category.is_some()),
+        "email" => reset(&mut show.publishing.email, given.email.is_some()),
+        "guid" => reset(&mut show.publishing.guid, given.guid.is_some()),
+        "moved_to" => reset(&mut show.publishing.moved_to, given.moved_to.is_some()),
         "playlist" => {
             show.content.take_if(|content| matches!(content, Content::Playlist(_)));
             given.playlist.is_some()
@@ -112,7 +115,7 @@ fn clear_field(show: &mut Show, given: &ShowSettings, field: &str) -> Result<(),
         }
         _ => {
             return Err("only these settings can be cleared: description, cover, until, djs, playlist, relay_urls, \
-                        repeat_of, expire_s, author, language and category"
+                        repeat_of, expire_s, author, language, category, email, guid and moved_to"
                 .into());
         }
     };
@@ -153,6 +156,9 @@ fn set_publishing(publishing: &mut Publishing, given: &ShowSettings) -> Result<(
         &mut publishing.language,
         given.language.as_ref().map(|it| it.to_lowercase().replace('_', "-")).as_deref(),
     );
+    set_text(&mut publishing.email, given.email.as_deref());
+    set_text(&mut publishing.guid, given.guid.as_deref());
+    set_text(&mut publishing.moved_to, given.moved_to.as_deref());
     set_text(&mut publishing.category, given.category.as_deref());
     publishing.category = publishing.category.as_deref().map(Publishing::category_named).transpose()?.map(Into::into);
     Ok(())

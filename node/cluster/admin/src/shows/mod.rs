@@ -40,8 +40,7 @@ pub(crate) fn service(node: NodeHandle) -> ShowsServer<AdminService> {
 
 /// Loads the cluster's time zone.
 pub(crate) async fn time_zone(raft: &RaftHandle) -> Result<TimeZone, Status> {
-    let name = raft.settings().timezone.clone();
-    autoradio_schedule::time_zone(&name).await.map_err(|error| Status::unavailable(error.to_string()))
+    autoradio_schedule::time_zone(&raft.settings().zone()).await.map_err(|error| Status::unavailable(error.to_string()))
 }
 
 async fn clock(context: &Context) -> Result<Clock, Status> {

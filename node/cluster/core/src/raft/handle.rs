@@ -390,7 +390,9 @@ impl RaftHandle {
     /// The cluster settings currently in effect on this node.
     #[must_use]
     pub fn settings(&self) -> Arc<ClusterSettings> {
-        Arc::new(ClusterSettings::of(&self.catalog().settings, &self.inner.configured_settings))
+        let catalog = self.catalog();
+        let settings = ClusterSettings::of(&catalog.settings, &self.inner.configured_settings);
+        Arc::new(ClusterSettings { zone_rules: catalog.zone_rules, ..settings })
     }
 
     /// The cluster settings given in this node's options.

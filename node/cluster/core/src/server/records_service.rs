@@ -2,7 +2,7 @@
 
 use autoradio_proto::peer::{
     HistoryReply, HistoryRequest, ProgrammeReply, ProgrammeRequest, RecordingReply, RecordingRequest, SongsReply,
-    SongsRequest,
+    SongsRequest, UnfinishedReply, UnfinishedRequest,
 };
 use futures_util::stream::BoxStream;
 use tonic::Status;
@@ -19,6 +19,8 @@ pub trait RecordsService: Send + Sync + 'static {
     async fn recording(&self, request: RecordingRequest) -> Result<RecordingReply, Status>;
     /// Returns this node's programme for a mount, or a part of a segment.
     async fn programme(&self, request: ProgrammeRequest) -> Result<ProgrammeReply, Status>;
+    /// Lists or deletes this node's unfinished uploads and edits.
+    async fn unfinished(&self, request: UnfinishedRequest) -> Result<UnfinishedReply, Status>;
     /// Returns the lists of recent songs that differ from the caller's.
     fn songs(&self, request: SongsRequest) -> Result<SongsReply, Status>;
 }

@@ -9,7 +9,7 @@ use autoradio_proto::peer::{
     LeaseLeftReply, LeaseLeftRequest, ListenersReply, ListenersRequest, LoadReport, ProgrammeReply, ProgrammeRequest,
     ProposeReply, ProposeRequest, RaftReply, RaftRequest, ReadIndexReply, ReadIndexRequest, RecordingReply,
     RecordingRequest, SealingKeyReply, SealingKeyRequest, SetTitleReply, SetTitleRequest, SongsReply, SongsRequest,
-    SubscribeRequest, peer_server::Peer,
+    SubscribeRequest, UnfinishedReply, UnfinishedRequest, peer_server::Peer,
 };
 use autoradio_store::{ConsensusError, ProposalResult, RpcKind};
 use tokio_util::sync::CancellationToken;
@@ -220,6 +220,11 @@ impl Peer for PeerService {
     async fn programme(&self, request: Request<ProgrammeRequest>) -> Result<Response<ProgrammeReply>, Status> {
         self.admit(&request)?;
         self.records.programme(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn unfinished(&self, request: Request<UnfinishedRequest>) -> Result<Response<UnfinishedReply>, Status> {
+        self.admit(&request)?;
+        self.records.unfinished(request.into_inner()).await.map(Response::new)
     }
 
     async fn songs(&self, request: Request<SongsRequest>) -> Result<Response<SongsReply>, Status> {

@@ -31,6 +31,7 @@ pub(super) fn check(view: &ClusterView, nodes: &BTreeMap<NodeId, DiagnosticsResu
     let mut all = Vec::new();
     for (id, request_times_ms, found) in responses() {
         let mut findings = vec![files(found), disk(found), icecast(found), liquidsoap(view, id)];
+        findings.extend(found.missing_confinement.as_deref().map(confinement));
         let (offset_ms, error_ms) = offset_ms(request_times_ms, found);
         findings.extend((offsets.len() > 1).then(|| clock(offset_ms.saturating_sub(median_ms), error_ms)));
         let now_s = request_times_ms.1.cast_signed().saturating_add(median_ms) / 1_000;
@@ -101,6 +102,19 @@ fn icecast(found: &Diagnostics) -> Finding {
         Some(Ok(reported)) => version("icecast", reported, ICECAST_MIN),
         Some(Err(why)) => Finding::problem("icecast", why, "apt reinstall icecast2, or correct --icecast."),
     }
+}
+
+/// A missing feature is only a note, because the operator of a container cannot change its kernel.
+fn confinement(missing: &[String]) -> Finding {
+    if missing.is_empty() {
+        return Finding::ok("ffmpeg", "confined by Landlock and seccomp");
+    }
+    Finding::note(
+        "ffmpeg",
+        format!("not fully confined, because {} cannot be used here", missing.join(" and ")),
+        "Use Linux 5.13 or later with landlock in /sys/kernel/security/lsm, the package util-linux, and an ffmpeg that \
+         is not a snap. A container must allow these system calls.",
+    )
 }
 
 fn liquidsoap(view: &ClusterView, node: NodeId) -> Finding {

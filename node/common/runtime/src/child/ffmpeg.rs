@@ -1,23 +1,32 @@
 //! ffmpeg as a child process, which decodes and encodes for the node.
 //!
-//! Its input is untrusted. So ffmpeg runs as the user `nobody` if the node is root, reads only its standard input, and
-//! is limited to formats that cannot refer to other files.
+//! Its input is untrusted. So ffmpeg runs in a [`Sandbox`], as the user `nobody` if the node is root. It reads only its
+//! standard input, and is limited to formats that cannot refer to other files.
 
-use std::{os::unix::process::ExitStatusExt, path::Path, process::Stdio, time::Duration};
+use std::{fs::File, os::unix::process::ExitStatusExt, process::Stdio, time::Duration};
 
-use rustix::process::Signal;
+use rustix::process::{Resource, Signal, getrlimit};
 use tokio::{
     process::{Child, ChildStdin, ChildStdout},
     task::{JoinSet, spawn_blocking},
-    time::timeout,
+    time::{Instant, timeout},
 };
 
-use super::{LastLine, command, describe_exit, find, log_output, spawn_with_parent_thread, user};
-use crate::child::ProgramMode;
+use super::{
+    LastLine, ProgramMode, Sandbox, describe_exit, find, log_output,
+    process::spawn_in,
+    program::{confined_command, system_program},
+    sandbox::{SandboxSupport, is_snap},
+    user,
+};
 
 const NAME: &str = "ffmpeg";
-const BASE_OPTIONS: &str = "-v error -nostats -threads 1 -filter_threads 1 -protocol_whitelist pipe,cache \
+const BASE_OPTIONS: &str = "-v error -nostats -threads 1 -filter_threads 1 -protocol_whitelist pipe \
                       -format_whitelist mp3,aac,ogg,flac,matroska,mov,mpegts,wav,aiff";
+/// ffmpeg decodes a file's pictures while it opens the file. This option makes it skip those above 4096 x 4096 pixels.
+const PICTURE_LIMIT: &str = "-max_pixels 16777216";
+/// The part of a file's size that ffmpeg may use as further memory, for the file's index.
+const INDEX_SHARE: u64 = 8;
 /// How long ffmpeg may take to exit after its output has ended.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -42,9 +51,41 @@ pub enum FfmpegError {
     /// Another program or the kernel ended the process, so its input is not known to be bad.
     #[error("ffmpeg was killed; check whether this node is short of memory")]
     Killed,
+    /// The process has used up the CPU time of its [`FfmpegLimits`].
+    #[error("ffmpeg needs more CPU time for the file than its size allows")]
+    OutOfTime,
     /// The process failed. The fields are how it ended, and the last line that it logged.
     #[error("ffmpeg {0} ({1})")]
     Failed(String, String),
+}
+
+/// What an ffmpeg may use for a file.
+#[derive(Clone, Copy, Debug)]
+pub struct FfmpegLimits {
+    /// The memory for any file. A large file gets more.
+    pub memory_bytes: u64,
+    /// The CPU time; `None` for no limit.
+    pub cpu_time: Option<Duration>,
+}
+
+impl FfmpegLimits {
+    /// Enough to decode and encode audio, and to scale the largest cover. ffmpeg itself takes about 50 MB of it.
+    pub const AUDIO: Self = Self { memory_bytes: 256 << 20, cpu_time: None };
+    /// Enough to encode large pictures on many cores.
+    pub const VIDEO: Self = Self { memory_bytes: 4 << 30, cpu_time: None };
+
+    /// The options of `prlimit`, which cannot raise a limit above the node's own.
+    fn options(self, file_bytes: u64) -> Vec<String> {
+        let limits = [
+            ("core", Resource::Core, Some(0)),
+            ("data", Resource::Data, Some(self.memory_bytes + file_bytes / INDEX_SHARE)),
+            ("cpu", Resource::Cpu, self.cpu_time.map(|time| time.as_secs())),
+        ];
+        let option = |(name, resource, limit): (&str, Resource, Option<u64>)| {
+            Some(format!("--{name}={}", limit?.min(getrlimit(resource).maximum.unwrap_or(u64::MAX))))
+        };
+        limits.into_iter().filter_map(option).collect()
+    }
 }
 
 /// A running ffmpeg process. Dropping it kills the process.
@@ -52,6 +93,8 @@ pub struct Ffmpeg {
     child: Child,
     last_line: LastLine,
     reader: JoinSet<()>,
+    /// From when the process may have used up its CPU time.
+    out_of_time: Option<Instant>,
     _parent_guard: std::sync::mpsc::Sender<()>,
 }
 
@@ -61,47 +104,70 @@ impl Ffmpeg {
         spawn_blocking(|| find(&ProgramMode::Auto, &[NAME]).is_some()).await.unwrap_or(false)
     }
 
+    /// The means of confinement that this machine cannot apply to its ffmpeg. Blocks.
+    #[must_use]
+    pub fn missing_confinement() -> Vec<String> {
+        let program = find(&ProgramMode::Auto, &[NAME]).and_then(|path| path.canonicalize().ok());
+        let (support, is_snap) = (SandboxSupport::get(), program.is_some_and(|path| is_snap(&path)));
+        let means = [
+            ("Landlock", support.has_landlock && !is_snap),
+            ("seccomp", support.has_seccomp && !is_snap),
+            ("prlimit", system_program("prlimit").is_some()),
+        ];
+        means.into_iter().filter(|(_, works)| !works).map(|(name, _)| name.to_owned()).collect()
+    }
+
     /// Starts ffmpeg with whitespace-separated options, and returns it with its standard input and output.
     ///
     /// # Errors
     /// ffmpeg is not installed or cannot be started.
     pub async fn start(options: &str) -> Result<(Self, ChildStdin, ChildStdout), FfmpegError> {
-        let (mut ffmpeg, output) = Self::spawn(options, Stdio::piped()).await?;
+        let (mut ffmpeg, output) = Self::spawn(options, None).await?;
         let input = ffmpeg.child.stdin.take().ok_or(FfmpegError::NoPipes)?;
         Ok((ffmpeg, input, output))
     }
 
     /// Starts ffmpeg on a file in which it can seek, and returns it with its standard output. `input_options` precede
-    /// the input, and `options` follow it. ffmpeg opens the file again through its descriptor, so the file's mode must let everybody read it. Its
-    /// folder need not.
+    /// the input, and `options` follow it. ffmpeg opens the file again through its descriptor, so the file's mode must
+    /// let everybody read it. Its folder need not.
     ///
     /// # Errors
     /// ffmpeg is not installed or cannot be started.
     pub async fn start_on(
-        file: std::fs::File,
+        file: File,
         input_options: &str,
         options: &str,
+        limits: FfmpegLimits,
     ) -> Result<(Self, ChildStdout), FfmpegError> {
-        Self::spawn(
-            &format!("-nostdin -protocol_whitelist file {input_options} -i file:/proc/self/fd/0 {options}"),
-            file.into(),
-        )
-        .await
+        let input =
+            format!("-nostdin -protocol_whitelist file {PICTURE_LIMIT} {input_options} -i file:/proc/self/fd/0");
+        Self::spawn(&format!("{input} {options}"), Some((file, limits))).await
     }
 
-    async fn spawn(options: &str, input: Stdio) -> Result<(Self, ChildStdout), FfmpegError> {
+    async fn spawn(options: &str, input: Option<(File, FfmpegLimits)>) -> Result<(Self, ChildStdout), FfmpegError> {
         let options = format!("{BASE_OPTIONS} {options}");
-        let found = spawn_blocking(move || {
+        // A process with two busy threads uses its time twice as fast.
+        let out_of_time = input.as_ref().and_then(|(_, limits)| Some(Instant::now() + limits.cpu_time? / 2));
+        let prepare = move || {
+            let path = find(&ProgramMode::Auto, &[NAME]).ok_or(FfmpegError::NotInstalled)?;
+            let (sandbox, stdin, limits) = match input {
+                Some((file, limits)) => {
+                    let limits = limits.options(file.metadata().map_err(FfmpegError::Start)?.len());
+                    (Sandbox::new(&path).with_input(file.try_clone().map_err(FfmpegError::Start)?), file.into(), limits)
+                }
+                None => (Sandbox::new(&path), Stdio::piped(), Vec::new()),
+            };
             let options: Vec<_> = options.split_whitespace().collect();
-            Some(command(&find(&ProgramMode::Auto, &[NAME])?, &options, Path::new("/"), user(&["nobody"]).as_ref()))
-        });
-        let mut command = found.await.ok().flatten().ok_or(FfmpegError::NotInstalled)?;
-        command.stdin(input);
-        let (mut child, parent_guard) = spawn_with_parent_thread(command).await.map_err(FfmpegError::Start)?;
+            let mut command = confined_command(&path, &options, user(&["nobody"]).as_ref(), &limits);
+            command.stdin(stdin);
+            Ok::<_, FfmpegError>((sandbox, command))
+        };
+        let (sandbox, command) = spawn_blocking(prepare).await.map_err(|error| FfmpegError::Start(error.into()))??;
+        let (mut child, parent_guard) = spawn_in(Some(sandbox), command).await.map_err(FfmpegError::Start)?;
         let (last_line, mut reader) = (LastLine::default(), JoinSet::new());
         child.stderr.take().map(|pipe| reader.spawn(log_output(NAME, pipe, last_line.clone())));
         let output = child.stdout.take().ok_or(FfmpegError::NoPipes)?;
-        Ok((Self { child, last_line, reader, _parent_guard: parent_guard }, output))
+        Ok((Self { child, last_line, reader, out_of_time, _parent_guard: parent_guard }, output))
     }
 
     /// Lowers ffmpeg's scheduling priority. It would otherwise inherit the node's priority.
@@ -129,7 +195,8 @@ impl Ffmpeg {
         match ended.map_err(|_| FfmpegError::ExitTimeout)? {
             Ok(status) if status.success() => Ok(self.last_line.get()),
             Ok(status) if status.code() == Some(SIGNAL_EXIT_CODE) || status.signal().is_some_and(is_kill) => {
-                Err(FfmpegError::Killed)
+                let is_out_of_time = self.out_of_time.is_some_and(|from| from <= Instant::now());
+                Err(if is_out_of_time { FfmpegError::OutOfTime } else { FfmpegError::Killed })
             }
             ended => Err(FfmpegError::Failed(describe_exit(ended), self.last_line.get())),
         }

@@ -9,18 +9,31 @@ use tokio::{
     time::timeout,
 };
 
+use super::Sandbox;
+
 /// How long a child may take to exit after SIGTERM. Icecast takes 0.75 s.
 pub const TERM_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Spawns the child from a thread that lives until the returned sender is dropped. The kernel sends the parent-death
 /// signal when the *thread* that forked exits, and tokio's threads can exit at any time.
-pub async fn spawn_with_parent_thread(mut command: Command) -> io::Result<(Child, std::sync::mpsc::Sender<()>)> {
+pub async fn spawn_with_parent_thread(command: Command) -> io::Result<(Child, std::sync::mpsc::Sender<()>)> {
+    spawn_in(None, command).await
+}
+
+/// Like [`spawn_with_parent_thread`]. The thread enters the sandbox first.
+pub(super) async fn spawn_in(
+    sandbox: Option<Sandbox>,
+    mut command: Command,
+) -> io::Result<(Child, std::sync::mpsc::Sender<()>)> {
+    if sandbox.is_some() {
+        Sandbox::clear_environment(command.as_std_mut());
+    }
     let (parent_guard, released) = std::sync::mpsc::channel::<()>();
     let (result_sender, result_receiver) = oneshot::channel();
     let runtime = tokio::runtime::Handle::current();
     std::thread::Builder::new().name("child-parent".into()).spawn(move || {
         let guard = runtime.enter();
-        let spawned = command.spawn();
+        let spawned = sandbox.map_or(Ok(()), Sandbox::enter).and_then(|()| command.spawn());
         drop(guard);
         if result_sender.send(spawned).is_ok() {
             // Nothing is ever sent, so this returns when the sender is dropped.

@@ -55,15 +55,44 @@ pub fn create_private_dir(dir: &Path, user: Option<&User>) -> io::Result<()> {
 /// Builds the command that runs a program. `dir` becomes the working directory, because the program's user may have no
 /// access to the parents of `dir`.
 pub fn command(path: &Path, arguments: &[&str], dir: &Path, user: Option<&User>) -> Command {
+    wrapped_command(path, arguments, dir, user, None)
+}
+
+/// Like [`command`], for a sandbox, where the lists of users and groups cannot be read. `limits` are options of
+/// `prlimit`.
+pub(super) fn confined_command(path: &Path, arguments: &[&str], user: Option<&User>, limits: &[String]) -> Command {
+    wrapped_command(path, arguments, Path::new("/"), user, Some(limits))
+}
+
+pub(super) fn system_program(name: &str) -> Option<PathBuf> {
+    ["/usr/bin", "/bin"].into_iter().map(|dir| Path::new(dir).join(name)).find(|path| is_program(path))
+}
+
+fn wrapped_command(
+    path: &Path,
+    arguments: &[&str],
+    dir: &Path,
+    user: Option<&User>,
+    limits: Option<&[String]>,
+) -> Command {
     let mut argv: Vec<OsString> = Vec::new();
-    if let Some(setpriv) = ["/usr/bin/setpriv", "/bin/setpriv"].map(Path::new).into_iter().find(|p| is_program(p)) {
+    if let Some(setpriv) = system_program("setpriv") {
         // Kill the child when the daemon dies. It would otherwise keep running as an orphan.
         argv.extend([setpriv.into(), "--pdeathsig".into(), "KILL".into()]);
         if let Some(user) = user {
-            argv.extend(["--reuid".into(), user.name.clone().into()]);
-            argv.extend(["--regid".into(), user.gid.to_string().into(), "--init-groups".into()]);
+            let (name, groups) = match limits {
+                Some(_) => (user.uid.to_string(), "--clear-groups"),
+                None => (user.name.clone(), "--init-groups"),
+            };
+            argv.extend(["--reuid", &name, "--regid", &user.gid.to_string(), groups].map(OsString::from));
         }
         argv.push("--".into());
+    }
+    if let Some(limits) = limits.filter(|limits| !limits.is_empty())
+        && let Some(prlimit) = system_program("prlimit")
+    {
+        argv.push(prlimit.into());
+        argv.extend(limits.iter().map(OsString::from).chain(["--".into()]));
     }
     argv.push(path.into());
     argv.extend(arguments.iter().map(OsString::from));

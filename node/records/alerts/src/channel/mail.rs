@@ -1,8 +1,9 @@
 //! Mail by SMTP.
 
-use std::net::IpAddr;
+use std::{net::IpAddr, time::Duration};
 
 use autoradio_machine::Alert;
+use autoradio_placement::{ClusterView, host::node_host};
 use autoradio_text::{InvalidValue, invalid, redact::HIDDEN};
 use lettre::{
     AsyncSmtpTransport, AsyncTransport, Tokio1Executor,
@@ -10,6 +11,7 @@ use lettre::{
     transport::smtp::{
         authentication::Credentials,
         client::{Tls, TlsParameters},
+        extension::ClientId,
     },
 };
 use percent_encoding::percent_decode_str;
@@ -18,6 +20,28 @@ use url::Url;
 
 use super::{SendError, TIMEOUT};
 use crate::rules::{Message, Phase};
+
+/// The timeout for each of the server's addresses. A host may drop mail over IPv6 only.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The port of mail over TLS (RFC 8314).
+const TLS_PORT: u16 = 465;
+
+/// The name with which a node greets a mail server. Some servers hang up on `localhost` (RFC 5321 §4.1.4).
+pub(crate) struct Greeting(ClientId);
+
+impl Greeting {
+    /// The node's name below the domain, or else its public address.
+    pub(crate) fn of(view: &ClusterView) -> Self {
+        let me = view.catalog.members.get(&view.me);
+        let address = me.and_then(|me| me.public.ips.iter().find(|ip| !ip.is_loopback()));
+        Self(match (me.and_then(|me| node_host(me, &view.settings.domain)), address) {
+            (Some(host), _) => ClientId::Domain(host),
+            (None, Some(IpAddr::V4(ip))) => ClientId::Ipv4(*ip),
+            (None, Some(IpAddr::V6(ip))) => ClientId::Ipv6(*ip),
+            (None, None) => ClientId::Domain("autoradio".into()),
+        })
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Encryption {
@@ -43,6 +67,7 @@ impl Server {
         let is_local = host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
         let encryption = match (url.scheme(), url.query()) {
             ("smtps", None) => Encryption::Implicit,
+            ("smtp", None | Some("tls=required")) if url.port() == Some(TLS_PORT) => Encryption::Implicit,
             ("smtp", None) if is_local => Encryption::None,
             ("smtp", None | Some("tls=required")) => Encryption::StartTls,
             ("smtp", Some("tls=none")) => Encryption::None,
@@ -50,18 +75,23 @@ impl Server {
         };
         let decode = |text| percent_decode_str(text).decode_utf8_lossy().into_owned();
         let (user, password) = (decode(url.username()), decode(url.password().unwrap_or_default()));
-        let port = url.port().unwrap_or(if encryption == Encryption::Implicit { 465 } else { 587 });
+        let port = url.port().unwrap_or(if encryption == Encryption::Implicit { TLS_PORT } else { 587 });
         Ok(Self { host: host.into(), port, encryption, user, password })
     }
 
     /// Blocks while it loads the system's CA certificates.
-    fn transport(self, phase: Phase) -> Result<AsyncSmtpTransport<Tokio1Executor>, lettre::transport::smtp::Error> {
+    fn transport(
+        self,
+        greeting: Greeting,
+        phase: Phase,
+    ) -> Result<AsyncSmtpTransport<Tokio1Executor>, lettre::transport::smtp::Error> {
         let tls = match self.encryption {
             Encryption::Implicit => Tls::Wrapper(TlsParameters::new(self.host.clone())?),
             Encryption::StartTls => Tls::Required(TlsParameters::new(self.host.clone())?),
             Encryption::None => Tls::None,
         };
         let builder = AsyncSmtpTransport::<Tokio1Executor>::builder_dangerous(self.host).port(self.port).tls(tls);
+        let builder = builder.hello_name(greeting.0).timeout(Some(CONNECT_TIMEOUT));
         // A deleted mailbox must not keep a message from the other recipients. A test fails, to reveal that address.
         let builder = builder.allow_partial_recipients(phase != Phase::Test);
         Ok(if self.user.is_empty() { builder } else { builder.credentials(Credentials::new(self.user, self.password)) }
@@ -89,7 +119,7 @@ pub(super) fn check(alert: &Alert, url: &Url) -> Result<(), InvalidValue> {
     compose(alert, &Server::of(url)?, "", "").map(drop)
 }
 
-pub(super) async fn send(alert: &Alert, url: &Url, message: &Message) -> Result<(), SendError> {
+pub(super) async fn send(alert: &Alert, greeting: Greeting, url: &Url, message: &Message) -> Result<(), SendError> {
     let server = Server::of(url)?;
     let (mail, password) = (compose(alert, &server, &message.title, &message.text)?, server.password.clone());
     // The server's response is a part of the error, and may repeat what it was sent.
@@ -99,7 +129,8 @@ pub(super) async fn send(alert: &Alert, url: &Url, message: &Message) -> Result<
     };
     let submit = async {
         let phase = message.phase;
-        let transport = spawn_blocking(move || server.transport(phase)).await.map_err(|error| failed(&error))?;
+        let transport =
+            spawn_blocking(move || server.transport(greeting, phase)).await.map_err(|error| failed(&error))?;
         transport.map_err(|error| failed(&error))?.send(mail).await.map(drop).map_err(|error| failed(&error))
     };
     timeout(TIMEOUT, submit).await.map_err(|_| SendError::Mail(format!("no response within {TIMEOUT:?}")))?
@@ -118,6 +149,7 @@ mod tests {
         for (url, port, encryption) in [
             ("smtp://a.test", 587, Encryption::StartTls),
             ("smtps://a.test", 465, Encryption::Implicit),
+            ("smtp://a.test:465", 465, Encryption::Implicit),
             ("smtp://a.test:25?tls=none", 25, Encryption::None),
             ("smtp://[::1]:25", 25, Encryption::None),
             ("smtp://localhost?tls=required", 587, Encryption::StartTls),

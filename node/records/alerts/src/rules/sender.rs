@@ -53,14 +53,31 @@ impl Turn {
         self.last = (at_ms, if self.last.0 == at_ms { self.last.1 + elapsed_ms } else { 0 });
         let mut others = view.loads.iter().filter(|(id, _)| **id != view.me && is_alive(view, **id));
         self.sender_ms >= Some(SETTLE_MS)
-            && self.last.1 >= pause_ms(alert, last.map_or(0, |last| last.failures))
+            && self.last.1 >= last.map_or(0, |last| pause_ms(alert, last))
             && !others.any(|(_, report)| report.load.sending_alerts.contains(&alert.id))
     }
 }
 
-fn pause_ms(alert: &Alert, failures: u32) -> u64 {
+fn pause_ms(alert: &Alert, last: &Delivery) -> u64 {
     let longest_ms = if alert.channel == Channel::Heartbeat { super::every_ms(alert) } else { RETRY_MS.1 };
-    failures
-        .checked_sub(1)
-        .map_or(0, |doublings| RETRY_MS.0.saturating_mul(2_u64.saturating_pow(doublings)).min(longest_ms))
+    let Some(doublings) = last.failures.checked_sub(1) else { return 0 };
+    let own_ms = RETRY_MS.0.saturating_mul(2_u64.saturating_pow(doublings));
+    own_ms.max(last.retry_after_ms.unwrap_or(0)).min(longest_ms)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn receiver_can_lengthen_a_pause_up_to_the_longest() {
+        let pause = |failures, retry_after_ms| {
+            pause_ms(&Alert::default(), &Delivery { failures, retry_after_ms, ..Delivery::default() })
+        };
+        assert_eq!(
+            [pause(0, None), pause(3, None), pause(3, Some(10)), pause(1, Some(30_000))],
+            [0, 4_000, 4_000, 30_000]
+        );
+        assert_eq!(pause(1, Some(u64::MAX)), 300_000);
+    }
 }

@@ -113,7 +113,8 @@ impl Simulation {
             let due = node.monitor.poll(&facts, &node.ledger, |_| node.sending.is_none(), now_ms).pop();
             node.sending = node.sending.take().or(due.map(|dispatch| (dispatch, now_ms + self.delivery_ms)));
             if let Some((dispatch, _)) = node.sending.take_if(|(_, arrives_ms)| *arrives_ms <= now_ms) {
-                let error = self.offline.contains(&me).then(|| "no route".to_owned());
+                let error =
+                    self.offline.contains(&me).then(|| Failure { error: "no route".into(), retry_after_ms: None });
                 self.received.extend(error.is_none().then(|| dispatch.message.clone()));
                 dispatch.record(&mut node.ledger, me, now_ms, error);
             }

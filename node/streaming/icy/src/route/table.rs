@@ -14,7 +14,7 @@ pub const HEALTH_PATH: &str = "/healthz";
 pub const CONSOLE_PATH: &str = "/admin/";
 
 /// Built-in paths that no route uses.
-pub const UNUSED_BUILT_IN_PATHS: [&str; 4] = ["/.well-known", "/favicon.ico", "/readyz", "/robots.txt"];
+pub const UNUSED_BUILT_IN_PATHS: [&str; 3] = ["/favicon.ico", "/readyz", "/robots.txt"];
 
 /// One route.
 #[derive(Clone, Copy, Debug)]
@@ -115,6 +115,8 @@ pub enum Page {
     Metrics,
     /// The health check.
     Health,
+    /// The response to a certificate authority's challenge.
+    AcmeChallenge,
 }
 
 /// Who may call a route.
@@ -179,6 +181,11 @@ pub const ROUTES: &[RouteEntry] = {
         public(Exact("/server_version.xsl"), PanelPage, "The server's version and start time as HTML."),
         monitoring("/metrics", Page::Metrics, "The node's metrics in OpenMetrics format."),
         page(HEALTH_PATH, Page::Health, "200 if the node should get listeners, otherwise 503 with the reason."),
+        public(
+            Subtree("/.well-known/acme-challenge/{token}"),
+            Handler::Page(Page::AcmeChallenge),
+            "The response to a certificate authority's HTTP-01 challenge.",
+        ),
         public(Exact("/stats"), PanelPage, "SHOUTcast's statistics as XML, or as JSON with `json=1`."),
         public(Exact("/7.html"), PanelPage, "SHOUTcast's one-line statistics."),
         public(Exact("/currentsong"), PanelPage, "The current title as text."),
@@ -339,7 +346,9 @@ pub(super) fn playlist_suffixes() -> impl Iterator<Item = (&'static str, Playlis
 /// The paths and pages of the daemon's status router, in axum's syntax.
 pub fn status_pages() -> impl Iterator<Item = (&'static str, Page)> {
     ROUTES.iter().filter_map(|route| match (route.path, route.handler) {
-        (PathPattern::Exact(path) | PathPattern::Template(path), Handler::Page(page)) => Some((path, page)),
+        (PathPattern::Exact(path) | PathPattern::Subtree(path) | PathPattern::Template(path), Handler::Page(page)) => {
+            Some((path, page))
+        }
         _ => None,
     })
 }

@@ -1,6 +1,11 @@
 //! Transcodes a fallback file or an intro into a mount's format and stores the result, which is called a *rendition*.
 
-use std::{io, time::Duration};
+use std::{
+    fs::Permissions,
+    io::{self, Write},
+    os::unix::fs::PermissionsExt,
+    time::Duration,
+};
 
 use autoradio_cluster::raft::RaftError;
 use autoradio_library::tags;
@@ -8,12 +13,12 @@ use autoradio_machine::{
     FILE_BYTES_MAX, FILE_CHUNK_BYTES, FileName, MountName, Rendition, StoredFile, Value, put_file_chunk,
 };
 use autoradio_media::{Encoding, Format, VideoTarget};
-use autoradio_runtime::child::Ffmpeg;
+use autoradio_runtime::child::{Ffmpeg, FfmpegLimits};
 use autoradio_stream::convert::choose_encoding;
 use autoradio_text::Title;
 use tokio::{
     fs::File,
-    io::{AsyncReadExt, AsyncSeekExt, AsyncWrite, AsyncWriteExt},
+    io::{AsyncReadExt, AsyncSeekExt, AsyncWrite},
     time::timeout,
 };
 
@@ -22,8 +27,6 @@ use crate::Context;
 
 /// The timeout for one ffmpeg run. An hour of audio takes a minute or two.
 const RUN_TIMEOUT: Duration = Duration::from_secs(900);
-/// `cache:` lets ffmpeg seek in its input, because an MP4 file can have its index at the end.
-const READ_INPUT: &str = "-read_ahead_limit -1 -i cache:pipe:0";
 /// The longest file for a video mount. A longer one would not fit into [`FILE_BYTES_MAX`] even at the lowest bit rate.
 const VIDEO_LENGTH_MAX: Duration = Duration::from_secs(30 * 60);
 
@@ -124,6 +127,9 @@ pub(super) async fn render(
     let original = ctx.raft.read(|machine| machine.file_chunks(wanted.file));
     let original =
         original.ok_or("parts of the file were deleted from the store; upload it again with radioctl put-file")?;
+    let limits = if wanted.video_target().is_some() { FfmpegLimits::VIDEO } else { FfmpegLimits::AUDIO };
+    let copied = tokio::task::spawn_blocking(move || temporary_copy(&original)).await;
+    let original = Original { file: copied.map_err(|error| error.to_string())??, limits };
     let (encoding, format) = choose(wanted, &original).await?;
     let is_match = is_compatible(wanted.format.as_ref(), Some(&format));
     let mut rendition = match stored(ctx, &RenditionRequest { format: Some(format), ..wanted.clone() }) {
@@ -141,10 +147,27 @@ pub(super) async fn render(
     Ok(if is_match { RenderOutcome::InWantedFormat } else { RenderOutcome::InOtherFormat })
 }
 
+/// An uploaded file, as ffmpeg reads it.
+struct Original {
+    file: std::fs::File,
+    limits: FfmpegLimits,
+}
+
+/// ffmpeg must be able to seek in its input, because an MP4 file can have its index at the end. Blocks.
+fn temporary_copy(chunks: &[Value]) -> Result<std::fs::File, String> {
+    let failed = |error: io::Error| format!("cannot copy the file to the temporary folder: {error}");
+    let mut file = tempfile::tempfile().map_err(failed)?;
+    for chunk in chunks {
+        file.write_all(&chunk.load().map_err(|error| format!("cannot read the file: {error}"))?).map_err(failed)?;
+    }
+    file.set_permissions(Permissions::from_mode(0o644)).map_err(failed)?;
+    Ok(file)
+}
+
 /// The title from the file's tags. It is empty if they have none, or cannot be read.
-async fn read_title(original: &[Value], name: &FileName) -> Title {
+async fn read_title(original: &Original, name: &FileName) -> Title {
     let (mut output, untagged) = (Vec::new(), tags::parse(&[], &name.to_string()));
-    if let Err(reason) = run(original, &format!("{READ_INPUT} {}", tags::OPTIONS), &mut output).await {
+    if let Err(reason) = run(original, tags::OPTIONS, &mut output).await {
         tracing::debug!(file = %name, reason, "cannot read the tags");
     }
     Some(tags::parse(&output, &name.to_string()))
@@ -161,7 +184,7 @@ fn store_failed(error: RaftError) -> String {
 async fn encode_and_store(
     ctx: &Context,
     wanted: &RenditionRequest,
-    original: &[Value],
+    original: &Original,
     encoding: &Encoding,
     slots: &RenderSlots,
 ) -> Result<Rendition, String> {
@@ -187,7 +210,7 @@ async fn encode_and_store(
 
 /// Returns the first encoding that is compatible with the mount's stream, and its format. If no encoding is compatible,
 /// returns the first one that ffmpeg can produce.
-async fn choose(wanted: &RenditionRequest, original: &[Value]) -> Result<(Encoding, Format), String> {
+async fn choose(wanted: &RenditionRequest, original: &Original) -> Result<(Encoding, Format), String> {
     let groups = match wanted.video_target() {
         Some(target) => vec![video_encodings(target, original).await?],
         None => audio_encodings(wanted),
@@ -209,7 +232,7 @@ fn audio_encodings(wanted: &RenditionRequest) -> Vec<Vec<Encoding>> {
     groups
 }
 
-async fn video_encodings(target: VideoTarget, original: &[Value]) -> Result<Vec<Encoding>, String> {
+async fn video_encodings(target: VideoTarget, original: &Original) -> Result<Vec<Encoding>, String> {
     let (mut list, limit_s) = (Vec::new(), VIDEO_LENGTH_MAX.as_secs());
     encode(original, &format!("-t {} {}", limit_s + 2, packet_list::OPTIONS), &mut list).await?;
     let parsed = tokio::task::spawn_blocking(move || packet_list::parse(&String::from_utf8_lossy(&list))).await;
@@ -234,25 +257,16 @@ fn spool_failed(error: io::Error) -> String {
 }
 
 /// Like [`run`], with options that follow the input. The output has no tags.
-async fn encode(original: &[Value], options: &str, result: &mut (impl AsyncWrite + Unpin)) -> Result<usize, String> {
-    run(original, &format!("{READ_INPUT} -map_metadata -1 -map_chapters -1 {options}"), result).await
+async fn encode(original: &Original, options: &str, result: &mut (impl AsyncWrite + Unpin)) -> Result<usize, String> {
+    run(original, &format!("-map_metadata -1 -map_chapters -1 {options}"), result).await
 }
 
 /// Runs ffmpeg on a file, writes the output to `result`, and returns the output's length.
-async fn run(original: &[Value], options: &str, result: &mut (impl AsyncWrite + Unpin)) -> Result<usize, String> {
+async fn run(original: &Original, options: &str, result: &mut (impl AsyncWrite + Unpin)) -> Result<usize, String> {
     let options = format!("{options} pipe:1");
-    let (ffmpeg, mut input, output) = Ffmpeg::start(&options).await.map_err(|error| error.to_string())?;
+    let input = original.file.try_clone().map_err(|error| error.to_string())?;
+    let (ffmpeg, output) = Ffmpeg::start_on(input, "", &options, original.limits).await.map_err(|it| it.to_string())?;
     ffmpeg.lower_priority();
-    let write = async move {
-        for chunk in original {
-            let chunk = chunk.load().map_err(|error| format!("cannot read the file: {error}"))?;
-            // Stop on a write error: ffmpeg has either read enough or failed, and its exit status shows which.
-            if input.write_all(&chunk).await.is_err() {
-                break;
-            }
-        }
-        Ok(())
-    };
     let read = async {
         let copied =
             tokio::io::copy(&mut output.take(FILE_BYTES_MAX as u64 + 1), result).await.map_err(spool_failed)?;
@@ -261,7 +275,6 @@ async fn run(original: &[Value], options: &str, result: &mut (impl AsyncWrite + 
             format!("the transcoded file is larger than {} MiB; upload a shorter one", FILE_BYTES_MAX >> 20)
         })
     };
-    let done = timeout(RUN_TIMEOUT, async { tokio::try_join!(write, read) }).await;
-    let ((), bytes) = done.map_err(|_| format!("ffmpeg took more than {RUN_TIMEOUT:?}"))??;
+    let bytes = timeout(RUN_TIMEOUT, read).await.map_err(|_| format!("ffmpeg took more than {RUN_TIMEOUT:?}"))??;
     ffmpeg.wait_for_exit().await.map(|()| bytes).map_err(|error| error.to_string())
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use autoradio_machine::{Catalog, MountName};
+use autoradio_machine::{Catalog, MountName, StationZone};
 use autoradio_placement::ClusterView;
 use autoradio_stream::mount_index::{Mounts, changes};
 
@@ -43,7 +43,7 @@ impl Relays {
     }
 
     /// The relays of the shows that are on now or soon.
-    pub(super) fn of_shows(&mut self, catalog: &Catalog, zone: &str, now_ms: u64) -> Vec<(MountName, Job)> {
+    pub(super) fn of_shows(&mut self, catalog: &Catalog, zone: &StationZone, now_ms: u64) -> Vec<(MountName, Job)> {
         let state = (now_ms / 1_000, catalog.revision);
         if !self.with_shows.is_empty() && std::mem::replace(&mut self.computed, state) != state {
             for (name, jobs) in &mut self.with_shows {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{Catalog, Mount, MountName, Origin, RELAY_PRIORITY, Relay};
+use autoradio_machine::{Catalog, Mount, MountName, Origin, RELAY_PRIORITY, Relay, StationZone};
 use autoradio_schedule::{cached_time_zone, timetable};
 
 /// A show's relay connects this long before the show. That is enough to try several URLs, and to buffer an HLS stream.
@@ -21,7 +21,7 @@ impl Job {
     pub(super) fn of_shows(
         catalog: &Catalog,
         (name, mount): (&MountName, &Mount),
-        zone: &str,
+        zone: &StationZone,
         now_ms: u64,
     ) -> Vec<Self> {
         // Playout reports an unknown time zone.

@@ -60,7 +60,7 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
         relays.update(&catalog.mounts);
         let now_ms = ctx.peers.keyring().time().now_ms();
         let own_job = |name: &MountName| Some(Job { relay: catalog.mounts.get(name)?.relay.clone()?, show: None });
-        let mut due = relays.of_shows(&catalog, &ctx.raft.settings().timezone, now_ms);
+        let mut due = relays.of_shows(&catalog, &ctx.raft.settings().zone(), now_ms);
         running.retain(|(name, _), RelayTask { job, task, .. }| {
             let is_due = || due.iter().any(|(other, due)| other == name && due == job);
             !task.is_finished() && if job.show.is_some() { is_due() } else { own_job(name).as_ref() == Some(job) }

@@ -151,7 +151,7 @@ impl Ingest {
         let (account, time) = (named.unwrap_or_default(), self.context().peers.keyring().time());
         let (priority, access) = match DjTimes::of(mount, account) {
             Some(times) => {
-                let zone = times.time_zone(&self.context().raft.settings().timezone).await?;
+                let zone = times.time_zone(&self.context().raft.settings().zone()).await?;
                 // Encoders do not retry after a rejection, so a node that has just started does not rely on its own
                 // clock for one. The time settles within seconds, even without other nodes.
                 while !time.is_settled() && times.access(&zone, time.now_ms()) == Access::Closed {

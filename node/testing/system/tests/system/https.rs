@@ -22,3 +22,9 @@ fn a_certificate_comes_by_itself_whatever_goes_wrong_and_is_renewed_under_listen
 fn orders_follow_the_delegation_check_renewal_information_and_retry_after() {
     try_https(&["--renewal-rules"]);
 }
+
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn addresses_and_names_get_a_certificate_without_a_delegation() {
+    try_https(&["--without-delegation"]);
+}

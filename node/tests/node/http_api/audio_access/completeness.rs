@@ -36,6 +36,8 @@ const WITHOUT_AUDIO: &[&str] = &[
     // A DJ sends audio here.
     "GET dj/live",
     "History/Report",
+    // Its bytes are the rules of the time zone.
+    "History/Calendar",
 ];
 
 /// The match is exhaustive, so that a new handler does not compile until it is classified.

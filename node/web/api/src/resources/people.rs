@@ -2,12 +2,12 @@
 
 use autoradio_admin::PeopleService;
 use autoradio_proto::admin::{
-    AddUserRequest, AuditEntry, AuditRequest, DeleteUserRequest, ListUsersRequest, ResetUserPasswordRequest,
+    AddUserRequest, AuditEntry, AuditRequest, DeleteUserRequest, GrantInfo, ListUsersRequest, ResetUserPasswordRequest,
     SetAuthRequest, UserInfo, UserReply, people_server::People,
 };
 use axum::{extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
@@ -23,6 +23,7 @@ pub(super) fn routes() -> OpenApiRouter<Api> {
     OpenApiRouter::default()
         .routes(routes!(list_users, create_user))
         .routes(routes!(delete_user))
+        .routes(routes!(list_grants))
         .routes(routes!(reset_user_password))
         .routes(routes!(get_auth, set_auth))
         .routes(routes!(list_audit_entries))
@@ -82,16 +83,48 @@ async fn create_user(
     Ok(created(service(&api).add_user(login.request(request)).await?.into_inner().into()))
 }
 
+#[derive(Serialize, ToSchema)]
+struct Grants {
+    items: Vec<GrantInfo>,
+}
+
+/// List the lasting access that a user has made
+///
+/// It goes on working after the user is deleted.
+#[utoipa::path(
+    get, path = "/users/{name}/grants", tag = "people", params(NamePath),
+    responses((status = 200, description = "API tokens, users and passwords", body = Grants))
+)]
+async fn list_grants(
+    State(api): State<Api>,
+    login: Login,
+    Path(user): Path<NamePath>,
+) -> Result<Json<Grants>, Problem> {
+    let request = DeleteUserRequest { name: user.name, revoke_tokens: false, dry_run: true };
+    Ok(Json(Grants { items: service(&api).delete_user(login.request(request)).await?.into_inner().grants }))
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct UserDeletion {
+    /// Also revoke the API tokens that the user made.
+    revoke_tokens: Option<bool>,
+}
+
 /// Delete a user
 ///
-/// Their sessions end at every node.
-#[utoipa::path(delete, path = "/users/{name}", tag = "people", params(NamePath), responses((status = 204, description = "Deleted")))]
+/// Their sessions end at every node, and so do the unused links, invitations and join tokens that they made.
+#[utoipa::path(delete, path = "/users/{name}", tag = "people", params(NamePath, UserDeletion), responses((status = 204, description = "Deleted")))]
 async fn delete_user(
     State(api): State<Api>,
     Writer(login): Writer,
     Path(user): Path<NamePath>,
+    Query(query): Query<UserDeletion>,
 ) -> Result<StatusCode, Problem> {
-    service(&api).delete_user(login.request(DeleteUserRequest { name: user.name })).await?;
+    let revoke_tokens = query.revoke_tokens.unwrap_or_default();
+    service(&api)
+        .delete_user(login.request(DeleteUserRequest { name: user.name, revoke_tokens, dry_run: false }))
+        .await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

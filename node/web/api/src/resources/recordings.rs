@@ -195,7 +195,7 @@ async fn build(
         kept.reserve(&mut space, file.metadata().map_err(temporary_file_problem)?.len())?;
         Ok::<_, Problem>((
             file,
-            file_name(&mount, from_ms, &settings.timezone, written.extension),
+            file_name(&mount, from_ms, &settings.zone(), written.extension),
             media_type(written.extension, written.is_video),
             space,
         ))
@@ -236,10 +236,10 @@ fn media_type(extension: &str, is_video: bool) -> &'static str {
 }
 
 /// A name such as `live-2026-12-28-2005.mp3`, with the start in the cluster's time zone. Looking up the zone blocks.
-fn file_name(mount: &str, from_ms: u64, timezone: &str, extension: &str) -> String {
+fn file_name(mount: &str, from_ms: u64, zone: &autoradio_machine::StationZone, extension: &str) -> String {
     let mount = mount.trim_start_matches('/');
     let stem = mount.rsplit_once('.').map_or(mount, |(stem, _)| stem).replace('/', "-");
     let start = i64::try_from(from_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok()).unwrap_or_default();
-    let start = TimeZone::get(timezone).unwrap_or(TimeZone::UTC).to_datetime(start);
+    let start = autoradio_schedule::cached_time_zone(zone).unwrap_or(TimeZone::UTC).to_datetime(start);
     format!("{stem}-{}.{extension}", start.strftime("%Y-%m-%d-%H%M"))
 }

@@ -34,7 +34,7 @@ pub(super) fn routes() -> OpenApiRouter<Api> {
 struct ShowChange {
     settings: Option<ShowSettings>,
     /// The settings to reset: `description`, `cover`, `until`, `djs`, `playlist`, `relay_urls`, `repeat_of`, `expire_s`,
-    /// `author`, `language` or `category`.
+    /// `author`, `language`, `category`, `email`, `guid` or `moved_to`.
     #[serde(default)]
     clear: Vec<String>,
 }

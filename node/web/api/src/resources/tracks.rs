@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use autoradio_proto::admin::{
-    DeleteTracksRequest, EditTrackRequest, ListMissingReply, ListMissingRequest, ListTracksRequest, TRACK_CHUNK_BYTES,
-    TrackEdit, TrackInfo, UploadTrackReply, UploadTrackRequest, library_server::Library,
+    DeleteTracksRequest, DeleteUnfinishedRequest, EditTrackRequest, ListMissingReply, ListMissingRequest,
+    ListTracksRequest, ListUnfinishedRequest, TRACK_CHUNK_BYTES, TrackEdit, TrackInfo, UnfinishedList,
+    UploadTrackReply, UploadTrackRequest, library_server::Library,
 };
 use axum::{
     extract::{Request, State},
@@ -28,6 +29,8 @@ pub(super) fn routes() -> OpenApiRouter<Api> {
         .routes(routes!(list_tracks, upload_track))
         .routes(routes!(delete_tracks))
         .routes(routes!(list_missing_audio))
+        .routes(routes!(list_unfinished_uploads))
+        .routes(routes!(delete_unfinished_upload))
         .routes(routes!(get_track, edit_track, delete_track))
 }
 
@@ -204,4 +207,38 @@ async fn delete_tracks(
 )]
 async fn list_missing_audio(State(api): State<Api>, login: Login) -> Result<Json<ListMissingReply>, Problem> {
     Ok(Json(api.admin.list_missing(login.request(ListMissingRequest {})).await?.into_inner()))
+}
+
+/// List the unfinished uploads and edits
+///
+/// Needs an owner.
+#[utoipa::path(
+    get, path = "/unfinished-uploads", tag = "music",
+    responses((status = 200, description = "Those of all nodes, the largest first", body = UnfinishedList))
+)]
+async fn list_unfinished_uploads(State(api): State<Api>, login: Login) -> Result<Json<UnfinishedList>, Problem> {
+    Ok(Json(api.admin.list_unfinished(login.request(ListUnfinishedRequest {})).await?.into_inner()))
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Path)]
+struct UnfinishedPath {
+    /// The id from the list.
+    id: String,
+}
+
+/// Stop an unfinished upload or edit, and delete its files
+///
+/// Needs an owner.
+#[utoipa::path(
+    delete, path = "/unfinished-uploads/{id}", tag = "music", params(UnfinishedPath),
+    responses((status = 204, description = "Deleted"))
+)]
+async fn delete_unfinished_upload(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Path(UnfinishedPath { id }): Path<UnfinishedPath>,
+) -> Result<StatusCode, Problem> {
+    api.admin.delete_unfinished(login.request(DeleteUnfinishedRequest { ids: vec![id] })).await?;
+    Ok(StatusCode::NO_CONTENT)
 }

@@ -46,6 +46,7 @@ export const PLACES = new Map(
     ["reset-password", mountTab("Encoder")],
     ["library", MUSIC],
     ["library missing", `the Missing audio tab of ${MUSIC}`],
+    ...["library unfinished", "library discard"].map(name => [name, `the Unfinished uploads tab of ${MUSIC}`]),
     ["bin", "the Bin page"],
     ["playlist", `the Playlists tab of ${MUSIC}`],
     ["queue", mountTab("Playlists")],

@@ -1,29 +1,32 @@
 // The music library at #/music, the playlists at #/music/playlists, and their editor at #/music/playlist/NAME.
 
 import { api } from "../lib/api.js";
-import { canEdit } from "../lib/session.js";
+import { canEdit, isOwner } from "../lib/session.js";
 import { pageHeader, tabs } from "../lib/ui.js";
 import { libraryTab } from "./music/library.js";
 import { missingTab } from "./music/missing.js";
 import { playlistEditor } from "./music/playlist-editor.js";
 import { playlistsTab } from "./music/playlists.js";
+import { unfinishedTab } from "./music/unfinished.js";
 
 const TABS = [
   { href: "#/music", label: "Library", content: libraryTab },
   { href: "#/music/playlists", label: "Playlists", content: playlistsTab },
   { href: "#/music/missing", label: "Missing audio", content: missingTab },
+  { href: "#/music/unfinished", label: "Unfinished uploads", content: unfinishedTab, needsOwner: true },
 ];
 
 /** @param {import("../lib/page.js").Page} page */
 export default async function render(page) {
   const mounts = (await api.all("mounts", { signal: page.signal })).map(mount => mount.name).filter(canEdit);
   if (page.params[0] === "playlist") return page.root.append(...(await playlistEditor(page, mounts)));
-  const shown = TABS.find(tab => tab.href === `#/music/${page.params[0]}`) ?? TABS[0];
+  const offered = TABS.filter(tab => !tab.needsOwner || isOwner());
+  const shown = offered.find(tab => tab.href === `#/music/${page.params[0]}`) ?? TABS[0];
   page.root.append(
     pageHeader("Music", { description: "A mount plays its playlists whenever no encoder, DJ or relay is on air." }),
     tabs(
       "Music",
-      TABS.map(tab => ({ ...tab, current: tab === shown })),
+      offered.map(tab => ({ ...tab, current: tab === shown })),
     ),
     ...(await shown.content(page, mounts)),
   );

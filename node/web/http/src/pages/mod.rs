@@ -1,10 +1,12 @@
 //! The handlers of the public status pages and of the health check. The daemon's router calls them.
 
+mod acme;
 mod cache;
 mod health;
 
 use std::sync::Arc;
 
+pub use acme::acme_challenge;
 use autoradio_cluster::{raft::RaftHandle, view::ViewHandle};
 use autoradio_icy::{forwarded::Client, head::RequestHead};
 use autoradio_runtime::uptime::Lifecycle;

@@ -136,7 +136,7 @@ impl Admitted<'_> {
             format!("{}://{}", client.scheme(), ctx.raft.settings().domain().unwrap_or("localhost"))
         });
         let query = ctx.access.credentials_query(&self.applicant(&request));
-        let cover = show_cover::find(&ctx.raft, &self.feed).map(|(file, _)| file.content);
+        let cover = show_cover::identify(&ctx.raft, &self.feed).await;
         let Feed { catalog, mount, show, now_ms } = self.feed;
         let (catalog, mount, show) = (catalog.clone(), mount.clone(), show.clone());
         let build = async {
@@ -166,7 +166,9 @@ impl Admitted<'_> {
         };
         let Some(content_type) = image_type(&data) else { return request.refuse(&not_found()).await };
         let head = self.head(&request, content_type, &format!("{:x}", file.content), file.bytes as u64);
-        let (response, selection) = head.response_to(&request.head);
+        let (mut response, selection) = head.response_to(&request.head);
+        // Apple wants this header. The time of the upload is not stored, and no earlier time is sure to be right.
+        response.add_header("Last-Modified", autoradio_runtime::date::now());
         if selection != Selection::Whole || request.head.method == "HEAD" {
             return request.respond(&response).await;
         }

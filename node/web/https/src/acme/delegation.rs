@@ -10,10 +10,13 @@ use std::{
 };
 
 use autoradio_machine::{ACME_CHALLENGE_KEY, dns::APEX};
-use autoradio_placement::zone::own_zone;
+use autoradio_placement::{ClusterView, zone::own_zone};
 use autoradio_runtime::input::{SYSTEM_FILE_BYTES_MAX, read_text};
 use futures_util::future::join_all;
-use hickory_proto::{op::ResponseCode, rr::RecordType};
+use hickory_proto::{
+    op::ResponseCode,
+    rr::{RData, RecordType},
+};
 use tokio::{task::spawn_blocking, time::sleep};
 
 use super::dns_query::{PORT, challenge_name, query, texts};
@@ -28,14 +31,33 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 /// resolver's cache.
 const REPLICATION_DELAY: Duration = Duration::from_millis(700);
 
-/// Publishes the test record and looks it up. The check passes if any resolver returns the record, and the
-/// zone's own CAA records allow the CA.
-pub(super) async fn check(ctx: &Context, domain: &str) -> Result<DelegationCheck, Error> {
-    let view = ctx.view.now();
-    let caa_conflict = view.catalog.dns_records.get(APEX).and_then(|records| own_zone(&view).caa_conflict(records));
-    if let Some(conflict) = caa_conflict {
-        return Ok(DelegationCheck::Failed(conflict.to_string()));
+/// Why the zone's own CAA records forbid the CA, if they do.
+pub(super) fn caa_conflict(view: &ClusterView) -> Option<String> {
+    Some(own_zone(view).caa_conflict(view.catalog.dns_records.get(APEX)?)?.to_string())
+}
+
+/// A name's addresses, from the first resolver that knows any. It does not use `/etc/hosts`, which the CA cannot see.
+pub(super) async fn addresses_of(name: &str) -> Vec<IpAddr> {
+    let text = spawn_blocking(|| read_text(RESOLV_CONF, SYSTEM_FILE_BYTES_MAX)).await.ok().and_then(Result::ok);
+    let name = format!("{name}.");
+    for resolver in resolvers(&text.unwrap_or_default()) {
+        let responses =
+            join_all([RecordType::A, RecordType::AAAA].map(|kind| query(resolver, &name, kind, QUERY_TIMEOUT)));
+        let records = responses.await.into_iter().flatten().flat_map(|response| response.answers);
+        let found = Vec::from_iter(records.filter_map(|record| match record.data {
+            RData::A(address) => Some(IpAddr::V4(address.0)),
+            RData::AAAA(address) => Some(IpAddr::V6(address.0)),
+            _ => None,
+        }));
+        if !found.is_empty() {
+            return found;
+        }
     }
+    Vec::new()
+}
+
+/// Publishes the test record and looks it up. The check passes if any resolver returns the record.
+pub(super) async fn check(ctx: &Context, domain: &str) -> Result<DelegationCheck, Error> {
     let value = format!("autoradio-check-{:016x}", ctx.raft.cluster_id());
     if store::get(&ctx.raft, ACME_CHALLENGE_KEY).is_none_or(|published| published != value.as_bytes()) {
         store::put(&ctx.raft, ACME_CHALLENGE_KEY, value.clone()).await?;

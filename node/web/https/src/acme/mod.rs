@@ -11,12 +11,14 @@ mod order;
 mod propagation;
 mod renewal;
 mod renewal_info;
+mod subject;
 
 use std::time::Duration;
 
 use autoradio_runtime::aligned;
 use tokio::time::sleep;
 
+pub(crate) use self::subject::certified_address;
 use self::{config::AcmeConfig, renewal::Renewer};
 use crate::context::Context;
 

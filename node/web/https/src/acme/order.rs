@@ -1,12 +1,12 @@
-//! Orders a certificate for the domain and its wildcard, validated by DNS-01 in the cluster's own zone.
+//! Orders a certificate. The nodes answer the CA's challenges, in the cluster's own zone or over HTTP.
 
 use std::time::Duration;
 
-use autoradio_machine::ACME_CHALLENGE_KEY;
+use autoradio_machine::{ACME_CHALLENGE_KEY, ACME_HTTP_CHALLENGE_KEY};
 use autoradio_runtime::backoff::Backoff;
 use instant_acme::{
-    Account, AuthorizationStatus, CertificateIdentifier, ChallengeStatus, ChallengeType, Error as AcmeError,
-    Identifier, NewOrder, Order, OrderStatus, RetryPolicy,
+    Account, AuthorizationStatus, CertificateIdentifier, ChallengeStatus, ChallengeType, Error as AcmeError, NewOrder,
+    Order, OrderStatus, RetryPolicy,
 };
 
 use super::{
@@ -15,6 +15,7 @@ use super::{
     http::Client,
     nonce::{insist, is_problem},
     propagation,
+    subject::Subject,
 };
 use crate::{
     context::Context,
@@ -31,7 +32,7 @@ const FETCH_ATTEMPTS: u32 = 5;
 const FETCH_BACKOFF: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(15));
 /// The time until resolvers have dropped the delegation check's test record. It exceeds the TTL of challenge records.
 const TEST_RECORD_EXPIRY: Duration = Duration::from_secs(2);
-const NO_DNS: AcmeError = AcmeError::Str("no dns-01 challenge was offered");
+const NOT_OFFERED: AcmeError = AcmeError::Str("the CA did not offer the challenge that the cluster can answer");
 
 /// Creates an order and publishes its challenges. Nothing up to here counts as a failed validation.
 pub(super) async fn prepare(
@@ -39,10 +40,11 @@ pub(super) async fn prepare(
     secrets: &Secrets<'_>,
     client: &Client,
     config: &AcmeConfig,
+    subject: &Subject,
     replaces: Option<CertificateIdentifier<'static>>,
 ) -> Result<Order, Error> {
     let order = match account(secrets, client, config).await {
-        Ok(account) => create(&account, &config.domain, replaces).await.map_err(Error::from),
+        Ok(account) => create(&account, subject, replaces).await.map_err(Error::from),
         Err(error) => Err(error),
     };
     // Treat `unauthorized` like a missing account, because the CA returns it for a deactivated account (RFC 8555
@@ -53,8 +55,11 @@ pub(super) async fn prepare(
         store::delete(&ctx.raft, ACCOUNT_KEY).await?;
     }
     let mut order = order?;
-    let values = insist!(challenges(&mut order))?;
-    if !values.is_empty() {
+    let values = insist!(challenges(&mut order, subject))?;
+    if subject.challenge() == ChallengeType::Http01 {
+        // A node that does not have the value yet catches up when the CA asks it.
+        store::put(&ctx.raft, ACME_HTTP_CHALLENGE_KEY, values.join("\n")).await?;
+    } else if !values.is_empty() {
         store::put(&ctx.raft, ACME_CHALLENGE_KEY, values.join("\n")).await?;
         // The CA may use the same resolver as the delegation check, which may have cached the test record.
         let (propagated, ()) = tokio::join!(propagation::wait(ctx, &values), tokio::time::sleep(TEST_RECORD_EXPIRY));
@@ -66,12 +71,14 @@ pub(super) async fn prepare(
 /// Creates an order. Naming the certificate that it replaces exempts it from some rate limits (RFC 9773 §5).
 async fn create(
     account: &Account,
-    domain: &str,
+    subject: &Subject,
     replaces: Option<CertificateIdentifier<'static>>,
 ) -> Result<Order, AcmeError> {
-    let names = [domain.to_owned(), format!("*.{domain}")].map(Identifier::Dns);
+    let names = subject.identifiers();
+    let profile = subject.profile().filter(|wanted| account.profiles().any(|offered| offered.name == *wanted));
+    let new_order = || profile.into_iter().fold(NewOrder::new(&names), NewOrder::profile);
     if let Some(replaces) = replaces {
-        let replacement = NewOrder::new(&names).replaces(replaces);
+        let replacement = new_order().replaces(replaces);
         match insist!(account.new_order(&replacement)) {
             // The CA rejects the field if an interrupted order has used it, or if the account has changed.
             Err(error) if !is_problem(&error, "rateLimited") => {
@@ -81,16 +88,24 @@ async fn create(
             result => return result,
         }
     }
-    let plain = NewOrder::new(&names);
+    let plain = new_order();
     insist!(account.new_order(&plain))
 }
 
 /// Has the CA validate a prepared order, and downloads the certificate.
-pub(super) async fn complete(mut order: Order, config: &AcmeConfig) -> Result<StoredCertificate, Error> {
-    mark_ready(&mut order).await?;
+pub(super) async fn complete(
+    mut order: Order,
+    config: &AcmeConfig,
+    subject: &Subject,
+) -> Result<StoredCertificate, Error> {
+    mark_ready(&mut order, subject).await?;
     let status = insist!(order.poll_ready(&POLLING));
     if order.state().status == OrderStatus::Invalid {
-        return Err(Error::ValidationFailed(insist!(failure_detail(&mut order))?));
+        let detail = insist!(failure_detail(&mut order))?;
+        return Err(match subject {
+            Subject::Zone(_) => Error::ValidationFailed(detail),
+            Subject::Names(_) | Subject::Addresses(_) => Error::HttpValidationFailed(detail),
+        });
     }
     status?;
     let key_pem = insist!(order.finalize())?;
@@ -105,23 +120,24 @@ pub(super) async fn complete(mut order: Order, config: &AcmeConfig) -> Result<St
     Ok(StoredCertificate { domain: config.domain.clone(), directory: config.directory.clone(), chain_pem, key_pem })
 }
 
-/// Returns the TXT values to publish. Names that the CA has already validated need none.
-async fn challenges(order: &mut Order) -> Result<Vec<String>, AcmeError> {
+/// Returns the values to publish. Names that the CA has already validated need none.
+async fn challenges(order: &mut Order, subject: &Subject) -> Result<Vec<String>, AcmeError> {
     let (mut all, mut values) = (order.authorizations(), Vec::new());
     while let Some(mut authorization) = all.next().await.transpose()? {
         if authorization.status == AuthorizationStatus::Pending {
-            values.push(authorization.challenge(ChallengeType::Dns01).ok_or(NO_DNS)?.key_authorization().dns_value());
+            let key = authorization.challenge(subject.challenge()).ok_or(NOT_OFFERED)?.key_authorization();
+            values.push(if matches!(subject, Subject::Zone(_)) { key.dns_value() } else { key.as_str().to_owned() });
         }
     }
     Ok(values)
 }
 
 /// Notifies the CA that the challenges are ready for validation.
-async fn mark_ready(order: &mut Order) -> Result<(), AcmeError> {
+async fn mark_ready(order: &mut Order, subject: &Subject) -> Result<(), AcmeError> {
     let mut all = order.authorizations();
     while let Some(mut authorization) = all.next().await.transpose()? {
         if authorization.status == AuthorizationStatus::Pending {
-            let mut challenge = authorization.challenge(ChallengeType::Dns01).ok_or(NO_DNS)?;
+            let mut challenge = authorization.challenge(subject.challenge()).ok_or(NOT_OFFERED)?;
             // Mark only pending challenges, because the previous leader may already have marked this challenge as
             // ready.
             if challenge.status == ChallengeStatus::Pending {

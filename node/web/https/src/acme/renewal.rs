@@ -2,11 +2,16 @@
 
 use std::time::Duration;
 
-use autoradio_machine::ACME_CHALLENGE_KEY;
+use autoradio_machine::{ACME_CHALLENGE_KEY, ACME_HTTP_CHALLENGE_KEY};
 use autoradio_text::redact;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{config::AcmeConfig, delegation, http::Client, order, renewal_info};
+use super::{
+    config::AcmeConfig,
+    http::Client,
+    order, renewal_info,
+    subject::{self, Subject},
+};
 use crate::{
     context::Context,
     details::CertificateDetails,
@@ -18,6 +23,8 @@ use crate::{
 
 /// How often to check the delegation while a certificate is due.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// How often to look up the names of nodes that the certificate does not cover.
+const NAMES_INTERVAL: Duration = Duration::from_secs(30);
 /// Timeout for each half of an order, before and from validation. Each step also has its own timeout.
 const ORDER_TIMEOUT: Duration = Duration::from_secs(600);
 /// Number of attempts to store a new certificate. Losing a certificate is costly, because a CA issues only five per
@@ -31,7 +38,12 @@ pub(super) struct Renewer<'a> {
     config: &'a AcmeConfig,
     secrets: Secrets<'a>,
     state: RenewalState,
+    /// The result of the last check; `None` before this leader's first one.
+    subject: Option<Subject>,
     next_check: Instant,
+    /// The names for which the certificate must be replaced.
+    uncovered_names: Vec<String>,
+    next_names_check: Instant,
 }
 
 impl<'a> Renewer<'a> {
@@ -48,11 +60,22 @@ impl<'a> Renewer<'a> {
             state.attempt_failed(Error::Interrupted.summary(), None, ctx.now_s());
         }
         state.observe_settings(&config.target_hash(), &config.account_hash());
-        Ok(Self { ctx, config, secrets, state, next_check: Instant::now() })
+        let now = Instant::now();
+        Ok(Self {
+            ctx,
+            config,
+            secrets,
+            state,
+            subject: None,
+            next_check: now,
+            uncovered_names: Vec::new(),
+            next_names_check: now,
+        })
     }
 
     /// Performs whatever is due. Returns the reason why a certificate that is due cannot be obtained.
     pub(super) async fn step(&mut self) -> Result<Option<String>, Error> {
+        self.check_names().await;
         let current = self.observe_certificate();
         let lifetime = current.as_ref().map(|current| current.lifetime);
         if let Some((id, request)) = state_store::request(&self.ctx.raft) {
@@ -64,17 +87,25 @@ impl<'a> Renewer<'a> {
         if !self.state.is_due(lifetime, self.ctx.now_s()) {
             self.save().await?;
             store::delete(&self.ctx.raft, ACME_CHALLENGE_KEY).await?;
+            store::delete(&self.ctx.raft, ACME_HTTP_CHALLENGE_KEY).await?;
             return Ok(None);
         }
         if self.state.check.is_none() || self.next_check <= Instant::now() {
-            let check = delegation::check(self.ctx, &self.config.domain).await?;
+            let keeps_wildcard = current.as_ref().is_some_and(|it| subject::keeps_wildcard(it, self.ctx.now_s()));
+            let (subject, check) =
+                subject::choose(self.ctx, self.config, keeps_wildcard && !self.state.is_requested).await?;
+            self.subject = Some(subject);
             self.state.observe_check(check, self.ctx.now_s());
             self.next_check = Instant::now() + CHECK_INTERVAL;
         }
         // Save first: a leader that cannot store its back-off must not order.
         self.save().await?;
-        if self.state.next_attempt_s(lifetime) <= self.ctx.now_s() {
-            let is_issued = self.attempt(current.as_ref()).await;
+        if let Some(subject) = self.subject.clone().filter(|_| self.state.next_attempt_s(lifetime) <= self.ctx.now_s())
+        {
+            let is_issued = self.attempt(&subject, current.as_ref()).await;
+            if is_issued {
+                self.uncovered_names.clear();
+            }
             self.observe_certificate();
             self.save().await?;
             if is_issued {
@@ -99,12 +130,31 @@ impl<'a> Renewer<'a> {
         state_store::save(self.ctx, &self.state).await
     }
 
-    /// Returns the stored certificate if it is for the current domain and CA.
-    fn observe_certificate(&mut self) -> Option<CertificateDetails> {
+    /// The stored certificate, if it is for the current domain and CA.
+    fn stored_certificate(&self) -> Option<CertificateDetails> {
         let stored = self.secrets.get::<StoredCertificate>(CERTIFICATE_KEY);
-        let current = stored
+        stored
             .filter(|stored| stored.domain == self.config.domain && stored.directory == self.config.directory)
-            .and_then(|stored| CertificateDetails::of(&stored.certified().ok()?));
+            .and_then(|stored| CertificateDetails::of(&stored.certified().ok()?))
+    }
+
+    async fn check_names(&mut self) {
+        if self.next_names_check <= Instant::now()
+            && let Some(stored) = self.stored_certificate()
+        {
+            self.uncovered_names = subject::uncovered_names(&self.ctx.view.now(), &self.config.domain, &stored).await;
+            self.next_names_check = Instant::now() + NAMES_INTERVAL;
+        }
+    }
+
+    /// Returns the stored certificate, if it covers the nodes.
+    fn observe_certificate(&mut self) -> Option<CertificateDetails> {
+        let needed = if self.config.domain.is_empty() {
+            subject::addresses(&self.ctx.view.now(), &self.config.directory).iter().map(ToString::to_string).collect()
+        } else {
+            self.uncovered_names.clone()
+        };
+        let current = self.stored_certificate().filter(|it| needed.iter().all(|name| it.names.contains(name)));
         let summary = current.as_ref().map(|current| (current.serial.as_str(), current.lifetime));
         self.state.observe_certificate(summary, self.ctx.now_s());
         current
@@ -130,12 +180,12 @@ impl<'a> Renewer<'a> {
     }
 
     /// Orders a certificate, and records a failure in the state. Returns whether a new certificate was stored.
-    async fn attempt(&mut self, current: Option<&CertificateDetails>) -> bool {
+    async fn attempt(&mut self, subject: &Subject, current: Option<&CertificateDetails>) -> bool {
         let directory = redact::urls_in(&self.config.directory);
-        tracing::info!(domain = self.config.domain, directory, "ordering a certificate");
+        tracing::info!(domain = self.config.domain, ?subject, directory, "ordering a certificate");
         let (error, retry_after_s) = match Client::new().await {
             Ok(client) => {
-                let Err(error) = self.order(&client, current).await else { return true };
+                let Err(error) = self.order(&client, subject, current).await else { return true };
                 let retry_after_s = client.demanded_wait_s(&error);
                 (error, retry_after_s)
             }
@@ -145,14 +195,20 @@ impl<'a> Renewer<'a> {
         false
     }
 
-    async fn order(&mut self, client: &Client, current: Option<&CertificateDetails>) -> Result<(), Error> {
+    async fn order(
+        &mut self,
+        client: &Client,
+        subject: &Subject,
+        current: Option<&CertificateDetails>,
+    ) -> Result<(), Error> {
         let timed_out = |_| Error::TimedOut(ORDER_TIMEOUT);
         let replaces = current.filter(|_| self.state.window.is_some()).and_then(|current| current.renewal_id.clone());
-        let preparing = order::prepare(self.ctx, &self.secrets, client, self.config, replaces);
+        let preparing = order::prepare(self.ctx, &self.secrets, client, self.config, subject, replaces);
         let prepared = timeout(ORDER_TIMEOUT, preparing).await.map_err(timed_out)??;
         self.state.begin_validation(self.ctx.now_s());
         self.save().await?;
-        let issued = timeout(ORDER_TIMEOUT, order::complete(prepared, self.config)).await.map_err(timed_out)??;
+        let issued =
+            timeout(ORDER_TIMEOUT, order::complete(prepared, self.config, subject)).await.map_err(timed_out)??;
         issued.certified()?;
         let mut tries = 1..STORE_ATTEMPTS;
         while let Err(error) = self.secrets.put(CERTIFICATE_KEY, &issued).await {

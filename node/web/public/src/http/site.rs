@@ -139,10 +139,7 @@ impl Snapshot {
 
     /// The cluster's time zone, unless this node lacks it.
     pub(super) fn zone(&self) -> Option<TimeZone> {
-        match self.view.settings.timezone.as_str() {
-            "UTC" => Some(TimeZone::UTC),
-            name => TimeZone::get(name).ok(),
-        }
+        autoradio_schedule::cached_time_zone(&self.view.settings.zone()).ok()
     }
 
     /// Returns `None` if this node lacks the time zone, because all times would be wrong.
@@ -228,7 +225,7 @@ impl Site {
                 old.view.catalog.mounts.ptr_eq(&catalog.mounts) && old.view.settings.main_mount == *main_mount
             });
             let same_times = unchanged.as_ref().filter(|old| {
-                old.view.settings.timezone == view.settings.timezone && old.now_ms / DAY_MS == now_ms / DAY_MS
+                old.view.settings.zone() == view.settings.zone() && old.now_ms / DAY_MS == now_ms / DAY_MS
             });
             let schedules = same_times.map_or_else(Arc::default, |old| old.schedules.clone());
             let stations = unchanged

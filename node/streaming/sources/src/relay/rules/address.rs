@@ -8,7 +8,7 @@ use autoradio_text::redact;
 use url::{Host, Url};
 
 /// Appended to the error for a forbidden address.
-const HINT: &str = "use --allow-private to let a relay connect to it";
+const HINT: &str = "to let a relay connect to it, use --allow-private for a mount, or --relay-allow-private for a show";
 
 /// The non-public IPv4 ranges as address, prefix length and description (RFC 6890 and its updates).
 const NOT_PUBLIC_V4: [(Ipv4Addr, u32, &str); 15] = [

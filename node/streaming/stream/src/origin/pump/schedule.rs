@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_machine::{Dj, Mount, MountName, Origin};
+use autoradio_machine::{Dj, Mount, MountName, Origin, StationZone};
 use autoradio_schedule::{Access, DjTimes, on_air};
 use jiff::tz::TimeZone;
 
@@ -22,8 +22,8 @@ pub(crate) fn dj_priority(mount: &Mount, name: &str, dj: &Dj) -> i32 {
 /// The result of the latest check of a source's schedule.
 pub(super) struct Schedule {
     access: Access,
-    /// The name of the time zone that was loaded last, and the zone if this node knows it.
-    zone: Option<(String, Option<TimeZone>)>,
+    /// The time zone that was loaded last, and the result if this node knows it.
+    zone: Option<(StationZone, Option<TimeZone>)>,
     /// The last access that was computed, with its mount and its second. Slots and shows begin and end on whole
     /// seconds, and a pump checks its schedule after every read.
     computed: Option<(Arc<Mount>, u64, Access)>,
@@ -113,11 +113,11 @@ impl Schedule {
         if !is_needed {
             return Some(TimeZone::UTC);
         }
-        let name = ctx.raft.settings().timezone.clone();
-        if self.zone.as_ref().is_none_or(|(loaded, _)| *loaded != name) {
-            let zone = autoradio_schedule::time_zone(&name).await;
+        let wanted = ctx.raft.settings().zone();
+        if self.zone.as_ref().is_none_or(|(loaded, _)| *loaded != wanted) {
+            let zone = autoradio_schedule::time_zone(&wanted).await;
             let zone = zone.inspect_err(|error| tracing::warn!(%mount, "{error}")).ok();
-            self.zone = Some((name, zone));
+            self.zone = Some((wanted, zone));
         }
         self.zone.as_ref().and_then(|(_, zone)| zone.clone())
     }

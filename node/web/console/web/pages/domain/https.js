@@ -32,6 +32,7 @@ function turnOn(settings) {
       "The station gets a free certificate from Let's Encrypt, and renews it by itself. By continuing, you accept the certificate authority's terms of service.",
     ),
     session().is_self_signed &&
+      Boolean(settings.domain) &&
       h(
         "p",
         {},
@@ -40,7 +41,7 @@ function turnOn(settings) {
     field(
       "Contact email",
       input("email", { type: "email", required: true, value: settings["acme-email"], autocomplete: "email" }),
-      { hint: "Only the certificate authority receives it." },
+      { hint: "Only the certificate authority receives it. Let's Encrypt sends no expiry warnings, so add an alert." },
     ),
     h(
       "details",
@@ -99,7 +100,7 @@ function stateOf({ domain, https_url }, { certificate, acme }) {
     };
   return {
     label: badge("Off"),
-    text: `Without a certificate, browsers warn your listeners and your staff.${domain ? "" : " Choose a domain first."}`,
+    text: `Without a certificate, browsers warn your listeners and your staff.${domain ? "" : " Without a domain, it covers the servers' addresses."}`,
   };
 }
 
@@ -151,7 +152,7 @@ export function httpsCard(signal, refresh) {
       actions,
       acme
         ? button(certificate ? "Renew now" : "Try now", order, { icon: "refresh" })
-        : domain.domain && certificate?.source !== "files" && button("Turn on HTTPS", configure, { kind: "primary" }),
+        : certificate?.source !== "files" && button("Turn on HTTPS", configure, { kind: "primary" }),
     );
   };
   return { element: card({ title: "HTTPS", actions }, state, content), update };

@@ -68,7 +68,7 @@ export async function auditTab({ signal }) {
   const refresh = async () => entries.update(await api.all("audit", { signal }));
   await refresh();
   entries.element.classList.add("people-audit");
-  const description = "The last 1,000 changes, from the console, the API, radioctl and etcdctl.";
+  const description = "Up to 1,000 changes of each person, from the console, the API, radioctl and etcdctl.";
   return [
     card(
       { title: "Audit log", description, actions: button("Refresh", refresh, { icon: "refresh" }) },

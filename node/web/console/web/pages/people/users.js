@@ -1,9 +1,10 @@
 // The users, and whether port 2379 requires a login.
 
 import { api, apiPath } from "../../lib/api.js";
-import { confirmDialog, formDialog, showDialog } from "../../lib/dialog.js";
+import { formDialog, showDialog } from "../../lib/dialog.js";
 import { h, patch } from "../../lib/dom.js";
-import { formatDate } from "../../lib/format.js";
+import { checkbox } from "../../lib/form.js";
+import { formatDate, plural } from "../../lib/format.js";
 import { session } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { toast } from "../../lib/toast.js";
@@ -70,6 +71,13 @@ async function resetPassword(name, refresh) {
   if (reset) await Promise.all([showPassword("Password reset", reset), refresh()]);
 }
 
+/** @param {Api.GrantInfo} grant */
+function grantText({ kind, name, mount }) {
+  if (kind === "source-password") return `the encoder of ${mount}`;
+  if (kind === "listeners") return `listener accounts of ${mount}`;
+  return kind === "dj" ? `the DJ ${name} of ${mount}` : `the ${kind} ${name}`;
+}
+
 /**
  * @param {string} name
  * @param {Refresh} refresh
@@ -77,16 +85,33 @@ async function resetPassword(name, refresh) {
 async function deleteUser(name, refresh) {
   const text = isMe(name)
     ? "This is your own account, so you will be logged out. To get back in, you will need an invitation from another owner, or a shell on a server."
-    : "They will be logged out everywhere. API tokens that they created keep working.";
-  if (
-    !(await confirmDialog({
+    : "They will be logged out everywhere. Their unused invitations and join tokens will end.";
+  const { items } = await api.get(apiPath("users", name, "grants"));
+  const tokens = items.filter(grant => grant.kind === "api-token");
+  const passwords = items.filter(grant => grant.kind !== "api-token");
+  const isDeleted = await formDialog(
+    {
       title: `Delete ${name}?`,
-      text,
-      confirm: "Delete user",
-      action: () => api.delete(apiPath("users", name)),
-    }))
-  )
-    return;
+      submit: "Delete user",
+      danger: true,
+      onSubmit: values => api.delete(apiPath("users", name), { query: { revoke_tokens: "revoke_tokens" in values } }),
+    },
+    h("p", {}, text),
+    tokens.length > 0 &&
+      checkbox("revoke_tokens", `Revoke the ${plural(tokens.length, "API token")} that they made`, {
+        checked: true,
+        hint: tokens.map(token => token.label || token.name).join(", "),
+      }),
+    passwords.length > 0 && [
+      h("p", {}, "They may know the passwords of these, which keep working until you reset or delete them:"),
+      h(
+        "ul",
+        {},
+        passwords.map(grant => h("li", {}, grantText(grant))),
+      ),
+    ],
+  );
+  if (!isDeleted) return;
   toast(`Deleted ${name}.`);
   await refresh();
 }

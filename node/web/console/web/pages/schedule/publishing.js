@@ -19,6 +19,9 @@ const CATEGORIES = [
   "Kids & Family",
   "Leisure",
   "Music",
+  "Music Commentary",
+  "Music History",
+  "Music Interviews",
   "News",
   "Religion & Spirituality",
   "Science",
@@ -74,6 +77,8 @@ export function publishingFields(settings) {
     hint: "Podcast apps and directories download the episodes.",
   });
   const expiry = h("fieldset", {}, expiryFields(settings.expire_s ?? EXPIRE_DEFAULT_S));
+  // radioctl and the API also accept Apple's other subcategories.
+  const categories = new Set([...CATEGORIES, ...(settings.category ? [settings.category] : [])]);
   const feed = h(
     "fieldset",
     { class: "form" },
@@ -86,8 +91,11 @@ export function publishingFields(settings) {
       field("Language (optional)", input("language", { value: settings.language, placeholder: "en" }), {
         hint: "A code such as en, de or pt-br.",
       }),
-      field("Category (optional)", select("category", [["", "Not set"], ...CATEGORIES], settings.category)),
+      field("Category (optional)", select("category", [["", "Not set"], ...categories], settings.category)),
     ),
+    field("Email address (optional)", input("email", { type: "email", value: settings.email }), {
+      hint: "Spotify sends a code there before it lists the show. The address becomes public.",
+    }),
     checkbox("explicit", "Explicit content", { checked: Boolean(settings.explicit) }),
   );
   const update = () => {
@@ -112,6 +120,7 @@ export function publishingFields(settings) {
         author: values.author.trim() || null,
         language: values.language.trim() || null,
         category: values.category || null,
+        email: values.email.trim() || null,
         explicit: "explicit" in values,
       }),
     }),

@@ -21,6 +21,7 @@ const CLEARABLE = [
   "author",
   "language",
   "category",
+  "email",
 ];
 export const RUNS = [
   ["weekly", "Every week"],

@@ -26,7 +26,20 @@ pub(crate) fn render(schedule: &Schedule, name: &str) -> String {
     add("X-PUBLISHED-TTL", "PT1H");
     let past = schedule.during(today_ms.saturating_sub(PAST_DAYS * DAY_MS)..today_ms);
     let past = past.filter(|entry| entry.period.end <= today_ms).take(EVENTS_MAX);
-    for entry in past.chain(schedule.during(today_ms..today_ms + (FUTURE_DAYS + 1) * DAY_MS).take(EVENTS_MAX)) {
+    let coming = schedule.during(today_ms..today_ms + (FUTURE_DAYS + 1) * DAY_MS).take(EVENTS_MAX);
+    let mut entries = past.chain(coming).peekable();
+    // A calendar needs at least one component (RFC 5545 §3.6), and apps show nothing for a time zone.
+    if entries.peek().is_none() {
+        add("BEGIN", "VTIMEZONE");
+        add("TZID", "UTC");
+        add("BEGIN", "STANDARD");
+        add("DTSTART", "19700101T000000");
+        add("TZOFFSETFROM", "+0000");
+        add("TZOFFSETTO", "+0000");
+        add("END", "STANDARD");
+        add("END", "VTIMEZONE");
+    }
+    for entry in entries {
         // A moved broadcast keeps its id, so that apps move its event.
         let broadcast = format!("{}-{}", entry.show.id, entry.regular_start.strftime("%Y%m%dT%H%M"));
         let part = if entry.is_continuation { format!("-{}", utc(entry.period.start)) } else { String::new() };
