@@ -92,8 +92,7 @@ impl<'a> Renewer<'a> {
         }
         if self.state.check.is_none() || self.next_check <= Instant::now() {
             let keeps_wildcard = current.as_ref().is_some_and(|it| subject::keeps_wildcard(it, self.ctx.now_s()));
-            let (subject, check) =
-                subject::choose(self.ctx, self.config, keeps_wildcard && !self.state.is_requested).await?;
+            let (subject, check) = subject::choose(self.ctx, self.config, keeps_wildcard).await?;
             self.subject = Some(subject);
             self.state.observe_check(check, self.ctx.now_s());
             self.next_check = Instant::now() + CHECK_INTERVAL;
