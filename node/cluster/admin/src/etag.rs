@@ -20,7 +20,11 @@ pub struct ETag(String);
 
 impl ETag {
     fn of(value: &impl Serialize) -> Self {
-        let digest = Sha256::digest(serde_json::to_vec(value).unwrap_or_default());
+        Self::of_json(&serde_json::to_string(value).unwrap_or_default())
+    }
+
+    fn of_json(json: &str) -> Self {
+        let digest = Sha256::digest(json);
         Self(format!("\"{}\"", digest[..12].iter().map(|byte| format!("{byte:02x}")).collect::<String>()))
     }
 
@@ -39,7 +43,9 @@ impl ETag {
     /// The tag of a show. Cancelling or moving a broadcast does not change it.
     #[must_use]
     pub fn of_show(settings: Option<&ShowSettings>) -> Self {
-        Self::of(&settings)
+        // A show without the newer settings keeps its tag, so that all nodes agree during an upgrade.
+        let json = serde_json::to_string(&settings).unwrap_or_default();
+        Self::of_json(&json.replace(r#","email":null,"guid":null,"moved_to":null"#, ""))
     }
 
     /// The tag of a node.

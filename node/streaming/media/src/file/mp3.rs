@@ -1,7 +1,7 @@
 //! MPEG audio files. A silent first frame (the Xing frame) holds the length and a seek table.
 //!
 //! The table is only exact to a 256th of the file. If the frame says `Info` instead of `Xing`, the bit rate is constant,
-//! and players compute the position themselves.
+//! and players compute the position themselves. It then has no table, which some players would prefer.
 
 use super::Muxer;
 use crate::{
@@ -15,6 +15,8 @@ use crate::{
 const INDEX_STEP_FRAMES: u64 = 16;
 /// The Xing flags for a frame count, a size and a seek table.
 const XING_FLAGS: u32 = 7;
+/// The same without the table.
+const INFO_FLAGS: u32 = 3;
 const SEEK_POINTS: usize = 100;
 
 /// Whether two frames have the same MPEG version, layer and sample rate.
@@ -40,13 +42,15 @@ impl Mp3 {
         let parsed = MpegAudio::header(&header)?;
         let side_info = vec![0; side_info_bytes(&parsed)?];
         let file_bytes = self.bytes + parsed.len as u64;
-        let fields = [XING_FLAGS, u32::try_from(self.frames).ok()?, u32::try_from(file_bytes).ok()?];
-        let name = if self.has_several_bit_rates { b"Xing" } else { b"Info" };
+        let (name, flags) = if self.has_several_bit_rates { (b"Xing", XING_FLAGS) } else { (b"Info", INFO_FLAGS) };
+        let fields = [flags, u32::try_from(self.frames).ok()?, u32::try_from(file_bytes).ok()?];
         let mut frame = [&header[..], &side_info, name, &fields.map(u32::to_be_bytes).concat()].concat();
-        // Each entry is the offset of one per cent of the play time, in 256ths of the file.
-        let offsets =
-            (0..SEEK_POINTS).filter_map(|percent| self.offsets.get(percent * self.offsets.len() / SEEK_POINTS));
-        frame.extend(offsets.map(|offset| ((offset * 256 + file_bytes / 2) / file_bytes).min(255) as u8));
+        if self.has_several_bit_rates {
+            // Each entry is the offset of one per cent of the play time, in 256ths of the file.
+            let offsets =
+                (0..SEEK_POINTS).filter_map(|percent| self.offsets.get(percent * self.offsets.len() / SEEK_POINTS));
+            frame.extend(offsets.map(|offset| ((offset * 256 + file_bytes / 2) / file_bytes).min(255) as u8));
+        }
         frame.resize(parsed.len, 0);
         Some(frame)
     }

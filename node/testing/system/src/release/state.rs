@@ -216,6 +216,11 @@ impl State {
 
     fn report(&self, cluster: &Cluster, n: usize, command: &str) -> Result<Value, String> {
         let variables = format!("{AS_ROOT} REVISION={} {}", self.revision, self.variables.join(" "));
+        let command = if command.contains("recordings/audio") {
+            command.replace("| cksum", &format!("| python3 {} | cksum", super::input("as-xing.py").display()))
+        } else {
+            command.to_owned()
+        };
         let (code, out, err) = shell(cluster, n, &format!("{variables}; {command}"));
         if code != 0 {
             return Err(format!("exit code {code}: {err}"));
@@ -241,7 +246,7 @@ fn remove_volatile(value: &mut Value) {
 }
 
 /// Lists where `current` lacks or contradicts `recorded`. Objects may gain fields. Lists must keep their length, except
-/// for the audit log, which is sorted newest first and may grow.
+/// for the audit log, which is sorted newest first and may grow. A later version may also find more problems in a feed.
 fn differences(recorded: &Value, current: &Value, path: &str, found: &mut Vec<String>) {
     match (recorded, current) {
         (Value::Object(fields), Value::Object(_)) => {
@@ -249,6 +254,8 @@ fn differences(recorded: &Value, current: &Value, path: &str, found: &mut Vec<St
                 .iter()
                 .for_each(|(name, value)| differences(value, &current[name], &format!("{path}.{name}"), found));
         }
+        (Value::Array(old), Value::Array(new))
+            if path.ends_with(".feed_problems") && old.iter().all(|problem| new.contains(problem)) => {}
         (Value::Array(old), Value::Array(new))
             if old.len() == new.len() || path.ends_with(".entries") && old.len() < new.len() =>
         {
