@@ -1,7 +1,7 @@
 //! Writes the history to a backup, and restores it. Any node can do so, because it reads the replicas as they read each
 //! other.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_files::{
     DataError, ObjectStore,
@@ -15,6 +15,7 @@ use autoradio_proto::peer::{
     HistoryRecordsRequest, HistorySealedDays, HistorySealedDaysRequest, history_request::Call, history_restore::Step,
 };
 use prost::Message;
+use tokio::time::{Instant, sleep};
 
 use super::{Fetcher, restore::Restore};
 use crate::{
@@ -25,6 +26,8 @@ use crate::{
     },
 };
 
+const COMPLETE_COPY_TIMEOUT: Duration = Duration::from_secs(5);
+const COMPLETE_COPY_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// No day is longer.
 const DAY_MS_MAX: u64 = 2 * 86_400_000;
 
@@ -46,6 +49,18 @@ struct Backup<'a> {
     result: Transferred,
 }
 
+/// Returns the nodes, once one of them has a complete copy. A cluster that has just started needs a moment for that.
+async fn await_complete_copy(fetcher: &Fetcher) -> Vec<Peer> {
+    let deadline = Instant::now() + COMPLETE_COPY_TIMEOUT;
+    loop {
+        let nodes = fetcher.nodes();
+        if nodes.iter().any(Peer::is_complete) || deadline <= Instant::now() {
+            return nodes;
+        }
+        sleep(COMPLETE_COPY_POLL_INTERVAL).await;
+    }
+}
+
 pub(crate) async fn write(
     fetcher: &Fetcher,
     store: &dyn ObjectStore,
@@ -62,7 +77,7 @@ pub(crate) async fn write(
     let (positions, objects, result) = Default::default();
     let mut backup = Backup { fetcher, store, progress, expired_ms, positions, objects, result };
     backup.review(verify).await?;
-    let (mut nodes, mut has_all) = (fetcher.nodes(), false);
+    let (mut nodes, mut has_all) = (await_complete_copy(fetcher).await, false);
     nodes.retain(Peer::is_readable);
     // A writer's records are saved only once, so they must come from a complete copy if that has them.
     nodes.sort_by_key(|node| !node.is_complete());
