@@ -59,6 +59,7 @@ nspawn() {
     SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1 exec nsenter --net="/run/netns/host$1" \
         systemd-nspawn --quiet --register=no --keep-unit --machine="host$1" \
         --directory="$WORK/$1/root" --capability=CAP_NET_ADMIN --bind-ro="$WORK/apt:/srv/autoradio" \
+        --system-call-filter='landlock_create_ruleset landlock_add_rule landlock_restrict_self' \
         --resolv-conf=off --timezone=off --link-journal=no "${@:2}"
 }
 
