@@ -149,6 +149,7 @@ part_operate() {
 back_up() {
     local page=docs/operating/backup.md n command nightly
     follow $page 'Back up everything'
+    follow $page 'Earlier runs'
     follow $page 'Restore everything'
     follow $page 'When data is deleted'
     follow $page 'Back up the configuration'
@@ -163,6 +164,7 @@ back_up() {
     run 1 'setpriv --reuid autoradio --regid autoradio --clear-groups test -w /mnt/backup/nightly'
     await 1 'radioctl status' /mnt/backup/nightly
     run 1 'radioctl cluster unset backup'
+    run 1 'radioctl backup reset /mnt/backup/nightly'
     all_healthy
 }
 
