@@ -54,7 +54,7 @@ class People(support.BrowserTest):
         expect(viewer.get_by_role("button", name="Log in")).to_be_visible()
 
     def test_deleting_an_owner_offers_to_revoke_their_tokens(self) -> None:
-        password = self.cluster.radioctl_json("user", "add", "olga", "--role", "owner")["password"]
+        password = self.cluster.radioctl_json("user", "add", "olga", "--role", "owner")["user"]["password"]
         login = json.dumps({"username": "olga", "password": password}).encode()
         ticket = json.loads(self.cluster.request("/api/v1/session", 1, "POST", support.JSON, login)[2])["ticket"]
         headers = {**support.JSON, "Authorization": f"Bearer {ticket}"}
