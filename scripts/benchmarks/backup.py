@@ -29,7 +29,7 @@ def crc32c(data: bytes) -> int:
 
 
 def store_track(data_folder: Path, track_id: str, added_ms: int) -> None:
-    """Writes a track file of one block, as node/records/library/src/file.rs describes it."""
+    """Writes a track file of one block, as node/programme/library/src/file.rs describes it."""
     number = int(track_id, 16)
     stored = struct.pack(">II", 0, crc32c(struct.pack(">QQI", number, added_ms, 0) + AUDIO)) + AUDIO
     day = datetime.fromtimestamp(added_ms / 1000, UTC).date()

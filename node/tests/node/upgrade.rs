@@ -29,7 +29,7 @@ mod service;
 mod shoutcast;
 use service::Service;
 
-const SONG: &[u8] = include_bytes!("../../streaming/demo/src/assets/loop.opus");
+const SONG: &[u8] = include_bytes!("../../demo/src/assets/loop.opus");
 
 /// Ten seconds of MP3 with a number in each frame.
 fn numbered_frames() -> Bytes {

@@ -33,6 +33,54 @@ fn crates_depend_only_on_allowed_crates() {
     }
 }
 
+/// The folders from the bottom up. The crates of a folder may use each other, and those of the folders before it.
+const LAYERS: [&str; 14] = [
+    "node/common",
+    "node/formats",
+    "proto",
+    "raft-store",
+    "node/cluster",
+    "node/streaming",
+    "node/records",
+    "node/programme",
+    "node/sources",
+    "node/web",
+    "node/admin",
+    "node/demo",
+    "node",
+    "cli",
+];
+
+/// The position in [`LAYERS`] of the folder that a crate is in, or that it is.
+fn layer(crate_dir: &str) -> usize {
+    let position = |folder: &str| LAYERS.iter().position(|layer| *layer == folder);
+    let parent = crate_dir.rsplit_once('/').map(|(parent, _)| parent).filter(|parent| *parent != "node");
+    position(parent.unwrap_or(crate_dir)).unwrap_or_else(|| panic!("{crate_dir} is in none of the layers"))
+}
+
+#[test]
+fn folders_use_only_the_folders_below_them() {
+    let workspace = fs::read_to_string(root().join("Cargo.toml")).unwrap();
+    let folder_of = |name: &str| {
+        let entry = workspace.split_once(&format!("\nautoradio-{name} = {{ path = \"")).expect(name).1;
+        entry.split('"').next().unwrap()
+    };
+    let is_product = |folder: &str| !folder.starts_with("node/testing") && folder != "raft-store/interleavings";
+    let listed: BTreeSet<&str> = allowed_dependencies().map(|(crate_dir, _)| crate_dir).collect();
+    for line in workspace.lines().filter(|line| line.starts_with("autoradio-") && line.contains("path = ")) {
+        let folder = line.split('"').nth(1).unwrap();
+        assert!(!is_product(folder) || listed.contains(folder), "add {folder} to walls.txt");
+    }
+    for (crate_dir, may) in allowed_dependencies().filter(|(crate_dir, _)| is_product(crate_dir)) {
+        for used in may.split_whitespace().map(folder_of).filter(|folder| is_product(folder)) {
+            assert!(
+                layer(used) <= layer(crate_dir),
+                "{crate_dir} uses {used}, which is above it: see docs/architecture.md"
+            );
+        }
+    }
+}
+
 /// The first segment of each `crate::` path in a file.
 fn imports(text: &str) -> BTreeSet<String> {
     let text = text.split("#[cfg(test)]\nmod tests").next().unwrap_or_default();

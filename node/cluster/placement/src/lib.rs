@@ -46,6 +46,7 @@ pub mod playing;
 pub mod reach;
 pub mod readiness;
 pub mod rejected_sources;
+pub mod relay_address;
 pub mod running_time;
 pub mod seeded_hash;
 pub mod senders;

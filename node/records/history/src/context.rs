@@ -80,7 +80,7 @@ impl Context {
     /// The cluster's time zone. This may read a file, so do not call it on a runtime thread.
     pub(crate) fn time_zone(&self) -> Result<TimeZone, Error> {
         let zone = self.raft.settings().zone();
-        autoradio_schedule::cached_time_zone(&zone).map_err(|_| {
+        autoradio_timetable::cached_time_zone(&zone).map_err(|_| {
             Error::Invalid(format!(
                 "{} does not know the time zone {}: install the package tzdata there",
                 self.name, zone.name

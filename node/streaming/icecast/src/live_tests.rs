@@ -30,7 +30,7 @@ use crate::{
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 /// The demo's loop: 500 frames of 192 bytes, 24 ms each.
-const LOOP: &[u8] = include_bytes!("../../demo/src/assets/loop.mp3");
+const LOOP: &[u8] = include_bytes!("../../../demo/src/assets/loop.mp3");
 
 /// Repeats the loop in real time, four frames at a time.
 struct LoopTap {

@@ -3,7 +3,7 @@
 use super::*;
 
 const TITLE: &str = "/admin/metadata?mode=updinfo&mount=/live";
-const OPUS: &[u8] = include_bytes!("../../../streaming/demo/src/assets/loop.opus");
+const OPUS: &[u8] = include_bytes!("../../../demo/src/assets/loop.opus");
 
 /// Waits until the node's log has a frame that ends with `mark`, and the mount has this title.
 async fn wait_for_title(context: &Context, mark: &str, title: &str) {

@@ -11,7 +11,7 @@ use super::{widgets::Icecast, *};
 use crate::support::free_port_pair;
 
 const ACCEPTED: &str = "OK2\r\nicy-caps:11\r\n\r\n";
-const LOOP_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/streaming/demo/src/assets/loop.mp3");
+const LOOP_PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/demo/src/assets/loop.mp3");
 
 fn spawn(command: &mut Command) -> Child {
     command.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn().expect("the program starts")

@@ -10,8 +10,8 @@ use autoradio_placement::{
     takeover::{HolderResponse, SOURCE_STALLED_MS, has_moved, is_same_sender, may_return},
 };
 use autoradio_runtime::connection_limits::ConnectionPermit;
-use autoradio_schedule::Access;
 use autoradio_text::sanitize;
+use autoradio_timetable::Access;
 use tokio::time::{Instant, timeout};
 
 use super::{

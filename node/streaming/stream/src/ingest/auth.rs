@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use autoradio_cluster::password;
 use autoradio_machine::{Mount, MountName, Origin, TRANSCODER_PRIORITY};
 use autoradio_placement::deadline::CHECK_INTERVAL;
-use autoradio_schedule::{Access, DjTimes};
+use autoradio_timetable::{Access, DjTimes};
 use tokio::time::sleep;
 
 use super::{

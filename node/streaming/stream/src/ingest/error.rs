@@ -4,7 +4,7 @@ use std::fmt;
 
 use autoradio_cluster::password;
 use autoradio_icy::sender_messages::OUTSIDE_SLOT;
-use autoradio_schedule::{DjTimes, EARLY_MS, UnknownTimeZone};
+use autoradio_timetable::{DjTimes, EARLY_MS, UnknownTimeZone};
 use jiff::{Timestamp, tz::TimeZone};
 
 use crate::origin::{ClaimError, StoreError};

@@ -8,8 +8,8 @@ use autoradio_media::Container;
 use autoradio_placement::deadline::{RETRY_BACKOFF, WAIT_MAX, millis};
 use autoradio_proto::peer::SetTitleRequest;
 use autoradio_runtime::backoff::Backoff;
-use autoradio_schedule::{DjTimes, EARLY_MS};
 use autoradio_text::Title;
+use autoradio_timetable::{DjTimes, EARLY_MS};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 

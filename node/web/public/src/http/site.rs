@@ -139,7 +139,7 @@ impl Snapshot {
 
     /// The cluster's time zone, unless this node lacks it.
     pub(super) fn zone(&self) -> Option<TimeZone> {
-        autoradio_schedule::cached_time_zone(&self.view.settings.zone()).ok()
+        autoradio_timetable::cached_time_zone(&self.view.settings.zone()).ok()
     }
 
     /// Returns `None` if this node lacks the time zone, because all times would be wrong.

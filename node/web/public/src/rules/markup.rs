@@ -2,7 +2,7 @@
 
 use autoradio_icy::head::first_chars;
 use autoradio_placement::song::Song;
-use autoradio_schedule::local_time;
+use autoradio_timetable::local_time;
 use jiff::tz::TimeZone;
 use maud::{Markup, html};
 

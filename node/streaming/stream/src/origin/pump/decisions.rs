@@ -11,8 +11,8 @@ use autoradio_placement::{
     takeover::{has_moved, may_return},
 };
 use autoradio_runtime::watched::WatchReceiverExt;
-use autoradio_schedule::{Access, DjTimes};
 use autoradio_text::Title;
+use autoradio_timetable::{Access, DjTimes};
 use tokio::{io::AsyncRead, sync::mpsc, time::sleep};
 use tokio_util::sync::CancellationToken;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use autoradio_machine::{Dj, Mount, MountName, Origin, StationZone};
-use autoradio_schedule::{Access, DjTimes, on_air};
+use autoradio_timetable::{Access, DjTimes, on_air};
 use jiff::tz::TimeZone;
 
 use crate::Context;
@@ -115,7 +115,7 @@ impl Schedule {
         }
         let wanted = ctx.raft.settings().zone();
         if self.zone.as_ref().is_none_or(|(loaded, _)| *loaded != wanted) {
-            let zone = autoradio_schedule::time_zone(&wanted).await;
+            let zone = autoradio_timetable::time_zone(&wanted).await;
             let zone = zone.inspect_err(|error| tracing::warn!(%mount, "{error}")).ok();
             self.zone = Some((wanted, zone));
         }

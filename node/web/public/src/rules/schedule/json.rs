@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use autoradio_icy::head::RequestHead;
-use autoradio_schedule::day_ms;
+use autoradio_timetable::day_ms;
 use jiff::{
     Timestamp,
     civil::{Date, DateTime},
@@ -49,7 +49,7 @@ impl Selection {
                 .transpose()
         };
         if let Some(start) = period("start")? {
-            let today = || day_ms(&schedule.zone, autoradio_schedule::local_time(&schedule.zone, now_ms).date());
+            let today = || day_ms(&schedule.zone, autoradio_timetable::local_time(&schedule.zone, now_ms).date());
             let end = period("end")?.unwrap_or_else(today);
             return Ok(Self { during: start.start.min(end.start)..start.end.max(end.end), rows: ROWS_MAX, now_ms });
         }

@@ -59,7 +59,7 @@ impl Schedule {
         let covered = day_ms.saturating_sub(PAST_DAYS * DAY_MS)..day_ms + (FUTURE_DAYS + 1) * DAY_MS;
         let indexes: BTreeMap<_, _> = mount.shows.iter().enumerate().map(|(index, show)| (show.id, index)).collect();
         let mut begun = BTreeSet::new();
-        let entries = autoradio_schedule::timetable(&mount, &zone, &covered).into_iter().filter_map(|airtime| {
+        let entries = autoradio_timetable::timetable(&mount, &zone, &covered).into_iter().filter_map(|airtime| {
             let (show, regular_start) = (*indexes.get(&airtime.broadcast.show.id)?, airtime.broadcast.regular_start);
             let is_continuation = !begun.insert((show, regular_start));
             Some(StoredEntry { show, regular_start, period: airtime.period, is_continuation })

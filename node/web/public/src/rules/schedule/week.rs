@@ -2,7 +2,7 @@
 //!
 //! The days are those of the cluster's time zone. `web/times.js` regroups the shows by the listener's days.
 
-use autoradio_schedule::local_time;
+use autoradio_timetable::local_time;
 use maud::{Markup, html};
 
 use super::{DAY_MS, Entry, Schedule};

@@ -1,0 +1,226 @@
+//! The conditions of mounts: dead air, late music, fallbacks and missed shows.
+
+use std::{collections::BTreeMap, iter::successors};
+
+use autoradio_machine::{Condition, Fallback, Mount, MountName};
+use autoradio_placement::{
+    ClusterView,
+    log_holders::LogHolders,
+    music,
+    playing::{Kind, Playing, playing},
+};
+use autoradio_timetable::{Airtime, DjTimes, on_air};
+use serde::{Deserialize, Serialize};
+
+use super::findings::{Facts, Finding, Findings, State};
+
+const HOUR_MS: u64 = 3_600_000;
+/// A mount that has played only in shows and slots for this long is expected to be off air between them.
+const SCHEDULED_AFTER_HOURS: u64 = 24;
+/// Bounds the walk from a transcoded mount to its input. Longer chains cannot be configured.
+const CHAIN_MAX: usize = 16;
+
+/// The past events that decide whether a mount should be playing. A node stores them, so fields are never renamed.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Memory {
+    aired: BTreeMap<MountName, Aired>,
+    /// The end of each running broadcast in which a DJ has been on air, by the show's key.
+    attended: BTreeMap<String, u64>,
+}
+
+/// The last use of a mount, in hours since 1970. With a finer unit, the memory would have to be saved constantly.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+struct Aired {
+    /// Tells the mount from an earlier one of the same name.
+    created: u64,
+    scheduled_hour: u64,
+    unscheduled_hour: u64,
+}
+
+/// The kind of audio that a mount's listeners get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Sound {
+    Programme,
+    Fallback,
+    Silence,
+    Nothing,
+}
+
+fn sound(view: &ClusterView, name: &MountName, playing: &Playing) -> Sound {
+    match playing.kind {
+        Kind::Nothing => Sound::Nothing,
+        Kind::Fallback if playing.name.as_ref().is_some_and(|it| it.parse() == Ok(Fallback::Silence)) => Sound::Silence,
+        Kind::Fallback => Sound::Fallback,
+        _ if view.has_silent_source(name) => Sound::Silence,
+        _ => Sound::Programme,
+    }
+}
+
+/// One mount at the moment of an observation.
+struct Observed<'a> {
+    name: &'a MountName,
+    mount: &'a Mount,
+    playing: Playing,
+    sound: Sound,
+    airtime: Option<Airtime<'a>>,
+    /// Whether a show or a DJ's slot is running.
+    is_booked: bool,
+    /// The mount itself, and those that are transcoded from it.
+    affected: Vec<MountName>,
+}
+
+pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory, findings: &mut Findings) {
+    let (view, logs) = (facts.view, LogHolders::of(facts.view));
+    let mounts = &view.catalog.mounts;
+    // A node that is catching up may not have the mounts yet.
+    if view.loads.get(&view.me).is_some_and(|own| own.load.ready) {
+        memory.aired.retain(|name, aired| mounts.contains_key(name) && aired.created == view.catalog.created(name));
+    }
+    memory.attended.retain(|_, end_ms| *end_ms > facts.now_ms);
+    let input_of = |name: &MountName| Some(&mounts.get(name)?.transcode.as_ref()?.source);
+    let mut outputs = BTreeMap::<_, Vec<_>>::new();
+    for name in mounts.keys() {
+        for input in successors(input_of(name), |input| input_of(input)).take(CHAIN_MAX) {
+            outputs.entry(input).or_default().push(name.clone());
+        }
+    }
+    for (name, mount) in mounts {
+        let now = playing(view, &logs, name, mount);
+        let airtime = facts.zone.and_then(|zone| on_air(mount, zone, facts.now_ms));
+        let is_in_slot = |times: DjTimes<'_>| {
+            let zone = facts.zone.filter(|_| !times.dj.slots.is_empty());
+            zone.is_some_and(|zone| times.access(zone, facts.now_ms).slot_start_ms().is_some())
+        };
+        let is_booked = airtime.is_some() || DjTimes::all(mount).any(is_in_slot);
+        let affected = [name.clone()].into_iter().chain(outputs.remove(name).unwrap_or_default()).collect();
+        let observed =
+            Observed { name, mount, sound: sound(view, name, &now), playing: now, airtime, is_booked, affected };
+        observed.remember(facts, memory);
+        let is_input_off = || {
+            let input = input_of(name).and_then(|input| Some(playing(view, &logs, input, mounts.get(input)?)));
+            input.is_some_and(|input| input.kind == Kind::Nothing)
+        };
+        let is_idle = || mount.relay.as_ref().is_some_and(|relay| relay.on_demand) && logs.listeners(name) == 0;
+        // The trouble of a transcoder's input is reported for the input.
+        let is_excused =
+            observed.sound != Sound::Programme && !view.has_silent_source(name) && (is_input_off() || is_idle());
+        let (dead_air, fallback) =
+            if is_excused { (State::Unknown, State::Unknown) } else { observed.audio(view, memory) };
+        findings.set(Condition::DeadAir, name.as_str(), dead_air);
+        findings.set(Condition::Fallback, name.as_str(), fallback);
+        if let Some(cause) = music::lateness(view, name).filter(|_| facts.level >= Condition::LateMusic.level()) {
+            let finding = Finding { name: name.to_string(), cause, mounts: observed.affected.clone() };
+            findings.set(Condition::LateMusic, name.as_str(), State::Holds(finding));
+        }
+        observed.missed_show(facts, memory, findings);
+    }
+}
+
+impl Observed<'_> {
+    fn remember(&self, facts: &Facts<'_>, memory: &mut Memory) {
+        let is_playing = !matches!(self.playing.kind, Kind::Nothing | Kind::Fallback);
+        // The view also knows of audio that ended before there was an alert, and so before the memory began.
+        let has_played = !memory.aired.contains_key(self.name)
+            && self.playing.kind == Kind::Nothing
+            && self.playing.since_ms.is_some()
+            && !self.has_schedule();
+        if !(is_playing || has_played || self.is_booked) {
+            return;
+        }
+        let dj = self.playing.dj.as_ref().and_then(|dj| DjTimes::of(self.mount, dj));
+        let is_scheduled = self.airtime.is_some() || dj.is_some_and(|dj| dj.is_scheduled());
+        let new = Aired { created: facts.view.catalog.created(self.name), ..Aired::default() };
+        let aired = memory.aired.entry(self.name.clone()).or_insert(new);
+        if is_playing || has_played {
+            let hour = if is_scheduled { &mut aired.scheduled_hour } else { &mut aired.unscheduled_hour };
+            *hour = facts.now_ms / HOUR_MS;
+        }
+    }
+
+    fn has_schedule(&self) -> bool {
+        !self.mount.shows.is_empty() || self.mount.djs.values().any(|dj| !dj.slots.is_empty())
+    }
+
+    /// Whether the mount should have a programme now. `None` if it has never had one.
+    fn is_expected(&self, memory: &Memory) -> Option<bool> {
+        let is_relayed = self.mount.relay.is_some();
+        if self.is_booked || is_relayed || !self.mount.playlist.is_empty() {
+            return Some(true);
+        }
+        let aired = memory.aired.get(self.name)?;
+        Some(aired.unscheduled_hour > aired.scheduled_hour.saturating_sub(SCHEDULED_AFTER_HOURS))
+    }
+
+    /// The states of dead air and of the fallback.
+    fn audio(&self, view: &ClusterView, memory: &Memory) -> (State, State) {
+        let holds =
+            |cause: String| State::Holds(Finding { name: self.name.to_string(), cause, mounts: self.affected.clone() });
+        if view.has_silent_source(self.name) {
+            let what = if self.sound == Sound::Nothing { "no data" } else { "only silence" };
+            return (holds(format!("the source is connected, but sends {what}")), State::Unknown);
+        }
+        let gap = || match self.is_expected(memory) {
+            Some(false) => State::Clear,
+            None if self.sound == Sound::Nothing || self.has_schedule() => State::Unknown,
+            Some(true) | None => holds(match &self.playing.detail {
+                Some(detail) => format!("{} ({detail})", self.playing.reason),
+                None => self.playing.reason.clone(),
+            }),
+        };
+        match self.sound {
+            Sound::Programme => (State::Clear, State::Clear),
+            Sound::Fallback => (State::Clear, gap()),
+            Sound::Silence | Sound::Nothing => (gap(), State::Unknown),
+        }
+    }
+
+    fn missed_show(&self, facts: &Facts<'_>, memory: &mut Memory, findings: &mut Findings) {
+        let Some(Airtime { broadcast, .. }) = &self.airtime else { return };
+        let (show, catalog) = (broadcast.show, &facts.view.catalog);
+        if show.djs.is_empty()
+            || show.content.is_some()
+            || catalog.upload(self.name, show.id, broadcast.regular_start).is_some()
+        {
+            return;
+        }
+        let key = format!("{} {}", self.name, show.id);
+        if self.playing.dj.as_ref().is_some_and(|dj| show.has_dj(dj)) {
+            memory.attended.insert(key, broadcast.period.end);
+        } else if !memory.attended.contains_key(&key) {
+            let cause = format!("{} should be on air", show.djs.join(" or "));
+            let name = format!("“{}” on {}", show.name, self.name);
+            findings.set(
+                Condition::MissedShow,
+                &key,
+                State::Holds(Finding { name, cause, mounts: self.affected.clone() }),
+            );
+        }
+    }
+}
+
+/// The mount that a subject's key names.
+pub(super) fn mount_in(key: &str) -> Option<MountName> {
+    MountName::parse(key.split(' ').next()?).ok()
+}
+
+/// A sentence on the audio that a mount's listeners get.
+pub(super) fn hearing(view: &ClusterView, name: &MountName) -> String {
+    let Some(mount) = view.catalog.mounts.get(name) else { return format!("{name} has been deleted.") };
+    let logs = LogHolders::of_mounts(view, std::slice::from_ref(name));
+    let now = playing(view, &logs, name, mount);
+    let origin = view.catalog.origins.get(name).and_then(|claim| logs.on(name, claim.origin.node));
+    let song = origin.map(|log| log.title.text()).filter(|title| !title.is_empty());
+    let song = song.map_or_else(String::new, |title| format!(", playing “{}”", super::message::shortened(title, 100)));
+    let what = match (sound(view, name, &now), now.kind) {
+        (Sound::Nothing, _) => "nothing".into(),
+        (Sound::Silence, _) => "silence".into(),
+        (Sound::Fallback, _) => format!("the fallback {}{song}", now.name.unwrap_or_default()),
+        (_, Kind::Dj) => format!("the DJ {}{song}", now.dj.unwrap_or_default()),
+        (_, Kind::Playout) => format!("the automatic programme{song}"),
+        (_, Kind::Relay) => format!("the relayed station{song}"),
+        _ => format!("the live source{song}"),
+    };
+    format!("Listeners of {name} hear {what}.")
+}

@@ -1,0 +1,219 @@
+//! The DJs of a mount, and their weekly slots.
+
+use autoradio_proto::admin::{
+    CreateDjRequest, DeleteDjRequest, DjInfo, EditDjRequest, ListDjsRequest, ResetDjPasswordRequest,
+    admin_server::Admin, passwords_server::Passwords,
+};
+use autoradio_settings::ETag;
+use axum::{extract::State, http::StatusCode};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use super::{
+    change::{Created, Editor, Tagged, Writer, created, tagged},
+    params::{MountPath, NamePath},
+};
+use crate::{
+    auth::Login,
+    web::{Api, Json, Page, Paging, Path, Problem, Query},
+};
+
+pub(super) fn routes() -> OpenApiRouter<Api> {
+    OpenApiRouter::default()
+        .routes(routes!(list_all_djs))
+        .routes(routes!(list_djs, create_dj))
+        .routes(routes!(get_mount_dj, edit_dj, delete_dj))
+        .routes(routes!(reset_dj_password))
+}
+
+#[derive(Serialize, ToSchema)]
+struct Dj {
+    #[serde(flatten)]
+    info: DjInfo,
+    mount: String,
+    /// The value for `If-Match`.
+    etag: String,
+}
+
+impl Dj {
+    fn new(mount: String, info: DjInfo) -> Self {
+        Self { etag: ETag::of_dj(&info).to_string(), info, mount }
+    }
+
+    fn key(&self) -> String {
+        format!("{} {}", self.mount, self.info.name)
+    }
+
+    fn with_etag(self) -> Tagged<Self> {
+        tagged(&ETag::of_dj(&self.info), self)
+    }
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct NewDj {
+    #[schema(example = "ada")]
+    name: String,
+    /// A source with a higher priority takes over the mount. The mount's own user has priority 0.
+    priority: Option<i32>,
+    from_ms: Option<u64>,
+    until_ms: Option<u64>,
+    /// Weekly slots in the cluster's time zone. Without slots, the DJ may send at any time.
+    #[serde(default)]
+    #[schema(example = json!(["Tue 20:00-22:00"]))]
+    slots: Vec<String>,
+}
+
+/// A field that is missing or null stays unchanged.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct DjChange {
+    priority: Option<i32>,
+    from_ms: Option<u64>,
+    until_ms: Option<u64>,
+    /// Replaces all slots. With an empty list, the DJ may send at any time.
+    slots: Option<Vec<String>>,
+    /// The restrictions to remove: `slots`, `from` or `until`.
+    #[serde(default)]
+    clear: Vec<String>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct DjWithPassword {
+    dj: Dj,
+    /// It is returned only once, because only its hash is stored.
+    password: String,
+}
+
+async fn of_mount(api: &Api, login: &Login, mount: &MountPath) -> Result<Vec<Dj>, Problem> {
+    let djs = api.admin.list_djs(login.request(ListDjsRequest { mount: mount.name() })).await?.into_inner().djs;
+    Ok(djs.into_iter().map(|info| Dj::new(mount.name(), info)).collect())
+}
+
+async fn find(api: &Api, login: &Login, mount: &MountPath, name: &str) -> Result<Dj, Problem> {
+    let found = of_mount(api, login, mount).await?.into_iter().find(|dj| dj.info.name == name);
+    found.ok_or_else(|| Problem::not_found(format!("{} has no DJ {name}", mount.name())))
+}
+
+/// List the DJs of all mounts
+#[utoipa::path(get, path = "/djs", tag = "djs", params(Paging), responses((status = 200, description = "The DJs, by mount and name", body = Page<Dj>)))]
+async fn list_all_djs(
+    State(api): State<Api>,
+    login: Login,
+    Query(paging): Query<Paging>,
+) -> Result<Json<Page<Dj>>, Problem> {
+    let all = api.admin.all_djs(&login.requester()).await?;
+    paging.page(all.into_iter().map(|(mount, info)| Dj::new(mount, info)).collect(), Dj::key).map(Json)
+}
+
+/// List the DJs of a mount
+#[utoipa::path(
+    get, path = "/mounts/{mount}/djs", tag = "djs", params(MountPath, Paging),
+    responses((status = 200, description = "The DJs, by name", body = Page<Dj>))
+)]
+async fn list_djs(
+    State(api): State<Api>,
+    login: Login,
+    Path(mount): Path<MountPath>,
+    Query(paging): Query<Paging>,
+) -> Result<Json<Page<Dj>>, Problem> {
+    paging.page(of_mount(&api, &login, &mount).await?, Dj::key).map(Json)
+}
+
+/// Add a DJ
+#[utoipa::path(
+    post, path = "/mounts/{mount}/djs", tag = "djs", params(MountPath), request_body = NewDj,
+    responses((status = 201, description = "The DJ and their password", body = DjWithPassword))
+)]
+async fn create_dj(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Path(mount): Path<MountPath>,
+    Json(new): Json<NewDj>,
+) -> Result<Created<DjWithPassword>, Problem> {
+    let NewDj { name, priority, from_ms, until_ms, slots } = new;
+    let dj = DjInfo { name, priority: priority.unwrap_or_default(), from_ms, until_ms, slots, ..DjInfo::default() };
+    let reply =
+        api.admin.create_dj(login.request(CreateDjRequest { mount: mount.name(), dj: Some(dj) })).await?.into_inner();
+    Ok(created(DjWithPassword { dj: Dj::new(mount.name(), reply.dj.unwrap_or_default()), password: reply.password }))
+}
+
+/// Get a DJ
+#[utoipa::path(
+    get, path = "/mounts/{mount}/djs/{name}", tag = "djs", params(MountPath, NamePath),
+    responses((status = 200, description = "The DJ", body = Dj, headers(("ETag" = String))))
+)]
+async fn get_mount_dj(
+    State(api): State<Api>,
+    login: Login,
+    Path(mount): Path<MountPath>,
+    Path(dj): Path<NamePath>,
+) -> Result<Tagged<Dj>, Problem> {
+    find(&api, &login, &mount, &dj.name).await.map(Dj::with_etag)
+}
+
+/// Change a DJ
+///
+/// The password stays the same.
+#[utoipa::path(
+    patch, path = "/mounts/{mount}/djs/{name}", tag = "djs", params(MountPath, NamePath), request_body = DjChange,
+    responses((status = 200, description = "The DJ", body = Dj, headers(("ETag" = String))))
+)]
+async fn edit_dj(
+    State(api): State<Api>,
+    editor: Editor,
+    Path(mount): Path<MountPath>,
+    Path(dj): Path<NamePath>,
+    Json(change): Json<DjChange>,
+) -> Result<Tagged<Dj>, Problem> {
+    let DjChange { priority, from_ms, until_ms, slots, mut clear } = change;
+    if slots.as_ref().is_some_and(Vec::is_empty) {
+        clear.push("slots".into());
+    }
+    let slots = slots.unwrap_or_default();
+    let request = EditDjRequest { mount: mount.name(), name: dj.name, priority, from_ms, until_ms, slots, clear };
+    let reply = api.admin.edit_dj(editor.request(request)).await?.into_inner();
+    Ok(Dj::new(mount.name(), reply.dj.unwrap_or_default()).with_etag())
+}
+
+/// Generate a new password for a DJ
+///
+/// Their console sessions end, and an encoder that used the old password is disconnected.
+#[utoipa::path(
+    post, path = "/mounts/{mount}/djs/{name}/password", tag = "djs", params(MountPath, NamePath),
+    responses((status = 200, description = "The DJ and their password", body = DjWithPassword))
+)]
+async fn reset_dj_password(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Path(mount): Path<MountPath>,
+    Path(dj): Path<NamePath>,
+) -> Result<Json<DjWithPassword>, Problem> {
+    let request = ResetDjPasswordRequest { mount: mount.name(), name: dj.name };
+    let reply = api.admin.reset_dj_password(login.request(request)).await?.into_inner();
+    Ok(Json(DjWithPassword { dj: Dj::new(mount.name(), reply.dj.unwrap_or_default()), password: reply.password }))
+}
+
+/// Delete a DJ
+///
+/// The DJ moves to the bin, and is disconnected.
+#[utoipa::path(
+    delete, path = "/mounts/{mount}/djs/{name}", tag = "djs", params(MountPath, NamePath),
+    responses((status = 204, description = "Deleted"))
+)]
+async fn delete_dj(
+    State(api): State<Api>,
+    editor: Editor,
+    Path(mount): Path<MountPath>,
+    Path(dj): Path<NamePath>,
+) -> Result<StatusCode, Problem> {
+    let deleted =
+        api.admin.delete_dj(editor.request(DeleteDjRequest { mount: mount.name(), name: dj.name.clone() })).await;
+    // The service reports a missing DJ as an invalid argument, for the sake of radioctl's exit code.
+    if deleted.as_ref().is_err_and(|status| status.code() == tonic::Code::InvalidArgument) {
+        find(&api, &editor.login, &mount, &dj.name).await?;
+    }
+    deleted?;
+    Ok(StatusCode::NO_CONTENT)
+}

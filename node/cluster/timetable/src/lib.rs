@@ -1,0 +1,18 @@
+//! Turns shows and DJs' slots into periods of real time.
+//!
+//! Read [`timetable()`] and [`DjTimes`] first. Every result depends only on the mount, the time zone and the time, so
+//! all nodes agree on it without a majority. Times are milliseconds since 1970.
+
+mod broadcast;
+mod calendar;
+mod dj;
+#[cfg(test)]
+mod tests;
+mod timetable;
+mod zone;
+
+pub use broadcast::{Broadcast, all_broadcasts, broadcast_at, broadcasts};
+pub use calendar::{add_days, day_ms, in_week, local_time};
+pub use dj::{Access, DjTimes, EARLY_MS};
+pub use timetable::{Airtime, Overlap, on_air, overlaps, timetable};
+pub use zone::{UnknownTimeZone, cached_time_zone, local_rules, local_zone, time_zone};

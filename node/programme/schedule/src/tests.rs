@@ -1,0 +1,105 @@
+use autoradio_machine::{Dj, Mount, Slot, UniqueId, show::Show};
+use autoradio_placement::ClusterView;
+use autoradio_proto::admin::{ChangeBroadcastRequest, ShowSettings, change_broadcast_request::Change};
+use jiff::tz::TimeZone;
+use serde_json::json;
+
+use super::*;
+
+/// Tuesday, 5 January 2027, at 23:00.
+fn clock() -> Clock {
+    Clock { zone: TimeZone::UTC, now_ms: 1_799_190_000_000 }
+}
+
+fn mount() -> Mount {
+    let bob = Dj { slots: Slot::parse_all(&["Wed 21-23".into()]).unwrap(), ..Dj::default() };
+    Mount { djs: [("anna".into(), Dj::default()), ("bob".into(), bob)].into(), ..Mount::default() }
+}
+
+fn edited(mount: &Mount, before: &Show, settings: serde_json::Value) -> Result<Show, String> {
+    let settings: ShowSettings = serde_json::from_value(settings).unwrap();
+    edit::apply(mount, before, &settings, &[], &clock()).map_err(String::from)
+}
+
+fn created(settings: serde_json::Value) -> Result<Show, String> {
+    let id = UniqueId::of_dj_name(&settings.to_string());
+    edited(&mount(), &Show { id, ..Show::default() }, settings)
+}
+
+fn next(show: &Show) -> String {
+    let broadcast = edit::next_broadcast(show, &TimeZone::UTC, clock().now_ms).unwrap();
+    autoradio_timetable::local_time(&TimeZone::UTC, broadcast.period.start).strftime("%m-%d %H:%M").to_string()
+}
+
+#[test]
+fn new_show_starts_with_its_current_or_next_slot() {
+    for (slot, runs, expected) in [
+        ("Tue 20-22", "once", "01-12 20:00"),
+        ("Tue 20-22", "every-second-week", "01-12 20:00"),
+        ("Mon 22:00-Wed 06:00", "weekly", "01-04 22:00"),
+        ("Tue 20-22", "first", "02-02 20:00"),
+        ("2027-03-02 20-22", "once", "03-02 20:00"),
+    ] {
+        assert_eq!(next(&created(json!({"slots": [slot], "runs": runs})).unwrap()), expected, "{slot} {runs}");
+    }
+}
+
+#[test]
+fn invalid_settings_are_rejected_with_a_reason() {
+    for (settings, reason) in [
+        (json!({}), "needs a slot"),
+        (json!({"slots": ["2027-01-04 20-22"]}), "no broadcast"),
+        (json!({"slots": ["Tue 20-22"], "until": "2027-01-11"}), "no broadcast"),
+        (json!({"slots": ["2027-03-02 20-22"], "runs": "weekly"}), "only broadcast"),
+        (json!({"slots": ["Tue 20-22"], "runs": "daily"}), "every-second-week"),
+        (json!({"slots": ["Tue 20-22"], "from": "5.1.2027"}), "not a date"),
+        (json!({"slots": ["Tue 20-22"], "playlist": "a", "relay_urls": ["http://a.test/"]}), "only one"),
+        (json!({"slots": ["Tue 20-22"], "repeat_of": "nothing"}), "another show"),
+        (json!({"slots": ["Tue 20-22"], "category": "Jazz"}), "Music"),
+    ] {
+        let error = created(settings.clone()).unwrap_err();
+        assert!(error.contains(reason), "{settings}: {error}");
+    }
+}
+
+#[test]
+fn settings_from_a_reply_change_nothing() {
+    let settings = json!({"name": "a", "slots": ["Wed 20-22"], "runs": "once", "expire_s": 60, "category": "tv and film",
+        "relay_urls": ["http://u:secret@a.test/"]});
+    let show = created(settings).unwrap();
+    let shown = serde_json::to_value(describe::settings(&mount(), &show)).unwrap();
+    assert!(!shown.to_string().contains("secret") && shown["category"] == "TV & Film", "{shown}");
+    assert_eq!(edited(&mount(), &show, shown), Ok(show));
+}
+
+#[test]
+fn broadcast_is_cancelled_moved_and_restored() {
+    let change = |show: &Show, date: &str, change| {
+        let request = ChangeBroadcastRequest { broadcast: date.into(), change: Some(change), ..Default::default() };
+        edit::change_broadcast(show, &request, &clock())
+    };
+    let show = created(json!({"slots": ["Tue 20-22"]})).unwrap();
+    let cancelled = change(&show, "2027-01-12", Change::Cancel(true)).unwrap();
+    let moved = change(&cancelled, "2027-01-12", Change::MoveTo("tomorrow 6-8pm".into())).unwrap();
+    assert_eq!([next(&cancelled), next(&moved)], ["01-19 20:00", "01-06 18:00"]);
+    assert_eq!(change(&moved, "tomorrow", Change::Restore(true)), Ok(show.clone()));
+    assert!(change(&show, "today", Change::Cancel(true)).is_err(), "it has ended");
+    assert!(change(&show, "2027-01-12", Change::MoveTo("today 18-20".into())).is_err(), "it is in the past");
+}
+
+#[test]
+fn warnings_name_the_winner_of_each_overlap() {
+    let jazz = created(json!({"name": "Jazz", "slots": ["Wed 20-22"], "playlist": "jazz"})).unwrap();
+    let gala = created(json!({"name": "Gala", "slots": ["2027-01-13 19:00-21:30"], "djs": ["anna"]})).unwrap();
+    let (mount, name) = (Mount { shows: vec![jazz, gala.clone()], ..mount() }, "/a".parse().unwrap());
+    let (view, Clock { zone, now_ms }) = (ClusterView::default(), clock());
+    let schedule = Schedule { view: &view, name: &name, mount: &mount, zone: &zone, now_ms };
+    let expected = [
+        "anna may now send only during this show",
+        r#""Gala" and "Jazz" overlap, first on Wed 2027-01-13 20:00-21:30; "Gala" wins, because it runs less often"#,
+        r#""Gala" and a slot of bob overlap, first on Wed 2027-01-13 21:00-21:30; bob wins while they send"#,
+    ];
+    assert_eq!(warnings::after_change(&schedule, None, Some(&gala)), expected);
+    let listed = schedule.broadcasts(&(now_ms..now_ms + 9 * 86_400_000), |_| true);
+    assert_eq!(listed.iter().map(|it| it.loses_to.join(",")).collect::<Vec<_>>(), ["", "", "Gala"]);
+}

@@ -1,0 +1,131 @@
+//! The consequences of a change to a show that an operator may not expect.
+
+use autoradio_machine::{Mount, show::Show};
+use autoradio_timetable::{self as timetable, DjTimes, Overlap};
+use jiff::civil::DateTime;
+
+use crate::{Schedule, next_broadcast};
+
+/// The most overlaps that one reply lists. A show that lasts all week overlaps every other one.
+const OVERLAPS_MAX: usize = 10;
+
+/// The warnings about a new, changed or deleted show.
+#[must_use]
+pub fn after_change(schedule: &Schedule<'_>, before: Option<&Show>, after: Option<&Show>) -> Vec<String> {
+    let mut warnings = about_djs(schedule.mount, before, after);
+    let Some(show) = after else { return warnings };
+    let has_new_times = before.is_none_or(|before| before.times != show.times);
+    if has_new_times {
+        let mut overlaps = with_shows(schedule, show);
+        overlaps.extend(with_slots(schedule, show));
+        if overlaps.len() > OVERLAPS_MAX {
+            let more = overlaps.drain(OVERLAPS_MAX..).count();
+            overlaps.push(format!("there are {more} more overlaps; the week's schedule shows them"));
+        }
+        warnings.extend(overlaps);
+    }
+    if has_new_times && next_broadcast(show, schedule.zone, schedule.now_ms).is_none() {
+        warnings.push("the show has no broadcast within the next year".into());
+    }
+    if let Some(before) = before {
+        warnings.extend(lost_changes(schedule, before, show));
+        warnings.extend(unused_uploads(schedule, before, show));
+    }
+    let has_content = |show: &Show| !show.djs.is_empty() || show.content.is_some();
+    if !has_content(show) && before.is_none_or(has_content) {
+        warnings.push(
+            "the show has no DJ, playlist, relay or repeat, so it changes what plays only if a file is uploaded for a \
+             broadcast"
+                .into(),
+        );
+    }
+    if show.publishing.is_on() && before.is_none_or(|before| !before.publishing.is_on()) {
+        warnings.push(
+            "its episodes will be public; a streaming licence does not cover publishing the music in them".into(),
+        );
+    }
+    warnings
+}
+
+/// Names the DJs who have gained their first show, or lost their last one. `mount` includes the change.
+#[must_use]
+pub fn about_djs(mount: &Mount, before: Option<&Show>, after: Option<&Show>) -> Vec<String> {
+    let id = before.or(after).map(|show| show.id);
+    let has_other_times = |name: &str| mount.shows.iter().any(|show| Some(show.id) != id && show.has_dj(name));
+    let djs = mount.djs.iter().filter(|(name, dj)| dj.slots.is_empty() && !has_other_times(name));
+    let describe = |name: &String| match [before, after].map(|show| show.is_some_and(|show| show.has_dj(name))) {
+        [false, true] => Some(format!("{name} may now send only during this show")),
+        [true, false] => Some(format!("{name} has no show or slot any more, and may now send at any time")),
+        _ => None,
+    };
+    djs.filter_map(|(name, _)| describe(name)).collect()
+}
+
+fn time_text(schedule: &Schedule<'_>, start_ms: u64, end_ms: u64) -> String {
+    let [start, end] = [start_ms, end_ms].map(|time_ms| timetable::local_time(schedule.zone, time_ms));
+    let end = end.strftime(if end_ms - start_ms < 86_400_000 { "%H:%M" } else { "%a %H:%M" });
+    format!("{}-{end}", start.strftime("%a %Y-%m-%d %H:%M"))
+}
+
+fn with_shows(schedule: &Schedule<'_>, show: &Show) -> Vec<String> {
+    let describe = |overlap: &Overlap<'_>| {
+        let (winner, loser, period) = (&overlap.winner.show.name, &overlap.loser.show.name, overlap.period());
+        let time = time_text(schedule, period.start, period.end);
+        if winner == loser {
+            return format!("two broadcasts of {winner:?} overlap, first on {time}; one of them is cut short");
+        }
+        format!("{winner:?} and {loser:?} overlap, first on {time}; {winner:?} wins, because {}", overlap.reason())
+    };
+    timetable::overlaps(schedule.mount, show.id, schedule.zone, schedule.now_ms).iter().map(describe).collect()
+}
+
+/// The overlaps with the weekly slots of DJs who do not belong to the show.
+fn with_slots(schedule: &Schedule<'_>, show: &Show) -> Vec<String> {
+    let (mount, zone) = (schedule.mount, schedule.zone);
+    let Some(next) = next_broadcast(show, zone, schedule.now_ms) else { return Vec::new() };
+    let from_ms = next.period.start.max(schedule.now_ms);
+    let broadcasts = timetable::broadcasts(show, zone, &(from_ms..from_ms + 15 * 86_400_000));
+    let priority = show.djs.iter().filter_map(|name| Some(mount.djs.get(name)?.priority)).max();
+    let only_slots = Mount { djs: mount.djs.clone(), ..Mount::default() };
+    let describe = |name: &String| {
+        let times = DjTimes::of(&only_slots, name).filter(|times| times.is_scheduled() && !show.has_dj(name))?;
+        let slots = times.periods(zone, from_ms);
+        let mut pairs = broadcasts.iter().flat_map(|it| slots.iter().map(move |slot| (&it.period, slot)));
+        let (own, slot) = pairs.find(|(own, slot)| own.start < slot.end && slot.start < own.end)?;
+        let result = match priority.map(|priority| (priority, own.start).cmp(&(times.dj.priority, slot.start))) {
+            Some(std::cmp::Ordering::Greater) => "the show's DJ wins while they send".into(),
+            Some(std::cmp::Ordering::Equal) => "the DJ who connects first wins".into(),
+            Some(std::cmp::Ordering::Less) | None => format!("{name} wins while they send"),
+        };
+        let time = time_text(schedule, own.start.max(slot.start), own.end.min(slot.end));
+        Some(format!("{:?} and a slot of {name} overlap, first on {time}; {result}", show.name))
+    };
+    mount.djs.keys().filter_map(describe).collect()
+}
+
+/// Names the uploaded files whose broadcasts new times have removed.
+fn unused_uploads(schedule: &Schedule<'_>, before: &Show, after: &Show) -> Option<String> {
+    let uploads = schedule.view.catalog.uploads(schedule.name, after.id);
+    let dates = removed_dates(schedule, [before, after], uploads.iter().map(|(key, _)| key.regular_start))?;
+    Some(format!("the show's times have changed, so the files that were uploaded for {dates} will not play"))
+}
+
+/// Names the future exceptions that new times have removed.
+fn lost_changes(schedule: &Schedule<'_>, before: &Show, after: &Show) -> Option<String> {
+    let dates = removed_dates(schedule, [before, after], before.times.changes.keys().copied())?;
+    Some(format!("the show's times have changed, so it is no longer cancelled or moved on {dates}"))
+}
+
+/// The dates of those regular starts that had a future broadcast before the change, and have none after it.
+fn removed_dates(
+    schedule: &Schedule<'_>,
+    [before, after]: [&Show; 2],
+    starts: impl Iterator<Item = DateTime>,
+) -> Option<String> {
+    let is_future =
+        |start| timetable::broadcast_at(before, schedule.zone, start).is_some_and(|it| it.period.end > schedule.now_ms);
+    let is_gone = |start| timetable::broadcast_at(after, schedule.zone, start).is_none();
+    let lost = starts.filter(|start| is_future(*start) && is_gone(*start));
+    let dates: Vec<_> = lost.map(|start| start.date().to_string()).collect();
+    (!dates.is_empty()).then(|| dates.join(", "))
+}

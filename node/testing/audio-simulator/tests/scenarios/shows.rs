@@ -1,0 +1,55 @@
+//! DJs take a mount over, and hand it back.
+
+use autoradio_audio_simulator::scenario::*;
+
+use crate::MP3;
+
+#[test]
+fn standby_source_covers_a_dj_who_stalls_or_leaves_on_any_node() {
+    let report = cluster(2)
+        .mount(mount(MP3, encoder('D').on_nodes([1, 2]).dj_until_minute(25)).standby(encoder('A').on_nodes([1])))
+        .episode([
+            (Stall('D', true), 46_000..53_000),
+            (Absence('D'), 58_000..64_000),
+            (Stall('D', true), 69_000..76_000),
+            (Absence('D'), 81_000..87_000),
+        ])
+        .run();
+    assert_eq!(report.assert_no_symptom().assert_buffers_kept().listener('D', 2).letters(), "DADADADAD");
+}
+
+#[test]
+fn show_starts_and_ends_on_time_without_a_majority() {
+    let report = cluster(2)
+        .mount(mount(MP3, encoder('D').on_nodes([2]).show_in_minutes(1..2)).standby(encoder('A').on_nodes([2])))
+        .episode([(PowerCut(1), 46_000..123_000)])
+        .run();
+    let listener = report.assert_no_symptom().listener('D', 2);
+    assert_eq!(listener.letters(), "ADA");
+    let show_ms = &listener.runs[1].audio_ms;
+    assert!(show_ms.start.abs_diff(60_000) <= 1_000 && show_ms.end.abs_diff(120_000) <= 1_000, "{show_ms:?}");
+}
+
+#[test]
+fn playlist_continues_after_a_show() {
+    cluster(2)
+        .mount(mount(Opus(10), encoder('A')).playout(2))
+        .episode([(Show, 46_000..58_000)])
+        .healed_by_ms(90_000)
+        .run()
+        .assert_buffers_kept();
+}
+
+/// One ffmpeg runs for the whole show, and the node feeds it through a pipe.
+#[test]
+fn show_in_another_format_is_converted_without_a_gap() {
+    let report = cluster(1)
+        .mount(mount(Mp3(44_100), encoder('A').in_format(Opus(10))).playout(5))
+        .episode([(Show, 46_000..66_000)])
+        .run();
+    let starts =
+        |text: &str| Vec::from_iter(report.trace.iter().filter(|it| it.1.contains(text)).map(|it| it.0 / 1_000));
+    assert_eq!(starts("converting the source"), [46]);
+    assert!(matches!(starts("playing the playlists")[..], [_, 66..=69]));
+    report.assert_buffers_kept();
+}
