@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use autoradio_admin::{NoNode, NodeHandle};
-use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, trust::ClusterTime, view::ViewHandle};
 use autoradio_etcd::WatchHub;
 use autoradio_events::Reporter;
 use autoradio_files::data::{Data, DeletionGuard};
@@ -36,6 +36,8 @@ pub struct Context {
     pub view: ViewHandle,
     /// Connections to the other nodes.
     pub peers: Peers,
+    /// The time that all nodes share.
+    pub clock: ClusterTime,
     /// The HTTP server, which also holds the mount logs.
     pub http: autoradio_http::Context,
     /// Relays, fallbacks and transcoders.
@@ -68,7 +70,7 @@ impl Context {
     pub fn new(config: Arc<Config>, raft: RaftHandle, view: ViewHandle, watch_hub: Arc<WatchHub>) -> Self {
         let (metrics, stop, tasks) = (Arc::new(Metrics::default()), CancellationToken::new(), TaskTracker::new());
         let supervisor = Supervisor::new(tasks.clone(), stop.clone(), metrics.broken_tasks_total.clone());
-        let peers = raft.peers().clone();
+        let (peers, clock) = (raft.peers().clone(), raft.clock().clone());
         let https = autoradio_https::Context {
             raft: raft.clone(),
             view: view.clone(),
@@ -82,6 +84,7 @@ impl Context {
             raft: raft.clone(),
             view: view.clone(),
             peers: peers.clone(),
+            clock: clock.clone(),
             problems: metrics.stream.problems.clone(),
             notices: metrics.stream.config_mistakes.clone(),
             guard: DeletionGuard::new(raft.clone()),
@@ -111,6 +114,7 @@ impl Context {
             raft,
             view,
             peers,
+            clock,
             http,
             sources,
             etcd,
@@ -133,6 +137,7 @@ impl Context {
             raft: self.raft.clone(),
             view: self.view.clone(),
             peers: self.peers.clone(),
+            clock: self.clock.clone(),
             http: self.http.clone(),
             etcd: self.etcd.clone(),
             https: self.https.clone(),
@@ -162,6 +167,7 @@ fn playout(files: &autoradio_files::Context, logs: &MountLogs, metrics: &Metrics
         raft: files.raft.clone(),
         view: files.view.clone(),
         peers: files.peers.clone(),
+        clock: files.clock.clone(),
         logs: logs.clone(),
         library: Library::new(files.clone(), metrics.playout.tracks.clone()),
         problems: metrics.stream.problems.clone(),
@@ -182,6 +188,7 @@ fn sources_context(
         raft: files.raft.clone(),
         view: files.view.clone(),
         peers: files.peers.clone(),
+        clock: files.clock.clone(),
         playout: playout(files, &logs, metrics),
         logs,
         file_positions: autoradio_sources::FilePositions::default(),
@@ -207,6 +214,7 @@ fn stream_context(
         raft: sources.raft.clone(),
         view: sources.view.clone(),
         peers: sources.peers.clone(),
+        clock: sources.clock.clone(),
         logs: sources.logs.clone(),
         gap_filler: Arc::new(FallbackFiller(sources.clone())),
         metrics: metrics.stream.clone(),
@@ -230,6 +238,7 @@ fn public_context(stream: &autoradio_stream::Context, playout: &Playout) -> auto
         raft: stream.raft.clone(),
         view: stream.view.clone(),
         peers: stream.peers.clone(),
+        clock: stream.clock.clone(),
         logs: stream.logs.clone(),
         playout: playout.clone(),
         stop: stream.stop.clone(),
@@ -312,6 +321,7 @@ fn http_context(
         raft: stream.raft,
         view: stream.view,
         peers: stream.peers,
+        clock: stream.clock,
         logs: stream.logs,
         stop: stream.stop,
         tasks: stream.tasks,

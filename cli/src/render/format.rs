@@ -1,43 +1,31 @@
 //! A mount's format, as far as it is known, and the ffmpeg options that produce it.
 
+use autoradio_description::{Codec, Container, StreamDescription};
 use autoradio_proto::admin::MountInfo;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Codec {
-    Mp3,
-    Aac,
-    Vorbis,
-    Opus,
-    Flac,
+/// The audio codecs for which radioctl suggests an encoder.
+const AUDIO_CODECS: [Codec; 5] = [Codec::Mp3, Codec::Aac, Codec::Vorbis, Codec::Opus, Codec::Flac];
+
+/// The format that is on air. It is empty if the mount has no source.
+pub(super) fn on_air(mount: &MountInfo) -> StreamDescription {
+    mount.codec.as_str().into()
 }
 
-/// The codec that is on air or configured, or else the one that the mount's extension implies.
+/// The audio codec that is on air or configured, or else the one that the mount's extension implies.
 pub(super) fn codec(mount: &MountInfo) -> Option<Codec> {
-    let by_name = |name: &str| match name {
-        "mp3" => Some(Codec::Mp3),
-        "aac" | "aacp" => Some(Codec::Aac),
-        "vorbis" => Some(Codec::Vorbis),
-        "opus" => Some(Codec::Opus),
-        "flac" => Some(Codec::Flac),
-        _ => None,
-    };
+    let by_name = |name: &str| Some(Codec::named(name)).filter(|codec| AUDIO_CODECS.contains(codec));
+    let playing = on_air(mount).tracks().iter().map(|track| track.codec()).find(|codec| AUDIO_CODECS.contains(codec));
     let transcoded = || by_name(&mount.settings.as_ref()?.transcode.as_ref()?.codec);
-    mount.codec.split(' ').find_map(by_name).or_else(transcoded).or_else(|| match extension(mount).as_str() {
+    playing.or_else(transcoded).or_else(|| match extension(mount).as_str() {
         "ogg" | "oga" => Some(Codec::Vorbis),
         "webm" => Some(Codec::Opus),
-        "ts" | "mkv" => Some(Codec::Aac),
+        "ts" | "mkv" | "aacp" => Some(Codec::Aac),
         other => by_name(other),
     })
 }
 
 fn extension(mount: &MountInfo) -> String {
     mount.name.rsplit_once('.').map_or("", |(_, extension)| extension).to_ascii_lowercase()
-}
-
-/// The container, video codec and picture size in a description such as `mpegts h264 1280x720 + aac 48000 Hz stereo`.
-fn video_on_air(mount: &MountInfo) -> Option<(&str, &str, (u16, u16))> {
-    let mut words = mount.codec.split(' ');
-    Some((words.next()?, words.next()?, autoradio_media::video::resolution(&mount.codec)?))
 }
 
 /// Whether video is on air, or else whether the extension allows video.
@@ -47,67 +35,63 @@ pub(super) fn is_video(mount: &MountInfo) -> bool {
 
 /// Whether the mount's format is MPEG-TS, which video from RTMP becomes, or is still open.
 pub(super) fn suits_obs(mount: &MountInfo) -> bool {
-    mount.codec.starts_with("mpegts") || extension(mount) == "ts" || (mount.codec.is_empty() && codec(mount).is_none())
+    let format = on_air(mount);
+    format.container() == Container::Ts || extension(mount) == "ts" || (format.is_empty() && codec(mount).is_none())
 }
 
 /// ffmpeg's options for the picture, and for the container. `None` for an audio mount.
 fn video_options(mount: &MountInfo) -> Option<(String, &'static str)> {
     const H264: &str = "libx264 -preset veryfast";
     const WEBM: &str = "video/webm -cluster_time_limit 1000 -live 1 -f webm";
-    let (container, codec, size) = match (video_on_air(mount), mount.codec.as_str(), extension(mount).as_str()) {
-        (Some((container, codec, (width, height))), ..) => (container, codec, format!("-s {width}x{height} ")),
-        (None, "", "ts") => ("mpegts", "h264", String::new()),
-        (None, "", "mkv") => ("webm", "h264", String::new()),
-        (None, "", "webm") => ("webm", "vp9", String::new()),
-        _ => return None,
+    let format = on_air(mount);
+    let (container, codec) = match (format.picture(), extension(mount).as_str()) {
+        (Some(picture), _) => (format.container(), picture.codec()),
+        (None, _) if !format.is_empty() => return None,
+        (None, "ts") => (Container::Ts, Codec::H264),
+        (None, "mkv") => (Container::WebM, Codec::H264),
+        (None, "webm") => (Container::WebM, Codec::Vp9),
+        (None, _) => return None,
     };
     let (encoder, container) = match (container, codec) {
-        ("mpegts", _) => (H264, "video/mp2t -f mpegts"),
-        ("ogg", _) => ("libtheora", "video/ogg -f ogg"),
-        (_, "vp8") => ("libvpx -deadline realtime -cpu-used 8", WEBM),
-        (_, "vp9") => ("libvpx-vp9 -deadline realtime -cpu-used 8", WEBM),
-        (_, "av1") => ("libsvtav1 -preset 10", WEBM),
+        (Container::Ts, _) => (H264, "video/mp2t -f mpegts"),
+        (Container::Ogg, _) => ("libtheora", "video/ogg -f ogg"),
+        (_, Codec::Vp8) => ("libvpx -deadline realtime -cpu-used 8", WEBM),
+        (_, Codec::Vp9) => ("libvpx-vp9 -deadline realtime -cpu-used 8", WEBM),
+        (_, Codec::Av1) => ("libsvtav1 -preset 10", WEBM),
         _ => (H264, "video/x-matroska -cluster_time_limit 1000 -live 1 -f matroska"),
     };
+    let size = format.picture_size().map(|(width, height)| format!("-s {width}x{height} ")).unwrap_or_default();
     Some((format!("{size}-c:v {encoder} -pix_fmt yuv420p -b:v 2500k -g 60"), container))
 }
 
 /// ffmpeg's output options. For a mount that is on air, they keep its sample rate and channels, because some players
 /// cannot follow a change.
 pub(super) fn ffmpeg_options(mount: &MountInfo) -> String {
-    let container = match mount.codec.starts_with("webm") {
-        true => "audio/webm -cluster_time_limit 1000 -live 1 -f webm",
-        false if mount.codec.starts_with("flac") => "audio/flac -f flac",
-        false => "application/ogg -f ogg",
+    let (format, codec) = (on_air(mount), codec(mount));
+    let container = match format.container() {
+        Container::WebM => "audio/webm -cluster_time_limit 1000 -live 1 -f webm",
+        Container::Flac => "audio/flac -f flac",
+        _ => "application/ogg -f ogg",
     };
-    let (encoder, container) = match codec(mount).unwrap_or(Codec::Mp3) {
-        Codec::Mp3 => ("libmp3lame -b:a 128k", "audio/mpeg -f mp3"),
-        Codec::Aac => ("aac -b:a 128k", "audio/aac -f adts"),
+    let (encoder, container) = match codec {
+        Some(Codec::Aac) => ("aac -b:a 128k", "audio/aac -f adts"),
         // Set a quality, because libvorbis rejects a fixed bit rate at low sample rates.
-        Codec::Vorbis => ("libvorbis -q:a 4", container),
-        Codec::Opus => ("libopus -b:a 96k", container),
-        Codec::Flac => ("flac", container),
+        Some(Codec::Vorbis) => ("libvorbis -q:a 4", container),
+        Some(Codec::Opus) => ("libopus -b:a 96k", container),
+        Some(Codec::Flac) => ("flac", container),
+        _ => ("libmp3lame -b:a 128k", "audio/mpeg -f mp3"),
     };
     // `-vn` drops cover art, which ffmpeg would send as video.
     let (picture, container) = video_options(mount).unwrap_or(("-vn".into(), container));
-    if video_on_air(mount).is_some() && !mount.codec.contains(" + ") {
+    if format.is_video_only() {
         return format!("{picture} -an -content_type {container}");
     }
-    format!("{picture} {}-c:a {encoder} -content_type {container}", layout(mount).unwrap_or_default())
-}
-
-/// The ffmpeg options for the sample rate and channels in a codec description such as `mp3 44100 Hz stereo`.
-fn layout(mount: &MountInfo) -> Option<String> {
-    let (before, after) = mount.codec.split_once(" Hz ")?;
-    let rate_hz: u32 = before.rsplit(' ').next()?.parse().ok()?;
-    // Opus always has 48 kHz. The rate in an Opus header is only that of the encoder's input.
-    let rate_hz = if codec(mount) == Some(Codec::Opus) { 48_000 } else { rate_hz };
-    let channels: u8 = match after.split(' ').next()? {
-        "mono" => 1,
-        "stereo" => 2,
-        more => more.parse().ok()?,
-    };
-    Some(format!("-ar {rate_hz} -ac {channels} "))
+    let layout = format.rate_and_channels().map(|(rate_hz, channels)| {
+        // Opus always has 48 kHz. The rate in an Opus header is only that of the encoder's input.
+        let rate_hz = if codec == Some(Codec::Opus) { 48_000 } else { rate_hz };
+        format!("-ar {rate_hz} -ac {channels} ")
+    });
+    format!("{picture} {}-c:a {encoder} -content_type {container}", layout.unwrap_or_default())
 }
 
 #[cfg(test)]

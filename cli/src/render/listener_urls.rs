@@ -1,12 +1,10 @@
 //! How to listen to a mount: its URLs, the web player, and the rules that listeners must satisfy.
 
+use autoradio_description::Codec;
 use autoradio_proto::admin::{MountInfo, MountSettings};
 use autoradio_text::shell;
 
-use super::{
-    format::{self, Codec},
-    table::pairs,
-};
+use super::{format, table::pairs};
 use crate::{json::playlist_urls, sanitize};
 
 pub(super) fn listeners(mount: &MountInfo) -> String {
@@ -34,7 +32,7 @@ fn aac_reason(codec: Option<Codec>, url: &str) -> Option<String> {
             "The web player can play this MP3 stream, but browsers that open the HLS URL directly need AAC.".into()
         }
         Some(Codec::Vorbis) => format!("Vorbis cannot be sent as HLS, so {url}.m3u8 needs AAC."),
-        Some(Codec::Opus | Codec::Flac) => "Some browsers cannot play this codec or cannot open the HLS URL.".into(),
+        Some(_) => "Some browsers cannot play this codec or cannot open the HLS URL.".into(),
         None => "Browsers can open the HLS URL only if the source sends AAC.".into(),
     })
 }

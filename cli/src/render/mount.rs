@@ -222,7 +222,7 @@ fn on_air(mount: &MountInfo) -> String {
 
 fn codec(mount: &MountInfo) -> String {
     // Omit the measured bit rate if the codec's description already includes one, as it does for a constant rate.
-    let known = mount.bitrate_bits_per_s == 0 || mount.codec.ends_with("kbit/s");
+    let known = mount.bitrate_bits_per_s == 0 || super::format::on_air(mount).kbit_per_s().is_some();
     let bitrate = if known { String::new() } else { kbit(mount.bitrate_bits_per_s) };
     let both = format!("{} {bitrate}", mount.codec);
     if both.trim().is_empty() { "-".into() } else { both.trim().to_owned() }

@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
-use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, trust::ClusterTime, view::ViewHandle};
 use autoradio_runtime::{child::ProgramMode, supervisor::Supervisor};
 use autoradio_stream::{logs::MountLogs, problems::Problems};
 use tokio_util::task::TaskTracker;
@@ -35,6 +35,8 @@ pub struct Context {
     pub view: ViewHandle,
     /// Connections to the other nodes.
     pub peers: Peers,
+    /// The time that all nodes share.
+    pub clock: ClusterTime,
     /// This node's mount logs.
     pub logs: MountLogs,
     /// The programmes of the mounts that have playlists.

@@ -83,7 +83,7 @@ impl ClusterTlsServer {
                      radioctl cluster secure)"
                 );
             }
-            let now_ms = context.raft.peers().keyring().time().now_ms();
+            let now_ms = context.raft.clock().now_ms();
             if ca.is_some_and(|ca| is_due(self.in_use.as_ref(), &ca, &hosts, now_ms / 1_000)) {
                 let made = context.stop.run_until_cancelled(obtain_certificate(&context.raft, &hosts)).await;
                 match made {

@@ -56,7 +56,7 @@ pub fn gather(ctx: &Context, mut mounts: BTreeMap<MountName, MountLoad>) -> Load
         }),
         complaint: complaint(ctx),
         clock_ms: trust::now_ms(),
-        cluster_time: Some(ctx.peers.keyring().time().running()),
+        cluster_time: Some(ctx.clock.running()),
         unreached: ctx.peers.reachability().unreached(),
         links: ctx.peers.links(),
         replication_lag_ms: ctx.http.logs.replication().lag_ms(),

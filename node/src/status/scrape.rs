@@ -6,7 +6,7 @@ use std::sync::Arc;
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_files::data::LastBackup;
 use autoradio_http::pages::PageCache;
-use autoradio_machine::MountName;
+use autoradio_machine::{MountName, OriginKind};
 use autoradio_placement::{
     ClusterView, eligibility,
     health::{DNS_SERVING, health},
@@ -175,8 +175,7 @@ fn mounts(registry: &mut Registry, view: &ClusterView, names: &[&MountName]) {
         listeners.add(name, ConstGauge::new(log.map_or(0, |log| i64::from(log.listeners))));
         live.add(name, ConstGauge::new(i64::from(log.is_some_and(|log| log.live))));
         bitrate.add(name, ConstGauge::new(number(log.filter(|log| log.live).map_or(0, |log| log.bitrate_bits_per_s))));
-        let has_source =
-            view.catalog.origins.get(name).is_some_and(|it| !it.origin.is_fallback() || it.origin.is_playout());
+        let has_source = view.catalog.origins.get(name).is_some_and(|it| it.origin.kind() != OriginKind::Fallback);
         source.add(name, ConstGauge::new(i64::from(has_source)));
         epoch.add(name, ConstGauge::new(number(log.map_or(0, |log| log.epoch))));
     }

@@ -104,7 +104,8 @@ pub use member::{MEMBERS_PREFIX, Member, PublicFace};
 pub use mount::{Latency, Mount};
 pub use mount_rights::Right;
 pub use origin::{
-    FALLBACK_PRIORITY, ORIGINS_PREFIX, Origin, RELAY_PRIORITY, SenderTurn, claim_origin, origin_key, release_origin,
+    FALLBACK_PRIORITY, IdleTimeout, KindRules, ORIGINS_PREFIX, Origin, OriginKind, RELAY_PRIORITY, Rank, SenderTurn,
+    TRANSCODER_PRIORITY, claim_origin, origin_key, release_origin,
 };
 pub use path_segment::check_addressable;
 pub use quota::{Admission, INTERNAL_RESERVE_BYTES, QUOTA_DEFAULT_BYTES, StoreSize};
@@ -116,7 +117,7 @@ pub use schema::changes_configuration;
 pub use setting::{FOREVER, KeptRuns, SETTINGS_PREFIX, Setting, SettingError, Settings, format_time, time_ms};
 pub use snapshot::SnapshotError;
 pub use span::Span;
-pub use transcode::{Codec, StereoMode, TRANSCODER_PRIORITY, Transcode};
+pub use transcode::{Codec, StereoMode, Transcode};
 pub use trust::{
     TOKEN_TTL_MAX_MS, TlsChange, Token, TokenId, TokenJoin, TokenState, Trust, TrustCommand, TrustRefusal,
 };

@@ -1,13 +1,18 @@
 //! Claims on mounts. Each is stored under `autoradio/origins/PATH` and attached to its node's lease.
 
+mod kind;
+
 use autoradio_text::{InvalidValue, invalid};
 use serde::{Deserialize, Serialize};
 
 use bytes::Bytes;
 
+pub use self::kind::{
+    FALLBACK_PRIORITY, IdleTimeout, KindRules, OriginKind, RELAY_PRIORITY, Rank, TRANSCODER_PRIORITY,
+};
 use crate::{
-    Compare, CompareResult, CompareTarget, DeleteRequest, LeaseId, MountName, NodeId, Op, PutRequest, RangeRequest,
-    Revision, TxnRequest,
+    Compare, CompareResult, CompareTarget, DeleteRequest, Fallback, LeaseId, MountName, NodeId, Op, PutRequest,
+    RangeRequest, Revision, TxnRequest,
 };
 
 /// The holder of a mount's claim.
@@ -72,53 +77,62 @@ fn is_default_priority(priority: &i32) -> bool {
     *priority == 0
 }
 
-/// The priority of a fallback, which yields to every source.
-pub const FALLBACK_PRIORITY: i32 = i32::MIN;
-
-/// The priority of a relay, which yields to every source but outranks a fallback.
-pub const RELAY_PRIORITY: i32 = FALLBACK_PRIORITY + 1;
-
 impl Origin {
-    /// Orders sources: the one with the highest rank is on air. At equal priority, a DJ in a weekly slot outranks a
-    /// source without slots, and a later slot outranks an earlier one. A show's content has priority 0, and yields to
-    /// every DJ in a slot.
+    /// The `source` of a fallback's claim when a source is connected to the same node but sends silence.
+    pub const DEAD_AIR: &str = "fallback for dead air";
+
+    /// The kind of source.
     #[must_use]
-    pub fn rank(&self) -> (i32, Option<u64>) {
-        match self.slot_start_ms {
-            Some(start_ms) if self.is_show_content() => Self::show_content_rank(start_ms),
-            start_ms => (self.priority, start_ms),
+    pub fn kind(&self) -> OriginKind {
+        match OriginKind::of_priority(self.priority) {
+            OriginKind::Fallback if self.user_agent == crate::fallback::PLAYOUT => OriginKind::Playout,
+            kind => kind,
         }
     }
 
-    /// The rank of the content of a show that began at `start_ms`.
+    /// The rules of its kind.
     #[must_use]
-    pub fn show_content_rank(start_ms: u64) -> (i32, Option<u64>) {
-        // Counting in minutes keeps the order of the shows, and puts all of them before the start of any DJ's slot.
-        (0, Some(start_ms / 60_000))
+    pub fn rules(&self) -> KindRules {
+        self.kind().rules()
+    }
+
+    /// The source with the highest rank is on air.
+    #[must_use]
+    pub fn rank(&self) -> Rank {
+        match self.slot_start_ms {
+            Some(start_ms) if self.rules().plays_shows => Rank::of_show_content(start_ms),
+            start_ms => Rank::of_source(self.priority, start_ms),
+        }
     }
 
     /// Whether playout or a relay is playing the content of a show.
     #[must_use]
     pub fn is_show_content(&self) -> bool {
-        self.slot_start_ms.is_some() && (self.is_fallback() || self.is_relay())
-    }
-
-    /// Whether the mount is fetched from another station.
-    #[must_use]
-    pub fn is_relay(&self) -> bool {
-        self.priority == RELAY_PRIORITY
-    }
-
-    /// Whether the mount's playlists are playing. Playout claims a mount as a fallback does.
-    #[must_use]
-    pub fn is_playout(&self) -> bool {
-        self.is_fallback() && self.user_agent == crate::fallback::PLAYOUT
+        self.slot_start_ms.is_some() && self.rules().plays_shows
     }
 
     /// Whether a fallback or playout is playing instead of a source.
     #[must_use]
-    pub fn is_fallback(&self) -> bool {
-        self.priority == FALLBACK_PRIORITY
+    pub fn is_stand_in(&self) -> bool {
+        self.rules().is_stand_in
+    }
+
+    /// Whether the audio that a dead node had not replicated is sent again.
+    #[must_use]
+    pub fn resends(&self) -> bool {
+        self.sender.is_some() || self.rules().resends
+    }
+
+    /// Whether the fallback `silence` is playing.
+    #[must_use]
+    pub fn plays_silence(&self) -> bool {
+        self.kind() == OriginKind::Fallback && self.user_agent.parse() == Ok(Fallback::Silence)
+    }
+
+    /// Whether it stands in for a source that is connected to the same node, but sends silence.
+    #[must_use]
+    pub fn covers_dead_air(&self) -> bool {
+        self.source == Self::DEAD_AIR
     }
 }
 

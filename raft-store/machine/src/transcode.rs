@@ -5,10 +5,7 @@ use std::ops::RangeInclusive;
 use autoradio_text::{InvalidValue, invalid};
 use serde::{Deserialize, Serialize};
 
-use crate::{MountName, RELAY_PRIORITY};
-
-/// The priority of a transcoder: lower than that of any encoder, and higher than that of relays and fallbacks.
-pub const TRANSCODER_PRIORITY: i32 = RELAY_PRIORITY + 1;
+use crate::MountName;
 
 /// The highest bit rate that MP3 supports.
 const MP3_KBIT_PER_S_MAX: u32 = 320;

@@ -54,5 +54,5 @@ pub fn test<'a>(
 
 /// The cluster time, in milliseconds since 1970.
 fn now_ms(raft: &RaftHandle) -> u64 {
-    raft.peers().keyring().time().now_ms()
+    raft.clock().now_ms()
 }

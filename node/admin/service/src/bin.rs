@@ -160,7 +160,7 @@ impl Chosen {
 
 async fn remove(context: &Context, asker: &Requester, ids: BTreeSet<BinId>) -> Result<(), Status> {
     let (raft, ids, mut conflicts) = (&context.raft, Arc::new(ids), 0);
-    let from_ms = context.peers.keyring().time().now_ms();
+    let from_ms = context.clock.now_ms();
     while conflicts < mounts::ATTEMPTS_MAX {
         let (catalog, ids) = (mounts::current(raft).await?, ids.clone());
         let Some(write) = compute(move || Ok(next_removal(&catalog, &ids, from_ms))).await? else { return Ok(()) };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_cluster::{peer::Peers, raft::RaftHandle, server::Inspector, view::ViewHandle};
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, server::Inspector, trust::ClusterTime, view::ViewHandle};
 use autoradio_runtime::uptime::Lifecycle;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tonic::Status;
@@ -18,6 +18,8 @@ pub struct Context {
     pub view: ViewHandle,
     /// Connections to the other nodes.
     pub peers: Peers,
+    /// The time that all nodes share.
+    pub clock: ClusterTime,
     /// The HTTP server, which holds this node's listeners and mount logs.
     pub http: autoradio_http::Context,
     /// The etcd API, which writes backups.

@@ -93,7 +93,7 @@ pub(super) fn no_dj(mount: &MountName, dj: &str) -> Status {
 
 /// Lists the mount's DJs, and marks the one who is on air and those who may be.
 pub(super) async fn list(context: &Context, name: &MountName, mount: &Mount) -> Vec<DjInfo> {
-    let (catalog, now_ms) = (context.raft.catalog(), context.peers.keyring().time().now_ms());
+    let (catalog, now_ms) = (context.raft.catalog(), context.clock.now_ms());
     // A node that does not know the time zone rejects every DJ who has slots or shows.
     let zone = shows::time_zone(&context.raft).await.ok();
     let may_send = |times: DjTimes<'_>| {
@@ -129,7 +129,7 @@ pub(super) async fn delete(
 /// Disconnects the current source, whichever node it is connected to. Returns a description of that source.
 pub(super) async fn kick(raft: &RaftHandle, asker: &Requester, name: &MountName) -> Result<String, Status> {
     raft.barrier().await.map_err(|error| super::error::from_raft(&error))?;
-    let claim = raft.catalog().origins.get(name).cloned().filter(|claim| !claim.origin.is_fallback());
+    let claim = raft.catalog().origins.get(name).cloned().filter(|claim| !claim.origin.is_stand_in());
     let claim = claim.ok_or_else(|| Status::failed_precondition(format!("{name} has no source")))?;
     let kicked = mounts::change(raft, asker, name, |mount| {
         mount.kicked_epoch = claim.epoch;
@@ -147,7 +147,7 @@ pub(super) async fn take_over(
     name: &MountName,
     user: &str,
 ) -> Result<(), Status> {
-    let now_ms = raft.peers().keyring().time().now_ms();
+    let now_ms = raft.clock().now_ms();
     let stored = mounts::get(raft, name).await?.0;
     let is_scheduled = DjTimes::of(&stored, user).is_some_and(|times| times.is_scheduled());
     let zone = if is_scheduled { shows::time_zone(raft).await? } else { TimeZone::UTC };

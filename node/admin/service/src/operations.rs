@@ -108,7 +108,7 @@ pub(crate) async fn request(
     discard_data: bool,
 ) -> Result<(), Status> {
     let who = raft.identify(caller).await.map_err(|refusal| crate::error::from_refusal(&refusal))?;
-    let (requested_by, requested_ms) = (who.name().to_owned(), raft.peers().keyring().time().now_ms());
+    let (requested_by, requested_ms) = (who.name().to_owned(), raft.clock().now_ms());
     let operation = Operation { node, requested_by, requested_ms, discard_data, ..Operation::default() };
     raft.propose_as(caller, Command::Put(operation.put(kind))).await.map(drop).map_err(|error| from_raft(&error))
 }

@@ -3,7 +3,7 @@
 use std::{net::IpAddr, sync::Arc};
 
 use autoradio_http::status_json::unreached_by;
-use autoradio_machine::{Member, Mount, MountName, hex_id};
+use autoradio_machine::{Member, Mount, MountName, OriginKind, hex_id};
 use autoradio_placement::{
     ClusterView,
     balance::{NodeRating, explain},
@@ -136,8 +136,8 @@ fn mount_with(
 ) -> MountInfo {
     let claim = view.catalog.origins.get(name);
     let (fallback, source) = match claim.map(|claim| &claim.origin) {
-        Some(origin) if origin.is_playout() => (None, None),
-        Some(origin) if origin.is_fallback() => (Some(origin), None),
+        Some(origin) if origin.kind() == OriginKind::Playout => (None, None),
+        Some(origin) if origin.is_stand_in() => (Some(origin), None),
         source => (None, source),
     };
     let holders = || logs.of_mount(name).iter();
@@ -150,7 +150,7 @@ fn mount_with(
         username: mount.username.clone(),
         origin: claim.map(|claim| node_label(view, claim.origin.node)).unwrap_or_default(),
         epoch: claim.map_or(0, |claim| claim.epoch),
-        codec: origin_log.codec,
+        codec: origin_log.codec.to_string(),
         content_type: claim.map(|claim| logs.content_type(name, claim).to_owned()).unwrap_or_default(),
         bitrate_bits_per_s: origin_log.bitrate_bits_per_s,
         listeners: holders().map(|(_, log)| log.listeners).fold(0, u32::saturating_add),

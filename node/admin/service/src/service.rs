@@ -2,8 +2,8 @@
 
 use autoradio_cluster::{caller::Requester, password};
 use autoradio_files::data::LastBackup;
-use autoradio_http::hls::rules as hls;
 use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId, Takeover, bin::Item, hex_id};
+use autoradio_placement::aac_sibling;
 use autoradio_placement::relay_address;
 use autoradio_placement::{ClusterView, alias, fallback, log_holders::LogHolders, transcode};
 use autoradio_proto::admin::{
@@ -102,7 +102,7 @@ impl Admin for AdminService {
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusReply>, Status> {
         let context = self.for_viewer(&Requester::of(&request)).await?;
         let view = view_now(&context);
-        let now_ms = context.peers.keyring().time().now_ms();
+        let now_ms = context.clock.now_ms();
         let last_backup = LastBackup::read(&context.raft, false).map(|LastBackup { time_ms, place, node }| {
             BackupInfo { time_ms, age_s: now_ms.saturating_sub(time_ms) / 1_000, place, node }
         });
@@ -137,7 +137,7 @@ impl Admin for AdminService {
             .map_err(|error| Status::invalid_argument(error.to_string()))?;
         transcode::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         alias::check_sid(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
-        hls::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
+        aac_sibling::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
         settings::check_source_port(&view_now(&context), &name, &mount).map_err(Status::invalid_argument)?;
         let (password, password_hash) = password::generate()?;
         mount.password_hash = password_hash;
@@ -162,7 +162,7 @@ impl Admin for AdminService {
             }
             settings::apply(mount, settings.clone())?;
             alias::check_sid(&context.raft.catalog(), &name, mount)?;
-            hls::check(&context.raft.catalog(), &name, mount)?;
+            aac_sibling::check(&context.raft.catalog(), &name, mount)?;
             settings::check_source_port(&view_now(&context), &name, mount)?;
             if settings.relay.is_some() {
                 relay_address::check_relay(&view_now(&context).catalog, mount).map_err(|error| error.to_string())?;

@@ -41,7 +41,7 @@ pub(crate) async fn time_zone(raft: &RaftHandle) -> Result<TimeZone, Status> {
 }
 
 async fn clock(context: &Context) -> Result<Clock, Status> {
-    Ok(Clock { zone: time_zone(&context.raft).await?, now_ms: context.peers.keyring().time().now_ms() })
+    Ok(Clock { zone: time_zone(&context.raft).await?, now_ms: context.clock.now_ms() })
 }
 
 /// Finds a show by its id or name.

@@ -55,7 +55,7 @@ pub(super) async fn create_token(
         Status::failed_precondition(text)
     })?;
     let token = JoinToken::create(credentials.ca()).map_err(|error| failed(&error))?;
-    let now_ms = context.peers.keyring().time().now_ms();
+    let now_ms = context.clock.now_ms();
     let ends_ms = now_ms.saturating_add(if ttl_ms == 0 { TTL_DEFAULT_MS } else { ttl_ms });
     let (id, verify_key) = (token.id(), token.verify_key());
     let create = TrustCommand::TokenCreate { id, verify_key, learner, now_ms, ends_ms };
@@ -76,7 +76,7 @@ impl Trust for Service {
     async fn list_tokens(&self, _request: Request<ListTokensRequest>) -> Result<Response<ListTokensReply>, Status> {
         let context = self.context()?;
         context.raft.barrier().await.map_err(|error| from_raft(&error))?;
-        let now_ms = context.peers.keyring().time().now_ms();
+        let now_ms = context.clock.now_ms();
         let mut tokens = context.raft.read(|machine| {
             let all = machine.trust().tokens.iter();
             let created_by = |id| crate::grants::maker_name(&machine.catalog(), &Grant::JoinToken(id));
@@ -95,7 +95,7 @@ impl Trust for Service {
         let number = number.or_else(|| id.parse::<JoinToken>().ok().map(|token| token.id()));
         let number = number
             .ok_or_else(|| Status::invalid_argument("invalid token id; list tokens with: radioctl token list"))?;
-        let revoke = TrustCommand::TokenRevoke { id: number, now_ms: context.peers.keyring().time().now_ms() };
+        let revoke = TrustCommand::TokenRevoke { id: number, now_ms: context.clock.now_ms() };
         context.raft.propose_as(&asker, Command::Trust(revoke)).await.map_err(|error| from_raft(&error))?;
         Ok(Response::new(RevokeTokenReply {}))
     }

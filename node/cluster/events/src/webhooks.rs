@@ -135,7 +135,7 @@ fn record(raft: &RaftHandle, ledger: &SharedLedger, id: u64, error: Option<Strin
 }
 
 fn now_ms(raft: &RaftHandle) -> u64 {
-    raft.peers().keyring().time().now_ms()
+    raft.clock().now_ms()
 }
 
 /// Sends a sample event to a webhook once, and records the outcome in the ledger. A title event has the title that is

@@ -164,7 +164,7 @@ pub fn to_relay(reachable: &BTreeMap<NodeId, Arc<Load>>) -> BTreeMap<MountName, 
 /// A new claim follows the usual rules: it wins if it has a higher priority, or if the rival has no working source.
 #[must_use]
 pub fn may_contest(own: &Origin, rival: &Origin, is_fenced: bool, is_sending: bool) -> bool {
-    !is_fenced && is_sending && !own.is_fallback() && rival.node != own.node && rival.rank() <= own.rank()
+    !is_fenced && is_sending && !own.is_stand_in() && rival.node != own.node && rival.rank() <= own.rank()
 }
 
 #[cfg(test)]

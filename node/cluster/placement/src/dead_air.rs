@@ -1,6 +1,6 @@
 //! Finds the mounts whose listeners hear silence although a source is connected. Monitors count these as a problem.
 
-use autoradio_machine::{Fallback, MountName};
+use autoradio_machine::MountName;
 
 use crate::{ClusterView, eligibility::alive_loads, playing::covers_silence};
 
@@ -9,8 +9,8 @@ const NAMED_MAX: usize = 10;
 
 /// Whether the fallback `silence` plays in place of a silent source that is still connected.
 fn replaces_silent_source(view: &ClusterView, name: &MountName) -> bool {
-    let origin = view.catalog.origins.get(name).map(|claim| &claim.origin).filter(|origin| origin.is_fallback());
-    origin.is_some_and(|origin| covers_silence(origin) && origin.user_agent.parse() == Ok(Fallback::Silence))
+    let origin = view.catalog.origins.get(name).map(|claim| &claim.origin);
+    origin.is_some_and(|origin| covers_silence(origin) && origin.plays_silence())
         && alive_loads(view).any(|(_, load)| load.mounts.get(name).is_some_and(|log| log.has_waiting_source))
 }
 

@@ -2,9 +2,8 @@
 
 use std::{cmp::Reverse, collections::BTreeSet, iter::successors, sync::Arc, time::Duration};
 
-use autoradio_machine::{
-    Audio, AudioCaller, Catalog, Claim, Fallback, Mount, MountName, NodeId, SharedMap, TRANSCODER_PRIORITY,
-};
+use autoradio_description::StreamDescription;
+use autoradio_machine::{Audio, AudioCaller, Catalog, Claim, Fallback, Mount, MountName, NodeId, SharedMap};
 use autoradio_text::{InvalidValue, invalid};
 
 use crate::{
@@ -17,9 +16,6 @@ use crate::{
 
 /// The default time without a source before a mount's fallback starts.
 pub const DEFAULT_DELAY: Duration = Duration::from_secs(2);
-
-/// The `source` of a fallback's claim when a source is connected to the same node but sends silence.
-pub const DEAD_AIR: &str = "fallback for dead air";
 
 /// The maximum length of a chain of mounts that feed each other. Longer chains are rejected when they are configured.
 const CHAIN_MAX: usize = 16;
@@ -92,7 +88,7 @@ pub fn has_waiting_source(view: &ClusterView, mount: &MountName) -> bool {
 /// Whether other mounts can use this claim's audio as their fallback. They can use any audio except a silence fallback.
 #[must_use]
 pub fn is_programme(claim: &Claim) -> bool {
-    !claim.origin.is_fallback() || claim.origin.user_agent.parse() != Ok(Fallback::Silence)
+    !claim.origin.plays_silence()
 }
 
 /// Whether `other` has audio that `mount` can and may play as its fallback. Audio from a fallback of `other` counts too, unless
@@ -104,7 +100,7 @@ pub fn has_audio_for(view: &ClusterView, catalog: &Catalog, other: &MountName, m
     // The last report of a node that has just died still says that it has audio.
     let is_trusted = |node| has_fresh_report(view, node) && can_supply(view, node);
     view.logs(other).any(|(node, log)| log.live && log.epoch >= claim.epoch && is_trusted(node))
-        && may_use(catalog, other, claim.origin.is_fallback(), mount)
+        && may_use(catalog, other, claim.origin.is_stand_in(), mount)
 }
 
 /// Whether `other`, a fallback of `mount`, makes up for an interruption: its source resends audio, or other audio fills
@@ -112,9 +108,7 @@ pub fn has_audio_for(view: &ClusterView, catalog: &Catalog, other: &MountName, m
 #[must_use]
 pub fn will_resume(catalog: &Catalog, other: &MountName, mount: &MountName) -> bool {
     let (Some(settings), claim) = (catalog.mounts.get(other), catalog.origins.get(other)) else { return false };
-    let resends = claim.map(|it| &it.origin).is_some_and(|origin| {
-        origin.sender.is_some() || origin.is_relay() || origin.is_playout() || origin.priority == TRANSCODER_PRIORITY
-    });
+    let resends = claim.is_some_and(|claim| claim.origin.resends());
     let is_covered = !settings.playlist.is_empty() || settings.fallback.iter().any(|it| *it != Fallback::Silence);
     claim.is_none_or(is_programme) && (resends || is_covered) && may_use(catalog, other, true, mount)
 }
@@ -176,18 +170,10 @@ fn is_transcoded_from(catalog: &Catalog, mount: &MountName, other: &MountName) -
 }
 
 /// A mount's audio format, as its origin reports it.
-fn format(view: &ClusterView, mount: &MountName) -> Option<String> {
+fn format(view: &ClusterView, mount: &MountName) -> Option<StreamDescription> {
     let claim = view.catalog.origins.get(mount)?;
     let log = view.log(claim.origin.node, mount)?;
-    (!log.codec.is_empty()).then(|| without_bit_rate(&log.codec).to_owned())
-}
-
-/// Turns `mp3 44100 Hz stereo 128 kbit/s` into `mp3 44100 Hz stereo`.
-fn without_bit_rate(codec: &str) -> &str {
-    match codec.strip_suffix(" kbit/s").and_then(|codec| codec.rsplit_once(' ')) {
-        Some((codec, _)) => codec,
-        None => codec,
-    }
+    (!log.codec.is_empty()).then(|| log.codec.without_bit_rate())
 }
 
 #[cfg(test)]

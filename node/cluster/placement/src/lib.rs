@@ -4,6 +4,7 @@
 //! Read those two types first, then [`eligibility`] and [`balance`]. The crate also derives from the configuration how
 //! clients find and see a mount: [`alias`], [`visibility`] and [`stream_info`].
 
+pub mod aac_sibling;
 pub mod alias;
 pub mod audio_budget;
 pub mod balance;

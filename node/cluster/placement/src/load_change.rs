@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use autoradio_description::StreamDescription;
 use autoradio_machine::{MountName, NodeId};
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
@@ -52,7 +53,7 @@ struct MountChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     bitrate_bits_per_s: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    codec: Option<String>,
+    codec: Option<StreamDescription>,
     #[serde(skip_serializing_if = "Option::is_none")]
     content_type: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -210,8 +211,8 @@ mod tests {
                 listeners,
                 listener_peak: listeners * 2,
                 bitrate_bits_per_s,
-                file: codec.clone(),
-                codec,
+                codec: codec.as_str().into(),
+                file: codec,
                 content_type,
                 title,
                 has_waiting_source: seq == 0,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_machine::{MountName, NodeId};
+use autoradio_machine::{MountName, NodeId, OriginKind};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -56,7 +56,7 @@ pub fn keepers(view: &ClusterView, mount: &MountName) -> Vec<NodeId> {
     nodes.sort_by_cached_key(|node| fallback::rank(view, mount, *node));
     nodes.truncate(KEEPERS);
     match view.catalog.origins.get(mount).map(|claim| &claim.origin).filter(|origin| is_alive(view, origin.node)) {
-        Some(origin) if origin.is_playout() => {
+        Some(origin) if origin.kind() == OriginKind::Playout => {
             nodes.retain(|node| *node != origin.node);
             nodes.insert(0, origin.node);
         }

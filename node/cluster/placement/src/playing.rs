@@ -2,14 +2,13 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
-use autoradio_machine::{Mount, MountName, Origin};
+use autoradio_machine::{Mount, MountName, Origin, OriginKind};
 use autoradio_text::redact;
 use serde::Serialize;
 
 use crate::{
     ClusterView,
     eligibility::{alive_loads, is_alive},
-    fallback::DEAD_AIR,
     label::sorted_labels,
     log_holders::LogHolders,
     music,
@@ -153,7 +152,7 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
 /// Whether a fallback or playout started because the source was silent. Earlier versions give no reason, and a fallback
 /// that has moved to another node keeps only the reason.
 pub(crate) fn covers_silence(origin: &Origin) -> bool {
-    origin.source == DEAD_AIR || origin.reason == SILENT
+    origin.covers_dead_air() || origin.reason == SILENT
 }
 
 /// The fallback that is playing. Of several files, the claim names only the one that played first.
@@ -198,11 +197,11 @@ fn programme<'a>(view: &'a ClusterView, logs: &LogHolders<'_>, name: &MountName)
 
 /// The kind of source that holds a claim, and the name of its DJ, fallback or transcoder input.
 fn kind_of<'a>(mount: &Mount, origin: &'a Origin) -> (Kind, &'a str) {
-    if origin.is_playout() {
+    if origin.kind() == OriginKind::Playout {
         (Kind::Playout, "")
-    } else if origin.is_fallback() {
+    } else if origin.kind() == OriginKind::Fallback {
         (Kind::Fallback, &origin.user_agent)
-    } else if origin.is_relay() {
+    } else if origin.kind() == OriginKind::Relay {
         (Kind::Relay, "")
     } else if mount.transcode.as_ref().is_some_and(|transcode| transcode.source.as_str() == origin.source) {
         (Kind::Transcoder, &origin.source)

@@ -2,10 +2,9 @@
 
 use std::time::Duration;
 
+use autoradio_description::StreamDescription;
 pub use autoradio_icy::sender_messages::SOURCE_STALLED_MS;
-use autoradio_machine::{
-    Claim, FALLBACK_PRIORITY, MountName, NodeId, Origin, RELAY_PRIORITY, Revision, TRANSCODER_PRIORITY,
-};
+use autoradio_machine::{Claim, MountName, NodeId, Origin, OriginKind, Revision};
 
 use crate::{
     ClusterView,
@@ -30,8 +29,7 @@ pub const RESTART_KEY: &[u8] = b"autoradio/jobs/restart";
 /// wait for a process that may never start.
 #[must_use]
 pub fn outlives_restart(holder: &Origin, newcomer: &Origin) -> bool {
-    let is_encoder = ![FALLBACK_PRIORITY, RELAY_PRIORITY, TRANSCODER_PRIORITY].contains(&holder.priority);
-    is_encoder && !newcomer.is_fallback() && !may_be_reconnect(holder, newcomer)
+    holder.rules().stays_connected && !newcomer.is_stand_in() && !may_be_reconnect(holder, newcomer)
 }
 
 /// The result of querying a mount's holder.
@@ -102,8 +100,8 @@ pub fn by_turn(present: &Claim, newcomer: &Origin) -> Option<Decision> {
 
 /// How long a source with this codec must be idle before a new source may take over its mount, in milliseconds.
 #[must_use]
-pub fn stalled_ms(codec: &str, may_be_reconnect: bool) -> u64 {
-    if codec.contains("flac") && !may_be_reconnect { LOSSLESS_STALLED_MS } else { SOURCE_STALLED_MS }
+pub fn stalled_ms(codec: &StreamDescription, may_be_reconnect: bool) -> u64 {
+    if codec.is_quiet_when_silent() && !may_be_reconnect { LOSSLESS_STALLED_MS } else { SOURCE_STALLED_MS }
 }
 
 /// How long a node may fail to respond before it counts as dead, given the age of its last report (`None` if it has
@@ -154,7 +152,7 @@ impl HolderWait {
 /// Decides whether a new source takes over the mount because its rank is higher than the current source's.
 #[must_use]
 pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
-    let why = || match present.origin.is_fallback() || present.origin.is_relay() {
+    let why = || match present.origin.rules().is_pulled {
         _ if newcomer.is_show_content() => "a show has begun".to_owned(),
         true => "a source has connected".to_owned(),
         false if newcomer.priority == present.origin.priority => "a DJ's slot has begun".to_owned(),
@@ -172,8 +170,7 @@ pub fn by_priority(present: &Claim, newcomer: &Origin) -> Option<Decision> {
 pub fn by_reported_priority(present: &Claim, newcomer: &Origin, response: HolderResponse) -> Option<Decision> {
     let HolderResponse::Responded { priority: Some(priority), epoch, .. } = response else { return None };
     let is_lower = (epoch == 0 || epoch > present.epoch) && priority < newcomer.priority;
-    take_over(present, "a source has connected".into())
-        .filter(|_| is_lower && !newcomer.is_fallback() && !newcomer.is_relay())
+    take_over(present, "a source has connected".into()).filter(|_| is_lower && !newcomer.rules().is_pulled)
 }
 
 /// Whether the node that holds a claim still works, and only this node's link to it is broken. Two conditions must
@@ -225,7 +222,7 @@ pub enum Decision {
 pub fn decide(claim: &Claim, me: NodeId, report_age_ms: Option<u64>, answer: HolderResponse) -> Decision {
     let holder = if claim.origin.node == me { "this node".to_owned() } else { format!("node {:x}", claim.origin.node) };
     let why = match answer {
-        HolderResponse::Responded { .. } if claim.origin.is_relay() && claim.origin.node != me => {
+        HolderResponse::Responded { .. } if claim.origin.kind() == OriginKind::Relay && claim.origin.node != me => {
             return Decision::Busy;
         }
         HolderResponse::Responded { has_source: true, source_idle_ms, epoch, .. } => {
@@ -237,7 +234,7 @@ pub fn decide(claim: &Claim, me: NodeId, report_age_ms: Option<u64>, answer: Hol
         HolderResponse::Responded { has_source: false, .. } => format!("{holder} no longer has a source"),
         HolderResponse::Exited => format!("{holder} has exited"),
         HolderResponse::NoResponse { waited_ms } => {
-            if waited_ms < response_timeout_ms(report_age_ms.filter(|_| !claim.origin.is_relay())) {
+            if waited_ms < response_timeout_ms(report_age_ms.filter(|_| claim.origin.kind() != OriginKind::Relay)) {
                 return Decision::Retry;
             }
             format!("{holder} did not respond for {waited_ms} ms")
@@ -258,14 +255,14 @@ pub(crate) fn take_over(present: &Claim, why: String) -> Option<Decision> {
 pub fn by_urgency(present: &Claim, newcomer: &Origin, log_epoch: u64, answer: HolderResponse) -> Option<Decision> {
     // The holder starts the fallback for a stalled source. After a fork, this node's listeners may run dry before that.
     // Two holders are exempt: a fallback ends a fork even without audio, and an HLS relay is idle between segments.
-    let is_encoder = !present.origin.is_fallback() && !present.origin.is_relay();
-    let is_stranded = |holder_epoch| is_encoder && holder_epoch == present.epoch && log_epoch > holder_epoch;
+    let is_stranded =
+        |holder_epoch| !present.origin.rules().is_pulled && holder_epoch == present.epoch && log_epoch > holder_epoch;
     let why = match answer {
         HolderResponse::NoResponse { waited_ms } if waited_ms >= millis(RESPONSE_TIME) => {
             format!("its node did not respond for {waited_ms} ms")
         }
         HolderResponse::Responded { has_source: true, source_idle_ms, epoch, .. }
-            if source_idle_ms >= millis(SENDING_WITHIN) && (!newcomer.is_fallback() || is_stranded(epoch)) =>
+            if source_idle_ms >= millis(SENDING_WITHIN) && (!newcomer.is_stand_in() || is_stranded(epoch)) =>
         {
             format!("its source sent nothing for {source_idle_ms} ms")
         }
@@ -276,6 +273,8 @@ pub fn by_urgency(present: &Claim, newcomer: &Origin, log_epoch: u64, answer: Ho
 
 #[cfg(test)]
 mod tests {
+    use autoradio_machine::{FALLBACK_PRIORITY, RELAY_PRIORITY};
+
     use super::*;
 
     fn claim_of_node_2(priority: i32) -> Claim {

@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use autoradio_description::StreamDescription;
 use autoradio_machine::{Catalog, MountName, NodeId};
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
@@ -63,9 +64,9 @@ impl ClusterView {
 
     /// The description of a mount's format, from the newest log that has one.
     #[must_use]
-    pub fn codec(&self, mount: &MountName) -> Option<&str> {
+    pub fn codec(&self, mount: &MountName) -> Option<&StreamDescription> {
         let logs = self.logs(mount).map(|(_, log)| log);
-        logs.filter(|log| !log.codec.is_empty()).max_by_key(|log| log.position()).map(|log| log.codec.as_str())
+        logs.filter(|log| !log.codec.is_empty()).max_by_key(|log| log.position()).map(|log| &log.codec)
     }
 
     /// Why the mount's last source was refused, if that happened recently.
@@ -83,7 +84,7 @@ impl ClusterView {
     /// Whether the source that holds the mount's claim has been silent or frozen for longer than the mount allows.
     #[must_use]
     pub fn has_silent_source(&self, mount: &MountName) -> bool {
-        let claim = self.catalog.origins.get(mount).filter(|claim| !claim.origin.is_fallback());
+        let claim = self.catalog.origins.get(mount).filter(|claim| !claim.origin.is_stand_in());
         claim.and_then(|claim| self.loads.get(&claim.origin.node)).is_some_and(|it| it.load.dead_air.contains(mount))
     }
 
@@ -285,7 +286,7 @@ pub struct MountLoad {
     /// Bit rate measured over the log, in bits a second.
     pub bitrate_bits_per_s: u64,
     /// The detected format, such as `mp3 44100 Hz stereo` or `ogg vorbis`.
-    pub codec: String,
+    pub codec: StreamDescription,
     /// The detected MIME type, which may differ from the one that the source announced. Earlier releases leave it
     /// empty.
     pub content_type: String,

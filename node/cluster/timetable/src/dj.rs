@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use autoradio_machine::{Dj, Mount, Slot, StationZone};
+use autoradio_machine::{Dj, Mount, Rank, Slot, StationZone};
 use jiff::tz::TimeZone;
 
 use crate::{
@@ -101,10 +101,11 @@ impl<'a> DjTimes<'a> {
 
     /// Whether the DJ's slot has just started, so that a waiting source of this `rank` would be replaced at once.
     #[must_use]
-    pub fn is_about_to_outrank(&self, rank: (i32, Option<u64>), zone: &TimeZone, now_ms: u64) -> bool {
+    pub fn is_about_to_outrank(&self, rank: Rank, zone: &TimeZone, now_ms: u64) -> bool {
         // Look ahead too, because the previous slot may have ended by another node's clock.
         let start_ms = self.access(zone, now_ms.saturating_add(CLAIM_DELAY_MS / 2)).slot_start_ms();
-        start_ms.is_some_and(|start_ms| now_ms < start_ms + CLAIM_DELAY_MS) && (self.dj.priority, start_ms) > rank
+        start_ms.is_some_and(|start_ms| now_ms < start_ms + CLAIM_DELAY_MS)
+            && Rank::of_source(self.dj.priority, start_ms) > rank
     }
 
     /// The current and the next periods in which the DJ may send. Slots and shows that touch or overlap form one

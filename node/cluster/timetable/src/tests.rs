@@ -1,7 +1,7 @@
 use std::ops::Range;
 
 use autoradio_machine::{
-    Dj, Mount, Slot, UniqueId,
+    Dj, Mount, Rank, Slot, UniqueId,
     show::{DateChange, Show, Times},
 };
 use jiff::{Timestamp, tz::TimeZone};
@@ -39,12 +39,12 @@ fn access(dj: &Dj, zone: &TimeZone, now_ms: u64) -> Access {
 fn waiting_source_yields_only_at_the_start_of_a_higher_ranking_slot() {
     let start_ms = ms("03-23T19:00");
     for (rank, now_ms, expected) in [
-        ((0, None), start_ms - 1_000, false),
-        ((0, None), start_ms - 100, true),
-        ((0, None), start_ms + 500, true),
-        ((0, None), start_ms + 1_000, false),
-        ((1, None), start_ms, false),
-        ((0, Some(start_ms)), start_ms, false),
+        (Rank::of_source(0, None), start_ms - 1_000, false),
+        (Rank::of_source(0, None), start_ms - 100, true),
+        (Rank::of_source(0, None), start_ms + 500, true),
+        (Rank::of_source(0, None), start_ms + 1_000, false),
+        (Rank::of_source(1, None), start_ms, false),
+        (Rank::of_source(0, Some(start_ms)), start_ms, false),
     ] {
         assert_eq!(
             with_times(&dj("Tue 20:00-22:00"), |times| times.is_about_to_outrank(rank, &berlin(), now_ms)),

@@ -1,6 +1,8 @@
 //! Parses AAC in ADTS framing.
 
-use crate::sync::{Codec, FrameScanner, Header, channels_suffix};
+use autoradio_description::{self as description, Container, StreamDescription};
+
+use crate::sync::{Codec, FrameScanner, Header};
 
 #[cfg(test)]
 mod tests;
@@ -49,8 +51,8 @@ pub(crate) type AdtsParser = FrameScanner<Adts>;
 
 impl AdtsParser {
     /// Describes the core codec, such as `aac 44100 Hz stereo`. The header does not show HE-AAC's doubled sample rate.
-    pub(crate) fn describe(&self) -> String {
-        let Some(header) = self.last() else { return String::new() };
-        format!("aac {} Hz{}", header.rate_hz, channels_suffix(header.channels))
+    pub(crate) fn describe(&self) -> StreamDescription {
+        let Some(header) = self.last() else { return StreamDescription::default() };
+        StreamDescription::audio(Container::Adts, description::Codec::Aac, header.rate_hz, header.channels.into())
     }
 }

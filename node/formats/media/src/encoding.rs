@@ -3,6 +3,8 @@
 //! Vorbis codebooks depend on the encoder's quality setting, which no header records. So there can be several
 //! candidates. The caller tries each on a short sample until the result is compatible ([`Format::is_compatible_with`]).
 
+use autoradio_description::{Codec, Container, StreamDescription, TrackDescription};
+
 use crate::{Format, Intro};
 
 /// The bit rate to encode at while the stream's own bit rate is unknown.
@@ -36,15 +38,15 @@ impl Encoding {
     /// Returns default encodings for a mount that has never had a source, based on its file extension.
     #[must_use]
     pub fn default_for(mount: &str) -> Vec<Self> {
-        let description = match mount.rsplit('.').next().unwrap_or_default() {
-            "ogg" | "oga" => "ogg vorbis 44100 Hz stereo",
-            "opus" => "ogg opus 48000 Hz stereo",
-            "webm" => "webm opus 48000 Hz stereo",
-            "flac" => "ogg flac 44100 Hz stereo",
-            "aac" => "aac 44100 Hz stereo",
-            _ => "mp3 44100 Hz stereo",
+        let (container, codec, rate_hz) = match mount.rsplit('.').next().unwrap_or_default() {
+            "ogg" | "oga" => (Container::Ogg, Codec::Vorbis, 44_100),
+            "opus" => (Container::Ogg, Codec::Opus, 48_000),
+            "webm" => (Container::WebM, Codec::Opus, 48_000),
+            "flac" => (Container::Ogg, Codec::Flac, 44_100),
+            "aac" => (Container::Adts, Codec::Aac, 44_100),
+            _ => (Container::Mp3, Codec::Mp3, 44_100),
         };
-        Self::all(description, &[], DEFAULT_KBIT_PER_S).unwrap_or_default()
+        Self::all(&StreamDescription::audio(container, codec, rate_hz, 2), &[], DEFAULT_KBIT_PER_S).unwrap_or_default()
     }
 
     /// The same encoding for a file that plays as an [`Intro`]: limited in length, and faded at both ends.
@@ -59,20 +61,18 @@ impl Encoding {
         Self { options: self.options.replacen("-af ", "-af asetpts=N/SR/TB,", 1), ..*self }
     }
 
-    fn all(description: &str, header: &[u8], kbit_per_s: u64) -> Option<Vec<Self>> {
-        let (container, rest) = description.split_once(' ').filter(|_| !description.contains(" + "))?;
-        let track = if matches!(container, "ogg" | "webm") { rest } else { description };
-        let codec = track.split(' ').next()?;
+    fn all(description: &StreamDescription, header: &[u8], kbit_per_s: u64) -> Option<Vec<Self>> {
+        let track = description.only_audio()?;
         // Keep Ogg pages and WebM clusters short, because a fallback can end only at a page or cluster boundary.
-        let (content_type, muxer) = match (container, codec) {
-            ("mp3", _) => ("audio/mpeg", "-write_xing 0 -id3v2_version 0 -f mp3"),
-            ("mp1" | "mp2", _) => ("audio/mpeg", "-f mp2"),
-            ("aac", _) => ("audio/aac", "-f adts"),
-            ("ogg", _) => ("application/ogg", "-page_duration 200000 -f ogg"),
-            ("webm", "opus" | "vorbis") => ("audio/webm", "-cluster_time_limit 500 -live 1 -f webm"),
-            ("webm", _) => ("audio/x-matroska", "-cluster_time_limit 500 -live 1 -f matroska"),
-            ("flac", _) => ("audio/flac", "-f flac"),
-            _ => return None,
+        let (content_type, muxer) = match (description.container(), track.codec()) {
+            (Container::Mp3, Codec::Mp3) => ("audio/mpeg", "-write_xing 0 -id3v2_version 0 -f mp3"),
+            (Container::Mp3, _) => ("audio/mpeg", "-f mp2"),
+            (Container::Adts, _) => ("audio/aac", "-f adts"),
+            (Container::Ogg, _) => ("application/ogg", "-page_duration 200000 -f ogg"),
+            (Container::WebM, Codec::Opus | Codec::Vorbis) => ("audio/webm", "-cluster_time_limit 500 -live 1 -f webm"),
+            (Container::WebM, _) => ("audio/x-matroska", "-cluster_time_limit 500 -live 1 -f matroska"),
+            (Container::Flac, _) => ("audio/flac", "-f flac"),
+            (Container::Ts | Container::Bytes, _) => return None,
         };
         let AudioEncoders { filters, encoders } = AudioEncoders::of(track, header, kbit_per_s)?;
         let options = |encoder| format!("-af {filters} -c:a {encoder} {muxer}");
@@ -89,36 +89,27 @@ pub(crate) struct AudioEncoders {
 }
 
 impl AudioEncoders {
-    /// `track` is a description such as `aac 48000 Hz stereo`, and `header` is the stream's header.
-    pub(crate) fn of(track: &str, header: &[u8], kbit_per_s: u64) -> Option<Self> {
-        let (kind, channels) = track.split_once(" Hz ")?;
-        let (codec, rate_hz) = kind.split_once(' ')?;
-        let rate_hz: u32 = rate_hz.parse().ok()?;
-        let channels: u8 = match channels.split(' ').next()? {
-            "mono" => 1,
-            "stereo" => 2,
-            more => more.parse().ok()?,
-        };
+    /// `header` is the stream's header.
+    pub(crate) fn of(track: &TrackDescription, header: &[u8], kbit_per_s: u64) -> Option<Self> {
+        let (codec, (rate_hz, channels)) = (track.codec(), track.rate_and_channels()?);
         let kbit_per_s = kbit_per_s.max(CHANNEL_KBIT_PER_S_MIN * u64::from(channels));
         let encoders = match codec {
-            "mp3" | "mpeg/l3" => vec![format!("libmp3lame -b:a {kbit_per_s}k")],
+            Codec::Mp3 => vec![format!("libmp3lame -b:a {kbit_per_s}k")],
             // Encode layer I as layer II, because ffmpeg has no layer I encoder. Layer II allows only certain bit
             // rates, so also try 128 kbit/s, which is valid at every sample rate.
-            "mp1" | "mp2" | "mpeg/l2" => {
-                [kbit_per_s, DEFAULT_KBIT_PER_S].map(|rate| format!("mp2 -b:a {rate}k")).into()
-            }
-            "aac" | "ac3" | "eac3" => vec![format!("{codec} -b:a {kbit_per_s}k")],
-            "opus" => opus(kbit_per_s),
-            "vorbis" => vorbis(header),
-            "flac" => flac(header),
-            "speex" => vec![speex(header)],
+            Codec::Mp1 | Codec::Mp2 => [kbit_per_s, DEFAULT_KBIT_PER_S].map(|rate| format!("mp2 -b:a {rate}k")).into(),
+            Codec::Aac | Codec::Ac3 | Codec::Eac3 => vec![format!("{} -b:a {kbit_per_s}k", codec.name())],
+            Codec::Opus => opus(kbit_per_s),
+            Codec::Vorbis => vorbis(header),
+            Codec::Flac => flac(header),
+            Codec::Speex => vec![speex(header)],
             _ => return None,
         };
         // Encode Opus at 48 kHz, the rate at which it always decodes. A WebM header states the original input rate,
         // which libopus may not accept.
-        let rate_hz = if codec == "opus" { 48_000 } else { rate_hz };
+        let rate_hz = if codec == Codec::Opus { 48_000 } else { rate_hz };
         let mut filters = format!("aformat=sample_rates={rate_hz}:channel_layouts={}", layout(codec, channels)?);
-        if codec == "flac" {
+        if codec == Codec::Flac {
             // FLAC allows a short frame only at the end of a stream. Files are played in a loop, so pad every frame to
             // the full block size.
             filters += &format!(",asetnsamples={}", flac_block(header));
@@ -129,9 +120,9 @@ impl AudioEncoders {
 
 /// Returns the codec's standard channel layout for a channel count. ffmpeg's default layouts for three and four
 /// channels are not standard layouts.
-fn layout(codec: &str, channels: u8) -> Option<&'static str> {
-    let four = if codec == "aac" { "4.0" } else { "quad" };
-    ["mono", "stereo", "3.0", four, "5.0", "5.1", "6.1", "7.1"].get(usize::from(channels).checked_sub(1)?).copied()
+fn layout(codec: Codec, channels: u32) -> Option<&'static str> {
+    let four = if codec == Codec::Aac { "4.0" } else { "quad" };
+    ["mono", "stereo", "3.0", four, "5.0", "5.1", "6.1", "7.1"].get((channels as usize).checked_sub(1)?).copied()
 }
 
 /// Returns the Opus encoder options to try: the default channel mapping first, then mapping families 1 and 255 (RFC
@@ -181,7 +172,7 @@ mod tests {
 
     #[test]
     fn nothing_of_a_stream_but_numbers_becomes_an_option() {
-        let first = |description| Encoding::all(description, &[], 64).map(|all| all[0].options.clone());
+        let first = |description: &str| Encoding::all(&description.into(), &[], 64).map(|all| all[0].options.clone());
         assert_eq!(
             first("aac 22050 Hz mono").unwrap(),
             "-af aformat=sample_rates=22050:channel_layouts=mono -c:a aac -b:a 64k -f adts"

@@ -7,11 +7,12 @@ mod splice;
 #[cfg(test)]
 pub(crate) mod tests;
 
+use autoradio_description::{Codec, Container, StreamDescription};
 use autoradio_text::Title;
 use bytes::{Buf, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
-use crate::{Cut, FrameKind, ogg::title_of, sync::channels_suffix};
+use crate::{Cut, FrameKind, ogg::title_of};
 
 use frame::HEADER_BYTES_MAX;
 pub(crate) use frame::{CRC_8, CRC_16, FrameHeader, block_size, subframes};
@@ -54,8 +55,9 @@ impl FlacParser {
         self.scan(true)
     }
 
-    pub(crate) fn describe(&self) -> String {
-        self.format.map_or_else(String::new, |(rate, channels)| format!("flac {rate} Hz{}", channels_suffix(channels)))
+    pub(crate) fn describe(&self) -> StreamDescription {
+        let Some((rate_hz, channels)) = self.format else { return StreamDescription::default() };
+        StreamDescription::audio(Container::Flac, Codec::Flac, rate_hz, channels.into())
     }
 
     pub(crate) fn skipped_bytes(&self) -> u64 {

@@ -1,16 +1,11 @@
 //! Detects and classifies format changes that affect a running decoder.
 
+use autoradio_description::TrackDescription;
 use bytes::Bytes;
 use crc::{CRC_32_ISCSI, Crc};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    Container, FrameKind, MountLog, Position,
-    demux::frame_header,
-    ogg::{Codec, streams},
-    ts,
-    webm::setup::Setup,
-};
+use crate::{Container, FrameKind, MountLog, Position, demux::frame_header, ogg::streams, ts, webm::setup::Setup};
 
 /// The kind of format change that a running decoder must handle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,11 +27,13 @@ impl Change {
         match container {
             Container::Ogg => {
                 let (before, after) = (stream_formats(before), stream_formats(after));
-                let differs = |by: fn(&StreamFormat) -> &str| !before.iter().map(by).eq(after.iter().map(by));
                 if before == after {
                     return None;
                 }
-                Some(match (differs(StreamFormat::codec), differs(StreamFormat::format)) {
+                let (old, new) = (before.iter().map(|it| &it.track), after.iter().map(|it| &it.track));
+                let codecs_differ =
+                    old.clone().map(TrackDescription::codec).ne(new.clone().map(TrackDescription::codec));
+                Some(match (codecs_differ, old.ne(new)) {
                     (true, _) => Self::Stream,
                     (false, true) => Self::Format,
                     (false, false) => Self::Setup,
@@ -93,7 +90,7 @@ impl Chain {
             (Some(header), Container::Ogg) => {
                 let streams = stream_formats(&header.data);
                 let setups: Vec<u8> = streams.iter().filter_map(|it| it.setup.as_ref()).flatten().copied().collect();
-                let formats: String = streams.iter().map(StreamFormat::format).collect();
+                let formats: String = streams.iter().map(|stream| stream.track.to_string()).collect();
                 (CRC.checksum(&setups), Some(CRC.checksum(formats.as_bytes())))
             }
             (Some(header), Container::Ts) => {
@@ -114,24 +111,13 @@ impl Chain {
 /// The format of one logical stream in an Ogg header.
 #[derive(PartialEq)]
 struct StreamFormat {
-    /// For example `vorbis 44100 Hz stereo`.
-    format: String,
+    track: TrackDescription,
     setup: Option<Vec<u8>>,
 }
 
-impl StreamFormat {
-    fn format(&self) -> &str {
-        &self.format
-    }
-
-    fn codec(&self) -> &str {
-        self.format.split(' ').next().unwrap_or_default()
-    }
-}
-
 fn stream_formats(header: &Bytes) -> Vec<StreamFormat> {
-    let streams = streams(header).into_iter().filter(|stream| stream.codec != Codec::Skeleton);
-    streams.map(|stream| StreamFormat { format: stream.codec.describe(), setup: stream.setup() }).collect()
+    let streams = streams(header).into_iter();
+    streams.filter_map(|stream| Some(StreamFormat { track: stream.codec.describe()?, setup: stream.setup() })).collect()
 }
 
 #[cfg(test)]

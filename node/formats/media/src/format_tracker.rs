@@ -72,7 +72,7 @@ mod tests {
             tracker.push(&Cut { kind: FrameKind::Join, duration_us: 24_000, data })
         });
         assert_eq!(changes, [true, false, true, false]);
-        assert_eq!(tracker.format().unwrap().describe(), "mp3 48000 Hz stereo");
+        assert_eq!(tracker.format().unwrap().describe().to_string(), "mp3 48000 Hz stereo");
     }
 
     #[test]
@@ -80,6 +80,6 @@ mod tests {
         let mut tracker = FormatTracker::new("audio/ogg", None);
         let songs = cuts(&[opus(7, "First", 3), opus(8, "Second", 3)].concat().into());
         assert_eq!(songs.iter().filter(|cut| tracker.push(cut)).count(), 1);
-        assert_eq!(tracker.format().unwrap().describe(), "ogg opus 48000 Hz stereo");
+        assert_eq!(tracker.format().unwrap().describe().to_string(), "ogg opus 48000 Hz stereo");
     }
 }

@@ -1,6 +1,8 @@
 //! MPEG audio: layers I to III of MPEG 1, 2 and 2.5.
 
-use crate::sync::{Codec, FrameScanner, Header, channels_suffix};
+use autoradio_description::{self as description, Container, StreamDescription};
+
+use crate::sync::{Codec, FrameScanner, Header};
 
 #[cfg(test)]
 mod tests;
@@ -120,10 +122,10 @@ pub(crate) type Mp3Parser = FrameScanner<MpegAudio>;
 
 impl Mp3Parser {
     /// Returns a description such as `mp3 44100 Hz stereo 128 kbit/s`. A variable bit rate is omitted.
-    pub(crate) fn describe(&self) -> String {
-        let Some(header) = self.last() else { return String::new() };
-        let channels = channels_suffix(header.channels);
-        let bit_rate = self.constant_kbit_per_s().map(|rate| format!(" {rate} kbit/s")).unwrap_or_default();
-        format!("mp{} {} Hz{channels}{bit_rate}", layer(header.key), header.rate_hz)
+    pub(crate) fn describe(&self) -> StreamDescription {
+        let Some(header) = self.last() else { return StreamDescription::default() };
+        let codec = description::Codec::mpeg_layer(layer(header.key));
+        StreamDescription::audio(Container::Mp3, codec, header.rate_hz, header.channels.into())
+            .with_bit_rate(self.constant_kbit_per_s())
     }
 }

@@ -10,6 +10,7 @@ pub(crate) mod tests;
 
 use std::collections::VecDeque;
 
+use autoradio_description::{Container, StreamDescription};
 use autoradio_text::Title;
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
@@ -267,12 +268,10 @@ impl OggParser {
         self.state = State::Audio(Audio::new(streams));
     }
 
-    /// Returns a human-readable description of the current chain.
-    pub(crate) fn describe(&self) -> String {
-        let State::Audio(Audio { streams, .. }) = &self.state else { return String::new() };
-        let known: Vec<_> =
-            streams.iter().map(|stream| stream.codec.describe()).filter(|text| !text.is_empty()).collect();
-        format!("ogg {}", known.join(" + "))
+    /// Returns the description of the current chain.
+    pub(crate) fn describe(&self) -> StreamDescription {
+        let State::Audio(Audio { streams, .. }) = &self.state else { return StreamDescription::default() };
+        StreamDescription::new(Container::Ogg, streams.iter().filter_map(|stream| stream.codec.describe()))
     }
 
     /// Bytes that are part of no frame.

@@ -1,5 +1,6 @@
 //! Selects and runs the frame parser for a source's content type.
 
+use autoradio_description::StreamDescription;
 use autoradio_text::Title;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -74,9 +75,9 @@ impl Parser {
         }
     }
 
-    /// Returns a description such as `mp3 44100 Hz stereo`, or an empty string if the format is not yet known.
+    /// Describes the stream. The description is empty while the format is not known.
     #[must_use]
-    pub fn describe(&self) -> String {
+    pub fn describe(&self) -> StreamDescription {
         match &self.0 {
             Inner::Mp3(parser) => parser.describe(),
             Inner::Adts(parser) => parser.describe(),
@@ -84,7 +85,7 @@ impl Parser {
             Inner::Webm(parser) => parser.describe(),
             Inner::Ts(parser) => parser.describe(),
             Inner::Flac(parser) => parser.describe(),
-            Inner::Raw(_) => String::new(),
+            Inner::Raw(_) => StreamDescription::default(),
         }
     }
 

@@ -1,6 +1,7 @@
 //! Decides whether players can switch from one stream to another without reconnecting. The rules come from measurements
 //! (`docs/architecture.md`).
 
+use autoradio_description::StreamDescription;
 use bytes::Bytes;
 
 use crate::{Change, Container, Cut, FrameKind, MountLog, Parser, ogg::streams, ts, webm::setup::Setup};
@@ -17,7 +18,7 @@ pub struct Format {
     /// The current chain's headers, for containers that have them.
     header: Option<Bytes>,
     /// The codec, sample rate and channels, for formats that repeat these in every frame header.
-    frames: String,
+    frames: StreamDescription,
 }
 
 impl Format {
@@ -27,7 +28,7 @@ impl Format {
         let newest = log.newest()?;
         let content_type = log.epoch_start(newest.epoch)?.content_type.clone();
         let header = log.header_for(newest).map(|header| header.data);
-        let frames = if header.is_some() { String::new() } else { format(log, &content_type) };
+        let frames = if header.is_some() { StreamDescription::default() } else { format(log, &content_type) };
         Some(Self { content_type, header, frames })
     }
 
@@ -39,7 +40,7 @@ impl Format {
         while let Cut { kind: FrameKind::Header, data, .. } = cuts.next()? {
             header = Some(data);
         }
-        let frames = if header.is_some() { String::new() } else { without_bit_rate(&parser) };
+        let frames = if header.is_some() { StreamDescription::default() } else { without_bit_rate(&parser) };
         Some(Self { content_type: content_type.to_owned(), header, frames })
     }
 
@@ -68,14 +69,13 @@ impl Format {
         }
     }
 
-    /// Returns a description such as `ogg vorbis 44100 Hz stereo`.
+    /// Describes the container and the tracks.
     #[must_use]
-    pub fn describe(&self) -> String {
+    pub fn describe(&self) -> StreamDescription {
         let Some(header) = &self.header else { return self.frames.clone() };
         match Container::of_mime(&self.content_type) {
             Container::Ogg => {
-                let codecs = streams(header).into_iter().map(|stream| stream.codec.describe());
-                format!("ogg {}", codecs.filter(|codec| !codec.is_empty()).collect::<Vec<_>>().join(" + "))
+                StreamDescription::new(Container::Ogg, streams(header).iter().filter_map(|it| it.codec.describe()))
             }
             Container::WebM => Setup::of_header(header).map(|setup| setup.describe()).unwrap_or_default(),
             Container::Ts => ts::Header::decode(header).unwrap_or_default().describe(),
@@ -93,7 +93,7 @@ impl Format {
     pub fn name(&self) -> String {
         let description = self.describe();
         if !description.is_empty() {
-            return description;
+            return description.to_string();
         }
         self.content_type.chars().take_while(|c| c.is_ascii_graphic() && *c != ';').take(NAME_CHARS_MAX).collect()
     }
@@ -118,7 +118,7 @@ impl Format {
 }
 
 /// Describes the codec, sample rate and channels of the log's newest frames.
-fn format(log: &MountLog, content_type: &str) -> String {
+fn format(log: &MountLog, content_type: &str) -> StreamDescription {
     let mut parser = Parser::new(content_type);
     let newest: Vec<_> = log.frames().rev().filter(|frame| frame.kind == FrameKind::Join).take(FRAMES).collect();
     newest.into_iter().rev().for_each(|frame| drop(parser.push(&frame.data)));
@@ -127,11 +127,9 @@ fn format(log: &MountLog, content_type: &str) -> String {
 }
 
 /// Returns the parser's description without the bit rate, which may change at any frame.
-fn without_bit_rate(parser: &Parser) -> String {
+fn without_bit_rate(parser: &Parser) -> StreamDescription {
     // A few frames of MPEG-TS that is passed through may or may not hold the tables that name its codecs.
-    let description = Some(parser.describe()).filter(|it| !it.starts_with("mpegts")).unwrap_or_default();
-    let without = description.strip_suffix(" kbit/s").and_then(|description| description.rsplit_once(' '));
-    without.map_or(description.as_str(), |(codec, _)| codec).to_owned()
+    Some(parser.describe().without_bit_rate()).filter(|it| it.container() != Container::Ts).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -42,14 +42,6 @@ pub fn duration(us: i64) -> Duration {
     Duration::from_micros(u64::try_from(us).unwrap_or(0))
 }
 
-/// Whether the durations of a stream's frames add up to its play time. This is true of a single audio track, and of
-/// video other than Theora. `codec` is the parser's description of the stream, such as `mp3 44100 Hz stereo`.
-#[must_use]
-pub fn is_timed(codec: &str) -> bool {
-    let is_timed_video = crate::video::resolution(codec).is_some() && !codec.starts_with("ogg ");
-    is_timed_video || (codec.contains(" Hz") && !codec.contains(" + "))
-}
-
 /// The playout clock of one mount log.
 ///
 /// The *lead* is the duration of the audio written to the log minus the elapsed time. A negative lead is a *deficit*. A

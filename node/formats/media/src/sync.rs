@@ -9,7 +9,7 @@ use std::marker::PhantomData;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Cut, FrameKind, text::channels_name};
+use crate::{Cut, FrameKind};
 
 /// Buffer limit: the largest frame (ADTS has a 13-bit length) plus a header. The buffer can exceed this limit only
 /// through a bug, and is discarded if it does.
@@ -220,9 +220,4 @@ pub(crate) fn tag_bytes(header: &[u8; TAG_HEADER_BYTES]) -> Option<usize> {
     let size = size.iter().fold(0, |size, byte| size << 7 | usize::from(*byte));
     let footer = if flags & 0x10 != 0 { TAG_HEADER_BYTES } else { 0 };
     Some(TAG_HEADER_BYTES + size + footer).filter(|bytes| *bytes <= TAG_BYTES_MAX)
-}
-
-/// Formats [`Header::channels`] with a leading space, such as `" stereo"`.
-pub(crate) fn channels_suffix(channels: u8) -> String {
-    if channels == 0 { String::new() } else { format!(" {}", channels_name(channels.into())) }
 }

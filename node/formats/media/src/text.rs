@@ -1,4 +1,4 @@
-//! Cleans up user-supplied stream names and comments, and names channel counts.
+//! Cleans up user-supplied stream names and comments.
 
 use autoradio_text::sanitize::is_unsafe;
 
@@ -6,15 +6,6 @@ use autoradio_text::sanitize::is_unsafe;
 pub(crate) fn on_one_line(text: &str) -> String {
     let words = text.split(|c: char| is_unsafe(c) || c.is_whitespace()).filter(|word| !word.is_empty());
     words.collect::<Vec<_>>().join(" ")
-}
-
-/// Names a channel count, such as `stereo`.
-pub(crate) fn channels_name(channels: u64) -> String {
-    match channels {
-        1 => "mono".into(),
-        2 => "stereo".into(),
-        n => format!("{n} channels"),
-    }
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ pub(crate) mod timeline;
 mod track;
 
 pub use demux::Demuxer;
-pub use monitor::{BITRATE_MAX, KEY_FRAME_INTERVAL_MAX_S, Monitor, Warning, resolution};
+pub use monitor::{BITRATE_MAX, KEY_FRAME_INTERVAL_MAX_S, Monitor, Warning};
 pub use track::{Sample, Tracks, VideoCodec, VideoTrack};
 
 pub use crate::{aac_config::AacConfig, h264::AvcConfig, ts::TsMuxer};

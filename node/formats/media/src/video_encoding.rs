@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use autoradio_description::{Codec, Container, StreamDescription, TrackDescription};
 use bytes::Bytes;
 
-use crate::{Cut, Encoding, Format, FrameKind, encoding::AudioEncoders, video};
+use crate::{Cut, Encoding, Format, FrameKind, encoding::AudioEncoders};
 
 /// The largest picture that is encoded, which is 4K. The size comes from a source, and determines ffmpeg's memory.
 const PIXELS_MAX: u64 = 4_096 * 2_304;
@@ -32,7 +33,7 @@ pub struct FileStreams {
 /// The format to which files are encoded for a video mount.
 #[derive(Clone, Debug)]
 pub struct VideoTarget {
-    description: String,
+    description: StreamDescription,
     header: Vec<u8>,
     size: (u16, u16),
     video_kbit_per_s: u64,
@@ -49,7 +50,7 @@ impl Format {
     /// The width and height of the picture, or `None` if the stream has no video.
     #[must_use]
     pub fn picture_size(&self) -> Option<(u16, u16)> {
-        video::resolution(&self.describe())
+        self.describe().picture_size()
     }
 
     /// Whether the formats are compatible and also have the same picture size.
@@ -57,12 +58,6 @@ impl Format {
     pub fn matches(&self, other: &Self) -> bool {
         self.is_compatible_with(other) && self.picture_size() == other.picture_size()
     }
-}
-
-/// Whether a format description names video, but no audio.
-#[must_use]
-pub fn is_video_only(description: &str) -> bool {
-    video::resolution(description).is_some() && !description.contains(" + ")
 }
 
 impl VideoTarget {
@@ -75,20 +70,22 @@ impl VideoTarget {
     /// The target for a mount that has never had a source, or `None` if its file extension does not promise video.
     #[must_use]
     pub fn default_for(mount: &str) -> Option<Self> {
-        match mount.rsplit('.').next()? {
-            "ts" => Self::new("mpegts h264 1280x720 + aac 48000 Hz stereo", &[], 0),
-            "mkv" => Self::new("webm mpeg4/iso/avc 1280x720 + aac 48000 Hz stereo", &[], 0),
-            _ => None,
-        }
+        let container = match mount.rsplit('.').next()? {
+            "ts" => Container::Ts,
+            "mkv" => Container::WebM,
+            _ => return None,
+        };
+        let tracks = [TrackDescription::video(Codec::H264, 1_280, 720), TrackDescription::audio(Codec::Aac, 48_000, 2)];
+        Self::new(&StreamDescription::new(container, tracks), &[], 0)
     }
 
-    fn new(description: &str, header: &[u8], bitrate_bits_per_s: u64) -> Option<Self> {
-        let size = video::resolution(description)?;
+    fn new(description: &StreamDescription, header: &[u8], bitrate_bits_per_s: u64) -> Option<Self> {
+        let size = description.picture_size()?;
         let usual = (pixels(size) / PIXELS_PER_KBIT_PER_S).clamp(VIDEO_KBIT_PER_S.0, VIDEO_KBIT_PER_S.1);
         // Viewers may lack the bandwidth for more than the stream's rate. But a still picture measures far too low.
         let video_kbit_per_s =
             if bitrate_bits_per_s == 0 { usual } else { (bitrate_bits_per_s / 1_000).clamp(usual / 3, usual) };
-        Some(Self { description: description.to_owned(), header: header.to_vec(), size, video_kbit_per_s })
+        Some(Self { description: description.clone(), header: header.to_vec(), size, video_kbit_per_s })
     }
 
     /// Lowers the bit rate, so that `length` of video is likely to fit into `bytes`.
@@ -108,21 +105,22 @@ impl VideoTarget {
     }
 
     fn all(&self, file: FileStreams) -> Option<Vec<Encoding>> {
-        let (container, tracks) = self.description.split_once(' ').filter(|_| pixels(self.size) <= PIXELS_MAX)?;
+        if pixels(self.size) > PIXELS_MAX {
+            return None;
+        }
         // Matroska's track numbers follow the order of the streams.
-        let (picture, sound, maps) = match tracks.split(" + ").collect::<Vec<_>>()[..] {
+        let (picture, sound, maps) = match self.description.tracks() {
             [picture] => (picture, None, "-map [v]"),
-            [sound, picture] if sound.contains(" Hz ") => (picture, Some(sound), "-map [a] -map [v]"),
+            [sound, picture] if sound.is_audio() => (picture, Some(sound), "-map [a] -map [v]"),
             [picture, sound] => (picture, Some(sound), "-map [v] -map [a]"),
             _ => return None,
         };
-        let codec = picture.split(' ').next()?;
-        let is_webm =
-            codec != "mpeg4/iso/avc" && sound.is_none_or(|it| it.starts_with("opus ") || it.starts_with("vorbis "));
-        let (content_type, muxer) = match container {
-            "mpegts" => ("video/mp2t", "-muxdelay 0.1 -f mpegts"),
-            "webm" if is_webm => ("video/webm", "-live 1 -f webm"),
-            "webm" => ("video/x-matroska", "-live 1 -f matroska"),
+        let codec = picture.codec();
+        let is_webm = codec != Codec::H264 && sound.is_none_or(|it| matches!(it.codec(), Codec::Opus | Codec::Vorbis));
+        let (content_type, muxer) = match self.description.container() {
+            Container::Ts => ("video/mp2t", "-muxdelay 0.1 -f mpegts"),
+            Container::WebM if is_webm => ("video/webm", "-live 1 -f webm"),
+            Container::WebM => ("video/x-matroska", "-live 1 -f matroska"),
             _ => return None,
         };
         let rate = frame_rate(file.pictures_per_s);
@@ -156,19 +154,19 @@ impl VideoTarget {
     }
 
     /// No encoder reorders pictures, so that the stream can end after any of them.
-    fn video_encoder(&self, codec: &str) -> Option<String> {
+    fn video_encoder(&self, codec: Codec) -> Option<String> {
         let encoder = match codec {
-            "h264" | "mpeg4/iso/avc" => "libx264 -preset veryfast -bf 0 -crf 23 -maxrate:v",
-            "vp8" => "libvpx -deadline realtime -cpu-used 8 -lag-in-frames 0 -b:v",
-            "vp9" => "libvpx-vp9 -deadline realtime -cpu-used 8 -lag-in-frames 0 -b:v",
+            Codec::H264 => "libx264 -preset veryfast -bf 0 -crf 23 -maxrate:v",
+            Codec::Vp8 => "libvpx -deadline realtime -cpu-used 8 -lag-in-frames 0 -b:v",
+            Codec::Vp9 => "libvpx-vp9 -deadline realtime -cpu-used 8 -lag-in-frames 0 -b:v",
             // ffmpeg 5 cannot write the output of libaom or rav1e as live WebM.
-            "av1" => "libsvtav1 -preset 10 -svtav1-params lp=2 -b:v",
+            Codec::Av1 => "libsvtav1 -preset 10 -svtav1-params lp=2 -b:v",
             _ => return None,
         };
         Some(format!("{encoder} {0}k -bufsize:v {0}k", self.video_kbit_per_s))
     }
 
-    fn audio_options(&self, track: &str, has_audio: bool, length_s: f64) -> Option<Vec<String>> {
+    fn audio_options(&self, track: &TrackDescription, has_audio: bool, length_s: f64) -> Option<Vec<String>> {
         let AudioEncoders { filters, encoders } = AudioEncoders::of(track, &self.header, AUDIO_KBIT_PER_S)?;
         let input = if has_audio { "[0:a:0]aresample=async=1:first_pts=0,apad" } else { "anullsrc" };
         let options = |encoder| format!("-filter_complex {input},atrim=end={length_s:.6},{filters}[a] -c:a {encoder} ");
@@ -192,8 +190,9 @@ mod tests {
 
     #[test]
     fn unsupported_formats_have_no_encoding() {
-        let count =
-            |description| VideoTarget::new(description, &[], 0).unwrap().candidates(FileStreams::default()).len();
+        let count = |description: &str| {
+            VideoTarget::new(&description.into(), &[], 0).unwrap().candidates(FileStreams::default()).len()
+        };
         assert_eq!(count("mpegts h264 1280x720"), 1);
         for description in [
             "mpegts h264 16000x16000",

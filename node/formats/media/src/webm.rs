@@ -5,6 +5,7 @@
 //! stated sizes of segments and clusters, because their children can be recognized by id alone. Elements that refer to
 //! file offsets (SeekHead, Cues) are dropped.
 
+use autoradio_description::StreamDescription;
 use bytes::{Buf, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 
@@ -83,8 +84,8 @@ impl WebmParser {
         cuts.extend(cutter.flush(None));
     }
 
-    pub(crate) fn describe(&self) -> String {
-        self.cutter.as_ref().map_or_else(String::new, |cutter| cutter.setup().describe())
+    pub(crate) fn describe(&self) -> StreamDescription {
+        self.cutter.as_ref().map(|cutter| cutter.setup().describe()).unwrap_or_default()
     }
 
     pub(crate) fn skipped_bytes(&self) -> u64 {

@@ -79,7 +79,7 @@ pub(crate) async fn run(context: &Context) {
 async fn find_pending(context: &Context) -> Vec<Pending> {
     let ctx = context.library.context();
     let catalog = ctx.raft.catalog();
-    if !ctx.peers.keyring().time().is_settled() || !catalog.mounts.values().any(|mount| makes_episodes(mount)) {
+    if !ctx.clock.is_settled() || !catalog.mounts.values().any(|mount| makes_episodes(mount)) {
         return Vec::new();
     }
     match autoradio_timetable::time_zone(&ctx.raft.settings().zone()).await {

@@ -25,10 +25,10 @@ mod trouble;
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
-use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, trust::ClusterTime, view::ViewHandle};
 use autoradio_files::Locked;
 use autoradio_library::Library;
-use autoradio_machine::{Mount, MountName, NodeId};
+use autoradio_machine::{Mount, MountName, NodeId, OriginKind};
 use autoradio_media::{EpochKind, Format, MountLog};
 use autoradio_placement::{
     fallback::has_waiting_source,
@@ -63,6 +63,8 @@ pub struct Context {
     pub view: ViewHandle,
     /// Connections to the other nodes.
     pub peers: Peers,
+    /// The time that all nodes share.
+    pub clock: ClusterTime,
     /// This node's mount logs.
     pub logs: MountLogs,
     /// The audio of the tracks.
@@ -177,7 +179,7 @@ impl Playout {
     }
 
     fn now_ms(&self) -> u64 {
-        self.0.ctx.peers.keyring().time().now_ms()
+        self.0.ctx.clock.now_ms()
     }
 
     /// The mount's deck, whose position is up to date.
@@ -210,7 +212,11 @@ impl Playout {
 
     fn playing_node(&self, mount: &MountName) -> Option<NodeId> {
         self.0.ctx.raft.with_catalog(|catalog| {
-            catalog.origins.get(mount).filter(|claim| claim.origin.is_playout()).map(|claim| claim.origin.node)
+            catalog
+                .origins
+                .get(mount)
+                .filter(|claim| claim.origin.kind() == OriginKind::Playout)
+                .map(|claim| claim.origin.node)
         })
     }
 
@@ -226,7 +232,7 @@ impl Playout {
 
     /// The format of the mount's programme. `known` is the one that it has now.
     fn wanted_format(&self, name: &MountName, mount: &Mount, known: Option<OutputFormat>) -> Option<OutputFormat> {
-        let chosen = mount.playout_format.and_then(|format| OutputFormat::of(&format.to_string()));
+        let chosen = mount.playout_format.and_then(OutputFormat::chosen);
         let kept = known.filter(|_| has_own_format(mount) || self.is_on_air(name));
         chosen
             .or(kept)

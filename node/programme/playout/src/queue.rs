@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::{
-    MountName,
+    MountName, OriginKind,
     library::{Library, PlaylistName},
 };
 use autoradio_placement::{music::keepers, song::TrackPlay};
@@ -149,7 +149,11 @@ impl Playout {
         loop {
             aligned::sleep(PUBLIC_INTERVAL).await;
             let (catalog, mut songs) = (self.0.ctx.raft.catalog(), BTreeMap::new());
-            let on_air = catalog.origins.iter().filter(|(_, claim)| claim.origin.is_playout()).map(|(name, _)| name);
+            let on_air = catalog
+                .origins
+                .iter()
+                .filter(|(_, claim)| claim.origin.kind() == OriginKind::Playout)
+                .map(|(name, _)| name);
             let public: Vec<_> =
                 on_air.filter(|name| catalog.mounts.get(*name).is_some_and(|it| it.public_queue)).collect();
             for name in public {

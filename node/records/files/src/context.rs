@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, trust::ClusterTime, view::ViewHandle};
 use autoradio_runtime::supervisor::Supervisor;
 use autoradio_stream::problems::Problems;
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
@@ -20,6 +20,8 @@ pub struct Context {
     pub view: ViewHandle,
     /// Connections to the other nodes.
     pub peers: Peers,
+    /// The time that all nodes share.
+    pub clock: ClusterTime,
     /// The problems that `radioctl status` shows for this node.
     pub problems: Problems,
     /// The messages that `radioctl status` shows without degrading the cluster.

@@ -117,7 +117,7 @@ impl<K: Kind> Files<K> {
 
     /// The cluster time, which one node's wrong clock does not affect.
     pub fn now_ms(&self) -> u64 {
-        self.ctx.peers.keyring().time().now_ms()
+        self.ctx.clock.now_ms()
     }
 
     /// This node's files, as of a few seconds ago.

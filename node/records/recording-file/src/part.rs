@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use autoradio_media::{Format, file::FileEnd, is_video_only};
+use autoradio_media::{Format, file::FileEnd};
 
 /// A stretch of the recording that one decoder can play.
 pub(crate) struct Part {
@@ -29,7 +29,7 @@ pub(crate) struct VideoFormat {
 
 impl Part {
     pub(crate) fn has_audio(&self) -> bool {
-        !matches!(&self.media, Media::Video(video) if is_video_only(&video.format.describe()))
+        !matches!(&self.media, Media::Video(video) if video.format.describe().is_video_only())
     }
 
     pub(crate) fn bits_per_s(&self) -> u64 {

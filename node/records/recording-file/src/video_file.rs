@@ -2,6 +2,7 @@
 
 use std::{fs, io, path::Path, process::Stdio, time::Duration};
 
+use autoradio_description::Codec;
 use autoradio_media::{Container, FileStreams, Format, VideoTarget};
 
 use crate::{
@@ -18,13 +19,12 @@ const SAMPLE_LENGTH: Duration = Duration::from_secs(2);
 /// The file name extension and ffmpeg's muxer options.
 fn file_type(video: &VideoFormat) -> (&'static str, &'static str) {
     let description = video.format.describe();
-    let tracks = description.split_once(' ').unwrap_or_default().1;
-    let has_only = |codecs: &[&str]| tracks.split(" + ").all(|it| codecs.iter().any(|codec| it.starts_with(codec)));
+    let has_only = |codecs: &[Codec]| description.tracks().iter().all(|track| codecs.contains(&track.codec()));
     if Container::of_mime(&video.content_type) == Container::Ogg {
         ("ogv", "-f ogg")
-    } else if has_only(&["h264", "mpeg4/iso/avc", "aac", "mp3", "mpeg/l3"]) {
+    } else if has_only(&[Codec::H264, Codec::Aac, Codec::Mp3]) {
         ("mp4", "-movflags +faststart -f mp4")
-    } else if has_only(&["vp8", "vp9", "av1", "opus", "vorbis"]) {
+    } else if has_only(&[Codec::Vp8, Codec::Vp9, Codec::Av1, Codec::Opus, Codec::Vorbis]) {
         ("webm", "-f webm")
     } else {
         ("mkv", "-f matroska")

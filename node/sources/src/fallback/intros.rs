@@ -10,7 +10,7 @@ use std::{
 };
 
 use autoradio_machine::{ContentId, FileName, MountName, Rendition, Value};
-use autoradio_media::{Intro, IntroMismatch, VideoTarget, video};
+use autoradio_media::{Intro, IntroMismatch, VideoTarget};
 use tokio::task::spawn_blocking;
 
 use super::renditions::turn;
@@ -85,7 +85,7 @@ pub(super) async fn reload(ctx: &Context) -> BTreeSet<(MountName, String)> {
 /// keeps playing until the new one is stored.
 async fn load(ctx: &Context, mount: &MountName, name: &FileName) -> Result<LoadedIntro, IntroError> {
     ctx.raft.read(|machine| machine.file(name)).ok_or(IntroError::Missing)?;
-    let has_video = ctx.view.now().codec(mount).map(|codec| video::resolution(codec).is_some());
+    let has_video = ctx.view.now().codec(mount).map(|codec| codec.picture().is_some());
     if has_video.unwrap_or_else(|| VideoTarget::default_for(mount.as_str()).is_some()) {
         return Err(IntroError::Video(mount.clone()));
     }

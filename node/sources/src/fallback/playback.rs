@@ -2,12 +2,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_machine::{Claim, FALLBACK_PRIORITY, Fallback, Mount, MountName, Origin};
-use autoradio_media::playout::{LeadTrend, TOLERANCE_US, duration, is_timed, micros};
-use autoradio_placement::{
-    deadline::REVIEW_INTERVAL,
-    fallback::{DEAD_AIR, has_audio_for},
-};
+use autoradio_machine::{Claim, FALLBACK_PRIORITY, Fallback, Mount, MountName, Origin, OriginKind};
+use autoradio_media::playout::{LeadTrend, TOLERANCE_US, duration, micros};
+use autoradio_placement::{deadline::REVIEW_INTERVAL, fallback::has_audio_for};
 use autoradio_playout::ShowPart;
 use autoradio_runtime::backoff::jittered;
 use autoradio_runtime::watched::WatchReceiverExt;
@@ -109,7 +106,7 @@ pub(super) async fn play_fallbacks(
         let origin = Origin {
             node: ctx.raft.node_id(),
             content_type: choice.content_type.clone(),
-            source: if cause == Cause::DeadAir { DEAD_AIR } else { "fallback" }.into(),
+            source: if cause == Cause::DeadAir { Origin::DEAD_AIR } else { "fallback" }.into(),
             user_agent: choice.fallback.to_string(),
             priority: FALLBACK_PRIORITY,
             since_ms: outage.since_ms,
@@ -117,7 +114,7 @@ pub(super) async fn play_fallbacks(
             reason: outage.reason.clone(),
             ..Origin::default()
         };
-        let control = SourceControl::new(origin.rank().0, mpsc::channel(1).0, stop.child_token());
+        let control = SourceControl::new(origin.rank().priority(), mpsc::channel(1).0, stop.child_token());
         let slot = match (cause, held) {
             // A working source is not replaced by audio that some of its listeners cannot decode.
             (Cause::ShowBegan, None) if !origin.is_show_content() || !choice.suits_mount() => None,
@@ -177,7 +174,7 @@ async fn play(
     };
     let (mut catalogs, mut leases) = (ctx.raft.watch_catalog(), ctx.raft.watch_node_lease());
     let (mut polls, mut trend, is_timed) =
-        (interval(REVIEW_INTERVAL), LeadTrend::default(), is_timed(&choice.format.describe()));
+        (interval(REVIEW_INTERVAL), LeadTrend::default(), choice.format.describe().is_timed());
     let over = loop {
         tokio::select! {
             biased;
@@ -187,11 +184,11 @@ async fn play(
             items = choice.feed.next(ctx, live) => {
                 let Some(items) = items else { break EndReason::Fallback(writer.epoch()) };
                 if let Feed::Playout(player) = &choice.feed {
-                    player.note_aired(writer.epoch(), ctx.peers.keyring().time().now_ms());
+                    player.note_aired(writer.epoch(), ctx.clock.now_ms());
                 }
                 write(&mut writer, items);
                 if show_times(choice.feed.show(), origin.since_ms) != (origin.slot_start_ms, origin.since_ms)
-                    || (!origin.is_playout() && ctx.playout.show_content(live.name()).is_some() && playing.is_over(ctx, live))
+                    || (origin.kind() != OriginKind::Playout && ctx.playout.show_content(live.name()).is_some() && playing.is_over(ctx, live))
                 {
                     break EndReason::Fallback(writer.epoch());
                 }
@@ -229,7 +226,7 @@ impl Takeover {
             Self::From(_) | Self::Vacant => claim_if(claims, live, origin, Urgency::BuffersLow, may_replace).await?,
         };
         let (mount, epoch, reason) = (live.name(), held.epoch, &origin.reason);
-        match origin.is_playout() {
+        match origin.kind() == OriginKind::Playout {
             true if origin.is_show_content() => tracing::info!(%mount, epoch, "playing a show"),
             true => tracing::info!(%mount, epoch, reason, "playing the playlists"),
             false => tracing::info!(%mount, epoch, reason, "no source: the fallback {} is heard", origin.user_agent),
@@ -253,7 +250,7 @@ async fn begin(ctx: &Context, live: &LiveMount, writer: &mut Writer, choice: &mu
     writer.handle().set_codec(choice.format.describe());
     if let Feed::Playout(player) = &mut choice.feed {
         let lead_ms = live.playout().lead_us().unwrap_or(0) / 1_000;
-        let due_ms = ctx.peers.keyring().time().now_ms().saturating_add_signed(lead_ms);
+        let due_ms = ctx.clock.now_ms().saturating_add_signed(lead_ms);
         player.go_on_air(live.with_log(|log| log.newest_progress()), due_ms);
     }
     let missing = choice.feed.seek(live, live.playout().deficit().unwrap_or_default()).await;

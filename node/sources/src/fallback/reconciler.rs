@@ -99,7 +99,7 @@ impl Reconciler {
                 live.with_log(|log| ctx.file_positions.observe(&name, log));
             }
             let state = self.mounts.entry(name.clone()).or_default();
-            if let Some(Claim { origin, .. }) = catalog.origins.get(&name).filter(|claim| claim.origin.is_fallback()) {
+            if let Some(Claim { origin, .. }) = catalog.origins.get(&name).filter(|claim| claim.origin.is_stand_in()) {
                 state.outage = Outage { since_ms: origin.since_ms, reason: origin.reason.clone() };
             }
             if self.running.contains_key(&name) {
@@ -119,7 +119,7 @@ impl Reconciler {
             } else if cause.is_local()
                 || relay::turn(&view, &name, cause.suspect()).is_some_and(|turn| overdue >= TURN_DELAY * turn)
             {
-                let since_ms = Some(ctx.peers.keyring().time().now_ms());
+                let since_ms = Some(ctx.clock.now_ms());
                 let outage = cause
                     .reason()
                     .map_or_else(|| state.outage.clone(), |reason| Outage { since_ms, reason: reason.into() });

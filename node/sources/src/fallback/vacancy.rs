@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::gaps::PAUSE_MAX;
 use crate::Context;
-use autoradio_machine::{Catalog, Mount, MountName, NodeId, Origin, TRANSCODER_PRIORITY};
+use autoradio_machine::{Catalog, Mount, MountName, NodeId, OriginKind, Rank};
 use autoradio_media::{MountLog, playout::PlayerBuffer};
 use autoradio_placement::{
     ClusterView,
@@ -124,8 +124,8 @@ impl Vacancy {
     ) -> Option<Self> {
         let show_start_ms = (!mount.shows.is_empty()).then(|| ctx.playout.show_content(name)).flatten();
         if let Some((start_ms, claim)) = show_start_ms.zip(catalog.origins.get(name))
-            && !claim.origin.is_fallback()
-            && claim.origin.rank() < Origin::show_content_rank(start_ms)
+            && !claim.origin.is_stand_in()
+            && claim.origin.rank() < Rank::of_show_content(start_ms)
         {
             return Some(Self { cause: Cause::ShowBegan, deficit: None, limit: Duration::ZERO });
         }
@@ -140,7 +140,7 @@ impl Vacancy {
             .filter(|live| !is_behind || (!live.live() && !live.has_run_out(buffer) && live.feeds().listeners() > 0));
         let deficit = current.and_then(|live| live.playout().deficit());
         let holder = catalog.origins.get(name).map(|claim| &claim.origin);
-        let is_transcoded = holder.is_some_and(|origin| origin.priority == TRANSCODER_PRIORITY)
+        let is_transcoded = holder.is_some_and(|origin| origin.kind() == OriginKind::Transcoder)
             && mount.transcode.as_ref().is_some_and(|transcode| catalog.origins.contains_key(&transcode.source));
         let resends = is_transcoded || holder.is_some_and(|origin| origin.sender.is_some());
         let deadline = Deadline::new(buffer.min, deficit.unwrap_or_default(), ctx.peers.longest_round_trip());
@@ -152,14 +152,16 @@ impl Vacancy {
             (Some(source), _) if source.is_dead_air => Cause::DeadAir,
             // Never treat FLAC as stalled. A silent FLAC stream sends almost no data, so it looks the same as a stalled
             // stream.
-            (Some(_), _) if live.as_ref().is_some_and(|live| live.slot().codec().contains("flac")) => return None,
+            (Some(_), _) if live.as_ref().is_some_and(|live| live.slot().codec().is_quiet_when_silent()) => {
+                return None;
+            }
             (Some(_), _) => Cause::Stalled,
             (None, None) if current.is_some_and(|live| live.with_log(MountLog::ends_with_fallback)) => {
                 Cause::FallbackEnded(None)
             }
             (None, None) if live.as_ref().is_some_and(|live| live.newest().is_some()) => Cause::Disconnected,
             (None, None) => Cause::NeverConnected,
-            (None, Some(claim)) if claim.origin.node == view.me && claim.origin.is_fallback() => {
+            (None, Some(claim)) if claim.origin.node == view.me && claim.origin.is_stand_in() => {
                 Cause::FallbackEnded(None)
             }
             (None, Some(claim)) if claim.origin.node == view.me => Cause::Interrupted,
@@ -168,18 +170,18 @@ impl Vacancy {
                 let has_forked =
                     || deficit.and(current).and_then(|live| live.newest()).is_some_and(|end| end.epoch > claim.epoch);
                 let is_gone = match deficit {
-                    Some(_) if claim.origin.is_fallback() && buffer.min < SHORT_BUFFER => true,
+                    Some(_) if claim.origin.is_stand_in() && buffer.min < SHORT_BUFFER => true,
                     Some(_) => is_behind || fallback::is_holder_suspect(view, name, claim),
                     None => !can_supply(view, node) && !fallback::is_received(view, name, claim.epoch),
                 };
                 (is_gone || has_forked()).then_some(match is_gone {
-                    _ if claim.origin.is_fallback() => Cause::FallbackEnded(Some(node)),
+                    _ if claim.origin.is_stand_in() => Cause::FallbackEnded(Some(node)),
                     true => Cause::Unreachable(node),
                     false => Cause::Forked(node),
                 })?
             }
         };
-        let is_starting = show_start_ms.is_some_and(|ms| ctx.peers.keyring().time().now_ms() < ms + SHOW_START_MS);
+        let is_starting = show_start_ms.is_some_and(|ms| ctx.clock.now_ms() < ms + SHOW_START_MS);
         let awaits_dj = cause == Cause::Disconnected && !mount.playlist.is_empty();
         let after = mount.fallback_after_ms.map(|ms| Duration::from_millis(ms.into()));
         let after = after.or(awaits_dj.then(|| PAUSE_MAX.min(buffer.stall_limit())));

@@ -8,7 +8,7 @@ use autoradio_placement::deadline::POLL_INTERVAL;
 use autoradio_stream::{
     Context,
     logs::{SourceControl, SourceState},
-    origin::{Body, ClaimError, EndReason, Login, Pump, Urgency, seize},
+    origin::{Body, ClaimError, EndReason, Pump, Urgency, seize},
 };
 use bytes::BytesMut;
 use tokio::time::{Instant, sleep};
@@ -35,7 +35,7 @@ impl Puller<'_> {
     /// Copies a stream into the mount's log until it ends or a better one is found.
     pub(super) async fn copy_stream(&mut self, (at, fetch): OpenStream) -> NextStep {
         let Fetch { station, mut bytes, titles, title_sender: told, mut failure, copy_task: _copying } = fetch;
-        let control = SourceControl::new(self.job.rank().0, told, self.stop.child_token());
+        let control = SourceControl::new(self.job.rank().priority(), told, self.stop.child_token());
         let origin = Origin { slot_start_ms: self.job.start_ms(), ..origin_of(self.ctx(), &station) };
         // If a fallback is playing, let it continue until new frames arrive, because a stalled station sends its old
         // audio to each new connection.
@@ -57,9 +57,7 @@ impl Puller<'_> {
         };
         let (live, began) = (self.live.clone(), Instant::now());
         let kind = if station.is_segmented { SourceKind::Segmented } else { SourceKind::Live };
-        let pump = Pump::start(self.claims.clone(), live, control, (origin, Login::internal()), on_air, kind)
-            .await
-            .skip_overlap();
+        let pump = Pump::start(self.claims.clone(), live, control, (origin, None), on_air, kind).await.skip_overlap();
         let pump = if is_covered { pump.covered() } else { pump };
         let mut pump = if station.is_segmented { pump.with_even_pace(HLS_LEAD_MAX) } else { pump };
         let after = {
@@ -161,17 +159,17 @@ impl Puller<'_> {
     fn own_source(&self) -> Option<SourceState> {
         // A show's relay shares its priority with encoders, so only the claim tells them apart.
         let has_claim = || self.ctx().raft.catalog().origins.get(self.name).is_some_and(|it| self.job.owns(&it.origin));
-        let source = self.live.slot().source().filter(|source| source.priority == self.job.rank().0);
+        let source = self.live.slot().source().filter(|source| source.priority == self.job.rank().priority());
         source.filter(|_| self.job.show.is_none() || has_claim())
     }
 
     /// Whether the stream has been idle for longer than is normal for its kind.
     fn is_stalled(&self, station: &Station) -> bool {
         let idle = self.own_source().map_or(Duration::ZERO, |source| source.idle);
-        let is_flac = || self.live.slot().codec().contains("flac");
+        let may_be_silent = || self.live.slot().codec().is_quiet_when_silent();
         idle >= self.stall_timeout
             && (!station.is_segmented || idle >= HLS_STALL_TIMEOUT)
-            && (idle >= FLAC_STALL_TIMEOUT || !is_flac())
+            && (idle >= FLAC_STALL_TIMEOUT || !may_be_silent())
     }
 }
 
@@ -184,7 +182,7 @@ fn origin_of(ctx: &Context, station: &Station) -> Origin {
         user_agent: format!("relay of {}", station.url),
         ice: station.ice.clone(),
         priority: RELAY_PRIORITY,
-        since_ms: Some(ctx.peers.keyring().time().now_ms()),
+        since_ms: Some(ctx.clock.now_ms()),
         ..Origin::default()
     }
 }

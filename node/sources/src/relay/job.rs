@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{Catalog, Mount, MountName, Origin, RELAY_PRIORITY, Relay, StationZone};
+use autoradio_machine::{Catalog, Mount, MountName, Origin, OriginKind, RELAY_PRIORITY, Rank, Relay, StationZone};
 use autoradio_timetable::{cached_time_zone, timetable};
 
 /// A show's relay connects this long before the show. That is enough to try several URLs, and to buffer an HLS stream.
@@ -41,13 +41,13 @@ impl Job {
     }
 
     /// The rank of the relay's claims.
-    pub(super) fn rank(&self) -> (i32, Option<u64>) {
-        self.start_ms().map_or((RELAY_PRIORITY, None), Origin::show_content_rank)
+    pub(super) fn rank(&self) -> Rank {
+        self.start_ms().map_or(Rank::of_source(RELAY_PRIORITY, None), Rank::of_show_content)
     }
 
     /// Whether a claim belongs to this job, on any node.
     pub(super) fn owns(&self, holder: &Origin) -> bool {
-        holder.is_relay() && holder.slot_start_ms == self.start_ms()
+        holder.kind() == OriginKind::Relay && holder.slot_start_ms == self.start_ms()
     }
 
     /// Whether the relay must wait for its show to start, or for the show or DJ that outranks it. It stays connected
@@ -62,7 +62,7 @@ impl Job {
     /// Whether other audio should continue until a new connection has proved itself.
     pub(super) fn is_covered(&self, holder: Option<&Origin>, now_ms: u64) -> bool {
         self.must_wait(holder, now_ms)
-            || holder.is_some_and(|holder| holder.is_fallback() || (self.show.is_some() && !self.owns(holder)))
+            || holder.is_some_and(|holder| holder.is_stand_in() || (self.show.is_some() && !self.owns(holder)))
     }
 }
 

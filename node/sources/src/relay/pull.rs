@@ -202,7 +202,7 @@ impl Puller<'_> {
 
     /// Whether a new connection starts off air, because a fallback or a show has the mount.
     pub(super) fn is_covered(&self) -> bool {
-        let (catalog, now_ms) = (self.ctx().raft.catalog(), self.ctx().peers.keyring().time().now_ms());
+        let (catalog, now_ms) = (self.ctx().raft.catalog(), self.ctx().clock.now_ms());
         self.job.is_covered(catalog.origins.get(self.name).map(|claim| &*claim.origin), now_ms)
     }
 

@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use autoradio_machine::{Catalog, MountName, NodeId, Origin};
+use autoradio_machine::{Catalog, MountName, NodeId, Origin, OriginKind};
 use autoradio_placement::{
     ClusterView,
     deadline::CHECK_INTERVAL,
     eligibility::is_alive,
-    fallback::{DEAD_AIR, has_waiting_source, is_received},
+    fallback::{has_waiting_source, is_received},
 };
 use autoradio_stream::{Context, logs::LiveMount, origin::Claims};
 use tokio::{
@@ -58,7 +58,7 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
         }
         let (view, catalog) = (ctx.view.now(), ctx.raft.catalog());
         relays.update(&catalog.mounts);
-        let now_ms = ctx.peers.keyring().time().now_ms();
+        let now_ms = ctx.clock.now_ms();
         let own_job = |name: &MountName| Some(Job { relay: catalog.mounts.get(name)?.relay.clone()?, show: None });
         let mut due = relays.of_shows(&catalog, &ctx.raft.settings().zone(), now_ms);
         running.retain(|(name, _), RelayTask { job, task, .. }| {
@@ -121,7 +121,7 @@ fn begin(claims: &Claims, name: MountName, job: Job, stop: CancellationToken) ->
 
 fn holder(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName) -> Holder {
     // A node that plays a fallback for dead air keeps fetching the station, to detect when the audio returns.
-    let fetches = |origin: &Origin| !origin.is_fallback() || (origin.source == DEAD_AIR && origin.node != view.me);
+    let fetches = |origin: &Origin| !origin.is_stand_in() || (origin.covers_dead_air() && origin.node != view.me);
     let Some(claim) = catalog.origins.get(name).filter(|claim| fetches(&claim.origin)) else {
         return Holder::Vacant;
     };
@@ -137,7 +137,7 @@ fn holder(ctx: &Context, view: &ClusterView, catalog: &Catalog, name: &MountName
     // Do not rely on reachability alone. A node that is unreachable from here may still reach other nodes, which
     // forward its frames.
     let may_be_dead = match is_alive(view, node) {
-        true => claim.origin.is_relay() && is_idle(),
+        true => claim.origin.kind() == OriginKind::Relay && is_idle(),
         false => !is_received(view, name, claim.epoch),
     };
     if may_be_dead { Holder::Suspect(node) } else { Holder::Alive }

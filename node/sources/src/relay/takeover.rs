@@ -29,7 +29,7 @@ impl Puller<'_> {
     async fn take_over(&self, catalog: &Catalog) -> Option<Option<u64>> {
         let me = self.ctx().raft.node_id();
         let holder = catalog.origins.get(self.name).map(|claim| claim.origin.clone());
-        let Some(holder) = holder.filter(|holder| !self.is_covered() && !holder.is_fallback() && holder.node != me)
+        let Some(holder) = holder.filter(|holder| !self.is_covered() && !holder.is_stand_in() && holder.node != me)
         else {
             return Some(None);
         };

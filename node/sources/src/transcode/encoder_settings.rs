@@ -112,7 +112,7 @@ mod tests {
         assert!(output.status.success(), "{transcode:?}: {}", String::from_utf8_lossy(&output.stderr));
         let (mut parser, size) = (Parser::new(encoding.content_type), output.stdout.len());
         assert!(!parser.push(&output.stdout.into()).is_empty());
-        (parser.describe(), size)
+        (parser.describe().to_string(), size)
     }
 
     fn with(codec: Codec, change: impl FnOnce(&mut Transcode)) -> Transcode {

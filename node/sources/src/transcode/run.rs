@@ -5,7 +5,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-use autoradio_media::is_video_only;
 use autoradio_placement::deadline::POLL_INTERVAL;
 use autoradio_runtime::{address::reachable, backoff::Backoff, child::Password};
 use autoradio_stream::{convert::ConvertError, ingest::Ingest, problems::Scope};
@@ -78,7 +77,7 @@ pub(super) async fn run(ctx: &Context, ingest: &Ingest, outputs: &Outputs) -> Re
 }
 
 fn lacks_audio(ctx: &Context, outputs: &Outputs) -> bool {
-    ctx.view.now().codec(&outputs.source).is_some_and(is_video_only)
+    ctx.view.now().codec(&outputs.source).is_some_and(|codec| codec.is_video_only())
 }
 
 /// Shows a problem for as long as the source is video without audio.

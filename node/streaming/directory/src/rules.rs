@@ -7,11 +7,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use autoradio_icy::{
-    audio_info::{sample_rate_and_channels, subtype},
-    paths::url_path,
-    response_heads::bitrate_kbit_per_s,
-};
+use autoradio_icy::{paths::url_path, response_heads::bitrate_kbit_per_s};
 use autoradio_machine::MountName;
 use autoradio_placement::{
     ClusterView,
@@ -90,7 +86,7 @@ fn broadcast(
     let log = logs.on(name, claim.origin.node).filter(|log| log.epoch == claim.epoch)?;
     let info = stream_info::of_mount(catalog, name);
     // A fallback has no stream details, so reuse the details that are stored in the mount's entry.
-    let kept = session.filter(|_| claim.origin.is_fallback()).map(|session| &session.listing);
+    let kept = session.filter(|_| claim.origin.is_stand_in()).map(|session| &session.listing);
     let detail = |key: &str, kept: Option<&String>| {
         let value = info.get(key).filter(|value| !value.is_empty()).or(kept);
         or_placeholder(key, value.map_or("", String::as_str)).to_owned()
@@ -104,10 +100,10 @@ fn broadcast(
             url: detail("url", kept.map(|kept| &kept.url)),
             listen_url: format!("{base_url}{}", url_path(name)),
             content_type: logs.content_type(name, claim).to_owned(),
-            subtype: subtype(&log.codec),
+            subtype: log.codec.icecast_subtype(),
         },
         kbit_per_s: bitrate_kbit_per_s(&info, log.bitrate_bits_per_s),
-        sample_rate_and_channels: sample_rate_and_channels(&log.codec),
+        sample_rate_and_channels: log.codec.rate_and_channels(),
         title: log.title.text().to_owned(),
         listeners: logs.listeners(name),
         max_listeners: catalog.mounts.get(name)?.max_listeners.map_or_else(total_slots, u64::from),

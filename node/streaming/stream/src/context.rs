@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, trust::ClusterTime, view::ViewHandle};
 use autoradio_machine::Level;
 use autoradio_media::playout::PlayerBuffer;
 use autoradio_placement::deadline::Deadline;
@@ -28,6 +28,8 @@ pub struct Context {
     pub view: ViewHandle,
     /// Connections to the other nodes.
     pub peers: Peers,
+    /// The time that all nodes share.
+    pub clock: ClusterTime,
     /// This node's mount logs.
     pub logs: MountLogs,
     /// Provides the fallbacks' audio for gaps in the logs.

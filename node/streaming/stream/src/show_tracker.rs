@@ -30,7 +30,7 @@ fn poll(ctx: &Context, changes: &mut ChangeTracker) {
         let at_origin = logs.on(mount, claim.origin.node).filter(|log| log.live);
         shows.record_load(mount, peak, at_origin.map(|log| log.epoch));
     }
-    shows.set_change_times(changes.observe(&view, &logs, ctx.peers.keyring().time().now_ms()));
+    shows.set_change_times(changes.observe(&view, &logs, ctx.clock.now_ms()));
     let catalog = ctx.raft.catalog();
     shows.retain(&catalog);
     ctx.metrics.rejections.poll(&catalog);

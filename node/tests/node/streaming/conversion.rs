@@ -74,7 +74,7 @@ impl Player {
                     Part::Audio(audio) => {
                         for cut in self.parser.push(&audio) {
                             if self.tracker.push(&cut) {
-                                self.formats.extend(self.tracker.format().map(|format| format.describe()));
+                                self.formats.extend(self.tracker.format().map(|format| format.describe().to_string()));
                             }
                             self.cuts.push(cut);
                         }
@@ -149,7 +149,7 @@ async fn source_is_heard_after_a_higher_epoch_that_its_node_has_not_seen() {
     let report_number = || second.view.now().loads[&first.raft.node_id()].load.sequence;
     let before = report_number();
     eventually("a load report arrives", async || (report_number() > before).then_some(())).await;
-    let ahead = epoch::later(epoch::by_clock(first.peers.keyring().time().now_ms()), 60);
+    let ahead = epoch::later(epoch::by_clock(first.clock.now_ms()), 60);
     let mut splicer = live.begin_own_epoch(ahead, "audio/mpeg", EpochSource::default(), false);
     live.append(cuts.into_iter().flat_map(|cut| splicer.push(cut)).collect(), None).unwrap();
     let dj = play(second, &mounted, "/live", &show).await;

@@ -51,7 +51,7 @@ impl Station {
         assert!(head.contains(content_type), "{head}");
         let mut parser = Parser::new(content_type);
         let received = watch(&mut stream, &mut parser, 1).await;
-        assert!(parser.describe().starts_with(format), "{}", parser.describe());
+        assert!(parser.describe().to_string().starts_with(format), "{}", parser.describe().to_string());
         received
     }
 

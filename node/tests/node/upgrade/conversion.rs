@@ -28,5 +28,5 @@ async fn converted_source_and_its_listener_stay_connected() {
     timeout(TIMEOUT, listener.read_exact(&mut received)).await.unwrap().unwrap();
     let mut parser = Parser::new("audio/mpeg");
     parser.push(&received.into());
-    assert_eq!((parser.describe().as_str(), parser.skipped_bytes()), ("mp3 44100 Hz stereo 128 kbit/s", 0));
+    assert_eq!((parser.describe().to_string().as_str(), parser.skipped_bytes()), ("mp3 44100 Hz stereo 128 kbit/s", 0));
 }

@@ -3,7 +3,7 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use autoradio_access::Access;
-use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, view::ViewHandle};
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, trust::ClusterTime, view::ViewHandle};
 use autoradio_events::Reporter;
 use autoradio_icecast::SharedState;
 use autoradio_icy::forwarded::TrustedProxy;
@@ -55,6 +55,8 @@ pub struct Context {
     pub view: ViewHandle,
     /// Connections to the other nodes.
     pub peers: Peers,
+    /// The time that all nodes share.
+    pub clock: ClusterTime,
     /// This node's mount logs.
     pub logs: MountLogs,
     /// The certificate for HTTPS.

@@ -52,7 +52,7 @@ pub async fn feed_problems(raft: &RaftHandle, view: &ClusterView, mount: &MountN
     if !show.publishing.podcast {
         return Vec::new();
     }
-    let feed = Feed { catalog: &view.catalog, mount, show, now_ms: raft.peers().keyring().time().now_ms() };
+    let feed = Feed { catalog: &view.catalog, mount, show, now_ms: raft.clock().now_ms() };
     let cover = measure(find(raft, &feed).map(|(_, chunks)| chunks).unwrap_or_default()).await;
     feed.problems(cover.inspect_err(|error| tracing::warn!(%error, "cannot read a show's cover")).unwrap_or_default())
 }

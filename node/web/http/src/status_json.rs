@@ -1,5 +1,6 @@
 //! Renders `/status.json`. The page is public, so it leaves out hidden mounts and the addresses of sources.
 
+use autoradio_description::StreamDescription;
 use autoradio_machine::{Catalog, Mount, MountName, NodeId, hex_id};
 use autoradio_placement::{
     ClusterView,
@@ -106,7 +107,7 @@ pub struct MountStatus {
     /// The stream's MIME type.
     pub content_type: Option<String>,
     /// The audio format that the parser detected.
-    pub codec: String,
+    pub codec: StreamDescription,
     /// Measured bit rate, in bits per second.
     pub bitrate_bits_per_s: u64,
     /// Listeners on all nodes.

@@ -46,7 +46,7 @@ pub struct Problems {
 impl Context {
     /// Unix time according to the majority of the voters' clocks.
     pub(crate) fn now_s(&self) -> i64 {
-        i64::try_from(self.raft.peers().keyring().time().now_ms() / 1_000).unwrap_or(i64::MAX)
+        i64::try_from(self.raft.clock().now_ms() / 1_000).unwrap_or(i64::MAX)
     }
 
     /// Whether every node answers the challenges of HTTP-01.

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use autoradio_cluster::{peer::Peers, raft::RaftHandle, view::ViewHandle};
+use autoradio_cluster::{peer::Peers, raft::RaftHandle, trust::ClusterTime, view::ViewHandle};
 use autoradio_runtime::supervisor::Supervisor;
 use autoradio_stream::logs::MountLogs;
 use tokio_util::sync::CancellationToken;
@@ -18,6 +18,8 @@ pub struct Context {
     pub view: ViewHandle,
     /// Connections to the other nodes.
     pub peers: Peers,
+    /// The time that all nodes share.
+    pub clock: ClusterTime,
     /// This node's mount logs, which hold the titles with their URLs and tags.
     pub logs: MountLogs,
     /// Knows the next songs, and the covers of tracks.
@@ -31,6 +33,6 @@ pub struct Context {
 impl Context {
     /// The cluster's time, in milliseconds since 1970.
     pub(crate) fn now_ms(&self) -> u64 {
-        self.peers.keyring().time().now_ms()
+        self.clock.now_ms()
     }
 }

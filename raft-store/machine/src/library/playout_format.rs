@@ -11,9 +11,12 @@ use crate::Codec;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct PlayoutFormat {
-    codec: Codec,
-    rate_hz: u32,
-    is_mono: bool,
+    /// MP3, AAC or Opus.
+    pub codec: Codec,
+    /// The sample rate.
+    pub rate_hz: u32,
+    /// Whether it has one channel instead of two.
+    pub is_mono: bool,
 }
 
 impl FromStr for PlayoutFormat {

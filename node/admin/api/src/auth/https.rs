@@ -12,7 +12,7 @@ pub(crate) fn https_base(context: &Context, host: Option<&str>) -> Option<String
     let view = context.view.now();
     let members = view.catalog.members.get(&view.me).into_iter().chain(view.catalog.members.values());
     let mut node_urls = members.filter_map(|member| base_url_for(&view, member, true, None));
-    let now_s = i64::try_from(context.peers.keyring().time().now_ms() / 1_000).unwrap_or(i64::MAX);
+    let now_s = i64::try_from(context.clock.now_ms() / 1_000).unwrap_or(i64::MAX);
     let certificate = context.https.certificate.get().filter(|it| now_s <= it.info.not_after_s);
     let covered = host.filter(|host| certificate.is_some_and(|it| it.covers(host)));
     match (covered, context.http.https_ports.open()) {

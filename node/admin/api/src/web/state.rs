@@ -41,7 +41,7 @@ impl Api {
     }
 
     pub(crate) fn now_ms(&self) -> u64 {
-        self.context.peers.keyring().time().now_ms()
+        self.context.clock.now_ms()
     }
 
     /// Fails unless the cluster has a leader, or elects one within [`ELECTION_TIMEOUT`].

@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use autoradio_http::hls::rules::is_sibling;
 use autoradio_machine::{
     ALERTS_KEY, Catalog, HOOKS_KEY, LINK_KEY, Machine, Mount, RangeRequest, Setting, Settings,
     bin::{Item, MountItem},
     dns,
 };
+use autoradio_placement::aac_sibling::is_sibling;
 use bytes::Bytes;
 use tonic::Status;
 

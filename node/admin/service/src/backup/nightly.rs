@@ -73,7 +73,7 @@ async fn write_backups(context: &Context, problems: &Problems) {
             operations::end(&context.raft, Kind::Backup, operation, error.clone()).await;
             continue;
         }
-        let (last, now_ms) = (|| LastBackup::read(&context.raft, true), context.peers.keyring().time().now_ms());
+        let (last, now_ms) = (|| LastBackup::read(&context.raft, true), context.clock.now_ms());
         let is_needed = || writer(&view) == view.me && is_due(last().as_ref(), &settings.url, now_ms);
         if requested.is_none() && (settings.url.is_empty() || !is_needed()) {
             failure.set(problems, None);

@@ -55,8 +55,7 @@ fn run_alone<'a>(
         progress.begin("reading the earlier runs".into());
         let mut runs = runs::read(store).await?;
         check_place(context, place, &runs)?;
-        let (number, time_ms) =
-            (runs.last().map_or(1, |last| last.number + 1), context.peers.keyring().time().now_ms());
+        let (number, time_ms) = (runs.last().map_or(1, |last| last.number + 1), context.clock.now_ms());
         let mut result = TransferResult { time_ms, run: number, ..TransferResult::default() };
         // Without a majority, this node might not know that more runs are to be kept.
         let keep = context.raft.barrier().await.is_ok().then(|| context.data.kept_runs());

@@ -77,7 +77,7 @@ impl DjSession {
     /// # Errors
     /// The DJ was deleted, or this node does not know the cluster's time zone.
     pub async fn state(&self) -> Result<DjState, Status> {
-        let (view, now_ms) = (view_now(&self.context), self.context.peers.keyring().time().now_ms());
+        let (view, now_ms) = (view_now(&self.context), self.context.clock.now_ms());
         let mount = view.catalog.mounts.get(&self.mount).ok_or_else(deleted)?;
         let times = DjTimes::of(mount, &self.name).ok_or_else(deleted)?;
         let zone = times.time_zone(&view.settings.zone()).await;

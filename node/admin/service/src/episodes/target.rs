@@ -74,7 +74,7 @@ impl Scope {
             Caller::Dj(_) => service.context()?,
         };
         let (catalog, zone) = (mounts::latest(&context.raft).await, shows::time_zone(&context.raft).await?);
-        Ok(Self { now_ms: context.peers.keyring().time().now_ms(), context, catalog, zone, caller })
+        Ok(Self { now_ms: context.clock.now_ms(), context, catalog, zone, caller })
     }
 
     /// Reads the state again after a change.
@@ -167,7 +167,7 @@ impl<'a> Target<'a> {
         let (context, zone, caller) = (context.clone(), zone.clone(), caller.clone());
         let (mount, show) = (self.name.to_string(), self.show.id.to_string());
         let permission: Permission = Arc::new(move || {
-            let (catalog, now_ms) = (context.raft.catalog(), context.peers.keyring().time().now_ms());
+            let (catalog, now_ms) = (context.raft.catalog(), context.clock.now_ms());
             let scope = Scope { context: context.clone(), catalog, zone: zone.clone(), now_ms, caller: caller.clone() };
             let (mount, show) = (mount.clone(), show.clone());
             Box::pin(async move { scope.permitted(&mount, &show).await.is_ok() })

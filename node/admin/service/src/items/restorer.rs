@@ -366,7 +366,7 @@ impl Restorer {
 
     /// Restores episodes and uploads of one mount.
     fn restore_broadcasts(&mut self, items: &mut [&mut Candidate]) -> Result<(), Status> {
-        let now_ms = self.context.peers.keyring().time().now_ms();
+        let now_ms = self.context.clock.now_ms();
         for batch in items.chunks_mut(EPISODES_PER_WRITE) {
             self.step(batch, |_, catalog, items| plan_broadcasts(catalog, items, now_ms))?;
         }

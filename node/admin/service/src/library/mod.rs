@@ -180,7 +180,7 @@ impl Library for AdminService {
     ) -> Result<Response<DeleteTracksReply>, Status> {
         let (context, asker, request) = self.library_call(request).await?;
         let has_bin = context.raft.read(Machine::level) >= Level::NINTH;
-        let discard_ms = (!has_bin).then(|| context.peers.keyring().time().now_ms() + UNDO_MS);
+        let discard_ms = (!has_bin).then(|| context.clock.now_ms() + UNDO_MS);
         change(&context, &asker, move |visible| tracks::delete(visible, &request.tracks, discard_ms))
             .await
             .map(Response::new)

@@ -30,5 +30,5 @@ fn conflict(what: &str) -> Status {
 }
 
 fn now_ms(raft: &RaftHandle) -> u64 {
-    raft.peers().keyring().time().now_ms()
+    raft.clock().now_ms()
 }

@@ -39,7 +39,7 @@ async fn prepare_to_issue(raft: &RaftHandle) -> Result<(), Status> {
 
 /// The cluster time, in milliseconds since 1970. All nodes judge expiry by it.
 fn now_ms(raft: &RaftHandle) -> u64 {
-    raft.peers().keyring().time().now_ms()
+    raft.clock().now_ms()
 }
 
 /// The end of a lifetime that starts at `start_ms`.

@@ -6,8 +6,8 @@ use std::{
 };
 
 use autoradio_cluster::{caller::Requester, password};
-use autoradio_http::hls::rules as hls;
 use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Mount, MountName, Op, TxnRequest};
+use autoradio_placement::aac_sibling;
 use autoradio_placement::relay_address;
 use autoradio_placement::{ClusterView, alias, fallback, transcode};
 use autoradio_proto::admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount};
@@ -140,14 +140,17 @@ fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, S
     }
     // Do not prune the AAC copy of an HLS mount: no file lists it. The cluster deletes the copy when its mount turns
     // `hls-aac` off.
-    for (name, _) in
-        view.catalog.mounts.iter().filter(|(name, it)| request.prune && !listed.contains(name) && !hls::is_sibling(it))
+    for (name, _) in view
+        .catalog
+        .mounts
+        .iter()
+        .filter(|(name, it)| request.prune && !listed.contains(name) && !aac_sibling::is_sibling(it))
     {
         after.catalog.mounts.remove(name);
         steps.push(Step { name: name.clone(), mount: None, password: None, change: change(name, "delete", vec![]) });
     }
     let (sids_before, sids_after) = (shared_sids(&view.catalog), shared_sids(&after.catalog));
-    for (name, mount) in after.catalog.mounts.iter().filter(|(_, mount)| !hls::is_sibling(mount)) {
+    for (name, mount) in after.catalog.mounts.iter().filter(|(_, mount)| !aac_sibling::is_sibling(mount)) {
         let Err(reason) = check(&after, &sids_after, name, mount) else { continue };
         // An existing problem in an unchanged mount does not block the request.
         if view.catalog.mounts.get(name) != Some(mount) || check(view, &sids_before, name, mount).is_ok() {
@@ -176,7 +179,7 @@ fn shared_sids(catalog: &Catalog) -> BTreeSet<u32> {
 }
 
 fn check(view: &ClusterView, shared_sids: &BTreeSet<u32>, name: &MountName, mount: &Mount) -> Result<(), InvalidValue> {
-    hls::check(&view.catalog, name, mount)?;
+    aac_sibling::check(&view.catalog, name, mount)?;
     fallback::check(view, name, mount)?;
     autoradio_playout::check_mount(&view.catalog, name, mount)?;
     if mount.shortcode.is_some() || mount.sid.is_some_and(|sid| shared_sids.contains(&sid)) {

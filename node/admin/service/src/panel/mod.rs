@@ -46,7 +46,7 @@ impl PanelRequest {
     /// Returns the panel data (`Station`) of each of these mounts. Unknown mounts are skipped.
     fn stations<'a>(&'a self, names: &'a [MountName]) -> Vec<Station<'a>> {
         let logs = LogHolders::of_mounts(&self.view, names);
-        let now_ms = self.context.peers.keyring().time().now_ms();
+        let now_ms = self.context.clock.now_ms();
         names.iter().filter_map(|name| Station::of(&self.view, &logs, name, now_ms)).collect()
     }
 

@@ -33,7 +33,7 @@ fn authority(raft: &RaftHandle) -> Result<Arc<Authority>, Status> {
 
 /// The cluster time, used for issuing certificates so that a wrong local clock does not affect their validity.
 pub(crate) async fn time_s(raft: &RaftHandle) -> Result<u64, Status> {
-    raft.peers().keyring().time().agreed_s().await.map_err(|error| Status::unavailable(error.to_string()))
+    raft.clock().agreed_s().await.map_err(|error| Status::unavailable(error.to_string()))
 }
 
 /// Handles a request for a node certificate. A node may request its own certificate, or that of a member that was added

@@ -137,7 +137,7 @@ impl JoinService {
         let join = TokenJoin {
             token: request.token,
             key_hash: key_hash(&request.public_key),
-            now_ms: self.raft.peers().keyring().time().now_ms(),
+            now_ms: self.raft.clock().now_ms(),
             add: MemberAdd { name: request.name, peer_urls, learner: false },
         };
         let requester = Requester::trusted(format!("join token {:016x}", join.token), from.to_string());

@@ -14,7 +14,7 @@ use futures_util::future::BoxFuture;
 use tokio::{sync::watch, time::timeout};
 
 use super::{ClaimTable, ProposalCounters, RaftError, TokenTimers, forward, reads::ReadBatcher};
-use crate::peer::Peers;
+use crate::{peer::Peers, trust::ClusterTime};
 
 /// Timeout for a proposal or read on a LAN, after which its outcome is unknown. etcd allows 5 s plus an election.
 pub const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -403,6 +403,12 @@ impl RaftHandle {
 
     pub(super) fn quota_bytes(&self) -> u64 {
         self.inner.quota_bytes
+    }
+
+    /// The time that all nodes share.
+    #[must_use]
+    pub fn clock(&self) -> &ClusterTime {
+        self.inner.peers.keyring().time()
     }
 
     /// Connections to the other nodes.

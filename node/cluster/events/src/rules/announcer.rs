@@ -9,11 +9,7 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::{Claim, MountName, NodeId, Origin, SharedMap, Topic, hex_id};
 use autoradio_placement::{
-    ClusterView,
-    eligibility::is_alive,
-    fallback::{DEAD_AIR, has_waiting_source},
-    label::node_label,
-    seeded_hash::mix,
+    ClusterView, eligibility::is_alive, fallback::has_waiting_source, label::node_label, seeded_hash::mix,
 };
 use autoradio_text::Title;
 
@@ -132,7 +128,7 @@ impl Announcer {
         self.endings.retain(|mount, _| view.catalog.mounts.contains_key(mount) || before.contains_key(mount));
         let mut events = Vec::new();
         for (topic, these, others) in [(Topic::SourceDown, &before, &now), (Topic::SourceUp, &now, &before)] {
-            for (mount, claim) in these.iter().filter(|(_, claim)| !claim.origin.is_fallback()) {
+            for (mount, claim) in these.iter().filter(|(_, claim)| !claim.origin.is_stand_in()) {
                 if others.get(mount).is_none_or(|other| other.epoch != claim.epoch) {
                     let reason = match topic {
                         Topic::SourceDown => why_down(view, mount, claim),
@@ -234,14 +230,14 @@ fn digest(mount: &MountName) -> String {
 
 /// Whether a claim is a source's or a show's, as opposed to one that fills a gap.
 fn is_programme(claim: &Claim) -> bool {
-    !claim.origin.is_fallback() || claim.origin.slot_start_ms.is_some()
+    !claim.origin.is_stand_in() || claim.origin.slot_start_ms.is_some()
 }
 
 /// The reason why the source of `ended` is off air.
 fn why_down(view: &ClusterView, mount: &MountName, ended: &Claim) -> Reason {
     match view.catalog.origins.get(mount) {
         _ if !view.catalog.mounts.contains_key(mount) => Reason::Deleted,
-        Some(next) if next.origin.source == DEAD_AIR || view.has_silent_source(mount) => Reason::Silent,
+        Some(next) if next.origin.covers_dead_air() || view.has_silent_source(mount) => Reason::Silent,
         _ if !is_alive(view, ended.origin.node) => Reason::Unreachable,
         Some(next) if is_programme(next) => Reason::Handover,
         Some(next) if next.origin.reason.contains("stalled") => Reason::Stalled,

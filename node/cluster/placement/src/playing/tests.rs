@@ -107,7 +107,7 @@ fn waiting_sources_are_listed_and_a_djs_login_is_not_public() {
 
 #[test]
 fn silence_is_the_reason_only_while_the_source_is_connected() {
-    for (source, reason) in [(DEAD_AIR, SILENT), (DEAD_AIR, ""), ("fallback", SILENT)] {
+    for (source, reason) in [(Origin::DEAD_AIR, SILENT), (Origin::DEAD_AIR, ""), ("fallback", SILENT)] {
         let mut it = on_air();
         fallback(&mut it, reason);
         origin(&mut it).source = source.into();

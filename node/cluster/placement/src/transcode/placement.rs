@@ -6,9 +6,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_machine::{
-    Catalog, Claim, Fallback, Mount, MountName, NodeId, Origin, Revision, TRANSCODER_PRIORITY, Transcode,
-};
+use autoradio_machine::{Catalog, Claim, Fallback, Mount, MountName, NodeId, Origin, OriginKind, Revision, Transcode};
 use autoradio_text::{InvalidValue, invalid};
 
 use super::TranscoderLoad;
@@ -97,7 +95,7 @@ pub fn vacancies(
 /// Decides a takeover between two transcoders. The node that has the lease wins without querying the previous holder.
 #[must_use]
 pub fn by_lease(catalog: &Catalog, mount: &MountName, present: &Claim, newcomer: &Origin) -> Option<Decision> {
-    let are_both = [present.origin.priority, newcomer.priority] == [TRANSCODER_PRIORITY; 2];
+    let are_both = [present.origin.kind(), newcomer.kind()] == [OriginKind::Transcoder; 2];
     let has_lease = catalog.transcoders.get(mount).is_some_and(|claim| claim.node == newcomer.node);
     take_over(present, "another node has the transcoding lease".into())
         .filter(|_| are_both && has_lease && present.origin.node != newcomer.node)
@@ -196,7 +194,7 @@ pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), I
 
 #[cfg(test)]
 mod tests {
-    use autoradio_machine::{Codec, Transcoding};
+    use autoradio_machine::{Codec, TRANSCODER_PRIORITY, Transcoding};
 
     use super::*;
     use crate::example::{Example, name};

@@ -41,11 +41,11 @@ fn header_gives_length_rate_and_block_count() {
         cuts.iter().map(|cut| (cut.data.len(), cut.duration_us)).collect::<Vec<_>>(),
         [(8191, 23_219), (8, 23_220)]
     );
-    assert_eq!(parser.describe(), "aac 44100 Hz stereo");
+    assert_eq!(parser.describe().to_string(), "aac 44100 Hz stereo");
     let four = frame_with(50, 0, 3, 7, 3, false);
     let (cuts, parser) = run(&[&four, &four]);
     assert_eq!(cuts[1].duration_us, 85_333);
-    assert_eq!(parser.describe(), "aac 48000 Hz 8 channels");
+    assert_eq!(parser.describe().to_string(), "aac 48000 Hz 8 channels");
     assert!(run(&[&frame_with(9, 0, 3, 1, 0, false).repeat(2)]).0.is_empty(), "a frame without a payload is rejected");
     assert!(run(&[&frame_with(20, 0, 13, 1, 0, true).repeat(2)]).0.is_empty(), "a reserved sample rate is rejected");
 }

@@ -34,7 +34,10 @@ fn two_files_become_one_stream_at_any_chunk_size() {
         let sent: Vec<_> = cuts.into_iter().filter_map(|cut| splice.push(cut)).map(|cut| cut.data).collect();
         assert!(sent[0].starts_with(b"fLaC\x80") && sent[0].ends_with(&[0; 20]), "length and MD5 are cleared");
         assert_eq!(sent[1..], (0..200).map(frame).collect::<Vec<_>>());
-        assert_eq!((parser.describe(), parser.take_title()), ("flac 44100 Hz stereo".into(), Some("A".into())));
+        assert_eq!(
+            (parser.describe().to_string(), parser.take_title()),
+            ("flac 44100 Hz stereo".into(), Some("A".into()))
+        );
     }
 }
 

@@ -57,7 +57,7 @@ fn frame_is_emitted_when_its_last_byte_arrives() {
     let (start, last) = second.split_at(second.len() - 1);
     assert_eq!(data(&parser.push(&Bytes::copy_from_slice(start))), first);
     assert_eq!(data(&parser.push(&Bytes::copy_from_slice(last))), second);
-    assert_eq!(parser.describe(), "mp3 44100 Hz stereo 128 kbit/s");
+    assert_eq!(parser.describe().to_string(), "mp3 44100 Hz stereo 128 kbit/s");
     assert_eq!(parser.skipped_bytes(), 0);
 }
 
@@ -72,7 +72,7 @@ fn durations_do_not_drift() {
 #[test]
 fn variable_bit_rate_is_omitted_from_the_description() {
     let (_, parser) = run(&[&frame(9, 0, 0), &frame(10, 0, 0)]);
-    assert_eq!(parser.describe(), "mp3 44100 Hz stereo");
+    assert_eq!(parser.describe().to_string(), "mp3 44100 Hz stereo");
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn new_sample_rate_is_accepted_once_confirmed() {
     let (cuts, parser) = run(&[&a, &a, &b, &b]);
     assert_eq!(data(&cuts), [&a[..], &a, &b, &b].concat());
     assert_eq!(cuts[3].duration_us, 24_000);
-    assert_eq!(parser.describe(), "mp3 48000 Hz stereo 128 kbit/s");
+    assert_eq!(parser.describe().to_string(), "mp3 48000 Hz stereo 128 kbit/s");
 }
 
 #[test]

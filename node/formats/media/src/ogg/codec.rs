@@ -1,9 +1,10 @@
 //! Parses the identification headers and granule positions of the codecs that Ogg carries.
 
+use autoradio_description::{Content, TrackDescription};
 use serde::{Deserialize, Serialize};
 
 use super::modes::Modes;
-use crate::{flac, text::channels_name};
+use crate::flac;
 
 /// Opus counts granule positions at this rate, whatever the source's rate was (RFC 7845 §4).
 const OPUS_HZ: u32 = 48_000;
@@ -230,18 +231,17 @@ impl Codec {
     }
 
     /// Returns a description such as `vorbis 44100 Hz stereo`.
-    pub(crate) fn describe(&self) -> String {
-        let audio =
-            |name: &str, rate: u32, channels: u32| format!("{name} {rate} Hz {}", channels_name(channels.into()));
-        match self {
-            Self::Vorbis { rate, channels, .. } => audio("vorbis", *rate, (*channels).into()),
-            Self::Opus { channels } => audio("opus", OPUS_HZ, (*channels).into()),
-            Self::Flac { rate, channels, .. } => audio("flac", *rate, (*channels).into()),
-            Self::Speex { rate, channels, .. } => audio("speex", *rate, *channels),
-            Self::Theora { width, height, .. } => format!("theora {width}x{height}"),
-            Self::Skeleton => String::new(),
-            Self::Unknown => "unknown".into(),
-        }
+    pub(crate) fn describe(&self) -> Option<TrackDescription> {
+        use autoradio_description::Codec::{Flac, Opus, Other, Speex, Theora, Vorbis};
+        Some(match *self {
+            Self::Vorbis { rate, channels, .. } => TrackDescription::audio(Vorbis, rate, channels.into()),
+            Self::Opus { channels } => TrackDescription::audio(Opus, OPUS_HZ, channels.into()),
+            Self::Flac { rate, channels, .. } => TrackDescription::audio(Flac, rate, channels.into()),
+            Self::Speex { rate, channels, .. } => TrackDescription::audio(Speex, rate, channels),
+            Self::Theora { width, height, .. } => TrackDescription::video(Theora, width, height),
+            Self::Unknown => TrackDescription::named(Other.name(), Content::Unparsed),
+            Self::Skeleton => return None,
+        })
     }
 }
 

@@ -71,7 +71,7 @@ fn headers_are_one_frame_and_pages_are_timed() {
     let join = (FrameKind::Join, 100_000);
     assert_eq!(kinds, [(FrameKind::Header, 0), join, join, join]);
     assert_eq!(joined(&cuts), data);
-    assert_eq!(parser.describe(), "ogg opus 48000 Hz stereo");
+    assert_eq!(parser.describe().to_string(), "ogg opus 48000 Hz stereo");
     assert_eq!(parser.take_title(), Some("Song".into()));
     assert_eq!(parser.take_title(), None);
     assert_eq!(parser.skipped_bytes(), 0);
@@ -195,7 +195,7 @@ fn flac_headers_end_with_the_first_audio_frame() {
     let cuts = parser.push(&data);
     let kinds: Vec<_> = cuts.iter().map(|cut| (cut.kind, cut.duration_us)).collect();
     assert_eq!(kinds, [(FrameKind::Header, 0), (FrameKind::Join, 92_879), (FrameKind::Join, 92_880)]);
-    assert_eq!(parser.describe(), "ogg flac 44100 Hz stereo");
+    assert_eq!(parser.describe().to_string(), "ogg flac 44100 Hz stereo");
 }
 
 /// Large cover art must not prevent a song from playing.

@@ -27,16 +27,16 @@ fn an_unknown_codec_passes_as_bytes() {
     assert!(cuts.iter().all(|cut| cut.kind == FrameKind::Join && cut.duration_us == 0));
     assert_eq!(cuts[1].data.as_ptr(), bytes[16_384..].as_ptr(), "not copied");
     assert!(parser.push(&Bytes::new()).is_empty() && parser.finish().is_empty());
-    assert_eq!((parser.describe(), parser.skipped_bytes()), (String::new(), 0));
+    assert_eq!((parser.describe().to_string(), parser.skipped_bytes()), (String::new(), 0));
 }
 
 #[test]
 fn known_codec_is_described() {
     let mut parser = Parser::new("audio/mpeg");
-    assert_eq!(parser.describe(), "");
+    assert_eq!(parser.describe().to_string(), "");
     let mut frame = vec![0; 417];
     frame[..4].copy_from_slice(&[0xff, 0xfb, 0x90, 0xc0]);
     let cuts = parser.push(&[&b"??"[..], &frame, &frame].concat().into());
     assert_eq!(cuts.len(), 2);
-    assert_eq!((parser.describe().as_str(), parser.skipped_bytes()), ("mp3 44100 Hz mono 128 kbit/s", 2));
+    assert_eq!((parser.describe().to_string().as_str(), parser.skipped_bytes()), ("mp3 44100 Hz mono 128 kbit/s", 2));
 }

@@ -26,6 +26,8 @@ pub(super) struct Arrivals {
     steady_audio_us: i64,
     /// The time at which the source resumed after its last pause, and the audio received since then, in microseconds.
     pub(super) delivery: (Duration, i64),
+    /// Whether the node has paused reading from the source since the last frame.
+    pub(super) was_throttled: bool,
 }
 
 impl Arrivals {
@@ -39,7 +41,12 @@ impl Arrivals {
             steady_since: now,
             steady_audio_us: 0,
             delivery: (now, audio_us),
+            was_throttled: false,
         }
+    }
+
+    pub(super) fn throttled(self, was_throttled: bool) -> Self {
+        Self { was_throttled, ..self }
     }
 
     /// How long the first frame has waited, as during a pause of the node. The usual time for a claim does not count,
@@ -50,7 +57,8 @@ impl Arrivals {
 
     /// Records a frame. Returns the pause before it, and whether that was expected because the source sends in large
     /// chunks or was being throttled.
-    pub(super) fn record(&mut self, now: Duration, audio_us: i64, was_throttled: bool) -> (Duration, bool) {
+    pub(super) fn record(&mut self, now: Duration, audio_us: i64) -> (Duration, bool) {
+        let was_throttled = std::mem::take(&mut self.was_throttled);
         let (before, new, frame) =
             (*self, Self { opened: self.opened, ..Self::new(now, audio_us) }, duration(audio_us));
         let pause = now.saturating_sub(before.last).saturating_sub(frame.max(before.frame));

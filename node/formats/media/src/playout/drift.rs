@@ -18,6 +18,8 @@ pub(super) struct Drift {
     reserve_us: Option<i64>,
     /// The part of the first window's queue that is no reserve, because the source had to wait or started late.
     waited_us: i64,
+    /// Whether the source stalled before it first went on air.
+    has_started_late: bool,
 }
 
 impl Drift {
@@ -28,6 +30,15 @@ impl Drift {
 
     pub(super) fn add_wait(&mut self, waited_us: i64) {
         self.waited_us += waited_us;
+    }
+
+    pub(super) fn add_late_start(&mut self, stall_us: i64) {
+        self.add_wait(stall_us);
+        self.has_started_late = true;
+    }
+
+    pub(super) fn has_started_late(&self) -> bool {
+        self.has_started_late
     }
 
     /// Whether the first window will find a surplus if the source has no reserve.

@@ -23,6 +23,12 @@ pub(super) struct Queue {
     front_title: Option<Title>,
     /// [`NumberedItem::next`] of the last item that left the queue.
     next: u64,
+    /// Whether the frames lack reliable durations. They are then played as they arrive.
+    pub(super) is_untimed: bool,
+    /// Whether there is a discontinuity between the end of the log and the first queued frame.
+    pub(super) needs_splice: bool,
+    /// Whether playing stops before the next join point.
+    pub(super) stops_at_join_point: bool,
 }
 
 fn cost(item: &NumberedItem) -> (i64, usize) {

@@ -48,14 +48,38 @@ pub enum Step {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    OffAir,
+    /// Off air, and nothing has played in the source's place.
+    Waiting,
+    /// Off air, while a fallback or another source plays. The source's audio for that period must be dropped.
+    Covered,
     /// On air, but it is not yet known how much backlog will arrive.
-    Joining,
-    /// Like `Joining`, after a gap that could not wait for the backlog was filled.
-    Bridged,
+    Joining(Join),
     /// The next item must be a frame at which a new listener could start (a join point).
     Splicing,
     Playing,
+}
+
+/// The circumstances in which a source goes on air.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Join {
+    /// The source missed air time, because it was off air or stalled. Its audio for that period must be dropped.
+    is_covered: bool,
+    /// The source is resuming after a stall during which listeners received no audio at all.
+    has_run_dry: bool,
+    /// A gap that could not wait for the backlog has been filled.
+    is_bridged: bool,
+}
+
+/// How a source began to send.
+#[derive(Debug, Default)]
+struct Opening {
+    /// How long the source waited before its frames were read.
+    admission: Duration,
+    /// Whether the source will resend the audio missing from the log. If so, the gap need not be filled with other
+    /// audio.
+    resends: bool,
+    /// Until this time, frames are played as they arrive.
+    period_end: Duration,
 }
 
 /// Decides when the frames of one source are played. The source is initially off air.
@@ -63,28 +87,9 @@ enum State {
 pub struct Regulator {
     kind: SourceKind,
     state: State,
+    opening: Opening,
     queue: Queue,
     arrivals: Option<Arrivals>,
-    /// Whether the frames have reliable durations. If not, they are played as they arrive.
-    is_timed: bool,
-    /// Whether the source missed air time because it was off air or stalled. Its audio for that period must be dropped.
-    is_covered: bool,
-    /// Whether there is a discontinuity between the end of the log and the first queued frame.
-    needs_splice: bool,
-    /// Whether the source will resend the audio missing from the log. If so, the gap need not be filled with other
-    /// audio.
-    resends: bool,
-    /// Whether the node has paused reading from the source since its last frame.
-    was_throttled: bool,
-    /// Whether the source is resuming after a stall during which listeners received no audio at all.
-    has_run_dry: bool,
-    /// Whether the source stalled before it first went on air.
-    has_started_late: bool,
-    /// Whether playing stops before the next join point.
-    stops_at_join_point: bool,
-    start_period_end: Duration,
-    /// How long the source waited before its frames were read.
-    admission: Duration,
     trend: LeadTrend,
     /// A constant shortage of audio, which is filled at the next point where a decoder can join the stream.
     shortfall: Option<Duration>,
@@ -97,19 +102,10 @@ impl Regulator {
     pub fn new(kind: SourceKind) -> Self {
         Self {
             kind,
-            state: State::OffAir,
+            state: State::Waiting,
+            opening: Opening::default(),
             queue: Queue::default(),
             arrivals: None,
-            is_timed: true,
-            is_covered: false,
-            needs_splice: false,
-            resends: false,
-            was_throttled: false,
-            has_run_dry: false,
-            has_started_late: false,
-            stops_at_join_point: false,
-            start_period_end: Duration::ZERO,
-            admission: Duration::ZERO,
             trend: LeadTrend::default(),
             shortfall: None,
             drift: Drift::default(),
@@ -124,7 +120,7 @@ impl Regulator {
 
     /// Sets whether the frames' durations add up to the play time. This is not always true of video streams.
     pub fn set_timed(&mut self, is_timed: bool) {
-        self.is_timed = is_timed;
+        self.queue.is_untimed = !is_timed;
     }
 
     /// Sets the current codec headers of a stream that was handed over from the previous process.
@@ -139,26 +135,24 @@ impl Regulator {
         }
         self.queue.push(item);
         // An encoder that starts late sends its title at the same time as the backlog to which the title belongs.
-        if self.kind == SourceKind::Live && self.has_started_late && !self.drift.knows_reserve() {
+        if self.kind == SourceKind::Live && self.drift.has_started_late() && !self.drift.knows_reserve() {
             self.queue.advance_first_title();
         }
-        if self.is_trimmed() {
-            self.needs_splice |=
-                self.queue.keep_newest(if self.is_timed { micros(buffer.max) + self.kept_us() } else { 0 });
+        if self.is_covered() {
+            let kept_us = if self.queue.is_untimed { 0 } else { micros(buffer.max) + self.kept_us() };
+            self.queue.needs_splice |= self.queue.keep_newest(kept_us);
             while self.is_too_large() {
                 self.queue.discard();
-                self.needs_splice = true;
+                self.queue.needs_splice = true;
             }
         }
     }
 
-    fn is_trimmed(&self) -> bool {
-        self.is_covered && matches!(self.state, State::OffAir | State::Joining | State::Bridged)
-    }
-
     /// Whether a covered source is on air with only headers. The backlog that must be dropped is still to come.
     fn awaits_audio(&self) -> bool {
-        self.is_covered && self.state != State::OffAir && self.is_timed && self.queue.audio_us() == 0
+        matches!(self.state, State::Joining(Join { is_covered: true, .. }))
+            && !self.queue.is_untimed
+            && self.queue.audio_us() == 0
     }
 
     fn is_too_large(&self) -> bool {
@@ -168,18 +162,24 @@ impl Regulator {
     fn note_arrival(&mut self, now: Duration, audio_us: i64, buffer: PlayerBuffer) {
         let awaits_audio = self.awaits_audio();
         let Some(arrivals) = self.arrivals.as_mut().filter(|_| !awaits_audio) else {
-            self.arrivals = Some(Arrivals::new(now, audio_us));
+            let was_throttled = self.arrivals.is_some_and(|before| before.was_throttled);
+            self.arrivals = Some(Arrivals::new(now, audio_us).throttled(was_throttled));
             return;
         };
-        let is_starting = arrivals.last < self.start_period_end;
-        let (pause, is_expected) = arrivals.record(now, audio_us, std::mem::take(&mut self.was_throttled));
+        let is_starting = arrivals.last < self.opening.period_end;
+        let (pause, is_expected) = arrivals.record(now, audio_us);
         // The rest of a sender's backlog belongs to the start of a new log too. It would otherwise stay queued.
-        if is_starting && pause >= PAUSE && self.kind == SourceKind::LiveSender && std::mem::take(&mut self.resends) {
-            self.start_period_end = now + START_PERIOD;
+        if is_starting
+            && pause >= PAUSE
+            && self.kind == SourceKind::LiveSender
+            && std::mem::take(&mut self.opening.resends)
+        {
+            self.opening.period_end = now + START_PERIOD;
         }
         // A shortfall that is corrected in the middle of a backlog would leave the rest of that backlog queued.
         if !is_expected && pause >= PAUSE {
-            (self.trend, self.shortfall) = (LeadTrend::default(), None);
+            self.trend = LeadTrend::default();
+            self.shortfall = None;
         }
         if !is_expected && self.state == State::Playing {
             self.note_stall(pause, buffer);
@@ -189,7 +189,8 @@ impl Regulator {
     /// Rejoins after a stall that has emptied the players' buffers. Its whole backlog would add permanent latency.
     pub fn note_stall(&mut self, stall: Duration, buffer: PlayerBuffer) {
         if stall > buffer.max + PAUSE && self.kind != SourceKind::LiveSender {
-            (self.state, self.is_covered, self.has_run_dry) = (State::Joining, self.kind != SourceKind::File, true);
+            let is_covered = self.kind != SourceKind::File;
+            self.state = State::Joining(Join { is_covered, has_run_dry: true, is_bridged: false });
         }
     }
 
@@ -202,14 +203,14 @@ impl Regulator {
     /// Whether the source must not be read until more of the queue has been played.
     #[must_use]
     pub fn is_full(&self) -> bool {
-        !self.is_trimmed() && (self.queue.audio_us() >= QUEUE_US_MAX || self.is_too_large())
+        !self.is_covered() && (self.queue.audio_us() >= QUEUE_US_MAX || self.is_too_large())
     }
 
     /// Records that the node reads the source more slowly than the source could send. Such a source is a recording, so
     /// its growing queue must not be treated as clock drift.
     pub fn note_throttled(&mut self) {
         self.drift.restart(None);
-        self.was_throttled = true;
+        self.arrivals = self.arrivals.map(|arrivals| arrivals.throttled(true));
     }
 
     /// Whether to keep reading from the source even though it is ahead of real time. Returns true while the playout
@@ -217,14 +218,15 @@ impl Regulator {
     /// listeners' buffers.
     #[must_use]
     pub fn wants_more(&self, now: Duration) -> bool {
-        let is_paced = self.state == State::Playing && self.is_timed && now >= self.start_period_end;
+        let is_paced = self.state == State::Playing && !self.queue.is_untimed && now >= self.opening.period_end;
         is_paced && self.queue.audio_us() < READ_AHEAD_US
     }
 
     /// Records that a fallback or another source is playing instead of this source. From now on, the queue keeps only
     /// recent frames.
     pub fn cover(&mut self) {
-        (self.state, self.is_covered, self.needs_splice, self.has_run_dry) = (State::OffAir, true, true, false);
+        self.state = State::Covered;
+        self.queue.needs_splice = true;
     }
 
     /// Whether an off-air source has new frames and can go on air.
@@ -235,7 +237,7 @@ impl Regulator {
     #[must_use]
     pub fn is_ready(&self, now: Duration) -> bool {
         let Some(arrivals) = self.arrivals.filter(|_| self.queue.has_join_point()) else { return false };
-        if !self.is_covered {
+        if !self.is_covered() {
             return true;
         }
         let is_flowing =
@@ -251,36 +253,36 @@ impl Regulator {
 
     /// Records how long the source waited to be admitted. Its audio of that time is a backlog, and not a reserve.
     pub fn note_admission(&mut self, wait: Duration) {
-        self.admission = wait;
+        self.opening.admission = wait;
     }
 
     /// Records a stall before the source first goes on air. Its backlog is dropped once the source proves to be live.
     pub fn note_late_start(&mut self, stall: Duration) {
-        self.drift.add_wait(micros(stall));
-        self.has_started_late = true;
+        self.drift.add_late_start(micros(stall));
     }
 
     /// Drops a covered sender's items below the number `next`, because another node has played them.
     pub fn skip_played(&mut self, next: u64) {
-        while self.is_covered && self.queue.front().is_some_and(|item| item.next <= next) {
+        while self.is_covered() && self.queue.front().is_some_and(|item| item.next <= next) {
             self.queue.discard();
         }
     }
 
     /// Records that the source has claimed the mount.
     pub fn go_on_air(&mut self) {
-        self.state = State::Joining;
+        let has_run_dry = matches!(self.state, State::Joining(Join { has_run_dry: true, .. }));
+        self.state = State::Joining(Join { is_covered: self.is_covered(), has_run_dry, is_bridged: false });
     }
 
     /// Records that the source is a sender that has reconnected and will resend the audio missing from the log.
     pub fn expect_backlog(&mut self) {
-        self.resends = true;
+        self.opening.resends = true;
     }
 
     /// Makes the source resume at a frame where a new listener could start (a join point). Call this after fallback
     /// audio, silence or another source's audio was appended to the log.
     pub fn require_join_point(&mut self) {
-        self.needs_splice = true;
+        self.queue.needs_splice = true;
     }
 
     /// Call this if nothing can fill a gap. The clock keeps only the deficit that the queued audio makes up.
@@ -290,36 +292,36 @@ impl Regulator {
 
     /// Sets whether playing stops before the next join point, so that a new epoch can begin there.
     pub fn stop_at_join_point(&mut self, stops: bool) {
-        self.stops_at_join_point = stops;
+        self.queue.stops_at_join_point = stops;
     }
 
     /// Whether playing has stopped before a join point.
     #[must_use]
     pub fn has_stopped(&self) -> bool {
-        self.stops_at_join_point && self.queue.starts_stream()
+        self.queue.stops_at_join_point && self.queue.starts_stream()
     }
 
     /// Whether the caller must act again even if no more frames arrive.
     #[must_use]
     pub fn is_waiting(&self) -> bool {
-        self.has_queued() || self.stops_at_join_point
+        self.has_queued() || self.queue.stops_at_join_point
     }
 
     /// Whether the source may begin with audio that another origin has played. A covered source drops that audio, and a
     /// sender with a new stream has none.
     #[must_use]
     pub fn may_resend(&self) -> bool {
-        self.will_resend() || (!self.is_covered && matches!(self.kind, SourceKind::Live | SourceKind::Segmented))
+        self.will_resend() || (!self.is_covered() && matches!(self.kind, SourceKind::Live | SourceKind::Segmented))
     }
 
     fn will_resend(&self) -> bool {
-        self.resends && !self.is_covered
+        self.opening.resends && !self.is_covered()
     }
 
     /// Whether the source missed air time because it was replaced or stalled, and has not been on air since.
     #[must_use]
     pub fn is_covered(&self) -> bool {
-        self.is_covered
+        matches!(self.state, State::Covered | State::Joining(Join { is_covered: true, .. }))
     }
 
     /// Continues playing at the end of the log without a splice, for example after a handover.
@@ -343,14 +345,15 @@ impl Regulator {
     /// this method again.
     pub fn step(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
         match self.state {
-            State::OffAir => None,
-            State::Joining | State::Bridged => self.join(now, clock, buffer),
-            State::Splicing if !self.needs_splice => {
+            State::Waiting | State::Covered => None,
+            State::Joining(join) => self.join(join, now, clock, buffer),
+            State::Splicing if !self.queue.needs_splice => {
                 self.state = State::Playing;
                 self.step(now, clock, buffer)
             }
             State::Splicing => self.queue.seek_join_point().then(|| {
-                (self.state, self.needs_splice) = (State::Playing, false);
+                self.state = State::Playing;
+                self.queue.needs_splice = false;
                 Step::Splice(self.queue.preamble())
             }),
             State::Playing => self.correct(now, clock, buffer).or_else(|| self.play(now, clock)),
@@ -360,25 +363,29 @@ impl Regulator {
     /// Returns the steps that play the rest of the queue after the source has ended. This audio increases the clock's
     /// lead, which delays the next source by the same amount.
     pub fn flush(&mut self) -> Vec<Step> {
-        let is_spliced = self.needs_splice;
-        if self.state == State::OffAir || (is_spliced && !self.queue.seek_join_point()) {
+        let is_spliced = self.queue.needs_splice;
+        if matches!(self.state, State::Waiting | State::Covered) || (is_spliced && !self.queue.seek_join_point()) {
             return Vec::new();
         }
-        (self.state, self.needs_splice) = (State::Playing, false);
+        self.queue.needs_splice = false;
+        // A covered source that is handed over must still join in the next process.
+        if !self.is_covered() {
+            self.state = State::Playing;
+        }
         let splice = is_spliced.then(|| Step::Splice(self.queue.preamble()));
         splice.into_iter().chain([Step::Play(std::iter::from_fn(|| self.queue.pop()).collect())]).collect()
     }
 
     /// Aligns the queued audio with the playout clock when the source goes on air. Drops audio for the air time that
     /// the source has missed, or requests filler audio if there is a gap.
-    fn join(&mut self, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
+    fn join(&mut self, join: Join, now: Duration, clock: &mut PlayoutClock, buffer: PlayerBuffer) -> Option<Step> {
         let arrivals = self.arrivals.filter(|_| self.has_queued())?;
         let resends = self.will_resend();
         let is_settled = now >= arrivals.steady_since + SETTLE && !self.awaits_audio();
         let has_backlog = self.queue.audio_us() > TOLERANCE_US + micros(arrivals.frame);
         if !resends || self.kind != SourceKind::LiveSender {
             // A sender's whole backlog counts against the deficit. The rest would otherwise stay queued.
-            let is_late = has_backlog && self.kind == SourceKind::LiveSender && !self.is_covered;
+            let is_late = has_backlog && self.kind == SourceKind::LiveSender && !join.is_covered;
             let limit = buffer.max.max(if is_late { duration(self.queue.audio_us()) } else { arrivals.frame });
             if is_late && !is_settled && clock.deficit(now) > Some(limit) {
                 return None;
@@ -391,7 +398,7 @@ impl Regulator {
         match clock.deficit(now) {
             None => {}
             // There is no gap to measure if a sender is about to resend its backlog, or if the audio is not timed.
-            Some(_) if resends || !self.is_timed => {}
+            Some(_) if resends || self.queue.is_untimed => {}
             // A source may send only headers for a long time. The gap is filled later, unless it would count as a stall.
             Some(deficit)
                 if self.queue.audio_us() == 0
@@ -400,26 +407,26 @@ impl Regulator {
             Some(deficit) => {
                 // A source is not read while the node claims the mount for it or is paused. That audio is about to arrive.
                 let unread = now.saturating_sub(arrivals.last + arrivals.frame);
-                let missing_us = micros(deficit) - if self.is_covered { micros(unread) } else { 0 };
+                let missing_us = micros(deficit) - if join.is_covered { micros(unread) } else { 0 };
                 gap_us = missing_us - self.queue.audio_us();
                 // A splice drops the frames before the first join point.
-                if self.needs_splice || gap_us > TOLERANCE_US {
+                if self.queue.needs_splice || gap_us > TOLERANCE_US {
                     gap_us += self.queue.before_join_point_us();
                 }
                 // Stop waiting for the backlog when the players' buffers are about to run empty. If the buffers are
                 // already empty, keep waiting, because the backlog will be dropped or will fill the gap.
-                let is_dry = self.has_run_dry || (has_backlog && !self.is_covered && deficit >= buffer.max);
+                let is_dry = join.has_run_dry || (has_backlog && !join.is_covered && deficit >= buffer.max);
                 let may_wait = deficit + SETTLE * 2 < buffer.stall_limit() || is_dry;
-                if !is_settled && may_wait && (self.is_covered || gap_us > TOLERANCE_US) {
+                if !is_settled && may_wait && (join.is_covered || gap_us > TOLERANCE_US) {
                     return None;
                 }
-                if self.is_covered {
+                if join.is_covered {
                     // Audio that arrives after the last trim would stay queued, and later be dropped as drift.
-                    if !is_settled && gap_us > TOLERANCE_US && self.state == State::Joining {
-                        self.state = State::Bridged;
+                    if !is_settled && gap_us > TOLERANCE_US && !join.is_bridged {
+                        self.state = State::Joining(Join { is_bridged: true, ..join });
                         return Some(Step::Fill(duration(gap_us)));
                     }
-                    self.needs_splice |= self.queue.keep_newest((missing_us + self.kept_us()).max(1));
+                    self.queue.needs_splice |= self.queue.keep_newest((missing_us + self.kept_us()).max(1));
                     let is_streaming = arrivals.last >= arrivals.delivery.0 + SETTLE_WAITING;
                     let has_unread_surplus = may_wait && is_streaming && missing_us + self.kept_us() < -TOLERANCE_US;
                     // Only the fallback's last frame is awaited. A longer wait would cost the source its opening.
@@ -435,16 +442,17 @@ impl Regulator {
             }
         }
         let is_filled = gap_us > TOLERANCE_US;
-        let held_us = arrivals.held_us(now + if resends { Duration::ZERO } else { self.admission });
-        match self.is_covered {
-            true => (self.drift, self.has_started_late) = Default::default(),
+        let held_us = arrivals.held_us(now + if resends { Duration::ZERO } else { self.opening.admission });
+        match join.is_covered {
+            true => self.drift = Drift::default(),
             false => self.drift.add_wait(clock.lead_us(now).map_or(0, |us| us + held_us).max(0)),
         }
         // After missed air time or a filled gap, the queued audio belongs to a period that has passed. It does not
         // count as a reserve.
-        self.drift.restart((self.is_covered || is_filled).then(|| self.kept_us() + rounding_us));
-        (self.state, self.has_run_dry) = (State::Splicing, false);
-        (self.is_covered, self.trend, self.shortfall) = (false, LeadTrend::default(), None);
+        self.drift.restart((join.is_covered || is_filled).then(|| self.kept_us() + rounding_us));
+        self.state = State::Splicing;
+        self.trend = LeadTrend::default();
+        self.shortfall = None;
         if is_filled { Some(Step::Fill(duration(gap_us))) } else { self.step(now, clock, buffer) }
     }
 
@@ -460,7 +468,7 @@ impl Regulator {
         let queued_us = self.queue.audio_us();
         // Overdue audio is about to be played. It would pass for a reserve, and hide the delay of a source that has waited.
         // The wait of a late start includes that audio.
-        if self.drift.has_pending_wait() && !self.has_started_late && queued_us > 0 && clock.lead_us(now)? < 0 {
+        if self.drift.has_pending_wait() && !self.drift.has_started_late() && queued_us > 0 && clock.lead_us(now)? < 0 {
             return None;
         }
         let surplus_us = self.drift.record(now, queued_us, self.kept_us())?;
@@ -473,8 +481,8 @@ impl Regulator {
         if clock.lead_us(now).is_none() {
             clock.start_period_end = now + START_PERIOD;
         }
-        self.start_period_end = clock.start_period_end.max(self.start_period_end);
-        let sets_clock = !self.is_timed || now < self.start_period_end;
+        self.opening.period_end = clock.start_period_end.max(self.opening.period_end);
+        let sets_clock = self.queue.is_untimed || now < self.opening.period_end;
         let (lead_us, mut played_us, mut items) = (clock.lead_us(now).unwrap_or(0), 0, Vec::new());
         while let Some(length_us) = self.queue.front().map(|item| i64::from(item.item.duration_us()))
             && !self.has_stopped()
@@ -486,7 +494,7 @@ impl Regulator {
         if items.is_empty() {
             return None;
         }
-        if !self.is_timed {
+        if self.queue.is_untimed {
             clock.set_lead(now, -played_us);
         } else if sets_clock && played_us > 0 {
             clock.set_lead(now, clock.lead_us(now).map_or(-played_us, |lead| lead.min(-played_us)));

@@ -41,7 +41,7 @@ fn silent_frames_match_the_stream_format() {
         assert!(reparsed[0].duration_us.abs_diff(cuts[0].duration_us) <= 1, "{content_type}");
         let mut own = Parser::new(content_type);
         own.push(&data);
-        assert_eq!(parser.describe(), own.describe());
+        assert_eq!(parser.describe().to_string(), own.describe().to_string());
         let us: u64 = cuts.iter().map(|cut| u64::from(cut.duration_us)).sum();
         assert!((500_000..530_000).contains(&us), "{us}");
     }

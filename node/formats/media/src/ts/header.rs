@@ -4,6 +4,7 @@
 //! know the format at any frame. It is therefore a null packet, which players ignore and which has no continuity counter.
 //! Recordings store it, so fields may only be added at its end.
 
+use autoradio_description::{Codec, Content, StreamDescription, TrackDescription};
 use bytes::{Buf, BufMut, Bytes};
 use serde::{Deserialize, Serialize};
 
@@ -11,9 +12,7 @@ use super::{
     packet::{self, HEAD_BYTES, NULL_PID, PAYLOAD_BYTES},
     programme::{AAC, AUDIO, is_video_name, type_name},
 };
-use crate::{
-    AudioCodec, Change, Container, Cut, FrameKind, Track, aac_config::Extension, demux::Demuxer, sync::channels_suffix,
-};
+use crate::{AudioCodec, Change, Container, Cut, FrameKind, Track, aac_config::Extension, demux::Demuxer};
 
 const SIGNATURE: &[u8] = b"autoradio";
 
@@ -100,19 +99,22 @@ impl Header {
     }
 
     /// Returns a description such as `mpegts h264 1280x720 + aac 48000 Hz stereo`.
-    pub(crate) fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> StreamDescription {
         if !self.has_video() {
-            return String::new();
+            return StreamDescription::default();
         }
-        let video = format!("mpegts h264 {}x{}", self.size.0, self.size.1);
-        match (self.audio, self.audio_name().filter(|_| self.has_unknown_audio())) {
-            (Some(AudioFormat { rate_hz, channels, config }), _) => {
-                let codec = if self.is_aac() { "aac".into() } else { format!("mp{config}") };
-                format!("{video} + {codec} {rate_hz} Hz{}", channels_suffix(channels))
+        let video = TrackDescription::video(Codec::H264, self.size.0.into(), self.size.1.into());
+        let audio = match self.audio {
+            Some(AudioFormat { rate_hz, channels, config }) => {
+                let codec = if self.is_aac() { Codec::Aac } else { Codec::mpeg_layer(config.into()) };
+                Some(TrackDescription::audio(codec, rate_hz, channels.into()))
             }
-            (None, Some(name)) => format!("{video} + {name}"),
-            (None, None) => video,
-        }
+            None => {
+                let name = self.audio_name().filter(|_| self.has_unknown_audio());
+                name.map(|name| TrackDescription::named(name, Content::Unparsed))
+            }
+        };
+        StreamDescription::new(Container::Ts, [video].into_iter().chain(audio))
     }
 
     /// The parts of the format in which a change affects players.
@@ -138,7 +140,7 @@ mod tests {
         let mut stored = b"\x47\x1f\xff\x10autoradio\x05\x00\x02\xd0\0\0\xbb\x80\x02\x11\x90\x02\x1b\x0f".to_vec();
         stored.resize(188, 0xff);
         let header = Header::decode(&stored).unwrap();
-        assert_eq!(header.describe(), "mpegts h264 1280x720 + aac 48000 Hz stereo");
+        assert_eq!(header.describe().to_string(), "mpegts h264 1280x720 + aac 48000 Hz stereo");
         assert_eq!(header.cut().data, stored);
     }
 }

@@ -1,5 +1,6 @@
 //! Finds the packets and the programme of a transport stream, and chooses how the stream is cut.
 
+use autoradio_description::StreamDescription;
 use bytes::{Buf, BytesMut};
 use mpeg2ts_reader::packet::Packet;
 use serde::{Deserialize, Serialize};
@@ -79,7 +80,7 @@ impl TsParser {
         cuts
     }
 
-    pub(crate) fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> StreamDescription {
         match &self.mode {
             Some(Mode::Remux(remuxer)) => remuxer.describe(),
             _ => self.programme.as_ref().map(Programme::describe).unwrap_or_default(),

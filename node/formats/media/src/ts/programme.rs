@@ -1,5 +1,6 @@
 //! Reads and writes the tables that list a programme's streams: the PAT and the PMT.
 
+use autoradio_description::{Content, StreamDescription, TrackDescription};
 use mpeg2ts_reader::{
     descriptor::{Descriptor, DescriptorError, DescriptorIter},
     mpegts_crc::sum32,
@@ -140,9 +141,9 @@ impl Programme {
     }
 
     /// Returns a description such as `mpegts hevc + aac`.
-    pub(super) fn describe(&self) -> String {
-        let names: Vec<_> = self.streams.iter().filter_map(|it| type_name(it.kind)).take(STREAMS_MAX).collect();
-        format!("mpegts {}", names.join(" + ")).trim_end().to_owned()
+    pub(super) fn describe(&self) -> StreamDescription {
+        let names = self.streams.iter().filter_map(|it| type_name(it.kind)).take(STREAMS_MAX);
+        StreamDescription::new(Container::Ts, names.map(|name| TrackDescription::named(name, Content::Unparsed)))
     }
 
     /// Writes the PAT and the PMT of the remuxed programme.

@@ -1,5 +1,6 @@
 //! Splits a programme with H.264 into pictures and audio packets, and passes them on to be written as frames.
 
+use autoradio_description::StreamDescription;
 use bytes::{Buf, Bytes, BytesMut};
 use mpeg2ts_reader::packet::Packet;
 use serde::{Deserialize, Serialize};
@@ -98,7 +99,7 @@ impl Remuxer {
         }
     }
 
-    pub(super) fn describe(&self) -> String {
+    pub(super) fn describe(&self) -> StreamDescription {
         self.cutter.header.describe()
     }
 

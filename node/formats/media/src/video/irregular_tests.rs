@@ -247,7 +247,7 @@ fn held_up_pictures_and_slow_reordered_ones_add_no_silence() {
 
 fn warnings(cuts: &[Cut]) -> Vec<Warning> {
     let mut monitor = Monitor::default();
-    monitor.set_format("mpegts h264 64x48");
+    monitor.set_format(&"mpegts h264 64x48".into());
     for cut in cuts {
         if cut.kind == FrameKind::Header {
             monitor.set_header(&cut.data);

@@ -1,5 +1,7 @@
 //! Finds the settings of a video encoder that its operator should change.
 
+use autoradio_description::{Codec, StreamDescription, TrackDescription};
+
 use super::{
     VideoCodec,
     layout::{Layout, flicks_of_us},
@@ -21,15 +23,16 @@ const BITRATE_WINDOW_US: u64 = 10_000_000;
 const KEY_FRAME_WARNING_US: u64 = 60_000_000;
 /// Pictures that are this close together are a repetition.
 const REPEATED_FLICKS_MAX: i64 = flicks_of_us(1_000);
-/// The supported video and audio codecs of each container, as stream descriptions name them.
-const SUPPORTED: [(&str, &[&str]); 2] =
-    [("mpegts", &["h264", "aac"]), ("webm", &["mpeg4/iso/avc", "vp8", "vp9", "av1", "aac", "opus", "vorbis"])];
 
-/// The picture's width and height in a stream description such as `mpegts h264 1280x720 + aac 48000 Hz stereo`.
-#[must_use]
-pub fn resolution(description: &str) -> Option<(u16, u16)> {
-    let mut pairs = description.split(' ').filter_map(|word| word.split_once('x'));
-    pairs.find_map(|(width, height)| Some((width.parse().ok()?, height.parse().ok()?)))
+/// The video and audio codecs that HLS and the web player take from a container with video.
+fn supported_codecs(container: Container) -> Option<&'static [Codec]> {
+    match container {
+        Container::Ts => Some(&[Codec::H264, Codec::Aac]),
+        Container::WebM => {
+            Some(&[Codec::H264, Codec::Vp8, Codec::Vp9, Codec::Av1, Codec::Aac, Codec::Opus, Codec::Vorbis])
+        }
+        _ => None,
+    }
 }
 
 /// A problem with an encoder's settings. The text completes the sentence "a source of MOUNT …".
@@ -92,14 +95,16 @@ pub struct Monitor {
 
 impl Monitor {
     /// Sets the stream's format, as [`Parser::describe`](crate::Parser::describe) gives it.
-    pub fn set_format(&mut self, description: &str) {
-        let (container, tracks) = description.split_once(' ').unwrap_or_default();
-        let supported = SUPPORTED.iter().find(|(name, _)| *name == container).map(|(_, codecs)| *codecs);
-        let is_video = |track: &&str| resolution(track).is_some() || crate::ts::is_video_name(track);
-        let is_audio = |track: &&str| track.contains(" Hz") || (container == "mpegts" && !is_video(track));
-        let (video, audio) = (tracks.split(" + ").find(is_video), tracks.split(" + ").find(is_audio));
-        let unsupported = |track: Option<&str>| {
-            track?.split(' ').next().filter(|codec| supported.is_some_and(|it| !it.contains(codec))).map(str::to_owned)
+    pub fn set_format(&mut self, description: &StreamDescription) {
+        let (container, tracks) = (description.container(), description.tracks());
+        let supported = supported_codecs(container);
+        let is_video =
+            |track: &&TrackDescription| track.picture_size().is_some() || crate::ts::is_video_name(track.name());
+        let is_audio = |track: &&TrackDescription| track.is_audio() || (container == Container::Ts && !is_video(track));
+        let (video, audio) = (tracks.iter().find(is_video), tracks.iter().find(is_audio));
+        let unsupported = |track: Option<&TrackDescription>| {
+            let track = track.filter(|track| supported.is_some_and(|codecs| !codecs.contains(&track.codec())))?;
+            Some(track.name().to_owned())
         };
         self.is_video = supported.is_some() && video.is_some();
         let warnings = [unsupported(video).map(Warning::VideoCodec), unsupported(audio).map(Warning::AudioCodec)];
@@ -175,7 +180,7 @@ mod tests {
 
     fn warnings(description: &str, key_every_s: usize, mbit_per_s: usize) -> Vec<Warning> {
         let (mut monitor, data) = (Monitor::default(), bytes::Bytes::from(vec![0; mbit_per_s * 125_000]));
-        monitor.set_format(description);
+        monitor.set_format(&description.into());
         for second in 0..25 {
             let kind = if second % key_every_s == 0 { FrameKind::Join } else { FrameKind::Continue };
             monitor.push(&Cut { kind, duration_us: 1_000_000, data: data.clone() });

@@ -186,7 +186,7 @@ fn transport_stream_is_found_after_junk_and_starts_at_a_key_frame() {
     assert_eq!(cuts(TS, &with_time_codes)[..40], cuts(TS, &stream)[..40]);
     let mut detector = Detector::new(TS);
     let found = stream[3_001..].chunks(500).find_map(|chunk| detector.push(&stream.slice_ref(chunk))).unwrap();
-    assert_eq!(found.parser.describe(), "mpegts h264 64x48 + aac 48000 Hz mono");
+    assert_eq!(found.parser.describe().to_string(), "mpegts h264 64x48 + aac 48000 Hz mono");
     assert_eq!(check_playback(&plain(&log_of(TS, &[&cuts(TS, &stream[3_001..])]))), 75);
 }
 
@@ -205,7 +205,7 @@ fn other_codecs_in_a_transport_stream_are_timed_but_have_no_hls() {
     {
         let cuts = ts(options);
         let log = log_of(TS, &[&cuts, &cuts]);
-        assert_eq!(Format::of(&log).unwrap().describe(), format!("mpegts h264 64x48{audio}"));
+        assert_eq!(Format::of(&log).unwrap().describe().to_string(), format!("mpegts h264 64x48{audio}"));
         assert_eq!(segments(&log).len(), usize::from(has_hls));
         assert!(has_hls || check_playback(&plain(&log_of(TS, &[&cuts]))) == 100);
     }

@@ -1,12 +1,13 @@
 //! Parses the tracks and the time code scale from a WebM header.
 
+use autoradio_description::{Container, Content, StreamDescription, TrackDescription};
 use serde::{Deserialize, Serialize};
 
 use super::{
     ebml::{self, id},
     lacing::vorbis_headers,
 };
-use crate::{aac_config::AacConfig, h264::AvcConfig, ogg::Codec, text::channels_name};
+use crate::{aac_config::AacConfig, h264::AvcConfig, ogg::Codec};
 
 /// Default length of a tick in nanoseconds (RFC 9559 §5.1.2.9).
 const TIMECODE_SCALE: u64 = 1_000_000;
@@ -151,9 +152,8 @@ impl Setup {
     }
 
     /// Returns a description such as `webm vp8 640x480 + vorbis 48000 Hz stereo`.
-    pub(crate) fn describe(&self) -> String {
-        let tracks: Vec<_> = self.tracks.iter().map(Track::describe).collect();
-        format!("webm {}", tracks.join(" + "))
+    pub(crate) fn describe(&self) -> StreamDescription {
+        StreamDescription::new(Container::WebM, self.tracks.iter().map(Track::describe))
     }
 }
 
@@ -232,19 +232,22 @@ impl Track {
         track
     }
 
-    fn describe(&self) -> String {
+    fn describe(&self) -> TrackDescription {
         // Codec ids look like `V_VP8`, `A_OPUS` or `A_AAC/MPEG4/LC` (RFC 9559 §5.1.4.1.21). They are untrusted, so
         // filter them before they reach a terminal.
         let name = self.codec.split_once('_').map_or(self.codec.as_str(), |(_, name)| name);
         let codec: String = name.chars().filter(char::is_ascii_graphic).take(32).collect();
-        let codec = codec.to_ascii_lowercase();
-        match (&self.video, &self.audio) {
-            (Some(video), _) if self.kind == TYPE_VIDEO => format!("{codec} {}x{}", video.width, video.height),
-            (_, Some(audio)) if self.kind == TYPE_AUDIO => {
-                format!("{codec} {} Hz {}", audio.rate_hz as u64, channels_name(audio.channels))
+        let bounded = |number: u64| u32::try_from(number).unwrap_or(u32::MAX);
+        let content = match (&self.video, &self.audio) {
+            (Some(video), _) if self.kind == TYPE_VIDEO => {
+                Content::Video { width: bounded(video.width), height: bounded(video.height) }
             }
-            _ => codec,
-        }
+            (_, Some(audio)) if self.kind == TYPE_AUDIO => {
+                Content::Audio { rate_hz: audio.rate_hz as u32, channels: bounded(audio.channels) }
+            }
+            _ => Content::Unparsed,
+        };
+        TrackDescription::named(codec.to_ascii_lowercase(), content)
     }
 }
 

@@ -26,7 +26,7 @@ fn audio_is_cut_by_time() {
     assert_eq!(times(&cuts), (0..20).map(|n| 37_000 + n * 100).collect::<Vec<_>>());
     assert!(cuts[1..].iter().all(|cut| cut.kind == FrameKind::Join && cut.duration_us == 100_000));
     assert_eq!(cluster::time_range(&cuts[1].data), (0, 80));
-    assert_eq!(parser.describe(), "webm opus 48000 Hz stereo");
+    assert_eq!(parser.describe().to_string(), "webm opus 48000 Hz stereo");
     assert_eq!(parser.skipped_bytes(), 0);
 }
 
@@ -55,7 +55,7 @@ fn a_cut_with_video_begins_at_its_key_frame() {
     let (cuts, parser) = parse(&bytes);
     let joins: Vec<_> = cuts.iter().filter(|cut| cut.kind == FrameKind::Join).cloned().collect();
     assert_eq!(times(&joins), [40, 440]);
-    assert_eq!(parser.describe(), "webm vp8 640x480 + vorbis 48000 Hz stereo");
+    assert_eq!(parser.describe().to_string(), "webm vp8 640x480 + vorbis 48000 Hz stereo");
     assert!(cuts.iter().all(|cut| cut.kind == FrameKind::Header || cut.duration_us > 0));
 }
 

@@ -2,7 +2,12 @@
 
 use std::{fmt, time::Duration};
 
-use autoradio_machine::{Catalog, Mount, MountName, library::PlaylistName, show::Show};
+use autoradio_description::{self as description, Container, StreamDescription};
+use autoradio_machine::{
+    Catalog, Mount, MountName,
+    library::{PlaylistName, PlayoutFormat},
+    show::Show,
+};
 use autoradio_text::{InvalidValue, invalid, shell};
 use serde::{Deserialize, Serialize};
 
@@ -26,27 +31,39 @@ pub(crate) struct OutputFormat {
 }
 
 impl OutputFormat {
-    /// The format that continues a stream with this description, such as `ogg opus 48000 Hz stereo`.
-    pub(crate) fn of(description: &str) -> Option<Self> {
-        let (kind, channels) = description.split_once(" Hz ").filter(|_| !description.contains(" + "))?;
-        let (codec, rate_hz) = match kind.rsplit_once(' ')? {
-            ("mp3", rate) => (Codec::Mp3, rate.parse().ok()?),
-            ("aac", rate) => (Codec::Aac, rate.parse().ok()?),
-            ("ogg opus", _) => (Codec::Opus, 48_000),
+    /// The format that continues a stream.
+    pub(crate) fn of(description: &StreamDescription) -> Option<Self> {
+        let track = description.only_audio()?;
+        let (rate_hz, channels) = track.rate_and_channels().filter(|(_, channels)| *channels <= 2)?;
+        let (codec, rate_hz) = match (description.container(), track.codec()) {
+            (Container::Mp3, description::Codec::Mp3) => (Codec::Mp3, rate_hz),
+            (Container::Adts, description::Codec::Aac) => (Codec::Aac, rate_hz),
+            (Container::Ogg, description::Codec::Opus) => (Codec::Opus, 48_000),
             _ => return None,
         };
-        let channels = channels.split(' ').next().filter(|channels| ["mono", "stereo"].contains(channels))?;
-        Some(Self { codec, rate_hz, is_mono: channels == "mono" })
+        Some(Self { codec, rate_hz, is_mono: channels == 1 })
+    }
+
+    /// The format that a mount's setting names.
+    pub(crate) fn chosen(PlayoutFormat { codec, rate_hz, is_mono }: PlayoutFormat) -> Option<Self> {
+        let codec = match codec {
+            autoradio_machine::Codec::Mp3 => Codec::Mp3,
+            autoradio_machine::Codec::Aac => Codec::Aac,
+            autoradio_machine::Codec::Opus => Codec::Opus,
+            autoradio_machine::Codec::Vorbis | autoradio_machine::Codec::Flac => return None,
+        };
+        Some(Self { codec, rate_hz, is_mono })
     }
 
     /// The format for a mount that has had no source.
     pub(crate) fn for_path(mount: &MountName) -> Option<Self> {
-        Self::of(match mount.as_str().rsplit('.').next().unwrap_or_default() {
+        let (codec, rate_hz) = match mount.as_str().rsplit('.').next().unwrap_or_default() {
             "webm" | "mkv" | "ts" | "flac" => return None,
-            "ogg" | "oga" | "opus" => "ogg opus 48000 Hz stereo",
-            "aac" => "aac 44100 Hz stereo",
-            _ => "mp3 44100 Hz stereo",
-        })
+            "ogg" | "oga" | "opus" => (Codec::Opus, 48_000),
+            "aac" => (Codec::Aac, 44_100),
+            _ => (Codec::Mp3, 44_100),
+        };
+        Some(Self { codec, rate_hz, is_mono: false })
     }
 
     pub(crate) fn content_type(self) -> &'static str {

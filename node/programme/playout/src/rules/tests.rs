@@ -334,7 +334,7 @@ fn mix_does_not_depend_on_where_a_segment_begins() {
 #[test]
 fn only_formats_with_equal_frames_are_produced() {
     for good in ["mp3 22050 Hz mono 32 kbit/s", "aac 48000 Hz stereo", "ogg opus 44100 Hz stereo"] {
-        assert!(OutputFormat::of(good).is_some(), "{good}");
+        assert!(OutputFormat::of(&good.into()).is_some(), "{good}");
     }
     for bad in [
         "",
@@ -343,7 +343,7 @@ fn only_formats_with_equal_frames_are_produced() {
         "webm opus 48000 Hz stereo",
         "aac 48000 Hz 6 channels",
     ] {
-        assert_eq!(OutputFormat::of(bad), None, "{bad}");
+        assert_eq!(OutputFormat::of(&bad.into()), None, "{bad}");
     }
 }
 

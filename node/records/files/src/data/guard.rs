@@ -71,7 +71,7 @@ impl DeletionGuard {
     }
 
     fn clocks_ms(&self) -> (u64, u64) {
-        (self.raft.now_ms(), self.raft.peers().keyring().time().now_ms())
+        (self.raft.now_ms(), self.raft.clock().now_ms())
     }
 
     /// Reads the clock.
@@ -114,7 +114,7 @@ impl DeletionGuard {
 
     /// Keeps the ledger up to date. Runs until it is dropped.
     pub(super) async fn run(&self, ctx: &Context, rules: impl Fn() -> Rules) {
-        while !ctx.peers.keyring().time().is_settled() {
+        while !ctx.clock.is_settled() {
             aligned::sleep(POLL_INTERVAL).await;
         }
         let stored = load(&ctx.data_dir).await;

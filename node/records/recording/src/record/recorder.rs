@@ -61,7 +61,7 @@ pub(crate) async fn run(shared: &Arc<Shared>, stop: CancellationToken) {
         let mounts = choose(shared, &mut last_chosen);
         shared.logs.set_recorded(&mounts.keys().cloned().collect());
         // The frames stay in the mount logs until a node that has just started knows the cluster time.
-        let has_time = is_last || shared.ctx.peers.keyring().time().is_settled();
+        let has_time = is_last || shared.ctx.clock.is_settled();
         if has_time && (!mounts.is_empty() || !writer.tracks.is_empty() || writer.needs_recovery) {
             if is_last {
                 sleep(STOP_DELAY).await;

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use autoradio_machine::TRANSCODER_PRIORITY;
+use autoradio_machine::OriginKind;
 use autoradio_media::Position;
 
 use super::{
@@ -104,7 +104,8 @@ impl Run {
 
     /// The longest end of a branch that the run's source can have resent. A longer one was one side of a partition.
     pub(super) fn resent_ms_max(&self) -> u64 {
-        let is_sender = self.source.is_some_and(|source| source.priority > TRANSCODER_PRIORITY);
+        let is_sender =
+            self.source.is_some_and(|source| OriginKind::of_priority(source.priority) == OriginKind::Encoder);
         if is_sender { SENDER_RESENT_MS_MAX } else { RESENT_MS_MAX }
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use autoradio_description::StreamDescription;
 use autoradio_machine::MountName;
 use autoradio_media::{Container, Cut, Encoding, FrameKind, NumberedItem, Splicer, StreamItem};
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
@@ -76,7 +77,7 @@ pub struct Converter {
     inputs: Option<mpsc::Sender<Input>>,
     outputs: mpsc::Receiver<Result<Output, String>>,
     timeline: Timeline,
-    codec: String,
+    codec: StreamDescription,
     clock: AwakeClock,
     /// The audio that was queued since ffmpeg's last output.
     unconverted_us: u64,
@@ -137,7 +138,7 @@ impl Converter {
             inputs: Some(input_sender),
             outputs: output_receiver,
             timeline: Timeline::default(),
-            codec: String::new(),
+            codec: StreamDescription::default(),
             clock: ctx.logs.clock().clone(),
             unconverted_us: 0,
             output_due_since: None,
@@ -153,7 +154,7 @@ impl Converter {
     }
 
     /// Describes the output, for example as `mp3 44100 Hz stereo`.
-    pub(crate) fn codec(&self) -> &str {
+    pub(crate) fn codec(&self) -> &StreamDescription {
         &self.codec
     }
 

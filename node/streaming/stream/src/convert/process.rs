@@ -1,5 +1,6 @@
 //! Runs the ffmpeg processes of one conversion, one at a time.
 
+use autoradio_description::StreamDescription;
 use autoradio_machine::MountName;
 use autoradio_media::{Cut, Encoding, Parser};
 use autoradio_runtime::child::Ffmpeg;
@@ -37,7 +38,7 @@ pub(super) struct Input {
 /// Frames in the mount's format.
 pub(super) struct Output {
     pub(super) content_type: &'static str,
-    pub(super) codec: String,
+    pub(super) codec: StreamDescription,
     pub(super) cuts: Vec<Cut>,
 }
 

@@ -1,5 +1,6 @@
 //! Decides whether a source is converted, and to which format.
 
+use autoradio_description::Codec;
 use autoradio_media::{Encoding, Format, MountLog};
 
 /// The lowest bit rate of converted audio. The measured rate of a silent VBR stream would spoil a whole show.
@@ -69,7 +70,7 @@ pub(crate) fn target(policy: Policy, mount: &str, current: Option<MountFormat>, 
     let Some(MountFormat { format, bitrate_bits_per_s }) = current else {
         return (is_forced || !source.suits_mount_name(mount)).then(by_name);
     };
-    let lowest = if format.describe().starts_with("mp3") { MP3_BITS_PER_S_MIN } else { BITS_PER_S_MIN };
+    let lowest = if format.describe().has_codec(Codec::Mp3) { MP3_BITS_PER_S_MIN } else { BITS_PER_S_MIN };
     // A rate of 0 is unknown, and selects the default.
     let encodings =
         Encoding::candidates(&format, if bitrate_bits_per_s == 0 { 0 } else { bitrate_bits_per_s.max(lowest) });

@@ -155,18 +155,14 @@ impl Ingest {
         &self,
         request: &PublishRequest,
         permit: Option<&ConnectionPermit>,
-    ) -> Result<(Identity, Login), IngestError> {
+    ) -> Result<(Identity, Option<Login>), IngestError> {
         let ctx = self.context();
         let mount = ctx.find_mount(&request.mount).await.ok_or(IngestError::UnknownMount)?;
         let _in_flight = permit.map(|permit| permit.begin_request().ok_or(IngestError::Evicted)).transpose()?;
         let revision = u64::try_from(ctx.raft.catalog().revision).unwrap_or_default();
         let identity = self.identify(&request.mount, &mount, &request.credentials, request.from.ip()).await?;
-        let login = if request.credentials.is_transcoder() {
-            Login::internal()
-        } else {
-            let dj = mount.djs.get(identity.account());
-            Login { revision, dj_hash: dj.map(|dj| dj.password_hash.clone()).unwrap_or_default() }
-        };
+        let dj_hash = mount.djs.get(identity.account()).map(|dj| dj.password_hash.clone()).unwrap_or_default();
+        let login = (!request.credentials.is_transcoder()).then_some(Login { revision, dj_hash });
         if permit.is_some_and(|permit| !permit.pin()) {
             return Err(IngestError::Evicted);
         }
@@ -191,7 +187,7 @@ impl Ingest {
             source: request.from.ip().to_string(),
             user_agent: user_agent.collect(),
             ice: request.stream_info.clone(),
-            since_ms: Some(ctx.peers.keyring().time().now_ms()),
+            since_ms: Some(ctx.clock.now_ms()),
             priority: identity.priority,
             slot_start_ms: identity.access.slot_start_ms(),
             dj: identity.dj.unwrap_or_default(),
@@ -204,7 +200,10 @@ impl Ingest {
         }
         if let Some(own) = catalog.origins.get(&request.mount).filter(|claim| is_same_sender(&claim.origin, &origin)) {
             // A sender whose priority was raised by a takeover keeps its rank when it reconnects.
-            (origin.priority, origin.slot_start_ms) = origin.rank().max(own.origin.rank());
+            if own.origin.rank() > origin.rank() {
+                origin.priority = own.origin.priority;
+                origin.slot_start_ms = own.origin.slot_start_ms;
+            }
         }
         origin
     }

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use autoradio_cluster::password;
-use autoradio_machine::{Mount, MountName, Origin, TRANSCODER_PRIORITY};
+use autoradio_machine::{Mount, MountName, Origin, Rank, TRANSCODER_PRIORITY};
 use autoradio_placement::deadline::CHECK_INTERVAL;
 use autoradio_timetable::{Access, DjTimes};
 use tokio::time::sleep;
@@ -50,7 +50,8 @@ impl Identity {
 
     /// Whether this source would compete with `holder` for the mount, instead of replacing it or waiting.
     pub(super) fn is_rival_of(&self, holder: &Origin, from: IpAddr) -> bool {
-        let ties = self.access != Access::Early && holder.rank() == (self.priority, self.access.slot_start_ms());
+        let ties = self.access != Access::Early
+            && holder.rank() == Rank::of_source(self.priority, self.access.slot_start_ms());
         // Ignore a holder with the same address, because it may be this encoder's own broken connection.
         ties && holder.source != from.to_string()
     }
@@ -148,7 +149,7 @@ impl Ingest {
 
     /// Applies the schedule and the priority of an authenticated account.
     async fn identity(&self, mount: &Mount, named: Option<&str>) -> Result<Identity, IngestError> {
-        let (account, time) = (named.unwrap_or_default(), self.context().peers.keyring().time());
+        let (account, time) = (named.unwrap_or_default(), &self.context().clock);
         let (priority, access) = match DjTimes::of(mount, account) {
             Some(times) => {
                 let zone = times.time_zone(&self.context().raft.settings().zone()).await?;

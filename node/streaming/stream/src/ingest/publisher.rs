@@ -3,7 +3,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use autoradio_machine::{MountName, Origin, TRANSCODER_PRIORITY};
+use autoradio_machine::{MountName, Origin};
 use autoradio_media::{Position, playout::SourceKind};
 use autoradio_text::Title;
 use tokio::{
@@ -43,7 +43,7 @@ pub struct Publisher {
     pub(super) control: SourceControl,
     pub(super) titles: mpsc::Receiver<Title>,
     pub(super) origin: Origin,
-    pub(super) login: Login,
+    pub(super) login: Option<Login>,
     pub(super) start: Start,
     pub(super) kind: SourceKind,
     /// When the source first tried to go on air.
@@ -182,7 +182,7 @@ impl StoppedSource {
 
     /// Whether the next process can continue this source. A transcoder cannot be continued: it exits with this process.
     pub fn can_hand_over(&self) -> bool {
-        self.reason.is_none() && self.saved.origin.priority != TRANSCODER_PRIORITY
+        self.reason.is_none() && self.saved.origin.rules().stays_connected
     }
 
     /// Keeps the claim, and returns the state that the next process passes to [`Ingest::resume`].

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, net::IpAddr, sync::Mutex, time::Duration};
 
 use autoradio_cluster::peer::Lane;
+use autoradio_description::Codec;
 use autoradio_machine::MountName;
 use autoradio_media::Container;
 use autoradio_placement::deadline::{RETRY_BACKOFF, WAIT_MAX, millis};
@@ -116,7 +117,7 @@ fn source_timeout(ctx: &Context, mount: &MountName, dj: Option<&str>) -> Duratio
 /// other than a fallback.
 fn is_on_air(ctx: &Context, mount: &MountName, dj: Option<&str>) -> Option<bool> {
     let catalog = ctx.raft.catalog();
-    catalog.origins.get(mount).map(|claim| !claim.origin.is_fallback() && dj.is_none_or(|dj| claim.origin.dj == dj))
+    catalog.origins.get(mount).map(|claim| !claim.origin.is_stand_in() && dj.is_none_or(|dj| claim.origin.dj == dj))
 }
 
 fn cannot_carry_titles(ctx: &Context, mount: &MountName) -> bool {
@@ -124,7 +125,7 @@ fn cannot_carry_titles(ctx: &Context, mount: &MountName) -> bool {
     let Some(claim) = view.catalog.origins.get(mount) else { return false };
     let log = view.log(claim.origin.node, mount).filter(|log| log.epoch == claim.epoch);
     Container::of_mime(log.map_or(&claim.origin.content_type, |log| &log.content_type)) == Container::WebM
-        || log.is_some_and(|log| log.codec.contains("theora"))
+        || log.is_some_and(|log| log.codec.has_codec(Codec::Theora))
 }
 
 /// Passes a title to the mount's source, on this node or another. Returns whether a source accepted it.

@@ -13,8 +13,7 @@ use autoradio_media::{
     EpochSource, EpochStart, Format, Frame, LogError, LogLimits, MountLog, Position, Progress, Splicer,
     buffer_size::is_high_rate,
     hls::SegmentMark,
-    playout::{ListenerClock, PlayerBuffer, TOLERANCE_US, is_timed, micros},
-    video,
+    playout::{ListenerClock, PlayerBuffer, TOLERANCE_US, micros},
 };
 use autoradio_placement::{ClusterView, MountLoad, lag};
 use autoradio_text::Title;
@@ -408,7 +407,7 @@ impl LiveMount {
         // `radioctl send` is lossless even if its listeners have to wait, unless a fallback is to keep them from waiting.
         let may_skip = self.with_log(|log| {
             (has_fallback || log.sender_progress().is_none())
-                && Format::of(log).is_some_and(|it| is_timed(&it.describe()))
+                && Format::of(log).is_some_and(|it| it.describe().is_timed())
         });
         let skipped = if may_skip { self.feeds.skip_ahead(surplus) } else { Some(surplus) };
         tracing::debug!(mount = %self.name(), ?surplus, ?skipped, "listeners are late");
@@ -491,6 +490,5 @@ impl LiveMount {
 /// Only the origin reports the codec, and only for the formats that it parses. The content type alone is not enough,
 /// because encoders also send audio as `video/webm`.
 fn is_video(log: &MountLoad) -> bool {
-    video::resolution(&log.codec).is_some()
-        || (is_high_rate(log.bitrate_bits_per_s) && log.content_type.starts_with("video/"))
+    log.codec.picture().is_some() || (is_high_rate(log.bitrate_bits_per_s) && log.content_type.starts_with("video/"))
 }

@@ -73,7 +73,7 @@ impl Shows {
     pub fn record_claim(&self, mount: &MountName, epoch: u64, origin: &Origin) {
         self.with(mount, |show| {
             show.peak_epoch = show.peak_epoch.max(epoch);
-            if epoch <= show.epoch || origin.is_fallback() {
+            if epoch <= show.epoch || origin.is_stand_in() {
                 return;
             }
             let encoder = Some(encoder_id(origin));

@@ -331,7 +331,7 @@ fn may_be_sending_silence(
 ) -> bool {
     let HolderResponse::Responded { has_source: true, source_idle_ms, .. } = answer else { return false };
     let view = ctx.view.now();
-    let is_rival = !may_be_reconnect(holder, newcomer) && !newcomer.is_fallback();
+    let is_rival = !may_be_reconnect(holder, newcomer) && !newcomer.is_stand_in();
     is_rival && view.log(holder.node, mount).is_some_and(|log| source_idle_ms < stalled_ms(&log.codec, false))
 }
 

@@ -1,17 +1,17 @@
 //! Derives what an epoch records about its source from the source's claim.
 
-use autoradio_machine::{Origin, TRANSCODER_PRIORITY};
+use autoradio_machine::{Origin, OriginKind};
 use autoradio_media::{EpochKind, EpochSource};
 
 use crate::logs::encoder_id;
 
 pub(super) fn epoch_source(origin: &Origin) -> EpochSource {
-    let (kind, agent) = match origin.priority {
-        _ if origin.is_playout() => (EpochKind::Playout, &origin.user_agent),
-        _ if origin.is_fallback() => (EpochKind::Fallback, &origin.user_agent),
-        _ if origin.is_relay() => (EpochKind::Relay, &origin.user_agent),
-        TRANSCODER_PRIORITY => (EpochKind::Transcoder, &origin.source),
-        _ => (EpochKind::Source, &origin.user_agent),
+    let (kind, agent) = match origin.kind() {
+        OriginKind::Encoder => (EpochKind::Source, &origin.user_agent),
+        OriginKind::Transcoder => (EpochKind::Transcoder, &origin.source),
+        OriginKind::Relay => (EpochKind::Relay, &origin.user_agent),
+        OriginKind::Playout => (EpochKind::Playout, &origin.user_agent),
+        OriginKind::Fallback => (EpochKind::Fallback, &origin.user_agent),
     };
     EpochSource {
         kind,

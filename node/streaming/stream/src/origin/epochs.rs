@@ -41,7 +41,7 @@ impl EpochGenerator {
 
     /// Returns an epoch above every epoch of the mount that this node knows.
     pub(super) async fn next(&self, ctx: &Context, live: &LiveMount) -> u64 {
-        let (me, now_ms) = (ctx.raft.node_id(), ctx.peers.keyring().time().now_ms());
+        let (me, now_ms) = (ctx.raft.node_id(), ctx.clock.now_ms());
         let tag = epoch::tag(ctx.raft.catalog().members.keys().copied(), me);
         let next = epoch::next(highest_epoch(ctx, live).max(self.inherited), now_ms, tag);
         // Reserve the epoch before any await, so that a concurrent claim on this node gets a higher one.

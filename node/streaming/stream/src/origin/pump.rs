@@ -70,19 +70,13 @@ pub struct Login {
     pub dj_hash: String,
 }
 
-impl Login {
-    /// The login of a source that the node runs itself, such as a relay or a transcoder. No password change revokes it.
-    pub fn internal() -> Self {
-        Self { revision: u64::MAX, dj_hash: String::new() }
-    }
-}
-
 /// Reads a source that is connected to this node, and writes its frames to the mount log while it is on air.
 pub struct Pump {
     claims: Claims,
     live: Arc<LiveMount>,
     origin: Origin,
-    login: Login,
+    /// `None` for a source that the node runs itself. No password change revokes it.
+    login: Option<Login>,
     control: SourceControl,
     schedule: Schedule,
     intake: Intake,
@@ -101,7 +95,7 @@ impl Pump {
         claims: Claims,
         live: Arc<LiveMount>,
         control: SourceControl,
-        (origin, login): (Origin, Login),
+        (origin, login): (Origin, Option<Login>),
         on_air: Option<(SourceHandle, HeldClaim)>,
         kind: SourceKind,
     ) -> Self {
@@ -229,7 +223,7 @@ impl Pump {
         // A relay or a transcoder may start late on air, and its burst is no backlog. A sender's backlog must be played.
         if let Some(stall) = self.intake.note_received(self.now())
             && !self.output.is_playing()
-            && (!self.is_on_air() || (self.numbering.is_none() && self.login != Login::internal()))
+            && (!self.is_on_air() || (self.numbering.is_none() && self.origin.rules().stays_connected))
         {
             self.output.regulator().note_late_start(stall);
         }
@@ -404,7 +398,7 @@ impl Pump {
     /// Starts routing a stream whose content type has been detected.
     fn begin_stream(&mut self) {
         self.conversion.set_source(FormatTracker::new(&self.origin.content_type, None));
-        if self.conversion.policy(self.ctx(), self.live.name(), self.origin.priority) == Policy::Never {
+        if self.conversion.policy(self.ctx(), self.live.name(), self.origin.kind()) == Policy::Never {
             return self.output.begin(Some(&self.origin.content_type));
         }
         self.output.begin(None);
@@ -418,7 +412,7 @@ impl Pump {
             is_new_format = self.conversion.track(cut);
             if is_new_format && self.conversion.is_direct() {
                 is_new_format = false;
-                let target = self.conversion.target(self.ctx(), &self.live, self.origin.priority);
+                let target = self.conversion.target(self.ctx(), &self.live, self.origin.kind());
                 if target.is_some() || self.output.awaits_format() {
                     self.switch_route(target, (cut.kind != FrameKind::Header).then(|| item.next.saturating_sub(1)));
                 }
@@ -430,7 +424,7 @@ impl Pump {
 
     /// Changes the route of a source that is off air, if the mount's format or its settings have changed.
     fn review_route(&mut self) {
-        let (now, target) = (self.now(), self.conversion.target(self.ctx(), &self.live, self.origin.priority));
+        let (now, target) = (self.now(), self.conversion.target(self.ctx(), &self.live, self.origin.kind()));
         if self.conversion.review(target.as_ref(), now) {
             self.switch_route(target, Some(self.numbering.as_ref().map_or(0, Numbering::received)));
         }

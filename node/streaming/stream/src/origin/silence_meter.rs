@@ -4,7 +4,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use autoradio_media::{Container, DeadAir, Format, is_video_only};
+use autoradio_media::{Container, DeadAir, Format};
 use autoradio_runtime::child::{Ffmpeg, FfmpegError};
 use autoradio_runtime::watched::WatchExt;
 use bytes::Bytes;
@@ -37,7 +37,7 @@ impl SilenceMeter {
         let (frames, mut waiting) = mpsc::channel(FRAMES_MAX);
         let video = header.and_then(|header| Format::of_video_header(content_type, header));
         let refusal = video
-            .filter(|video| is_video_only(&video.describe()))
+            .filter(|video| video.describe().is_video_only())
             .map(|_| "the source sends video without audio; add an audio track, or clear --silence-after".to_owned());
         let (readings, reading) = watch::channel(refusal.clone().map_or(Ok(silent), Err));
         // Name the input format only where ffmpeg cannot recognize it at once by its magic bytes.

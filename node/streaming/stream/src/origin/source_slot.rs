@@ -70,8 +70,9 @@ async fn free_slot(
             return Some(handle);
         }
         // A stalled source keeps its connection when a waiting source replaces it.
-        let is_idle =
-            |idle| urgency == Urgency::BuffersLow && idle >= SENDING_WITHIN && !live.slot().codec().contains("flac");
+        let is_idle = |idle| {
+            urgency == Urgency::BuffersLow && idle >= SENDING_WITHIN && !live.slot().codec().is_quiet_when_silent()
+        };
         if live.slot().displace(|present| present.priority < control.priority || is_idle(present.idle)) {
             break;
         }

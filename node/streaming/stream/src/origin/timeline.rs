@@ -29,7 +29,7 @@ pub(super) fn segmenter(ctx: &Context, live: &LiveMount, content_type: &str) -> 
         let source = ctx.logs.get(&ctx.raft.catalog().mounts.get(live.name())?.transcode.as_ref()?.source)?;
         source.with_log(|log| log.marks().next_back().map(|mark| mark.start_flicks / FLICKS_PER_S))
     };
-    let by_clock = || (ctx.peers.keyring().time().now_ms() / 1_000).saturating_sub(TIMELINE_BASE_S);
+    let by_clock = || (ctx.clock.now_ms() / 1_000).saturating_sub(TIMELINE_BASE_S);
     let start_s = of_source().unwrap_or_else(by_clock);
     // The timeline restarts only after the hold time, when waiting players have been disconnected. After a shorter
     // outage, players continue as if no time had passed.

@@ -1,5 +1,6 @@
 //! Shows the problems with a video encoder's settings in the cluster status.
 
+use autoradio_description::StreamDescription;
 use autoradio_machine::MountName;
 use autoradio_media::{
     Cut, FrameKind,
@@ -13,7 +14,7 @@ use crate::problems::{Problem, Problems, Scope};
 pub(super) struct VideoCheck {
     monitor: Monitor,
     /// The description that `monitor` was given.
-    codec: String,
+    codec: StreamDescription,
     shown: Vec<(Warning, Problem)>,
 }
 
@@ -27,12 +28,13 @@ impl VideoCheck {
         &mut self,
         problems: &Problems,
         mount: &MountName,
-        (codec, header): (&str, Option<&Cut>),
+        codec: &StreamDescription,
+        header: Option<&Cut>,
         cut: &Cut,
     ) {
-        if self.codec != codec || cut.kind == FrameKind::Header {
+        if self.codec != *codec || cut.kind == FrameKind::Header {
             self.monitor.set_header(header.map_or(&[], |header| &header.data));
-            codec.clone_into(&mut self.codec);
+            self.codec = codec.clone();
             self.monitor.set_format(codec);
         }
         self.monitor.push(cut);

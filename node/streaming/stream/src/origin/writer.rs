@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_machine::{Catalog, LeaseId, Origin};
+use autoradio_machine::{Catalog, LeaseId, Origin, OriginKind};
 use autoradio_media::{
     Container, Cut, EpochSource, Frame, InputPoint, MountLog, Progress, SpliceKind, Splicer, hls::Segmenter,
 };
@@ -77,7 +77,7 @@ pub struct Writer {
 /// A fallback's title starts no new Ogg chain. VLC pauses at each new chain, which would make the switch audible.
 /// Playout needs the chains, because its titles are the programme's.
 fn title_frame(splicer: &mut Splicer, origin: &Origin, title: &Title) -> Frame {
-    if origin.is_fallback() && !origin.is_playout() { splicer.title_without_chain(title) } else { splicer.title(title) }
+    if origin.kind() == OriginKind::Fallback { splicer.title_without_chain(title) } else { splicer.title(title) }
 }
 
 impl Writer {
@@ -209,7 +209,7 @@ impl Writer {
     /// Prepares for a discontinuity in the source's frames. The next frames must begin with their headers, at a join
     /// point.
     pub fn restart_splice(&mut self) {
-        let title = self.title.as_ref().filter(|_| !self.origin.is_fallback());
+        let title = self.title.as_ref().filter(|_| !self.origin.is_stand_in());
         if let Some(splicer) = &mut self.splicer {
             self.live.with_log(|log| splicer.restart(&self.origin.content_type, log, title));
         }
@@ -342,7 +342,7 @@ impl Writer {
         let segmenter = self
             .segmenter
             .get_or_insert_with(|| timeline::segmenter(self.claims.context(), &self.live, &self.origin.content_type));
-        let marks = segmenter.push(&frames, self.claims.context().peers.keyring().time().now_ms());
+        let marks = segmenter.push(&frames, self.claims.context().clock.now_ms());
         // A change of `--latency` starts a new timeline, once the open segment is complete.
         if !marks.is_empty() && segmenter.length() != timeline::segment_length(self.claims.context(), &self.live) {
             self.segmenter = None;

@@ -5,9 +5,8 @@ use std::time::Duration;
 use autoradio_cluster::peer::Lane;
 use autoradio_machine::FALLBACK_PRIORITY;
 use autoradio_media::{
-    CopyEnd, Cut, EpochKind, EpochSource, Format, FrameKind, Position, Resume, Silence, Splicer,
-    hls::Segmenter,
-    playout::{is_timed, micros},
+    CopyEnd, Cut, EpochKind, EpochSource, Format, FrameKind, Position, Resume, Silence, Splicer, hls::Segmenter,
+    playout::micros,
 };
 use autoradio_placement::{epoch, fallback::has_waiting_source};
 use autoradio_proto::peer::{HeadRequest, SubscribeRequest};
@@ -90,7 +89,7 @@ pub(super) async fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, s
     // A claim of this node that came to nothing may have chosen an epoch above `next`.
     let highest = Some(live.highest_epoch()).filter(|highest| *highest < next).unwrap_or(newest.epoch);
     let epoch = epoch::between(highest, next, epoch::tag(view.catalog.members.keys().copied(), view.me))?;
-    let end_ms = ctx.peers.keyring().time().now_ms().saturating_add_signed(start_lead_us / 1_000);
+    let end_ms = ctx.clock.now_ms().saturating_add_signed(start_lead_us / 1_000);
     let (start, marks, frames) = live.with_log(|log| {
         let content_type = &log.newest_epoch()?.content_type;
         let mut splicer = Splicer::new(epoch, content_type, log);
@@ -114,7 +113,7 @@ pub(super) async fn fill_shortfall(ctx: &Context, live: &LiveMount, next: u64, s
 
 /// About `gap` of the fallback of a video mount, which has no silence.
 async fn video_filler(ctx: &Context, live: &LiveMount, gap: Duration) -> Option<Vec<Cut>> {
-    live.with_log(Format::of).filter(|format| format.picture_size().is_some() && is_timed(&format.describe()))?;
+    live.with_log(Format::of).filter(|format| format.picture_size().is_some() && format.describe().is_timed())?;
     let header = live.with_log(|log| log.header_for(log.newest()?))?;
     // This may be a part of fetching a tail, which has the whole timeout.
     let filled = timeout(ctx.deadline(live).timeout() / 2, ctx.gap_filler.fill(live, gap)).await;

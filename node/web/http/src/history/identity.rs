@@ -56,7 +56,7 @@ pub(super) fn start(ctx: &Context) {
 async fn keep_current(ctx: &Context, anonymizer: &Anonymizer) {
     let mut problem = None;
     loop {
-        ctx.reporter.history.set_clock(ctx.peers.keyring().time().now_ms());
+        ctx.reporter.history.set_clock(ctx.clock.now_ms());
         // The secret is created with the first stream or episode, so a cluster that serves only the etcd API gets no
         // extra key. Any node may create it, because the leader may run a release without history.
         let is_missing = !anonymizer.load_secret()

@@ -148,7 +148,7 @@ pub(super) fn start(ctx: &Context) {
         Box::pin(async move {
             let (mut trackers, mut previous_ms) = (BTreeMap::new(), ctx.reporter.history.now_ms());
             while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
-                let time = ctx.peers.keyring().time();
+                let time = &ctx.clock;
                 ctx.reporter.history.set_clock(time.now_ms());
                 if time.is_settled() {
                     previous_ms = poll_logs(ctx, &mut trackers, previous_ms);

@@ -13,6 +13,7 @@ use autoradio_media::hls::{
     Segment,
     playlist::{self, Entry},
 };
+use autoradio_placement::aac_sibling::is_sibling;
 use autoradio_recording::{RecordedMark, RecordingError, Recordings};
 use autoradio_runtime::{aligned, connection_limits::LogThrottle};
 use bytes::Bytes;
@@ -23,7 +24,7 @@ use tokio::{
 use tracing_mutex::stdsync::{Mutex, MutexGuard};
 
 use super::{
-    rules::{Budgets, Timeline, is_sibling},
+    rules::{Budgets, Timeline},
     siblings::segment_source,
 };
 use crate::context::Context;
@@ -168,7 +169,7 @@ impl<'a> Past<'a> {
     /// Returns `None` if the mount cannot be rewound.
     pub(crate) fn of(ctx: &'a Context, mount: &MountName, settings: &Mount, client: IpAddr) -> Option<Self> {
         let rewind_s = rewind_s(settings)?;
-        let (catalog, now_ms) = (ctx.raft.catalog(), ctx.peers.keyring().time().now_ms());
+        let (catalog, now_ms) = (ctx.raft.catalog(), ctx.clock.now_ms());
         let source = segment_source(ctx, &catalog, mount);
         Some(Self { shared: &ctx.rewind.0, created: catalog.created(&source), source, rewind_s, client, now_ms })
     }

@@ -1,14 +1,12 @@
-//! HLS logic without IO: variant URLs, listener counting, rewinding, and the mounts that serve an AAC copy (siblings).
+//! HLS logic without IO: variant URLs, listener counting and rewinding.
 
 mod audience;
 mod rewind;
-mod sibling;
 #[cfg(test)]
 mod tests;
 
 pub use audience::{CountingNodes, FetchCounts, client_group, client_group_of};
 pub use rewind::{Budgets, Timeline};
-pub use sibling::{SiblingChange, check, is_sibling, segment_source, sibling_changes};
 
 use autoradio_icy::paths::{HLS_PLAYLIST, url_path};
 use autoradio_machine::MountName;

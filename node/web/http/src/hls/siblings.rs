@@ -6,20 +6,18 @@ use std::time::Duration;
 use autoradio_machine::{
     Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, MountName, Op, PutRequest, TxnRequest,
 };
+use autoradio_placement::aac_sibling::{self, SiblingChange, sibling_changes};
 use autoradio_runtime::aligned;
 use autoradio_stream::mount_index::Mounts;
 use bytes::Bytes;
 
-use crate::{
-    context::Context,
-    hls::rules::{self, SiblingChange, sibling_changes},
-};
+use crate::context::Context;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The mount whose segments appear in `mount`'s playlists. See [`rules::segment_source`].
+/// The mount whose segments appear in `mount`'s playlists. See [`aac_sibling::segment_source`].
 pub(crate) fn segment_source(ctx: &Context, catalog: &Catalog, mount: &MountName) -> MountName {
-    rules::segment_source(catalog, mount, || ctx.view.now().codec(mount).map(str::to_owned))
+    aac_sibling::segment_source(catalog, mount, || ctx.view.now().codec(mount).cloned())
 }
 
 /// Updates the AAC sibling mounts (see `--hls-aac`) whenever the mounts have changed. Never returns.

@@ -80,19 +80,7 @@ impl<'a> Station<'a> {
     /// The reason why this mount's listeners cannot be moved to `other`, or `None` if they can.
     #[must_use]
     pub fn cannot_move_to(&self, other: &Self) -> Option<String> {
-        // Compare formats without the bit rate, which may change at any frame.
-        let format = |station: &Self| {
-            station
-                .status
-                .codec
-                .split(" kbit/s")
-                .next()
-                .unwrap_or_default()
-                .trim_end_matches(|c: char| c.is_ascii_digit())
-                .trim()
-                .to_owned()
-        };
-        let (own, target) = (format(self), format(other));
+        let (own, target) = (self.status.codec.without_bit_rate(), other.status.codec.without_bit_rate());
         if self.name == other.name {
             Some("supplied mountpoints are identical".into())
         } else if other.origin.is_none() {

@@ -93,7 +93,7 @@ pub(crate) fn for_source(
     credentials: Option<(String, String)>,
 ) -> Option<String> {
     with_inlets(&view.catalog).contains(mount).then_some(())?;
-    let claim = view.catalog.origins.get(mount).filter(|claim| !claim.origin.is_fallback());
+    let claim = view.catalog.origins.get(mount).filter(|claim| !claim.origin.is_stand_in());
     let is_origin = |member: &Member| claim.is_some_and(|claim| claim.origin.node == member.id);
     let candidates = running(view).filter(|(member, load)| load.icecast_takes_sources && !is_origin(member));
     let (member, _) = candidates.min_by_key(|(member, load)| (member.id != view.me, load.listeners))?;

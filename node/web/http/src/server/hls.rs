@@ -78,7 +78,7 @@ pub(crate) async fn serve(
     }
     if resource == Resource::Rewind {
         // A long playlist needs as much bandwidth as the audio. Count it under a number that no segment has.
-        let period = ctx.peers.keyring().time().now_ms() / period_ms;
+        let period = ctx.clock.now_ms() / period_ms;
         ctx.bandwidth.count_fetch(&mount, u64::MAX - period, client_group, body.len(), period_ms);
     }
     let _busy = request.permit.begin_request();

@@ -1,6 +1,7 @@
 //! Detects from a listener's request which format changes the listener's player cannot decode. See
 //! `docs/architecture.md` for the measurements.
 
+use autoradio_description::{Codec, StreamDescription};
 use autoradio_icy::head::RequestHead;
 use autoradio_media::Change;
 use serde::{Deserialize, Serialize};
@@ -59,19 +60,24 @@ impl Player {
         }
     }
 
-    /// Whether the player needs one continuous Ogg stream instead of a chained stream for this codec. `codec` returns a
-    /// description such as `ogg opus …`. A `chain` setting in the URL or on the mount overrides the detection.
+    /// Whether the player needs one continuous Ogg stream instead of a chained stream for this codec. `codec` describes
+    /// the Ogg stream. A `chain` setting in the URL or on the mount overrides the detection.
     ///
     /// Three players mishandle chained streams. MPlayer stops at the second logical stream unless the codec is Vorbis.
     /// libavformat passes FLAC's headers to the decoder and shows no title. VLC drops the first second of each FLAC
     /// stream.
-    pub(crate) fn needs_one_chain(head: &RequestHead, chain: Option<bool>, codec: impl Fn() -> String) -> bool {
+    pub(crate) fn needs_one_chain(
+        head: &RequestHead,
+        chain: Option<bool>,
+        codec: impl Fn() -> StreamDescription,
+    ) -> bool {
         let is = |name| head.user_agent().starts_with(name);
-        let is_one_of = |codecs: &[&str]| codecs.iter().any(|name| codec().starts_with(name));
+        let is_one_of =
+            |codecs: &[Codec]| codec().tracks().first().is_some_and(|track| codecs.contains(&track.codec()));
         requested_chain(head).or(chain).is_none()
             && match is("MPlayer") {
-                true => is_one_of(&["ogg opus", "ogg flac"]),
-                false => ["Lavf/", "libmpv", "mpv", "VLC/"].into_iter().any(is) && is_one_of(&["ogg flac"]),
+                true => is_one_of(&[Codec::Opus, Codec::Flac]),
+                false => ["Lavf/", "libmpv", "mpv", "VLC/"].into_iter().any(is) && is_one_of(&[Codec::Flac]),
             }
     }
 

@@ -46,7 +46,7 @@ fn with_version(text: String) -> (String, String) {
 }
 
 fn now_ms(ctx: &Context) -> u64 {
-    ctx.peers.keyring().time().now_ms()
+    ctx.clock.now_ms()
 }
 
 /// Serves one request.

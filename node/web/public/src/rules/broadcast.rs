@@ -1,11 +1,11 @@
 //! Collects the state of a station from the cluster view. The page and the API both show the result.
 
+use autoradio_description::Codec;
 use autoradio_icy::{
     paths::{HLS_PLAYLIST, url_path},
     response_heads::bitrate_kbit_per_s,
 };
-use autoradio_machine::{Catalog, Fallback, MountName, Origin};
-use autoradio_media::video;
+use autoradio_machine::{Catalog, MountName, Origin};
 use autoradio_placement::{ClusterView, MountLoad, log_holders::LogHolders, playing::playing, song::Song, stream_info};
 use autoradio_text::{Title, sanitize};
 
@@ -19,9 +19,9 @@ use super::{
 const PLACEHOLDERS: [&str; 6] =
     ["no name", "unspecified name", "unspecified description", "no description", "unnamed", "various"];
 /// The audio codecs, as they appear in a log's format.
-const FORMATS: [&str; 6] = ["mp3", "aac", "opus", "vorbis", "flac", "speex"];
+const FORMATS: [Codec; 6] = [Codec::Mp3, Codec::Aac, Codec::Opus, Codec::Vorbis, Codec::Flac, Codec::Speex];
 /// The video codecs that HLS can carry, as they appear in a log's format.
-const HLS_VIDEO_CODECS: [&str; 4] = ["h264", "mpeg4/iso/avc", "vp9", "av1"];
+const HLS_VIDEO_CODECS: [Codec; 3] = [Codec::H264, Codec::Vp9, Codec::Av1];
 
 /// One mount of a station.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ pub(crate) struct Stream<'a> {
     pub(crate) name: String,
     pub(crate) description: String,
     pub(crate) cover: Cover,
-    /// One of [`FORMATS`], if known.
+    /// The name of one of [`FORMATS`], if known.
     pub(crate) format: Option<&'static str>,
     /// The width and height of the picture, if the stream has one.
     pub(crate) resolution: Option<(u16, u16)>,
@@ -46,20 +46,19 @@ impl<'a> Stream<'a> {
         let (catalog, on_air) = (&view.catalog, on_air(view, logs, mount));
         let settings = catalog.mounts.get(mount);
         let transcode = settings.and_then(|settings| settings.transcode.as_ref());
-        let detected = on_air.and_then(|(_, log)| {
-            FORMATS.into_iter().find(|format| log.codec.split([' ', '-']).any(|word| word.eq_ignore_ascii_case(format)))
-        });
+        let description = on_air.map(|(_, log)| log.codec.clone()).unwrap_or_default();
+        let detected = FORMATS.into_iter().find(|codec| description.has_codec(*codec)).map(Codec::name);
         let format = detected.or(transcode.map(|transcode| transcode.codec.name()));
         let configured_bitrate = transcode.and_then(|transcode| transcode.bitrate_kbit_per_s).map(u64::from);
         let starts_on_demand = settings.is_some_and(|settings| {
             settings.relay.as_ref().is_some_and(|relay| relay.on_demand)
                 && !playing(view, logs, mount, settings).has_failing_relay()
         });
-        let codec = on_air.map_or("", |(_, log)| &log.codec);
-        let resolution = video::resolution(codec);
+        let resolution = description.picture_size();
         let is_hls_audio = matches!(format, Some("mp3" | "aac" | "opus" | "flac"));
         let has_hls = if resolution.is_some() {
-            codec.split(' ').any(|word| HLS_VIDEO_CODECS.contains(&word)) && (is_hls_audio || !codec.contains('+'))
+            HLS_VIDEO_CODECS.into_iter().any(|codec| description.has_codec(codec))
+                && (is_hls_audio || description.is_video_only())
         } else {
             is_hls_audio || settings.is_some_and(|settings| settings.hls_aac)
         };
@@ -137,7 +136,7 @@ impl<'a> Broadcast<'a> {
             Some(_) if reported.is_some() => Some(history.remove(0).song),
             // The source sends no title, or its origin runs an earlier release.
             Some((origin, log)) => {
-                let title = if is_silence(origin) { Title::default() } else { log.title.clone() };
+                let title = if origin.plays_silence() { Title::default() } else { log.title.clone() };
                 Some(Song {
                     started_ms: origin.since_ms.unwrap_or(0),
                     title,
@@ -186,13 +185,8 @@ fn on_air<'a>(view: &'a ClusterView, logs: &LogHolders<'a>, mount: &MountName) -
     Some((&*claim.origin, logs.receiving(mount, claim)?))
 }
 
-/// Whether the claim belongs to the fallback `silence`, during which the log keeps the previous title.
-pub(crate) fn is_silence(origin: &Origin) -> bool {
-    origin.is_fallback() && origin.user_agent == Fallback::Silence.to_string()
-}
-
 fn is_dj(origin: &Origin) -> bool {
-    !origin.dj.is_empty() && !origin.is_fallback()
+    !origin.dj.is_empty() && !origin.is_stand_in()
 }
 
 /// The stream name that a DJ's encoder announced. A DJ's login name is not public.

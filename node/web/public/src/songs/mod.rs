@@ -13,14 +13,14 @@ use std::{
     time::Duration,
 };
 
-use autoradio_machine::{Catalog, MountName};
+use autoradio_machine::{Catalog, MountName, OriginKind};
 use autoradio_placement::{ClusterView, MountLoad, eligibility::is_alive};
 use autoradio_runtime::aligned;
 
 use crate::{
     Context,
     rules::{
-        broadcast::{is_silence, streamer},
+        broadcast::streamer,
         song_list::SongList,
         stations::{created, is_listed, source_of},
     },
@@ -78,7 +78,7 @@ impl Songs {
             // Until the claim's first frame arrives, the log's title belongs to the previous source.
             let claim = catalog.origins.get(mount).filter(|claim| load.epoch >= claim.epoch);
             let Some(origin) = claim.map(|claim| &claim.origin) else { continue };
-            if origin.node != self.context.raft.node_id() || is_silence(origin) || !has_list(&catalog, mount) {
+            if origin.node != self.context.raft.node_id() || origin.plays_silence() || !has_list(&catalog, mount) {
                 continue;
             }
             let title = self.context.logs.get(mount).and_then(|live| live.with_log(|log| log.title()));
@@ -87,7 +87,7 @@ impl Songs {
                 let mut song =
                     self.with_lists(|lists| list_of(lists, &catalog, mount).record_title(&title, &streamer, now_ms));
                 if song.track.is_none()
-                    && origin.is_playout()
+                    && origin.kind() == OriginKind::Playout
                     && let Some(track) = self.context.playout.track_play(mount, &title)
                 {
                     (song.track, song.revision) = (Some(track.into()), song.revision.saturating_add(1));

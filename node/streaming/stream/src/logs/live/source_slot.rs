@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use autoradio_description::StreamDescription;
 use autoradio_text::Title;
 use tokio::{
     sync::{mpsc, watch},
@@ -90,7 +91,7 @@ pub struct SourceSlot {
     clock: AwakeClock,
     source: Mutex<Option<Source>>,
     changed: watch::Sender<()>,
-    codec: Mutex<String>,
+    codec: Mutex<StreamDescription>,
     file: Mutex<String>,
     /// The latest title of each waiting source, by DJ. Bounded by the mount's number of DJs.
     pending_titles: Mutex<BTreeMap<String, Title>>,
@@ -137,7 +138,7 @@ impl SourceSlot {
     }
 
     /// The format of the last local source, such as `mp3 44100 Hz stereo`. Empty if there was no local source.
-    pub fn codec(&self) -> String {
+    pub fn codec(&self) -> StreamDescription {
         self.codec.lock().expect(UNPOISONED).clone()
     }
 
@@ -248,7 +249,7 @@ impl SourceHandle {
     }
 
     /// Records the audio format that the parser detected.
-    pub fn set_codec(&self, codec: String) {
+    pub fn set_codec(&self, codec: StreamDescription) {
         *self.live.slot.codec.lock().expect(UNPOISONED) = codec;
     }
 

@@ -5,10 +5,9 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{MountName, TRANSCODER_PRIORITY};
-use autoradio_media::{
-    Cut, Format, FormatTracker, NumberedItem, Parser, StreamItem, UnplayableError, video::resolution,
-};
+use autoradio_description::StreamDescription;
+use autoradio_machine::{MountName, OriginKind};
+use autoradio_media::{Cut, Format, FormatTracker, NumberedItem, Parser, StreamItem, UnplayableError};
 use autoradio_placement::deadline::REVIEW_INTERVAL;
 
 use crate::{
@@ -99,18 +98,17 @@ impl Conversion {
         self.source.push(cut)
     }
 
-    pub(super) fn policy(&self, ctx: &Context, name: &MountName, priority: i32) -> Policy {
+    pub(super) fn policy(&self, ctx: &Context, name: &MountName, kind: OriginKind) -> Policy {
         let is_enabled = ctx.raft.with_catalog(|catalog| catalog.mounts.get(name).is_some_and(|it| it.convert_sources));
         match (self.is_forced, is_enabled) {
             (true, _) => Policy::Always,
-            // A transcoder's format is a setting of the mount, so a change to it must take effect.
-            (false, true) if priority != TRANSCODER_PRIORITY => Policy::IfDifferent,
+            (false, true) if kind.rules().is_converted => Policy::IfDifferent,
             (false, _) => Policy::Never,
         }
     }
 
-    pub(super) fn target(&self, ctx: &Context, live: &LiveMount, priority: i32) -> Option<Target> {
-        let policy = Some(self.policy(ctx, live.name(), priority)).filter(|policy| *policy != Policy::Never)?;
+    pub(super) fn target(&self, ctx: &Context, live: &LiveMount, kind: OriginKind) -> Option<Target> {
+        let policy = Some(self.policy(ctx, live.name(), kind)).filter(|policy| *policy != Policy::Never)?;
         rules::target(policy, live.name().as_str(), live.with_log(MountFormat::of), self.source.format()?)
     }
 
@@ -157,11 +155,11 @@ impl Conversion {
 
     /// Describes the stream that is played. Video is described by its header, because the parser that inspects a
     /// sender's frames knows the format only after a key frame.
-    pub(super) fn codec(&self, parser: Option<&Parser>) -> String {
+    pub(super) fn codec(&self, parser: Option<&Parser>) -> StreamDescription {
         if let Route::Converted(converter) = &self.route {
-            return converter.codec().to_owned();
+            return converter.codec().clone();
         }
-        let video = self.source.format().map(Format::describe).filter(|it| resolution(it).is_some());
+        let video = self.source.format().map(Format::describe).filter(|it| it.picture().is_some());
         video.or_else(|| parser.map(Parser::describe)).unwrap_or_default()
     }
 

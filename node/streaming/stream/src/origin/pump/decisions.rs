@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{Catalog, Claim, Dj, LeaseId, Origin};
+use autoradio_machine::{Catalog, Claim, Dj, LeaseId, Origin, OriginKind};
 use autoradio_media::{EpochStart, playout::SourceKind};
 use autoradio_placement::{
     claims::may_contest,
@@ -16,7 +16,7 @@ use autoradio_timetable::{Access, DjTimes};
 use tokio::{io::AsyncRead, sync::mpsc, time::sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::{EndReason, Login, Pump, Standby, dj_priority, read_interval::read_at};
+use super::{EndReason, Pump, Standby, dj_priority, read_interval::read_at};
 use crate::origin::{Body, ClaimError, ClaimStatus, ReclaimError, Urgency, Writer, release, seize};
 
 impl Pump {
@@ -109,7 +109,7 @@ impl Pump {
         // Read the catalog rather than the view. The view may lack a mount that was just created, and the timeout would
         // not be computed again.
         let mount = self.ctx().known_mount(self.live.name());
-        self.intake.idle_timeout(self.origin.priority, mount.as_deref(), &self.output.stream().codec)
+        self.intake.idle_timeout(self.origin.rules().idle_timeout, mount.as_deref(), &self.output.stream().codec)
     }
 
     /// Plays the frames that are due, and reacts to changes of the mount's claim. If the source must be disconnected,
@@ -163,8 +163,8 @@ impl Pump {
         if let Some(writer) = self.output.writer() {
             writer.handle().set_dead_air(self.health.is_dead_air());
         }
-        let now_ms = self.ctx().peers.keyring().time().now_ms();
-        let mount = catalog.mounts.get(self.live.name()).filter(|_| self.login != Login::internal());
+        let now_ms = self.ctx().clock.now_ms();
+        let mount = catalog.mounts.get(self.live.name()).filter(|_| self.origin.rules().stays_connected);
         if let Some(priority) = mount.and_then(|mount| mount.takeover_priority(&self.origin.dj, now_ms)) {
             (self.origin.priority, self.control.priority) = (priority, priority);
             self.output.raise_priority(priority);
@@ -180,11 +180,12 @@ impl Pump {
         if self.output.writer().is_some_and(|writer| mount.kicked_epoch == writer.epoch()) {
             return Some(EndReason::Stopped);
         }
+        let login = self.login.as_ref()?;
         let may_send = match mount.djs.get(&self.origin.dj) {
             // Compare the password hash too, to detect a DJ who was deleted and created again.
-            Some(dj) if dj.password_hash != self.login.dj_hash => false,
+            Some(dj) if dj.password_hash != login.dj_hash => false,
             Some(_) => return (*self.schedule.access() == Access::Closed).then_some(EndReason::SlotEnded),
-            None => self.origin.dj.is_empty() && self.login.revision >= mount.logins_from,
+            None => self.origin.dj.is_empty() && login.revision >= mount.logins_from,
         };
         (!may_send).then_some(EndReason::Revoked)
     }
@@ -285,7 +286,7 @@ impl Pump {
         }
         // A working encoder that loses the mount after a partition stays connected, because the winning source's
         // password may turn out to be revoked.
-        let stays = contests && self.login != Login::internal();
+        let stays = contests && self.origin.rules().stays_connected;
         if rival.rank() == self.origin.rank() && !stays {
             return Some(EndReason::Overtaken);
         }
@@ -296,13 +297,13 @@ impl Pump {
     /// can disconnect and reconnect later. A show's relay disconnects only if another node plays it, and the mount's
     /// own relay stays connected during a show's content.
     fn is_needless_relay(&self, catalog: &Catalog) -> bool {
-        let is_own = |origin: &Origin| origin.is_relay() && origin.node == self.origin.node;
+        let is_own = |origin: &Origin| origin.kind() == OriginKind::Relay && origin.node == self.origin.node;
         let holder = catalog.origins.get(self.live.name()).map(|claim| &claim.origin);
         let replaces_it = |holder: &Origin| match self.origin.is_show_content() {
-            true => holder.is_relay() && holder.rank() == self.origin.rank(),
-            false => !holder.is_fallback() && !holder.is_show_content(),
+            true => holder.kind() == OriginKind::Relay && holder.rank() == self.origin.rank(),
+            false => !holder.is_stand_in() && !holder.is_show_content(),
         };
-        self.origin.is_relay()
+        self.origin.kind() == OriginKind::Relay
             && !self.is_on_air()
             && holder.is_some_and(|holder| replaces_it(holder) && !is_own(holder))
     }
@@ -325,7 +326,7 @@ impl Pump {
         let (ctx, name) = (self.claims.context(), self.live.name());
         let (present, mount) = (catalog.origins.get(name), catalog.mounts.get(name));
         let holder = present.map(|claim| &*claim.origin);
-        let is_free = holder.is_none_or(|holder| holder.is_fallback() && holder.rank() < self.origin.rank());
+        let is_free = holder.is_none_or(|holder| holder.is_stand_in() && holder.rank() < self.origin.rank());
         let yields = match mount.filter(|_| is_free) {
             Some(mount) => self.schedule.yields(ctx, (name, mount), &self.origin, holder).await,
             None => false,
@@ -387,7 +388,7 @@ impl Pump {
         if let Some(title) = self.output.opening_title() {
             writer.defer_title(title);
         }
-        let what = if self.origin.is_relay() {
+        let what = if self.origin.kind() == OriginKind::Relay {
             "the mount is now fetched from another station"
         } else {
             "the waiting source is on air"

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{Mount, RELAY_PRIORITY, TRANSCODER_PRIORITY};
+use autoradio_description::StreamDescription;
+use autoradio_machine::{IdleTimeout, Mount};
 use autoradio_media::{
     Cut, Detection, Detector, Overlap, Parser, PlayTime, UnplayableError,
     icy::{IcyExtractor, Part},
@@ -219,12 +220,11 @@ impl Intake {
         now.saturating_sub(self.last_received)
     }
 
-    pub(super) fn idle_timeout(&self, priority: i32, mount: Option<&Mount>, codec: &str) -> Duration {
-        match (priority, mount) {
-            // A transcoder sends nothing while its input mount has no source. The node eventually stops it then.
-            (TRANSCODER_PRIORITY, _) => SOURCE_TIMEOUT,
+    pub(super) fn idle_timeout(&self, rule: IdleTimeout, mount: Option<&Mount>, codec: &StreamDescription) -> Duration {
+        match (rule, mount) {
+            (IdleTimeout::Fixed, _) => SOURCE_TIMEOUT,
             (_, Some(mount)) if mount.source_timeout_ms.is_some() => source_timeout(mount),
-            (RELAY_PRIORITY, _) if !codec.contains("flac") => SHORT_TIMEOUT,
+            (IdleTimeout::Short, _) if !codec.is_quiet_when_silent() => SHORT_TIMEOUT,
             _ if self.parser.is_none() => SHORT_TIMEOUT,
             _ => SOURCE_TIMEOUT,
         }

@@ -2,9 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use autoradio_description::StreamDescription;
 use autoradio_media::{
     Cut, FrameKind, NumberedItem, Splicer, StreamItem,
-    playout::{DEFICIT_MIN_US, PlayerBuffer, Regulator, SourceKind, Step, duration, is_timed},
+    playout::{DEFICIT_MIN_US, PlayerBuffer, Regulator, SourceKind, Step, duration},
 };
 use autoradio_text::Title;
 
@@ -22,7 +23,7 @@ pub(super) struct StreamState {
     pub(super) epoch: u64,
     pub(super) header: Option<Cut>,
     pub(super) title: Option<Title>,
-    pub(super) codec: String,
+    pub(super) codec: StreamDescription,
 }
 
 pub(super) struct Output {
@@ -59,7 +60,7 @@ impl Output {
 
     pub(super) fn restore(&mut self, stream: StreamState) {
         self.regulator.set_header(stream.header.clone());
-        self.regulator.set_timed(stream.codec.is_empty() || is_timed(&stream.codec));
+        self.regulator.set_timed(stream.codec.is_empty() || stream.codec.is_timed());
         self.stream = stream;
     }
 
@@ -139,7 +140,13 @@ impl Output {
     }
 
     /// Passes an item to the regulator. `codec` describes the stream that the item belongs to.
-    pub(super) fn queue(&mut self, ctx: &Context, item: NumberedItem, content_type: &str, codec: impl Fn() -> String) {
+    pub(super) fn queue(
+        &mut self,
+        ctx: &Context,
+        item: NumberedItem,
+        content_type: &str,
+        codec: impl Fn() -> StreamDescription,
+    ) {
         if let StreamItem::Cut(cut) = &item.item {
             if self.input.as_mut().is_some_and(|input| !input.admit(cut)) {
                 return;
@@ -152,11 +159,13 @@ impl Output {
             }
             if cut.kind == FrameKind::Header || self.stream.codec.is_empty() {
                 self.stream.codec = codec();
-                self.regulator.set_timed(is_timed(&self.stream.codec));
-                self.writer.iter().for_each(|writer| writer.handle().set_codec(self.stream.codec.clone()));
+                self.regulator.set_timed(self.stream.codec.is_timed());
+                if let Some(writer) = &self.writer {
+                    writer.handle().set_codec(self.stream.codec.clone());
+                }
             }
-            let format = (self.stream.codec.as_str(), self.stream.header.as_ref());
-            self.video_check.push(&ctx.metrics.problems, self.live.name(), format, cut);
+            let StreamState { codec, header, .. } = &self.stream;
+            self.video_check.push(&ctx.metrics.problems, self.live.name(), codec, header.as_ref(), cut);
         }
         self.regulator.push(self.live.playout().now(), item, self.last_buffer);
     }
@@ -169,7 +178,9 @@ impl Output {
         if is_covered {
             self.regulator.cover();
         }
-        (self.stream.header, self.stream.codec, self.awaits_format) = (None, String::new(), true);
+        self.stream.header = None;
+        self.stream.codec = StreamDescription::default();
+        self.awaits_format = true;
     }
 
     /// Writes the queued frames that are due.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use autoradio_description::StreamDescription;
 use autoradio_machine::Origin;
 use autoradio_media::{Cut, Detector, FormatTracker, Parser, Splicer, icy::IcyExtractor, playout::SourceKind};
 use autoradio_text::Title;
@@ -18,7 +19,7 @@ use crate::{
 pub struct SavedPump {
     /// The source's description, as it appears in its claim.
     pub origin: Origin,
-    login: Login,
+    login: Option<Login>,
     pub(crate) epoch: u64,
     pub(crate) is_on_air: bool,
     detector: Detector,
@@ -29,7 +30,7 @@ pub struct SavedPump {
     /// Whether the next frame must be a join point.
     joins: bool,
     icy: Option<IcyExtractor>,
-    codec: String,
+    codec: StreamDescription,
     /// The format that the source sends, if it is converted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     converted: Option<FormatTracker>,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use autoradio_machine::{Dj, Mount, MountName, Origin, StationZone};
+use autoradio_machine::{Dj, Mount, MountName, Origin, OriginKind, Rank, StationZone};
 use autoradio_timetable::{Access, DjTimes, on_air};
 use jiff::tz::TimeZone;
 
@@ -51,7 +51,7 @@ impl Schedule {
         times: DjTimes<'_>,
         claimed: Option<&Origin>,
     ) -> u64 {
-        let (time, until_ms) = (ctx.peers.keyring().time(), times.dj.until_ms);
+        let (time, until_ms) = (&ctx.clock, times.dj.until_ms);
         let is_time_known = time.is_settled() || (!times.is_scheduled() && until_ms.is_none());
         let now_ms = time.now_ms();
         self.access = match self.time_zone(ctx, name, times.is_scheduled()).await.filter(|_| is_time_known) {
@@ -65,7 +65,7 @@ impl Schedule {
 
     /// Like [`Self::check`], for the relay of a show. The relay's owner stops it when the show ends.
     pub(super) fn check_relay(&mut self, ctx: &Context, origin: &Origin) -> u64 {
-        let (now_ms, slot_start_ms) = (ctx.peers.keyring().time().now_ms(), origin.slot_start_ms);
+        let (now_ms, slot_start_ms) = (ctx.clock.now_ms(), origin.slot_start_ms);
         if self.is_early() || self.access.slot_start_ms().is_none() {
             self.access = if Some(now_ms) < slot_start_ms { Access::Early } else { Access::Open { slot_start_ms } };
         }
@@ -95,15 +95,16 @@ impl Schedule {
             return false;
         }
         let Some(zone) = self.time_zone(ctx, name, true).await else { return false };
-        let now_ms = ctx.peers.keyring().time().now_ms();
+        let now_ms = ctx.clock.now_ms();
         let yields_to_show = on_air(mount, &zone, now_ms + CONTENT_START_MS.0).is_some_and(|airtime| {
             let (show, start_ms) = (airtime.broadcast.show, airtime.period.start);
             let is_starting = show.content.is_some() && now_ms < start_ms + CONTENT_START_MS.1;
             // Playout renews its claim, with a new `since_ms`, when the track has ended.
             let is_finishing = show.finish_track
                 && now_ms < start_ms + FINISH_TRACK_MAX_MS
-                && fallback.is_some_and(|holder| holder.is_playout() && holder.since_ms < Some(start_ms));
-            (is_starting && origin.rank() < Origin::show_content_rank(start_ms))
+                && fallback
+                    .is_some_and(|holder| holder.kind() == OriginKind::Playout && holder.since_ms < Some(start_ms));
+            (is_starting && origin.rank() < Rank::of_show_content(start_ms))
                 || (is_finishing && origin.slot_start_ms.is_some())
         });
         yields_to_show || DjTimes::all(mount).any(|times| times.is_about_to_outrank(origin.rank(), &zone, now_ms))
@@ -133,7 +134,7 @@ mod tests {
     fn dj_of_a_show_outranks_its_content_whatever_their_priority() {
         let mount = Mount { shows: vec![Show { djs: vec!["anna".into()], ..Show::default() }], ..Mount::default() };
         let (dj, start_ms) = (Dj { priority: -5, ..Dj::default() }, 1_800_000_000_000);
-        assert!((dj_priority(&mount, "anna", &dj), Some(start_ms)) > Origin::show_content_rank(start_ms));
+        assert!(Rank::of_source(dj_priority(&mount, "anna", &dj), Some(start_ms)) > Rank::of_show_content(start_ms));
         assert_eq!(dj_priority(&mount, "ben", &dj), -5);
     }
 }

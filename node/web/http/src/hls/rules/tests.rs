@@ -1,5 +1,4 @@
 use autoradio_icy::paths::{Resource, hls_folder_uri, resource};
-use autoradio_machine::{Catalog, Mount};
 use autoradio_placement::{
     ClusterView,
     example::{Example, name},
@@ -74,41 +73,6 @@ fn small_node_counts_few_groups_once_all_nodes_use_weights() {
     let (nodes, mix) = (CountingNodes::of(&it.view), autoradio_placement::seeded_hash::mix);
     let of_earlier_version = |group: u64| (1..=3).max_by_key(|id| mix(group ^ mix(*id)));
     assert!((0..2_100).all(|group| Some(nodes.node_for(group)) == of_earlier_version(group)));
-}
-
-#[test]
-fn sibling_is_created_and_deleted_with_hls_aac() {
-    let (mut catalog, live) = (Catalog::default(), name("/live.ogg"));
-    let wants = Mount { hls_aac: true, ..Mount::default() };
-    catalog.mounts.insert(live.clone(), wants.clone().into());
-    let [SiblingChange::Create(sibling, made)] = &sibling_changes(&catalog)[..] else {
-        panic!("no sibling is created")
-    };
-    assert_eq!((made.check(), segment_source(&catalog, &live, || None)), (Ok(()), live.clone()));
-    catalog.mounts.insert(sibling.clone(), Mount::clone(made).into());
-    assert_eq!((sibling_changes(&catalog), segment_source(&catalog, &live, || None)), (vec![], name("/live.ogg.aac")));
-    let source_for = |codec: &str| segment_source(&catalog, &live, || Some(codec.into()));
-    assert_eq!(source_for("mpegts h264 1280x720 + aac 48000 Hz stereo"), live);
-    assert_eq!(source_for("webm vp8 640x360 + vorbis 48000 Hz stereo"), *sibling, "HLS cannot carry VP8");
-    let (mut rewound, rewind_s) = (catalog.clone(), Some(60));
-    rewound.mounts.insert(live.clone(), Mount { rewind_s, ..wants.clone() }.into());
-    let recorded = Mount { rewind_s, ..Mount::clone(made) };
-    assert_eq!(sibling_changes(&rewound), [SiblingChange::Create(sibling.clone(), recorded.into())]);
-    let mut protected = catalog.clone();
-    protected.mounts.insert(sibling.clone(), Mount { private: true, ..Mount::clone(made) }.into());
-    assert_eq!(segment_source(&protected, &live, || None), live);
-    catalog.mounts.remove(&live);
-    assert_eq!(sibling_changes(&catalog), [SiblingChange::Delete(sibling.clone())]);
-    catalog.mounts.insert(sibling.clone(), Mount::default().into());
-    assert!(sibling_changes(&catalog).is_empty() && check(&catalog, &live, &wants).is_err());
-}
-
-#[test]
-fn variant_must_exist_only_when_it_is_added() {
-    let (mut catalog, high) = (Catalog::default(), Mount { variants: vec![name("/low")], ..Mount::default() });
-    assert!(check(&catalog, &name("/high"), &high).is_err());
-    catalog.mounts.insert(name("/high"), high.clone().into());
-    assert_eq!(check(&catalog, &name("/high"), &high), Ok(()));
 }
 
 #[test]

@@ -2,11 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use autoradio_icy::{
-    audio_info::{self, sample_rate_and_channels, subtype},
-    paths::url_path,
-    target::percent_decode,
-};
+use autoradio_icy::{audio_info, paths::url_path, target::percent_decode};
 use autoradio_placement::{ClusterView, eligibility::is_alive, stream_info::or_placeholder};
 use jiff::Timestamp;
 use serde_json::{Number, Value};
@@ -104,8 +100,8 @@ pub(super) fn private_source_fields(station: &Station<'_>) -> Fields {
 fn format_fields(station: &Station<'_>) -> Fields {
     let (codec, kbit_per_s) = (&station.status.codec, station.bitrate_kbit_per_s());
     let mut fields = Fields::from([("audio_info", text(station.info("audio-info"))), ("bitrate", kbit_per_s.into())]);
-    let subtype = subtype(codec);
-    if let Some((rate_hz, channels)) = sample_rate_and_channels(codec) {
+    let subtype = codec.icecast_subtype();
+    if let Some((rate_hz, channels)) = codec.rate_and_channels() {
         fields.extend([("samplerate", rate_hz.into()), ("channels", channels.into())]);
         if subtype.contains("Vorbis") {
             fields.extend([
@@ -116,7 +112,7 @@ fn format_fields(station: &Station<'_>) -> Fields {
             ]);
         }
     }
-    if let Some((width, height)) = autoradio_media::video::resolution(codec) {
+    if let Some((width, height)) = codec.picture_size() {
         fields.insert("frame_size", format!("{width} x {height}").into());
     }
     if !subtype.is_empty() {

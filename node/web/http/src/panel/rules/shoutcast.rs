@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use autoradio_icy::{audio_info::sample_rate_and_channels, xml::Xml};
+use autoradio_icy::xml::Xml;
 use serde_json::{Map, Value};
 
 use super::{Listener, SERVER_ID, Station};
@@ -28,7 +28,7 @@ fn fields(station: &Station<'_>, listeners: Option<&[Listener]>) -> Fields {
         ("streampath", station.name.as_str().into()),
         ("streamuptime", station.connected_s.into()),
         ("bitrate", station.bitrate_kbit_per_s().into()),
-        ("samplerate", sample_rate_and_channels(&station.status.codec).map_or(0, |(rate, _)| rate).into()),
+        ("samplerate", station.status.codec.rate_and_channels().map_or(0, |(rate, _)| rate).into()),
         ("content", station.content_type().into()),
         ("version", SERVER_ID.into()),
         // The remaining fields are autoradio's extensions. SHOUTcast does not have them.

@@ -11,7 +11,6 @@ use autoradio_media::{
         SEGMENT_S, Segment, SegmentTracks,
         playlist::{self, Entry},
     },
-    video::resolution,
 };
 use autoradio_placement::visibility::is_hidden;
 use autoradio_runtime::memory_file::MemoryFile;
@@ -277,9 +276,8 @@ async fn wait_for_segment(
 }
 
 fn unsupported_codec(window: &Window) -> RefusalReason {
-    let (mount, format) =
-        (window.live().name(), window.live().with_log(Format::of).map(|it| it.name()).unwrap_or_default());
-    let why = if resolution(&format).is_some() || format.starts_with("video/") {
+    let (mount, format) = (window.live().name(), window.live().with_log(Format::of));
+    let why = if format.is_some_and(|it| it.picture_size().is_some() || it.name().starts_with("video/")) {
         format!(
             "HLS carries H.264, VP9 and AV1 video with AAC or Opus, and {mount} uses another codec; set the encoder to H.264 and AAC, or reconnect it if it connected before an upgrade"
         )

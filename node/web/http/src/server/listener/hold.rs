@@ -64,7 +64,7 @@ fn is_stalled(ctx: &Context, mount: &MountName, settings: &Mount) -> bool {
         view.loads.get(&claim.origin.node)?.load.mounts.get(mount).filter(|log| log.epoch == claim.epoch)
     });
     settings.source_timeout_ms.is_none()
-        && at_origin.is_some_and(|log| !log.live && !log.codec.contains("flac"))
+        && at_origin.is_some_and(|log| !log.live && !log.codec.is_quiet_when_silent())
         && ctx.logs.get(mount).and_then(|live| live.idle_for()).is_some_and(|silent| silent >= STALL_TIMEOUT)
 }
 

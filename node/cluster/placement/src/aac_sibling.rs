@@ -1,8 +1,8 @@
 //! A mount's AAC sibling (`--hls-aac`): a transcoded copy for HLS. Browsers' native HLS does not play MP3, and no HLS
 //! player plays Vorbis.
 
+use autoradio_description::{Content, StreamDescription, TrackDescription};
 use autoradio_machine::{Catalog, Codec, Mount, MountName, Transcode};
-use autoradio_media::video;
 use autoradio_text::{InvalidValue, invalid};
 
 /// The bit rate of the AAC copy that `--hls-aac` creates. AAC at this rate sounds at least as good as a typical MP3
@@ -27,12 +27,12 @@ fn is_aac_of(other: &Mount, mount: &MountName) -> bool {
 }
 
 /// Whether HLS carries the picture of a stream with this description.
-fn has_hls_video(description: &str) -> bool {
-    let is_carried = |track: &str| {
-        ["h264 ", "mpeg4/iso/avc ", "vp9 ", "av1 ", "aac ", "opus "].iter().any(|it| track.starts_with(it))
+fn has_hls_video(description: &StreamDescription) -> bool {
+    use autoradio_description::Codec::{Aac, Av1, H264, Opus, Vp9};
+    let is_carried = |track: &TrackDescription| {
+        track.content() != Content::Unparsed && matches!(track.codec(), H264 | Vp9 | Av1 | Aac | Opus)
     };
-    video::resolution(description).is_some()
-        && description.split_once(' ').is_some_and(|(_, tracks)| tracks.split(" + ").all(is_carried))
+    description.picture().is_some() && description.tracks().iter().all(is_carried)
 }
 
 /// The mount whose segments appear in `mount`'s playlist: its AAC sibling (the transcoded mount `PATH.aac`) if there is
@@ -41,7 +41,11 @@ fn has_hls_video(description: &str) -> bool {
 /// A sibling that has its own listener rules is not used, because requests for `mount` are not checked against those
 /// rules. Nor does a sibling replace video. `codec` returns the description of the mount's format.
 #[must_use]
-pub fn segment_source(catalog: &Catalog, mount: &MountName, codec: impl FnOnce() -> Option<String>) -> MountName {
+pub fn segment_source(
+    catalog: &Catalog,
+    mount: &MountName,
+    codec: impl FnOnce() -> Option<StreamDescription>,
+) -> MountName {
     let wanted =
         catalog.mounts.get(mount).filter(|mount| mount.hls_aac && !codec().is_some_and(|it| has_hls_video(&it)));
     let sibling = wanted.and_then(|_| sibling_name(mount).ok());
@@ -122,4 +126,48 @@ pub fn sibling_changes(catalog: &Catalog) -> Vec<SiblingChange> {
         Some(SiblingChange::Create(sibling, settings.into()))
     };
     catalog.mounts.iter().filter_map(change).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::example::name;
+
+    #[test]
+    fn sibling_is_created_and_deleted_with_hls_aac() {
+        let (mut catalog, live) = (Catalog::default(), name("/live.ogg"));
+        let wants = Mount { hls_aac: true, ..Mount::default() };
+        catalog.mounts.insert(live.clone(), wants.clone().into());
+        let [SiblingChange::Create(sibling, made)] = &sibling_changes(&catalog)[..] else {
+            panic!("no sibling is created")
+        };
+        assert_eq!((made.check(), segment_source(&catalog, &live, || None)), (Ok(()), live.clone()));
+        catalog.mounts.insert(sibling.clone(), Mount::clone(made).into());
+        assert_eq!(
+            (sibling_changes(&catalog), segment_source(&catalog, &live, || None)),
+            (vec![], name("/live.ogg.aac"))
+        );
+        let source_for = |codec: &str| segment_source(&catalog, &live, || Some(codec.into()));
+        assert_eq!(source_for("mpegts h264 1280x720 + aac 48000 Hz stereo"), live);
+        assert_eq!(source_for("webm vp8 640x360 + vorbis 48000 Hz stereo"), *sibling, "HLS cannot carry VP8");
+        let (mut rewound, rewind_s) = (catalog.clone(), Some(60));
+        rewound.mounts.insert(live.clone(), Mount { rewind_s, ..wants.clone() }.into());
+        let recorded = Mount { rewind_s, ..Mount::clone(made) };
+        assert_eq!(sibling_changes(&rewound), [SiblingChange::Create(sibling.clone(), recorded.into())]);
+        let mut protected = catalog.clone();
+        protected.mounts.insert(sibling.clone(), Mount { private: true, ..Mount::clone(made) }.into());
+        assert_eq!(segment_source(&protected, &live, || None), live);
+        catalog.mounts.remove(&live);
+        assert_eq!(sibling_changes(&catalog), [SiblingChange::Delete(sibling.clone())]);
+        catalog.mounts.insert(sibling.clone(), Mount::default().into());
+        assert!(sibling_changes(&catalog).is_empty() && check(&catalog, &live, &wants).is_err());
+    }
+
+    #[test]
+    fn variant_must_exist_only_when_it_is_added() {
+        let (mut catalog, high) = (Catalog::default(), Mount { variants: vec![name("/low")], ..Mount::default() });
+        assert!(check(&catalog, &name("/high"), &high).is_err());
+        catalog.mounts.insert(name("/high"), high.clone().into());
+        assert_eq!(check(&catalog, &name("/high"), &high), Ok(()));
+    }
 }
