@@ -296,3 +296,13 @@ fn lost_connection_is_distinguished_from_rejection() {
     let answered = rpc_error("drain host1".into(), Effect::Changes, Status::unavailable("no leader"));
     assert_eq!(answered.exit(), Exit::NoMajority);
 }
+
+#[test]
+fn every_advice_is_a_command() {
+    for action in autoradio_text::Action::ALL {
+        let mut command = <crate::args::Args as clap::CommandFactory>::command();
+        for word in action.command().split(' ') {
+            command = command.find_subcommand(word).unwrap_or_else(|| panic!("{action:?}: no command {word}")).clone();
+        }
+    }
+}

@@ -2,8 +2,10 @@
 
 use std::{io, net::SocketAddr, path::PathBuf, time::Duration};
 
+use autoradio_proto::failure;
 use autoradio_recording_file::DownloadError;
 use autoradio_send::SendError;
+use autoradio_text::Message;
 use tonic::{Code, Status};
 
 use crate::{duration, exit::Exit, sanitize};
@@ -95,7 +97,7 @@ fn after_timeout(effect: Effect) -> &'static str {
 fn answer(status: &Status) -> String {
     let message = match status.message() {
         "" => status.code().description().to_owned(),
-        message => sanitize::line(message),
+        _ => sanitize::line(&failure::message(status).to_string()),
     };
     match status.code() {
         Code::OutOfRange if message.contains("message length too large") => format!(
@@ -116,6 +118,11 @@ fn answer(status: &Status) -> String {
 }
 
 impl CliError {
+    /// The field and the advice of a node's rejection.
+    pub(crate) fn details(&self) -> Message {
+        if let Self::Rejected { status, .. } = self { failure::message(status) } else { Message::default() }
+    }
+
     /// The exit code for this error.
     pub(crate) fn exit(&self) -> Exit {
         match self {

@@ -62,7 +62,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_text::{redact, sanitize};
+use autoradio_text::{Message, redact, sanitize};
 use clap::CommandFactory;
 
 use crate::{
@@ -191,16 +191,17 @@ fn report(error: &CliError, output: Output) -> Exit {
     if matches!(error, CliError::Output(error) if error.kind() == io::ErrorKind::BrokenPipe) {
         return exit;
     }
-    let _ = writeln!(io::stderr(), "{}", format_error(exit, &error.to_string(), output));
+    let _ = writeln!(io::stderr(), "{}", format_error(exit, &error.to_string(), error.details(), output));
     exit
 }
 
-fn format_error(exit: Exit, message: &str, output: Output) -> String {
+fn format_error(exit: Exit, message: &str, details: Message, output: Output) -> String {
     let message = redact::urls_in(message);
     match output {
         Output::Table | Output::Csv => format!("radioctl: {}", sanitize::line(&message)),
         Output::Json => {
-            let error = json::ErrorDetails { code: exit.name(), message };
+            let command = details.advice.map(|advice| redact::urls_in(&advice.command()));
+            let error = json::ErrorDetails { code: exit.name(), message, field: details.field, command };
             json::text(&json::Failure { error }, true)
         }
     }
@@ -211,7 +212,7 @@ fn report_clap_error(error: &clap::Error) -> Exit {
     if error.use_stderr() && wants_json(std::env::args_os().map(|word| word.to_string_lossy().into_owned())) {
         let message = error.to_string();
         let message = message.trim().trim_start_matches("error: ");
-        let _ = writeln!(io::stderr(), "{}", format_error(Exit::Usage, message, Output::Json));
+        let _ = writeln!(io::stderr(), "{}", format_error(Exit::Usage, message, Message::default(), Output::Json));
     } else if error.use_stderr() {
         // Sanitize the message, because clap quotes the invalid argument with its secrets and control characters.
         let _ = write!(io::stderr(), "{}", sanitize::lines(&redact::urls_in(&error.to_string())));
@@ -248,15 +249,20 @@ mod tests {
         let line = |line: &str| wants_json(line.split(' ').map(str::to_owned));
         assert!(line("radioctl -o json bad") && line("radioctl bad --output=json"));
         assert!(!line("radioctl json"));
-        let text = format_error(Exit::NotFound, "no mount \"/a\"\u{1b}", Output::Json);
+        let text = format_error(Exit::NotFound, "no mount \"/a\"\u{1b}", Message::default(), Output::Json);
         assert_eq!(text, r#"{"error":{"code":"not_found","message":"no mount \"/a\"\u001b"}}"#);
-        assert_eq!(format_error(Exit::Failed, "a\u{1b}b", Output::Table), "radioctl: a\u{fffd}b");
+        assert_eq!(format_error(Exit::Failed, "a\u{1b}b", Message::default(), Output::Table), "radioctl: a\u{fffd}b");
     }
 
     #[test]
     fn errors_redact_url_secrets() {
         for output in [Output::Table, Output::Json] {
-            let text = format_error(Exit::Usage, "unexpected argument 'http://u:SECRET@a.test/?SECRET' found", output);
+            let text = format_error(
+                Exit::Usage,
+                "unexpected argument 'http://u:SECRET@a.test/?SECRET' found",
+                Message::default(),
+                output,
+            );
             assert!(text.contains("'http://…@a.test/?…' found"), "{text}");
         }
     }

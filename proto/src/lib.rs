@@ -5,6 +5,7 @@
 #![allow(missing_docs, clippy::all, clippy::too_many_lines, unreachable_pub)]
 
 pub mod codec;
+pub mod failure;
 
 /// The encoded `FileDescriptorSet` of the client port's services, for reflection and the JSON gateway.
 pub const DESCRIPTORS: &[u8] = tonic::include_file_descriptor_set!("descriptors");

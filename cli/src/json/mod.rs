@@ -231,6 +231,12 @@ pub(crate) struct ErrorDetails {
     pub(crate) code: &'static str,
     /// The human-readable message.
     pub(crate) message: String,
+    /// The rejected field, if one is to blame.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) field: Option<String>,
+    /// The command that the message suggests.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) command: Option<String>,
 }
 
 /// Serializes a value, either indented or on one line.

@@ -1,6 +1,7 @@
 //! Errors from commands. Where etcd has the same error, the text is etcd's (`rpctypes/error.go`), because clients match
 //! on it.
 
+use autoradio_text::Action;
 use serde::{Deserialize, Serialize};
 
 use crate::{KEYS_MAX, Level, Revision};
@@ -105,7 +106,8 @@ pub enum Refusal {
     /// FAILED_PRECONDITION; not in etcd. Some member does not support the feature.
     #[error(
         "this needs feature level {needed}, but the cluster is at level {level}; the level rises automatically once all members \
-        are upgraded (see radioctl status)"
+        are upgraded{}",
+        Action::ShowStatus
     )]
     LevelTooLow {
         /// The level that the request needs.

@@ -15,9 +15,12 @@ use autoradio_machine::{
     Access, Catalog, Command, Machine, Response as Applied,
     bin::{BinEntry, BinId, Item},
 };
-use autoradio_proto::admin::{
-    BinRequest, ItemInfo, ItemsReply,
-    bin_server::{Bin, BinServer},
+use autoradio_proto::{
+    admin::{
+        BinRequest, ItemInfo, ItemsReply,
+        bin_server::{Bin, BinServer},
+    },
+    failure,
 };
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
@@ -96,7 +99,7 @@ async fn note_lost_audio(context: &Context, before: &Catalog, items: &mut [Candi
     let missing = context.playout.library().missing(&needed).await.unwrap_or_default();
     let lacking = BTreeSet::from_iter(missing.iter().filter_map(entry_of));
     for item in items.iter_mut().filter(|item| lacking.contains(&item.bin_id)) {
-        item.notes.push("no reachable node has all of its audio; see radioctl library missing".into());
+        item.notes.push("no reachable node has all of its audio".into());
     }
     Ok(())
 }
@@ -182,9 +185,7 @@ impl Bin for AdminService {
         let (asker, request) = (Requester::of(&request), request.into_inner());
         let (context, is_dry_run) = (self.for_viewer(&asker).await?, request.dry_run);
         if request.items.is_empty() && request.since_ms == 0 {
-            return Err(Status::invalid_argument(
-                "name the items to restore, or the time since which they were deleted",
-            ));
+            return Err(failure::invalid("name the items to restore, or the time since which they were deleted"));
         }
         let mut chosen = Chosen::of(&context, &asker, request).await?;
         skip_older(&mut chosen.items, &chosen.is_by_id);

@@ -2,10 +2,13 @@
 
 use autoradio_cluster::caller::Requester;
 use autoradio_https::{AcmeReport, CertificateDetails, DelegationCheck, RenewError, Report};
-use autoradio_proto::admin::{
-    AcmeInfo, CertificateInfo, RenewCertificateReply, RenewCertificateRequest, ShowCertificateReply,
-    ShowCertificateRequest,
-    certificates_server::{Certificates, CertificatesServer},
+use autoradio_proto::{
+    admin::{
+        AcmeInfo, CertificateInfo, RenewCertificateReply, RenewCertificateRequest, ShowCertificateReply,
+        ShowCertificateRequest,
+        certificates_server::{Certificates, CertificatesServer},
+    },
+    failure,
 };
 use tonic::{Request, Response, Status};
 
@@ -39,7 +42,7 @@ impl Certificates for AdminService {
         let context = self.for_owner(&requester).await?;
         match context.https.request_renewal(&requester, request.into_inner().skip_check).await {
             Ok(request_id) => Ok(Response::new(RenewCertificateReply { request_id })),
-            Err(RenewError::NotReady(reason)) => Err(Status::failed_precondition(reason)),
+            Err(RenewError::NotReady(reason)) => Err(failure::conflict(reason)),
             Err(RenewError::Raft(error)) => Err(from_raft(&error)),
         }
     }

@@ -6,7 +6,10 @@ use autoradio_placement::{
     extra_ports::{check_http_port, check_rtmp_port},
     settings::{default_of, in_force},
 };
-use autoradio_proto::admin::{ListSettingsReply, SettingInfo};
+use autoradio_proto::{
+    admin::{ListSettingsReply, SettingInfo},
+    failure,
+};
 use autoradio_settings::ETag;
 use autoradio_text::redact;
 use tonic::Status;
@@ -28,7 +31,7 @@ pub(crate) fn shown(setting: Setting, value: &str) -> String {
 /// Looks up a time zone, and returns its name as the database spells it.
 fn known_time_zone(name: &str) -> Result<String, Status> {
     let zone = autoradio_timetable::local_zone(name).ok_or_else(|| {
-        Status::invalid_argument(format!(
+        failure::invalid(format!(
             "timezone {name:?} is not in this node's time zone database; timedatectl list-timezones lists the names"
         ))
     })?;
@@ -113,14 +116,14 @@ pub(super) async fn set(
     value: &str,
     expected: &IfMatch,
 ) -> Result<SettingInfo, Status> {
-    let setting = Setting::from_name(name).map_err(|error| Status::invalid_argument(error.to_string()))?;
+    let setting = Setting::from_name(name).map_err(|error| failure::invalid(error.to_string()))?;
     let redacted = shown(setting, value);
     if redact::is_redacted(value) {
-        return Err(Status::invalid_argument(format!("{name} {redacted:?} is redacted: give the complete URL")));
+        return Err(failure::invalid(format!("{name} {redacted:?} is redacted: give the complete URL")));
     }
     let given = value;
     let mut value =
-        setting.parse(given).map_err(|reason| Status::invalid_argument(format!("{name} {redacted:?}: {reason}")))?;
+        setting.parse(given).map_err(|reason| failure::invalid(format!("{name} {redacted:?}: {reason}")))?;
     if setting == Setting::Timezone && !value.is_empty() {
         value = known_time_zone(&value)?;
     }
@@ -130,10 +133,10 @@ pub(super) async fn set(
     if setting == Setting::ExtraHttpPorts {
         let view = view_now(context);
         let mut ports = value.split(',').filter_map(|port| port.parse().ok());
-        ports.try_for_each(|port| check_http_port(&view, port)).map_err(Status::invalid_argument)?;
+        ports.try_for_each(|port| check_http_port(&view, port)).map_err(failure::invalid)?;
     }
     if let Some(port) = value.parse().ok().filter(|_| setting == Setting::RtmpPort) {
-        check_rtmp_port(&view_now(context), port).map_err(Status::invalid_argument)?;
+        check_rtmp_port(&view_now(context), port).map_err(failure::invalid)?;
     }
     let put = PutRequest { key: setting.key(), value: value.clone().into(), ..PutRequest::default() };
     let before = context.raft.settings();

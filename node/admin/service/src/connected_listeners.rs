@@ -5,7 +5,10 @@ use std::time::Duration;
 use autoradio_cluster::{caller::Requester, peer::Lane, server::ReplicationService};
 use autoradio_machine::{MountName, NodeId};
 use autoradio_placement::{eligibility::is_alive, label::node_label};
-use autoradio_proto::peer::{ListenerInfo, ListenersReply, ListenersRequest, listeners_request::Action};
+use autoradio_proto::{
+    failure,
+    peer::{ListenerInfo, ListenersReply, ListenersRequest, listeners_request::Action},
+};
 use futures_util::future::join_all;
 use tokio::time::timeout;
 use tonic::Status;
@@ -46,7 +49,7 @@ impl AdminService {
         let (context, mount) = self.for_existing_mount(caller, mount).await?;
         let who = context.raft.identify(caller).await.map_err(|refusal| from_refusal(&refusal))?;
         if apply_action(&context, &mount, &Action::Kill(id)).await? == 0 {
-            return Err(Status::not_found(format!("{mount} has no listener {id}; they may have disconnected")));
+            return Err(failure::not_found(format!("{mount} has no listener {id}; they may have disconnected")));
         }
         tracing::info!(%mount, id, by = who.name(), "disconnected a listener");
         Ok(())

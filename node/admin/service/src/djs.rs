@@ -4,9 +4,12 @@ mod session;
 
 use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
 use autoradio_machine::{Dj, Mount, MountName, Slot, Takeover};
-use autoradio_proto::admin::{DjInfo, EditDjRequest};
+use autoradio_proto::{
+    admin::{DjInfo, EditDjRequest},
+    failure,
+};
 use autoradio_settings::ETag;
-use autoradio_text::{InvalidValue, invalid, shell};
+use autoradio_text::{Action, InvalidValue, advise, invalid};
 use autoradio_timetable::{Access, DjTimes};
 use jiff::tz::TimeZone;
 pub use session::{DjSession, DjState};
@@ -21,11 +24,11 @@ pub(super) async fn create(
     name: &MountName,
     info: DjInfo,
 ) -> Result<(DjInfo, Mount, String), Status> {
-    check_username(&info.name).map_err(Status::invalid_argument)?;
+    check_username(&info.name).map_err(failure::invalid)?;
     let (password, password_hash) = password::generate()?;
     let DjInfo { priority, from_ms, until_ms, .. } = info;
     let dj = Dj { password_hash, priority, from_ms, until_ms, slots: parse_slots(&info.slots)? };
-    dj.check().map_err(Status::invalid_argument)?;
+    dj.check().map_err(failure::invalid)?;
     let mount = mounts::change(raft, asker, name, |mount| {
         if mount.username == info.name || mount.djs.contains_key(&info.name) {
             return Err(invalid!("{name} already has a user named {}", info.name));
@@ -50,7 +53,7 @@ pub(super) async fn edit(
         let dj = mount.djs.get(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
         expected.check(&ETag::of_dj(&describe(mount, &edit.name, dj, false)))?;
         let dj = mount.djs.get_mut(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
-        apply_edit(dj, edit, &slots).map_err(Status::invalid_argument)
+        apply_edit(dj, edit, &slots).map_err(failure::invalid)
     });
     let mount = mount.await?;
     let dj = mount.djs.get(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
@@ -77,7 +80,7 @@ fn apply_edit(dj: &mut Dj, edit: &EditDjRequest, slots: &[Slot]) -> Result<(), I
 }
 
 fn parse_slots(texts: &[String]) -> Result<Vec<Slot>, Status> {
-    Slot::parse_all(texts).map_err(|error| Status::invalid_argument(error.to_string()))
+    Slot::parse_all(texts).map_err(|error| failure::invalid(error.to_string()))
 }
 
 fn describe(mount: &Mount, name: &str, dj: &Dj, on_air: bool) -> DjInfo {
@@ -88,7 +91,7 @@ fn describe(mount: &Mount, name: &str, dj: &Dj, on_air: bool) -> DjInfo {
 }
 
 pub(super) fn no_dj(mount: &MountName, dj: &str) -> Status {
-    Status::not_found(format!("{mount} has no dj {dj}; list them with: radioctl dj list {}", shell::quote(mount)))
+    failure::not_found(advise!(Action::ListDjs.on(mount), "{mount} has no dj {dj}"))
 }
 
 /// Lists the mount's DJs, and marks the one who is on air and those who may be.
@@ -119,7 +122,7 @@ pub(super) async fn delete(
 ) -> Result<(), Status> {
     let deleted = mounts::try_change(raft, asker, name, |mount| {
         // Released versions report a missing DJ as an invalid argument, on which radioctl's exit code depends.
-        let removed = mount.djs.remove(dj).ok_or_else(|| Status::invalid_argument(no_dj(name, dj).message()))?;
+        let removed = mount.djs.remove(dj).ok_or_else(|| failure::invalid(no_dj(name, dj).message()))?;
         mount.shows.iter_mut().for_each(|show| show.djs.retain(|other| other != dj));
         expected.check(&ETag::of_dj(&describe(mount, dj, &removed, false)))
     });
@@ -130,7 +133,7 @@ pub(super) async fn delete(
 pub(super) async fn kick(raft: &RaftHandle, asker: &Requester, name: &MountName) -> Result<String, Status> {
     raft.barrier().await.map_err(|error| super::error::from_raft(&error))?;
     let claim = raft.catalog().origins.get(name).cloned().filter(|claim| !claim.origin.is_stand_in());
-    let claim = claim.ok_or_else(|| Status::failed_precondition(format!("{name} has no source")))?;
+    let claim = claim.ok_or_else(|| failure::conflict(format!("{name} has no source")))?;
     let kicked = mounts::change(raft, asker, name, |mount| {
         mount.kicked_epoch = claim.epoch;
         Ok(())
@@ -156,10 +159,7 @@ pub(super) async fn take_over(
             Some(times) if matches!(times.access(&zone, now_ms), Access::Open { .. }) => user,
             None if user == mount.username => "",
             _ => {
-                return Err(invalid!(
-                    "{user} may not send to {name} now; list the DJs and their time slots with: radioctl dj list {}",
-                    shell::quote(name)
-                ));
+                return Err(invalid!("{user} may not send to {name} now{}", Action::ListDjs.on(name)));
             }
         };
         mount.takeover = Some(Takeover::after(mount.takeover.as_ref(), dj, now_ms));

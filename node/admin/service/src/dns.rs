@@ -8,10 +8,15 @@ use autoradio_machine::{
     dns::{self, DEFAULT_TTL_S, Data, Kind, Record},
 };
 use autoradio_placement::{ClusterView, host::nameservers, zone};
-use autoradio_proto::admin::{
-    AddDnsRecordReply, AddDnsRecordRequest, DeleteDnsRecordsRequest, DnsRecord, DnsRecordList, ListDnsRecordsRequest,
-    dns_server::{Dns, DnsServer},
+use autoradio_proto::{
+    admin::{
+        AddDnsRecordReply, AddDnsRecordRequest, DeleteDnsRecordsRequest, DnsRecord, DnsRecordList,
+        ListDnsRecordsRequest,
+        dns_server::{Dns, DnsServer},
+    },
+    failure,
 };
+use autoradio_text::{Action, advise};
 use tonic::{Request, Response, Status};
 
 use crate::{
@@ -86,12 +91,10 @@ pub(crate) fn check_nameservers(mut view: ClusterView, given: &str, value: &str)
     Arc::make_mut(&mut view.settings).nameservers = value.split(',').map(str::to_owned).collect();
     let hosts = if value.is_empty() { Vec::new() } else { nameservers(&view) };
     match hosts.first() {
-        Some(first) if hosts.iter().all(|host| zone::lacks_address(&view, host)) => {
-            Err(Status::failed_precondition(format!(
-                "none of these name servers has an address in the zone, so the domain would stop resolving; use node names, \
+        Some(first) if hosts.iter().all(|host| zone::lacks_address(&view, host)) => Err(failure::conflict(format!(
+            "none of these name servers has an address in the zone, so the domain would stop resolving; use node names, \
              or first give each name a node's address: radioctl dns add {first} A ADDRESS"
-            )))
-        }
+        ))),
         _ => Ok(()),
     }
 }
@@ -106,15 +109,16 @@ fn relative_to_parent(name: &str, domain: &str) -> Option<String> {
 }
 
 fn invalid(error: impl Display) -> Status {
-    Status::invalid_argument(error.to_string())
+    failure::invalid(error.to_string())
 }
 
 /// Adds a record to those of its name, and returns it.
 fn add(domain: &str, records: &mut Vec<Record>, request: &AddDnsRecordRequest) -> Result<Vec<Record>, Status> {
     if domain.is_empty() {
-        return Err(Status::failed_precondition(
-            "the cluster has no domain; set one first: radioctl cluster set domain radio.example.org",
-        ));
+        return Err(failure::conflict(advise!(
+            Action::SetClusterSetting.with("domain radio.example.org"),
+            "the cluster has no domain; set one first"
+        )));
     }
     if let Some(name) = relative_to_parent(&request.name, domain) {
         let (meant, doubled) = (dns::absolute(&name, domain), dns::absolute(request.name.trim(), domain));
@@ -147,8 +151,8 @@ fn delete(domain: &str, records: &mut Vec<Record>, request: &DeleteDnsRecordsReq
     });
     *records = kept;
     match deleted.len() {
-        0 => Err(Status::not_found("no such DNS record; list records with: radioctl dns list")),
-        count @ 2.. if !request.all => Err(Status::failed_precondition(format!(
+        0 => Err(failure::not_found("no such DNS record; list records with: radioctl dns list")),
+        count @ 2.. if !request.all => Err(failure::conflict(format!(
             "{count} records match; give the type and value of one, or delete them all with --all"
         ))),
         _ => Ok(deleted),
@@ -173,7 +177,7 @@ async fn change(
         let affected = edit(domain, &mut records)?;
         let full = dns::absolute(&name, domain);
         let checked = zone::own_zone(&view).check_change(all, &name, &records);
-        checked.map_err(|conflict| Status::failed_precondition(format!("{full}: {conflict}")))?;
+        checked.map_err(|conflict| failure::conflict(format!("{full}: {conflict}")))?;
         dns::check_records(&records).map_err(|error| invalid(format!("{full}: {error}")))?;
         let key = dns::key(&name);
         let compare = vec![unchanged_since(key.clone(), view.catalog.revision)];

@@ -2,7 +2,9 @@
 
 use autoradio_cluster::raft::RaftError;
 use autoradio_machine::{AuthRefusal, Refusal};
+use autoradio_proto::failure;
 use autoradio_store::ConsensusError;
+use autoradio_text::{Action, advise};
 use tonic::{Code, Status};
 
 /// The status for a failed proposal or read.
@@ -20,9 +22,9 @@ pub(super) fn from_raft(error: &RaftError) -> Status {
         RaftError::Consensus(_) | RaftError::NoLeader | RaftError::Forward { .. } => Code::Unavailable,
     };
     let hint = match code {
-        Code::Unavailable => "; check radioctl status for unreachable nodes, and try again",
-        Code::DeadlineExceeded => "; check with radioctl whether the change was applied before you retry",
-        _ => "",
+        Code::Unavailable => format!("; try again when enough nodes are reachable{}", Action::ShowStatus),
+        Code::DeadlineExceeded => "; check whether the change was applied before you retry".to_owned(),
+        _ => String::new(),
     };
     Status::new(code, format!("{error}{hint}"))
 }
@@ -47,13 +49,14 @@ fn from_auth(refusal: &AuthRefusal) -> Status {
         AuthRefusal::Denied => {
             Status::permission_denied("your role does not permit this; ask a user with the owner role for access")
         }
-        AuthRefusal::UserNotFound => Status::not_found("no such user; list users with: radioctl user list"),
-        AuthRefusal::UserExists => Status::already_exists("a user with that name already exists"),
+        AuthRefusal::UserNotFound => failure::not_found(advise!(Action::ListUsers, "no such user")),
+        AuthRefusal::UserExists => failure::exists("a user with that name already exists"),
         AuthRefusal::RoleExists => Status::aborted("another client created the role at the same time; try again"),
-        AuthRefusal::InvalidManagement => Status::failed_precondition(
-            "the root user and its role cannot be removed while auth is enabled; see radioctl auth disable",
-        ),
-        other => Status::invalid_argument(other.to_string()),
+        AuthRefusal::InvalidManagement => failure::conflict(advise!(
+            Action::DisableAuth,
+            "the root user and its role cannot be removed while auth is enabled; disable it first"
+        )),
+        other => failure::invalid(other.to_string()),
     }
 }
 
@@ -79,5 +82,5 @@ fn refusal_code(refusal: &Refusal) -> Code {
 
 /// The status for an unknown mount.
 pub(super) fn no_mount(name: &str) -> Status {
-    Status::not_found(format!("no mount {name}; list mounts with: radioctl list-mounts"))
+    failure::not_found(advise!(Action::ListMounts, "no mount {name}"))
 }

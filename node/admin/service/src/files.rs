@@ -6,8 +6,11 @@ use autoradio_machine::{
     StoredFile, TxnRequest, check_addressable, put_file_chunk,
 };
 use autoradio_media::sniff::{check_audio, image_type};
-use autoradio_proto::admin::{FileInfo, PutFileRequest};
-use autoradio_text::shell;
+use autoradio_proto::{
+    admin::{FileInfo, PutFileRequest},
+    failure,
+};
+use autoradio_text::{Action, advise, shell};
 use tonic::Status;
 
 use super::error::from_raft;
@@ -39,21 +42,21 @@ fn check_content(name: &FileName, start: &[u8], bytes: usize) -> Result<(), Stri
 /// Stores one chunk of an upload. The last chunk also creates the file. Returns the upload id.
 pub(super) async fn put(raft: &RaftHandle, asker: &Requester, request: PutFileRequest) -> Result<u64, Status> {
     let PutFileRequest { name, upload, offset_bytes, total_bytes, data } = request;
-    let name: FileName = name.parse().map_err(Status::invalid_argument)?;
+    let name: FileName = name.parse().map_err(failure::invalid)?;
     let [offset, bytes] = [offset_bytes, total_bytes].map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
     if bytes > FILE_BYTES_MAX && !(offset == 0 && is_image(&name)) {
         let max_mib = FILE_BYTES_MAX >> 20;
-        return Err(Status::invalid_argument(format!(
+        return Err(failure::invalid(format!(
             "the file is larger than the limit of {max_mib} MiB; shorten it, or encode it as MP3 or Opus"
         )));
     }
     if offset == 0 {
-        check_addressable(&name.to_string()).map_err(Status::invalid_argument)?;
-        check_content(&name, &data, bytes).map_err(Status::invalid_argument)?;
+        check_addressable(&name.to_string()).map_err(failure::invalid)?;
+        check_content(&name, &data, bytes).map_err(failure::invalid)?;
     }
     let end = offset.saturating_add(data.len());
     if data.is_empty() || data.len() > FILE_CHUNK_BYTES || end > bytes {
-        return Err(Status::invalid_argument("invalid chunk size or offset; did the file change during the upload?"));
+        return Err(failure::invalid("invalid chunk size or offset; did the file change during the upload?"));
     }
     let room = raft.read(|machine| machine.check_room_for_files(bytes - offset));
     room.map_err(|error| Status::resource_exhausted(error.to_string()))?;
@@ -118,33 +121,30 @@ pub(super) fn list(machine: &Machine) -> Vec<FileInfo> {
 
 /// Deletes a file and its content, unless a mount uses it as a fallback, as its intro or as its cover.
 pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &str) -> Result<(), Status> {
-    let name: FileName = name.parse().map_err(Status::invalid_argument)?;
+    let name: FileName = name.parse().map_err(failure::invalid)?;
     raft.barrier().await.map_err(|error| from_raft(&error))?;
-    let file = raft.read(|machine| machine.file(&name)).ok_or_else(|| Status::not_found(no_file(&name)))?;
+    let file = raft.read(|machine| machine.file(&name)).ok_or_else(|| failure::not_found(no_file(&name)))?;
     if let Some(mount) = raft.read(|machine| machine.file_users(&name)).first() {
         let is_intro = raft.catalog().mounts.get(mount).is_some_and(|it| it.intro.as_ref() == Some(&name));
-        let quoted = shell::quote(mount);
+        let edit = Action::EditMount.on(mount);
         let why = if is_intro {
-            format!(
-                "the file is the intro of {mount}; remove the intro first: radioctl edit-mount {quoted} --clear intro"
-            )
+            advise!(edit.with("--clear intro"), "the file is the intro of {mount}; remove the intro first")
         } else {
-            format!(
-                "the file is a fallback of {mount}; change the fallback first: radioctl edit-mount {quoted} --fallback …"
-            )
+            advise!(edit.with("--fallback …"), "the file is a fallback of {mount}; change the fallback first")
         };
-        return Err(Status::failed_precondition(why));
+        return Err(failure::conflict(why));
     }
     if let Some((_, mount)) = raft.read(covers).into_iter().find(|(file, _)| *file == name) {
-        let (catalog, quoted) = (raft.catalog(), shell::quote(&mount));
+        let catalog = raft.catalog();
         let mut shows = catalog.mounts.get(&mount).into_iter().flat_map(|mount| &mount.shows);
-        let (user, command) = match shows.find(|show| show.cover_file().as_ref() == Some(&name)) {
-            Some(show) => (show.name.clone(), format!("show edit {quoted} {}", shell::quote(&show.name))),
-            None => (mount.to_string(), format!("edit-mount {quoted}")),
+        let (user, advice) = match shows.find(|show| show.cover_file().as_ref() == Some(&name)) {
+            Some(show) => (
+                show.name.clone(),
+                Action::EditShow.on(&mount).with(format!("{} --clear cover", shell::quote(&show.name))),
+            ),
+            None => (mount.to_string(), Action::EditMount.on(&mount).with("--clear cover")),
         };
-        return Err(Status::failed_precondition(format!(
-            "the file is the cover of {user}; remove the cover first: radioctl {command} --clear cover"
-        )));
+        return Err(failure::conflict(advise!(advice, "the file is the cover of {user}; remove the cover first")));
     }
     propose(raft, asker, Command::Delete(DeleteRequest { key: name.key(), ..DeleteRequest::default() })).await?;
     delete_leftovers(raft, &name, file).await;
@@ -169,7 +169,7 @@ pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), String> {
 }
 
 fn no_file(name: &FileName) -> String {
-    format!("there is no file {name}; list files with radioctl list-files, or add one with radioctl put-file")
+    format!("there is no file {name}; upload it first{}", Action::UploadFile)
 }
 
 #[cfg(test)]

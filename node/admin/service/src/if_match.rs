@@ -1,10 +1,8 @@
 //! Makes a change depend on the version of a resource that the client has read.
 
+use autoradio_proto::failure;
 use autoradio_settings::ETag;
-use tonic::{Code, Request, Status};
-
-/// The details of the status for a stale tag.
-const STALE: &[u8] = b"stale entity tag";
+use tonic::{Request, Status};
 
 /// Request extension with the versions that a change may be applied to. The default accepts any version.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -34,13 +32,7 @@ impl IfMatch {
             return Ok(());
         }
         let message = "someone else changed this after you loaded it, so nothing was saved; reload it and try again";
-        Err(Status::with_details(Code::Aborted, message, STALE.into()))
-    }
-
-    /// Whether a call failed because the resource had another version.
-    #[must_use]
-    pub fn has_failed(status: &Status) -> bool {
-        status.details() == STALE
+        Err(failure::stale(message))
     }
 }
 
@@ -55,7 +47,7 @@ mod tests {
             assert!(IfMatch::parse(header).check(&current).is_ok(), "{header}");
         }
         for header in ["", "r7", "\"r6\"", "\"r77\""] {
-            assert!(IfMatch::has_failed(&IfMatch::parse(header).check(&current).unwrap_err()), "{header}");
+            assert!(failure::is_stale(&IfMatch::parse(header).check(&current).unwrap_err()), "{header}");
         }
     }
 }

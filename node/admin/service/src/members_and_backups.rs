@@ -8,14 +8,18 @@ use autoradio_etcd::backup::{self, Upload};
 use autoradio_files::data::Progress;
 use autoradio_machine::{Command, Machine, Member, MemberUpdate, NodeId, Response as Answer, hex_id};
 use autoradio_placement::{ClusterView, membership};
-use autoradio_proto::keep::{
-    BackupRequest, DeleteExpiredReply, DeleteExpiredRequest, LeaveOutput, LeaveRequest, Piece, RecoverOutput,
-    RecoverReply, RecoverRequest, RemoveNodeReply, RemoveNodeRequest, ResetBackupReply, ResetBackupRequest,
-    RestoreReply, TransferInput, TransferOutput,
-    keep_server::{Keep, KeepServer},
-    leave_output, recover_output,
+use autoradio_proto::{
+    failure,
+    keep::{
+        BackupRequest, DeleteExpiredReply, DeleteExpiredRequest, LeaveOutput, LeaveRequest, Piece, RecoverOutput,
+        RecoverReply, RecoverRequest, RemoveNodeReply, RemoveNodeRequest, ResetBackupReply, ResetBackupRequest,
+        RestoreReply, TransferInput, TransferOutput,
+        keep_server::{Keep, KeepServer},
+        leave_output, recover_output,
+    },
 };
 use autoradio_store::Identity;
+use autoradio_text::{Action, advise};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -70,7 +74,7 @@ struct KeepService {
 
 pub(super) fn check_removal(context: &Context, id: NodeId) -> Result<ClusterView, Status> {
     let view = context.view.with_current_voters(&context.raft);
-    membership::check_removal(&view, id).map_err(|refused| Status::failed_precondition(refused.to_string()))?;
+    membership::check_removal(&view, id).map_err(|refused| failure::conflict(refused.to_string()))?;
     Ok(view)
 }
 
@@ -105,7 +109,7 @@ pub(super) async fn remove_at_once(
 ) -> Result<RemoveNodeReply, Status> {
     if id == context.raft.node_id() {
         let reason = "a node cannot remove itself with this command; use: radioctl node leave";
-        return Err(Status::failed_precondition(reason));
+        return Err(failure::conflict(reason));
     }
     check_removal(context, id)?;
     let discarded = release(context, id, discard).await?;
@@ -143,9 +147,7 @@ pub(super) async fn hand_over_and_remove(
         release(context, id, true).await?
     } else {
         let handed_over = context.stop.run_until_cancelled(Box::pin(context.data.hand_over(progress))).await;
-        handed_over
-            .ok_or(NoNode::Stopping)?
-            .map_err(|error| Status::failed_precondition(format!("{error}. {advice}")))?;
+        handed_over.ok_or(NoNode::Stopping)?.map_err(|error| failure::conflict(format!("{error}. {advice}")))?;
         Vec::new()
     };
     progress.begin("leaving the cluster".into());
@@ -160,7 +162,7 @@ pub(super) async fn hand_over_and_remove(
 pub(super) fn find(view: &ClusterView, node: &str) -> Result<NodeId, Status> {
     let mut members = view.catalog.members.values();
     let found = members.find(|member| member.name == node || hex_id(member.id) == node).map(|member| member.id);
-    found.ok_or_else(|| Status::not_found(format!("no node {node}; list nodes with: radioctl node list")))
+    found.ok_or_else(|| failure::not_found(advise!(Action::ListNodes, "no node {node}")))
 }
 
 #[tonic::async_trait]

@@ -7,8 +7,9 @@ use autoradio_machine::{
     Access, CallerIdentity, Catalog, Command, Compare, CompareResult, CompareTarget, DeleteRequest, Machine, Mount,
     MountName, Op, PutRequest, RangeRequest, Refusal, Response, Revision, TxnRequest,
 };
+use autoradio_proto::failure;
 use autoradio_settings::ETag;
-use autoradio_text::{InvalidValue, shell};
+use autoradio_text::{Action, InvalidValue, advise};
 use bytes::Bytes;
 use tonic::Status;
 
@@ -101,7 +102,7 @@ pub(super) async fn create(
     if transact(raft, caller, txn).await? {
         return Ok(());
     }
-    Err(Status::already_exists(format!("{name} already exists; see radioctl show-mount {}", shell::quote(name))))
+    Err(failure::exists(advise!(Action::ShowMount.on(name), "{name} already exists")))
 }
 
 /// Deletes a mount, and with it the claim of its source.
@@ -154,7 +155,7 @@ pub(super) async fn change(
     name: &MountName,
     change: impl Fn(&mut Mount) -> Result<(), InvalidValue>,
 ) -> Result<Mount, Status> {
-    try_change(raft, caller, name, |mount| change(mount).map_err(Status::invalid_argument)).await
+    try_change(raft, caller, name, |mount| change(mount).map_err(failure::invalid)).await
 }
 
 /// Like [`change`], for a change that chooses its own status. The write succeeds only if the stored mount is still the

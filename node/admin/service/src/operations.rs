@@ -10,7 +10,7 @@ use autoradio_files::data::Progress;
 use autoradio_machine::{
     Command, DeleteRequest, Level, NodeId, Op, PutRequest, RangeRequest, Revision, TxnRequest, hex_id,
 };
-use autoradio_proto::keep;
+use autoradio_proto::{failure, keep};
 use autoradio_runtime::watched::WatchExt;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -96,7 +96,7 @@ pub(crate) fn removals(raft: &RaftHandle) -> Vec<Stored> {
 /// Fails unless all nodes run operations. A node of an earlier version would ignore the request.
 pub(crate) fn check_supported(raft: &RaftHandle) -> Result<(), Status> {
     let supported = raft.read(|machine| machine.require_level(Level::EIGHTH));
-    supported.map_err(|refusal| Status::failed_precondition(refusal.to_string()))
+    supported.map_err(|refusal| failure::conflict(refusal.to_string()))
 }
 
 /// Stores a request for `node`, in place of an earlier one of the same kind.

@@ -7,12 +7,15 @@ pub(crate) mod download;
 use autoradio_cluster::caller::Requester;
 use autoradio_history::SourceSession;
 use autoradio_machine::{Command, MountName, Reassignment, UniqueId};
-use autoradio_proto::admin::{
-    GetRecordingReply, GetRecordingRequest, ListRecordingsReply, ListRecordingsRequest, ReassignRecordingsReply,
-    ReassignRecordingsRequest, RecordedShow, RecordingSpan,
-    recordings_server::{Recordings, RecordingsServer},
+use autoradio_proto::{
+    admin::{
+        GetRecordingReply, GetRecordingRequest, ListRecordingsReply, ListRecordingsRequest, ReassignRecordingsReply,
+        ReassignRecordingsRequest, RecordedShow, RecordingSpan,
+        recordings_server::{Recordings, RecordingsServer},
+    },
+    failure,
 };
-use autoradio_text::shell;
+use autoradio_text::{Action, advise};
 use futures_util::stream::BoxStream;
 use tonic::{Request, Response, Status};
 
@@ -36,7 +39,7 @@ pub(crate) fn recordings(node: NodeHandle) -> RecordingsServer<AdminService> {
 fn range_end_ms(from_ms: u64, until_ms: u64) -> Result<u64, Status> {
     Some(if until_ms == 0 { u64::MAX } else { until_ms })
         .filter(|until_ms| from_ms < *until_ms)
-        .ok_or_else(|| Status::invalid_argument("the start of the time range must be before its end"))
+        .ok_or_else(|| failure::invalid("the start of the time range must be before its end"))
 }
 
 /// A show, with the id of its DJ.
@@ -119,8 +122,9 @@ impl Recordings for AdminService {
         let with_earlier = is_owner.map_err(|refusal| from_refusal(&refusal))? || !exists;
         let (reply, shows) = list(&context, &mount, (from_ms, range_end_ms(from_ms, until_ms)?), with_earlier).await;
         if !exists && reply.spans.is_empty() && reply.warnings.is_empty() {
-            return Err(Status::not_found(format!(
-                "there is no mount {mount}, and no recording of it for that time; see: radioctl list-mounts"
+            return Err(failure::not_found(advise!(
+                Action::ListMounts,
+                "there is no mount {mount}, and no recording of it for that time"
             )));
         }
         Ok(Response::new(ListRecordingsReply { shows: shows.into_iter().map(|(show, _)| show).collect(), ..reply }))
@@ -138,12 +142,11 @@ impl Recordings for AdminService {
             (Requester::of(&request), request.into_inner());
         let (context, mount) = (self.for_owner(&requester).await?, parse(&mount)?);
         let (settings, _) = mounts::get(&context.raft, &mount).await?;
-        let (dj, see) =
-            (Some(dj).filter(|dj| !dj.is_empty()), format!("see: radioctl recording list {}", shell::quote(&mount)));
+        let (dj, see) = (Some(dj).filter(|dj| !dj.is_empty()), Action::ListRecordings.on(&mount));
         if let Some(dj) = dj.as_ref().filter(|dj| !settings.djs.contains_key(*dj)) {
             return Err(crate::djs::no_dj(&mount, dj));
         }
-        let id: UniqueId = id.parse().map_err(|_| Status::invalid_argument(format!("{id:?} is not an id; {see}")))?;
+        let id: UniqueId = id.parse().map_err(|_| failure::invalid(format!("{id:?} is not an id{see}")))?;
         if !undo {
             // An id with a typing error would otherwise be accepted, and have no effect.
             let (reply, shows) = list(&context, &mount, (0, u64::MAX), true).await;
@@ -156,7 +159,7 @@ impl Recordings for AdminService {
                 }
             };
             if !is_known {
-                return Err(Status::not_found(format!("{mount} has no {what} with the id {id}; {see}")));
+                return Err(failure::not_found(format!("{mount} has no {what} with the id {id}{see}")));
             }
         }
         let command = Command::Reassign(Reassignment { mount, dj, id, undo });

@@ -9,7 +9,11 @@ use autoradio_placement::{
     eligibility,
     label::{node_label, sorted_labels},
 };
-use autoradio_proto::keep::{RecoverReply, RecoverRequest, Voter};
+use autoradio_proto::{
+    failure,
+    keep::{RecoverReply, RecoverRequest, Voter},
+};
+use autoradio_text::{Action, advise};
 use tokio::task::spawn_blocking;
 use tonic::Status;
 
@@ -46,12 +50,14 @@ pub(crate) async fn recover(
 ) -> Result<RecoverReply, Status> {
     let own = hex_id(context.raft.cluster_id());
     if !confirm.is_empty() && confirm != own {
-        return Err(Status::invalid_argument(format!("wrong cluster id {confirm}: this cluster's id is {own}")));
+        return Err(failure::invalid(format!("wrong cluster id {confirm}: this cluster's id is {own}")));
     }
     if context.raft.barrier().await.is_ok() {
-        let reason = "the cluster has a majority, so there is nothing to recover; remove a dead node with \
-                          radioctl node remove NAME";
-        return Err(Status::failed_precondition(reason));
+        let reason = advise!(
+            Action::RemoveNode.with("NAME"),
+            "the cluster has a majority, so there is nothing to recover; remove a dead node instead"
+        );
+        return Err(failure::conflict(reason));
     }
     let view = context.view.now();
     let others = view.catalog.members.keys().copied().filter(|node| *node != view.me);
@@ -68,7 +74,7 @@ pub(crate) async fn recover(
     if !survivors.is_empty() {
         let gathered = context.stop.run_until_cancelled(Box::pin(context.data.gather(progress))).await;
         gathered.ok_or(NoNode::Stopping)?.map_err(|error| {
-            Status::failed_precondition(format!(
+            failure::conflict(format!(
                 "cannot copy the data of the other survivors: {error}. Nothing was given up; run the command again. To \
                  recover without a survivor's data, stop that node first"
             ))
@@ -97,7 +103,7 @@ fn check_consent(plan: &RecoverReply, discard_data: bool) -> Result<(), Status> 
     if plan.missing_data.is_empty() || discard_data {
         return Ok(());
     }
-    Err(Status::failed_precondition(format!(
+    Err(failure::conflict(format!(
         "no reachable node has a copy of {}. Start another node of the cluster that has more, or add --discard-data",
         plan.missing_data.join(", or of ")
     )))

@@ -6,18 +6,23 @@ use autoradio_machine::{Access, Command, MemberUpdate, Mount, MountName, NodeId,
 use autoradio_placement::aac_sibling;
 use autoradio_placement::relay_address;
 use autoradio_placement::{ClusterView, alias, fallback, log_holders::LogHolders, transcode};
-use autoradio_proto::admin::{
-    AddBansReply, AddBansRequest, AddListenersReply, AddListenersRequest, BackupInfo, CreateDjRequest, CreateLinkReply,
-    CreateLinkRequest, CreateMountReply, CreateMountRequest, DeleteBansReply, DeleteBansRequest, DeleteDjReply,
-    DeleteDjRequest, DeleteFileReply, DeleteFileRequest, DeleteListenerReply, DeleteListenerRequest, DeleteMountReply,
-    DeleteMountRequest, DjReply, EditDjRequest, EditMountRequest, ExplainRouteReply, ExplainRouteRequest,
-    GetMountRequest, KickSourceReply, KickSourceRequest, LinkSecretReply, LinkSecretRequest, ListBansReply,
-    ListBansRequest, ListDjsReply, ListDjsRequest, ListFilesReply, ListFilesRequest, ListListenersReply,
-    ListListenersRequest, ListMountsReply, ListMountsRequest, ListSettingsReply, ListSettingsRequest, MountInfo,
-    PutFileReply, PutFileRequest, ResetPasswordRequest, SetDrainedReply, SetDrainedRequest, SetSettingRequest,
-    SettingInfo, StatusReply, StatusRequest, TakeOverReply, TakeOverRequest, admin_server::Admin,
+use autoradio_proto::{
+    admin::{
+        AddBansReply, AddBansRequest, AddListenersReply, AddListenersRequest, BackupInfo, CreateDjRequest,
+        CreateLinkReply, CreateLinkRequest, CreateMountReply, CreateMountRequest, DeleteBansReply, DeleteBansRequest,
+        DeleteDjReply, DeleteDjRequest, DeleteFileReply, DeleteFileRequest, DeleteListenerReply, DeleteListenerRequest,
+        DeleteMountReply, DeleteMountRequest, DjReply, EditDjRequest, EditMountRequest, ExplainRouteReply,
+        ExplainRouteRequest, GetMountRequest, KickSourceReply, KickSourceRequest, LinkSecretReply, LinkSecretRequest,
+        ListBansReply, ListBansRequest, ListDjsReply, ListDjsRequest, ListFilesReply, ListFilesRequest,
+        ListListenersReply, ListListenersRequest, ListMountsReply, ListMountsRequest, ListSettingsReply,
+        ListSettingsRequest, MountInfo, PutFileReply, PutFileRequest, ResetPasswordRequest, SetDrainedReply,
+        SetDrainedRequest, SetSettingRequest, SettingInfo, StatusReply, StatusRequest, TakeOverReply, TakeOverRequest,
+        admin_server::Admin,
+    },
+    failure,
 };
 use autoradio_settings::ETag;
+use autoradio_text::{Action, advise};
 use tonic::{Request, Response, Status};
 
 use super::{
@@ -81,8 +86,7 @@ pub(super) fn view_now(context: &Context) -> ClusterView {
 }
 
 pub(super) fn parse(name: &str) -> Result<MountName, Status> {
-    MountName::parse(name)
-        .map_err(|reason| Status::invalid_argument(format!("{name:?} is not a valid mount name: {reason}")))
+    MountName::parse(name).map_err(|reason| failure::invalid(format!("{name:?} is not a valid mount name: {reason}")))
 }
 
 pub(super) fn info(context: &Context, name: &MountName, mount: &Mount) -> MountInfo {
@@ -94,7 +98,7 @@ pub(super) fn info(context: &Context, name: &MountName, mount: &Mount) -> MountI
 fn find_node(view: &ClusterView, node: &str) -> Result<NodeId, Status> {
     let by_name = view.catalog.members.values().find(|member| member.name == node).map(|member| member.id);
     let by_id = || view.catalog.members.keys().copied().find(|id| hex_id(*id) == node);
-    by_name.or_else(by_id).ok_or_else(|| Status::not_found(format!("no node {node}; list nodes with: radioctl status")))
+    by_name.or_else(by_id).ok_or_else(|| failure::not_found(advise!(Action::ListNodes, "no node {node}")))
 }
 
 #[tonic::async_trait]
@@ -127,18 +131,18 @@ impl Admin for AdminService {
         let name = parse(&request.name)?;
         let context = self.for_mount(&asker, &name).await?;
         let username = if request.username.is_empty() { settings::DEFAULT_USERNAME.into() } else { request.username };
-        settings::check_username(&username).map_err(Status::invalid_argument)?;
+        settings::check_username(&username).map_err(failure::invalid)?;
         let mut mount = settings::new_mount(username, String::new());
-        settings::apply(&mut mount, request.settings.unwrap_or_default()).map_err(Status::invalid_argument)?;
-        files::check(&context.raft, &mount).map_err(Status::invalid_argument)?;
-        fallback::check(&view_now(&context), &name, &mount).map_err(Status::invalid_argument)?;
-        autoradio_playout::check_mount(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
+        settings::apply(&mut mount, request.settings.unwrap_or_default()).map_err(failure::invalid)?;
+        files::check(&context.raft, &mount).map_err(failure::invalid)?;
+        fallback::check(&view_now(&context), &name, &mount).map_err(failure::invalid)?;
+        autoradio_playout::check_mount(&context.raft.catalog(), &name, &mount).map_err(failure::invalid)?;
         relay_address::check_relay(&view_now(&context).catalog, &mount)
-            .map_err(|error| Status::invalid_argument(error.to_string()))?;
-        transcode::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
-        alias::check_sid(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
-        aac_sibling::check(&context.raft.catalog(), &name, &mount).map_err(Status::invalid_argument)?;
-        settings::check_source_port(&view_now(&context), &name, &mount).map_err(Status::invalid_argument)?;
+            .map_err(|error| failure::invalid(error.to_string()))?;
+        transcode::check(&context.raft.catalog(), &name, &mount).map_err(failure::invalid)?;
+        alias::check_sid(&context.raft.catalog(), &name, &mount).map_err(failure::invalid)?;
+        aac_sibling::check(&context.raft.catalog(), &name, &mount).map_err(failure::invalid)?;
+        settings::check_source_port(&view_now(&context), &name, &mount).map_err(failure::invalid)?;
         let (password, password_hash) = password::generate()?;
         mount.password_hash = password_hash;
         mounts::create(&context.raft, &asker, &name, &mount).await?;
@@ -184,13 +188,13 @@ impl Admin for AdminService {
         if dry_run {
             let mut mount = mounts::get(&context.raft, &name).await?.0;
             expected.check(&mounts::etag(&mount))?;
-            edit(&mut mount).map_err(Status::invalid_argument)?;
+            edit(&mut mount).map_err(failure::invalid)?;
             return Ok(Response::new(info(&context, &name, &mount)));
         }
         let before = context.raft.catalog();
         let mount = mounts::try_change(&context.raft, &asker, &name, |mount| {
             expected.check(&mounts::etag(mount))?;
-            edit(mount).map_err(Status::invalid_argument)
+            edit(mount).map_err(failure::invalid)
         });
         let mut info = info(&context, &name, &mount.await?);
         info.warnings.extend(Box::pin(crate::expiry::after_mounts(&context, vec![name], &before)).await);
@@ -313,9 +317,8 @@ impl Admin for AdminService {
         let context = self.for_viewer(&Requester::of(&request)).await?;
         let ExplainRouteRequest { ip, mount } = request.into_inner();
         let name = parse(&mount)?;
-        let ip = ip
-            .parse()
-            .map_err(|_| Status::invalid_argument(format!("{ip:?} is not an IP address, such as 203.0.113.9")))?;
+        let ip =
+            ip.parse().map_err(|_| failure::invalid(format!("{ip:?} is not an IP address, such as 203.0.113.9")))?;
         mounts::get(&context.raft, &name).await?;
         Ok(Response::new(replies::route(&view_now(&context), ip, &name)))
     }

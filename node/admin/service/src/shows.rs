@@ -4,14 +4,17 @@ use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Catalog, Mount, MountName, UniqueId, bin::Item, show::Show};
 use autoradio_placement::ClusterView;
 use autoradio_placement::relay_address::check_relay;
-use autoradio_proto::admin::{
-    ChangeBroadcastRequest, DeleteShowReply, DeleteShowRequest, ListBroadcastsReply, ListBroadcastsRequest,
-    ListShowsReply, ListShowsRequest, PutShowReply, PutShowRequest, ShowInfo,
-    shows_server::{Shows, ShowsServer},
+use autoradio_proto::{
+    admin::{
+        ChangeBroadcastRequest, DeleteShowReply, DeleteShowRequest, ListBroadcastsReply, ListBroadcastsRequest,
+        ListShowsReply, ListShowsRequest, PutShowReply, PutShowRequest, ShowInfo,
+        shows_server::{Shows, ShowsServer},
+    },
+    failure,
 };
 use autoradio_schedule::{self as schedule, Clock, Schedule, warnings};
 use autoradio_settings::ETag;
-use autoradio_text::{InvalidValue, shell};
+use autoradio_text::{Action, InvalidValue, advise};
 use jiff::tz::TimeZone;
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
@@ -48,7 +51,7 @@ async fn clock(context: &Context) -> Result<Clock, Status> {
 pub(crate) fn find<'a>(name: &MountName, mount: &'a Mount, show: &str) -> Result<&'a Show, Status> {
     mount.find_show(show).ok_or_else(|| {
         let show: String = show.chars().take(Show::NAME_BYTES_MAX).collect();
-        Status::not_found(format!("{name} has no show {show:?}; see radioctl show list {}", shell::quote(name)))
+        failure::not_found(advise!(Action::ListShows.on(name), "{name} has no show {show:?}"))
     })
 }
 
@@ -96,7 +99,7 @@ async fn change_show(
         }
         let after = change(mount, find(&name, mount, &id.to_string())?, &clock)?;
         mount.shows.iter_mut().filter(|show| show.id == id).for_each(|show| show.clone_from(&after));
-        mount.check_settings().map_err(Status::invalid_argument)
+        mount.check_settings().map_err(failure::invalid)
     });
     let mount = changed.await?;
     let reply = compute(context, move |view| {
@@ -121,7 +124,7 @@ fn check_version(expected: &IfMatch, mount: &Mount, show: &Show) -> Result<(), S
 fn check_no_audio(catalog: &Catalog, name: &MountName, show: &Show) -> Result<(), Status> {
     match (catalog.episodes(name, show.id).len(), catalog.uploads(name, show.id).len()) {
         (0, 0) => Ok(()),
-        (episodes, uploads) => Err(Status::failed_precondition(format!(
+        (episodes, uploads) => Err(failure::conflict(format!(
             "the show's audio would be lost (episodes: {episodes}, uploaded files: {uploads}); to keep it, give the show \
              a last date instead, and otherwise add --delete-episodes"
         ))),
@@ -137,13 +140,12 @@ impl Shows for AdminService {
         let settings = request.settings.unwrap_or_default();
         let change = |mount: &Mount, before: &Show, clock: &Clock| {
             check_version(&expected, mount, before)?;
-            let show =
-                schedule::apply(mount, before, &settings, &request.clear, clock).map_err(Status::invalid_argument)?;
+            let show = schedule::apply(mount, before, &settings, &request.clear, clock).map_err(failure::invalid)?;
             if mount.find_show(&show.name).is_some_and(|other| other.id != show.id) {
-                return Err(Status::already_exists(format!("{name} already has a show named {:?}", show.name)));
+                return Err(failure::exists(format!("{name} already has a show named {:?}", show.name)));
             }
             if (&before.content, &before.cover) != (&show.content, &show.cover) {
-                check_references(&context, &name, &show).map_err(Status::invalid_argument)?;
+                check_references(&context, &name, &show).map_err(failure::invalid)?;
             }
             Ok(show)
         };
@@ -158,7 +160,7 @@ impl Shows for AdminService {
         let name = parse(&request.mount)?;
         let context = self.for_mount(&asker, &name).await?;
         let change = |_: &Mount, show: &Show, clock: &Clock| {
-            schedule::change_broadcast(show, &request, clock).map_err(Status::invalid_argument)
+            schedule::change_broadcast(show, &request, clock).map_err(failure::invalid)
         };
         change_show(&context, &asker, (name, &request.show), change).await.map(Response::new)
     }
@@ -174,7 +176,7 @@ impl Shows for AdminService {
             check_version(&expected, mount, show)?;
             if let Some(repeat) = mount.shows.iter().find(|other| other.repeat_of() == Some(show.id)) {
                 let reason = format!("{:?} repeats this show; delete that repeat or change its content", repeat.name);
-                return Err(Status::failed_precondition(reason));
+                return Err(failure::conflict(reason));
             }
             if !request.delete_episodes {
                 check_no_audio(&context.raft.catalog(), &name, show)?;
@@ -214,11 +216,11 @@ impl Shows for AdminService {
         let context = self.for_viewer(&Requester::of(&request)).await?;
         let ListBroadcastsRequest { mount, from, days } = request.into_inner();
         if days > DAYS_MAX {
-            return Err(Status::invalid_argument(format!("one listing can cover at most {DAYS_MAX} days")));
+            return Err(failure::invalid(format!("one listing can cover at most {DAYS_MAX} days")));
         }
         let (name, clock) = (parse(&mount)?, clock(&context).await?);
         let mount = mounts::find(&context.raft, &name).await?;
-        let first = clock.date(if from.is_empty() { "today" } else { &from }).map_err(Status::invalid_argument)?;
+        let first = clock.date(if from.is_empty() { "today" } else { &from }).map_err(failure::invalid)?;
         let end = autoradio_timetable::add_days(first, if days == 0 { 7 } else { days.into() });
         let [start_ms, end_ms] = [first, end].map(|date| autoradio_timetable::day_ms(&clock.zone, date).start);
         let reply = compute(&context, move |view| {

@@ -7,12 +7,15 @@ use autoradio_cluster::{
     trust::{JoinToken, TlsMode, TrustError},
 };
 use autoradio_machine::{Catalog, Command, Member, Token, TokenState, TrustCommand, hex_id, login::Grant};
-use autoradio_proto::admin::{
-    CreateTokenReply, CreateTokenRequest, ListTokensReply, ListTokensRequest, RevokeTokenReply, RevokeTokenRequest,
-    SecureReply, SecureRequest, TokenInfo,
-    trust_server::{Trust, TrustServer},
+use autoradio_proto::{
+    admin::{
+        CreateTokenReply, CreateTokenRequest, ListTokensReply, ListTokensRequest, RevokeTokenReply, RevokeTokenRequest,
+        SecureReply, SecureRequest, TokenInfo,
+        trust_server::{Trust, TrustServer},
+    },
+    failure,
 };
-use autoradio_text::shell;
+use autoradio_text::{Action, shell};
 use tonic::{Request, Response, Status};
 
 use super::{context::NodeHandle, error::from_raft};
@@ -52,7 +55,7 @@ pub(super) async fn create_token(
     let credentials = credentials.ok_or_else(|| {
         let text = "this cluster was created without TLS, so any node can join without a token; to use tokens, first \
         switch to TLS: radioctl cluster secure";
-        Status::failed_precondition(text)
+        failure::conflict(text)
     })?;
     let token = JoinToken::create(credentials.ca()).map_err(|error| failed(&error))?;
     let now_ms = context.clock.now_ms();
@@ -93,8 +96,8 @@ impl Trust for Service {
         // The full token is accepted too, so that users need not look up its id.
         let number = u64::from_str_radix(id.trim(), 16).ok();
         let number = number.or_else(|| id.parse::<JoinToken>().ok().map(|token| token.id()));
-        let number = number
-            .ok_or_else(|| Status::invalid_argument("invalid token id; list tokens with: radioctl token list"))?;
+        let number =
+            number.ok_or_else(|| failure::invalid("invalid token id; list tokens with: radioctl token list"))?;
         let revoke = TrustCommand::TokenRevoke { id: number, now_ms: context.clock.now_ms() };
         context.raft.propose_as(&asker, Command::Trust(revoke)).await.map_err(|error| from_raft(&error))?;
         Ok(Response::new(RevokeTokenReply {}))
@@ -123,12 +126,15 @@ fn advice(catalog: &Catalog, member: &Member, is_unreachable: bool) -> Option<St
     let (who, id) = (membership::label(catalog, member.id), hex_id(member.id));
     if member.client_urls.is_empty() {
         return Some(format!(
-            "{who} was added but has never started. Start autoradio-node on that machine, or remove the member: \
-             radioctl node remove {id}"
+            "{who} was added but has never started. Start autoradio-node on that machine, or remove the member{}",
+            Action::RemoveNode.with(id.to_string())
         ));
     }
     is_unreachable.then(|| {
-        format!("{who} is unreachable: start autoradio-node there, or remove it if it is permanently lost: radioctl node remove {}", shell::quote(&who))
+        format!(
+            "{who} is unreachable: start autoradio-node there, or remove it if it is permanently lost{}",
+            Action::RemoveNode.with(shell::quote(&who))
+        )
     })
 }
 

@@ -5,11 +5,15 @@ use autoradio_cluster::{caller::Requester, password};
 use autoradio_machine::{
     Access, AuthCommand, AuthRefusal, Catalog, Command, Machine, ROOT, Refusal, User, login::LoginCommand,
 };
-use autoradio_proto::admin::{
-    AddUserRequest, AuditEntry, AuditReply, AuditRequest, DeleteUserReply, DeleteUserRequest, ListUsersReply,
-    ListUsersRequest, ResetUserPasswordRequest, SetAuthReply, SetAuthRequest, UserInfo, UserReply,
-    people_server::People,
+use autoradio_proto::{
+    admin::{
+        AddUserRequest, AuditEntry, AuditReply, AuditRequest, DeleteUserReply, DeleteUserRequest, ListUsersReply,
+        ListUsersRequest, ResetUserPasswordRequest, SetAuthReply, SetAuthRequest, UserInfo, UserReply,
+        people_server::People,
+    },
+    failure,
 };
+use autoradio_text::Action;
 use tonic::{Request, Response, Status};
 
 use super::{
@@ -64,7 +68,7 @@ fn check_name(name: &str) -> Result<(), Status> {
     let plain = name.chars().all(|c| !c.is_control() && !c.is_whitespace() && c != ':');
     if name.is_empty() || name.len() > NAME_BYTES_MAX || !plain {
         let text = format!("a user name must have 1 to {NAME_BYTES_MAX} bytes and no spaces or colons");
-        return Err(Status::invalid_argument(text));
+        return Err(failure::invalid(text));
     }
     Ok(())
 }
@@ -92,7 +96,7 @@ pub(super) async fn add(
     prefix: &str,
 ) -> Result<String, Status> {
     check_name(name)?;
-    let role = Role::parse(role, prefix).map_err(Status::invalid_argument)?;
+    let role = Role::parse(role, prefix).map_err(failure::invalid)?;
     let (password, hash) = password::generate()?;
     for _ in 0..TRIES {
         let mut all = vec![AuthCommand::UserAdd { name: name.to_owned(), password_hash: Some(hash.clone()) }];
@@ -113,7 +117,7 @@ pub(super) async fn add(
 
 /// The error for a new password of a user who has none.
 pub(super) fn has_no_password(name: &str) -> Status {
-    Status::failed_precondition(format!(
+    failure::conflict(format!(
         "{name} logs in by certificate only; to set a password, delete the user and add it again"
     ))
 }
@@ -174,8 +178,10 @@ impl People for PeopleService {
         if revoke_tokens && !dry_run && !tokens.is_empty() {
             let remove = Command::Login(LoginCommand::Remove(tokens.into_iter().collect()));
             raft.propose_as(&Requester::trusted(caller, "user delete"), remove).await.map_err(|error| {
-                let next = "revoke them with radioctl api-token revoke";
-                Status::aborted(format!("the user is deleted, but their API tokens may still work ({error}); {next}"))
+                let next = Action::RevokeApiToken;
+                Status::aborted(format!(
+                    "the user is deleted, but their API tokens may still work ({error}); revoke them{next}"
+                ))
             })?;
         }
         for token in grants.iter_mut().filter(|grant| grant.kind == "api-token") {

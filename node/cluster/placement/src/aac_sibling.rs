@@ -3,7 +3,7 @@
 
 use autoradio_description::{Content, StreamDescription, TrackDescription};
 use autoradio_machine::{Catalog, Codec, Mount, MountName, Transcode};
-use autoradio_text::{InvalidValue, invalid};
+use autoradio_text::{Action, InvalidValue, invalid};
 
 /// The bit rate of the AAC copy that `--hls-aac` creates. AAC at this rate sounds at least as good as a typical MP3
 /// stream.
@@ -66,7 +66,8 @@ pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), I
         mount.variants.iter().find(|it| *it == name || !(catalog.mounts.contains_key(*it) || was_named(it)))
     {
         return Err(invalid!(
-            "variant {unknown} must be another existing mount that carries the same audio; create one with radioctl create-transcoding-mount"
+            "variant {unknown} must be another existing mount that carries the same audio; create one{}",
+            Action::CreateTranscodingMount
         ));
     }
     if !mount.hls_aac {

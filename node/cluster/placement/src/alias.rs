@@ -10,7 +10,7 @@ use autoradio_icy::{
     },
 };
 use autoradio_machine::{Catalog, Mount, MountName};
-use autoradio_text::{InvalidValue, invalid, shell};
+use autoradio_text::{Action, InvalidValue, invalid};
 
 use crate::visibility::is_hidden;
 
@@ -106,16 +106,16 @@ pub fn check_sid(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(
         && let Some((other, _)) =
             catalog.mounts.iter().find(|(other, its)| *other != name && its.shortcode == mount.shortcode)
     {
-        let quoted = shell::quote(other);
         return Err(invalid!(
-            "{other} already uses the shortcode {code}; to free it, run radioctl edit-mount {quoted} --clear shortcode"
+            "{other} already uses the shortcode {code}; free it first{}",
+            Action::EditMount.on(other).with("--clear shortcode")
         ));
     }
     let Some(sid) = mount.sid else { return Ok(()) };
     match catalog.mounts.iter().find(|(other, its)| *other != name && its.sid == Some(sid)) {
         Some((other, _)) => Err(invalid!(
-            "{other} already uses sid {sid}; to free this id, run radioctl edit-mount {} --clear sid",
-            shell::quote(other)
+            "{other} already uses sid {sid}; free this id first{}",
+            Action::EditMount.on(other).with("--clear sid")
         )),
         None => Ok(()),
     }

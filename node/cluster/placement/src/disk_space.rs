@@ -1,6 +1,6 @@
 //! Decides when a node's disk counts as short of space.
 
-use autoradio_text::size;
+use autoradio_text::{Action, size};
 
 use crate::{ClusterView, DiskLoad, eligibility::alive_loads, label::node_label};
 
@@ -33,8 +33,9 @@ pub(crate) fn bin_advice(view: &ClusterView) -> Option<String> {
     let bytes = Some(view.bin_bytes()).filter(|bytes| *bytes > 0)?;
     let (node, _) = alive_loads(view).find(|(_, load)| load.disk.is_some_and(|disk| disk.is_short()))?;
     Some(format!(
-        "The disk of {} is short of space, and the bin holds {} of deleted audio. To free that space, run radioctl bin empty.",
+        "The disk of {} is short of space, and the bin holds {} of deleted audio. Empty the bin to free that space{}.",
         node_label(view, node),
-        size::show(bytes)
+        size::show(bytes),
+        Action::EmptyBin
     ))
 }

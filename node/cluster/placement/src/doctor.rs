@@ -10,6 +10,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use autoradio_machine::NodeId;
+use autoradio_text::Action;
 use serde::{Deserialize, Serialize};
 
 pub use self::{
@@ -117,7 +118,7 @@ pub fn check_authentication(is_enabled: bool) -> Finding {
         "access",
         "Authentication is disabled, so anyone who can connect to port 2379 is an owner of the cluster. By default, \
          that is every local account on every node.",
-        "Run radioctl auth enable. Programs that use port 2379 then need a user: see radioctl user add.",
+        format!("Add a user for each program that uses port 2379, and then require a login{}.", Action::EnableAuth),
     )
 }
 
@@ -142,12 +143,12 @@ pub fn diagnose(
         0 if health.fault_tolerance.can_lose > 0 => Finding::note(
             "cluster",
             "The cluster may lose data if a node fails, because some data has no second copy yet.",
-            "radioctl status shows the copies, and how long the repair will take.",
+            format!("The status shows the copies, and how long the repair will take{}.", Action::ShowStatus),
         ),
         0 => Finding::note(
             "cluster",
             "The cluster loses its majority if a voter fails.",
-            "Keep three nodes running. To add a node, run radioctl token create.",
+            format!("Keep three nodes running. Add a node with a join token{}.", Action::AddNode),
         ),
         some => Finding::ok(
             "cluster",
@@ -176,6 +177,6 @@ fn unconverted_mounts(view: &ClusterView) -> Option<Finding> {
     Some(Finding::note(
         "mounts",
         format!("On {mounts}, a DJ who sends another format than the playlists disconnects some listeners."),
-        format!("Run radioctl edit-mount {} --convert-sources.", autoradio_text::shell::quote(first)),
+        format!("Turn on the conversion of sources{}.", Action::EditMount.on(first).with("--convert-sources")),
     ))
 }

@@ -4,7 +4,7 @@ use std::{cmp::Reverse, collections::BTreeSet, iter::successors, sync::Arc, time
 
 use autoradio_description::StreamDescription;
 use autoradio_machine::{Audio, AudioCaller, Catalog, Claim, Fallback, Mount, MountName, NodeId, SharedMap};
-use autoradio_text::{InvalidValue, invalid};
+use autoradio_text::{Action, InvalidValue, invalid};
 
 use crate::{
     ClusterView,
@@ -155,8 +155,9 @@ pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), 
         {
             return Err(invalid!(
                 "players cannot switch from {own} ({name}) to {theirs} ({other}): a fallback must have the same codec, sample rate and \
-                channels. Create one with radioctl create-transcoding-mount, or use `silence`. Video also needs the same \
-                picture size, or a file as the fallback"
+                channels. Video also needs the same picture size. Use a file or `silence`, or create a mount \
+                in that format{}",
+                Action::CreateTranscodingMount
             ));
         }
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use autoradio_machine::NodeId;
-use autoradio_text::redact;
+use autoradio_text::{Action, redact};
 use serde::Serialize;
 
 use crate::{
@@ -265,7 +265,8 @@ fn dns_problem(view: &ClusterView, id: NodeId, state: &str) -> Option<String> {
         DNS_OFF if host().is_none_or(|host| !crate::host::nameservers(view).contains(&host)) => None,
         DNS_OFF => Some(format!(
             "is a name server of {domain}, but its DNS server is off: remove --dns-listen from that node's \
-             options, or choose other name servers with radioctl cluster set nameservers."
+             options, or choose other name servers{}.",
+            Action::SetClusterSetting.with("nameservers")
         )),
         reason => Some(format!("does not answer DNS for {domain}: {reason}.")),
     }
@@ -367,7 +368,7 @@ mod tests {
         cluster.view.settings = Arc::new(ClusterSettings { domain: "radio.test".into(), ..ClusterSettings::default() });
         insta::assert_snapshot!(health(&cluster.view).problems.join("\n"), @r"
         host1 does not answer DNS for radio.test: cannot listen on 192.0.2.1:53: in use.
-        host2 is a name server of radio.test, but its DNS server is off: remove --dns-listen from that node's options, or choose other name servers with radioctl cluster set nameservers.
+        host2 is a name server of radio.test, but its DNS server is off: remove --dns-listen from that node's options, or choose other name servers: radioctl cluster set nameservers.
         ");
     }
 

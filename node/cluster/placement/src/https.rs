@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_text::duration;
+use autoradio_text::{Action, duration};
 use serde::{Deserialize, Serialize};
 
 /// The HTTPS part of a node's load report.
@@ -53,7 +53,10 @@ impl Lifetime {
             left_s if left_s >= WARNING_MAX_S.min(self.length_s() / 4) => return None,
             left_s => format!("expires in {}", duration::roughly(Duration::from_secs(left_s.unsigned_abs()))),
         };
-        Some(format!("its HTTPS certificate {when}; renew the certificate files, or see radioctl cert show"))
+        Some(format!(
+            "its HTTPS certificate {when}; renew the certificate files, or check its renewal{}",
+            Action::ShowCertificate
+        ))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use autoradio_text::plural;
+use autoradio_text::{Action, plural};
 use serde::{Deserialize, Serialize};
 
 use crate::{ClusterView, eligibility::alive_loads};
@@ -42,6 +42,7 @@ impl fmt::Display for MissingAudio {
 pub(crate) fn problem(view: &ClusterView) -> Option<String> {
     let missing = MissingAudio::of(view).filter(MissingAudio::is_any)?;
     Some(format!(
-        "No reachable node has the audio of {missing}. To list them and get them back, see radioctl library missing."
+        "No reachable node has the audio of {missing}. List them to get them back{}.",
+        Action::ListMissingAudio
     ))
 }

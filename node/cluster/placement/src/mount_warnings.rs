@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use autoradio_machine::{Audio, AudioCaller, AudioRefusal, Catalog, Mount, MountName};
-use autoradio_text::{redact, shell};
+use autoradio_text::{Action, redact};
 
 use crate::{
     ClusterView,
@@ -67,7 +67,7 @@ fn withheld_audio<'a>(catalog: &'a Catalog, name: &'a MountName, mount: &'a Moun
     let closed = mount.transcode.as_ref().and_then(|_| match catalog.permit_audio(AudioCaller::Listener(&|_| true), Audio::Live(name)) {
         Err(AudioRefusal::SourceDeleted(source)) => Some(format!(
             "{name} is closed, because its source {source} does not exist and may have been private; create that mount, \
-             or choose another source with radioctl edit-transcoding-mount."
+             or choose another source{}.", Action::EditTranscodingMount.on(name)
         )),
         _ => None,
     });
@@ -76,8 +76,8 @@ fn withheld_audio<'a>(catalog: &'a Catalog, name: &'a MountName, mount: &'a Moun
         let Err(AudioRefusal::Protected(protected)) = refusal else { return None };
         Some(format!(
             "{name} does not play its fallback {other}, because {protected} has listener rules. To pass that audio on, \
-             run radioctl edit-mount {} --clear fallback as an owner, and set the fallback again.",
-            shell::quote(name)
+             an owner must clear the fallback, and set it again{}.",
+            Action::EditMount.on(name).with("--clear fallback")
         ))
     });
     closed.into_iter().chain(fallbacks)

@@ -2,7 +2,7 @@
 //!
 //! - [`Title`] is a cleaned, bounded song title. Every input constructs one and every output takes one.
 //! - [`MountName`] is a valid path of a mount, and [`reserved`] lists the paths that a new mount cannot have.
-//! - [`InvalidValue`] is the error of parsers and checks.
+//! - [`InvalidValue`] is the error of parsers and checks. A [`Message`] adds typed [`Advice`] to a reason.
 //! - [`duration`], [`size`] and [`clock`] parse and format durations, sizes and times of day. [`quantity`] has their
 //!   common parts.
 //! - [`file`](mod@file) decodes the files that users write, and names the line of a mistake.
@@ -10,10 +10,12 @@
 //! - [`sanitize`] makes text safe to print on a terminal or in a log.
 //! - [`shell`] quotes the arguments of commands that people copy.
 
+mod advice;
 pub mod clock;
 pub mod duration;
 pub mod file;
 mod invalid_value;
+mod message;
 mod mount_name;
 mod plural;
 pub mod quantity;
@@ -24,7 +26,9 @@ pub mod shell;
 pub mod size;
 mod title;
 
+pub use advice::{Action, Advice};
 pub use invalid_value::InvalidValue;
+pub use message::Message;
 pub use mount_name::{MOUNTS_PREFIX, MountName};
 pub use plural::plural;
 pub use title::{Tags, Title};

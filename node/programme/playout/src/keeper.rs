@@ -10,6 +10,7 @@ use autoradio_placement::{
 };
 use autoradio_runtime::aligned;
 use autoradio_stream::{logs::LiveMount, problems::Scope};
+use autoradio_text::Action;
 use tokio::time::Instant;
 
 use crate::{
@@ -197,11 +198,11 @@ impl Keeper<'_> {
     /// The mount's warning in the status.
     fn problem(&self) -> Option<String> {
         let Preparer { tracks, show_problem, is_empty, .. } = &self.preparer;
-        let no_tracks = is_empty.then_some("its playlists have no tracks; add some with radioctl library add");
+        let no_tracks = is_empty.then(|| format!("its playlists have no tracks; add some{}", Action::AddTracks));
         tracks
             .message()
             .or(show_problem.as_deref())
-            .or(no_tracks)
+            .or(no_tracks.as_deref())
             .or(self.settings_problem.as_deref())
             .map(str::to_owned)
     }

@@ -4,7 +4,7 @@ use std::{error::Error, iter, time::Duration};
 
 use autoradio_http_client::tls::TlsError;
 use autoradio_placement::settings::KeyPair;
-use autoradio_text::{redact::HIDDEN, sanitize};
+use autoradio_text::{Action, redact::HIDDEN, sanitize};
 
 /// Maximum length of a store's own error text. A proxy may respond with a whole web page.
 const REASON_CHARS_MAX: usize = 200;
@@ -39,8 +39,8 @@ impl ArchiveError {
     pub fn explain(&self, name: &str) -> String {
         match self {
             Self::NoCredentials => format!(
-                "the {name} has no credentials; put KEY_ID:SECRET into a file and run: \
-                 radioctl cluster set {name}-credentials - < FILE"
+                "the {name} has no credentials; set them as KEY_ID:SECRET{}",
+                Action::SetClusterSetting.with(format!("{name}-credentials - < FILE"))
             ),
             Self::Certificates(error) => error.to_string(),
             Self::InvalidKey(key) => format!("{key:?} is not a valid name for an object in the {name}"),

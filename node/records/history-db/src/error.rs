@@ -2,6 +2,7 @@
 
 use std::io;
 
+use autoradio_text::Action;
 use rusqlite::ErrorCode;
 
 /// The result of a database operation.
@@ -31,7 +32,7 @@ pub enum Error {
     #[error("{0}")]
     Invalid(String),
     /// The requested mount does not exist, and has no records.
-    #[error("there is no mount {0}, and no history of it; see: radioctl list-mounts")]
+    #[error("there is no mount {0}, and no history of it{advice}", advice = Action::ListMounts)]
     UnknownMount(String),
     /// Another thread interrupted the query.
     #[error("the history query was cancelled")]

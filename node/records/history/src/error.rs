@@ -5,13 +5,14 @@ use std::time::Duration;
 use autoradio_cluster::peer::PeerError;
 use autoradio_files::DataError;
 use autoradio_history_db as db;
+use autoradio_text::Action;
 use tonic::Status;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HistoryError {
     #[error(transparent)]
     Database(#[from] db::Error),
-    #[error("the history database is not open; run radioctl status for the reason")]
+    #[error("the history database is not open{}", Action::ShowStatus)]
     NotOpen,
     #[error("the history database was damaged or deleted, and is being refilled")]
     Replaced,

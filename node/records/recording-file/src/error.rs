@@ -3,6 +3,7 @@
 use std::io;
 
 use autoradio_media::file::NotAudio;
+use autoradio_text::Action;
 
 /// Why a recording could not be written as one file.
 #[derive(Debug, thiserror::Error)]
@@ -11,7 +12,7 @@ pub enum DownloadError {
     #[error("{0}; add --raw to get the stream as it was broadcast")]
     NotAudio(#[from] NotAudio),
     /// The range holds no audio.
-    #[error("no audio was recorded in this time; radioctl recording list shows what exists")]
+    #[error("no audio was recorded in this time{}", Action::ListRecordings)]
     Empty,
     /// A temporary file could not be used.
     #[error("cannot use a temporary file: {0}; set TMPDIR to a folder with room for the recording")]

@@ -2,6 +2,7 @@
 
 use autoradio_files::{DataError, FormatError};
 use autoradio_machine::MountName;
+use autoradio_text::Action;
 use jiff::Timestamp;
 use tonic::{Code, Status};
 
@@ -12,7 +13,7 @@ pub enum RecordingError {
     #[error(transparent)]
     Storage(#[from] DataError),
     /// The requested time has no recording.
-    #[error("no recording of {mount} was found for that time{note}; see: radioctl recording list {mount}")]
+    #[error("no recording of {mount} was found for that time{note}{}", Action::ListRecordings.on(.mount))]
     NotFound {
         /// The requested mount.
         mount: MountName,
@@ -20,7 +21,7 @@ pub enum RecordingError {
         note: String,
     },
     /// All copies of some frames failed.
-    #[error("cannot read the recording of {mount} near {time}: {reason}; check radioctl status and try again")]
+    #[error("cannot read the recording of {mount} near {time}: {reason}; try again later{}", Action::ShowStatus)]
     Unreadable {
         /// The requested mount.
         mount: MountName,

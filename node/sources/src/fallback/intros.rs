@@ -11,6 +11,7 @@ use std::{
 
 use autoradio_machine::{ContentId, FileName, MountName, Rendition, Value};
 use autoradio_media::{Intro, IntroMismatch, VideoTarget};
+use autoradio_text::Action;
 use tokio::task::spawn_blocking;
 
 use super::renditions::turn;
@@ -44,20 +45,21 @@ impl Intros {
 /// Why an intro does not play, or plays only in part.
 #[derive(Debug, thiserror::Error)]
 enum IntroError {
-    #[error("the intro file does not exist, so new listeners get no intro; upload the file with radioctl put-file")]
+    #[error("the intro file does not exist, so new listeners get no intro; upload the file{}", Action::UploadFile)]
     Missing,
     #[error("new listeners get no intro, because {0}")]
     Mismatch(#[from] IntroMismatch),
     #[error("new listeners get no intro, because the transcoded file cannot be read: {0}")]
     Unreadable(#[from] io::Error),
-    #[error("the intro is skipped because its file has no audio; upload another file with radioctl put-file")]
+    #[error("the intro is skipped because its file has no audio; upload another file{}", Action::UploadFile)]
     NoAudio,
     #[error(
-        "the file is longer than {:?}, so its end is cut off; upload a shorter one with radioctl put-file",
-        Intro::LENGTH_MAX
+        "the file is longer than {:?}, so its end is cut off; upload a shorter one{}",
+        Intro::LENGTH_MAX,
+        Action::UploadFile
     )]
     TooLong,
-    #[error("a video mount plays no intro; remove it with radioctl edit-mount {0} --clear intro")]
+    #[error("a video mount plays no intro; remove it{}", Action::EditMount.on(.0).with("--clear intro"))]
     Video(MountName),
 }
 

@@ -15,7 +15,7 @@ use autoradio_machine::{
 use autoradio_media::{Encoding, Format, VideoTarget};
 use autoradio_runtime::child::{Ffmpeg, FfmpegLimits};
 use autoradio_stream::convert::choose_encoding;
-use autoradio_text::Title;
+use autoradio_text::{Action, Title, advise};
 use tokio::{
     fs::File,
     io::{AsyncReadExt, AsyncSeekExt, AsyncWrite},
@@ -100,8 +100,8 @@ impl RenditionRequest {
             }
             Ok(RenderOutcome::InOtherFormat) => format!(
                 "ffmpeg cannot match the source's encoding. The file plays in another format, and players that cannot decode it are \
-                 disconnected. Use a mount in the source's format as the fallback (radioctl edit-mount {} --fallback /OTHER)",
-                self.mount
+                 disconnected. Use a mount in the source's format as the fallback{}",
+                Action::EditMount.on(&self.mount).with("--fallback /OTHER")
             ),
             Err(why) => why,
         };
@@ -125,8 +125,8 @@ pub(super) async fn render(
 ) -> Result<RenderOutcome, String> {
     let _permit = slots.acquire(wanted.file.bytes).await;
     let original = ctx.raft.read(|machine| machine.file_chunks(wanted.file));
-    let original =
-        original.ok_or("parts of the file were deleted from the store; upload it again with radioctl put-file")?;
+    let original = original
+        .ok_or_else(|| advise!(Action::UploadFile, "parts of the file were deleted from the store; upload it again"))?;
     let limits = if wanted.video_target().is_some() { FfmpegLimits::VIDEO } else { FfmpegLimits::AUDIO };
     let copied = tokio::task::spawn_blocking(move || temporary_copy(&original)).await;
     let original = Original { file: copied.map_err(|error| error.to_string())??, limits };
@@ -221,7 +221,7 @@ async fn choose(wanted: &RenditionRequest, original: &Original) -> Result<(Encod
         Ok::<_, String>(sample)
     };
     let chosen = choose_encoding(groups, wanted.format.as_ref(), encode_sample).await?;
-    chosen.ok_or_else(|| "the file has no audio; upload another with radioctl put-file".to_owned())
+    chosen.ok_or_else(|| advise!(Action::UploadFile, "the file has no audio; upload another").into())
 }
 
 /// The encodings for the mount's format, and then those for the mount's name.
@@ -237,7 +237,8 @@ async fn video_encodings(target: VideoTarget, original: &Original) -> Result<Vec
     encode(original, &format!("-t {} {}", limit_s + 2, packet_list::OPTIONS), &mut list).await?;
     let parsed = tokio::task::spawn_blocking(move || packet_list::parse(&String::from_utf8_lossy(&list))).await;
     let file = parsed.map_err(|error| error.to_string())?;
-    let file = file.ok_or("the file has neither video nor audio; upload another with radioctl put-file")?;
+    let file =
+        file.ok_or_else(|| advise!(Action::UploadFile, "the file has neither video nor audio; upload another"))?;
     if file.length.as_secs() > limit_s {
         return Err(format!("a video mount's file may last at most {} minutes; upload a shorter one", limit_s / 60));
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::{Fallback, MountName};
 use autoradio_media::{Format, FrameKind, MountLog, Silence};
+use autoradio_text::{Action, advise};
 
 use crate::Context;
 
@@ -30,12 +31,13 @@ fn problem(mount: &MountName, log: &MountLog) -> Option<String> {
         return None;
     }
     let format = Format::of(log)?;
+    let edit = Action::EditMount.on(mount);
     let fix = if format.picture_size().is_some() {
-        format!("Use a file or another video mount as the fallback (radioctl edit-mount {mount} --fallback file:NAME)")
+        advise!(edit.with("--fallback file:NAME"), "Use a file or another video mount as the fallback")
     } else {
-        format!(
-            "Use a mount in that format as the fallback (radioctl edit-mount {mount} --fallback /OTHER), or send MP3, \
-             AAC, Ogg, WebM or FLAC without video"
+        advise!(
+            edit.with("--fallback /OTHER"),
+            "Send MP3, AAC, Ogg, WebM or FLAC without video, or use a mount in that format as the fallback"
         )
     };
     let name = format.name();

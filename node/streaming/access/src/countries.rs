@@ -14,6 +14,7 @@ use std::{
 use arc_swap::ArcSwapOption;
 use autoradio_runtime::aligned;
 use autoradio_stream::problems::{Problem, Scope};
+use autoradio_text::Action;
 use maxminddb::{LookupResult, PathElement::Key, Reader, WithinOptions};
 use tokio::{
     task::{JoinHandle, spawn_blocking},
@@ -160,7 +161,8 @@ impl Loader {
         let catalog = access.0.ctx.raft.catalog();
         let (mount, _) = catalog.mounts.iter().find(|(_, mount)| has_country_rules(mount))?;
         let message = format!(
-            "{mount} has country rules, but no country database is set; {effect}; run radioctl cluster set country-database PATH"
+            "{mount} has country rules, but no country database is set; {effect}; set one{}",
+            Action::SetClusterSetting.with("country-database PATH")
         );
         Some((Scope::Mount(mount.clone()), message))
     }

@@ -11,9 +11,7 @@ const SUMMARY_CHARS_MAX: usize = 600;
 /// A failure to order or load a certificate.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    #[error(
-        "acme-email is set, but the cluster has no domain: run radioctl cluster set domain NAME, or upgrade all nodes"
-    )]
+    #[error("acme-email is set, but the cluster has no domain: set the cluster setting domain, or upgrade all nodes")]
     NoDomain,
     #[error("private keys cannot be shared without TLS between the nodes: run radioctl cluster secure")]
     NoPeerTls,
@@ -25,9 +23,7 @@ pub(crate) enum Error {
     Unreadable,
     #[error("ACME request failed: {0}")]
     Acme(Box<instant_acme::Error>),
-    #[error(
-        "the CA could not validate the domain ({0}); is it delegated to the nodes, and is port 53 open? See radioctl doctor"
-    )]
+    #[error("the CA could not validate the domain ({0}); is it delegated to the nodes, and is port 53  open?")]
     ValidationFailed(String),
     #[error("the CA could not validate the names or addresses ({0}); is port 80 open on every node?")]
     HttpValidationFailed(String),

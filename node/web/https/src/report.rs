@@ -3,7 +3,7 @@
 use autoradio_cluster::{caller::Requester, raft::RaftError, trust::TlsMode};
 use autoradio_machine::{Command, PutRequest};
 use autoradio_runtime::watched::WatchExt;
-use autoradio_text::redact;
+use autoradio_text::{Action, advise, redact};
 
 use crate::{
     context::Context,
@@ -79,7 +79,13 @@ impl Context {
         let not_ready = |text: &str| RenewError::NotReady(text.into());
         self.raft.barrier().await?;
         if self.raft.settings().acme_email.is_empty() {
-            return Err(not_ready("the cluster orders no certificates: run radioctl cluster set acme-email ADDRESS"));
+            return Err(not_ready(
+                &advise!(
+                    Action::SetClusterSetting.with("acme-email ADDRESS"),
+                    "the cluster orders no certificates; give it a mail address"
+                )
+                .to_string(),
+            ));
         }
         if let Some(error) = self.missing_prerequisite() {
             return Err(not_ready(&error.to_string()));

@@ -20,35 +20,46 @@ pub(crate) fn uploaded_cover(cover: &str) -> Option<FileName> {
 
 pub(crate) fn check_cover(cover: Option<&str>) -> Result<(), InvalidValue> {
     if cover.is_some_and(|cover| !relay::is_http_url(cover) && uploaded_cover(cover).is_none()) {
-        return Err("cover must be an http or https URL, or file:NAME".into());
+        return Err(invalid!("cover must be an http or https URL, or file:NAME").in_field("cover"));
     }
     Ok(())
 }
 
-pub(crate) fn check_duration(field: &str, ms: Option<u32>, valid: RangeInclusive<u32>) -> Result<(), InvalidValue> {
+pub(crate) fn check_duration(
+    field: &'static str,
+    ms: Option<u32>,
+    valid: RangeInclusive<u32>,
+) -> Result<(), InvalidValue> {
     check_time(field, ms, valid, 1)
 }
 
 pub(crate) fn check_long_duration(
-    field: &str,
+    field: &'static str,
     seconds: Option<u32>,
     valid: RangeInclusive<u32>,
 ) -> Result<(), InvalidValue> {
     check_time(field, seconds, valid, 1_000)
 }
 
-fn check_time(field: &str, value: Option<u32>, valid: RangeInclusive<u32>, unit_ms: u64) -> Result<(), InvalidValue> {
+fn check_time(
+    field: &'static str,
+    value: Option<u32>,
+    valid: RangeInclusive<u32>,
+    unit_ms: u64,
+) -> Result<(), InvalidValue> {
     if value.is_none_or(|value| valid.contains(&value)) {
         return Ok(());
     }
     let (min, max) = valid.into_inner();
     let [shortest, longest] = [min, max].map(|value| format_time(u64::from(value) * unit_ms));
-    Err(invalid!("{field} must be {min} to {max} ({shortest} to {longest})"))
+    Err(invalid!("{field} must be {min} to {max} ({shortest} to {longest})").in_field(field))
 }
 
-pub(crate) fn check_text(field: &str, text: Option<&str>) -> Result<(), InvalidValue> {
+pub(crate) fn check_text(field: &'static str, text: Option<&str>) -> Result<(), InvalidValue> {
     if text.is_some_and(|text| text.len() > TEXT_BYTES_MAX || text.chars().any(char::is_control)) {
-        return Err(invalid!("the {field} must be at most {TEXT_BYTES_MAX} bytes without control characters"));
+        return Err(
+            invalid!("the {field} must be at most {TEXT_BYTES_MAX} bytes without control characters").in_field(field)
+        );
     }
     Ok(())
 }

@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     auth::Login,
-    web::{Api, Json, Page, Paging, Path, Problem, Query},
+    web::{Api, Json, Message, Page, Paging, Path, Problem, Query},
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
@@ -46,6 +46,8 @@ pub(super) struct ClusterStatus {
     answered_by: String,
     /// Each problem, with its fix.
     problems: Vec<String>,
+    /// The same problems, in their parts.
+    problem_messages: Vec<Message>,
     /// A sentence on what works without a majority.
     without_majority: String,
     /// Recently rejected sources, newest first.
@@ -78,6 +80,7 @@ pub(super) async fn status(api: &Api, login: &Login) -> Result<ClusterStatus, Pr
         last_backup: reply.last_backup,
         voters: reply.voters,
         answered_by: reply.answered_by,
+        problem_messages: Message::list(&reply.problems),
         problems: reply.problems,
         without_majority: reply.without_majority,
         rejected_sources: reply.rejected_sources,

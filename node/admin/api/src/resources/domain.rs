@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::change::Writer;
+use super::{change::Writer, servers::Finding};
 use crate::{
     auth::{self, Login},
     web::{Api, Json, Problem},
@@ -43,13 +43,14 @@ struct Domain {
     domain: String,
     records: Vec<DomainRecord>,
     /// The results of the check; empty without one.
-    findings: Vec<FindingInfo>,
+    findings: Vec<Finding>,
     /// The station's HTTPS address. Null while no node serves HTTPS.
     https_url: Option<String>,
 }
 
 fn describe(api: &Api, records: Vec<ParentRecord>, findings: Vec<FindingInfo>) -> Json<Domain> {
     let record = |ParentRecord { name, kind, value, is_found }| DomainRecord { name, kind, value, found: is_found };
+    let findings = Finding::list(findings);
     let domain = api.context.raft.settings().domain.clone();
     let https_url = auth::https_base(&api.context, Some(&domain));
     Json(Domain { domain, records: records.into_iter().map(record).collect(), findings, https_url })

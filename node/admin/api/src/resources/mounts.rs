@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     auth::Login,
-    web::{Api, Json, Path, Problem, Query, durations},
+    web::{Api, Json, Message, Path, Problem, Query, durations},
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
@@ -73,8 +73,17 @@ impl From<CreateMountReply> for MountWithPassword {
     }
 }
 
-fn with_etag(mount: MountInfo) -> Tagged<MountInfo> {
-    tagged(&ETag::of_mount(&mount.username, mount.settings.as_ref()), mount)
+#[derive(Serialize, ToSchema)]
+struct Mount {
+    #[serde(flatten)]
+    info: MountInfo,
+    /// `warnings` in their parts.
+    warning_messages: Vec<Message>,
+}
+
+fn with_etag(info: MountInfo) -> Tagged<Mount> {
+    let etag = ETag::of_mount(&info.username, info.settings.as_ref());
+    tagged(&etag, Mount { warning_messages: Message::list(&info.warnings), info })
 }
 
 /// Create a mount
@@ -97,20 +106,20 @@ async fn create_mount(
 /// The `ETag` covers `username` and `settings`.
 #[utoipa::path(
     get, path = "/mounts/{mount}", tag = "mounts", params(MountPath),
-    responses((status = 200, description = "The mount", body = MountInfo, headers(("ETag" = String))))
+    responses((status = 200, description = "The mount", body = Mount, headers(("ETag" = String))))
 )]
 async fn get_mount(
     State(api): State<Api>,
     login: Login,
     Path(mount): Path<MountPath>,
-) -> Result<Tagged<MountInfo>, Problem> {
+) -> Result<Tagged<Mount>, Problem> {
     Ok(with_etag(api.admin.get_mount(login.request(GetMountRequest { name: mount.name() })).await?.into_inner()))
 }
 
 /// Change a mount
 #[utoipa::path(
     patch, path = "/mounts/{mount}", tag = "mounts", params(MountPath, ChangeQuery), request_body = MountChange,
-    responses((status = 200, description = "The mount", body = MountInfo, headers(("ETag" = String))))
+    responses((status = 200, description = "The mount", body = Mount, headers(("ETag" = String))))
 )]
 async fn edit_mount(
     State(api): State<Api>,
@@ -118,7 +127,7 @@ async fn edit_mount(
     Path(mount): Path<MountPath>,
     Query(query): Query<ChangeQuery>,
     Json(change): Json<MountChange>,
-) -> Result<Tagged<MountInfo>, Problem> {
+) -> Result<Tagged<Mount>, Problem> {
     let MountChange { username, settings, clear } = change;
     let (settings, dry_run) = (durations::mount_settings(settings)?, query.dry_run.unwrap_or_default());
     let request = EditMountRequest { name: mount.name(), settings, username, clear, dry_run };

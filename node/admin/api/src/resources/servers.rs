@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     auth::Login,
-    web::{Api, Json, Page, Paging, Path, Problem, Query},
+    web::{Api, Json, Message, Page, Paging, Path, Problem, Query},
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
@@ -124,7 +124,21 @@ async fn list_removals(
 
 #[derive(Serialize, ToSchema)]
 struct Findings {
-    findings: Vec<FindingInfo>,
+    findings: Vec<Finding>,
+}
+
+#[derive(Serialize, ToSchema)]
+pub(super) struct Finding {
+    #[serde(flatten)]
+    info: FindingInfo,
+    /// `cure` in its parts.
+    fix: Message,
+}
+
+impl Finding {
+    pub(super) fn list(findings: Vec<FindingInfo>) -> Vec<Self> {
+        findings.into_iter().map(|info| Self { fix: Message::of(&info.cure), info }).collect()
+    }
 }
 
 /// Check the nodes, their ports and the domain
@@ -133,5 +147,5 @@ struct Findings {
 #[utoipa::path(get, path = "/doctor", tag = "cluster", responses((status = 200, description = "The findings", body = Findings)))]
 async fn run_doctor(State(api): State<Api>, login: Login) -> Result<Json<Findings>, Problem> {
     let reply = api.admin.doctor(login.request(DoctorRequest::default())).await?;
-    Ok(Json(Findings { findings: reply.into_inner().findings }))
+    Ok(Json(Findings { findings: Finding::list(reply.into_inner().findings) }))
 }

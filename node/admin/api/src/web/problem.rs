@@ -1,6 +1,7 @@
 //! Errors as problem details (RFC 9457).
 
-use autoradio_admin::IfMatch;
+use autoradio_proto::failure;
+use autoradio_text::Message;
 use axum::{
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
@@ -8,6 +9,8 @@ use axum::{
 use serde::Serialize;
 use tonic::{Code, Status};
 use utoipa::ToSchema;
+
+use super::message::Advice;
 
 /// An error, in the format of RFC 9457.
 #[derive(Clone, Debug, Serialize, ToSchema)]
@@ -22,8 +25,21 @@ pub(crate) struct Problem {
     detail: String,
     /// A stable name for the kind of problem, such as `stale` or `no_majority`.
     code: &'static str,
+    #[serde(flatten)]
+    parts: Box<Parts>,
     #[serde(skip)]
     retry_after_s: Option<u64>,
+}
+
+/// The parts of `detail`.
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[schema(as = ProblemParts)]
+struct Parts {
+    /// `detail` without the advice.
+    reason: String,
+    /// The field of the request that was rejected, if one is to blame.
+    field: Option<String>,
+    advice: Option<Advice>,
 }
 
 fn default_code(status: StatusCode) -> &'static str {
@@ -48,38 +64,42 @@ fn default_code(status: StatusCode) -> &'static str {
 impl Problem {
     pub(crate) const MEDIA_TYPE: &str = "application/problem+json";
 
-    pub(crate) fn new(status: StatusCode, detail: impl Into<String>) -> Self {
+    pub(crate) fn new(status: StatusCode, detail: impl Into<Message>) -> Self {
+        let message: Message = detail.into();
+        let detail = message.to_string();
+        let Message { reason, field, advice } = message;
         Self {
             kind: "about:blank",
             title: status.canonical_reason().unwrap_or("Error"),
             status: status.as_u16(),
-            detail: detail.into(),
+            detail,
+            parts: Box::new(Parts { reason, field, advice: advice.map(Into::into) }),
             code: default_code(status),
             retry_after_s: None,
         }
     }
 
-    pub(crate) fn invalid(detail: impl Into<String>) -> Self {
+    pub(crate) fn invalid(detail: impl Into<Message>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, detail)
     }
 
-    pub(crate) fn unauthenticated(detail: impl Into<String>) -> Self {
+    pub(crate) fn unauthenticated(detail: impl Into<Message>) -> Self {
         Self::new(StatusCode::UNAUTHORIZED, detail)
     }
 
-    pub(crate) fn forbidden(detail: impl Into<String>) -> Self {
+    pub(crate) fn forbidden(detail: impl Into<Message>) -> Self {
         Self::new(StatusCode::FORBIDDEN, detail)
     }
 
-    pub(crate) fn not_found(detail: impl Into<String>) -> Self {
+    pub(crate) fn not_found(detail: impl Into<Message>) -> Self {
         Self::new(StatusCode::NOT_FOUND, detail)
     }
 
-    pub(crate) fn conflict(detail: impl Into<String>) -> Self {
+    pub(crate) fn conflict(detail: impl Into<Message>) -> Self {
         Self::new(StatusCode::CONFLICT, detail)
     }
 
-    pub(crate) fn internal(detail: impl Into<String>) -> Self {
+    pub(crate) fn internal(detail: impl Into<Message>) -> Self {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, detail)
     }
 
@@ -101,7 +121,7 @@ impl Problem {
 impl From<Status> for Problem {
     fn from(status: Status) -> Self {
         let http_status = match status.code() {
-            _ if IfMatch::has_failed(&status) => StatusCode::PRECONDITION_FAILED,
+            _ if failure::is_stale(&status) => StatusCode::PRECONDITION_FAILED,
             Code::InvalidArgument | Code::OutOfRange => StatusCode::BAD_REQUEST,
             Code::Unauthenticated => StatusCode::UNAUTHORIZED,
             Code::PermissionDenied => StatusCode::FORBIDDEN,
@@ -112,7 +132,7 @@ impl From<Status> for Problem {
             Code::Unimplemented => StatusCode::NOT_IMPLEMENTED,
             Code::Ok | Code::Unknown | Code::Internal | Code::DataLoss => StatusCode::INTERNAL_SERVER_ERROR,
         };
-        Self::new(http_status, status.message())
+        Self::new(http_status, failure::message(&status))
     }
 }
 

@@ -1,6 +1,5 @@
 // The client for /api/v1/. Paths are relative to that prefix. The namespace `Api` is in ../../api.d.ts.
 
-import { reviveAdvice } from "../advice/rewrite.js";
 import {
   credentialsFor,
   failOver,
@@ -68,10 +67,14 @@ export class ApiError extends Error {
   /**
    * @param {number} status 0 if no response arrived.
    * @param {string} message
+   * @param {Partial<Api.Problem>} [problem]
    */
-  constructor(status, message) {
+  constructor(status, message, { field, advice } = {}) {
     super(message);
     this.status = status;
+    /** The rejected field of the request, if one is to blame. */
+    this.field = field;
+    this.advice = advice;
   }
 }
 
@@ -123,9 +126,9 @@ function url(path, query = {}) {
 async function toError(response) {
   const isJson = response.headers.get("Content-Type")?.includes("json");
   /** @type {Partial<Api.Problem>} */
-  const problem = isJson ? JSON.parse(await response.text(), reviveAdvice) : {};
+  const problem = isJson ? JSON.parse(await response.text()) : {};
   const fallback = `The server responded with status ${response.status}. Try again in a moment.`;
-  return new ApiError(response.status, problem.detail || problem.title || fallback);
+  return new ApiError(response.status, problem.reason || problem.detail || problem.title || fallback, problem);
 }
 
 /**
@@ -197,7 +200,7 @@ const transfer = (method, path, options, read) =>
  */
 async function readJson(response) {
   const text = await response.text();
-  return /** @type {never} */ (text ? JSON.parse(text, reviveAdvice) : null);
+  return /** @type {never} */ (text ? JSON.parse(text) : null);
 }
 
 /** @type {Call<"GET">} */

@@ -1,6 +1,7 @@
 // Forms and their fields.
 
-import { errorText, isAbort } from "./api.js";
+import { errorView } from "./advice.js";
+import { ApiError, errorText, isAbort } from "./api.js";
 import { fill, h, uniqueId } from "./dom.js";
 import { notice, whileBusy } from "./ui.js";
 
@@ -160,9 +161,22 @@ function markFields(element, mistakes) {
   /** @type {HTMLElement | null} */ (element.querySelector("[aria-invalid]"))?.focus();
 }
 
+/**
+ * The control of the field that the node has rejected. It is named like that field, or has the name in `data-field`.
+ * @param {HTMLFormElement} element
+ * @param {unknown} error
+ * @returns {Mistake[]}
+ */
+function rejectedField(element, error) {
+  if (!(error instanceof ApiError && error.field)) return [];
+  const name = CSS.escape(error.field);
+  const control = element.querySelector(`[name="${name}"]:enabled, [data-field="${name}"] :is(input, select, textarea):enabled`);
+  return control ? [{ control, message: errorText(error) }] : [];
+}
+
 /** @param {unknown} error */
 function errorNotice(error) {
-  if (!(error instanceof InvalidFields) || error.mistakes.length < 2) return notice("bad", errorText(error));
+  if (!(error instanceof InvalidFields) || error.mistakes.length < 2) return notice("bad", errorView(error));
   return notice(
     "bad",
     h("strong", {}, `Correct these ${error.mistakes.length} fields:`),
@@ -231,7 +245,7 @@ export function form({ submit, onSubmit, actions, danger, guard = true }, ...chi
       if (isAbort(error)) return;
       fill(errors, errorNotice(error));
       errors.scrollIntoView({ block: "nearest" });
-      if (error instanceof InvalidFields) markFields(element, error.mistakes);
+      markFields(element, error instanceof InvalidFields ? error.mistakes : rejectedField(element, error));
     });
   });
   return element;

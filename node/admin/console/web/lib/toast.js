@@ -12,7 +12,7 @@ const announcements = h("div", { class: "visually-hidden", "aria-live": "polite"
 document.body.append(toasts, announcements);
 
 /**
- * @param {string} text
+ * @param {string | HTMLElement} text
  * @param {import("./ui.js").Tone} [tone]
  */
 export function toast(text, tone = "ok") {

@@ -1,6 +1,7 @@
 // The building blocks of pages.
 
-import { errorText, isAbort } from "./api.js";
+import { errorView } from "./advice.js";
+import { isAbort } from "./api.js";
 import { h, setText, uniqueId } from "./dom.js";
 import { icon } from "./icons.js";
 import { toast } from "./toast.js";
@@ -81,7 +82,7 @@ export async function whileBusy(control, action) {
 
 /** @param {unknown} error */
 export function showError(error) {
-  if (!isAbort(error)) toast(errorText(error), "bad");
+  if (!isAbort(error)) toast(errorView(error), "bad");
 }
 
 /**

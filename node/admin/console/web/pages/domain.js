@@ -1,6 +1,7 @@
 // The domain, the records that delegate it, and HTTPS. Only owners see this page.
 
-import { api, errorText, isAbort } from "../lib/api.js";
+import { errorView } from "../lib/advice.js";
+import { api, isAbort } from "../lib/api.js";
 import { formDialog } from "../lib/dialog.js";
 import { h, patch } from "../lib/dom.js";
 import { field, input } from "../lib/form.js";
@@ -88,7 +89,7 @@ function recordsCard(signal) {
         `Checked at ${formatTime(Date.now())}. The check repeats by itself. New records can take an hour to appear.`,
       );
     } catch (error) {
-      if (!isAbort(error)) patch(findings, notice("bad", errorText(error)));
+      if (!isAbort(error)) patch(findings, notice("bad", errorView(error)));
     }
   }
   const again = button("Check now", check, { icon: "refresh" });

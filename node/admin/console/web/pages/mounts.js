@@ -1,5 +1,6 @@
 // The list of mounts at #/mounts, and one mount at #/mounts/NAME/TAB.
 
+import { messageView } from "../lib/advice.js";
 import { ApiError, api, mountPath } from "../lib/api.js";
 import { h, patch, setText } from "../lib/dom.js";
 import { mountHref } from "../lib/page.js";
@@ -108,7 +109,7 @@ async function renderMount(page, name) {
     warnings.hidden = !mount.warnings?.length;
     patch(
       warnings,
-      mount.warnings?.map(text => notice("warn", text)),
+      mount.warning_messages.map(warning => notice("warn", messageView(warning))),
     );
   });
   page.root.append(

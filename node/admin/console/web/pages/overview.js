@@ -1,5 +1,6 @@
 // The overview: listeners, mounts, nodes and problems, live.
 
+import { messageView } from "../lib/advice.js";
 import { api, errorText } from "../lib/api.js";
 import { h, patch } from "../lib/dom.js";
 import { formatBitrate, formatDuration, formatNumber, plural } from "../lib/format.js";
@@ -119,7 +120,7 @@ function problemNotices(status, mounts) {
       ),
     );
   return [
-    ...status.problems.map(problem => notice(status.quorum ? "warn" : "bad", problem)),
+    ...status.problem_messages.map(problem => notice(status.quorum ? "warn" : "bad", messageView(problem))),
     ...named,
     ...(unnamed > 0
       ? [notice("warn", `The table below lists ${plural(unnamed, "more mount")} without a working source.`)]

@@ -1,5 +1,6 @@
 // The recordings of a mount, one day at a time.
 
+import { errorView } from "../lib/advice.js";
 import { api, errorText, isAbort, mountPath } from "../lib/api.js";
 import { fill, h } from "../lib/dom.js";
 import { field, input } from "../lib/form.js";
@@ -86,7 +87,7 @@ export default async function render(page) {
       if (!isAbort(error))
         fill(
           content,
-          notice("bad", errorText(error)),
+          notice("bad", errorView(error)),
           h(
             "div",
             {},

@@ -1,6 +1,6 @@
 // Shows the page that the address names.
 
-import { errorText } from "../lib/api.js";
+import { errorView } from "../lib/advice.js";
 import { failOver } from "../lib/connection.js";
 import { closeDialogs } from "../lib/dialog.js";
 import { fill, h } from "../lib/dom.js";
@@ -55,7 +55,7 @@ async function loadPage({ module, hasStylesheet }) {
 
 /**
  * @param {string} title
- * @param {string} text
+ * @param {import("../lib/dom.js").Child} text
  * @param {import("../lib/dom.js").Child} [action]
  */
 function messagePage(title, text, action = linkButton("Go to the overview", "#/")) {
@@ -79,7 +79,7 @@ async function render(route, page) {
     const retry = button("Try again", error instanceof LoadError ? () => location.reload() : page.reload, {
       icon: "refresh",
     });
-    fill(page.root, messagePage("This page could not be shown", errorText(error), retry));
+    fill(page.root, messagePage("This page could not be shown", errorView(error), retry));
   }
 }
 

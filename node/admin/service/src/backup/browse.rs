@@ -7,8 +7,10 @@ use autoradio_files::{ObjectStore, data::Progress};
 use autoradio_placement::label::node_label;
 use autoradio_proto::{
     admin::ItemInfo,
+    failure,
     keep::{BackupRun, Selection, selection},
 };
+use autoradio_text::{Action, Message, advise};
 use tokio::{sync::Semaphore, time::timeout};
 use tonic::Status;
 
@@ -31,12 +33,14 @@ use crate::{
 static READERS: Semaphore = Semaphore::const_new(1);
 const TURN_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(crate) const NO_PLACE: &str = "no place for backups is set; to choose one, run: radioctl cluster set backup PLACE";
+pub(crate) fn no_place() -> Message {
+    advise!(Action::SetClusterSetting.with("backup PLACE"), "no place for backups is set; choose one")
+}
 
 async fn open(context: &Context) -> Result<(Box<dyn ObjectStore>, Vec<Run>, Place), Status> {
     let (settings, view) = (context.raft.settings().backup.clone(), context.view.now());
     if settings.url.is_empty() {
-        return Err(Status::failed_precondition(NO_PLACE));
+        return Err(failure::conflict(no_place()));
     }
     let (store, place) = (places::open(&settings).await?, Place::new(context, &settings));
     let runs = runs::read(&*store).await?;
@@ -45,9 +49,7 @@ async fn open(context: &Context) -> Result<(Box<dyn ObjectStore>, Vec<Run>, Plac
     }
     if runs.is_empty() && !settings.url.starts_with(S3) && writer(&view) != view.me {
         let (folder, here, there) = (&settings.url, &context.name, node_label(&view, writer(&view)));
-        return Err(Status::failed_precondition(format!(
-            "{folder} has no backup on {here}; ask {there}, which writes it"
-        )));
+        return Err(failure::conflict(format!("{folder} has no backup on {here}; ask {there}, which writes it")));
     }
     Ok((store, runs, place))
 }

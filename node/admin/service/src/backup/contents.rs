@@ -52,7 +52,7 @@ fn settings(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
         });
         if needs_decision {
             let value = shown(*setting, value);
-            item.end(State::Skipped, format!("it was {value}; apply it with radioctl cluster set if you want it"));
+            item.end(State::Skipped, format!("it was {value}; change the cluster setting if you want that value"));
         }
         Some(item)
     };
@@ -100,7 +100,7 @@ fn in_bin(catalog: &Catalog, others: &[Candidate]) -> Vec<Candidate> {
     let mut ids = BTreeSet::from_iter(others.iter().filter(|_| !catalog.bin.entries.is_empty()).map(Candidate::id));
     let deleted = catalog.bin.entries.values().map(|entry| Candidate::of_item(entry.item.clone()));
     let skipped = deleted.filter(|item| ids.insert(item.id())).map(|mut item| {
-        item.end(State::Skipped, "it was in the bin at this run; use radioctl bin restore, or an earlier run");
+        item.end(State::Skipped, "it was in the bin at this run; restore it from the bin, or from an earlier run");
         item
     });
     skipped.collect()

@@ -25,9 +25,12 @@ use autoradio_cluster::caller::Requester;
 use autoradio_files::{ObjectStore, data::Transferred};
 use autoradio_machine::Setting;
 use autoradio_placement::settings::{ArchiveSettings, ClusterSettings, KeyPair};
-use autoradio_proto::keep::{
-    TransferInput, TransferOutput, TransferResult, TransferStart, TransferredData, transfer_input,
-    transfer_output::Message,
+use autoradio_proto::{
+    failure,
+    keep::{
+        TransferInput, TransferOutput, TransferResult, TransferStart, TransferredData, transfer_input,
+        transfer_output::Message,
+    },
 };
 use tokio::time::timeout;
 use tonic::{Status, Streaming};
@@ -56,13 +59,13 @@ fn bucket_settings(start: &TransferStart, node: &NodeHandle) -> Result<ArchiveSe
     let known =
         node.context().map_or_else(|_| ClusterSettings::default().backup, |it| it.raft.settings().backup.clone());
     let given = |setting: Setting, option: &str, value: &str| {
-        let parsed = setting.parse(value).map_err(|error| Status::invalid_argument(format!("{option}: {error}")));
+        let parsed = setting.parse(value).map_err(|error| failure::invalid(format!("{option}: {error}")));
         parsed.map(|value| Some(value).filter(|value| !value.is_empty()))
     };
     let credentials = given(Setting::BackupCredentials, "--credentials-file", &start.credentials)?;
     let credentials = credentials.and_then(|text| KeyPair::parse(&text)).or(known.credentials);
     if credentials.is_none() {
-        return Err(Status::invalid_argument(
+        return Err(failure::invalid(
             "no key for the bucket; put KEY_ID:SECRET into a file, and add --credentials-file FILE",
         ));
     }
@@ -100,7 +103,7 @@ pub(crate) fn transfer(
             let Some(transfer_input::Message::Start(start) | transfer_input::Message::SelectiveStart(start)) =
                 first.and_then(|input| input.message)
             else {
-                return Err(Status::invalid_argument("the first message must describe the backup"));
+                return Err(failure::invalid("the first message must describe the backup"));
             };
             let (settings, store): (_, Box<dyn ObjectStore>) = if start.place.starts_with(S3) {
                 let settings = bucket_settings(&start, &node)?;

@@ -5,7 +5,7 @@ use autoradio_etcd::backup;
 use autoradio_files::data::Gap;
 use autoradio_machine::{Command, DeleteRequest, Machine, Setting, hex_id};
 use autoradio_placement::data_copies::HISTORY;
-use autoradio_proto::keep::RestoreReply;
+use autoradio_proto::{failure, keep::RestoreReply};
 use autoradio_recording::Recordings;
 use autoradio_text::shell;
 use tokio::task::spawn_blocking;
@@ -17,7 +17,7 @@ use crate::{Recovery, error::from_refusal};
 pub(crate) async fn parse_store(file: Vec<u8>) -> Result<Machine, Status> {
     let state =
         spawn_blocking(move || backup::read(&file)).await.map_err(|error| Status::internal(error.to_string()))?;
-    state.map_err(|error| Status::invalid_argument(error.to_string()))
+    state.map_err(|error| failure::invalid(error.to_string()))
 }
 
 /// Creates a cluster from a snapshot. The cluster notes that it lacks the data outside the store, until that is restored.

@@ -7,8 +7,9 @@ use autoradio_files::{
 };
 use autoradio_machine::Setting;
 use autoradio_placement::settings::ArchiveSettings;
+use autoradio_proto::failure;
 use autoradio_runtime::object_folder::ObjectFolder;
-use autoradio_text::shell;
+use autoradio_text::{Action, shell};
 use tonic::Status;
 
 use crate::{Context, mounts};
@@ -62,9 +63,9 @@ impl Place {
         let check =
             if self.location.starts_with(S3) { "Check the bucket" } else { "If it is a network share, mount it" };
         DataError::Blocked(format!(
-            "{} had a backup, and is now empty. {check}. To start a new backup there, run: radioctl backup reset {}",
+            "{} had a backup, and is now empty. {check}. Or start a new backup there{}",
             self.name(),
-            shell::quote(&self.location)
+            Action::ResetBackup.with(shell::quote(&self.location))
         ))
     }
 }
@@ -86,7 +87,7 @@ pub(crate) async fn reset(context: &Context, location: &str) -> Result<(), Statu
     let (forgotten, others): (Vec<_>, _) =
         known(context).0.into_iter().partition(|name| name.starts_with(&prefix(location)));
     if forgotten.is_empty() {
-        return Err(Status::not_found(format!(
+        return Err(failure::not_found(format!(
             "this cluster knows of no backup in {location}, so a run can start there"
         )));
     }

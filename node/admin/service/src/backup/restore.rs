@@ -7,7 +7,10 @@ use autoradio_files::{
 };
 use autoradio_library::{Library, needed_audio};
 use autoradio_machine::Machine;
-use autoradio_proto::keep::{RestoredItem, Selection, TransferResult, TransferStart};
+use autoradio_proto::{
+    failure,
+    keep::{RestoredItem, Selection, TransferResult, TransferStart},
+};
 use futures_util::future::BoxFuture;
 use tonic::Status;
 
@@ -67,12 +70,12 @@ pub(super) async fn last_intact<'a>(
 fn check(start: &TransferStart, selection: &Selection, is_member: bool) -> Result<(), Status> {
     let has_names = !selection.only.is_empty() || !selection.except.is_empty();
     if has_names && !is_member {
-        return Err(Status::failed_precondition(
+        return Err(failure::conflict(
             "a new cluster gets the whole run; to restore only some items, run autoradio-node init first",
         ));
     }
     if has_names && start.data_only {
-        return Err(Status::invalid_argument("--data-only cannot be combined with --only or --except"));
+        return Err(failure::invalid("--data-only cannot be combined with --only or --except"));
     }
     Ok(())
 }

@@ -4,7 +4,11 @@ use std::collections::BTreeSet;
 
 use autoradio_files::{DataError, ObjectStore, layout::timestamp};
 use autoradio_machine::KeptRuns;
-use autoradio_proto::keep::{BackupRun, selection};
+use autoradio_proto::{
+    failure,
+    keep::{BackupRun, selection},
+};
+use autoradio_text::{Action, advise};
 use tonic::Status;
 
 use super::{
@@ -58,7 +62,7 @@ pub(super) async fn read(store: &dyn ObjectStore) -> Result<Vec<Run>, DataError>
 }
 
 pub(super) fn no_backup(place: &str) -> Status {
-    Status::not_found(format!("{place} holds no backup; give the place that radioctl backup --to wrote"))
+    failure::not_found(format!("{place} holds no backup; give the place that radioctl backup --to wrote"))
 }
 
 /// The rows of `radioctl backup list`.
@@ -99,18 +103,23 @@ pub(super) async fn read_snapshot(
 /// The runs that a restore may use, oldest first. It tries the last one first.
 pub(super) fn usable<'a>(runs: &'a [Run], wanted: Option<selection::Run>, place: &str) -> Result<&'a [Run], Status> {
     let time_of = |run: &Run| run.manifest.as_ref().map(|it| it.time_ms);
-    let advice = "radioctl backup list shows its runs";
+
     match wanted {
         _ if runs.is_empty() => Err(no_backup(place)),
         None => Ok(runs),
         Some(selection::Run::Number(number)) => {
             let found = runs.iter().find(|run| run.number == number).map(std::slice::from_ref);
-            found.ok_or_else(|| Status::not_found(format!("{place} has no run {number}; {advice}")))
+            found.ok_or_else(|| failure::not_found(advise!(Action::ListBackups, "{place} has no run {number}")))
         }
         Some(selection::Run::UntilMs(until_ms)) => {
             let last = runs.iter().rposition(|run| time_of(run).is_some_and(|time_ms| time_ms <= until_ms));
-            let none =
-                || Status::not_found(format!("{place} has no run from {} or earlier; {advice}", timestamp(until_ms)));
+            let none = || {
+                failure::not_found(advise!(
+                    Action::ListBackups,
+                    "{place} has no run from {} or earlier",
+                    timestamp(until_ms)
+                ))
+            };
             Ok(&runs[..=last.ok_or_else(none)?])
         }
     }

@@ -11,6 +11,7 @@ use autoradio_library::{Library, NeededAudio, audio_in_bin, needed_audio};
 use autoradio_machine::{Catalog, KeptRuns, Machine};
 use autoradio_placement::eligibility::is_alive;
 use autoradio_proto::keep::TransferResult;
+use autoradio_text::Action;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use tokio::task::spawn_blocking;
@@ -104,7 +105,7 @@ fn run_alone<'a>(
         if result.problems.is_empty()
             && let Err(error) = last.store(&context.raft, is_nightly).await
         {
-            result.notes.push(format!("radioctl status will not show this backup: {error}"));
+            result.notes.push(format!("the status will not show this backup: {error}"));
         }
         result.problems.extend(earlier_damage);
         Ok(result)
@@ -149,7 +150,7 @@ async fn note_lacking_audio(
     let lacking = lacking_audio(context, store, catalog, needed_audio).await?;
     if !lacking.is_empty() {
         let names = name_some(catalog, &lacking);
-        saved.problem(format!("the backup lacks the audio of {names}; see radioctl library missing"));
+        saved.problem(format!("the backup lacks the audio of {names}{}", Action::ListMissingAudio));
     }
     let deleted = lacking_audio(context, store, catalog, audio_in_bin).await?;
     if !deleted.is_empty() {

@@ -4,7 +4,10 @@ use std::{net::IpAddr, ops::Range};
 
 use autoradio_machine::MountName;
 use autoradio_placement::log_holders::LogHolders;
-use autoradio_proto::admin::{BroadcastInfo, DjInfo, RecordedShow};
+use autoradio_proto::{
+    admin::{BroadcastInfo, DjInfo, RecordedShow},
+    failure,
+};
 use autoradio_schedule::Schedule;
 use autoradio_stream::ingest::{Credentials, IngestError};
 use autoradio_text::Title;
@@ -111,7 +114,7 @@ impl DjSession {
     /// The title is too long, or the DJ may not connect now.
     pub async fn set_title(&self, text: &str) -> Result<(), Status> {
         if text.len() > Title::MAX_BYTES {
-            return Err(Status::invalid_argument(format!("a title can have at most {} bytes", Title::MAX_BYTES)));
+            return Err(failure::invalid(format!("a title can have at most {} bytes", Title::MAX_BYTES)));
         }
         let (credentials, title) = (Credentials::Session { dj: self.name.clone() }, Title::new(text, ""));
         match self.context.http.ingest.update_title(&self.mount, &credentials, self.from, Some(title)).await {

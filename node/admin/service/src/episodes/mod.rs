@@ -6,11 +6,14 @@ mod target;
 use autoradio_episodes::{Edit, Editor};
 use autoradio_library::{LibraryError, Receiver, Upload, UploadState, retention::keep_ms};
 use autoradio_machine::{Dj, library::Track};
-use autoradio_proto::admin::{
-    DeleteUploadRequest, EditEpisodeRequest, EpisodeEdit, EpisodeInfo, ListEpisodesReply, ListEpisodesRequest,
-    ListUploadsReply, ListUploadsRequest, ReadShowAudioReply, ReadShowAudioRequest, UploadInfo, UploadShowAudioReply,
-    UploadShowAudioRequest,
-    episodes_server::{Episodes, EpisodesServer},
+use autoradio_proto::{
+    admin::{
+        DeleteUploadRequest, EditEpisodeRequest, EpisodeEdit, EpisodeInfo, ListEpisodesReply, ListEpisodesRequest,
+        ListUploadsReply, ListUploadsRequest, ReadShowAudioReply, ReadShowAudioRequest, UploadInfo,
+        UploadShowAudioReply, UploadShowAudioRequest,
+        episodes_server::{Episodes, EpisodesServer},
+    },
+    failure,
 };
 use autoradio_timetable::broadcast_at;
 use jiff::civil::DateTime;
@@ -46,12 +49,10 @@ fn episode_receiver(target: Target<'_>, editor: Editor) -> Result<Receiver, Stat
     };
     if aired_ms.end > scope.now_ms {
         let reason = "the broadcast has not ended; to put a file on air, upload it for the broadcast instead";
-        return Err(Status::failed_precondition(reason));
+        return Err(failure::conflict(reason));
     }
     if scope.catalog.episode(name, show.id, start).is_none() && aired_ms.end + keep_ms(mount, show) <= scope.now_ms {
-        return Err(Status::failed_precondition(
-            "the episode would have expired already; raise the show's expiry first",
-        ));
+        return Err(failure::conflict("the episode would have expired already; raise the show's expiry first"));
     }
     Ok(Box::new(move |file, permit| editor.replace(file, permit, aired_ms)))
 }
@@ -61,7 +62,7 @@ fn broadcast_receiver(target: Target<'_>, editor: Editor, name: String) -> Resul
     let period = target.broadcast(editor.regular_start)?.period;
     if period.end <= target.scope.now_ms {
         let reason = "the broadcast has ended; choose a later one, or replace the audio of its episode";
-        return Err(Status::failed_precondition(reason));
+        return Err(failure::conflict(reason));
     }
     let is_outside =
         |dj: &Dj| dj.from_ms.is_some_and(|ms| period.start < ms) || dj.until_ms.is_some_and(|ms| period.end > ms);
@@ -80,10 +81,8 @@ impl Target<'_> {
         let local = start.strftime("%Y-%m-%d %H:%M");
         match broadcast_at(self.show, &self.scope.zone, start) {
             Some(broadcast) if !broadcast.is_cancelled() => Ok(broadcast),
-            Some(_) => {
-                Err(Status::failed_precondition(format!("the broadcast of {local} is cancelled; restore it first")))
-            }
-            None => Err(Status::not_found(format!("{:?} has no broadcast that starts at {local}", self.show.name))),
+            Some(_) => Err(failure::conflict(format!("the broadcast of {local} is cancelled; restore it first"))),
+            None => Err(failure::not_found(format!("{:?} has no broadcast that starts at {local}", self.show.name))),
         }
     }
 }
@@ -92,7 +91,7 @@ async fn upload(mut scope: Scope, request: UploadShowAudioRequest) -> Result<Upl
     let UploadShowAudioRequest { mount, show, broadcast, is_episode, name, bytes, key, offset, data } = request;
     if name.len() > NAME_BYTES_MAX || name.contains('/') || Track::check_path(&name).is_err() {
         let rule = format!("1 to {NAME_BYTES_MAX} bytes, without slashes or control characters");
-        return Err(Status::invalid_argument(format!("the file's name must have {rule}")));
+        return Err(failure::invalid(format!("the file's name must have {rule}")));
     }
     let target = scope.permitted(&mount, &show).await?;
     let start = target.regular_start(&broadcast, &if is_episode { target.episode_starts() } else { Vec::new() })?;
@@ -113,7 +112,7 @@ async fn upload(mut scope: Scope, request: UploadShowAudioRequest) -> Result<Upl
         Ok(UploadState::Measuring) => return Ok(reply("measuring", bytes)),
         Ok(UploadState::Taken(warning)) => warning.clone(),
         Ok(_) => return Err(Status::aborted("another upload has the same name and key; try again")),
-        Err(LibraryError::Invalid(why)) => return Err(Status::invalid_argument(format!("cannot use {name:?}: {why}"))),
+        Err(LibraryError::Invalid(why)) => return Err(failure::invalid(format!("cannot use {name:?}: {why}"))),
         Err(error) => return Err(from_library(error)),
     };
     scope.refresh();
@@ -143,7 +142,7 @@ async fn read(scope: Scope, request: ReadShowAudioRequest) -> Result<ReadShowAud
         "" | "episode" => episode()?.1.clip(),
         "untrimmed" => &episode()?.1.untrimmed,
         "upload" => target.upload(target.regular_start(&request.broadcast, &target.upload_starts())?)?.1,
-        _ => return Err(Status::invalid_argument("audio must be episode, untrimmed or upload")),
+        _ => return Err(failure::invalid("audio must be episode, untrimmed or upload")),
     };
     let data = scope.context.playout.library().read(clip.id, &clip.track, request.offset).await;
     Ok(ReadShowAudioReply {

@@ -9,8 +9,9 @@ use autoradio_machine::{
     library::{BroadcastKey, Clip, Episode},
     show::Show,
 };
+use autoradio_proto::failure;
 use autoradio_schedule::find_broadcast;
-use autoradio_text::shell;
+use autoradio_text::{Action, advise};
 use autoradio_timetable::{broadcasts, local_time};
 use jiff::{civil::DateTime, tz::TimeZone};
 use tonic::{Request, Status};
@@ -115,7 +116,7 @@ impl Scope {
     pub(super) fn visible(&self, mount: &str, show: &str) -> Result<Vec<Target<'_>>, Status> {
         if !show.is_empty() {
             if mount.is_empty() {
-                return Err(Status::invalid_argument("give the show's mount too"));
+                return Err(failure::invalid("give the show's mount too"));
             }
             return Ok(vec![self.find(mount, show)?]);
         }
@@ -188,7 +189,7 @@ impl<'a> Target<'a> {
     /// longer have.
     pub(super) fn regular_start(&self, text: &str, stored: &[DateTime]) -> Result<DateTime, Status> {
         let (Scope { zone, now_ms, .. }, text) = (self.scope, text.trim());
-        let none = |what| Status::not_found(format!("{:?} has no {what}", self.show.name));
+        let none = |what| failure::not_found(format!("{:?} has no {what}", self.show.name));
         if text.eq_ignore_ascii_case("latest") {
             return self.episode_starts().first().copied().ok_or_else(|| none("episodes"));
         } else if text.eq_ignore_ascii_case("next") {
@@ -203,24 +204,25 @@ impl<'a> Target<'a> {
             return Ok(*start);
         }
         let found = find_broadcast(self.show, zone, text, local_time(zone, *now_ms).date());
-        found.map(|broadcast| broadcast.regular_start).map_err(Status::invalid_argument)
+        found.map(|broadcast| broadcast.regular_start).map_err(failure::invalid)
     }
 
-    fn missing(&self, what: &str, start: DateTime, command: &str) -> Status {
-        let (start, mount) = (start.strftime("%Y-%m-%d %H:%M"), shell::quote(self.name));
-        Status::not_found(format!(
-            "{:?} has no {what} for {start}; see radioctl episode {command} {mount}",
-            self.show.name
-        ))
+    fn missing(&self, what: &str, start: DateTime, list: Action) -> Status {
+        let start = start.strftime("%Y-%m-%d %H:%M");
+        failure::not_found(advise!(list.on(self.name), "{:?} has no {what} for {start}", self.show.name))
     }
 
     pub(super) fn episode(&self, start: DateTime) -> Result<(BroadcastKey, &'a Episode), Status> {
         let found = self.scope.catalog.episode(self.name, self.show.id, start);
-        found.map(|(key, episode)| (key, &**episode)).ok_or_else(|| self.missing("episode", start, "list"))
+        found
+            .map(|(key, episode)| (key, &**episode))
+            .ok_or_else(|| self.missing("episode", start, Action::ListEpisodes))
     }
 
     pub(super) fn upload(&self, start: DateTime) -> Result<(BroadcastKey, &'a Clip), Status> {
         let found = self.scope.catalog.upload(self.name, self.show.id, start);
-        found.map(|(key, clip)| (key, &**clip)).ok_or_else(|| self.missing("uploaded file", start, "uploads"))
+        found
+            .map(|(key, clip)| (key, &**clip))
+            .ok_or_else(|| self.missing("uploaded file", start, Action::ListShowUploads))
     }
 }

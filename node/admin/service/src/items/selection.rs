@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use autoradio_machine::bin::Item;
+use autoradio_proto::failure;
 use tonic::Status;
 
 use super::{Candidate, Content, Kind};
@@ -81,7 +82,7 @@ impl Selection {
             }
         }
         if unknown.len() > PATTERNS_MAX {
-            return Err(Status::invalid_argument(format!("give at most {PATTERNS_MAX} names at a time, or give ids")));
+            return Err(failure::invalid(format!("give at most {PATTERNS_MAX} names at a time, or give ids")));
         }
         let mut all = by_id.clone();
         for text in unknown {
@@ -92,14 +93,14 @@ impl Selection {
                 let named = matching(&Pattern { kind: None, name: text.to_lowercase() });
                 if let Some(first) = named.first().filter(|_| named != found) {
                     let (kind, word) = (items[*first].kind.name(), text.to_lowercase());
-                    return Err(Status::invalid_argument(format!(
+                    return Err(failure::invalid(format!(
                         "{text:?} is both a name and a kind of items; write {kind}:{text} for the name, or {word}: for \
                          the kind"
                     )));
                 }
             }
             if found.is_empty() && !(pattern.kind.is_some() && pattern.name.is_empty()) {
-                return Err(Status::not_found(format!("nothing in {place} is named {text:?}; nothing was changed")));
+                return Err(failure::not_found(format!("nothing in {place} is named {text:?}; nothing was changed")));
             }
             all.extend(found);
         }

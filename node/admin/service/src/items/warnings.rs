@@ -1,7 +1,7 @@
 //! Names what a restored item refers to, and the cluster lacks. This module does no IO.
 
 use autoradio_machine::{Audio, AudioCaller, Catalog, FileName, Mount, bin::Item, library::PlaylistName, show::Show};
-use autoradio_text::{plural, shell};
+use autoradio_text::plural;
 
 fn playlists<'a>(catalog: &Catalog, names: impl Iterator<Item = &'a PlaylistName>) -> Vec<String> {
     let lacking = names.filter(|name| !catalog.library.playlists.contains_key(*name));
@@ -38,9 +38,7 @@ pub(super) fn lost_fallbacks(catalog: &Catalog, item: &Item) -> Vec<String> {
         mount.fallback_mounts().any(|fallback| *fallback == item.name)
             && catalog.permit_audio(AudioCaller::Fallback(name), Audio::Live(&item.name)).is_err()
     });
-    let note = |name| {
-        let command = format!("radioctl edit-mount {} --clear fallback", shell::quote(name));
-        format!("{name} no longer plays it as a fallback; as an owner, run {command}, and set the fallback again")
-    };
+    let note =
+        |name| format!("{name} no longer plays it as a fallback; an owner must clear its fallback, and set it again");
     refused.map(|(name, _)| note(name)).collect()
 }

@@ -7,7 +7,10 @@ use autoradio_files::data::LastBackup;
 use autoradio_library::{NeededAudio, needed_audio};
 use autoradio_machine::Catalog;
 use autoradio_placement::{data_copies::FILE_COPIES, eligibility::is_alive, label::sorted_labels};
-use autoradio_proto::admin::{CheckCopiesReply, ListMissingReply, TRACKS_PER_CALL_MAX};
+use autoradio_proto::{
+    admin::{CheckCopiesReply, ListMissingReply, TRACKS_PER_CALL_MAX},
+    failure,
+};
 use tokio::task::spawn_blocking;
 use tonic::Status;
 
@@ -40,11 +43,11 @@ pub(super) async fn list_missing(context: &Context, asker: &Requester) -> Result
 
 pub(super) async fn check(context: &Context, tracks: &[String]) -> Result<CheckCopiesReply, Status> {
     if tracks.len() > TRACKS_PER_CALL_MAX {
-        return Err(Status::invalid_argument(format!("check at most {TRACKS_PER_CALL_MAX} tracks at a time")));
+        return Err(failure::invalid(format!("check at most {TRACKS_PER_CALL_MAX} tracks at a time")));
     }
     let (catalog, mut needed) = (context.raft.catalog(), Vec::new());
     for id in tracks {
-        let id = id.parse().map_err(Status::invalid_argument)?;
+        let id = id.parse().map_err(failure::invalid)?;
         needed.extend(catalog.library.tracks.get(&id).map(|track| NeededAudio::of_track(id, track)));
     }
     let single = context.playout.library().short_of_copies(&needed, FILE_COPIES).await?;

@@ -14,13 +14,16 @@ use autoradio_machine::{
     bin::Item,
     library::{self, LibraryWrite},
 };
-use autoradio_proto::admin::{
-    CheckCopiesReply, CheckCopiesRequest, DeletePlaylistReply, DeletePlaylistRequest, DeleteTracksReply,
-    DeleteTracksRequest, DeleteUnfinishedRequest, EditQueueRequest, EditTrackRequest, GetQueueRequest,
-    ListMissingReply, ListMissingRequest, ListPlaylistsReply, ListPlaylistsRequest, ListTracksReply, ListTracksRequest,
-    ListUnfinishedRequest, PutPlaylistReply, PutPlaylistRequest, QueueReply, TrackInfo, UnfinishedList,
-    UploadTrackReply, UploadTrackRequest,
-    library_server::{Library, LibraryServer},
+use autoradio_proto::{
+    admin::{
+        CheckCopiesReply, CheckCopiesRequest, DeletePlaylistReply, DeletePlaylistRequest, DeleteTracksReply,
+        DeleteTracksRequest, DeleteUnfinishedRequest, EditQueueRequest, EditTrackRequest, GetQueueRequest,
+        ListMissingReply, ListMissingRequest, ListPlaylistsReply, ListPlaylistsRequest, ListTracksReply,
+        ListTracksRequest, ListUnfinishedRequest, PutPlaylistReply, PutPlaylistRequest, QueueReply, TrackInfo,
+        UnfinishedList, UploadTrackReply, UploadTrackRequest,
+        library_server::{Library, LibraryServer},
+    },
+    failure,
 };
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
@@ -57,11 +60,11 @@ fn owner_text(mount: Option<&MountName>) -> String {
 
 pub(crate) fn from_library(error: &LibraryError) -> Status {
     match error {
-        LibraryError::Invalid(_) => Status::invalid_argument(error.to_string()),
+        LibraryError::Invalid(_) => failure::invalid(error.to_string()),
         LibraryError::NoRoom | LibraryError::Limit(_) => Status::resource_exhausted(error.to_string()),
         LibraryError::Busy | LibraryError::Missing(_) => Status::unavailable(error.to_string()),
         LibraryError::Ffmpeg(_) | LibraryError::Data(_) | LibraryError::Stopped(_) => {
-            Status::failed_precondition(error.to_string())
+            failure::conflict(error.to_string())
         }
         LibraryError::Raft(error) => from_raft(error),
     }

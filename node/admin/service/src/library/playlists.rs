@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_machine::library::{JingleRule, LibraryWrite, Playlist, PlaylistName, Track, TrackId};
-use autoradio_proto::admin::{
-    ListPlaylistsReply, PlaylistContent, PlaylistInfo, PlaylistSettings, PutPlaylistReply, PutPlaylistRequest,
+use autoradio_proto::{
+    admin::{
+        ListPlaylistsReply, PlaylistContent, PlaylistInfo, PlaylistSettings, PutPlaylistReply, PutPlaylistRequest,
+    },
+    failure,
 };
-use autoradio_text::shell;
+use autoradio_text::{Action, advise, shell};
 use tonic::Status;
 
 use super::{Visible, existing_owner, owner_text, references::References, tracks::length_ms};
@@ -15,10 +18,10 @@ use super::{Visible, existing_owner, owner_text, references::References, tracks:
 const WARNINGS_MAX: usize = 100;
 
 pub(super) fn find<'a>(visible: &'a Visible, name: &str) -> Result<(PlaylistName, &'a Playlist), Status> {
-    let name = name.parse().map_err(Status::invalid_argument)?;
+    let name = name.parse().map_err(failure::invalid)?;
     match visible.catalog.library.playlists.get(&name).filter(|playlist| visible.shows(playlist.mount.as_ref())) {
         Some(playlist) => Ok((name, playlist)),
-        None => Err(Status::not_found(format!("no playlist {name}; list playlists with: radioctl playlist list"))),
+        None => Err(failure::not_found(advise!(Action::ListPlaylists, "no playlist {name}"))),
     }
 }
 
@@ -72,9 +75,7 @@ fn apply(playlist: &mut Playlist, settings: &PlaylistSettings) -> Result<(), Sta
         (Some(songs), None) => Some(JingleRule::EverySongs(songs)),
         (None | Some(0), Some(minute)) => Some(JingleRule::AtMinute(minute)),
         (Some(_), Some(_)) => {
-            return Err(Status::invalid_argument(
-                "jingles play after some songs or at a minute; use two playlists for both",
-            ));
+            return Err(failure::invalid("jingles play after some songs or at a minute; use two playlists for both"));
         }
     };
     Ok(())
@@ -105,9 +106,7 @@ fn with_places(new: &[TrackId], earlier: &[TrackId], keeps_place: impl Fn(TrackI
 fn fill(visible: &Visible, playlist: &mut Playlist, content: &PlaylistContent) -> Result<Vec<String>, Status> {
     if content.tracks.len() > Playlist::TRACKS_MAX {
         let max = Playlist::TRACKS_MAX;
-        return Err(Status::invalid_argument(format!(
-            "a playlist can list at most {max} tracks; give it folders instead"
-        )));
+        return Err(failure::invalid(format!("a playlist can list at most {max} tracks; give it folders instead")));
     }
     let (library, owner, mut warnings) = (&visible.catalog.library, playlist.mount.clone(), Vec::new());
     let references = References::new(library, |track: &Track| track.is_usable_by(owner.as_ref()));
@@ -121,9 +120,7 @@ fn fill(visible: &Visible, playlist: &mut Playlist, content: &PlaylistContent) -
     }
     playlist.folders = content.folders.iter().map(|folder| folder.trim_matches('/').to_owned()).collect();
     if playlist.tracks.is_empty() && playlist.folders.is_empty() {
-        return Err(Status::invalid_argument(
-            "the playlist would have no tracks; add them first with radioctl library add",
-        ));
+        return Err(failure::invalid(advise!(Action::AddTracks, "the playlist would have no tracks; add them first")));
     }
     let is_in_bin = |id| !library.tracks.contains_key(&id) && visible.catalog.bin.track_from(id) == Some(id);
     playlist.tracks = with_places(&playlist.tracks, &earlier, is_in_bin);
@@ -131,11 +128,11 @@ fn fill(visible: &Visible, playlist: &mut Playlist, content: &PlaylistContent) -
         let more = warnings.split_off(WARNINGS_MAX).len();
         warnings.push(format!("{more} more tracks were left out"));
     }
-    playlist.check().map_err(Status::invalid_argument)?;
+    playlist.check().map_err(failure::invalid)?;
     for folder in &playlist.folders {
         if !library.tracks.values().any(|track| track.is_usable_by(owner.as_ref()) && track.path_in(folder).is_some()) {
             let place = if folder.is_empty() { "the library".into() } else { format!("the folder {folder}") };
-            warnings.push(format!("{place} has no tracks for this playlist yet; see radioctl library list"));
+            warnings.push(format!("{place} has no tracks for this playlist yet"));
         }
     }
     Ok(warnings)
@@ -146,12 +143,12 @@ pub(super) fn put(
     request: &PutPlaylistRequest,
     seed: u32,
 ) -> Result<(LibraryWrite, PutPlaylistReply), Status> {
-    let name: PlaylistName = request.name.parse().map_err(Status::invalid_argument)?;
+    let name: PlaylistName = request.name.parse().map_err(failure::invalid)?;
     let everything = PlaylistContent { folders: vec![String::new()], ..PlaylistContent::default() };
     let (mut playlist, content) = if !request.create {
         (find(visible, &request.name)?.1.clone(), request.content.as_ref())
     } else if visible.catalog.library.playlists.contains_key(&name) {
-        return Err(Status::already_exists(format!("the playlist {name} exists; choose another name, or edit it")));
+        return Err(failure::exists(format!("the playlist {name} exists; choose another name, or edit it")));
     } else {
         let playlist =
             Playlist { mount: existing_owner(&visible.catalog, &request.mount)?, seed, ..Playlist::default() };
@@ -159,7 +156,7 @@ pub(super) fn put(
     };
     apply(&mut playlist, &request.settings.unwrap_or_default())?;
     let warnings = content.map(|content| fill(visible, &mut playlist, content)).transpose()?.unwrap_or_default();
-    playlist.check().map_err(Status::invalid_argument)?;
+    playlist.check().map_err(failure::invalid)?;
     let write = LibraryWrite::new(playlist.mount.clone(), visible.catalog.revision).playlist(&name, Some(&playlist));
     Ok((write, PutPlaylistReply { playlist: Some(info(visible, &name, &playlist)), warnings }))
 }
@@ -168,18 +165,17 @@ pub(super) fn delete(visible: &Visible, name: &str) -> Result<(LibraryWrite, Pla
     let (name, playlist) = find(visible, name)?;
     for (mount, settings) in &visible.catalog.mounts {
         if let Some(show) = settings.shows.iter().find(|show| show.playlist() == Some(&name)) {
-            let fix = "change its content with radioctl show edit";
-            return Err(Status::failed_precondition(format!(
-                "the show {:?} on {mount} plays {name}; {fix}",
+            let advice = Action::EditShow.on(mount).with(format!("{} --clear playlist", shell::quote(&show.name)));
+            return Err(failure::conflict(advise!(
+                advice,
+                "the show {:?} on {mount} plays {name}; change its content first",
                 show.name
             )));
         }
     }
     if let Some(mount) = info(visible, &name, playlist).mounts.first() {
-        let fix = format!("radioctl edit-mount {} --clear playlist", shell::quote(mount));
-        return Err(Status::failed_precondition(format!(
-            "{mount} plays {name}; give it other playlists, or run: {fix}"
-        )));
+        let advice = Action::EditMount.on(mount).with("--clear playlist");
+        return Err(failure::conflict(advise!(advice, "{mount} plays {name}; give it other playlists, or none")));
     }
     Ok((LibraryWrite::new(playlist.mount.clone(), visible.catalog.revision).playlist(&name, None), name))
 }

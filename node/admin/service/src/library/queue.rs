@@ -6,8 +6,11 @@ use autoradio_machine::{
     library::{LibraryWrite, QueueEdits, QueueRequest, Track},
 };
 use autoradio_playout::{Queue, request_entry_id};
-use autoradio_proto::admin::{EditQueueRequest, QueueReply, edit_queue_request::Edit};
-use autoradio_text::shell;
+use autoradio_proto::{
+    admin::{EditQueueRequest, QueueReply, edit_queue_request::Edit},
+    failure,
+};
+use autoradio_text::{Action, advise};
 use tonic::Status;
 
 use super::{Visible, change, permit, references::References};
@@ -15,8 +18,8 @@ use crate::{Context, mounts, service::parse};
 
 pub(super) async fn get(context: &Context, name: &MountName) -> Result<Queue, Status> {
     if !mounts::find(&context.raft, name).await?.has_playout() {
-        let fix = format!("radioctl edit-mount {} --playlist NAME", shell::quote(name));
-        return Err(Status::failed_precondition(format!("{name} has no playlists, and so no queue; run: {fix}")));
+        let advice = Action::EditMount.on(name).with("--playlist NAME");
+        return Err(failure::conflict(advise!(advice, "{name} has no playlists, and so no queue; give it one")));
     }
     Ok(context.playout.queue(name).await?)
 }
@@ -26,13 +29,13 @@ fn dropped_entry(queue: &QueueReply, edit: &Edit) -> Result<Option<u64>, Status>
     let id = match (edit, &queue.current) {
         (Edit::Add(_), _) => return Ok(None),
         (Edit::Skip(id), Some(current)) if id.is_empty() || *id == current.id => &current.id,
-        (Edit::Skip(_), Some(_)) => return Err(Status::failed_precondition("that entry is no longer playing")),
+        (Edit::Skip(_), Some(_)) => return Err(failure::conflict("that entry is no longer playing")),
         (Edit::Skip(_), None) => {
-            return Err(Status::failed_precondition("the playlists are not on air, so nothing can be skipped"));
+            return Err(failure::conflict("the playlists are not on air, so nothing can be skipped"));
         }
         (Edit::Remove(id), _) if queue.upcoming.iter().any(|entry| entry.id == *id) => id,
         (Edit::Remove(id), _) => {
-            return Err(Status::not_found(format!("no upcoming entry {id:?}; see radioctl queue")));
+            return Err(failure::not_found(advise!(Action::ShowQueue, "no upcoming entry {id:?}")));
         }
     };
     u64::from_str_radix(id, 16).map(Some).map_err(|error| Status::internal(error.to_string()))
@@ -44,7 +47,7 @@ pub(super) async fn edit(
     request: EditQueueRequest,
 ) -> Result<QueueReply, Status> {
     let (name, edit) =
-        (parse(&request.mount)?, request.edit.ok_or_else(|| Status::invalid_argument("give skip, add or remove"))?);
+        (parse(&request.mount)?, request.edit.ok_or_else(|| failure::invalid("give skip, add or remove"))?);
     permit(&context.raft, asker, Some(&name)).await?;
     let Queue { reply, played_request } = get(context, &name).await?;
     let (dropped, mount) = (dropped_entry(&reply, &edit)?, name.clone());

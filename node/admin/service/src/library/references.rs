@@ -3,6 +3,8 @@
 use std::{cell::OnceCell, collections::BTreeMap};
 
 use autoradio_machine::library::{Library, Track, TrackId};
+use autoradio_proto::failure;
+use autoradio_text::{Action, advise};
 use tonic::Status;
 
 /// The tracks with each file name in lower case, and their paths.
@@ -61,10 +63,10 @@ impl<'a, F: Fn(&Track) -> bool> References<'a, F> {
         let best = matches.iter().map(|(score, _)| score).max();
         let mut ids: Vec<_> = matches.iter().filter(|(score, _)| Some(score) == best).map(|(_, id)| *id).collect();
         ids.dedup();
-        let unknown = || Status::not_found(format!("no track {reference:?} is available; see radioctl library list"));
+        let unknown = || failure::not_found(advise!(Action::ListTracks, "no track {reference:?} is available"));
         match ids[..] {
             [] | [_] => ids.pop().and_then(get).ok_or_else(unknown),
-            _ => Err(Status::invalid_argument(format!(
+            _ => Err(failure::invalid(format!(
                 "{} tracks match {reference:?}; give an id, such as {}",
                 ids.len(),
                 ids[0]

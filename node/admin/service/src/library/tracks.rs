@@ -8,10 +8,14 @@ use autoradio_machine::{
     bin::BinId,
     library::{Library, LibraryWrite, Track, TrackId},
 };
-use autoradio_proto::admin::{
-    DeleteTracksReply, EditTrackRequest, ListTracksReply, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackInfo,
-    UploadTrackReply, UploadTrackRequest,
+use autoradio_proto::{
+    admin::{
+        DeleteTracksReply, EditTrackRequest, ListTracksReply, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackInfo,
+        UploadTrackReply, UploadTrackRequest,
+    },
+    failure,
 };
+use autoradio_text::{Action, advise};
 use bytes::Bytes;
 use tonic::Status;
 
@@ -115,8 +119,8 @@ fn upload_warning(library: &Library, id: TrackId, track: &Track, damage: &str) -
 }
 
 pub(super) async fn read(context: &Context, asker: &Requester, request: ReadTrack) -> Result<TrackPart, Status> {
-    let (id, catalog) = (request.track.parse().map_err(Status::invalid_argument)?, context.raft.catalog());
-    let unknown = || Status::not_found(format!("no track {id}; see radioctl library list"));
+    let (id, catalog) = (request.track.parse().map_err(failure::invalid)?, context.raft.catalog());
+    let unknown = || failure::not_found(advise!(Action::ListTracks, "no track {id}"));
     let track = catalog.library.tracks.get(&id).ok_or_else(unknown)?;
     // Whoever can put a track on air can hear it anyway.
     let permitted = context.raft.read_as(asker, |machine, who| {
@@ -150,7 +154,7 @@ pub(super) fn list(visible: &Visible, request: &ListTracksRequest) -> Result<Lis
     let limit = if request.limit == 0 { TRACKS_PER_CALL_MAX } else { request.limit as usize };
     if words.len() > SEARCH_WORDS_MAX || limit.max(request.tracks.len()) > TRACKS_PER_CALL_MAX {
         let limits = format!("{SEARCH_WORDS_MAX} words, and list at most {TRACKS_PER_CALL_MAX} tracks at a time");
-        return Err(Status::invalid_argument(format!("search for at most {limits}")));
+        return Err(failure::invalid(format!("search for at most {limits}")));
     }
     let owner = request.mount.as_deref().map(parse_owner).transpose()?;
     let chosen = request.tracks.iter().map(|it| references.find(it)).collect::<Result<BTreeMap<_, _>, _>>()?;
@@ -194,13 +198,13 @@ pub(super) fn edit(visible: &Visible, request: &EditTrackRequest) -> Result<(Lib
     }
     let isrc = tags.to_title("").tags().isrc.to_owned();
     if isrc.is_empty() != tags.isrc.is_empty() {
-        return Err(Status::invalid_argument(format!("{:?} is not an ISRC, such as US-RC1-76-07839", tags.isrc)));
+        return Err(failure::invalid(format!("{:?} is not an ISRC, such as US-RC1-76-07839", tags.isrc)));
     } else if tags.title.is_empty() {
-        return Err(Status::invalid_argument("a track needs a title"));
+        return Err(failure::invalid("a track needs a title"));
     }
     tags.isrc = isrc;
     track.paths = edit.path.map_or(track.paths, |path| vec![path]);
-    track.check().map_err(Status::invalid_argument)?;
+    track.check().map_err(failure::invalid)?;
     Ok((LibraryWrite::new(track.mount.clone(), visible.catalog.revision).track(id, &track), info(id, &track)))
 }
 
@@ -211,7 +215,7 @@ pub(super) fn delete(
     discard_ms: Option<u64>,
 ) -> Result<(LibraryWrite, DeleteTracksReply), Status> {
     if !(1..=TRACKS_PER_CALL_MAX).contains(&tracks.len()) {
-        return Err(Status::invalid_argument(format!("delete 1 to {TRACKS_PER_CALL_MAX} tracks at a time")));
+        return Err(failure::invalid(format!("delete 1 to {TRACKS_PER_CALL_MAX} tracks at a time")));
     }
     let references = visible.references();
     let found = tracks.iter().map(|it| references.find(it)).collect::<Result<BTreeMap<_, _>, _>>()?;

@@ -6,8 +6,10 @@ use autoradio_machine::NodeId;
 use autoradio_placement::label::{node_label, sorted_labels};
 use autoradio_proto::{
     admin::{TRACKS_PER_CALL_MAX, UnfinishedInfo, UnfinishedList},
+    failure,
     peer::{UnfinishedRequest, UnfinishedTask},
 };
+use autoradio_text::{Action, advise};
 use futures_util::future::join_all;
 use tokio::time::timeout;
 use tonic::Status;
@@ -23,11 +25,11 @@ pub(super) async fn list(context: &Context) -> UnfinishedList {
 
 pub(super) async fn delete(context: &Context, ids: Vec<String>) -> Result<UnfinishedList, Status> {
     if !(1..=TRACKS_PER_CALL_MAX).contains(&ids.len()) {
-        return Err(Status::invalid_argument(format!("name 1 to {TRACKS_PER_CALL_MAX} unfinished uploads")));
+        return Err(failure::invalid(format!("name 1 to {TRACKS_PER_CALL_MAX} unfinished uploads")));
     }
     let deleted = ask_all(context, &UnfinishedRequest { delete: ids }).await;
     match (&deleted.items[..], &deleted.unreachable_nodes[..]) {
-        ([], []) => Err(Status::not_found("no such unfinished upload; see radioctl library unfinished")),
+        ([], []) => Err(failure::not_found(advise!(Action::ListUnfinishedUploads, "no such unfinished upload"))),
         ([], nodes) => Err(Status::unavailable(format!(
             "no reachable node has such an unfinished upload; try again when these respond: {}",
             nodes.join(", ")

@@ -5,11 +5,14 @@ use std::collections::BTreeSet;
 use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
 use autoradio_machine::{Catalog, Command, ListWrite, ListenerAccount, MD5_PREFIX, MountName};
 use autoradio_placement::aac_sibling::is_sibling;
-use autoradio_proto::admin::{
-    AddListenersReply, AddedListener, LISTENER_PASSWORDS_MAX, ListListenersReply, ListenerInfo, NewListener,
-    RejectedListener,
+use autoradio_proto::{
+    admin::{
+        AddListenersReply, AddedListener, LISTENER_PASSWORDS_MAX, ListListenersReply, ListenerInfo, NewListener,
+        RejectedListener,
+    },
+    failure,
 };
-use autoradio_text::shell;
+use autoradio_text::{Action, advise};
 use tonic::{Code, Status};
 
 use super::{check_count, conflict, write};
@@ -37,7 +40,7 @@ pub(crate) async fn add(
     check_count("passwords", passwords, LISTENER_PASSWORDS_MAX)?;
     let mut catalog = catalog_with(raft, mount).await?;
     if let Some(copy) = catalog.mounts.get(mount).filter(|it| is_sibling(it)).and_then(|it| it.transcode.as_ref()) {
-        return Err(Status::failed_precondition(format!(
+        return Err(failure::conflict(format!(
             "{mount} is an AAC copy created by --hls-aac, so it shares the accounts of {0}; add the account to {0} instead",
             copy.source
         )));
@@ -97,12 +100,12 @@ async fn store(
 /// Checks an entry and hashes its password. Fails with `InvalidArgument` if the entry is invalid.
 async fn prepare(listener: NewListener) -> Result<Prepared, Status> {
     let NewListener { name, password, password_hash } = listener;
-    ListenerAccount::check_name(&name).map_err(Status::invalid_argument)?;
+    ListenerAccount::check_name(&name).map_err(failure::invalid)?;
     let (generated, password_hash) = match (password.is_empty(), password_hash.is_empty()) {
         (true, true) => password::generate()?,
         (false, true) => (String::new(), password::hash(password).await?),
-        (true, false) => (String::new(), imported_hash(&password_hash).map_err(Status::invalid_argument)?),
-        (false, false) => return Err(Status::invalid_argument("give a password or a password hash, not both")),
+        (true, false) => (String::new(), imported_hash(&password_hash).map_err(failure::invalid)?),
+        (false, false) => return Err(failure::invalid("give a password or a password hash, not both")),
     };
     Ok(Prepared { added: AddedListener { name, password: generated }, account: ListenerAccount { password_hash } })
 }
@@ -114,7 +117,7 @@ fn imported_hash(hash: &str) -> Result<String, String> {
     let account = ListenerAccount { password_hash };
     account
         .check()
-        .map_err(|reason| format!("{reason}; give the listener a new password with radioctl listener add"))?;
+        .map_err(|reason| format!("{reason}; give the listener a new password{}", Action::AddListenerAccount))?;
     if !account.password_hash.starts_with(MD5_PREFIX) {
         password::check_hash(hash).map_err(|reason| format!("the password hash {reason}"))?;
     }
@@ -140,9 +143,9 @@ pub(crate) async fn delete(raft: &RaftHandle, caller: &Requester, mount: &MountN
     for _ in 0..ATTEMPTS_MAX {
         let catalog = catalog_with(raft, mount).await?;
         if catalog.account(mount, name).is_none() {
-            return Err(Status::not_found(format!(
-                "{mount} has no listener account {name}; list them with: radioctl listener list {}",
-                shell::quote(mount)
+            return Err(failure::not_found(advise!(
+                Action::ListListenerAccounts.on(mount),
+                "{mount} has no listener account {name}"
             )));
         }
         if write(raft, caller, ListWrite::accounts(mount, catalog.revision, [(name, None)])).await? {

@@ -4,7 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Ban, BanTarget, Bans, ListWrite};
-use autoradio_proto::admin::{AddBansReply, AddBansRequest, BanInfo};
+use autoradio_proto::{
+    admin::{AddBansReply, AddBansRequest, BanInfo},
+    failure,
+};
 use autoradio_text::{InvalidValue, invalid};
 use tonic::Status;
 
@@ -52,7 +55,7 @@ pub(crate) async fn add(
     let count = bans.len();
     check_count("bans", count, ListWrite::ENTRIES_MAX)?;
     let wanted: Result<BTreeMap<_, _>, _> = bans.into_iter().map(|info| parse(info, now_ms)).collect();
-    let wanted = wanted.map_err(Status::invalid_argument)?;
+    let wanted = wanted.map_err(failure::invalid)?;
     for _ in 0..ATTEMPTS_MAX {
         let catalog = current(raft).await?;
         let changes: Vec<_> =
@@ -76,7 +79,7 @@ pub(crate) async fn list(raft: &RaftHandle) -> Vec<BanInfo> {
 /// Deletes the given bans, and returns the bans that existed.
 pub(crate) async fn delete(raft: &RaftHandle, caller: &Requester, bans: &[BanInfo]) -> Result<Vec<BanInfo>, Status> {
     check_count("bans", bans.len(), ListWrite::ENTRIES_MAX)?;
-    let targets = bans.iter().map(target).collect::<Result<BTreeSet<_>, _>>().map_err(Status::invalid_argument)?;
+    let targets = bans.iter().map(target).collect::<Result<BTreeSet<_>, _>>().map_err(failure::invalid)?;
     for _ in 0..ATTEMPTS_MAX {
         let catalog = current(raft).await?;
         let found: Vec<_> = targets.iter().filter_map(|target| catalog.bans.get_key_value(target)).collect();

@@ -7,7 +7,10 @@ use autoradio_machine::{
     Audio, AudioCaller, Command, CompareResult, CompareTarget, LINK_KEY, Level, LinkKey, MountName, Op, PutRequest,
     Right, TxnRequest,
 };
-use autoradio_proto::admin::{CreateLinkReply, LinkSecretRequest};
+use autoradio_proto::{
+    admin::{CreateLinkReply, LinkSecretRequest},
+    failure,
+};
 use tonic::Status;
 
 use super::{conflict, now_ms};
@@ -31,7 +34,7 @@ pub(crate) async fn create(
     valid_s: u64,
 ) -> Result<CreateLinkReply, Status> {
     if !VALID_S.contains(&valid_s) {
-        return Err(Status::invalid_argument("a link must be valid for 1 second to 10 years"));
+        return Err(failure::invalid("a link must be valid for 1 second to 10 years"));
     }
     let raft = &context.raft;
     // Signing changes nothing, so a node without a majority signs with the secret that it knows.
@@ -86,9 +89,9 @@ pub(crate) async fn secret(
 ) -> Result<LinkKey, Status> {
     let key = match (request.replace, request.secret.as_str()) {
         (false, "") => return ensure_secret(raft).await,
-        (false, _) => return Err(Status::invalid_argument("a new secret was given without the replace option")),
+        (false, _) => return Err(failure::invalid("a new secret was given without the replace option")),
         (true, "") => generate()?,
-        (true, secret) => LinkKey::parse(secret).map_err(Status::invalid_argument)?,
+        (true, secret) => LinkKey::parse(secret).map_err(failure::invalid)?,
     };
     raft.propose_as(caller, Command::Put(put(&key))).await.map_err(|error| from_raft(&error))?;
     Ok(key)

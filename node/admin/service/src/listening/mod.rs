@@ -7,6 +7,7 @@ pub(super) mod upkeep;
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Command, ListWrite, Response};
+use autoradio_proto::failure;
 use tonic::Status;
 
 use crate::error::from_raft;
@@ -20,7 +21,7 @@ async fn write(raft: &RaftHandle, caller: &Requester, write: ListWrite) -> Resul
 fn check_count(what: &str, count: usize, max: usize) -> Result<(), Status> {
     if count > max {
         let reason = format!("{count} {what} exceed the limit of {max} per request; send them in several requests");
-        return Err(Status::invalid_argument(reason));
+        return Err(failure::invalid(reason));
     }
     Ok(())
 }

@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, time::Duration};
 
 use autoradio_placement::extra_ports::base_url_for;
+use autoradio_proto::failure;
 use tokio::time::timeout;
 use tonic::Status;
 
@@ -81,7 +82,7 @@ fn without_https(
             );
             (base, advice)
         }
-        (None, None) => return Err(Status::failed_precondition(format!("{node} has no HTTP port; use another node"))),
+        (None, None) => return Err(failure::conflict(format!("{node} has no HTTP port; use another node"))),
     };
     Ok(ConsoleUrl { base, advice: format!("{advice}\n{HOW_TO_GET_HTTPS}") })
 }

@@ -26,6 +26,7 @@ use std::time::Duration;
 
 use autoradio_cluster::raft::RaftHandle;
 use autoradio_machine::Level;
+use autoradio_proto::failure;
 use tonic::Status;
 
 use crate::error::from_raft;
@@ -34,7 +35,7 @@ use crate::error::from_raft;
 async fn prepare_to_issue(raft: &RaftHandle) -> Result<(), Status> {
     raft.barrier().await.map_err(|error| from_raft(&error))?;
     let supported = raft.read(|machine| machine.require_level(Level::SEVENTH));
-    supported.map_err(|refusal| Status::failed_precondition(refusal.to_string()))
+    supported.map_err(|refusal| failure::conflict(refusal.to_string()))
 }
 
 /// The cluster time, in milliseconds since 1970. All nodes judge expiry by it.

@@ -7,6 +7,7 @@ use autoradio_machine::{
     AuthRefusal, Command, Refusal,
     login::{LoginCommand, Proof, SecretHash, Subject},
 };
+use autoradio_proto::failure;
 use tonic::Status;
 
 use super::{
@@ -34,7 +35,7 @@ fn check_choice(user: &str, password: &str) -> Result<(), Status> {
     } else {
         return Ok(());
     };
-    Err(Status::invalid_argument(reason))
+    Err(failure::invalid(reason))
 }
 
 /// Stores a chosen password. Returns its hash, or `None` if the proof is no longer valid.
@@ -99,7 +100,7 @@ pub async fn change_password(
     from: IpAddr,
 ) -> Result<Login, Status> {
     if login.kind != LoginKind::User {
-        return Err(Status::invalid_argument("only a user who logged in with their password can change it"));
+        return Err(failure::invalid("only a user who logged in with their password can change it"));
     }
     prepare_to_issue(raft).await?;
     let hash =

@@ -7,9 +7,12 @@ use autoradio_machine::{
     Access, AuthRefusal, Command, Level, Machine, Refusal,
     login::{Grant, Invitation, LoginCommand, Proof, SecretHash},
 };
-use autoradio_proto::admin::{
-    DjReply, InvitationInfo, InviteUserReply, InviteUserRequest, ListInvitationsReply, ListInvitationsRequest,
-    ResetDjPasswordRequest, SetUserPasswordReply, SetUserPasswordRequest, passwords_server::Passwords,
+use autoradio_proto::{
+    admin::{
+        DjReply, InvitationInfo, InviteUserReply, InviteUserRequest, ListInvitationsReply, ListInvitationsRequest,
+        ResetDjPasswordRequest, SetUserPasswordReply, SetUserPasswordRequest, passwords_server::Passwords,
+    },
+    failure,
 };
 use tonic::{Request, Response, Status};
 
@@ -43,7 +46,7 @@ impl Passwords for AdminService {
         let context = self.for_owner(&caller).await?;
         mounts::current(&context.raft).await?;
         let supported = context.raft.read(|machine| machine.require_level(Level::EIGHTH));
-        supported.map_err(|refusal| Status::failed_precondition(refusal.to_string()))?;
+        supported.map_err(|refusal| failure::conflict(refusal.to_string()))?;
         let ConsoleUrl { base, advice } = console_url::choose(&context).await?;
         if role.is_empty() && prefix.is_empty() {
             context.raft.read(|machine| password_hash(machine, &name))?;

@@ -7,10 +7,14 @@ use autoradio_machine::{
     AuthCommand, AuthRefusal, CallerIdentity, Command, Machine, Refusal, SharedMap,
     login::{ApiToken, Link, LoginCommand, SecretHash, Subject},
 };
-use autoradio_proto::admin::{
-    ApiTokenInfo, CreateApiTokenReply, CreateApiTokenRequest, CreateConsoleLinkReply, CreateConsoleLinkRequest,
-    ListApiTokensReply, ListApiTokensRequest, RevokeApiTokenReply, RevokeApiTokenRequest, logins_server::Logins,
+use autoradio_proto::{
+    admin::{
+        ApiTokenInfo, CreateApiTokenReply, CreateApiTokenRequest, CreateConsoleLinkReply, CreateConsoleLinkRequest,
+        ListApiTokensReply, ListApiTokensRequest, RevokeApiTokenReply, RevokeApiTokenRequest, logins_server::Logins,
+    },
+    failure,
 };
+use autoradio_text::{Action, advise};
 use tonic::{Request, Response, Status};
 
 use super::{
@@ -72,13 +76,13 @@ async fn define_role(context: &Context, caller: &Requester, role: &Role) -> Resu
 }
 
 fn check_token_request(name: &str, valid_s: u64) -> Result<(), Status> {
-    autoradio_machine::check_addressable(name).map_err(Status::invalid_argument)?;
+    autoradio_machine::check_addressable(name).map_err(failure::invalid)?;
     if name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
         let text = format!("a token's name must have at most {NAME_BYTES_MAX} bytes and no control characters");
-        return Err(Status::invalid_argument(text));
+        return Err(failure::invalid(text));
     }
     if valid_s > VALID_S_MAX {
-        return Err(Status::invalid_argument("a token that expires must expire within 10 years"));
+        return Err(failure::invalid("a token that expires must expire within 10 years"));
     }
     Ok(())
 }
@@ -107,11 +111,11 @@ fn find_token<'a>(
     let mut named = tokens.iter().filter(|(_, token)| !id.is_empty() && token.name == id);
     match (named.next(), named.next()) {
         (Some(found), None) => Ok(found),
-        (Some(_), Some(_)) => Err(Status::invalid_argument(
-            "several API tokens have this name; give the id from: radioctl api-token list",
-        )),
+        (Some(_), Some(_)) => {
+            Err(failure::invalid(advise!(Action::ListApiTokens, "several API tokens have this name, so give its id")))
+        }
         // The input is not repeated, because it may be a token's secret.
-        (None, _) => Err(Status::not_found("no API token has this id or name; see: radioctl api-token list")),
+        (None, _) => Err(failure::not_found(advise!(Action::ListApiTokens, "no API token has this id or name"))),
     }
 }
 
@@ -138,7 +142,7 @@ impl Logins for LoginsService {
         let CreateApiTokenRequest { name, role, prefix, valid_s } = request.into_inner();
         let (context, who) = self.for_issuer(&caller).await?;
         check_token_request(&name, valid_s)?;
-        let role = Role::parse(&role, &prefix).map_err(Status::invalid_argument)?;
+        let role = Role::parse(&role, &prefix).map_err(failure::invalid)?;
         define_role(&context, &caller, &role).await?;
         let (secret, created_ms) = (Secret::generate(SecretKind::ApiToken)?, now_ms(&context.raft));
         let expires_ms = (valid_s > 0).then(|| end_ms(created_ms, Duration::from_secs(valid_s)));

@@ -7,6 +7,8 @@ use autoradio_machine::{
     AuthRefusal, Command, Machine, Refusal,
     login::{LoginCommand, Proof, SecretHash, Session, Subject, TicketKey},
 };
+use autoradio_proto::failure;
+use autoradio_text::{Action, advise};
 use tonic::Status;
 
 use super::{
@@ -111,7 +113,7 @@ pub(super) async fn start(
 /// `InvalidArgument` for an API token; `Unavailable` without a majority.
 pub async fn log_out(raft: &RaftHandle, login: &Login) -> Result<(), Status> {
     let hash = login.session_hash().ok_or_else(|| {
-        Status::invalid_argument("an API token cannot log out; revoke it with: radioctl api-token revoke")
+        failure::invalid(advise!(Action::RevokeApiToken, "an API token cannot log out; revoke it instead"))
     })?;
     let command = Command::Login(LoginCommand::Remove(vec![hash.clone()]));
     raft.propose(command).await.map(drop).map_err(|error| from_raft(&error))

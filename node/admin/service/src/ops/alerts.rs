@@ -4,11 +4,14 @@ use std::collections::BTreeSet;
 
 use autoradio_cluster::caller::Requester;
 use autoradio_machine::{ALERTS_KEY, Alert, Catalog, Condition};
-use autoradio_proto::admin::{
-    AddAlertRequest, AlertInfo, AlertRequest, IncidentInfo, ListAlertsReply, ListAlertsRequest,
-    alerts_server::{Alerts, AlertsServer},
+use autoradio_proto::{
+    admin::{
+        AddAlertRequest, AlertInfo, AlertRequest, IncidentInfo, ListAlertsReply, ListAlertsRequest,
+        alerts_server::{Alerts, AlertsServer},
+    },
+    failure,
 };
-use autoradio_text::redact;
+use autoradio_text::{Action, advise, redact};
 use tonic::{Request, Response, Status};
 
 use super::receivers::{delivery_info, edit_list, existing_mount, unused_id};
@@ -52,27 +55,25 @@ fn new_alert(catalog: &Catalog, wanted: &AddAlertRequest) -> Result<Alert, Statu
     let mounts: Result<BTreeSet<_>, _> = wanted.mounts.iter().map(|name| existing_mount(catalog, name)).collect();
     let alert = Alert {
         id: unused_id(catalog, catalog.alerts.iter().map(|alert| alert.id)),
-        channel: parse_variant(&wanted.channel).map_err(Status::invalid_argument)?,
+        channel: parse_variant(&wanted.channel).map_err(failure::invalid)?,
         url: wanted.url.clone(),
         to: wanted.to.iter().map(|address| address.trim().into()).collect(),
         from: wanted.from.clone(),
-        conditions: Vec::from_iter(conditions.map_err(Status::invalid_argument)?),
+        conditions: Vec::from_iter(conditions.map_err(failure::invalid)?),
         mounts: Vec::from_iter(mounts?),
         delay_s: wanted.delay_s,
         every_s: wanted.every_s,
     };
-    let alert = autoradio_alerts::prepare(alert).map_err(Status::invalid_argument)?;
+    let alert = autoradio_alerts::prepare(alert).map_err(failure::invalid)?;
     match catalog.alerts.iter().find(|other| **other == Alert { id: other.id, ..alert.clone() }) {
-        Some(same) => {
-            Err(Status::already_exists(format!("alert {} already has this address and these settings", same.id)))
-        }
+        Some(same) => Err(failure::exists(format!("alert {} already has this address and these settings", same.id))),
         None => Ok(alert),
     }
 }
 
 fn find(catalog: &Catalog, id: u64) -> Result<Alert, Status> {
     let alert = catalog.alerts.iter().find(|alert| alert.id == id).cloned();
-    alert.ok_or_else(|| Status::not_found(format!("no alert {id}; see radioctl alert list")))
+    alert.ok_or_else(|| failure::not_found(advise!(Action::ListAlerts, "no alert {id}")))
 }
 
 #[tonic::async_trait]

@@ -10,7 +10,10 @@ use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Mo
 use autoradio_placement::aac_sibling;
 use autoradio_placement::relay_address;
 use autoradio_placement::{ClusterView, alias, fallback, transcode};
-use autoradio_proto::admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount};
+use autoradio_proto::{
+    admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange, WantedMount},
+    failure,
+};
 use autoradio_settings::redacted_urls;
 use autoradio_text::InvalidValue;
 use tokio::task::spawn_blocking;
@@ -43,7 +46,7 @@ pub(super) async fn run(
     let (wanted, dry_run) = (request.mounts.len(), request.dry_run);
     if wanted > APPLY_MOUNTS_MAX {
         let reason = format!("{wanted} mounts exceed the limit of {APPLY_MOUNTS_MAX} per request; split the file");
-        return Err(Status::invalid_argument(reason));
+        return Err(failure::invalid(reason));
     }
     let view = ClusterView { catalog: mounts::current(&context.raft).await?, ..(*context.view.now()).clone() };
     let catalog = view.catalog.clone();
@@ -88,7 +91,7 @@ fn transactions(mut steps: &[Step]) -> impl Iterator<Item = &[Step]> {
 }
 
 fn invalid_mount(name: &MountName, reason: impl std::fmt::Display) -> Status {
-    Status::invalid_argument(format!("{name}: {reason}; nothing was changed"))
+    failure::invalid(format!("{name}: {reason}; nothing was changed"))
 }
 
 fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, Status> {

@@ -12,6 +12,7 @@ use autoradio_placement::{
 };
 use autoradio_proto::{
     admin::{DoctorReply, LinkInfo},
+    failure,
     peer::ExamineRequest,
 };
 use futures_util::future::join_all;
@@ -26,8 +27,7 @@ const EXAMINE_TIMEOUT: Duration = Duration::from_secs(8);
 /// Runs all checks. `resolver` is an IP address, or empty to use the system's resolvers.
 pub(super) async fn run(context: &Context, resolver: &str) -> Result<DoctorReply, Status> {
     let resolver = (!resolver.is_empty()).then(|| resolver.parse()).transpose();
-    let resolver =
-        resolver.map_err(|_| Status::invalid_argument("the resolver must be an IP address, such as 192.0.2.53"))?;
+    let resolver = resolver.map_err(|_| failure::invalid("the resolver must be an IP address, such as 192.0.2.53"))?;
     let view = context.view.now();
     let nodes = join_all(view.catalog.members.keys().map(|node| examine_node(context, *node)));
     let (nodes, outside) = tokio::join!(nodes, domain::look_up(&view, resolver));

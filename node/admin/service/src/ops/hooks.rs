@@ -3,7 +3,8 @@
 use autoradio_cluster::caller::Requester;
 use autoradio_events::rules::hook_url;
 use autoradio_machine::{Catalog, HOOKS_KEY, Hook, Topic};
-use autoradio_proto::admin::HookInfo;
+use autoradio_proto::{admin::HookInfo, failure};
+use autoradio_text::{Action, advise};
 use tonic::Status;
 
 use super::receivers::{delivery_info, edit_list, existing_mount, unused_id};
@@ -27,21 +28,21 @@ pub(super) fn info(context: &Context, hook: &Hook) -> HookInfo {
 }
 
 pub(super) async fn add(context: &Context, asker: &Requester, wanted: &HookInfo) -> Result<HookInfo, Status> {
-    let event = parse_variant(&wanted.event).map_err(Status::invalid_argument)?;
-    let (url, is_template) = hook_url::parse(&wanted.url).map_err(Status::invalid_argument)?;
+    let event = parse_variant(&wanted.event).map_err(failure::invalid)?;
+    let (url, is_template) = hook_url::parse(&wanted.url).map_err(failure::invalid)?;
     let uses_get = match wanted.method.as_str() {
         "" => is_template,
         "get" => true,
         "post" => false,
-        _ => return Err(Status::invalid_argument("the method must be get or post")),
+        _ => return Err(failure::invalid("the method must be get or post")),
     };
     if wanted.mount.is_some() && matches!(event, Topic::NodeDown | Topic::NodeUp) {
-        return Err(Status::invalid_argument("the events of nodes belong to no mount; leave the mount out"));
+        return Err(failure::invalid("the events of nodes belong to no mount; leave the mount out"));
     }
     let add = |catalog: &Catalog| {
         let mount = wanted.mount.as_ref().map(|name| existing_mount(catalog, name)).transpose()?;
         if let Some(same) = catalog.hooks.iter().find(|it| it.event == event && it.url == url && it.mount == mount) {
-            return Err(Status::already_exists(format!("hook {} already has this event and URL", same.id)));
+            return Err(failure::exists(format!("hook {} already has this event and URL", same.id)));
         }
         let id = unused_id(catalog, catalog.hooks.iter().map(|hook| hook.id));
         let hook = Hook { id, event, url: url.clone(), is_template, uses_get, mount };
@@ -67,5 +68,5 @@ pub(super) async fn delete(context: &Context, asker: &Requester, id: u64) -> Res
 
 fn find(catalog: &Catalog, id: u64) -> Result<Hook, Status> {
     let hook = catalog.hooks.iter().find(|hook| hook.id == id).cloned();
-    hook.ok_or_else(|| Status::not_found(format!("no hook {id}; list hooks with: radioctl hook list")))
+    hook.ok_or_else(|| failure::not_found(advise!(Action::ListHooks, "no hook {id}")))
 }

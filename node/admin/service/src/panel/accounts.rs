@@ -3,7 +3,7 @@
 use autoradio_cluster::caller::Requester;
 use autoradio_http::panel::rules::icecast;
 use autoradio_machine::MountName;
-use autoradio_proto::admin::NewListener;
+use autoradio_proto::{admin::NewListener, failure};
 use autoradio_text::shell;
 use tonic::{Code, Status};
 
@@ -16,9 +16,7 @@ pub(super) async fn manage(call: &PanelRequest, asker: &Requester, mount: &Mount
     // be on already, so that a panel cannot do this by accident.
     if call.view.catalog.mounts.get(mount).is_none_or(|settings| !settings.require_account) {
         let command = format!("radioctl edit-mount {} --require-account", shell::quote(mount));
-        return Err(Status::failed_precondition(format!(
-            "no such auth facility; to use listener accounts, run {command}"
-        )));
+        return Err(failure::conflict(format!("no such auth facility; to use listener accounts, run {command}")));
     }
     let raft = &call.context.raft;
     let required = |name| call.head.parameter(name).filter(|value| !value.is_empty()).ok_or_else(|| missing(name));
@@ -43,7 +41,7 @@ pub(super) async fn manage(call: &PanelRequest, asker: &Requester, mount: &Mount
             })
         }
         None | Some("list") => None,
-        Some(_) => return Err(Status::invalid_argument("action= must be list, add or delete")),
+        Some(_) => return Err(failure::invalid("action= must be list, add or delete")),
     };
     let listed = accounts::list(raft, mount).await?.listeners;
     Ok(icecast::accounts(call.format, mount, listed.iter().map(|it| it.name.as_str()), message.as_deref()))

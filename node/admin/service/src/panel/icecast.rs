@@ -4,7 +4,7 @@ use autoradio_cluster::caller::Requester;
 use autoradio_http::panel::rules::icecast;
 use autoradio_machine::{MountName, Right};
 use autoradio_placement::{fallback, visibility::is_hidden};
-use autoradio_proto::peer::listeners_request::Action;
+use autoradio_proto::{failure, peer::listeners_request::Action};
 use tonic::{Code, Status};
 
 use super::{Page, PanelRequest, accounts, listeners, login::login, missing, no_source};
@@ -22,7 +22,7 @@ pub(super) async fn serve(call: &PanelRequest, command: &str) -> Page {
         call.may_change()?;
     } else if !READ_COMMANDS.contains(&command) && !lists_destinations {
         let known = [&READ_COMMANDS[..], &WRITE_COMMANDS].concat().join(", ");
-        return Err(Status::invalid_argument(format!("Unrecognised command; supported commands: metadata, {known}")));
+        return Err(failure::invalid(format!("Unrecognised command; supported commands: metadata, {known}")));
     }
     let mount = call.head.parameter("mount").map(MountName::parse).transpose().map_err(|_| no_source())?;
     let (login, format) = (login(call, mount.as_ref()).await?, call.format);
@@ -84,12 +84,12 @@ pub(super) async fn kill_client(call: &PanelRequest, mount: &MountName, paramete
 
 async fn move_clients(call: &PanelRequest, asker: &Requester, mount: &MountName) -> Result<String, Status> {
     let other = call.head.parameter("destination").ok_or_else(|| missing("destination"))?;
-    let other = MountName::parse(other).map_err(Status::invalid_argument)?;
-    let destination = call.station(&other).map_err(|_| Status::invalid_argument("No such destination"))?;
+    let other = MountName::parse(other).map_err(failure::invalid)?;
+    let destination = call.station(&other).map_err(|_| failure::invalid("No such destination"))?;
     let permitted = call.context.raft.permit_right(asker, mount, &Right::UseMount(other.to_string())).await;
     permitted.map_err(|refusal| from_refusal(&refusal))?;
     if let Some(why) = call.station(mount)?.cannot_move_to(&destination) {
-        return Err(Status::failed_precondition(why));
+        return Err(failure::conflict(why));
     }
     listeners::apply_action(call, mount, Action::MoveTo(other.to_string())).await?;
     Ok(call.format.response(&format!("Clients moved from {mount} to {other}"), true))

@@ -17,6 +17,7 @@ use autoradio_http::{
 use autoradio_icy::{forwarded::Client, head::RequestHead, route::table::panel_paths, xml::Format};
 use autoradio_machine::MountName;
 use autoradio_placement::{ClusterView, log_holders::LogHolders};
+use autoradio_proto::failure;
 use axum::{
     Extension, Router,
     extract::State,
@@ -88,11 +89,11 @@ impl PanelRequest {
 
 /// The error for an unknown mount, in Icecast's wording.
 fn no_source() -> Status {
-    Status::invalid_argument("Source does not exist")
+    failure::invalid("Source does not exist")
 }
 
 fn missing(parameter: &str) -> Status {
-    Status::invalid_argument(format!("Missing parameter: {parameter}="))
+    failure::invalid(format!("Missing parameter: {parameter}="))
 }
 
 /// Routes for the admin pages.

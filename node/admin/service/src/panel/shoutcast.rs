@@ -4,6 +4,7 @@ use autoradio_http::panel::rules::shoutcast;
 use autoradio_icy::xml::XML;
 use autoradio_machine::MountName;
 use autoradio_placement::{alias, visibility::is_hidden};
+use autoradio_proto::failure;
 use tonic::{Code, Status};
 
 use super::{Page, PanelRequest, icecast, listeners, login::login};
@@ -13,7 +14,7 @@ const JSON: &str = "application/json";
 const LISTENERS_PAGE: &str = "3";
 
 fn no_mount() -> Status {
-    Status::not_found(
+    failure::not_found(
         "select a mount with mount=/PATH, or assign this stream id to a mount: radioctl edit-mount /PATH --sid 1",
     )
 }
@@ -55,6 +56,6 @@ async fn admin(call: &PanelRequest, mount: &MountName) -> Page {
             call.may_change()?;
             (XML, icecast::kill_client(call, mount, "kickdst").await?)
         }
-        _ => return Err(Status::invalid_argument("mode= must be updinfo, viewxml, viewjson, kicksrc or kickdst")),
+        _ => return Err(failure::invalid("mode= must be updinfo, viewxml, viewjson, kicksrc or kickdst")),
     })
 }

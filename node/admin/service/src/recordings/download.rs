@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{Audio, AudioCaller, AudioRefusal, MountName, Recording, UniqueId};
-use autoradio_proto::admin::GetRecordingReply;
+use autoradio_proto::{admin::GetRecordingReply, failure};
 use futures_util::{StreamExt, stream, stream::BoxStream};
 use tonic::Status;
 
@@ -68,7 +68,7 @@ impl DownloadPermit {
             };
             let permitted = machine.catalog().permit_audio(caller, Audio::Recorded(&self.mount, recordings));
             permitted.map_err(|refusal| match refusal {
-                AudioRefusal::NoMount(_) => Status::not_found(refusal.to_string()),
+                AudioRefusal::NoMount(_) => failure::not_found(refusal.to_string()),
                 _ => from_refusal(&refusal.on(&self.mount)),
             })
         })

@@ -2,7 +2,7 @@
 
 use autoradio_cluster::caller::Requester;
 use autoradio_placement::{ClusterView, eligibility::is_alive, label::node_label};
-use autoradio_proto::{admin::ItemInfo, keep::BackupRun};
+use autoradio_proto::{admin::ItemInfo, failure, keep::BackupRun};
 use tonic::Status;
 
 use crate::{
@@ -49,7 +49,7 @@ impl AdminService {
         operations::check_supported(&context.raft)?;
         let view = view_now(&context);
         if view.settings.backup.url.is_empty() {
-            return Err(Status::failed_precondition(browse::NO_PLACE));
+            return Err(failure::conflict(browse::no_place()));
         }
         if last_request(&context, &view, Kind::Backup).is_some_and(|operation| !operation.has_ended) {
             return Ok(());
@@ -95,7 +95,7 @@ impl AdminService {
     pub async fn reset_nightly_backup(&self, caller: &Requester) -> Result<(), Status> {
         let context = self.for_owner(caller).await?;
         match context.raft.settings().backup.url.clone() {
-            place if place.is_empty() => Err(Status::failed_precondition(browse::NO_PLACE)),
+            place if place.is_empty() => Err(failure::conflict(browse::no_place())),
             place => backup::reset(&context, &place).await,
         }
     }

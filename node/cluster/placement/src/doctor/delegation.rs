@@ -6,6 +6,7 @@ use std::{
 };
 
 use autoradio_machine::dns;
+use autoradio_text::Action;
 
 use super::Finding;
 use crate::{
@@ -39,7 +40,11 @@ pub fn check(view: &ClusterView, found: Option<&Result<Delegation, String>>) -> 
         }
         None => {
             let text = "The cluster has no domain, so listeners must use the address of a single node.";
-            return vec![Finding::note(TOPIC, text, "radioctl cluster set domain radio.example.org")];
+            return vec![Finding::note(
+                TOPIC,
+                text,
+                format!("Set a domain{}", Action::SetClusterSetting.with("domain radio.example.org")),
+            )];
         }
     };
     let mut findings = check_records(view, found);
@@ -118,8 +123,8 @@ fn unlisted_server(view: &ClusterView, parent: &str, host: &str) -> Finding {
         String::new()
     };
     let fix = format!(
-        "Remove that NS record. If the name stands for a node, {address}list it with the other name servers: radioctl \
-         cluster set nameservers NAME,NAME."
+        "Remove that NS record. If the name stands for a node, {address}list it with the other name servers{}.",
+        Action::SetClusterSetting.with("nameservers NAME,NAME")
     );
     Finding::problem(TOPIC, text, fix)
 }

@@ -32,10 +32,7 @@ pub(super) fn check(view: &ClusterView) -> Vec<Finding> {
     };
     let mut findings: Vec<_> = peers.iter().take(PEERS_MAX).map(finding).collect();
     if peers.len() > PEERS_MAX {
-        let text = format!(
-            "Showing the {PEERS_MAX} worst connections out of {}; to see all peers, run radioctl node list.",
-            peers.len()
-        );
+        let text = format!("Showing the {PEERS_MAX} worst connections out of {}.", peers.len());
         findings.push(Finding::ok(TOPIC, text));
     }
     findings.extend(lossy_without_bbr(view));

@@ -6,6 +6,7 @@ use autoradio_machine::{
     Catalog, Mount, MountName,
     library::{Chapter, Clip, Library, PlaylistName},
 };
+use autoradio_text::Action;
 use autoradio_timetable::{Airtime, DjTimes, timetable};
 use jiff::tz::TimeZone;
 
@@ -54,11 +55,13 @@ impl Part {
     pub(crate) fn problem(&self, library: &Library, mount: &MountName) -> Option<String> {
         let why = match self.playlist.as_ref().map(|name| (name, library.playlist_for(name, mount))) {
             _ if self.file.is_some() => return None,
-            Some((name, None)) => format!("its playlist {name} does not exist; see radioctl playlist list"),
+            Some((name, None)) => format!("its playlist {name} does not exist{}", Action::ListPlaylists),
             Some((name, Some(playlist))) if library.members(playlist).is_empty() => {
-                format!("its playlist {name} has no tracks; add some with radioctl library add")
+                format!("its playlist {name} has no tracks; add some{}", Action::AddTracks)
             }
-            None if self.is_repeat => "the show that it repeats has no episode; see radioctl episode list".into(),
+            None if self.is_repeat => {
+                format!("the show that it repeats has no episode{}", Action::ListEpisodes.on(mount))
+            }
             _ => return None,
         };
         Some(format!("the show {:?} cannot play, because {why}", self.name))

@@ -8,7 +8,7 @@ use autoradio_machine::{
     library::{PlaylistName, PlayoutFormat},
     show::Show,
 };
-use autoradio_text::{InvalidValue, invalid, shell};
+use autoradio_text::{Action, InvalidValue, invalid, shell};
 use serde::{Deserialize, Serialize};
 
 /// ffmpeg's standard output. By default it writes each packet to a pipe separately, which costs a tenth of its CPU time.
@@ -166,17 +166,18 @@ impl fmt::Display for OutputFormat {
 /// The advice for a mount whose source has another format than its playlists.
 pub(crate) fn mismatch(mount: &MountName, own: OutputFormat, source: OutputFormat) -> String {
     format!(
-        "its source sends {source}, but its playlists play {own}, so some players must reconnect at each change; run \
-         radioctl edit-mount {} with --convert-sources, or with --playout-format '{source}'",
-        shell::quote(mount)
+        "its source sends {source}, but its playlists play {own}, so some players must reconnect at each change; set \
+         its playout-format to '{source}', or convert its sources{}",
+        Action::EditMount.on(mount).with("--convert-sources")
     )
 }
 
 /// The advice for a mount whose format playout cannot produce.
 pub(crate) fn unsupported(mount: &MountName) -> String {
     format!(
-        "playlists play only as MP3, AAC or Ogg Opus, in mono or stereo; play them on such a mount, transcode that with \
-         radioctl create-transcoding-mount, and make the result the fallback of {mount}"
+        "playlists play only as MP3, AAC or Ogg Opus, in mono or stereo; play them on such a mount, and give \
+         {mount} a transcoded copy of it as the fallback{}",
+        Action::CreateTranscodingMount
     )
 }
 
@@ -220,9 +221,8 @@ fn check_playlist(catalog: &Catalog, name: &MountName, playlist: &PlaylistName) 
     check_format(name)?;
     catalog.library.playlist_for(playlist, name).map(drop).ok_or_else(|| {
         invalid!(
-            "there is no playlist {playlist} that is shared or belongs to {name}; see radioctl playlist list, or run: \
-             radioctl playlist create {}",
-            shell::quote(playlist.as_str())
+            "there is no playlist {playlist} that is shared or belongs to {name}; choose another, or create it{}",
+            Action::CreatePlaylist.with(shell::quote(playlist.as_str()))
         )
     })
 }

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use autoradio_machine::{KeptRuns, NodeId, Setting, hex_id};
 use autoradio_runtime::aligned;
+use autoradio_text::Action;
 
 use super::{Dataset, Gap, Loss, Progress, keys};
 use crate::{
@@ -125,9 +126,10 @@ impl Data {
         if !lost.is_empty() && !discard {
             let name = crate::node_name(&self.ctx.view.now(), node);
             return Err(DataError::Blocked(format!(
-                "no reachable node has another copy of {}. To keep that data, run radioctl node leave on {name}. To \
-                 give it up, use radioctl node remove --discard-data",
-                lost.join(", or of ")
+                "no reachable node has another copy of {}. To keep that data, start {name}, and run radioctl node leave \
+                 there. Or give the data up{}",
+                lost.join(", or of "),
+                Action::RemoveNode.with("--discard-data")
             )));
         }
         if let Some(gap) = losses.iter().filter(|it| it.what.is_none()).map(|it| &it.gap).min_by_key(|it| it.from_ms) {

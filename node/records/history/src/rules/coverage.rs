@@ -52,7 +52,7 @@ pub(crate) fn of_copy(copy: &CopyState, until_ms: i64, zone: &TimeZone) -> Vec<S
         warnings.push(format!("the history database of {node} was damaged, and no other node has a copy"));
     }
     if !copy.is_recording {
-        warnings.push("the history is switched off; switch it on with: radioctl cluster set history true".into());
+        warnings.push("the history is switched off; set the cluster setting history to true".into());
     }
     for MissingNode { name, absence, known_until_ms } in &copy.missing {
         // An unfinished fetch can lack records of any age, because it takes the newest first.
@@ -62,7 +62,7 @@ pub(crate) fn of_copy(copy: &CopyState, until_ms: i64, zone: &TimeZone) -> Vec<S
         let reason = match absence {
             Absence::Unreachable => "the node is unreachable",
             Absence::NotFetched => "they could not be fetched in time",
-            Absence::NotStoring => "the node cannot store them; see radioctl status",
+            Absence::NotStoring => "the node cannot store them, and the status gives the reason",
             Absence::EarlierRelease => "the node runs a release without history",
         };
         let known_until_ms = known_until_ms.filter(|known| *known < until_ms);

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::MountName;
 use autoradio_placement::{ClusterView, eligibility::is_alive, visibility::is_public};
-use autoradio_text::redact;
+use autoradio_text::{
+    Action::{EditMount, SetClusterSetting},
+    redact,
+};
 
 use super::{
     Broadcast, Listing, Session, Sessions, broadcasts,
@@ -152,15 +155,16 @@ impl Schedule {
     /// it. `waiting` is the number of mounts that are not listed and cannot be added.
     fn obstacle(&self, view: &ClusterView, role: Role, waiting: usize) -> Option<String> {
         if !self.directory.is_empty() && view.settings.domain().is_none() {
-            let advice = "run radioctl cluster set domain NAME";
+            let advice = SetClusterSetting.with("domain NAME");
             return Some(format!(
-                "no mount is listed in the stream directory, because the cluster has no domain; {advice}"
+                "no mount is listed in the stream directory, because the cluster has no domain; set one{advice}"
             ));
         }
         (waiting > 0).then(|| match role {
             Role::Leader => format!(
                 "the limit of {LISTED_MAX} directory entries is reached, so {waiting} more cannot be added; \
-                 use radioctl edit-mount --public=false to unlist other mounts"
+                 unlist other mounts{}",
+                EditMount.with("--public=false")
             ),
             _ => "new mounts cannot be added to the stream directory until a majority of the nodes is reachable again"
                 .to_owned(),

@@ -106,7 +106,7 @@ async fn open(
         return Ok((Transport::Plain(Socket::new(stream)), from));
     }
     let secured = tls::handshake(ctx, ctx.certificate.server_config(), stream, client).await.inspect_err(|error| {
-        let reason = format!("the TLS handshake failed: {error}; check radioctl cert show, or use rtmp://");
+        let reason = format!("the TLS handshake failed: {error}; check the HTTPS certificate, or use rtmp://");
         auth::report_reason(ctx, UNKNOWN_TARGET, from.ip(), &reason);
     });
     Ok((Transport::Tls(secured?.0), from))

@@ -86,7 +86,7 @@ async fn look_up(resolver: SocketAddr, name: &str, value: &str) -> DelegationChe
     let (ip, shown_name) = (resolver.ip(), name.trim_end_matches('.'));
     let failed = |what: &str| {
         DelegationCheck::Failed(format!(
-            "the domain is not delegated to this cluster (resolver {ip} {what} for {shown_name}); run radioctl doctor"
+            "the domain is not delegated to this cluster (resolver {ip} {what} for {shown_name}); create the records that the domain's check lists"
         ))
     };
     let response = match query(resolver, name, RecordType::TXT, QUERY_TIMEOUT).await {

@@ -121,7 +121,7 @@ impl<'a> Renewer<'a> {
                 "the leader orders a certificate when its DNS check passes".into()
             }
             (_, Ok(time)) => format!("the leader retries at {time}"),
-            (_, Err(_)) => "see radioctl cert show".into(),
+            (_, Err(_)) => "the leader retries later".into(),
         }
     }
 

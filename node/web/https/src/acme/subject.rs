@@ -110,7 +110,7 @@ pub(super) async fn choose(
     if domain.is_empty() {
         let addresses = addresses(&view, &config.directory);
         let check = if addresses.is_empty() {
-            let fix = "set --public-ip, or run radioctl cluster set domain NAME";
+            let fix = "set --public-ip, or the cluster setting domain";
             DelegationCheck::Failed(format!("the cluster has neither a domain nor a public address; {fix}"))
         } else {
             DelegationCheck::Passed

@@ -1,5 +1,6 @@
 // Uploads and plays the audio of shows. Staff and DJs use the same dialogs, with different routes.
 
+import { errorView } from "../../lib/advice.js";
 import { api, apiPath, errorText, mountPath } from "../../lib/api.js";
 import { confirmDialog, formDialog, showDialog } from "../../lib/dialog.js";
 import { fill, h, setText } from "../../lib/dom.js";
@@ -34,7 +35,7 @@ export function audioPlayer(path, { label, autoplay, untrimmed }) {
   const audio = h("audio", { controls: true, autoplay, preload: "metadata", "aria-label": label });
   const problem = h("div", { role: "alert" });
   /** @param {unknown} error */
-  const report = error => closed.signal.aborted || fill(problem, notice("bad", errorText(error)));
+  const report = error => closed.signal.aborted || fill(problem, notice("bad", errorView(error)));
   audio.addEventListener("error", () => report("The audio could not be loaded. Close this dialog, and try again."));
   api.mediaUrl(path, { query: { untrimmed }, signal: closed.signal }).then(url => {
     audio.src = url;

@@ -1,5 +1,6 @@
 // The tab "Now playing": the player, the source and the recent titles.
 
+import { errorView } from "../../lib/advice.js";
 import { api, errorText, mountPath } from "../../lib/api.js";
 import { confirmDialog } from "../../lib/dialog.js";
 import { fill, h, patch } from "../../lib/dom.js";
@@ -172,7 +173,7 @@ function recentTitles({ page, mount }) {
       );
       patch(failure);
     } catch (error) {
-      patch(failure, notice("warn", errorText(error)));
+      patch(failure, notice("warn", errorView(error)));
     }
   };
   refresh();

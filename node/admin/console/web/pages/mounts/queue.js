@@ -1,6 +1,7 @@
 // The card that shows what a mount's playlists play now and next.
 
-import { api, errorText, mountPath } from "../../lib/api.js";
+import { errorView } from "../../lib/advice.js";
+import { api, mountPath } from "../../lib/api.js";
 import { h, patch } from "../../lib/dom.js";
 import { formatDuration } from "../../lib/format.js";
 import { canEdit } from "../../lib/session.js";
@@ -76,7 +77,7 @@ export function queueCard(view) {
     if (element.hidden || isLoading) return;
     isLoading = true;
     await show(api.get(mountPath(mount, "queue"), { signal })).catch(error =>
-      patch(state, notice("warn", errorText(error))),
+      patch(state, notice("warn", errorView(error))),
     );
     isLoading = false;
   });

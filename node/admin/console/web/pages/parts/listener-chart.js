@@ -1,6 +1,7 @@
 // The card with the listeners of the last 24 hours.
 
-import { api, errorText } from "../../lib/api.js";
+import { errorView } from "../../lib/advice.js";
+import { api } from "../../lib/api.js";
 import { timeChart } from "../../lib/chart.js";
 import { h, patch } from "../../lib/dom.js";
 import { formatNumber } from "../../lib/format.js";
@@ -41,7 +42,7 @@ export function listenerChart(page, mount) {
     } catch (error) {
       if (page.signal.aborted) return;
       patch(description, "The statistics are not available.");
-      patch(warnings, notice("warn", errorText(error)));
+      patch(warnings, notice("warn", errorView(error)));
     }
   };
   refresh();

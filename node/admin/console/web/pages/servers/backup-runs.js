@@ -1,5 +1,6 @@
 // The runs of the nightly backup, and the items of one run at #/servers/backups/NUMBER.
 
+import { errorView } from "../../lib/advice.js";
 import { api, apiPath, errorText, isAbort } from "../../lib/api.js";
 import { h, patch } from "../../lib/dom.js";
 import { formatDateTime, formatNumber } from "../../lib/format.js";
@@ -55,7 +56,7 @@ export function runsCard(signal) {
       patch(failure, null);
     } catch (error) {
       runs.element.hidden = true;
-      if (!isAbort(error)) patch(failure, notice("bad", errorText(error)));
+      if (!isAbort(error)) patch(failure, notice("bad", errorView(error)));
     }
   }
   const description = "Open a run to bring back what has been deleted since.";

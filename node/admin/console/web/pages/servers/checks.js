@@ -1,6 +1,7 @@
 // The findings of the nodes' self-checks.
 
-import { api, errorText, isAbort } from "../../lib/api.js";
+import { errorView, messageView } from "../../lib/advice.js";
+import { api, isAbort } from "../../lib/api.js";
 import { fill, h } from "../../lib/dom.js";
 import { formatTime, plural } from "../../lib/format.js";
 import { button, card, notice } from "../../lib/ui.js";
@@ -8,13 +9,13 @@ import { button, card, notice } from "../../lib/ui.js";
 /** The lookup of the domain may take 20 s. */
 export const CHECK_TIMEOUT_MS = 30_000;
 
-/** @param {Api.FindingInfo} finding */
-export function findingNotice({ topic, severity, text, cure }) {
+/** @param {Api.Finding} finding */
+export function findingNotice({ topic, severity, text, cure, fix }) {
   const tone = severity === "ok" ? "ok" : severity === "note" ? "info" : "warn";
   return notice(
     tone,
     h("p", {}, h("strong", {}, `${topic.charAt(0).toUpperCase()}${topic.slice(1)}: `), text),
-    cure.split("\n").map(line => line && h("p", { class: "small" }, line)),
+    cure && fix.advice ? h("p", { class: "small" }, messageView(fix)) : cure.split("\n").map(line => line && h("p", { class: "small" }, line)),
   );
 }
 
@@ -49,7 +50,7 @@ export function checksTab({ signal }) {
       try {
         fill(content, results((await api.get("doctor", { signal, timeoutMs: CHECK_TIMEOUT_MS })).findings));
       } catch (error) {
-        if (!isAbort(error)) fill(content, notice("bad", errorText(error)));
+        if (!isAbort(error)) fill(content, notice("bad", errorView(error)));
       }
     },
     { icon: "refresh" },

@@ -1,5 +1,6 @@
 // The mount and the period that a view shows, and the loading of its results.
 
+import { errorView } from "../../lib/advice.js";
 import { errorText, isAbort } from "../../lib/api.js";
 import { fill, h } from "../../lib/dom.js";
 import { field, input, select } from "../../lib/form.js";
@@ -84,7 +85,7 @@ export async function filtered({ mounts, query, remember, signal }, { mount, all
       if (isAbort(error)) return;
       fill(
         results,
-        h("div", { role: "alert" }, notice("bad", h("p", {}, errorText(error)))),
+        h("div", { role: "alert" }, notice("bad", h("p", {}, errorView(error)))),
         h("div", {}, button("Try again", update, { icon: "refresh" })),
       );
     }
