@@ -40,6 +40,8 @@ const SETTINGS: &[&str] = &[
     "PlaylistSettings",
     "TrackEdit",
     "ShowSettings",
+    "DjSettings",
+    "AddAlertRequest",
     "EpisodeEdit",
 ];
 const DERIVE_SERDE: &str =
@@ -113,6 +115,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     for message in RESPONSES {
         builder = builder.message_attribute(format!(".autoradio.admin.v1.{message}"), DERIVE_RESPONSE);
     }
+    // The HTTP API published this schema under another name.
+    builder = builder.message_attribute(".autoradio.admin.v1.AddAlertRequest", "#[schema(as = NewAlert)]");
     builder.compile_fds(files)?;
     let mut clients = protox::Compiler::new(["proto"])?;
     let descriptors = clients.include_imports(true).open_files(CLIENTS)?.encode_file_descriptor_set();

@@ -21,8 +21,8 @@ use crate::{
     links::LinkSecretCommand,
     listeners::ListenerCommand,
     members_and_backups::{NodeCommand, RaftCommand},
-    mount_settings::{self, Settings, TranscodeArgs},
     ops::OpsCommand,
+    options::{self, Settings, TranscodeArgs},
     playlist::PlaylistCommand,
     queue::QueueArgs,
     route::RouteCommand,
@@ -161,7 +161,7 @@ pub(crate) enum Command {
         #[command(flatten)]
         settings: Settings,
         /// Reset a setting to its default (can be repeated)
-        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = mount_settings::clearable())]
+        #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = options::clearable())]
         clear: Vec<String>,
     },
     /// Move a mount to the bin with its shows and episodes, and disconnect its source
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn mount_settings_are_parsed() {
+    fn options_are_parsed() {
         let args = parse("radioctl create-mount /a --burst 500ms --hold 2m --public --max-listeners 9").unwrap();
         let Command::CreateMount { name, username, settings } = args.command else { panic!("{args:?}") };
         assert_eq!((name.as_str(), username.as_str()), ("/a", "source"));

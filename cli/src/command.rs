@@ -19,7 +19,7 @@ use crate::{
     exit::Exit,
     json,
     login::{Bearer, Login},
-    mount_settings::{self, Settings},
+    options::{self, Settings},
     render::{self, OutputStyle},
     route::RouteCommand,
     sanitize, screen,
@@ -167,7 +167,7 @@ impl Session {
         settings: &Settings,
         clear: &[String],
     ) -> Result<Outcome, CliError> {
-        settings.check_edit(username, clear).map_err(CliError::Usage)?;
+        settings.check_edit(username.is_some(), clear).map_err(CliError::Usage)?;
         let (username, clear) = (username.map(Into::into), clear.to_vec());
         self.send_edit(EditMountRequest { settings: Some(settings.to_wire()), username, clear, ..empty_edit(name) })
             .await
@@ -338,7 +338,7 @@ pub(crate) fn rpc_error(what: String, effect: Effect, status: Status) -> CliErro
 /// Fails if the node did not store one of the settings. A node of an earlier release ignores unknown settings. Without
 /// this check, the command could report success although an access restriction was not applied.
 fn check_stored(what: &str, sent: &MountSettings, mount: &MountInfo) -> Result<(), CliError> {
-    let Some(name) = mount.settings.as_ref().and_then(|stored| mount_settings::first_missing(sent, stored)) else {
+    let Some(name) = mount.settings.as_ref().and_then(|stored| options::first_missing(sent, stored)) else {
         return Ok(());
     };
     let reason = format!("the mount was saved without --{name}, which this node does not support; upgrade all nodes");

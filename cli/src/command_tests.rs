@@ -199,9 +199,9 @@ async fn json_output_escapes_control_characters() {
 #[tokio::test]
 async fn dj_is_not_kept_if_the_node_ignores_their_slots() {
     let session = with_daemon("slots", Output::Table);
-    let (mount, name, slots) = ("/a".into(), "anna".into(), vec!["Tue 20:00-22:00".into()]);
-    let command = crate::dj::DjCommand::Create { mount, name, priority: 0, from: None, until: None, slots };
-    let error = session.run(&Command::Dj { command }).await.unwrap_err();
+    let line = ["radioctl", "dj", "create", "/a", "anna", "--slot", "Tue 20:00-22:00"];
+    let command = <crate::args::Args as clap::Parser>::parse_from(line).command;
+    let error = session.run(&command).await.unwrap_err();
     assert!(error.to_string().contains("the DJ was deleted again"), "{error}");
     remove_socket(&session);
 }

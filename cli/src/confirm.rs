@@ -70,7 +70,8 @@ fn question(command: &Command) -> Option<Question> {
         }
         Command::Ops(OpsCommand::Apply { prune: true, dry_run: false, yes, .. }) => (
             "apply --prune".into(),
-            "Delete all mounts that are not in the file (--dry-run lists them), with their shows and episodes?".into(),
+            "Delete all mounts that are not in the file, with their shows and episodes, and whatever its lists of DJs, shows, \
+             playlists and alerts omit (--dry-run lists them)?".into(),
             yes,
         ),
         Command::ResetPassword { name, yes } => {
@@ -167,7 +168,7 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Status { .. }
         | Command::Ops(OpsCommand::Doctor { .. } | OpsCommand::Check { .. } | OpsCommand::Events { .. })
         | Command::Ops(
-            OpsCommand::Apply { .. } | OpsCommand::Import { .. } | OpsCommand::Alert(_) | OpsCommand::Hook(_),
+            OpsCommand::Apply { .. } | OpsCommand::Export | OpsCommand::Import { .. } | OpsCommand::Alert(_) | OpsCommand::Hook(_),
         )
         | Command::CreateMount { .. }
         | Command::CreateTranscodingMount { .. }
@@ -183,7 +184,7 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Route { .. }
         | Command::Source { command: SourceCommand::Takeover { .. } }
         | Command::File(FileCommand::Put { .. } | FileCommand::List)
-        | Command::Playlist(PlaylistCommand::Create { .. } | PlaylistCommand::Edit(_))
+        | Command::Playlist(PlaylistCommand::Create { .. } | PlaylistCommand::Edit { .. })
         | Command::Playlist(PlaylistCommand::List | PlaylistCommand::Show { .. })
         | Command::Queue(_)
         | Command::Show(_)

@@ -2,20 +2,22 @@
 
 use std::time::Duration;
 
-use autoradio_machine::{Slot, SlotError};
+use autoradio_machine::Slot;
 use autoradio_proto::admin::{
-    CreateDjRequest, DeleteDjRequest, DjInfo, EditDjRequest, KickSourceRequest, ListDjsRequest, TakeOverRequest,
+    CreateDjRequest, DeleteDjRequest, DjInfo, DjSettings, EditDjRequest, KickSourceRequest, ListDjsRequest,
+    TakeOverRequest,
 };
-use clap::{Args, Subcommand};
+use clap::Subcommand;
 use serde::Serialize;
 
 use crate::{
     bin::Purge,
-    calendar::check_future,
     command::{Admin, Outcome, Session},
     duration,
     error::{CliError, Effect},
-    json, render, sanitize,
+    json,
+    options::{Clear, Options},
+    render, sanitize,
 };
 
 /// Subcommands of `dj`.
@@ -31,20 +33,8 @@ pub(crate) enum DjCommand {
         mount: String,
         /// User name that the DJ's encoder logs in with
         name: String,
-        /// The DJ's priority. Of all connected sources, the source with the highest priority is on air. The mount's own
-        /// user has priority 0
-        #[arg(long, value_name = "-100..100", default_value_t, allow_hyphen_values = true)]
-        priority: i32,
-        /// When the DJ's access starts: a time such as "2026-12-31 22:00", or a delay such as 2h
-        #[arg(long, value_name = "TIME", value_parser = check_future)]
-        from: Option<String>,
-        /// When the DJ's access ends; a connected DJ is disconnected at that time
-        #[arg(long, value_name = "TIME", value_parser = check_future)]
-        until: Option<String>,
-        /// A weekly slot in the cluster's time zone, such as "Tue 20:00-22:00" or "Mon-Fri 7-9am"; repeatable. Without
-        /// slots, the DJ may send at any time
-        #[arg(long = "slot", value_name = "SLOT", value_parser = check_slot)]
-        slots: Vec<String>,
+        #[command(flatten)]
+        settings: Options<DjSettings>,
     },
     /// Change a DJ's weekly slots, priority or dates, without changing their password
     #[command(
@@ -56,7 +46,9 @@ pub(crate) enum DjCommand {
         /// The DJ's name
         name: String,
         #[command(flatten)]
-        changes: DjChanges,
+        settings: Options<DjSettings>,
+        #[command(flatten)]
+        clear: Clear<DjSettings>,
     },
     /// List a mount's DJs
     List {
@@ -87,36 +79,10 @@ pub(crate) enum DjCommand {
     },
 }
 
-/// Options of `dj edit`.
-#[derive(Debug, Args)]
-#[group(required = true, multiple = true)]
-pub(crate) struct DjChanges {
-    /// A weekly slot in the cluster's time zone, such as "Tue 20:00-22:00" or "Mon-Fri 7-9am"; repeatable. The given
-    /// slots replace all of the DJ's slots
-    #[arg(long = "slot", value_name = "SLOT", value_parser = check_slot)]
-    slots: Vec<String>,
-    /// The DJ's priority. A DJ who is on air keeps the old priority until they go off air
-    #[arg(long, value_name = "-100..100", allow_hyphen_values = true)]
-    priority: Option<i32>,
-    /// When the DJ's access starts: a time such as "2026-12-31 22:00", or a delay such as 2h
-    #[arg(long, value_name = "TIME", value_parser = check_future)]
-    from: Option<String>,
-    /// When the DJ's access ends; a connected DJ is disconnected at that time
-    #[arg(long, value_name = "TIME", value_parser = check_future)]
-    until: Option<String>,
-    /// Remove a restriction; repeatable. Without slots, the DJ may send at any time
-    #[arg(long, value_name = "WHAT", value_delimiter = ',', value_parser = ["slots", "from", "until"])]
-    clear: Vec<String>,
-}
-
-fn check_slot(text: &str) -> Result<String, SlotError> {
-    Slot::parse_all(&[text.to_owned()]).map(|_| text.to_owned())
-}
-
-/// The slots in their stored spelling, which nodes of every release read alike.
-fn stored_slots(texts: &[String]) -> Result<Vec<String>, CliError> {
-    let slots = Slot::parse_all(texts).map_err(|error| CliError::Usage(error.to_string()))?;
-    Ok(slots.into_iter().map(String::from).collect())
+/// The settings, with the slots in their stored spelling, which nodes of every release read alike.
+fn with_stored_slots(settings: DjSettings) -> Result<DjSettings, CliError> {
+    let slots = Slot::parse_all(&settings.slots).map_err(|error| CliError::Usage(error.to_string()))?;
+    Ok(DjSettings { slots: slots.into_iter().map(String::from).collect(), ..settings })
 }
 
 /// Subcommands of `source`.
@@ -152,6 +118,7 @@ struct Dj {
     slots: Vec<String>,
     shows: Vec<String>,
     on_air: bool,
+    settings: DjSettings,
     /// Present only when the password has just been generated.
     #[serde(skip_serializing_if = "Option::is_none")]
     password: Option<String>,
@@ -159,8 +126,9 @@ struct Dj {
 
 impl Dj {
     fn new(info: DjInfo, password: Option<String>) -> Self {
+        let settings = info.to_settings();
         let DjInfo { name, priority, from_ms, until_ms, on_air, slots, shows, .. } = info;
-        Self { name, priority, from_ms, until_ms, slots, shows, on_air, password }
+        Self { name, priority, from_ms, until_ms, slots, shows, on_air, settings, password }
     }
 }
 
@@ -182,14 +150,15 @@ struct KickOutput<'a> {
 impl Session {
     pub(crate) async fn dj(&self, command: &DjCommand) -> Result<Outcome, CliError> {
         match command {
-            DjCommand::Create { mount, name, priority, from, until, slots } => {
-                let (name, priority, slots) = (name.clone(), *priority, stored_slots(slots)?);
-                let (from_ms, until_ms) =
-                    (self.future_ms(from.as_deref()).await?, self.future_ms(until.as_deref()).await?);
-                let dj = DjInfo { name, priority, from_ms, until_ms, slots, ..DjInfo::default() };
-                self.create_dj(mount, dj).await
+            DjCommand::Create { mount, name, settings } => {
+                let settings = with_stored_slots(settings.resolve(self).await?)?;
+                self.create_dj(mount, DjInfo::new(name.clone(), settings)).await
             }
-            DjCommand::Edit { mount, name, changes } => self.edit_dj(mount, name, changes).await,
+            DjCommand::Edit { mount, name, settings, clear } => {
+                settings.check_edit(false, &clear.names()).map_err(CliError::Usage)?;
+                let settings = with_stored_slots(settings.resolve(self).await?)?;
+                self.edit_dj(EditDjRequest::new(mount.clone(), name.clone(), settings, clear.to_wire())).await
+            }
             DjCommand::List { mount } => {
                 let request = ListDjsRequest { mount: mount.clone() };
                 let call = async |mut admin: Admin| admin.list_djs(request).await;
@@ -233,17 +202,8 @@ impl Session {
         Ok(self.format_outcome(|| render::new_dj(&mount, &dj, &reply.password) + &note, to_json))
     }
 
-    async fn edit_dj(&self, mount: &str, name: &str, changes: &DjChanges) -> Result<Outcome, CliError> {
-        let what = format!("dj edit {mount} {name}");
-        let request = EditDjRequest {
-            mount: mount.into(),
-            name: name.into(),
-            priority: changes.priority,
-            from_ms: self.future_ms(changes.from.as_deref()).await?,
-            until_ms: self.future_ms(changes.until.as_deref()).await?,
-            slots: stored_slots(&changes.slots)?,
-            clear: changes.clear.clone(),
-        };
+    async fn edit_dj(&self, request: EditDjRequest) -> Result<Outcome, CliError> {
+        let (what, mount) = (format!("dj edit {} {}", request.mount, request.name), &request.mount.clone());
         let call = async |mut admin: Admin| admin.edit_dj(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
         let dj = reply.dj.ok_or(CliError::Incomplete { what, lacks: "the DJ" })?;

@@ -2,7 +2,6 @@
 
 mod content;
 mod list_file;
-mod settings;
 
 use autoradio_machine::library::PlaylistName;
 use autoradio_proto::admin::{
@@ -12,13 +11,14 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tonic::Status;
 
-use self::{content::ContentArgs, settings::SettingsArgs};
+use self::content::ContentArgs;
 use crate::{
     bin::Purge,
     command::{Outcome, Session},
     error::{CliError, Effect},
     json,
     library::Library,
+    options::{Clear, Options},
     render, sanitize,
 };
 
@@ -35,7 +35,12 @@ pub(crate) enum PlaylistCommand {
         mount: Option<String>,
     },
     /// Change a playlist; omitted settings keep their values, and any folders, tracks or files replace all its content
-    Edit(PlaylistArgs),
+    Edit {
+        #[command(flatten)]
+        playlist: PlaylistArgs,
+        #[command(flatten)]
+        clear: Clear<PlaylistSettings>,
+    },
     /// List the playlists and the mounts that play them
     List,
     /// Show a playlist's settings and tracks
@@ -63,14 +68,14 @@ pub(crate) struct PlaylistArgs {
     #[command(flatten)]
     content: ContentArgs,
     #[command(flatten)]
-    settings: SettingsArgs,
+    settings: Options<PlaylistSettings>,
 }
 
 impl Session {
     pub(crate) async fn playlist(&self, command: &PlaylistCommand) -> Result<Outcome, CliError> {
         match command {
-            PlaylistCommand::Create { playlist, mount } => self.put_playlist(playlist, true, mount.as_deref()).await,
-            PlaylistCommand::Edit(playlist) => self.put_playlist(playlist, false, None).await,
+            PlaylistCommand::Create { playlist, mount } => self.put_playlist(playlist, mount.as_deref(), None).await,
+            PlaylistCommand::Edit { playlist, clear } => self.put_playlist(playlist, None, Some(clear.names())).await,
             PlaylistCommand::List => {
                 let playlists = self.playlists("playlist list").await?;
                 let to_json = || json!({"playlists": playlists.iter().map(json::playlist).collect::<Vec<_>>()});
@@ -103,19 +108,26 @@ impl Session {
         Ok(self.call(what, Effect::Reads, call).await?.playlists)
     }
 
-    async fn put_playlist(&self, args: &PlaylistArgs, create: bool, mount: Option<&str>) -> Result<Outcome, CliError> {
+    /// Without `clear`, it creates the playlist.
+    async fn put_playlist(
+        &self,
+        args: &PlaylistArgs,
+        mount: Option<&str>,
+        clear: Option<Vec<String>>,
+    ) -> Result<Outcome, CliError> {
+        let (create, clear) = (clear.is_none(), clear.unwrap_or_default());
         let what = format!("playlist {} {}", if create { "create" } else { "edit" }, args.name);
         let mut warnings = Vec::new();
         let content = self.playlist_content(&what, &args.content, &mut warnings).await?;
-        let settings = args.settings.to_wire();
-        if !create && content.is_none() && settings == PlaylistSettings::default() {
-            return Err(CliError::Usage("nothing to change: give a folder, or a setting such as --shuffle".into()));
-        }
+        args.settings.check_edit(create || content.is_some(), &clear).map_err(CliError::Usage)?;
+        let (settings, has_clear) = (args.settings.resolve(self).await?, !clear.is_empty());
         let (name, mount) = (args.name.to_string(), mount.unwrap_or_default().into());
-        let request = PutPlaylistRequest { name, create, mount, content, settings: Some(settings) };
+        let request = PutPlaylistRequest { name, create, mount, content, settings: Some(settings), clear };
         let call = async |mut library: Library| library.put_playlist(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
-        let playlist = reply.playlist.ok_or(CliError::Incomplete { what, lacks: "the playlist" })?;
+        // A node without tags ignores `clear`.
+        let playlist = reply.playlist.filter(|it| !has_clear || !it.etag.is_empty());
+        let playlist = playlist.ok_or(CliError::Incomplete { what, lacks: "the changed playlist" })?;
         warnings.extend(reply.warnings);
         self.warn(&warnings)?;
         let to_json = || json!({"playlist": json::playlist(&playlist), "warnings": warnings});

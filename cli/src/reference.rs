@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use clap::{Arg, Args, Command};
 
-use crate::{help, mount_settings::Settings};
+use crate::{help, options::Settings};
 
 const INTRO: &str = "\
 # radioctl

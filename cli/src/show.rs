@@ -1,7 +1,5 @@
 //! The `show` commands.
 
-mod settings;
-
 use autoradio_proto::admin::{
     ChangeBroadcastRequest, DeleteShowRequest, ListBroadcastsRequest, ListShowsReply, ListShowsRequest, PutShowReply,
     PutShowRequest, ShowSettings, change_broadcast_request::Change, shows_client::ShowsClient,
@@ -10,13 +8,13 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tonic::Status;
 
-use self::settings::{Clearable, SettingsArgs};
 use crate::{
     args::Output,
     bin::Purge,
     command::{Connection, Outcome, Session},
     error::{CliError, Effect},
     history::notify,
+    options::{Clear, Options},
     render, sanitize,
 };
 
@@ -26,27 +24,23 @@ type Shows = ShowsClient<Connection>;
 #[derive(Debug, Subcommand)]
 pub(crate) enum ShowCommand {
     /// Add a show to a mount's schedule
-    #[command(mut_arg("slots", |slots| slots.required(true)))]
+    #[command(mut_arg("slot", |slots| slots.required(true)))]
     Create {
         /// The mount
         mount: String,
         /// The show's public name
         name: String,
         #[command(flatten)]
-        settings: SettingsArgs,
+        settings: Options<ShowSettings>,
     },
     /// Change a show; omitted settings keep their values
     Edit {
         #[command(flatten)]
         show: ShowName,
-        /// A new public name
-        #[arg(long, value_name = "NAME")]
-        name: Option<String>,
         #[command(flatten)]
-        settings: SettingsArgs,
-        /// Reset a setting; can be repeated
-        #[arg(long, value_name = "SETTING", value_delimiter = ',')]
-        clear: Vec<Clearable>,
+        settings: Options<ShowSettings, true>,
+        #[command(flatten)]
+        clear: Clear<ShowSettings>,
     },
     /// List the shows and their next broadcasts
     List {
@@ -114,16 +108,16 @@ impl Session {
     pub(crate) async fn shows(&self, command: &ShowCommand) -> Result<Outcome, CliError> {
         match command {
             ShowCommand::Create { mount, name, settings } => {
-                let settings = Some(settings.to_wire(Some(name)));
+                let settings = Some(ShowSettings { name: Some(name.clone()), ..settings.resolve(self).await? });
                 let request = PutShowRequest { mount: mount.clone(), settings, ..PutShowRequest::default() };
                 self.put_show(format!("show create {mount} {name}"), request).await
             }
-            ShowCommand::Edit { show: ShowName { mount, show }, name, settings, clear } => {
-                let settings = settings.to_wire(name.as_ref());
-                if show.is_empty() || clear.is_empty() && settings == ShowSettings::default() {
-                    return Err(CliError::Usage("nothing to change: give a show, and a setting such as --slot".into()));
+            ShowCommand::Edit { show: ShowName { mount, show }, settings, clear } => {
+                if show.is_empty() {
+                    return Err(CliError::Usage("give the name of the show to change".into()));
                 }
-                let clear = clear.iter().map(|setting| setting.field().into()).collect();
+                settings.check_edit(false, &clear.names()).map_err(CliError::Usage)?;
+                let (settings, clear) = (settings.resolve(self).await?, clear.to_wire());
                 let request =
                     PutShowRequest { mount: mount.clone(), show: show.clone(), settings: Some(settings), clear };
                 self.put_show(format!("show edit {mount} {show}"), request).await

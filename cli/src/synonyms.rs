@@ -52,7 +52,7 @@ const HINTS: [(&[&str], &str); 9] = [
     (&["skip", "next"], "see radioctl queue MOUNT skip"),
     (&["undo", "undelete"], "see radioctl bin restore"),
     (&["unban"], "see radioctl ban delete"),
-    (&["snapshot", "export"], "see radioctl backup"),
+    (&["snapshot"], "see radioctl backup"),
 ];
 
 /// Like [`Args::try_parse_from`], but retries an unknown subcommand with its synonyms.

@@ -134,7 +134,7 @@ part_operate() {
     all_healthy
     follow docs/operating/troubleshooting.md 'Run the diagnostics'
     follow docs/operating/monitoring.md 'Nagios and Icinga'
-    follow docs/operating/configuration.md 'Keep the mounts in a file'
+    follow docs/operating/configuration.md 'Keep the station in a file'
     follow docs/migrating/icecast.md 'Import icecast.xml'
     await 1 'curl -sf http://host2:8000/healthz' ok
     run 1 'radioctl cluster unset extra-http-ports'

@@ -87,7 +87,7 @@ impl From<wire::MountInfo> for Mount {
             user_agent: non_empty(it.user_agent),
             dj: non_empty(it.dj),
             fallback: non_empty(it.fallback),
-            settings: (&it.settings.unwrap_or_default()).into(),
+            settings: autoradio_settings::Json::of(&it.settings.unwrap_or_default()),
             followers: it.followers,
             listen_urls: it.listen_urls,
             source_url: non_empty(it.source_url),

@@ -1,8 +1,8 @@
 //! The `alert` command.
 
-use autoradio_machine::{Channel, Condition};
+use autoradio_machine::Channel;
 use autoradio_proto::admin::{
-    AddAlertRequest, AlertInfo, AlertRequest, ListAlertsRequest, alerts_client::AlertsClient,
+    AlertInfo, AlertRequest, AlertSettings, EditAlertRequest, ListAlertsRequest, alerts_client::AlertsClient,
 };
 use clap::{Args, Subcommand};
 use serde_json::json;
@@ -10,8 +10,8 @@ use serde_json::json;
 use super::hook::{check_delivered, read_url};
 use crate::{
     command::{Connection, Outcome, Session},
-    duration,
     error::{CliError, Effect},
+    options::{Clear, Options},
     render, sanitize,
 };
 
@@ -21,6 +21,15 @@ type Alerts = AlertsClient<Connection>;
 pub(crate) enum AlertCommand {
     /// Add a receiver of messages about trouble, or a heartbeat for an outside monitor
     Add(NewAlert),
+    /// Change an alert; omitted settings keep their values. With --url -, the URL is read from standard input
+    Edit {
+        /// The alert's id, as shown by alert list
+        id: u64,
+        #[command(flatten)]
+        settings: Options<AlertSettings, true>,
+        #[command(flatten)]
+        clear: Clear<AlertSettings>,
+    },
     /// List the alerts, their last deliveries, and the trouble that has not ended
     List,
     /// Send a test message; exits with code 1 if it cannot be delivered
@@ -43,43 +52,26 @@ pub(crate) struct NewAlert {
     /// The receiver's URL; for mail smtp://USER:PASSWORD@HOST:PORT, and for Telegram the bot's token. To keep a secret
     /// off the command line, pass - and write the URL to standard input
     url: String,
-    /// The mail's recipient (can be repeated), or Telegram's chat id
-    #[arg(long, value_name = "ADDRESS", allow_negative_numbers = true)]
-    to: Vec<String>,
-    /// The mail's sender [default: the user name if it is an address, or else the first recipient]
-    #[arg(long, value_name = "ADDRESS")]
-    from: Option<String>,
-    /// Report only these conditions, separated by commas [default: all]
-    #[arg(long, value_name = "CONDITION", value_delimiter = ',', value_parser = Condition::ALL.map(Condition::name))]
-    on: Vec<String>,
-    /// Report dead air, late music, fallbacks and missed shows only for this mount (can be repeated)
-    #[arg(long, value_name = "MOUNT")]
-    mount: Vec<String>,
-    /// How long a condition must last before it is reported, from 5s to 24h [default: 30s for dead air, 2m for nodes, and
-    /// 5m or 15m for the others]
-    #[arg(long, value_name = "TIME", value_parser = duration::parse_s)]
-    delay: Option<u32>,
-    /// The interval of a heartbeat, from 5s to 24h [default: 1m]
-    #[arg(long, value_name = "TIME", value_parser = duration::parse_s)]
-    every: Option<u32>,
+    #[command(flatten)]
+    settings: Options<AlertSettings>,
 }
 
 impl Session {
     pub(super) async fn alert(&self, command: &AlertCommand) -> Result<Outcome, CliError> {
         let (alert, done): (AlertInfo, _) = match command {
             AlertCommand::Add(new) => {
-                let request = AddAlertRequest {
-                    channel: new.channel.clone(),
-                    url: read_url(&new.url)?,
-                    to: new.to.clone(),
-                    from: new.from.clone(),
-                    conditions: new.on.clone(),
-                    mounts: new.mount.clone(),
-                    delay_s: new.delay,
-                    every_s: new.every,
-                };
+                let (channel, url) = (new.channel.clone(), read_url(&new.url)?);
+                let request = AlertSettings { channel, url, ..new.settings.resolve(self).await? };
                 let call = async |mut alerts: Alerts| alerts.add_alert(request).await;
                 (self.call("alert add", Effect::Changes, call).await?, "added")
+            }
+            AlertCommand::Edit { id, settings, clear } => {
+                settings.check_edit(false, &clear.names()).map_err(CliError::Usage)?;
+                let settings = settings.resolve(self).await?;
+                let settings = Some(AlertSettings { url: read_url(&settings.url)?, ..settings });
+                let request = EditAlertRequest { id: *id, settings, clear: clear.names() };
+                let call = async |mut alerts: Alerts| alerts.edit_alert(request).await;
+                (self.call("alert edit", Effect::Changes, call).await?, "changed")
             }
             &AlertCommand::Test { id } => {
                 let call = async |mut alerts: Alerts| alerts.test_alert(AlertRequest { id }).await;
@@ -98,7 +90,7 @@ impl Session {
             }
         };
         let AlertInfo { id, channel, url, .. } = &alert;
-        let hint = if matches!(command, AlertCommand::Add(_)) {
+        let hint = if matches!(command, AlertCommand::Add(_) | AlertCommand::Edit { .. }) {
             format!("To try it: radioctl alert test {id}\n")
         } else {
             String::new()

@@ -1,9 +1,10 @@
-//! `apply`: reads the desired mounts from a file and sends them to a node, which computes the changes.
+//! `apply`: reads the desired configuration from a file and sends them to a node, which computes the changes.
 
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use autoradio_proto::admin::{
-    APPLY_BYTES_MAX, ApplyMountsReply, ApplyMountsRequest, ListSettingsRequest, MountChange, SettingChange,
+    APPLY_BYTES_MAX, ApplyMountsReply, ApplyMountsRequest, ListSettingsRequest, MountChange, MountSettings,
+    SettingChange,
 };
 use autoradio_text::size;
 use prost::Message;
@@ -28,9 +29,12 @@ const TIME_PER_PASSWORD: Duration = Duration::from_millis(200);
 
 impl Session {
     pub(super) async fn apply(&self, file: &Path, prune: bool, dry_run: bool) -> Result<Outcome, CliError> {
-        let mounts = mounts_file::read(&input::read(file, FILE_BYTES_MAX)?).map_err(invalid_file(file))?;
-        let known_settings = autoradio_settings::clearable().map(String::from).collect();
-        let mut request = ApplyMountsRequest { mounts, known_settings, prune, dry_run, only_new: false };
+        let wanted = mounts_file::read(&input::read(file, FILE_BYTES_MAX)?).map_err(invalid_file(file))?;
+        if prune && wanted.mounts.is_empty() {
+            return Err(invalid_file(file)("the file defines no mounts, so --prune would delete them all".into()));
+        }
+        let known_settings = autoradio_settings::clearable::<MountSettings>().map(|it| it.name.into()).collect();
+        let mut request = ApplyMountsRequest { known_settings, prune, dry_run, ..wanted };
         check_size("apply", &request)?;
         let deadline = Instant::now() + self.timeout;
         let connection = self.connect(deadline).await?;
@@ -39,6 +43,14 @@ impl Session {
             self.await_response("apply", Effect::Reads, deadline, admin.list_settings(ListSettingsRequest {})).await?;
         if old_node::is_old(&listed.settings) {
             restrict_to_old_settings(&mut request)?;
+        }
+        let has_parts = request.mounts.iter().any(|mount| mount.djs.is_some() || mount.shows.is_some());
+        if has_parts || request.playlists.is_some() || request.alerts.is_some() {
+            let probe = ApplyMountsRequest { dry_run: true, ..ApplyMountsRequest::default() };
+            if !self.apply_mounts("apply", Ops::new(connection.clone()), probe).await?.applies_all_kinds {
+                let what = "the file has DJs, shows, playlists or alerts";
+                return Err(CliError::Usage(format!("apply: {what}, but {}; nothing was changed", old_node::ADVICE)));
+            }
         }
         let reply = self.apply_mounts("apply", Ops::new(connection), request).await?;
         let exit = if reply.failure.is_empty() { Exit::Ok } else { Exit::Failed };
@@ -101,7 +113,9 @@ pub(super) fn setting_to_json(setting: &SettingChange) -> Value {
 
 fn change_to_json(change: &MountChange) -> Value {
     let settings: Vec<_> = change.settings.iter().map(setting_to_json).collect();
-    json!({"mount": change.name, "action": change.action, "settings": settings, "password": non_empty(&change.password)})
+    let MountChange { name, action, password, kind, item, .. } = change;
+    let (kind, item, password) = (non_empty(kind).unwrap_or("mount"), non_empty(item), non_empty(password));
+    json!({"mount": non_empty(name), "kind": kind, "item": item, "action": action, "settings": settings, "password": password})
 }
 
 fn non_empty(text: &str) -> Option<&str> {

@@ -1,10 +1,11 @@
-//! Day-to-day operations: `doctor`, `check`, `apply`, `import`, `events`, `alert` and `hook`.
+//! Day-to-day operations: `doctor`, `check`, `apply`, `export`, `import`, `events`, `alert` and `hook`.
 
 mod alert;
 mod apply;
 mod check;
 mod doctor;
 mod events;
+mod export;
 mod hook;
 mod import;
 mod mounts_file;
@@ -42,7 +43,7 @@ pub(crate) enum OpsCommand {
         #[arg(long, value_name = "MOUNT", value_delimiter = ',')]
         mount: Vec<String>,
     },
-    /// Create and update mounts to match a TOML file, and show the changes
+    /// Create and update mounts, DJs, shows, playlists and alerts to match a TOML file, and show the changes
     #[command(after_help = mounts_file::HELP)]
     Apply {
         /// The TOML file, or - for standard input
@@ -51,13 +52,15 @@ pub(crate) enum OpsCommand {
         /// Validate the file and show the changes without applying them
         #[arg(long)]
         dry_run: bool,
-        /// Delete mounts that are not in the file
+        /// Delete mounts that are not in the file, and whatever its lists of DJs, shows, playlists and alerts omit
         #[arg(long)]
         prune: bool,
         /// Do not ask for confirmation of --prune
         #[arg(short, long)]
         yes: bool,
     },
+    /// Print the mounts, DJs, shows, playlists and alerts as a file for apply. It has no passwords or other secrets
+    Export,
     /// Import mounts, passwords, ports, listener rules and audio files from Icecast 2.4 or 2.5; existing mounts are not changed
     Import {
         /// The Icecast configuration file, or - for standard input
@@ -98,6 +101,7 @@ impl Session {
             OpsCommand::Doctor { resolver } => long_session.doctor(*resolver).await,
             OpsCommand::Check { mount } => self.check(mount).await,
             OpsCommand::Apply { file, dry_run, prune, .. } => long_session.apply(file, *prune, *dry_run).await,
+            OpsCommand::Export => self.export().await,
             OpsCommand::Import { file, mount, except, dry_run } => {
                 long_session.import(file, mount, except, *dry_run).await
             }

@@ -1,25 +1,48 @@
-//! Parses a mounts file, which has one TOML table per mount. Each key is parsed as the `create-mount` option of the
-//! same name. No IO.
+//! Parses the file for `apply`. Each key is parsed as the command-line option of the same name. No IO.
 
-use autoradio_proto::admin::{APPLY_MOUNTS_MAX, MountSettings, WantedMount};
+use autoradio_machine::library::Playlist;
+use autoradio_proto::admin::{
+    APPLY_MOUNTS_MAX, AlertSettings, ApplyMountsRequest, MountSettings, PlaylistContent, ShowSettings, WantedAlerts,
+    WantedDj, WantedDjs, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
+};
+use autoradio_settings::{Kind, Settings};
 use autoradio_text::file::{self, spelling};
-use clap::{Args, Command, error::ContextKind};
-use toml::{Table, Value, de::DeTable};
+use clap::{Args, Command, FromArgMatches, error::ContextKind};
+use jiff::Timestamp;
+use toml::{
+    Table, Value,
+    de::{DeTable, DeValue},
+};
 use toml_parser::{Source, lexer::TokenKind};
 
-use crate::mount_settings::{Settings, TranscodeArgs};
+use crate::{library::parse_folder, options::Options};
 
-pub(super) const HELP: &str = r#"The file has one table per mount, with the options of create-mount as keys. A setting that is
-omitted is reset to its default. Passwords and DJs are not changed.
+pub(super) const HELP: &str = r#"The keys are the options of create-mount, dj create, show create, playlist create and alert add.
+A setting that is omitted is reset to its default. Passwords are not changed. radioctl export prints such a file.
 
   ["/live.ogg"]
   title = "Radio X"
   fallback = ["silence"]
 
+  ["/live.ogg".djs.anna]
+  priority = 10
+
+  ["/live.ogg".shows.Jazz]
+  slot = ["Tue 20:00-22:00"]
+  dj = ["anna"]
+
   ["/low.mp3"]
   transcode = { source = "/live.ogg", codec = "mp3", bitrate = 64 }
 
-Example: radioctl apply -f mounts.toml --dry-run"#;
+  [playlists.night]
+  folder = ["Jazz"]
+  shuffle = true
+
+  [[alerts]]
+  channel = "ntfy"
+  url = "https://ntfy.sh/a-secret-topic"
+
+Example: radioctl apply -f station.toml --dry-run"#;
 
 /// Maximum TOML tokens in a file, because the parser needs up to 150 bytes per token. A file of 10,000 mounts with 30
 /// settings each has 1.9 million tokens.
@@ -27,58 +50,79 @@ const TOKENS_MAX: usize = 2_500_000;
 /// Maximum TOML tables in a file, because the parser needs up to 2 KiB per table. Brackets, braces and the dots in keys
 /// all count toward this limit.
 const TABLES_MAX: usize = 200_000;
-/// Maximum number of values in a list. No setting takes more than eight.
+/// Maximum number of values in a list. No setting takes nearly as many.
 const VALUES_MAX: usize = 1_000;
 
-/// A mistake in the table of a mount.
+/// A mistake in the file.
 struct Mistake {
-    /// The key that has the mistake, with dashes. Empty if the mistake is not in one key.
-    key: String,
+    /// The keys that lead to it. The position of an alert counts as a key.
+    path: Vec<String>,
     reason: String,
 }
 
 impl Mistake {
     fn new(key: &str, reason: impl Into<String>) -> Self {
-        Self { key: key.into(), reason: reason.into() }
+        Self { path: vec![key.into()], reason: reason.into() }
+    }
+
+    fn below(mut self, key: &str) -> Self {
+        self.path.insert(0, key.into());
+        self
+    }
+
+    /// Also begins the reason with the name of the table.
+    fn within(self, key: &str) -> Self {
+        Self { reason: format!("{key}: {}", self.reason), ..self }.below(key)
     }
 }
 
-/// Parses the mounts in a file.
-pub(super) fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
+/// Parses a file.
+pub(super) fn read(bytes: &[u8]) -> Result<ApplyMountsRequest, String> {
     let text = file::toml::decode(bytes).map_err(|error| error.to_string())?;
     check_complexity(&text)?;
     let all: Table = toml::from_str(&text)
         .map_err(|error| file::toml::syntax_error(&text, error.span(), error.message()).to_string())?;
-    // Reject a file without mounts. A program that fails to write the file often leaves it empty, and --prune would
-    // then delete every mount.
+    // A program that fails to write the file often leaves it empty, and --prune would then delete every mount.
     if all.is_empty() {
         return Err("the file defines no mounts; for the file format, see radioctl apply --help".into());
     }
-    check_count(all.len())?;
-    let parse_entry = |(name, value): (String, Value)| {
-        let (key, reason) = match value {
-            Value::Table(table) if name.starts_with('/') => match parse_mount(&name, table) {
-                Ok(mount) => return Ok(mount),
-                Err(Mistake { key, reason }) => (key, format!("{name}: {reason}")),
-            },
-            _ => {
-                (String::new(), format!("{name} is not a mount; begin each mount with a line such as [\"/live.mp3\"]"))
-            }
-        };
-        Err(format!("line {}: {reason}", file::line_at(&text, position(&text, &name, &key).unwrap_or(0))))
-    };
-    all.into_iter().map(parse_entry).collect()
+    check_count(all.keys().filter(|name| name.starts_with('/')).count())?;
+    parse_all(all).map_err(|Mistake { path, reason }| {
+        format!("line {}: {reason}", file::line_at(&text, position(&text, &path).unwrap_or(0)))
+    })
 }
 
-/// The byte offset of a mount's key, or of the mount itself if it has no such key. This parses the file again, because
-/// only an error needs positions.
-fn position(text: &str, mount: &str, key: &str) -> Option<usize> {
-    let all = DeTable::parse(text).ok()?;
-    let (header, settings) = all.get_ref().iter().find(|(name, _)| name.get_ref().as_ref() == mount)?;
-    let own = settings.get_ref().as_table();
-    let transcode = settings.get_ref().get("transcode").and_then(|table| table.get_ref().as_table());
-    let mut keys = own.into_iter().chain(transcode).flat_map(|table| table.keys());
-    Some(keys.find(|name| name.get_ref().replace('_', "-") == key).unwrap_or(header).span().start)
+fn parse_all(mut all: Table) -> Result<ApplyMountsRequest, Mistake> {
+    let playlists = named_tables(&mut all, "playlists", parse_playlist)?.map(|items| WantedPlaylists { items });
+    let alerts = all.remove("alerts").map(parse_alerts).transpose()?.map(|items| WantedAlerts { items });
+    let mounts = all.into_iter().map(|(name, value)| match value {
+        Value::Table(table) if name.starts_with('/') => parse_mount(&name, table).map_err(|it| it.within(&name)),
+        _ => Err(Mistake::new(
+            &name,
+            format!("{name} is not a mount; begin each mount with a line such as [\"/live.mp3\"]"),
+        )),
+    });
+    Ok(ApplyMountsRequest { mounts: mounts.collect::<Result<_, _>>()?, playlists, alerts, ..Default::default() })
+}
+
+/// The byte offset of the last key of the path that the file has. This parses the file again, because only an error
+/// needs positions.
+fn position(text: &str, path: &[String]) -> Option<usize> {
+    let root = DeValue::Table(DeTable::parse(text).ok()?.into_inner());
+    let (mut value, mut offset) = (&root, None);
+    for key in path {
+        let is_it = |name: &str| name == key || name.replace('_', "-") == *key;
+        let found = match value {
+            DeValue::Table(table) => {
+                table.iter().find(|(name, _)| is_it(name.get_ref())).map(|(name, it)| (name.span(), it))
+            }
+            DeValue::Array(items) => key.parse().ok().and_then(|at: usize| items.get(at)).map(|it| (it.span(), it)),
+            _ => None,
+        };
+        let Some((span, inner)) = found else { break };
+        (value, offset) = (inner.get_ref(), Some(span.start));
+    }
+    offset
 }
 
 /// Refuses a file that would take the parser too much memory.
@@ -105,20 +149,90 @@ pub(super) fn check_count(mounts: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// Parses one mount from its table.
+/// Takes the table `key`, which has one table for each name, and parses those.
+fn named_tables<T>(
+    parent: &mut Table,
+    key: &str,
+    parse: impl Fn(&str, Table) -> Result<T, Mistake>,
+) -> Result<Option<Vec<T>>, Mistake> {
+    let misshapen = || Mistake::new(key, format!("{key} needs one table for each name; see radioctl apply --help"));
+    let Some(value) = parent.remove(key) else { return Ok(None) };
+    let Value::Table(tables) = value else { return Err(misshapen()) };
+    let items = tables.into_iter().map(|(name, value)| match value {
+        Value::Table(table) => parse(&name, table).map_err(|mistake| mistake.within(&name).below(key)),
+        _ => Err(misshapen()),
+    });
+    items.collect::<Result<_, _>>().map(Some)
+}
+
 fn parse_mount(name: &str, mut table: Table) -> Result<WantedMount, Mistake> {
     let username = table.remove("username").map(|value| text("username", &value)).transpose()?;
     let transcode = match table.remove("transcode") {
-        Some(Value::Table(table)) => Some(options::<TranscodeArgs>(&table)?.to_wire()),
+        Some(Value::Table(table)) => Some(settings::<_, false>(&table).map_err(|it| it.below("transcode"))?),
         Some(_) => return Err(Mistake::new("transcode", "transcode must be a table with the keys source and codec")),
         None => None,
     };
-    let settings = Some(MountSettings { transcode, ..options::<Settings>(&table)?.to_wire() });
-    Ok(WantedMount { name: name.into(), username: username.unwrap_or_default(), settings, password: String::new() })
+    let dj = |name: &str, table| Ok(WantedDj { name: name.into(), settings: Some(settings::<_, false>(&table)?) });
+    let show = |name: &str, table| Ok(ShowSettings { name: Some(name.into()), ..settings::<_, false>(&table)? });
+    Ok(WantedMount {
+        name: name.into(),
+        username: username.unwrap_or_default(),
+        djs: named_tables(&mut table, "djs", dj)?.map(|items| WantedDjs { items }),
+        shows: named_tables(&mut table, "shows", show)?.map(|items| WantedShows { items }),
+        settings: Some(MountSettings { transcode, ..settings::<_, false>(&table)? }),
+        password: String::new(),
+    })
 }
 
-fn options<T: Args>(table: &Table) -> Result<T, Mistake> {
-    let command = T::augment_args(Command::new("mount").no_binary_name(true).disable_help_flag(true));
+fn parse_playlist(name: &str, mut table: Table) -> Result<WantedPlaylist, Mistake> {
+    let mut list = |key: &str| match table.remove(key) {
+        Some(value) => values(key, &value, Playlist::TRACKS_MAX)?.iter().map(|it| text(key, it)).collect(),
+        None => Ok(Vec::new()),
+    };
+    let (tracks, folders): (Vec<String>, Vec<String>) = (list("track")?, list("folder")?);
+    let folders = folders.iter().map(|it| parse_folder(it).map_err(|error| Mistake::new("folder", error.to_string())));
+    let content = PlaylistContent { tracks, folders: folders.collect::<Result<_, _>>()?, skip_unknown: false };
+    Ok(WantedPlaylist {
+        name: name.into(),
+        mount: table.remove("mount").map(|value| text("mount", &value)).transpose()?.unwrap_or_default(),
+        content: Some(content).filter(|content| *content != PlaylistContent::default()),
+        settings: Some(settings::<_, false>(&table)?),
+    })
+}
+
+fn parse_alerts(alerts: Value) -> Result<Vec<AlertSettings>, Mistake> {
+    let misshapen = || Mistake::new("alerts", "begin each alert with the line [[alerts]]");
+    let Value::Array(alerts) = alerts else { return Err(misshapen()) };
+    let parse = |(at, alert): (usize, &Value)| {
+        let place = |mistake: Mistake| mistake.below(&at.to_string()).within("alerts");
+        let alert: AlertSettings = settings::<_, true>(alert.as_table().ok_or_else(misshapen)?).map_err(place)?;
+        if alert.channel.is_empty() || alert.url.is_empty() {
+            return Err(place(Mistake::new("", "an alert needs a channel and a url")));
+        }
+        Ok(alert)
+    };
+    alerts.iter().enumerate().map(parse).collect()
+}
+
+fn values<'a>(key: &str, value: &'a Value, max: usize) -> Result<&'a [Value], Mistake> {
+    let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
+    if values.len() > max { Err(Mistake::new(key, format!("{key} has more than {max} values"))) } else { Ok(values) }
+}
+
+/// Parses a table of settings. A moment needs an offset, so that the file means the same whenever it is applied.
+fn settings<M: Settings, const ALL: bool>(table: &Table) -> Result<M, Mistake> {
+    let options = options::<M, ALL>(table)?;
+    let times_ms = options.times().iter().map(|(setting, text)| {
+        let time = text.parse::<Timestamp>().ok().and_then(|time| time.as_millisecond().try_into().ok());
+        let reason = || format!("{} needs a time with an offset, such as 2027-01-05T20:00:00+01:00", setting.name);
+        time.ok_or_else(|| Mistake::new(setting.name, reason()))
+    });
+    options.with_times(times_ms.collect::<Result<_, _>>()?).map_err(|error| Mistake::new("", error.to_string()))
+}
+
+fn options<M: Settings, const ALL: bool>(table: &Table) -> Result<Options<M, ALL>, Mistake> {
+    let command = Options::<M, ALL>::augment_args(Command::new("file").no_binary_name(true).disable_help_flag(true));
+    let splits_urls = |key: &str| M::TABLE.iter().any(|it| it.name == key && matches!(it.kind, Kind::Group(_)));
     // A file uses TOML arrays for lists, so a comma must not split a value.
     let command = command.mut_args(|option| option.value_delimiter(None));
     let mut words = Vec::new();
@@ -129,21 +243,17 @@ fn options<T: Args>(table: &Table) -> Result<T, Mistake> {
             let (list, suggestion) = (known.join(", "), spelling::suggestion(&key, known));
             return Err(Mistake::new(&key, format!("unknown setting {key}; valid settings are {list}{suggestion}")));
         };
-        let values = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
-        if values.len() > VALUES_MAX {
-            return Err(Mistake::new(&key, format!("{key} has more than {VALUES_MAX} values")));
-        }
-        for value in values {
+        for value in values(&key, value, VALUES_MAX)? {
             match value {
                 Value::Boolean(is_set) if !option.get_action().takes_values() => {
                     words.extend(is_set.then(|| format!("--{key}")));
                 }
-                value if key == "relay" => words.push(format!("--relay={}", text(&key, value)?.replace(',', "\\,"))),
+                value if splits_urls(&key) => words.push(format!("--{key}={}", text(&key, value)?.replace(',', "\\,"))),
                 value => words.push(format!("--{key}={}", text(&key, value)?)),
             }
         }
     }
-    command.try_get_matches_from(words).and_then(|matches| T::from_arg_matches(&matches)).map_err(|error| {
+    command.try_get_matches_from(words).and_then(|matches| Options::from_arg_matches(&matches)).map_err(|error| {
         let option = error.get(ContextKind::InvalidArg).map(ToString::to_string).unwrap_or_default();
         let key = option.trim_start_matches('-').split([' ', '=', '[']).next().unwrap_or_default();
         // Keep only the first paragraph of clap's error. The rest is advice about command lines.
@@ -158,6 +268,7 @@ fn text(key: &str, value: &Value) -> Result<String, Mistake> {
         Value::String(text) => Ok(text.clone()),
         Value::Integer(number) => Ok(number.to_string()),
         Value::Boolean(flag) => Ok(flag.to_string()),
+        Value::Datetime(time) => Ok(time.to_string()),
         other => Err(Mistake::new(key, format!("{key} does not accept a value of the TOML type {}", other.type_str()))),
     }
 }
@@ -165,6 +276,25 @@ fn text(key: &str, value: &Value) -> Result<String, Mistake> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn read(bytes: &[u8]) -> Result<Vec<WantedMount>, String> {
+        super::read(bytes).map(|request| request.mounts)
+    }
+
+    #[test]
+    fn mistakes_in_other_tables_name_their_line() {
+        for (file, expected) in [
+            ("['/a']\n['/a'.djs.anna]\n\npriority = 'high'", "line 4: /a: anna: invalid value"),
+            ("['/a'.djs.anna]\nuntil = '2h'", "line 2: /a: anna: until needs a time with an offset"),
+            ("['/a']\nshows = ['Jazz']", "line 2: /a: shows needs one table for each name"),
+            ("[playlists.a]\nshuffle = true\nshufle = true", "line 3: a: unknown setting shufle"),
+            ("[[alerts]]\nchannel = 'json'\nurl = 'x'\n[[alerts]]\nchannel = 'json'", "line 4: alerts: an alert needs"),
+            ("[alerts]\nchannel = 'json'", "line 1: begin each alert"),
+        ] {
+            let error = read(file.as_bytes()).unwrap_err();
+            assert!(error.starts_with(expected), "{error}");
+        }
+    }
 
     #[test]
     fn help_example_and_all_value_types_are_parsed() {

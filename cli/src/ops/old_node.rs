@@ -5,7 +5,7 @@
 
 use autoradio_machine::Setting;
 use autoradio_proto::admin::{MountSettings, SettingInfo};
-use autoradio_settings::{ALL, Json};
+use autoradio_settings::{Json, Settings};
 
 /// The advice for a setting that a node below feature level 5 cannot store.
 pub(super) const ADVICE: &str = "the node runs an older version; upgrade all nodes, and try again";
@@ -25,8 +25,8 @@ pub(super) fn knows(setting: &str) -> bool {
 
 /// The first of the given settings that a node below feature level 5 would ignore.
 pub(super) fn unknown_setting(settings: &MountSettings) -> Option<&'static str> {
-    let json = Json::from(settings);
-    ALL.iter().find(|it| !knows(it.name) && it.value_in(json.object()).is_some()).map(|it| it.name)
+    let json = Json::of(settings);
+    MountSettings::TABLE.iter().find(|it| !knows(it.name) && it.value_in(json.object()).is_some()).map(|it| it.name)
 }
 
 #[cfg(test)]
@@ -38,6 +38,6 @@ mod tests {
         let old = MountSettings { title: Some("A".into()), public: Some(false), ..MountSettings::default() };
         assert_eq!(unknown_setting(&old), None);
         assert_eq!(unknown_setting(&MountSettings { require_account: Some(true), ..old }), Some("require-account"));
-        assert!(SETTINGS.split(' ').all(|name| ALL.iter().any(|setting| setting.name == name)));
+        assert!(SETTINGS.split(' ').all(|name| MountSettings::TABLE.iter().any(|setting| setting.name == name)));
     }
 }

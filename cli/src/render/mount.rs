@@ -9,8 +9,8 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use super::{
     OutputStyle, format,
     listener_urls::listeners,
-    mount_settings,
     playing::{self, playing_sentence},
+    settings,
     table::{Column, pairs, table},
     units::{count, kbit},
 };
@@ -69,7 +69,7 @@ pub(crate) fn show(mount: &MountInfo) -> String {
     out += &pairs(&rows);
     out += "\nSettings\n";
     let mut settings = vec![("user", mount.username.clone())];
-    settings.extend(mount_settings::rows(&mount.settings.clone().unwrap_or_default()));
+    settings.extend(settings::rows(&mount.settings.clone().unwrap_or_default()));
     out += &pairs(&settings);
     out + &urls(mount)
 }

@@ -49,7 +49,12 @@ fn line(style: OutputStyle, colour: Colour, text: &str) -> String {
 pub(super) fn mount_changes(reply: &ApplyMountsReply, style: OutputStyle) -> String {
     let mut out = String::new();
     for change in &reply.changes {
-        out += &line(style, Colour::Bold, &format!("{} {}", change.action, change.name));
+        let subject = match (change.kind.as_str(), change.name.as_str()) {
+            ("", mount) => mount.to_owned(),
+            (kind, "") => format!("{kind} {}", change.item),
+            (kind, mount) => format!("{kind} {} of {mount}", change.item),
+        };
+        out += &line(style, Colour::Bold, &format!("{} {subject}", change.action));
         out.extend(change.settings.iter().map(|setting| setting_change(setting, style)));
         if !change.password.is_empty() {
             out += &line(style, Colour::Good, &format!("  + password = {} (shown only once)", change.password));

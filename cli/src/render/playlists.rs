@@ -67,6 +67,8 @@ fn details(playlist: &PlaylistInfo) -> String {
         rows.push(("repeat-track", time(settings.repeat_track_ms())));
         rows.push(("repeat-artist", time(settings.repeat_artist_ms())));
     }
+    let described = "shuffle seed crossfade normalize repeat-track repeat-artist jingle-every jingle-at";
+    rows.extend(super::settings::other_rows(&settings, described));
     rows.push(("used by", playlist.mounts.join(", ")));
     rows.retain(|(_, value)| !value.is_empty());
     format!("{}\n{}", sanitize::line(&playlist.name), pairs(&rows))

@@ -61,14 +61,10 @@ pub(crate) fn show_details(show: &ShowInfo) -> String {
     rows.extend([
         ("published", if ways.is_empty() { "no".into() } else { format!("{}, for {expiry}", ways.join(" and ")) }),
         ("feed", show.feed_path.clone()),
-        ("author", settings.author().into()),
-        ("language", settings.language().into()),
-        ("category", settings.category().into()),
-        ("email", settings.email().into()),
-        ("guid", settings.guid().into()),
-        ("moved to", settings.moved_to().into()),
-        ("explicit", if settings.explicit() { "yes".into() } else { String::new() }),
     ]);
+    let described = "name description cover dj finish-track slot runs from until playlist relay relay-allow-private \
+                     repeat-of listen-again podcast expire";
+    rows.extend(super::settings::other_rows(&settings, described));
     rows.extend(show.feed_problems.iter().map(|problem| ("feed problem", problem.clone())));
     rows.retain(|(_, value)| !value.is_empty());
     format!("{}\n{}", sanitize::line(settings.name()), pairs(&rows))

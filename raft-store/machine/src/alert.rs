@@ -240,7 +240,8 @@ impl Alert {
         if !(self.url.starts_with(plain) || self.url.starts_with(secure)) || self.url.len() > URL_BYTES_MAX {
             return Err(invalid!(
                 "the URL must start with {plain} or {secure} and be at most {URL_BYTES_MAX} bytes long"
-            ));
+            )
+            .in_field("url"));
         }
         self.check_addresses()?;
         if self.mounts.len() > Self::MOUNTS_MAX {
@@ -253,7 +254,9 @@ impl Alert {
         match self.channel {
             Channel::Heartbeat if has_conditions => Err("a heartbeat has no conditions, mounts or delay".into()),
             Channel::Heartbeat => Ok(()),
-            _ if self.every_s.is_some() => Err("only a heartbeat has an interval; set a delay instead".into()),
+            _ if self.every_s.is_some() => {
+                Err(invalid!("only a heartbeat has an interval; set a delay instead").in_field("every_s"))
+            }
             _ => Ok(()),
         }
     }
@@ -266,13 +269,13 @@ impl Alert {
                 Err(invalid!("an address must be 1 to {bytes_max} bytes without control characters"))
             }
             (Channel::Mail, count, _) if !(1..=recipients_max).contains(&count) => {
-                Err(invalid!("mail needs 1 to {recipients_max} recipients (to)"))
+                Err(invalid!("mail needs 1 to {recipients_max} recipients (to)").in_field("to"))
             }
             (Channel::Mail, ..) | (Channel::Telegram, 1, None) => Ok(()),
-            (_, _, Some(_)) => Err("only mail has a sender (from)".into()),
-            (Channel::Telegram, ..) => Err("Telegram needs the id of one chat (to)".into()),
+            (_, _, Some(_)) => Err(invalid!("only mail has a sender (from)").in_field("from")),
+            (Channel::Telegram, ..) => Err(invalid!("Telegram needs the id of one chat (to)").in_field("to")),
             (_, 0, None) => Ok(()),
-            (_, 1.., None) => Err("only mail and Telegram have recipients (to)".into()),
+            (_, 1.., None) => Err(invalid!("only mail and Telegram have recipients (to)").in_field("to")),
         }
     }
 }

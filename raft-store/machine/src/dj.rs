@@ -42,7 +42,7 @@ impl Dj {
             return Err(invalid!("the priority must be {} to {}", Self::PRIORITIES.start(), Self::PRIORITIES.end()));
         }
         if self.from_ms.zip(self.until_ms).is_some_and(|(from, until)| from >= until) {
-            return Err("the start time must be before the end time".into());
+            return Err(invalid!("the start time must be before the end time").in_field("until_ms"));
         }
         if self.slots.len() > Slot::PER_DJ_MAX {
             return Err(invalid!("a DJ can have at most {} slots", Slot::PER_DJ_MAX));

@@ -102,7 +102,8 @@ impl Show {
         let is_control = |c: char| c.is_control() && c != '\n';
         if self.description.len() > Self::DESCRIPTION_BYTES_MAX || self.description.contains(is_control) {
             let max = Self::DESCRIPTION_BYTES_MAX;
-            return Err(invalid!("the description must be at most {max} bytes without control characters"));
+            return Err(invalid!("the description must be at most {max} bytes without control characters")
+                .in_field("description"));
         }
         check_cover(self.cover.as_deref())?;
         self.times.check()?;
@@ -111,7 +112,7 @@ impl Show {
             return Err(invalid!("a show can have at most {} DJs", Self::DJS_MAX));
         }
         if let Some(unknown) = self.djs.iter().find(|dj| !mount.djs.contains_key(*dj)) {
-            return Err(invalid!("the mount has no DJ {unknown:?}; add the DJ first"));
+            return Err(invalid!("the mount has no DJ {unknown:?}; add the DJ first").in_field("djs"));
         }
         match &self.content {
             Some(Content::Relay(relay)) => relay.check(),
@@ -128,7 +129,8 @@ impl Show {
 fn check_name(name: &str) -> Result<(), InvalidValue> {
     let max = Show::NAME_BYTES_MAX;
     if !(1..=max).contains(&name.len()) || name.contains(char::is_control) || name.trim() != name {
-        return Err(invalid!("the name must be 1 to {max} bytes, without control characters or spaces at the ends"));
+        return Err(invalid!("the name must be 1 to {max} bytes, without control characters or spaces at the ends")
+            .in_field("name"));
     }
     check_addressable(name)
 }
@@ -172,7 +174,7 @@ impl Mount {
             if names[..at].contains(&names[at]) || self.shows[..at].iter().any(|other| other.id == show.id) {
                 return Err(invalid!("the mount already has a show named {name:?}"));
             }
-            show.check(self).map_err(|reason| invalid!("show {name:?}: {reason}"))
+            show.check(self).map_err(|reason| reason.within(format_args!("show {name:?}")))
         })
     }
 }

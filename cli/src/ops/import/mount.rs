@@ -73,7 +73,7 @@ pub(super) fn convert<'a>(
 
 /// Validates the settings as a node does.
 fn check(settings: &MountSettings) -> Result<(), String> {
-    autoradio_settings::apply(&mut Mount::default(), settings.clone()).map_err(|error| error.to_string())
+    autoradio_settings::apply(&mut Mount::default(), settings).map_err(|error| error.to_string())
 }
 
 struct Converter<'a> {

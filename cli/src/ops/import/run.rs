@@ -348,7 +348,7 @@ fn is_protected(settings: &MountSettings) -> bool {
 
 fn wanted(mount: &PlannedMount) -> WantedMount {
     let (name, username, password) = (mount.name.clone(), mount.username.clone(), mount.password.clone());
-    WantedMount { name, username, password, settings: Some(mount.settings.clone()) }
+    WantedMount { name, username, password, settings: Some(mount.settings.clone()), ..WantedMount::default() }
 }
 
 fn listeners(mount: &PlannedMount) -> impl Iterator<Item = NewListener> {

@@ -43,14 +43,16 @@ pub fn prepare(mut alert: Alert) -> Result<Alert, InvalidValue> {
     let expanded = chat::telegram_url(typed).filter(|_| alert.channel == Channel::Telegram);
     let example = example_url(alert.channel);
     let url = Url::parse(expanded.as_deref().unwrap_or(typed))
-        .map_err(|error| invalid!("{error}; write the URL as {example}"))?;
+        .map_err(|error| invalid!("{error}; write the URL as {example}").in_field("url"))?;
     alert.url = url.to_string();
     alert.check()?;
     match alert.channel {
         Channel::Mail => mail::check(&alert, &url)?,
-        Channel::Ntfy if url.path() == "/" => return Err(invalid!("the URL lacks a topic; write it as {example}")),
+        Channel::Ntfy if url.path() == "/" => {
+            return Err(invalid!("the URL lacks a topic; write it as {example}").in_field("url"));
+        }
         Channel::Telegram if !url.path().ends_with("/sendMessage") => {
-            return Err(invalid!("give the bot's token, or a URL such as {example}"));
+            return Err(invalid!("give the bot's token, or a URL such as {example}").in_field("url"));
         }
         _ => {}
     }

@@ -3,12 +3,12 @@
 mod session;
 
 use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
-use autoradio_machine::{Dj, Mount, MountName, Slot, Takeover};
+use autoradio_machine::{Dj, Mount, MountName, Takeover};
 use autoradio_proto::{
-    admin::{DjInfo, EditDjRequest},
+    admin::{DjInfo, DjSettings, EditDjRequest},
     failure,
 };
-use autoradio_settings::ETag;
+use autoradio_settings::{ETag, Resource};
 use autoradio_text::{Action, InvalidValue, advise, invalid};
 use autoradio_timetable::{Access, DjTimes};
 use jiff::tz::TimeZone;
@@ -24,14 +24,12 @@ pub(super) async fn create(
     name: &MountName,
     info: DjInfo,
 ) -> Result<(DjInfo, Mount, String), Status> {
-    check_username(&info.name).map_err(failure::invalid)?;
+    check_username(&info.name).map_err(|reason| failure::invalid(InvalidValue::from(reason).in_field("name")))?;
     let (password, password_hash) = password::generate()?;
-    let DjInfo { priority, from_ms, until_ms, .. } = info;
-    let dj = Dj { password_hash, priority, from_ms, until_ms, slots: parse_slots(&info.slots)? };
-    dj.check().map_err(failure::invalid)?;
+    let dj = changed(Dj { password_hash, ..Dj::default() }, &info.to_settings(), &[]).map_err(failure::invalid)?;
     let mount = mounts::change(raft, asker, name, |mount| {
         if mount.username == info.name || mount.djs.contains_key(&info.name) {
-            return Err(invalid!("{name} already has a user named {}", info.name));
+            return Err(invalid!("{name} already has a user named {}", info.name).in_field("name"));
         }
         mount.djs.insert(info.name.clone(), dj.clone());
         mount.check_settings()
@@ -40,7 +38,7 @@ pub(super) async fn create(
     Ok((describe(&mount, &info.name, &dj, false), mount, password))
 }
 
-/// Changes a DJ's priority, dates or slots. Returns the DJ and the updated mount.
+/// Changes a DJ's settings. Returns the DJ and the updated mount.
 pub(super) async fn edit(
     raft: &RaftHandle,
     asker: &Requester,
@@ -48,12 +46,12 @@ pub(super) async fn edit(
     edit: &EditDjRequest,
     expected: &IfMatch,
 ) -> Result<(DjInfo, Mount), Status> {
-    let slots = parse_slots(&edit.slots)?;
     let mount = mounts::try_change(raft, asker, name, |mount| {
         let dj = mount.djs.get(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
         expected.check(&ETag::of_dj(&describe(mount, &edit.name, dj, false)))?;
         let dj = mount.djs.get_mut(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
-        apply_edit(dj, edit, &slots).map_err(failure::invalid)
+        *dj = changed(dj.clone(), &edit.to_settings(), &edit.clear).map_err(failure::invalid)?;
+        Ok(())
     });
     let mount = mount.await?;
     let dj = mount.djs.get(&edit.name).ok_or_else(|| no_dj(name, &edit.name))?;
@@ -61,33 +59,15 @@ pub(super) async fn edit(
     Ok((describe(&mount, &edit.name, dj, is_on_air), mount))
 }
 
-fn apply_edit(dj: &mut Dj, edit: &EditDjRequest, slots: &[Slot]) -> Result<(), InvalidValue> {
-    for field in &edit.clear {
-        match field.as_str() {
-            "slots" if slots.is_empty() => dj.slots.clear(),
-            "from" if edit.from_ms.is_none() => dj.from_ms = None,
-            "until" if edit.until_ms.is_none() => dj.until_ms = None,
-            "slots" | "from" | "until" => return Err(invalid!("cannot both set and clear {field}")),
-            _ => return Err(invalid!("cannot clear {field:?}; choose slots, from or until")),
-        }
-    }
-    dj.priority = edit.priority.unwrap_or(dj.priority);
-    (dj.from_ms, dj.until_ms) = (edit.from_ms.or(dj.from_ms), edit.until_ms.or(dj.until_ms));
-    if !slots.is_empty() {
-        dj.slots = slots.to_vec();
-    }
-    dj.check()
-}
-
-fn parse_slots(texts: &[String]) -> Result<Vec<Slot>, Status> {
-    Slot::parse_all(texts).map_err(|error| failure::invalid(error.to_string()))
+/// The DJ with the given settings.
+pub(crate) fn changed(mut dj: Dj, settings: &DjSettings, clear: &[String]) -> Result<Dj, InvalidValue> {
+    autoradio_settings::change(&mut dj, settings, clear)?;
+    dj.check().map(|()| dj)
 }
 
 fn describe(mount: &Mount, name: &str, dj: &Dj, on_air: bool) -> DjInfo {
-    let Dj { priority, from_ms, until_ms, .. } = *dj;
-    let slots = dj.slots.iter().map(Slot::to_string).collect();
     let shows = mount.shows.iter().filter(|show| show.has_dj(name)).map(|show| show.name.clone()).collect();
-    DjInfo { name: name.to_owned(), priority, from_ms, until_ms, on_air, slots, shows, may_send: false }
+    DjInfo { on_air, shows, ..DjInfo::new(name.to_owned(), dj.read()) }
 }
 
 pub(super) fn no_dj(mount: &MountName, dj: &str) -> Status {

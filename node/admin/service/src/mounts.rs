@@ -8,7 +8,7 @@ use autoradio_machine::{
     MountName, Op, PutRequest, RangeRequest, Refusal, Response, Revision, TxnRequest,
 };
 use autoradio_proto::failure;
-use autoradio_settings::ETag;
+use autoradio_settings::{ETag, Resource};
 use autoradio_text::{Action, InvalidValue, advise};
 use bytes::Bytes;
 use tonic::Status;
@@ -16,7 +16,6 @@ use tonic::Status;
 use super::{
     error::{from_raft, from_refusal, no_mount},
     if_match::IfMatch,
-    settings,
 };
 
 /// How many times a change is attempted when it conflicts with a concurrent one.
@@ -31,7 +30,7 @@ pub(super) fn permit_change(machine: &Machine, who: &CallerIdentity, name: &Moun
 }
 
 pub(super) fn etag(mount: &Mount) -> ETag {
-    ETag::of_mount(&mount.username, Some(&settings::to_wire(mount)))
+    ETag::of_mount(&mount.username, Some(&mount.read()))
 }
 
 pub(super) fn compare(key: Bytes, result: CompareResult, target: CompareTarget) -> Compare {

@@ -20,8 +20,7 @@ use autoradio_placement::{
 };
 use autoradio_proto::admin::{self as wire, ExplainRouteReply, MountInfo, NodeInfo, RouteInfo, StatusReply};
 use autoradio_rtmp::{secure_server_url, server_url};
-
-use super::settings;
+use autoradio_settings::Resource;
 
 /// The status of the whole cluster.
 pub(super) fn status(view: &ClusterView, cluster_id: u64) -> StatusReply {
@@ -159,7 +158,7 @@ fn mount_with(
         user_agent: source.map(|origin| origin.user_agent.clone()).unwrap_or_default(),
         dj: source.map(|origin| origin.dj.clone()).unwrap_or_default(),
         fallback: fallback.map(|origin| fallback_name(logs, name, origin).to_owned()).unwrap_or_default(),
-        settings: Some(settings::to_wire(mount)),
+        settings: Some(mount.read()),
         followers: sorted_labels(view, holders().filter(is_copy).map(|(id, _)| *id)),
         source_url: urls.first().cloned().unwrap_or_default(),
         node_url: view

@@ -8,7 +8,7 @@ use super::*;
 /// Three nodes, of which the third is unreachable. The first is the origin of a mount, and the second follows it.
 fn view() -> (ClusterView, MountName, Mount) {
     let name = MountName::parse("/live.ogg").unwrap();
-    let mount = settings::new_mount("source".into(), "secret-hash".into());
+    let mount = crate::settings::new_mount("source".into(), "secret-hash".into());
     let member = |id: u64| {
         let public = PublicFace {
             ips: vec![format!("192.0.2.{id}").parse().unwrap()],

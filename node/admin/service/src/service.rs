@@ -22,7 +22,7 @@ use autoradio_proto::{
     failure,
 };
 use autoradio_settings::ETag;
-use autoradio_text::{Action, advise};
+use autoradio_text::{Action, InvalidValue, advise};
 use tonic::{Request, Response, Status};
 
 use super::{
@@ -155,9 +155,9 @@ impl Admin for AdminService {
         let name = parse(&name)?;
         let context = self.for_mount(&asker, &name).await?;
         let settings = settings.unwrap_or_default();
-        let edit = |mount: &mut Mount| -> Result<(), String> {
+        let edit = |mount: &mut Mount| -> Result<(), InvalidValue> {
             for setting in &clear {
-                settings::clear(mount, setting).map_err(|error| error.to_string())?;
+                settings::clear(mount, setting)?;
             }
             if let Some(username) = &username {
                 settings::check_username(username)?;

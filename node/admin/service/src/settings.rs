@@ -3,7 +3,7 @@
 use autoradio_machine::{Mount, MountName};
 use autoradio_placement::{ClusterView, extra_ports};
 use autoradio_proto::admin::MountSettings;
-pub(super) use autoradio_settings::{clear, to_wire};
+pub(super) use autoradio_settings::clear;
 use autoradio_text::{InvalidValue, invalid};
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -15,10 +15,10 @@ pub(super) const DEFAULT_USERNAME: &str = "source";
 
 /// Applies the given settings to the mount. First replaces redacted URLs with the stored ones, and normalizes the
 /// charset name.
-pub(super) fn apply(mount: &mut Mount, mut settings: MountSettings) -> Result<(), String> {
+pub(super) fn apply(mount: &mut Mount, mut settings: MountSettings) -> Result<(), InvalidValue> {
     autoradio_settings::redacted_urls::restore(mount, &mut settings)?;
     settings.charset = settings.charset.as_deref().map(autoradio_icy::charset::canonical).transpose()?;
-    autoradio_settings::apply(mount, settings).map_err(|error| error.to_string())
+    autoradio_settings::apply(mount, &settings)
 }
 
 /// Checks that a mount's new port for SHOUTcast sources is free. `view` holds the mount as it was before the change.

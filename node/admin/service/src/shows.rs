@@ -14,7 +14,7 @@ use autoradio_proto::{
 };
 use autoradio_schedule::{self as schedule, Clock, Schedule, warnings};
 use autoradio_settings::ETag;
-use autoradio_text::{Action, InvalidValue, advise};
+use autoradio_text::{Action, InvalidValue, advise, invalid};
 use jiff::tz::TimeZone;
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
@@ -43,7 +43,7 @@ pub(crate) async fn time_zone(raft: &RaftHandle) -> Result<TimeZone, Status> {
         .map_err(|error| Status::unavailable(error.to_string()))
 }
 
-async fn clock(context: &Context) -> Result<Clock, Status> {
+pub(crate) async fn clock(context: &Context) -> Result<Clock, Status> {
     Ok(Clock { zone: time_zone(&context.raft).await?, now_ms: context.clock.now_ms() })
 }
 
@@ -56,12 +56,16 @@ pub(crate) fn find<'a>(name: &MountName, mount: &'a Mount, show: &str) -> Result
 }
 
 /// Checks that the things which a show refers to exist, and can play on its mount.
-fn check_references(context: &Context, name: &MountName, show: &Show) -> Result<(), InvalidValue> {
-    let catalog = context.raft.catalog();
+pub(crate) fn check_references(
+    context: &Context,
+    catalog: &Catalog,
+    name: &MountName,
+    show: &Show,
+) -> Result<(), InvalidValue> {
     files::check(&context.raft, &Mount { cover: show.cover.clone(), ..Mount::default() })?;
     let relay = Mount { relay: show.relay().cloned(), ..Mount::default() };
-    check_relay(&catalog, &relay).map_err(|error| error.to_string())?;
-    autoradio_playout::check_show(&catalog, name, show)
+    check_relay(catalog, &relay).map_err(|error| error.to_string())?;
+    autoradio_playout::check_show(catalog, name, show)
 }
 
 /// Computes a reply on another thread, because a year of a full schedule has thousands of broadcasts.
@@ -121,7 +125,7 @@ fn check_version(expected: &IfMatch, mount: &Mount, show: &Show) -> Result<(), S
 }
 
 /// Rejects the deletion of a show that has episodes or uploaded files, and names them (invariant 14).
-fn check_no_audio(catalog: &Catalog, name: &MountName, show: &Show) -> Result<(), Status> {
+pub(crate) fn check_no_audio(catalog: &Catalog, name: &MountName, show: &Show) -> Result<(), Status> {
     match (catalog.episodes(name, show.id).len(), catalog.uploads(name, show.id).len()) {
         (0, 0) => Ok(()),
         (episodes, uploads) => Err(failure::conflict(format!(
@@ -142,10 +146,12 @@ impl Shows for AdminService {
             check_version(&expected, mount, before)?;
             let show = schedule::apply(mount, before, &settings, &request.clear, clock).map_err(failure::invalid)?;
             if mount.find_show(&show.name).is_some_and(|other| other.id != show.id) {
-                return Err(failure::exists(format!("{name} already has a show named {:?}", show.name)));
+                return Err(failure::exists(
+                    invalid!("{name} already has a show named {:?}", show.name).in_field("name"),
+                ));
             }
             if (&before.content, &before.cover) != (&show.content, &show.cover) {
-                check_references(&context, &name, &show).map_err(failure::invalid)?;
+                check_references(&context, &context.raft.catalog(), &name, &show).map_err(failure::invalid)?;
             }
             Ok(show)
         };

@@ -3,14 +3,18 @@
 use std::{ops::RangeInclusive, time::Duration};
 
 use autoradio_text::{
+    InvalidValue,
     duration::{self, DurationError, MILLISECOND, SECOND},
     quantity::Ambiguous,
 };
 use serde_json::Value;
 
+/// Turns a typed text into a setting's value in JSON.
+pub(crate) type Parser = fn(&str) -> Result<Value, InvalidValue>;
+
 /// The type of a setting's value. It determines how the value is entered and displayed.
 ///
-/// The limits here are for display. `Mount::check` enforces them, and a test checks that the two agree.
+/// [`change`](crate::change) enforces these limits. The state machine checks them again for etcd clients.
 #[derive(Debug)]
 pub enum Kind {
     /// A duration such as `30s`, stored in milliseconds.
@@ -22,7 +26,9 @@ pub enum Kind {
     /// A non-negative number that is not a quantity, such as an id. Its digits are not grouped.
     Number(RangeInclusive<u32>),
     /// A number that may be negative.
-    Integer,
+    Integer(RangeInclusive<i32>),
+    /// A moment, stored in milliseconds since 1970.
+    Time,
     /// A boolean that is false by default: `--NAME` or `--NAME=false`.
     Switch,
     /// A boolean that can also be left unset: `--NAME true` or `--NAME false`.
@@ -31,10 +37,16 @@ pub enum Kind {
     Flag,
     /// A string. The field is its placeholder in the help, such as `URL`.
     Text(&'static str),
+    /// A string that may have several lines.
+    Paragraph,
     /// One of a fixed set of words.
     Choice(&'static [&'static str]),
     /// A list of strings: the placeholder of an item, and the maximum number of items.
     List(&'static str, usize),
+    /// Like [`Kind::List`], for items that may contain commas. The option is repeated for each item.
+    Items(&'static str, usize),
+    /// Any number of words from a fixed set.
+    Choices(&'static [&'static str]),
     /// Settings that are set and cleared together. Each member is an option of `create-mount`, and can be given only
     /// together with the first member.
     Group(&'static [Setting]),
@@ -76,13 +88,15 @@ impl Kind {
     }
 }
 
-/// One setting of a mount, or one member of a group.
+/// One setting of a resource, or one member of a group.
 #[derive(Debug)]
 pub struct Setting {
-    /// The setting's name, as used for the command-line option, the key in a mounts file and the argument of `--clear`.
+    /// The setting's name, as used for the command-line option, the key in a file and the argument of `--clear`.
     pub name: &'static str,
-    /// The name of the field in the .proto file, in the stored mount and in JSON.
+    /// The name of the field in the .proto file, in the stored resource and in JSON.
     pub field: &'static str,
+    /// The name in the console, in plain words.
+    pub label: &'static str,
     /// The type of the value.
     pub kind: Kind,
     /// What the setting does, without a final full stop.
@@ -99,13 +113,22 @@ pub struct Setting {
     pub alias: Option<&'static str>,
     /// Whether this member of a section must be given.
     pub is_required: bool,
+    /// Whether the setting always has a value. It cannot be cleared, and a file that omits it keeps the value.
+    pub is_permanent: bool,
+    /// Whether the command that creates the resource takes it as an argument, instead of an option.
+    pub is_argument: bool,
+    /// The settings that cannot be given together with this one.
+    pub excludes: &'static [&'static str],
+    /// Replaces the kind's way to parse what people type.
+    pub(crate) parser: Option<Parser>,
 }
 
 impl Setting {
-    pub(crate) const fn new(name: &'static str, kind: Kind, help: &'static str) -> Self {
+    pub(crate) const fn new(name: &'static str, label: &'static str, kind: Kind, help: &'static str) -> Self {
         Self {
             name,
             field: name,
+            label,
             kind,
             help,
             default: None,
@@ -114,6 +137,10 @@ impl Setting {
             template: "{}",
             alias: None,
             is_required: false,
+            is_permanent: false,
+            is_argument: false,
+            excludes: &[],
+            parser: None,
         }
     }
 
@@ -143,6 +170,28 @@ impl Setting {
 
     pub(crate) const fn required(self) -> Self {
         Self { is_required: true, ..self }
+    }
+
+    pub(crate) const fn permanent(self) -> Self {
+        Self { is_permanent: true, ..self }
+    }
+
+    pub(crate) const fn argument(self) -> Self {
+        Self { is_argument: true, ..self.permanent() }
+    }
+
+    pub(crate) const fn excludes(self, excludes: &'static [&'static str]) -> Self {
+        Self { excludes, ..self }
+    }
+
+    pub(crate) const fn parser(self, parser: Parser) -> Self {
+        Self { parser: Some(parser), ..self }
+    }
+
+    /// Whether `--clear` accepts the setting.
+    #[must_use]
+    pub fn is_clearable(&self) -> bool {
+        !self.is_permanent && !matches!(self.kind, Kind::Section(_))
     }
 
     /// The members of a group or section. Other settings have none.

@@ -3,12 +3,29 @@
 //! A tag covers only configuration, so listener counts and titles do not change it. It is computed from redacted
 //! values, so it reveals nothing about secrets.
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
-use autoradio_machine::Revision;
+use autoradio_machine::{Alert, Revision, library::Playlist};
 use autoradio_proto::admin::{DjInfo, MountSettings, ShowSettings};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
+
+use crate::{Json, Resource, Settings};
+
+/// The fields that 1.0.0 has, in the order in which it hashes them.
+const FIRST_SHOW_FIELDS: &str = "name description cover slots runs from until djs playlist relay_urls relay_allow_private \
+    repeat_of finish_track listen_again podcast expire_s author language category explicit";
+const FIRST_DJ_FIELDS: &str = "priority from_ms until_ms slots";
+
+/// The settings that are set, apart from those in `except`. A new setting therefore changes no tag until somebody sets
+/// it, and all nodes agree during an upgrade.
+fn set_fields<S: Settings>(settings: &S, except: &str) -> String {
+    let json = Json::of(settings);
+    let set =
+        json.given().filter(|(setting, value)| **value != false && !except.split(' ').any(|it| it == setting.field));
+    let sorted: BTreeMap<_, _> = set.map(|(setting, value)| (setting.field, value)).collect();
+    sorted.into_iter().map(|(field, value)| format!(",{field}:{value}")).collect()
+}
 
 /// The version of a resource. It is displayed as the value of an `ETag` header, with quotes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,15 +50,30 @@ impl ETag {
     /// The tag of a DJ.
     #[must_use]
     pub fn of_dj(dj: &DjInfo) -> Self {
-        Self::of(&(&dj.name, dj.priority, dj.from_ms, dj.until_ms, &dj.slots))
+        let first = serde_json::to_string(&(&dj.name, dj.priority, dj.from_ms, dj.until_ms, &dj.slots));
+        Self::of_json(&(first.unwrap_or_default() + &set_fields(&dj.to_settings(), FIRST_DJ_FIELDS)))
     }
 
     /// The tag of a show. Cancelling or moving a broadcast does not change it.
     #[must_use]
     pub fn of_show(settings: Option<&ShowSettings>) -> Self {
-        // A show without the newer settings keeps its tag, so that all nodes agree during an upgrade.
-        let json = serde_json::to_string(&settings).unwrap_or_default();
-        Self::of_json(&json.replace(r#","email":null,"guid":null,"moved_to":null"#, ""))
+        let settings = settings.cloned().unwrap_or_default();
+        let json = Json::of(&settings);
+        let first: Vec<_> =
+            FIRST_SHOW_FIELDS.split(' ').map(|field| format!("\"{field}\":{}", json.object()[field])).collect();
+        Self::of_json(&format!("{{{}}}{}", first.join(","), set_fields(&settings, FIRST_SHOW_FIELDS)))
+    }
+
+    /// The tag of a playlist. Tracks that are added to its folders do not change it.
+    #[must_use]
+    pub fn of_playlist(playlist: &Playlist) -> Self {
+        Self::of(&(&playlist.tracks, &playlist.folders, set_fields(&playlist.read(), "")))
+    }
+
+    /// The tag of an alert.
+    #[must_use]
+    pub fn of_alert(alert: &Alert) -> Self {
+        Self::of(&(alert.id, set_fields(&alert.read(), "")))
     }
 
     /// The tag of a node.

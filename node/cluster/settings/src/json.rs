@@ -1,35 +1,43 @@
-//! The public JSON form of a mount's settings.
+//! The public JSON form of a resource's settings.
 
-use autoradio_proto::admin::MountSettings;
 use serde::{Serialize, Serializer, ser::SerializeMap};
 use serde_json::Value;
 
-use crate::{ALL, Kind, Setting};
+use crate::{Kind, Setting, Settings};
 
-/// A mount's settings as a JSON object.
+/// Settings as a JSON object.
 ///
 /// It serializes every setting, in the order of the table. A setting that is not set is `null`, except that a switch is
 /// `false` and a list is empty.
 #[derive(Debug)]
-pub struct Json(Value);
+pub struct Json {
+    table: &'static [Setting],
+    object: Value,
+}
 
 impl Json {
+    /// Converts a message.
+    #[must_use]
+    pub fn of<S: Settings>(settings: &S) -> Self {
+        let object = serde_json::to_value(settings).expect("settings have string keys and always serialize");
+        Self { table: S::TABLE, object }
+    }
+
+    /// The settings that have a value.
+    pub fn given(&self) -> impl Iterator<Item = (&'static Setting, &Value)> {
+        self.table.iter().filter_map(|setting| Some((setting, setting.value_in(&self.object)?)))
+    }
+
     /// The object to pass to [`Setting::value_in`].
     #[must_use]
     pub fn object(&self) -> &Value {
-        &self.0
-    }
-}
-
-impl From<&MountSettings> for Json {
-    fn from(settings: &MountSettings) -> Self {
-        Self(serde_json::to_value(settings).expect("settings have string keys and always serialize"))
+        &self.object
     }
 }
 
 impl Serialize for Json {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        Ordered(ALL, &self.0).serialize(serializer)
+        Ordered(self.table, &self.object).serialize(serializer)
     }
 }
 

@@ -1,23 +1,26 @@
-//! The definition of each mount setting, shared by the daemon and `radioctl`. It does no IO.
+//! The settings of mounts, shows, playlists, DJs and alerts, shared by the daemon and `radioctl`. It does no IO.
 //!
-//! Read `table.rs` first: [`ALL`] has one [`Setting`] for each field of the API's `MountSettings` and of the stored
-//! `Mount`. radioctl's options, the keys of a mounts file, the rows of `show-mount` and `docs/reference/settings.md`
-//! all follow from that table.
+//! Read `tables/playlist.rs` first. Each [`Resource`] has a table with one [`Setting`] for each field of its message in
+//! the API. radioctl's options, the keys of a file for `apply`, the checks of limits, the console's fields and
+//! `docs/reference/settings.md` all follow from that table.
 //!
-//! - [`apply`], [`clear`] and [`to_wire`] change and read a stored mount.
-//! - [`Json`] is the public JSON form of a mount's settings. [`Setting::value_in`] reads one setting from it.
+//! - [`change`] and [`Resource::read`] change and read a stored resource.
+//! - [`Json`] is the public JSON form of settings. [`Setting::value_in`] reads one setting from it.
+//! - [`ETag`] is the version of a resource.
 
 mod definition;
 mod etag;
 mod json;
 pub mod redacted_urls;
+mod resource;
 mod stored;
-mod table;
+mod tables;
 #[cfg(test)]
 mod tests;
+mod value;
 
 pub use definition::{Kind, Setting};
 pub use etag::ETag;
 pub use json::Json;
-pub use stored::{MountSettingError, apply, clear, clearable, to_wire};
-pub use table::ALL;
+pub use resource::{Resource, Settings, change, clear, clearable, omitted};
+pub use tables::{TABLES, mount::apply};

@@ -76,7 +76,7 @@ mod tests {
     fn auth_urls_are_shown_redacted_and_restored() {
         let url = |path: &str| Some(format!("http://u:secret@a.test/{path}?key=secret"));
         let mount = Mount { auth_url: url("add"), auth_remove_url: url("remove"), ..Mount::default() };
-        let mut shown = crate::to_wire(&mount);
+        let mut shown = crate::Resource::read(&mount);
         assert!(!format!("{shown:?}").contains("secret"), "{shown:?}");
         assert!(
             restore(&Mount::default(), &mut shown.clone()).unwrap_err().to_string().contains("give the complete URL")

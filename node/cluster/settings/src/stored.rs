@@ -1,147 +1,181 @@
-//! Conversion between the API's `MountSettings` and the stored `Mount`.
+//! Conversion between a stored field and its counterpart in the API.
 
 use std::{fmt::Display, str::FromStr};
 
-use autoradio_machine::Mount;
-use autoradio_proto::admin::MountSettings;
-use autoradio_text::redact;
+use autoradio_machine::{Condition, Fallback, MountName, Slot, library::WeightedPlaylist};
+use autoradio_text::InvalidValue;
+use serde::de::{DeserializeOwned, IntoDeserializer, value::Error};
 
-use crate::{ALL, Kind, table};
+use crate::value::reason;
 
-/// Why a change of a mount's settings was rejected.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum MountSettingError {
-    /// No setting of this name can be cleared.
-    #[error("unknown setting {:?}; valid settings are {}", .0, clearable().collect::<Vec<_>>().join(", "))]
-    Unknown(String),
-    /// A value is invalid. The text describes the valid values.
-    #[error("{0}")]
-    Invalid(String),
+/// How a resource treats switches and texts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Style {
+    /// A reply has every switch. A text is trimmed, and an empty one resets its setting.
+    Tidy,
+    /// A reply omits a switch that is off, and a text is stored as it is. Mounts have always behaved like this.
+    Verbatim,
 }
 
-pub(crate) fn invalid(reason: impl Display) -> MountSettingError {
-    MountSettingError::Invalid(reason.to_string())
-}
-
-/// Turns entries of the form `field: Setting` into the table and into the functions that visit each field.
-macro_rules! mount_settings {
-    ($($field:ident: $setting:expr,)*) => {
-        /// Every mount setting.
-        pub const ALL: &[Setting] = &[$($setting.field(stringify!($field))),*];
-
-        pub(crate) fn read(mount: &Mount) -> MountSettings {
-            // Neither struct ends in `..`, so a field without an entry is a compile error. The fields that are named
-            // here are not settings.
-            let Mount { $($field,)* username: _, password_hash: _, takeover: _, djs: _, shows: _, kicked_epoch: _, logins_from: _ } =
-                mount;
-            MountSettings { $($field: $field.to_wire()),* }
-        }
-
-        pub(crate) fn update(mount: &mut Mount, settings: MountSettings) -> Result<(), MountSettingError> {
-            $(mount.$field.update(settings.$field)?;)*
-            Ok(())
-        }
-
-        pub(crate) fn reset(mount: &mut Mount, field: &str) {
-            $(if field == stringify!($field) {
-                mount.$field = Default::default();
-            })*
-        }
-    };
-}
-pub(crate) use mount_settings;
-
-/// A field of `Mount` whose counterpart in `MountSettings` has the type `Wire`.
+/// A stored field whose counterpart in the API has the type `Wire`.
 pub(crate) trait Stored<Wire> {
-    /// The value for a response, with secrets redacted.
-    fn to_wire(&self) -> Wire;
+    /// The value for a reply, with secrets redacted.
+    fn to_wire(&self, style: Style) -> Wire;
 
     /// Takes the value from a request. If the request has none, the field stays unchanged.
-    fn update(&mut self, wire: Wire) -> Result<(), MountSettingError>;
+    fn update(&mut self, wire: &Wire, style: Style) -> Result<(), InvalidValue>;
 }
 
-impl<T: Clone> Stored<Option<T>> for Option<T> {
-    fn to_wire(&self) -> Self {
-        self.clone()
+/// A value that is stored as the API has it.
+pub(crate) trait Plain: Copy {}
+impl Plain for bool {}
+impl Plain for u32 {}
+impl Plain for i32 {}
+impl Plain for u64 {}
+
+impl<T: Plain> Stored<Option<T>> for Option<T> {
+    fn to_wire(&self, _: Style) -> Self {
+        *self
     }
 
-    fn update(&mut self, wire: Self) -> Result<(), MountSettingError> {
-        *self = wire.or(self.take());
+    fn update(&mut self, wire: &Self, _: Style) -> Result<(), InvalidValue> {
+        *self = wire.or(*self);
         Ok(())
     }
 }
 
+macro_rules! number {
+    ($($type:ty),*) => {$(
+        impl Stored<Option<$type>> for $type {
+            fn to_wire(&self, _: Style) -> Option<Self> {
+                Some(*self)
+            }
+
+            fn update(&mut self, wire: &Option<Self>, _: Style) -> Result<(), InvalidValue> {
+                *self = wire.unwrap_or(*self);
+                Ok(())
+            }
+        }
+    )*};
+}
+number!(u32, i32);
+
 impl Stored<Option<bool>> for bool {
-    fn to_wire(&self) -> Option<bool> {
-        self.then_some(true)
+    fn to_wire(&self, style: Style) -> Option<bool> {
+        (*self || style == Style::Tidy).then_some(*self)
     }
 
-    fn update(&mut self, wire: Option<bool>) -> Result<(), MountSettingError> {
+    fn update(&mut self, wire: &Option<bool>, _: Style) -> Result<(), InvalidValue> {
         *self = wire.unwrap_or(*self);
         Ok(())
     }
 }
 
-impl<T: Display + FromStr<Err: Display>> Stored<Vec<String>> for Vec<T> {
-    fn to_wire(&self) -> Vec<String> {
-        self.iter().map(ToString::to_string).collect()
+impl Stored<Option<String>> for Option<String> {
+    fn to_wire(&self, _: Style) -> Self {
+        self.clone()
     }
 
-    fn update(&mut self, wire: Vec<String>) -> Result<(), MountSettingError> {
-        if !wire.is_empty() {
-            let items = wire.iter().map(|item| item.parse::<T>().map_err(invalid));
-            *self = items.collect::<Result<_, _>>()?;
+    fn update(&mut self, wire: &Self, style: Style) -> Result<(), InvalidValue> {
+        match (wire, style) {
+            (None, _) => {}
+            (Some(_), Style::Verbatim) => self.clone_from(wire),
+            (Some(text), Style::Tidy) => *self = Some(text.trim().to_owned()).filter(|text| !text.is_empty()),
         }
         Ok(())
     }
 }
 
-/// The settings of a stored mount, with secrets redacted.
-#[must_use]
-pub fn to_wire(mount: &Mount) -> MountSettings {
-    // Unlike other switches, `public` is present in responses even when it is false.
-    let public = Some(mount.public);
-    let [auth_url, auth_remove_url] =
-        [&mount.auth_url, &mount.auth_remove_url].map(|url| url.as_deref().map(redact::url));
-    MountSettings { public, auth_url, auth_remove_url, ..table::read(mount) }
-}
-
-/// Stores the settings that are present in `settings`, and leaves the others unchanged. A mount that gets its first
-/// playlist converts its sources, unless `settings` turns that off.
-///
-/// # Errors
-/// A value is invalid. The mount is then unchanged.
-pub fn apply(mount: &mut Mount, settings: MountSettings) -> Result<(), MountSettingError> {
-    let mut changed = mount.clone();
-    changed.convert_sources |= mount.playlist.is_empty() && !settings.playlist.is_empty();
-    table::update(&mut changed, settings)?;
-    for code in changed.allow_countries.iter_mut().chain(&mut changed.deny_countries) {
-        *code = code.trim().to_ascii_uppercase();
+impl Stored<Option<String>> for String {
+    fn to_wire(&self, _: Style) -> Option<Self> {
+        Some(self.clone())
     }
-    changed.check_settings().map_err(invalid)?;
-    *mount = changed;
-    Ok(())
-}
 
-/// The names that [`clear`] accepts.
-pub fn clearable() -> impl Iterator<Item = &'static str> {
-    ALL.iter().filter(|setting| !matches!(setting.kind, Kind::Section(_))).map(|setting| setting.name)
-}
-
-/// Resets a setting to its default. Its name may be spelled with `_` in place of `-`.
-///
-/// # Errors
-/// No such setting can be cleared.
-pub fn clear(mount: &mut Mount, name: &str) -> Result<(), MountSettingError> {
-    let canonical = match name {
-        // The API also accepts these two by their field names.
-        "burst_ms" => "burst".into(),
-        "hold_ms" => "hold".into(),
-        _ => name.replace('_', "-"),
-    };
-    match ALL.iter().find(|setting| setting.name == canonical && !matches!(setting.kind, Kind::Section(_))) {
-        Some(setting) => table::reset(mount, setting.field),
-        None => return Err(MountSettingError::Unknown(name.into())),
+    fn update(&mut self, wire: &Option<Self>, _: Style) -> Result<(), InvalidValue> {
+        if let Some(text) = wire {
+            text.trim().clone_into(self);
+        }
+        Ok(())
     }
-    Ok(())
+}
+
+/// An item of a stored list, which the API has as text.
+pub(crate) trait Item: Sized {
+    fn text(&self) -> String;
+
+    fn parse_all(texts: &[String], style: Style) -> Result<Vec<Self>, InvalidValue>;
+}
+
+fn parse_each<T: FromStr<Err: Display>>(texts: &[String]) -> Result<Vec<T>, InvalidValue> {
+    texts.iter().map(|text| text.parse().map_err(reason)).collect()
+}
+
+macro_rules! item {
+    ($($type:ty),*) => {$(
+        impl Item for $type {
+            fn text(&self) -> String {
+                self.to_string()
+            }
+
+            fn parse_all(texts: &[String], _: Style) -> Result<Vec<Self>, InvalidValue> {
+                parse_each(texts)
+            }
+        }
+    )*};
+}
+item!(Fallback, MountName, WeightedPlaylist);
+
+impl Item for String {
+    fn text(&self) -> String {
+        self.clone()
+    }
+
+    fn parse_all(texts: &[String], style: Style) -> Result<Vec<Self>, InvalidValue> {
+        let mut items = Vec::new();
+        for text in texts {
+            if style == Style::Verbatim || !items.contains(text) {
+                items.push(text.clone());
+            }
+        }
+        Ok(items)
+    }
+}
+
+/// One text may name several slots, as in `Mon-Fri 7-9am`.
+impl Item for Slot {
+    fn text(&self) -> String {
+        self.to_string()
+    }
+
+    fn parse_all(texts: &[String], _: Style) -> Result<Vec<Self>, InvalidValue> {
+        Self::parse_all(texts).map_err(reason)
+    }
+}
+
+impl Item for Condition {
+    fn text(&self) -> String {
+        self.name().to_owned()
+    }
+
+    fn parse_all(texts: &[String], _: Style) -> Result<Vec<Self>, InvalidValue> {
+        texts.iter().map(|name| parse_choice(name)).collect()
+    }
+}
+
+impl<T: Item> Stored<Vec<String>> for Vec<T> {
+    fn to_wire(&self, _: Style) -> Vec<String> {
+        self.iter().map(Item::text).collect()
+    }
+
+    fn update(&mut self, wire: &Vec<String>, style: Style) -> Result<(), InvalidValue> {
+        if !wire.is_empty() {
+            *self = T::parse_all(wire, style)?;
+        }
+        Ok(())
+    }
+}
+
+/// Parses an enum variant from its stored name.
+pub(crate) fn parse_choice<T: DeserializeOwned>(name: &str) -> Result<T, InvalidValue> {
+    T::deserialize(name.into_deserializer()).map_err(|error: Error| reason(error))
 }

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use autoradio_machine::Mount;
+use autoradio_machine::{Alert, Dj, Mount, library::Playlist, show::Show};
 use autoradio_proto::admin::MountSettings;
 use serde_json::{Value, json};
 
 use super::*;
+
+const ALL: &[Setting] = MountSettings::TABLE;
 
 fn new_mount() -> Mount {
     Mount { username: "source".into(), password_hash: "$argon2id$x".into(), ..Mount::default() }
@@ -24,6 +26,8 @@ fn example(setting: &Setting) -> Value {
         "file:NAME" => "file:jingle.mp3",
         "CODE" => "DE",
         "FORMAT" => "aac 48000 Hz mono",
+        "SLOT" => "Tue 20:00-22:00",
+        "NAME" => "Music",
         _ if placeholder.starts_with("MOUNT") => "/other",
         _ => "text",
     };
@@ -31,11 +35,13 @@ fn example(setting: &Setting) -> Value {
         Kind::Duration(range) | Kind::LongDuration(range) | Kind::Count(range) | Kind::Number(range) => {
             json!(range.start())
         }
-        Kind::Integer => json!(1),
+        Kind::Integer(_) | Kind::Time => json!(1),
+        Kind::Paragraph => json!("one\ntwo"),
+        Kind::Choices(choices) => json!([choices[0]]),
         Kind::Switch | Kind::OptionalBool | Kind::Flag => json!(true),
         Kind::Text(placeholder) => json!(text(placeholder)),
         Kind::Choice(choices) => json!(choices[0]),
-        Kind::List(placeholder, _) => json!([text(placeholder)]),
+        Kind::List(placeholder, _) | Kind::Items(placeholder, _) => json!([text(placeholder)]),
         Kind::Group(members) | Kind::Section(members) => {
             // MP3 takes a quality or a bit rate, not both.
             members.iter().filter(|it| it.name != "quality").map(|it| (it.field, example(it))).collect()
@@ -47,16 +53,16 @@ fn example(setting: &Setting) -> Value {
 fn every_setting_is_stored_read_back_and_cleared() {
     for setting in ALL {
         let (mut mount, settings) = (new_mount(), only(setting, example(setting)));
-        apply(&mut mount, settings.clone()).expect(setting.name);
-        apply(&mut mount, MountSettings::default()).expect(setting.name);
+        apply(&mut mount, &settings).expect(setting.name);
+        apply(&mut mount, &MountSettings::default()).expect(setting.name);
         let public = settings.public.or(Some(false));
         let gets_playlists = !settings.playlist.is_empty();
         let convert_sources = settings.convert_sources.or(gets_playlists.then_some(true));
-        assert_eq!(to_wire(&mount), MountSettings { public, convert_sources, ..settings }, "{}", setting.name);
+        assert_eq!(mount.read(), MountSettings { public, convert_sources, ..settings }, "{}", setting.name);
         mount.convert_sources &= !gets_playlists;
         assert_eq!(Mount::from_json(&mount.to_json()).as_ref(), Ok(&mount));
         let cleared = clear(&mut mount, setting.name);
-        assert_eq!(cleared.is_ok(), clearable().any(|name| name == setting.name));
+        assert_eq!(cleared.is_ok(), setting.is_clearable());
         assert_eq!(mount == new_mount(), cleared.is_ok(), "{}", setting.name);
     }
 }
@@ -70,7 +76,7 @@ fn mounts_stored_without_any_setting_are_readable() {
 #[test]
 fn groups_list_every_field_of_their_message() {
     for group in ALL.iter().filter(|setting| !setting.members().is_empty()) {
-        let json = Json::from(&only(group, json!({})));
+        let json = Json::of(&only(group, json!({})));
         let fields: BTreeSet<_> = json.object()[group.field].as_object().unwrap().keys().map(String::as_str).collect();
         assert_eq!(fields, group.members().iter().map(|member| member.field).collect(), "{}", group.name);
     }
@@ -93,7 +99,7 @@ fn documented_limits_are_enforced() {
     for setting in ALL {
         let is_accepted = |value| {
             let mut mount = new_mount();
-            apply(&mut mount, only(setting, value)).is_ok() && mount.check().is_ok()
+            apply(&mut mount, &only(setting, value)).is_ok() && mount.check().is_ok()
         };
         let (inside, outside): (Vec<Value>, Vec<Value>) = match &setting.kind {
             Kind::Duration(range) | Kind::LongDuration(range) | Kind::Count(range) | Kind::Number(range) => {
@@ -120,7 +126,7 @@ fn clear_accepts_every_spelling_of_the_api() {
     {
         assert_eq!(clear(&mut new_mount(), name), Ok(()));
     }
-    for name in ["transcode", "source_timeout_ms", "allow-private", "password", ""] {
+    for name in ["transcode", "allow-private", "password", ""] {
         assert!(clear(&mut new_mount(), name).is_err(), "{name}");
     }
 }
@@ -128,10 +134,76 @@ fn clear_accepts_every_spelling_of_the_api() {
 #[test]
 fn groups_are_serialized_in_table_order_and_without_secrets() {
     let (mut mount, relay) = (new_mount(), json!({"relay": {"urls": ["http://u:secret@a.test/"]}}));
-    apply(&mut mount, serde_json::from_value(relay).unwrap()).unwrap();
-    let text = serde_json::to_string(&Json::from(&to_wire(&mount))).unwrap();
+    apply(&mut mount, &serde_json::from_value(relay).unwrap()).unwrap();
+    let text = serde_json::to_string(&Json::of(&mount.read())).unwrap();
     assert!(
         text.contains(r#""relay":{"urls":["http://…@a.test/"],"on_demand":false,"allow_private":false}"#),
         "{text}"
     );
+}
+
+/// Stores, reads and clears each setting, apart from `except`.
+fn check_table<R: Resource + Default>(except: &[&str]) {
+    let json = |resource: &R| Json::of(&resource.read()).object().clone();
+    for setting in R::Settings::TABLE.iter().filter(|setting| !except.contains(&setting.name)) {
+        let value = match (&setting.kind, setting.name) {
+            (Kind::Number(range), _) => json!(range.end()),
+            (Kind::OptionalBool, _) => json!(false),
+            (_, "language") => json!("de"),
+            _ => example(setting),
+        };
+        let (mut resource, name) = (R::default(), [setting.name.to_owned()]);
+        let settings: R::Settings = serde_json::from_value(json!({ setting.field: value })).expect(setting.name);
+        change(&mut resource, &settings, &[]).expect(setting.name);
+        change(&mut resource, &R::Settings::default(), &[]).expect(setting.name);
+        assert_eq!(json(&resource)[setting.field], value, "{}", setting.name);
+        assert!(change(&mut resource, &settings, &name).is_err(), "{} is both set and cleared", setting.name);
+        let is_cleared = change(&mut resource, &R::Settings::default(), &name).is_ok();
+        assert_eq!(
+            [is_cleared, json(&resource) == json(&R::default())],
+            [setting.is_clearable(); 2],
+            "{}",
+            setting.name
+        );
+    }
+}
+
+#[test]
+fn settings_of_the_other_resources_are_stored_read_back_and_cleared() {
+    check_table::<Playlist>(&[]);
+    check_table::<Dj>(&[]);
+    check_table::<Alert>(&["url"]);
+    check_table::<Show>(&["slot", "runs", "from", "until", "playlist", "relay", "relay-allow-private", "repeat-of"]);
+}
+
+#[test]
+fn value_beyond_a_limit_names_its_field() {
+    fn field<R: Resource + Default>(settings: Value) -> Option<&'static str> {
+        change(&mut R::default(), &serde_json::from_value(settings).unwrap(), &[]).unwrap_err().field()
+    }
+    assert_eq!(field::<Playlist>(json!({"crossfade_ms": 15_001})), Some("crossfade_ms"));
+    assert_eq!(field::<Dj>(json!({"priority": -101})), Some("priority"));
+    assert_eq!(field::<Dj>(json!({"slots": ["Someday"]})), Some("slots"));
+    assert_eq!(field::<Alert>(json!({"conditions": ["disk", "rain"]})), Some("conditions"));
+    assert_eq!(field::<Show>(json!({"category": "Polka"})), Some("category"));
+}
+
+#[test]
+fn alert_keeps_its_secret_when_the_redacted_url_is_sent_back() {
+    let mut alert = Alert { url: "https://ntfy.example/secret".into(), ..Alert::default() };
+    let shown = alert.read();
+    assert_eq!(shown.url, "https://ntfy.example/…");
+    change(&mut alert, &shown, &[]).unwrap();
+    assert_eq!(alert.url, "https://ntfy.example/secret");
+    assert_eq!(change(&mut Alert::default(), &shown, &[]).unwrap_err().field(), Some("url"));
+}
+
+#[test]
+fn typed_texts_give_the_same_values() {
+    for setting in TABLES.iter().flat_map(|(_, table)| *table) {
+        let Some((range, _)) = setting.kind.duration_range() else { continue };
+        for value in [json!(range.start()), json!(range.end())] {
+            assert_eq!(setting.parse(&setting.texts(&value)[0]), Ok(value), "{}", setting.name);
+        }
+    }
 }

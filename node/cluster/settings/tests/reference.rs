@@ -4,24 +4,27 @@ use std::{fs, ops::RangeInclusive, path::Path};
 
 use autoradio_machine::{Setting as ClusterSetting, format_time};
 use autoradio_placement::settings::default_of;
-use autoradio_settings::{ALL, Kind, Setting};
+use autoradio_settings::{Kind, Setting, TABLES};
 
 const MOUNT_INTRO: &str = "\
 # Settings
 
 <!-- Generated from the code. To update: UPDATE_DOCS=1 cargo test -p autoradio-settings --test reference -->
 
-## Mount settings
-
-Set these with `radioctl create-mount` or `radioctl edit-mount`, and reset one with `radioctl edit-mount --clear NAME`.
-In a file for `radioctl apply`, each option is a key without the leading `--`. The JSON field is the name in
-`radioctl -o json` and in the stored mount.
+Mounts, shows, playlists, DJs and alerts all work alike. Their `create` and `edit` commands take the options below, and
+`--clear NAME` resets one. In a file for `radioctl apply`, each option is a key without the leading `--`. The JSON field is the
+name in `radioctl -o json` and in the HTTP API.
 
 A [duration](values.md#durations) is written as in `500ms`, `2m` or `30 days`; in JSON, its unit ends the field's name.
-A list is separated by commas on the command line, and is an array in a file.
+To give a list, repeat its option, or write an array in a file. A new list replaces the old one. A mount's lists and an alert's
+conditions may also be separated by commas.
+
+## Mount settings
+
+Change these with `radioctl edit-mount`.
 ";
 
-const MOUNT_HEADER: &str = "
+const HEADER: &str = "
 | Option | JSON field | Type | Default | Limits | Meaning |
 |---|---|---|---|---|---|
 ";
@@ -48,7 +51,7 @@ fn numbers(range: &RangeInclusive<u32>) -> String {
     }
 }
 
-fn mount_row(setting: &Setting, prefix: &str) -> String {
+fn setting_row(setting: &Setting, prefix: &str) -> String {
     let time = |ms: &u32| format_time((*ms).into());
     let (kind, limits) = match &setting.kind {
         Kind::Duration(range) => ("duration".into(), Some(format!("{} to {}", time(range.start()), time(range.end())))),
@@ -57,16 +60,18 @@ fn mount_row(setting: &Setting, prefix: &str) -> String {
             ("duration".into(), Some(format!("{min} to {max}")))
         }
         Kind::Count(range) | Kind::Number(range) => ("number".into(), Some(numbers(range))),
-        Kind::Integer => ("number".into(), None),
+        Kind::Integer(range) => ("number".into(), Some(format!("{} to {}", range.start(), range.end()))),
+        Kind::Time => ("time".into(), None),
+        Kind::Choices(choices) => (format!("list of `{}`", choices.join("`, `")), None),
         Kind::Switch | Kind::OptionalBool | Kind::Flag => ("boolean".into(), None),
-        Kind::Text(_) => ("text".into(), None),
+        Kind::Text(_) | Kind::Paragraph => ("text".into(), None),
         Kind::Choice(choices) => (format!("`{}`", choices.join("`, `")), None),
-        Kind::List(item, max) => (format!("list of `{item}`"), Some(format!("{max} items"))),
+        Kind::List(item, max) | Kind::Items(item, max) => (format!("list of `{item}`"), Some(format!("{max} items"))),
         Kind::Group(_) | Kind::Section(_) => ("group".to_owned(), None),
     };
     let limits = limits.as_deref().into_iter().chain(setting.limits).collect::<Vec<_>>().join("; ");
     let default = setting.default.unwrap_or(match setting.kind {
-        _ if setting.is_required => "required",
+        _ if setting.is_required || setting.is_permanent => "required",
         Kind::Switch | Kind::Flag => "false",
         _ => "none",
     });
@@ -82,8 +87,8 @@ fn group_section(group: &Setting) -> String {
         }
         _ => format!("The other options require the first. `--clear {name}` resets all of them."),
     };
-    let rows: String = group.members().iter().map(|member| mount_row(member, &format!("{field}."))).collect();
-    format!("\n### {name}\n\n{help}. A change replaces the whole group.\n{usage}\n{MOUNT_HEADER}{rows}")
+    let rows: String = group.members().iter().map(|member| setting_row(member, &format!("{field}."))).collect();
+    format!("\n### {name}\n\n{help}. A change replaces the whole group.\n{usage}\n{HEADER}{rows}")
 }
 
 fn cluster_row(setting: ClusterSetting) -> String {
@@ -97,10 +102,15 @@ fn cluster_row(setting: ClusterSetting) -> String {
 
 #[test]
 fn settings_reference_is_current() {
-    let (plain, groups): (Vec<_>, Vec<_>) = ALL.iter().partition(|setting| setting.members().is_empty());
-    let mut page = format!("{MOUNT_INTRO}{MOUNT_HEADER}");
-    page.extend(plain.into_iter().map(|setting| mount_row(setting, "")));
+    let (plain, groups): (Vec<_>, Vec<_>) = TABLES[0].1.iter().partition(|setting| setting.members().is_empty());
+    let mut page = format!("{MOUNT_INTRO}{HEADER}");
+    page.extend(plain.into_iter().map(|setting| setting_row(setting, "")));
     page.extend(groups.into_iter().map(group_section));
+    for (resource, table) in &TABLES[1..] {
+        let title = if *resource == "dj" { "DJ".to_owned() } else { resource[..1].to_uppercase() + &resource[1..] };
+        page += &format!("\n## {title} settings\n\nChange these with `radioctl {resource} edit`.\n{HEADER}");
+        page.extend(table.iter().map(|setting| setting_row(setting, "")));
+    }
     page += CLUSTER_INTRO;
     page.extend(ClusterSetting::ALL.map(cluster_row));
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/reference/settings.md");

@@ -2,11 +2,10 @@
 
 use std::ops::Range;
 
-use autoradio_machine::{Mount, MountName, Slot, show::Show};
+use autoradio_machine::{Mount, MountName, show::Show};
 use autoradio_placement::ClusterView;
 use autoradio_proto::admin::{BroadcastInfo, ShowInfo, ShowSettings};
-use autoradio_settings::ETag;
-use autoradio_text::redact;
+use autoradio_settings::{ETag, Resource};
 use autoradio_timetable::{self as timetable, Airtime, Broadcast};
 use jiff::{civil::DateTime, tz::TimeZone};
 
@@ -121,30 +120,6 @@ impl Schedule<'_> {
 /// A show's settings, without the secrets in its relay's URLs.
 #[must_use]
 pub fn settings(mount: &Mount, show: &Show) -> ShowSettings {
-    let Show { times, publishing, .. } = show;
-    ShowSettings {
-        name: Some(show.name.clone()),
-        description: Some(show.description.clone()),
-        cover: show.cover.clone(),
-        slots: times.slots.iter().map(Slot::to_string).collect(),
-        runs: Some(times.runs.to_string()),
-        from: Some(times.from.to_string()),
-        until: times.until.map(|date| date.to_string()),
-        djs: show.djs.clone(),
-        playlist: show.playlist().map(ToString::to_string),
-        relay_urls: show.relay().into_iter().flat_map(|relay| &relay.urls).map(|url| redact::url(url)).collect(),
-        relay_allow_private: show.relay().map(|relay| relay.allow_private),
-        repeat_of: show.repeat_of().and_then(|id| mount.show(id)).map(|original| original.name.clone()),
-        finish_track: Some(show.finish_track),
-        listen_again: Some(publishing.listen_again),
-        podcast: Some(publishing.podcast),
-        expire_s: u32::try_from(publishing.expire_ms() / 1_000).ok(),
-        author: publishing.author.clone(),
-        language: publishing.language.clone(),
-        category: publishing.category.clone(),
-        email: publishing.email.clone(),
-        guid: publishing.guid.clone(),
-        moved_to: publishing.moved_to.clone(),
-        explicit: Some(publishing.explicit),
-    }
+    let repeat_of = show.repeat_of().and_then(|id| mount.show(id)).map(|original| original.name.clone());
+    ShowSettings { repeat_of, ..show.read() }
 }

@@ -2,11 +2,11 @@
 
 use autoradio_machine::{
     Mount, Relay, Slot,
-    show::{Content, DateChange, Publishing, Recurrence, Show, Times},
+    show::{Content, DateChange, Recurrence, Show, Times},
 };
 use autoradio_proto::admin::{ChangeBroadcastRequest, ShowSettings, change_broadcast_request::Change};
 use autoradio_settings::redacted_urls::restore_relay_urls;
-use autoradio_text::{InvalidValue, invalid};
+use autoradio_text::InvalidValue;
 use autoradio_timetable::{self as timetable, Broadcast};
 use jiff::{civil::Date, tz::TimeZone};
 
@@ -52,23 +52,8 @@ pub fn apply(
     clock: &Clock,
 ) -> Result<Show, InvalidValue> {
     let mut show = before.clone();
-    clear.iter().try_for_each(|field| clear_field(&mut show, settings, field))?;
-    if let Some(name) = &settings.name {
-        name.trim().clone_into(&mut show.name);
-    }
-    if let Some(description) = &settings.description {
-        show.description = description.trim().replace("\r\n", "\n").replace('\t', " ");
-    }
-    set_text(&mut show.cover, settings.cover.as_deref());
-    if !settings.djs.is_empty() {
-        show.djs.clear();
-    }
-    for dj in settings.djs.iter().take(Show::DJS_MAX + 1) {
-        show.djs.extend((!show.has_dj(dj)).then(|| dj.clone()));
-    }
-    show.finish_track = settings.finish_track.unwrap_or(show.finish_track);
+    autoradio_settings::change(&mut show, settings, clear)?;
     set_content(mount, &mut show, settings)?;
-    set_publishing(&mut show.publishing, settings)?;
     set_times(&mut show, settings, clock)?;
     let key = |times: &Times| (times.slots.clone(), times.runs, times.from, times.until);
     if key(&show.times) != key(&before.times) {
@@ -79,51 +64,6 @@ pub fn apply(
         return Err("the show would have no broadcast from now on; check its slots and dates".into());
     }
     Ok(show)
-}
-
-/// An empty text resets the setting.
-fn set_text(stored: &mut Option<String>, given: Option<&str>) {
-    if let Some(text) = given.map(str::trim) {
-        *stored = (!text.is_empty()).then(|| text.to_owned());
-    }
-}
-
-fn clear_field(show: &mut Show, given: &ShowSettings, field: &str) -> Result<(), InvalidValue> {
-    fn reset<T: Default>(value: &mut T, is_given: bool) -> bool {
-        *value = T::default();
-        is_given
-    }
-    let is_given = match field {
-        "description" => reset(&mut show.description, given.description.is_some()),
-        "cover" => reset(&mut show.cover, given.cover.is_some()),
-        "until" => reset(&mut show.times.until, given.until.is_some()),
-        "djs" => reset(&mut show.djs, !given.djs.is_empty()),
-        "expire_s" => reset(&mut show.publishing.expire_s, given.expire_s.is_some()),
-        "author" => reset(&mut show.publishing.author, given.author.is_some()),
-        "language" => reset(&mut show.publishing.language, given.language.is_some()),
-        "category" => reset(&mut show.publishing.category, given.category.is_some()),
-        "email" => reset(&mut show.publishing.email, given.email.is_some()),
-        "guid" => reset(&mut show.publishing.guid, given.guid.is_some()),
-        "moved_to" => reset(&mut show.publishing.moved_to, given.moved_to.is_some()),
-        "playlist" => {
-            show.content.take_if(|content| matches!(content, Content::Playlist(_)));
-            given.playlist.is_some()
-        }
-        "relay_urls" => {
-            show.content.take_if(|content| matches!(content, Content::Relay(_)));
-            !given.relay_urls.is_empty()
-        }
-        "repeat_of" => {
-            show.content.take_if(|content| matches!(content, Content::RepeatOf(_)));
-            given.repeat_of.is_some()
-        }
-        _ => {
-            return Err("only these settings can be cleared: description, cover, until, djs, playlist, relay_urls, \
-                        repeat_of, expire_s, author, language, category, email, guid and moved_to"
-                .into());
-        }
-    };
-    if is_given { Err(invalid!("cannot both set and clear {field}")) } else { Ok(()) }
 }
 
 fn set_content(mount: &Mount, show: &mut Show, given: &ShowSettings) -> Result<(), InvalidValue> {
@@ -137,7 +77,7 @@ fn set_content(mount: &Mount, show: &mut Show, given: &ShowSettings) -> Result<(
         }
         (None, urls, None) => {
             let mut urls = urls.iter().map(|url| url.trim().to_owned()).collect();
-            restore_relay_urls(show.relay(), &mut urls)?;
+            restore_relay_urls(show.relay(), &mut urls).map_err(|error| error.in_field("relay_urls"))?;
             show.content = Some(Content::Relay(Relay { urls, ..show.relay().cloned().unwrap_or_default() }));
         }
         _ => return Err("a show can have a playlist, a relay or a repeat, but only one of them".into()),
@@ -150,26 +90,11 @@ fn set_content(mount: &Mount, show: &mut Show, given: &ShowSettings) -> Result<(
     Ok(())
 }
 
-fn set_publishing(publishing: &mut Publishing, given: &ShowSettings) -> Result<(), InvalidValue> {
-    publishing.listen_again = given.listen_again.unwrap_or(publishing.listen_again);
-    publishing.podcast = given.podcast.unwrap_or(publishing.podcast);
-    publishing.explicit = given.explicit.unwrap_or(publishing.explicit);
-    publishing.expire_s = given.expire_s.or(publishing.expire_s);
-    set_text(&mut publishing.author, given.author.as_deref());
-    set_text(
-        &mut publishing.language,
-        given.language.as_ref().map(|it| it.to_lowercase().replace('_', "-")).as_deref(),
-    );
-    set_text(&mut publishing.email, given.email.as_deref());
-    set_text(&mut publishing.guid, given.guid.as_deref());
-    set_text(&mut publishing.moved_to, given.moved_to.as_deref());
-    set_text(&mut publishing.category, given.category.as_deref());
-    publishing.category = publishing.category.as_deref().map(Publishing::category_named).transpose()?.map(Into::into);
-    Ok(())
-}
-
 fn set_times(show: &mut Show, given: &ShowSettings, clock: &Clock) -> Result<(), InvalidValue> {
-    let (times, mut from) = (&mut show.times, given.from.as_deref().map(|text| clock.date(text)).transpose()?);
+    let (times, mut from) = (
+        &mut show.times,
+        given.from.as_deref().map(|text| clock.date(text).map_err(|error| error.in_field("from"))).transpose()?,
+    );
     let mut runs = given.runs.as_deref().map(str::parse::<Recurrence>).transpose()?;
     let mut slots = Vec::new();
     for text in &given.slots {
@@ -195,7 +120,12 @@ fn set_times(show: &mut Show, given: &ShowSettings, clock: &Clock) -> Result<(),
     if has_new_slots {
         times.slots = slots;
     }
-    times.until = given.until.as_deref().map(|text| clock.date(text)).transpose()?.or(times.until);
+    times.until = given
+        .until
+        .as_deref()
+        .map(|text| clock.date(text).map_err(|error| error.in_field("until")))
+        .transpose()?
+        .or(times.until);
     // These two count their weeks from the first date, which must therefore not be one from the past.
     let counts_weeks = matches!(times.runs, Recurrence::Once | Recurrence::EverySecondWeek);
     let starts_again = counts_weeks && (has_new_weeks || has_new_slots && times.runs == Recurrence::Once);

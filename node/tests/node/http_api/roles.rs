@@ -50,6 +50,7 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET settings/{name}", Viewer, 200, ""),
     ("PUT settings/{name}", Owner, 200, r#"{"value": "Radio {name}"}"#),
     ("GET mount-settings", Viewer, 200, ""),
+    ("GET resources/{resource}/settings", Viewer, 200, ""),
     ("GET mounts", Viewer, 200, ""),
     ("POST mounts", Operator, 201, r#"{"name": "/dj/{name}"}"#),
     ("DELETE mounts/{mount}", Operator, 204, ""),
@@ -126,6 +127,8 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("DELETE hooks/{id}", Owner, 204, ""),
     ("GET alerts", Owner, 200, ""),
     ("POST alerts", Owner, 201, r#"{"channel": "json", "url": "http://{address}/{name}"}"#),
+    ("GET alerts/{id}", Owner, 200, ""),
+    ("PATCH alerts/{id}", Owner, 200, r#"{"settings": {"delay_s": "1m"}}"#),
     ("POST alerts/{id}/test", Owner, 200, ""),
     ("DELETE alerts/{id}", Owner, 204, ""),
     ("GET users", Owner, 200, ""),
@@ -224,7 +227,7 @@ async fn add_music(owner: &Client, caller: &Caller) {
 async fn try_route(caller: &Caller, route: &str, body: &str, id: &str) -> Reply {
     let mount = if route == "DELETE mounts/{mount}" { "dj%2F{name}" } else { "dj%2Flive" };
     let line = route.replace("settings/{name}", "settings/station-name").replace("{mount}", mount);
-    let line = line.replace("{episode}", "20990106-2000").replace("{run}", "1");
+    let line = line.replace("{episode}", "20990106-2000").replace("{run}", "1").replace("{resource}", "show");
     let line = line.replace("{track}", "one.mp3").replace("{entry}", "1").replace("{date}", "2099-01-06");
     let line =
         line.replace("{node}", "n0").replace("{kind}", "ppl").replace("{id}", id).replace("{name}", &caller.name);

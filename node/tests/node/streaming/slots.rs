@@ -96,7 +96,9 @@ async fn edit_changes_the_slots_and_keeps_the_password() {
     }
     assert_eq!(edit(context, "ben", slots(&["Tue 20-22"])).await, Err(Code::NotFound));
     let raised = edit(context, "anna", EditDjRequest { priority: Some(5), ..Default::default() }).await;
-    assert_eq!(raised, Ok(DjInfo { priority: 5, ..edited }));
+    let settings =
+        edited.settings.clone().map(|settings| autoradio_proto::admin::DjSettings { priority: Some(5), ..settings });
+    assert_eq!(raised, Ok(DjInfo { priority: 5, settings, ..edited }));
     assert!(edit(context, "anna", clear("slots", slots(&[]))).await.unwrap().slots.is_empty());
     source(context, &login, "/live", "").await;
     cluster.shutdown().await;

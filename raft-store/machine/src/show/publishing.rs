@@ -162,16 +162,17 @@ impl Publishing {
             check_text(name, text.as_deref())?;
         }
         if self.email.as_deref().is_some_and(|email| !is_email(email)) {
-            return Err("the email must be one address, such as jazz@example.org".into());
+            return Err(invalid!("the email must be one address, such as jazz@example.org").in_field("email"));
         }
         if self.guid.as_deref().is_some_and(|guid| !is_uuid(guid)) {
-            return Err("the guid must be the UUID from the earlier feed's podcast:guid".into());
+            return Err(invalid!("the guid must be the UUID from the earlier feed's podcast:guid").in_field("guid"));
         }
         if self.moved_to.as_deref().is_some_and(|url| !is_public_url(url)) {
-            return Err("moved_to must be the http or https URL of the new feed, without a login".into());
+            return Err(invalid!("moved_to must be the http or https URL of the new feed, without a login")
+                .in_field("moved_to"));
         }
         if self.language.as_deref().is_some_and(|language| !is_language(language)) {
-            return Err("the language must be an ISO 639 code, such as en, de or pt-br".into());
+            return Err(invalid!("the language must be an ISO 639 code, such as en, de or pt-br").in_field("language"));
         }
         match self.category.as_deref() {
             Some(given) if Self::category_named(given)? != given => Err("the category's case is wrong".into()),

@@ -57,7 +57,7 @@ impl Times {
         }
         match self.until {
             Some(until) if until < self.from => {
-                Err(invalid!("its last date {until} is before its first, {}", self.from))
+                Err(invalid!("its last date {until} is before its first, {}", self.from).in_field("until"))
             }
             _ => Ok(()),
         }

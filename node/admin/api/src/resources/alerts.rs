@@ -1,54 +1,44 @@
 //! Alerts.
 
-use autoradio_proto::admin::{AddAlertRequest, AlertInfo, AlertRequest, ListAlertsRequest, alerts_server::Alerts};
+use autoradio_proto::admin::{
+    AddAlertRequest, AlertInfo, AlertRequest, EditAlertRequest, ListAlertsRequest, alerts_server::Alerts,
+};
 use axum::{extract::State, http::StatusCode};
 use serde::Deserialize;
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
-    change::{Created, Writer, created},
+    change::{Created, Editor, Tagged, Writer, created, tagged},
     params::IdPath,
 };
 use crate::{
     auth::Login,
-    web::{Api, Json, Page, Paging, Path, Problem, Query},
+    web::{Api, Json, Page, Paging, Path, Problem, Query, durations},
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
     OpenApiRouter::default()
         .routes(routes!(list_alerts, create_alert))
-        .routes(routes!(delete_alert))
+        .routes(routes!(get_alert, edit_alert, delete_alert))
         .routes(routes!(test_alert))
 }
 
+/// Absent settings and empty lists keep their values.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-struct NewAlert {
-    /// `mail`, `ntfy`, `slack`, `mattermost`, `discord`, `telegram`, `json` or `heartbeat`.
-    #[schema(example = "json")]
-    channel: String,
-    /// The receiver's URL. For mail, the server, as in `smtp://USER:PASSWORD@HOST:587`. For Telegram, the bot's token is
-    /// enough.
-    #[schema(example = "https://example.org/alert")]
-    url: String,
-    /// The mail's recipients, or Telegram's chat id.
+struct AlertChange {
+    /// A duration may also be text, such as `"2m"`.
     #[serde(default)]
-    to: Vec<String>,
-    /// The mail's sender. Default: the server's user name if that is an address, or else the first recipient.
-    from: Option<String>,
-    /// `dead-air`, `late-music`, `fallback`, `missed-show`, `node-down`, `no-majority`, `one-copy`,
-    /// `missing-audio`, `disk`, `backup`,
-    /// `archive` or `certificate`. Default: all.
+    #[schema(value_type = Option<AddAlertRequest>)]
+    settings: serde_json::Value,
+    /// The settings to reset, by their `name` or `field` in `/resources/alert/settings`.
     #[serde(default)]
-    conditions: Vec<String>,
-    /// Limits the conditions of mounts to these mounts. Default: all mounts.
-    #[serde(default)]
-    mounts: Vec<String>,
-    /// How long a condition must last before it is reported. By default, each condition has its own delay.
-    delay_s: Option<u32>,
-    /// The interval of a heartbeat. Default: 60.
-    every_s: Option<u32>,
+    clear: Vec<String>,
+}
+
+async fn all(api: &Api, login: &Login) -> Result<Vec<AlertInfo>, Problem> {
+    Ok(api.admin.list_alerts(login.request(ListAlertsRequest {})).await?.into_inner().alerts)
 }
 
 /// List the alerts
@@ -58,20 +48,49 @@ async fn list_alerts(
     login: Login,
     Query(paging): Query<Paging>,
 ) -> Result<Json<Page<AlertInfo>>, Problem> {
-    let alerts = api.admin.list_alerts(login.request(ListAlertsRequest {})).await?.into_inner().alerts;
-    paging.page(alerts, |alert| alert.id.to_string()).map(Json)
+    paging.page(all(&api, &login).await?, |alert| alert.id.to_string()).map(Json)
 }
 
 /// Add an alert
-#[utoipa::path(post, path = "/alerts", tag = "events", request_body = NewAlert, responses((status = 201, description = "The alert", body = AlertInfo)))]
+#[utoipa::path(post, path = "/alerts", tag = "events", request_body = AddAlertRequest, responses((status = 201, description = "The alert", body = AlertInfo)))]
 async fn create_alert(
     State(api): State<Api>,
     Writer(login): Writer,
-    Json(new): Json<NewAlert>,
+    Json(new): Json<serde_json::Value>,
 ) -> Result<Created<AlertInfo>, Problem> {
-    let NewAlert { channel, url, to, from, conditions, mounts, delay_s, every_s } = new;
-    let request = AddAlertRequest { channel, url, to, from, conditions, mounts, delay_s, every_s };
+    let request = durations::settings(new)?.unwrap_or_default();
     Ok(created(api.admin.add_alert(login.request(request)).await?.into_inner()))
+}
+
+/// Get an alert
+#[utoipa::path(
+    get, path = "/alerts/{id}", tag = "events", params(IdPath),
+    responses((status = 200, description = "The alert", body = AlertInfo, headers(("ETag" = String))))
+)]
+async fn get_alert(
+    State(api): State<Api>,
+    login: Login,
+    Path(IdPath { id }): Path<IdPath>,
+) -> Result<Tagged<AlertInfo>, Problem> {
+    let found = all(&api, &login).await?.into_iter().find(|alert| alert.id == id);
+    let alert = found.ok_or_else(|| Problem::not_found(format!("no alert {id}")))?;
+    Ok(tagged(alert.etag.clone(), alert))
+}
+
+/// Change an alert
+#[utoipa::path(
+    patch, path = "/alerts/{id}", tag = "events", params(IdPath), request_body = AlertChange,
+    responses((status = 200, description = "The alert", body = AlertInfo, headers(("ETag" = String))))
+)]
+async fn edit_alert(
+    State(api): State<Api>,
+    editor: Editor,
+    Path(IdPath { id }): Path<IdPath>,
+    Json(AlertChange { settings, clear }): Json<AlertChange>,
+) -> Result<Tagged<AlertInfo>, Problem> {
+    let request = EditAlertRequest { id, settings: durations::settings(settings)?, clear };
+    let alert = api.admin.edit_alert(editor.request(request)).await?.into_inner();
+    Ok(tagged(alert.etag.clone(), alert))
 }
 
 /// Send a test message
@@ -88,9 +107,9 @@ async fn test_alert(
 #[utoipa::path(delete, path = "/alerts/{id}", tag = "events", params(IdPath), responses((status = 204, description = "Deleted")))]
 async fn delete_alert(
     State(api): State<Api>,
-    Writer(login): Writer,
+    editor: Editor,
     Path(alert): Path<IdPath>,
 ) -> Result<StatusCode, Problem> {
-    api.admin.delete_alert(login.request(AlertRequest { id: alert.id })).await?;
+    api.admin.delete_alert(editor.request(AlertRequest { id: alert.id })).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -1,7 +1,6 @@
 //! Extractors for requests that change the configuration, and the responses to them.
 
 use autoradio_admin::IfMatch;
-use autoradio_settings::ETag;
 use axum::{
     extract::FromRequestParts,
     http::{HeaderName, StatusCode, header, request::Parts},
@@ -58,7 +57,7 @@ impl FromRequestParts<Api> for Writer {
 /// A JSON response with an `ETag`.
 pub(super) type Tagged<T> = ([(HeaderName, String); 1], Json<T>);
 
-pub(super) fn tagged<T>(etag: &ETag, body: T) -> Tagged<T> {
+pub(super) fn tagged<T>(etag: impl ToString, body: T) -> Tagged<T> {
     ([(header::ETAG, etag.to_string())], Json(body))
 }
 

@@ -125,7 +125,7 @@ async fn nodes(api: &Api, request: tonic::Request<StatusRequest>) -> Result<Vec<
 fn select(nodes: Vec<Node>, name: &str) -> Result<Tagged<Node>, Problem> {
     let node = nodes.into_iter().find(|node| node.info.name == name || node.info.id == name);
     let node = node.ok_or_else(|| Problem::not_found(format!("there is no node {name}")))?;
-    Ok(tagged(&ETag::of_node(&node.info.id, node.drained), node))
+    Ok(tagged(ETag::of_node(&node.info.id, node.drained), node))
 }
 
 /// List the nodes

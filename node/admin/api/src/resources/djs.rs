@@ -1,12 +1,13 @@
 //! The DJs of a mount, and their weekly slots.
 
 use autoradio_proto::admin::{
-    CreateDjRequest, DeleteDjRequest, DjInfo, EditDjRequest, ListDjsRequest, ResetDjPasswordRequest,
+    CreateDjRequest, DeleteDjRequest, DjInfo, DjSettings, EditDjRequest, ListDjsRequest, ResetDjPasswordRequest,
     admin_server::Admin, passwords_server::Passwords,
 };
 use autoradio_settings::ETag;
 use axum::{extract::State, http::StatusCode};
 use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -16,7 +17,7 @@ use super::{
 };
 use crate::{
     auth::Login,
-    web::{Api, Json, Page, Paging, Path, Problem, Query},
+    web::{Api, Json, Page, Paging, Path, Problem, Query, durations},
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
@@ -46,35 +47,26 @@ impl Dj {
     }
 
     fn with_etag(self) -> Tagged<Self> {
-        tagged(&ETag::of_dj(&self.info), self)
+        tagged(ETag::of_dj(&self.info), self)
     }
 }
 
 #[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
 struct NewDj {
     #[schema(example = "ada")]
     name: String,
-    /// A source with a higher priority takes over the mount. The mount's own user has priority 0.
-    priority: Option<i32>,
-    from_ms: Option<u64>,
-    until_ms: Option<u64>,
-    /// Weekly slots in the cluster's time zone. Without slots, the DJ may send at any time.
-    #[serde(default)]
-    #[schema(example = json!(["Tue 20:00-22:00"]))]
-    slots: Vec<String>,
+    #[serde(flatten)]
+    #[schema(value_type = DjSettings)]
+    settings: Map<String, Value>,
 }
 
-/// A field that is missing or null stays unchanged.
+/// A field that is missing or null stays unchanged. With an empty list of slots, the DJ may send at any time.
 #[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
 struct DjChange {
-    priority: Option<i32>,
-    from_ms: Option<u64>,
-    until_ms: Option<u64>,
-    /// Replaces all slots. With an empty list, the DJ may send at any time.
-    slots: Option<Vec<String>>,
-    /// The restrictions to remove: `slots`, `from` or `until`.
+    #[serde(flatten)]
+    #[schema(value_type = DjSettings)]
+    settings: Map<String, Value>,
+    /// The settings to reset, by their `name` or `field` in `/resources/dj/settings`.
     #[serde(default)]
     clear: Vec<String>,
 }
@@ -132,8 +124,7 @@ async fn create_dj(
     Path(mount): Path<MountPath>,
     Json(new): Json<NewDj>,
 ) -> Result<Created<DjWithPassword>, Problem> {
-    let NewDj { name, priority, from_ms, until_ms, slots } = new;
-    let dj = DjInfo { name, priority: priority.unwrap_or_default(), from_ms, until_ms, slots, ..DjInfo::default() };
+    let dj = DjInfo::new(new.name, durations::settings(new.settings.into())?.unwrap_or_default());
     let reply =
         api.admin.create_dj(login.request(CreateDjRequest { mount: mount.name(), dj: Some(dj) })).await?.into_inner();
     Ok(created(DjWithPassword { dj: Dj::new(mount.name(), reply.dj.unwrap_or_default()), password: reply.password }))
@@ -167,12 +158,13 @@ async fn edit_dj(
     Path(dj): Path<NamePath>,
     Json(change): Json<DjChange>,
 ) -> Result<Tagged<Dj>, Problem> {
-    let DjChange { priority, from_ms, until_ms, slots, mut clear } = change;
-    if slots.as_ref().is_some_and(Vec::is_empty) {
+    let DjChange { mut settings, mut clear } = change;
+    if settings.get("slots").and_then(Value::as_array).is_some_and(Vec::is_empty) {
         clear.push("slots".into());
     }
-    let slots = slots.unwrap_or_default();
-    let request = EditDjRequest { mount: mount.name(), name: dj.name, priority, from_ms, until_ms, slots, clear };
+    settings.retain(|_, value| !value.is_null());
+    let request =
+        EditDjRequest::new(mount.name(), dj.name, durations::settings(settings.into())?.unwrap_or_default(), clear);
     let reply = api.admin.edit_dj(editor.request(request)).await?.into_inner();
     Ok(Dj::new(mount.name(), reply.dj.unwrap_or_default()).with_etag())
 }

@@ -18,7 +18,6 @@ mod hooks;
 mod invitations;
 mod listeners;
 mod mount_list;
-mod mount_settings;
 mod mounts;
 mod params;
 mod people;
@@ -27,6 +26,7 @@ mod queue;
 mod recordings;
 mod reports;
 mod servers;
+mod setting_tables;
 mod settings;
 mod shows;
 mod sources;
@@ -57,7 +57,7 @@ pub(crate) fn routes() -> OpenApiRouter<Api> {
         invitations::routes(),
         listeners::routes(),
         mount_list::routes(),
-        mount_settings::routes(),
+        setting_tables::routes(),
         mounts::routes(),
         people::routes(),
         playlists::routes(),

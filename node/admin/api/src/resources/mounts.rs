@@ -83,7 +83,7 @@ struct Mount {
 
 fn with_etag(info: MountInfo) -> Tagged<Mount> {
     let etag = ETag::of_mount(&info.username, info.settings.as_ref());
-    tagged(&etag, Mount { warning_messages: Message::list(&info.warnings), info })
+    tagged(etag, Mount { warning_messages: Message::list(&info.warnings), info })
 }
 
 /// Create a mount
@@ -96,7 +96,7 @@ async fn create_mount(
     Writer(login): Writer,
     Json(new): Json<NewMount>,
 ) -> Result<Created<MountWithPassword>, Problem> {
-    let settings = durations::mount_settings(new.settings)?;
+    let settings = durations::settings(new.settings)?;
     let request = CreateMountRequest { name: new.name, username: new.username.unwrap_or_default(), settings };
     Ok(created(api.admin.create_mount(login.request(request)).await?.into_inner().into()))
 }
@@ -129,7 +129,7 @@ async fn edit_mount(
     Json(change): Json<MountChange>,
 ) -> Result<Tagged<Mount>, Problem> {
     let MountChange { username, settings, clear } = change;
-    let (settings, dry_run) = (durations::mount_settings(settings)?, query.dry_run.unwrap_or_default());
+    let (settings, dry_run) = (durations::settings(settings)?, query.dry_run.unwrap_or_default());
     let request = EditMountRequest { name: mount.name(), settings, username, clear, dry_run };
     Ok(with_etag(api.admin.edit_mount(editor.request(request)).await?.into_inner()))
 }

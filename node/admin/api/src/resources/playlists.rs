@@ -10,12 +10,12 @@ use utoipa::ToSchema;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use super::{
-    change::{Created, Writer, created},
+    change::{Created, Editor, Tagged, Writer, created, tagged},
     params::NamePath,
 };
 use crate::{
     auth::Login,
-    web::{Api, Json, Page, Paging, Path, Problem, Query},
+    web::{Api, Json, Page, Paging, Path, Problem, Query, durations},
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
@@ -53,7 +53,10 @@ struct NewPlaylist {
     /// The mount that the playlist belongs to, such as `/live.mp3`. Without it, the playlist is shared.
     mount: Option<String>,
     content: Option<NewPlaylistContent>,
-    settings: Option<PlaylistSettings>,
+    /// A duration may also be text, such as `"2m"`.
+    #[serde(default)]
+    #[schema(value_type = Option<PlaylistSettings>)]
+    settings: serde_json::Value,
 }
 
 /// `content` replaces all tracks and folders. Absent settings keep their values.
@@ -61,7 +64,13 @@ struct NewPlaylist {
 #[serde(deny_unknown_fields)]
 struct PlaylistEdit {
     content: Option<NewPlaylistContent>,
-    settings: Option<PlaylistSettings>,
+    /// A duration may also be text, such as `"2m"`.
+    #[serde(default)]
+    #[schema(value_type = Option<PlaylistSettings>)]
+    settings: serde_json::Value,
+    /// The settings to reset, by their `name` or `field` in `/resources/playlist/settings`.
+    #[serde(default)]
+    clear: Vec<String>,
 }
 
 async fn all(api: &Api, login: &Login) -> Result<Vec<PlaylistInfo>, Problem> {
@@ -94,37 +103,47 @@ async fn create_playlist(
     Json(NewPlaylist { name, mount, content, settings }): Json<NewPlaylist>,
 ) -> Result<Created<PutPlaylistReply>, Problem> {
     let (mount, content) = (mount.unwrap_or_default(), content.map(Into::into));
-    let request = PutPlaylistRequest { name, create: true, mount, content, settings };
+    let request = PutPlaylistRequest {
+        name,
+        create: true,
+        mount,
+        content,
+        settings: durations::settings(settings)?,
+        clear: Vec::new(),
+    };
     Ok(created(api.admin.put_playlist(login.request(request)).await?.into_inner()))
 }
 
 /// Get a playlist
 #[utoipa::path(
     get, path = "/playlists/{name}", tag = "music", params(NamePath),
-    responses((status = 200, description = "The playlist", body = PlaylistInfo))
+    responses((status = 200, description = "The playlist", body = PlaylistInfo, headers(("ETag" = String))))
 )]
 async fn get_playlist(
     State(api): State<Api>,
     login: Login,
     Path(NamePath { name }): Path<NamePath>,
-) -> Result<Json<PlaylistInfo>, Problem> {
+) -> Result<Tagged<PlaylistInfo>, Problem> {
     let found = all(&api, &login).await?.into_iter().find(|playlist| playlist.name == name);
-    found.map(Json).ok_or_else(|| Problem::not_found(format!("there is no playlist named {name}")))
+    let playlist = found.ok_or_else(|| Problem::not_found(format!("there is no playlist named {name}")))?;
+    Ok(tagged(playlist.etag.clone(), playlist))
 }
 
 /// Change a playlist
 #[utoipa::path(
     patch, path = "/playlists/{name}", tag = "music", params(NamePath), request_body = PlaylistEdit,
-    responses((status = 200, description = "The playlist", body = PutPlaylistReply))
+    responses((status = 200, description = "The playlist", body = PutPlaylistReply, headers(("ETag" = String))))
 )]
 async fn edit_playlist(
     State(api): State<Api>,
-    Writer(login): Writer,
+    editor: Editor,
     Path(NamePath { name }): Path<NamePath>,
-    Json(PlaylistEdit { content, settings }): Json<PlaylistEdit>,
-) -> Result<Json<PutPlaylistReply>, Problem> {
-    let request = PutPlaylistRequest { name, content: content.map(Into::into), settings, ..Default::default() };
-    Ok(Json(api.admin.put_playlist(login.request(request)).await?.into_inner()))
+    Json(PlaylistEdit { content, settings, clear }): Json<PlaylistEdit>,
+) -> Result<Tagged<PutPlaylistReply>, Problem> {
+    let (content, settings) = (content.map(Into::into), durations::settings(settings)?);
+    let request = PutPlaylistRequest { name, content, settings, clear, ..Default::default() };
+    let reply = api.admin.put_playlist(editor.request(request)).await?.into_inner();
+    Ok(tagged(reply.playlist.as_ref().map(|it| it.etag.clone()).unwrap_or_default(), reply))
 }
 
 /// Delete a playlist
@@ -136,9 +155,9 @@ async fn edit_playlist(
 )]
 async fn delete_playlist(
     State(api): State<Api>,
-    Writer(login): Writer,
+    editor: Editor,
     Path(NamePath { name }): Path<NamePath>,
 ) -> Result<StatusCode, Problem> {
-    api.admin.delete_playlist(login.request(DeletePlaylistRequest { name })).await?;
+    api.admin.delete_playlist(editor.request(DeletePlaylistRequest { name })).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     auth::Login,
-    web::{Api, Json, Page, Paging, Path, Problem, Query},
+    web::{Api, Json, Page, Paging, Path, Problem, Query, durations},
 };
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
@@ -32,9 +32,11 @@ pub(super) fn routes() -> OpenApiRouter<Api> {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct ShowChange {
-    settings: Option<ShowSettings>,
-    /// The settings to reset: `description`, `cover`, `until`, `djs`, `playlist`, `relay_urls`, `repeat_of`, `expire_s`,
-    /// `author`, `language`, `category`, `email`, `guid` or `moved_to`.
+    /// A duration may also be text, such as `"2m"`.
+    #[serde(default)]
+    #[schema(value_type = Option<ShowSettings>)]
+    settings: serde_json::Value,
+    /// The settings to reset, by their `name` or `field` in `/resources/show/settings`.
     #[serde(default)]
     clear: Vec<String>,
 }
@@ -139,9 +141,10 @@ async fn create_show(
     State(api): State<Api>,
     Writer(login): Writer,
     Path(mount): Path<MountPath>,
-    Json(settings): Json<ShowSettings>,
+    Json(settings): Json<serde_json::Value>,
 ) -> Result<Created<PutShowReply>, Problem> {
-    let request = PutShowRequest { mount: mount.name(), settings: Some(settings), ..PutShowRequest::default() };
+    let request =
+        PutShowRequest { mount: mount.name(), settings: durations::settings(settings)?, ..PutShowRequest::default() };
     Ok(created(api.admin.put_show(login.request(request)).await?.into_inner()))
 }
 
@@ -161,7 +164,7 @@ async fn get_show(
     let (all, wanted) = (shows(&api, &login, mount.name()).await?, name.trim().to_lowercase());
     let show = all.into_iter().find(|show| show.id == wanted || lower_name(show) == wanted);
     let show = show.ok_or_else(|| Problem::not_found(format!("{} has no show {name:?}", mount.name())))?;
-    Ok(tagged(&ETag::of_show(show.settings.as_ref()), show))
+    Ok(tagged(ETag::of_show(show.settings.as_ref()), show))
 }
 
 /// Change a show
@@ -176,9 +179,9 @@ async fn edit_show(
     Path(NamePath { name }): Path<NamePath>,
     Json(ShowChange { settings, clear }): Json<ShowChange>,
 ) -> Result<Tagged<PutShowReply>, Problem> {
-    let request = PutShowRequest { mount: mount.name(), show: name, settings, clear };
+    let request = PutShowRequest { mount: mount.name(), show: name, settings: durations::settings(settings)?, clear };
     let reply = api.admin.put_show(editor.request(request)).await?.into_inner();
-    Ok(tagged(&ETag::of_show(reply.show.as_ref().and_then(|show| show.settings.as_ref())), reply))
+    Ok(tagged(ETag::of_show(reply.show.as_ref().and_then(|show| show.settings.as_ref())), reply))
 }
 
 /// Delete a show

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { durationText, formatBitrate, formatBytes, formatDuration, plural } from "../../web/lib/format.js";
 import { parsePosition, positionText } from "../../web/pages/episodes/position.js";
-import { numberProblem, parseValue, valueText } from "../../web/pages/mounts/setting-values.js";
+import { numberProblem, parseValue, valueText } from "../../web/pages/parts/setting-values.js";
 
 test("only a count of one is singular", () => {
   const texts = [0, 1, 20_000].map(count => plural(count, "listener"));

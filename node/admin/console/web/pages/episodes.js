@@ -13,6 +13,7 @@ import { toast } from "../lib/toast.js";
 import { button, card, copyField, emptyState, linkButton, notice, pageHeader } from "../lib/ui.js";
 import { EPISODES_PAGE, episodeTable } from "./episodes/list.js";
 import { publicOrigin } from "./parts/public-origin.js";
+import { SettingsForm } from "./parts/settings-form.js";
 import { publishingFields, publishingText } from "./schedule/publishing.js";
 import { loadShows, saveShow } from "./schedule/shows.js";
 
@@ -24,9 +25,12 @@ const EMPTY_TEXT = "Each broadcast of a published or repeated show becomes an ep
 
 /** @param {Show} show */
 async function editPublishing(show) {
-  const { elements, read } = publishingFields(show.settings);
+  const fields = await SettingsForm.load("show", show.settings);
+  const { elements, read: readOwn } = publishingFields(fields, show.settings);
   /** @param {import("../lib/form.js").Values} values */
-  const onSubmit = values => saveShow(show, before, read(values));
+  const read = values => ({ ...fields.read(), ...readOwn(values) });
+  /** @param {import("../lib/form.js").Values} values */
+  const onSubmit = values => saveShow(show, fields.changes(before, read(values)));
   const dialog = formDialog({ title: `Publish ${show.settings.name}`, submit: "Save", onSubmit }, elements);
   const before = read(formValues(/** @type {HTMLFormElement} */ (elements[0].closest("form"))));
   const reply = await dialog;

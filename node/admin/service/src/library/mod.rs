@@ -1,7 +1,7 @@
 //! The calls of the Library service.
 
 mod copies;
-mod playlists;
+pub(crate) mod playlists;
 mod queue;
 mod references;
 mod tracks;
@@ -32,6 +32,7 @@ pub use self::tracks::{ReadTrack, TrackPart};
 use crate::{
     context::{Context, NodeHandle},
     error::{from_raft, from_refusal, no_mount},
+    if_match::IfMatch,
     mounts::{self, ATTEMPTS_MAX},
     service::{AdminService, parse},
 };
@@ -88,13 +89,18 @@ pub(crate) async fn person(raft: &RaftHandle, asker: &Requester) -> Result<Perso
 }
 
 /// The part of the library that a caller may see: what is shared, and what belongs to the mounts that they may change.
-struct Visible {
-    catalog: Catalog,
+pub(crate) struct Visible {
+    pub(crate) catalog: Catalog,
     /// The mounts whose music is hidden.
     hidden: Vec<MountName>,
 }
 
 impl Visible {
+    /// The whole library, as an owner sees it.
+    pub(crate) fn all(catalog: Catalog) -> Self {
+        Self { catalog, hidden: Vec::new() }
+    }
+
     async fn of(raft: &RaftHandle, asker: &Requester, catalog: Catalog) -> Result<Self, Status> {
         let mut hidden = Vec::new();
         if permit(raft, asker, None).await.is_err() {
@@ -124,7 +130,7 @@ impl Visible {
 }
 
 /// Derives a write from the current library, and proposes it. It starts again if another write came between.
-async fn change<T: Send + 'static>(
+pub(crate) async fn change<T: Send + 'static>(
     context: &Context,
     asker: &Requester,
     build: impl Fn(&Visible) -> Result<(LibraryWrite, T), Status> + Clone + Send + 'static,
@@ -216,12 +222,15 @@ impl Library for AdminService {
     }
 
     async fn put_playlist(&self, request: Request<PutPlaylistRequest>) -> Result<Response<PutPlaylistReply>, Status> {
+        let expected = IfMatch::of(&request);
         let (context, asker, request) = self.library_call(request).await?;
         if request.create {
             permit(&context.raft, &asker, parse_owner(&request.mount)?.as_ref()).await?;
         }
         let seed = getrandom::u32().map_err(|error| Status::internal(error.to_string()))?;
-        change(&context, &asker, move |visible| playlists::put(visible, &request, seed)).await.map(Response::new)
+        change(&context, &asker, move |visible| playlists::put(visible, &request, &expected, seed))
+            .await
+            .map(Response::new)
     }
 
     async fn list_playlists(
@@ -237,9 +246,11 @@ impl Library for AdminService {
         &self,
         request: Request<DeletePlaylistRequest>,
     ) -> Result<Response<DeletePlaylistReply>, Status> {
+        let expected = IfMatch::of(&request);
         let (context, asker, request) = self.library_call(request).await?;
         let before = context.raft.catalog();
-        let deleted = change(&context, &asker, move |visible| playlists::delete(visible, &request.name)).await?;
+        let deleted =
+            change(&context, &asker, move |visible| playlists::delete(visible, &request.name, &expected)).await?;
         let is_it = |item: &Item| matches!(item, Item::Playlist { name, .. } if *name == deleted);
         Ok(Response::new(DeletePlaylistReply { bin_ids: crate::bin::ids_since(&context.raft, &before, is_it) }))
     }

@@ -2,17 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use autoradio_machine::library::{JingleRule, LibraryWrite, Playlist, PlaylistName, Track, TrackId};
+use autoradio_machine::library::{LibraryWrite, Playlist, PlaylistName, Track, TrackId};
 use autoradio_proto::{
-    admin::{
-        ListPlaylistsReply, PlaylistContent, PlaylistInfo, PlaylistSettings, PutPlaylistReply, PutPlaylistRequest,
-    },
+    admin::{ListPlaylistsReply, PlaylistContent, PlaylistInfo, PutPlaylistReply, PutPlaylistRequest},
     failure,
 };
-use autoradio_text::{Action, advise, shell};
+use autoradio_settings::{ETag, Resource};
+use autoradio_text::{Action, InvalidValue, advise, invalid, shell};
 use tonic::Status;
 
 use super::{Visible, existing_owner, owner_text, references::References, tracks::length_ms};
+use crate::if_match::IfMatch;
 
 /// The most unknown tracks that a reply names.
 const WARNINGS_MAX: usize = 100;
@@ -31,26 +31,13 @@ fn info(visible: &Visible, name: &PlaylistName, playlist: &Playlist) -> Playlist
     let users = visible.catalog.mounts.iter().filter(|(_, mount)| {
         mount.playlist.iter().any(|it| it.name == *name) || mount.shows.iter().any(|it| it.playlist() == Some(name))
     });
-    let (jingle_every_songs, jingle_at_minute) = match playlist.jingle {
-        Some(JingleRule::EverySongs(songs)) => (Some(songs), None),
-        Some(JingleRule::AtMinute(minute)) => (None, Some(minute)),
-        None => (None, None),
-    };
     PlaylistInfo {
         name: name.to_string(),
         mount: owner_text(playlist.mount.as_ref()),
         tracks: playlist.tracks.iter().map(ToString::to_string).collect(),
         folders: playlist.folders.clone(),
-        settings: Some(PlaylistSettings {
-            shuffle: Some(playlist.shuffle),
-            seed: Some(playlist.seed),
-            crossfade_ms: Some(playlist.crossfade_ms()),
-            normalize: Some(playlist.normalize),
-            repeat_track_ms: Some(playlist.repeat_track_ms),
-            repeat_artist_ms: Some(playlist.repeat_artist_ms),
-            jingle_every_songs,
-            jingle_at_minute,
-        }),
+        settings: Some(playlist.read()),
+        etag: ETag::of_playlist(playlist).to_string(),
         track_count: u32::try_from(members.len()).unwrap_or(u32::MAX),
         length_ms: members.iter().map(|(_, track)| length_ms(track)).sum(),
         mounts: users.map(|(mount, _)| mount.to_string()).collect(),
@@ -60,25 +47,6 @@ fn info(visible: &Visible, name: &PlaylistName, playlist: &Playlist) -> Playlist
 pub(super) fn list(visible: &Visible) -> ListPlaylistsReply {
     let shown = visible.catalog.library.playlists.iter().filter(|(_, it)| visible.shows(it.mount.as_ref()));
     ListPlaylistsReply { playlists: shown.map(|(name, playlist)| info(visible, name, playlist)).collect() }
-}
-
-fn apply(playlist: &mut Playlist, settings: &PlaylistSettings) -> Result<(), Status> {
-    playlist.shuffle = settings.shuffle.unwrap_or(playlist.shuffle);
-    playlist.seed = settings.seed.unwrap_or(playlist.seed);
-    playlist.crossfade_ms = settings.crossfade_ms.or(playlist.crossfade_ms);
-    playlist.normalize = settings.normalize.unwrap_or(playlist.normalize);
-    playlist.repeat_track_ms = settings.repeat_track_ms.unwrap_or(playlist.repeat_track_ms);
-    playlist.repeat_artist_ms = settings.repeat_artist_ms.unwrap_or(playlist.repeat_artist_ms);
-    playlist.jingle = match (settings.jingle_every_songs, settings.jingle_at_minute) {
-        (None, None) => playlist.jingle,
-        (Some(0), None) => None,
-        (Some(songs), None) => Some(JingleRule::EverySongs(songs)),
-        (None | Some(0), Some(minute)) => Some(JingleRule::AtMinute(minute)),
-        (Some(_), Some(_)) => {
-            return Err(failure::invalid("jingles play after some songs or at a minute; use two playlists for both"));
-        }
-    };
-    Ok(())
 }
 
 /// The `new` tracks, and those of the `earlier` list that keep their places. Each of these follows the nearest track
@@ -138,31 +106,55 @@ fn fill(visible: &Visible, playlist: &mut Playlist, content: &PlaylistContent) -
     Ok(warnings)
 }
 
-pub(super) fn put(
+/// The playlist that a request asks for, and the warnings.
+pub(crate) fn wanted(
     visible: &Visible,
     request: &PutPlaylistRequest,
     seed: u32,
-) -> Result<(LibraryWrite, PutPlaylistReply), Status> {
-    let name: PlaylistName = request.name.parse().map_err(failure::invalid)?;
+) -> Result<(Playlist, Vec<String>), Status> {
+    let name: PlaylistName =
+        request.name.parse().map_err(|error: InvalidValue| failure::invalid(error.in_field("name")))?;
     let everything = PlaylistContent { folders: vec![String::new()], ..PlaylistContent::default() };
     let (mut playlist, content) = if !request.create {
         (find(visible, &request.name)?.1.clone(), request.content.as_ref())
     } else if visible.catalog.library.playlists.contains_key(&name) {
-        return Err(failure::exists(format!("the playlist {name} exists; choose another name, or edit it")));
+        return Err(failure::exists(
+            invalid!("the playlist {name} exists; choose another name, or edit it").in_field("name"),
+        ));
     } else {
         let playlist =
             Playlist { mount: existing_owner(&visible.catalog, &request.mount)?, seed, ..Playlist::default() };
         (playlist, request.content.as_ref().or(Some(&everything)))
     };
-    apply(&mut playlist, &request.settings.unwrap_or_default())?;
+    let settings = request.settings.unwrap_or_default();
+    autoradio_settings::change(&mut playlist, &settings, &request.clear).map_err(failure::invalid)?;
     let warnings = content.map(|content| fill(visible, &mut playlist, content)).transpose()?.unwrap_or_default();
     playlist.check().map_err(failure::invalid)?;
+    Ok((playlist, warnings))
+}
+
+pub(super) fn put(
+    visible: &Visible,
+    request: &PutPlaylistRequest,
+    expected: &IfMatch,
+    seed: u32,
+) -> Result<(LibraryWrite, PutPlaylistReply), Status> {
+    if !request.create {
+        expected.check(&ETag::of_playlist(find(visible, &request.name)?.1))?;
+    }
+    let (playlist, warnings) = wanted(visible, request, seed)?;
+    let name = request.name.parse().map_err(failure::invalid)?;
     let write = LibraryWrite::new(playlist.mount.clone(), visible.catalog.revision).playlist(&name, Some(&playlist));
     Ok((write, PutPlaylistReply { playlist: Some(info(visible, &name, &playlist)), warnings }))
 }
 
-pub(super) fn delete(visible: &Visible, name: &str) -> Result<(LibraryWrite, PlaylistName), Status> {
+pub(crate) fn delete(
+    visible: &Visible,
+    name: &str,
+    expected: &IfMatch,
+) -> Result<(LibraryWrite, PlaylistName), Status> {
     let (name, playlist) = find(visible, name)?;
+    expected.check(&ETag::of_playlist(playlist))?;
     for (mount, settings) in &visible.catalog.mounts {
         if let Some(show) = settings.shows.iter().find(|show| show.playlist() == Some(&name)) {
             let advice = Action::EditShow.on(mount).with(format!("{} --clear playlist", shell::quote(&show.name)));

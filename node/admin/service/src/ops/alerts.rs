@@ -1,25 +1,25 @@
 //! The calls of the Alerts service.
 
-use std::collections::BTreeSet;
-
 use autoradio_cluster::caller::Requester;
-use autoradio_machine::{ALERTS_KEY, Alert, Catalog, Condition};
+use autoradio_machine::{ALERTS_KEY, Alert, Catalog};
 use autoradio_proto::{
     admin::{
-        AddAlertRequest, AlertInfo, AlertRequest, IncidentInfo, ListAlertsReply, ListAlertsRequest,
+        AddAlertRequest, AlertInfo, AlertRequest, AlertSettings, EditAlertRequest, IncidentInfo, ListAlertsReply,
+        ListAlertsRequest,
         alerts_server::{Alerts, AlertsServer},
     },
     failure,
 };
-use autoradio_text::{Action, advise, redact};
+use autoradio_settings::{ETag, Resource};
+use autoradio_text::{Action, advise, invalid, redact};
 use tonic::{Request, Response, Status};
 
 use super::receivers::{delivery_info, edit_list, existing_mount, unused_id};
 use crate::{
     context::{Context, NodeHandle},
+    if_match::IfMatch,
     mounts::latest,
     service::{AdminService, view_now},
-    settings::parse_variant,
 };
 
 /// The Alerts service. Calls fail while the daemon has no running node.
@@ -47,28 +47,37 @@ fn info(context: &Context, alert: &Alert) -> AlertInfo {
         every_s: alert.every_s,
         last_delivery: ledger.alerts.get(&alert.id).map(|delivery| delivery_info(context, delivery)),
         incidents: incidents.collect(),
+        settings: Some(alert.read()),
+        etag: ETag::of_alert(alert).to_string(),
     }
 }
 
-fn new_alert(catalog: &Catalog, wanted: &AddAlertRequest) -> Result<Alert, Status> {
-    let conditions: Result<BTreeSet<Condition>, _> = wanted.conditions.iter().map(|name| parse_variant(name)).collect();
-    let mounts: Result<BTreeSet<_>, _> = wanted.mounts.iter().map(|name| existing_mount(catalog, name)).collect();
-    let alert = Alert {
-        id: unused_id(catalog, catalog.alerts.iter().map(|alert| alert.id)),
-        channel: parse_variant(&wanted.channel).map_err(failure::invalid)?,
-        url: wanted.url.clone(),
-        to: wanted.to.iter().map(|address| address.trim().into()).collect(),
-        from: wanted.from.clone(),
-        conditions: Vec::from_iter(conditions.map_err(failure::invalid)?),
-        mounts: Vec::from_iter(mounts?),
-        delay_s: wanted.delay_s,
-        every_s: wanted.every_s,
-    };
+/// The alert with the given settings. A new alert has no URL yet.
+pub(super) fn changed(
+    catalog: &Catalog,
+    before: &Alert,
+    settings: &AlertSettings,
+    clear: &[String],
+) -> Result<Alert, Status> {
+    if before.url.is_empty() && settings.channel.is_empty() {
+        return Err(failure::invalid(invalid!("a new alert needs a channel").in_field("channel")));
+    }
+    // A mount that was deleted after the alert named it must not block other edits.
+    for name in settings.mounts.iter().filter(|name| !before.mounts.iter().any(|it| it.as_str() == *name)) {
+        existing_mount(catalog, name)?;
+    }
+    let mut alert = before.clone();
+    autoradio_settings::change(&mut alert, settings, clear).map_err(failure::invalid)?;
     let alert = autoradio_alerts::prepare(alert).map_err(failure::invalid)?;
-    match catalog.alerts.iter().find(|other| **other == Alert { id: other.id, ..alert.clone() }) {
+    let is_same = |other: &&Alert| other.id != alert.id && **other == Alert { id: other.id, ..alert.clone() };
+    match catalog.alerts.iter().find(is_same) {
         Some(same) => Err(failure::exists(format!("alert {} already has this address and these settings", same.id))),
         None => Ok(alert),
     }
+}
+
+pub(super) fn blank(catalog: &Catalog) -> Alert {
+    Alert { id: unused_id(catalog, catalog.alerts.iter().map(|alert| alert.id)), ..Alert::default() }
 }
 
 fn find(catalog: &Catalog, id: u64) -> Result<Alert, Status> {
@@ -82,10 +91,25 @@ impl Alerts for AdminService {
         let asker = Requester::of(&request);
         let context = self.for_owner(&asker).await?;
         let add = |catalog: &Catalog| {
-            let alert = new_alert(catalog, request.get_ref())?;
+            let alert = changed(catalog, &blank(catalog), request.get_ref(), &[])?;
             Ok((Alert::list_to_json(&[&catalog.alerts, std::slice::from_ref(&alert)].concat()), alert))
         };
         Ok(Response::new(info(&context, &edit_list(&context.raft, &asker, ALERTS_KEY, add).await?)))
+    }
+
+    async fn edit_alert(&self, request: Request<EditAlertRequest>) -> Result<Response<AlertInfo>, Status> {
+        let (asker, expected) = (Requester::of(&request), IfMatch::of(&request));
+        let context = self.for_owner(&asker).await?;
+        let EditAlertRequest { id, settings, clear } = request.into_inner();
+        let settings = settings.unwrap_or_default();
+        let edit = |catalog: &Catalog| {
+            let before = find(catalog, id)?;
+            expected.check(&ETag::of_alert(&before))?;
+            let alert = changed(catalog, &before, &settings, &clear)?;
+            let all: Vec<_> = catalog.alerts.iter().map(|it| if it.id == id { &alert } else { it }).cloned().collect();
+            Ok((Alert::list_to_json(&all), alert))
+        };
+        Ok(Response::new(info(&context, &edit_list(&context.raft, &asker, ALERTS_KEY, edit).await?)))
     }
 
     async fn list_alerts(&self, request: Request<ListAlertsRequest>) -> Result<Response<ListAlertsReply>, Status> {
@@ -102,9 +126,10 @@ impl Alerts for AdminService {
     }
 
     async fn delete_alert(&self, request: Request<AlertRequest>) -> Result<Response<AlertInfo>, Status> {
-        let (asker, id) = (Requester::of(&request), request.get_ref().id);
+        let (asker, expected, id) = (Requester::of(&request), IfMatch::of(&request), request.get_ref().id);
         let context = self.for_owner(&asker).await?;
         let delete = |catalog: &Catalog| {
+            expected.check(&ETag::of_alert(&find(catalog, id)?))?;
             let others: Vec<_> = catalog.alerts.iter().filter(|alert| alert.id != id).cloned().collect();
             Ok((Alert::list_to_json(&others), find(catalog, id)?))
         };

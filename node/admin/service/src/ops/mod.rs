@@ -2,17 +2,18 @@
 
 mod alerts;
 mod apply;
-mod difference;
+
 mod doctor;
 mod early_check;
 mod events;
+mod export;
 mod hooks;
 mod receivers;
 
 use autoradio_cluster::caller::Requester;
 use autoradio_proto::admin::{
-    ApplyMountsReply, ApplyMountsRequest, DeleteHookRequest, DoctorReply, DoctorRequest, EventsRequest, HookInfo,
-    ListHooksReply, ListHooksRequest, TestHookRequest, ops_server::Ops,
+    ApplyMountsReply, ApplyMountsRequest, DeleteHookRequest, DoctorReply, DoctorRequest, EventsRequest, ExportRequest,
+    HookInfo, ListHooksReply, ListHooksRequest, TestHookRequest, ops_server::Ops,
 };
 use tonic::{Request, Response, Status};
 
@@ -52,6 +53,12 @@ impl Ops for AdminService {
 
     async fn test_hook(&self, request: Request<TestHookRequest>) -> Result<Response<HookInfo>, Status> {
         hooks::test(&self.for_owner(&Requester::of(&request)).await?, request.get_ref().id).await.map(Response::new)
+    }
+
+    async fn export(&self, request: Request<ExportRequest>) -> Result<Response<ApplyMountsRequest>, Status> {
+        let catalog = crate::mounts::latest(&self.for_owner(&Requester::of(&request)).await?.raft).await;
+        let exported = tokio::task::spawn_blocking(move || export::export(&catalog)).await;
+        exported.map(Response::new).map_err(|error| Status::internal(error.to_string()))
     }
 
     async fn apply_mounts(&self, request: Request<ApplyMountsRequest>) -> Result<Response<ApplyMountsReply>, Status> {

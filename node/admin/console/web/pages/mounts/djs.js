@@ -3,71 +3,37 @@
 import { api, mountPath } from "../../lib/api.js";
 import { confirmDialog, formDialog } from "../../lib/dialog.js";
 import { h } from "../../lib/dom.js";
-import { field, input, textarea } from "../../lib/form.js";
-import { formatDateTime, formatDuration, fromLocalInput, timeZone, toLocalInput } from "../../lib/format.js";
+import { field, input } from "../../lib/form.js";
+import { formatDateTime, formatDuration, timeZone } from "../../lib/format.js";
 import { canEdit } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { toast } from "../../lib/toast.js";
 import { badge, button, card, emptyState, linkButton } from "../../lib/ui.js";
 import { DJ_PRIORITY, showDjPassword } from "../parts/new-dj.js";
+import { SettingsForm, explainStale, givenValues } from "../parts/settings-form.js";
 
 /** @typedef {import("./mount.js").Mount} Mount */
 /** @typedef {import("../../lib/form.js").Values} Values */
 
 const REFRESH_MS = 5000;
 
-/** @param {number | null | undefined} ms */
-const timeValue = ms => (ms ? toLocalInput(ms) : "");
-
-/** @param {Api.Dj} [dj] */
-function djFields(dj) {
-  return [
-    field(
-      "Weekly slots (optional)",
-      textarea("slots", { value: dj?.slots.join("\n"), rows: 2, placeholder: "Tue 20:00-22:00" }),
-      { hint: `One per line, in ${timeZone()}. Without slots or shows, the DJ may go on air at any time.` },
-    ),
-    field(
-      "Priority",
-      input("priority", { type: "number", min: -100, max: 100, required: true, value: dj?.priority ?? DJ_PRIORITY }),
-      { hint: "The source with the highest priority is on air. The mount's own encoder has 0." },
-    ),
-    h(
-      "div",
-      { class: "pair" },
-      field("Valid from (optional)", input("from", { type: "datetime-local", value: timeValue(dj?.from_ms) })),
-      field("Valid until (optional)", input("until", { type: "datetime-local", value: timeValue(dj?.until_ms) })),
-    ),
-  ];
-}
-
-/**
- * @param {Values} values
- * @param {Api.Dj} [dj] Its times are left alone unless they were edited, because the form drops their seconds.
- */
-function djBody({ slots, priority, from, until }, dj) {
-  /** @type {(text: string, stored: number | null | undefined) => number | undefined} */
-  const time = (text, stored) => (text && text !== timeValue(stored) ? fromLocalInput(text) : undefined);
-  const lines = slots
-    .split("\n")
-    .map(line => line.trim())
-    .filter(Boolean);
-  return {
-    slots: lines,
-    priority: Number(priority),
-    from_ms: time(from, dj?.from_ms),
-    until_ms: time(until, dj?.until_ms),
-  };
-}
+/** @param {SettingsForm} fields */
+const djFields = fields => [
+  fields.elements("slots", "priority"),
+  h("div", { class: "pair" }, fields.elements("from_ms", "until_ms")),
+  h("p", { class: "hint" }, `Times are in ${timeZone()}.`),
+  fields.others(),
+];
 
 /** @param {Mount} mount */
 async function add(mount) {
+  const fields = await SettingsForm.load("dj", { priority: DJ_PRIORITY });
   /** @param {Values} values */
-  const onSubmit = values => api.post(mountPath(mount.name, "djs"), { name: values.name.trim(), ...djBody(values) });
+  const onSubmit = values => api.post(mountPath(mount.name, "djs"), { name: values.name.trim(), ...givenValues(fields.read()) });
   const reply = await formDialog(
     { title: "Add a DJ", submit: "Add DJ", onSubmit },
     field("Name", input("name", { required: true })),
-    djFields(),
+    djFields(fields),
   );
   if (reply) await showDjPassword(mount, reply);
 }
@@ -96,16 +62,13 @@ async function resetPassword(mount, name) {
 async function edit(mount, name) {
   const path = mountPath(mount, "djs", name);
   const { data: dj, etag } = await api.read(path);
-  /** @param {Values} values */
-  const onSubmit = values =>
-    api
-      .patch(path, { ...djBody(values, dj), clear: ["from", "until"].filter(key => !values[key]) }, { etag })
-      .catch(error => {
-        throw error.status === 412
-          ? new Error(`Somebody else changed ${name} meanwhile, so nothing was saved. Cancel, and edit the DJ again.`)
-          : error;
-      });
-  if (await formDialog({ title: `Edit ${name}`, submit: "Save", onSubmit }, djFields(dj))) toast(`Saved ${name}.`);
+  const fields = await SettingsForm.load("dj", dj.settings ?? dj);
+  const [elements, before] = [djFields(fields), fields.read()];
+  const onSubmit = () => {
+    const { settings, clear } = fields.changes(before, fields.read());
+    return api.patch(path, { ...settings, clear }, { etag }).catch(explainStale(name));
+  };
+  if (await formDialog({ title: `Edit ${name}`, submit: "Save", onSubmit }, elements)) toast(`Saved ${name}.`);
 }
 
 /**

@@ -1,6 +1,6 @@
 // The types that the tabs of a mount's page share.
 
-/** @typedef {Api.MountInfo & {playing: Api.Playing, settings: Api.MountSettings}} Mount */
+/** @typedef {Api.Mount & {playing: Api.Playing, settings: Api.MountSettings}} Mount */
 /**
  * A mount that is kept up to date while its page is shown.
  * @typedef {object} MountView

@@ -9,16 +9,16 @@ import { canEdit } from "../../lib/session.js";
 import { toast } from "../../lib/toast.js";
 import { button, card, fold, notice } from "../../lib/ui.js";
 import { streamName } from "./mount.js";
-import { controlOf, editorFor, labelOf, readAll } from "./setting-fields.js";
-import { valueText } from "./setting-values.js";
+import { controlOf, editorFor, readAll } from "../parts/setting-fields.js";
+import { valueText } from "../parts/setting-values.js";
 
 /** @typedef {import("./mount.js").Mount} Mount */
 /** @typedef {import("./mount.js").MountView} MountView */
-/** @typedef {import("./setting-fields.js").Setting} Setting */
-/** @typedef {{setting: Setting, editor: import("./setting-fields.js").Editor, value: any}} Edit */
+/** @typedef {import("../parts/setting-fields.js").Setting} Setting */
+/** @typedef {{setting: Setting, editor: import("../parts/setting-fields.js").Editor, value: any}} Edit */
 
 /** The user name is no setting in the API, but the form treats it as one. @type {Setting} */
-const USERNAME = { name: "username", field: "username", kind: "text", help: "User name of the mount's own encoder" };
+const USERNAME = { name: "username", field: "username", label: "User name", kind: "text", help: "User name of the mount's own encoder" };
 /** These settings have tabs of their own. */
 const ON_OTHER_TABS = ["playlist", "fallback"];
 /** The settings that most stations need. */
@@ -60,7 +60,7 @@ const isSame = (first, second) => JSON.stringify(first) === JSON.stringify(secon
 function describe(setting, value) {
   if (setting.kind === "group") return `the ${setting.name} settings changed`;
   const text = setting.kind === "switch" ? (value ? "on" : "off") : valueText(setting, value).replaceAll("\n", ", ");
-  return `${labelOf(setting)} is now ${text ? `“${text}”` : "not set"}`;
+  return `${setting.label} is now ${text ? `“${text}”` : "not set"}`;
 }
 
 /** @param {Edit[]} edits */
@@ -81,7 +81,7 @@ function requestFor(edits) {
  */
 function mistakeAt({ setting, editor }, error) {
   const name = [setting.name, setting.field].find(it => [" ", ":"].some(next => error.message.startsWith(it + next)));
-  const message = labelOf(setting) + (name ? error.message.slice(name.length) : `: ${error.message}`);
+  const message = setting.label + (name ? error.message.slice(name.length) : `: ${error.message}`);
   return { control: controlOf(editor), message: errorText(message) };
 }
 
@@ -120,7 +120,7 @@ class Draft {
   /**
    * @param {MountView} view
    * @param {Setting[]} settings
-   * @param {import("./setting-fields.js").Lists} lists
+   * @param {import("../parts/setting-fields.js").Lists} lists
    */
   constructor(view, settings, lists) {
     this.#lists = lists;
@@ -163,7 +163,7 @@ class Draft {
     mistakes.push(
       ...emptied.map(({ setting, editor }) => ({
         control: controlOf(editor),
-        message: `${labelOf(setting)} cannot be removed from a mount. Enter a value.`,
+        message: `${setting.label} cannot be removed from a mount. Enter a value.`,
       })),
     );
     return { edits: changed.filter(edit => !emptied.includes(edit)), mistakes };
@@ -182,7 +182,7 @@ class Draft {
     const changes = theirs.map(setting => describe(setting, storedValue(mount, setting))).join("; ");
     const replaced = theirs
       .filter(setting => mine.includes(setting))
-      .map(labelOf)
+      .map(setting => setting.label)
       .join(", ");
     throw new Error(
       `Somebody else changed this mount while you were editing: ${changes}. Your edits are still in the form, but not saved yet. ` +
@@ -249,7 +249,7 @@ function sections({ fields }, view) {
           ({ setting }) =>
             setting !== USERNAME && !["", "false"].includes(valueText(setting, storedValue(mount, setting))),
         );
-        setText(summary, set.length > 0 ? `Set: ${set.map(({ setting }) => labelOf(setting)).join(", ")}` : "");
+        setText(summary, set.length > 0 ? `Set: ${set.map(({ setting }) => setting.label).join(", ")}` : "");
       });
       return fold({ title, summary }, content(entries));
     });

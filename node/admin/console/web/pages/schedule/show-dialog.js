@@ -10,9 +10,10 @@ import { toast } from "../../lib/toast.js";
 import { button, fold } from "../../lib/ui.js";
 import { coverField } from "../parts/cover-field.js";
 import { DJ_PRIORITY, showDjPassword } from "../parts/new-dj.js";
+import { SettingsForm, givenValues, isUnset } from "../parts/settings-form.js";
 import { isUsable } from "../parts/tracks.js";
 import { publishingFields } from "./publishing.js";
-import { isUnset, saveShow } from "./shows.js";
+import { saveShow } from "./shows.js";
 import { showTimeFields } from "./time-fields.js";
 
 /** @typedef {import("./shows.js").Show} Show */
@@ -25,6 +26,8 @@ const KINDS = [
   ["relay_urls", "Another station (relay)"],
   ["repeat_of", "A repeat of another show"],
 ];
+/** The settings whose controls are built here. */
+const OWN_CONTROLS = "name cover djs slots runs from until playlist relay_urls relay_allow_private repeat_of category".split(" ");
 const COVER_HINT = "Podcast directories need a square JPEG or PNG of 1,400 to 3,000 pixels.";
 
 /**
@@ -144,7 +147,8 @@ export async function editShow({ mount, shows, djs }, show, preset) {
   const [files, playlists] = await Promise.all([api.all("files"), api.all("playlists")]);
   /** @type {Settings} */
   const settings = show?.settings ?? {};
-  const originals = shows
+  const fields = await SettingsForm.load("show", settings);
+ const originals = shows
     .filter(other => other.id !== show?.id && !other.settings.repeat_of)
     .map(other => other.settings.name);
   const content = contentFields(
@@ -153,15 +157,15 @@ export async function editShow({ mount, shows, djs }, show, preset) {
     originals,
   );
   const [times, people] = [showTimeFields(settings, preset), djFields(mount, djs, settings.djs ?? [])];
-  const [cover, publishing] = [coverField(files, COVER_HINT), publishingFields(settings)];
+  const [cover, publishing] = [coverField(files, COVER_HINT), publishingFields(fields, settings)];
   cover.write(settings.cover);
   /** @type {(values: Values) => Settings} */
   const read = values => ({
     name: values.name,
-    description: values.description.trim() || null,
+    
     cover: cover.read(),
     djs: people.read(),
-    finish_track: "finish_track" in values,
+    ...fields.read(),
     ...times.read(),
     ...content.read(values),
     ...publishing.read(values),
@@ -170,10 +174,10 @@ export async function editShow({ mount, shows, djs }, show, preset) {
   /** @param {Values} values */
   const onSubmit = values =>
     show
-      ? saveShow(show, before, read(values))
+      ? saveShow(show, fields.changes(before, read(values)))
       : api.post(
           mountPath(mount, "shows"),
-          Object.fromEntries(Object.entries(read(values)).filter(([, value]) => !isUnset(value))),
+          givenValues(read(values)),
         );
   const dialog = formDialog(
     { title: show ? `Edit ${settings.name}` : "New show", submit: show ? "Save" : "Create show", onSubmit },
@@ -186,24 +190,18 @@ export async function editShow({ mount, shows, djs }, show, preset) {
       {},
       fold(
         { title: "Description and cover" },
-        field(
-          "Description (optional)",
-          textarea("description", { value: settings.description, rows: 4, autocapitalize: "sentences" }),
-        ),
+        fields.elements("description"),
         cover.element,
       ),
       fold(
         { title: "Dates and start" },
         times.dates,
-        checkbox("finish_track", "Let the last song finish", {
-          checked: Boolean(settings.finish_track),
-          hint: "Otherwise the mount's playlists fade out, and the show starts on time.",
-        }),
+        fields.elements("finish_track"),
       ),
       fold(
         { title: "Listen again and podcast", summary: settings.listen_again || settings.podcast ? "On" : "Off" },
-        publishing.elements,
-      ),
+        publishing.elements),
+ fields.others(...OWN_CONTROLS),
     ),
   );
   const before = read(formValues(/** @type {HTMLFormElement} */ (name.form)));

@@ -1,28 +1,15 @@
 // The parts that the pages about shows share: their type, their words, and saving them.
 
-import { ApiError, api, mountPath } from "../../lib/api.js";
+import { api, mountPath } from "../../lib/api.js";
 import { formatDate, formatDateTime, formatTime, fromLocalInput } from "../../lib/format.js";
 import { badge } from "../../lib/ui.js";
 import { groupSlots, groupText } from "./slots.js";
+import { explainStale } from "../parts/settings-form.js";
 
 /** @typedef {Api.ShowInfo & {settings: Api.ShowSettings & {name: string, runs: string, from: string}}} Show A node always sends these. */
 /** @typedef {Partial<Api.ShowSettings>} Settings In a form, null and an empty list mean "not set". */
 
 const DAY_MS = 86_400_000;
-const CLEARABLE = [
-  "description",
-  "cover",
-  "until",
-  "djs",
-  "playlist",
-  "relay_urls",
-  "repeat_of",
-  "expire_s",
-  "author",
-  "language",
-  "category",
-  "email",
-];
 export const RUNS = [
   ["weekly", "Every week"],
   ["every-second-week", "Every second week"],
@@ -37,31 +24,12 @@ export const RUNS = [
 export const loadShows = (mount, signal) =>
   /** @type {Promise<Show[]>} */ (api.all(mountPath(mount, "shows"), { signal }));
 
-/** @param {unknown} value */
-export const isUnset = value => value === null || value === undefined || (Array.isArray(value) && value.length === 0);
-
 /**
- * Saves the settings that differ from those with which a form opened.
  * @param {Show} show
- * @param {Settings} before
- * @param {Settings} after
+ * @param {{settings: Settings, clear: string[]}} changes
  */
-export async function saveShow(show, before, after) {
-  const changed = Object.entries(after).filter(
-    ([name, value]) => JSON.stringify(value) !== JSON.stringify(before[/** @type {keyof Settings} */ (name)]),
-  );
-  const settings = Object.fromEntries(changed.filter(([, value]) => !isUnset(value)));
-  const clear = changed.filter(([name, value]) => isUnset(value) && CLEARABLE.includes(name)).map(([name]) => name);
-  try {
-    return await api.patch(mountPath(show.mount, "shows", show.id), { settings, clear }, { etag: show.etag });
-  } catch (error) {
-    if (!(error instanceof ApiError && error.status === 412)) throw error;
-    throw new Error(
-      "Somebody else changed this show meanwhile, so nothing was saved. Cancel, and edit the show again.",
-      { cause: error },
-    );
-  }
-}
+export const saveShow = ({ mount, id, etag }, changes) =>
+  api.patch(mountPath(mount, "shows", id), changes, { etag }).catch(explainStale("this show"));
 
 /** @param {Show} show */
 export function contentText({ settings: { djs, playlist, relay_urls, repeat_of } }) {

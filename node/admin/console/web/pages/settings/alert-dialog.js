@@ -1,11 +1,12 @@
-// The dialog that adds an alert.
+// The dialogs that add and edit an alert.
 
-import { api } from "../../lib/api.js";
+import { api, apiPath } from "../../lib/api.js";
 import { formDialog } from "../../lib/dialog.js";
 import { fill, h } from "../../lib/dom.js";
-import { InvalidFields, checkboxList, field, input, select } from "../../lib/form.js";
+import { InvalidFields, checkboxList, field, input, select, showFields } from "../../lib/form.js";
 import { mountChoice } from "../../lib/mount-picker.js";
 import { fold } from "../../lib/ui.js";
+import { SettingsForm, explainStale, givenValues } from "../parts/settings-form.js";
 
 /** @typedef {import("../../lib/form.js").Values} Values */
 
@@ -79,20 +80,6 @@ export const CONDITIONS = new Map([
   ["certificate", ["The HTTPS certificate fails", "15 minutes"]],
 ]);
 
-const DELAYS = [
-  ["", "Each kind's usual delay"],
-  ["10", "10 seconds"],
-  ["30", "30 seconds"],
-  ["120", "2 minutes"],
-  ["600", "10 minutes"],
-  ["3600", "1 hour"],
-];
-const INTERVALS = [
-  ["30", "30 seconds"],
-  ["60", "1 minute"],
-  ["300", "5 minutes"],
-  ["3600", "1 hour"],
-];
 const ENCRYPTIONS = [
   ["starttls", "STARTTLS (port 587)"],
   ["tls", "TLS (port 465)"],
@@ -153,37 +140,55 @@ function mailUrl({ server, encryption, user, password }, form) {
   return `smtp://${login}${host}${encryption === "none" ? `${port ?? ":25"}?tls=none` : `${port ?? ""}?tls=required`}`;
 }
 
+/**
+ * The fields that choose when an alert is sent.
+ * @param {Partial<Api.NewAlert>} stored
+ */
+async function filterFields(stored) {
+  const [fields, allMounts] = await Promise.all([SettingsForm.load("alert", stored), api.all("mounts")]);
+  const { label, choices } = fields.setting("conditions");
+  const conditions = checkboxList(
+    label,
+    choices.map(value => [value, CONDITIONS.get(value)?.join(" (").concat(")") ?? value]),
+    { hint: "Choose none to be told about all." },
+  );
+  conditions.element.classList.add("settings-conditions");
+  conditions.write(stored.conditions);
+  const mounts = checkboxList(fields.setting("mounts").label, allMounts.map(mountChoice), {
+    hint: "Choose none to cover all streams, also future ones.",
+    none: "There are no streams yet.",
+  });
+  mounts.write(stored.mounts);
+  const filters = fold({ title: "Choose what to be told" }, conditions.element, mounts.element, fields.elements("delay_s"));
+  const [messages, heartbeat] = [h("fieldset", {}, filters), h("fieldset", {}, fields.elements("every_s"))];
+  return {
+    fields,
+    elements: [messages, heartbeat],
+    /** @param {string} channel */
+    show(channel) {
+      showFields(heartbeat, channel === "heartbeat");
+      showFields(messages, channel !== "heartbeat");
+    },
+    read: () => ({ ...fields.read(), ...(messages.disabled ? {} : { conditions: conditions.read(), mounts: mounts.read() }) }),
+  };
+}
+
+/** The settings for which these dialogs have their own controls. */
+const OWN_CONTROLS = ["channel", "url", "to", "from", "conditions", "mounts"];
+
 /** Resolves to the new alert, or to undefined if the user cancels. */
 export async function alertDialog() {
   const channel = select(
     "channel",
     [...CHANNELS].map(([value, { label }]) => [value, label]),
   );
-  const conditions = checkboxList(
-    "Kinds of trouble",
-    [...CONDITIONS].map(([value, [label, delay]]) => [value, `${label} (${delay})`]),
-    { hint: "Choose none to be told about all." },
-  );
-  conditions.element.classList.add("settings-conditions");
-  const mounts = checkboxList("Streams", (await api.all("mounts")).map(mountChoice), {
-    hint: "Choose none to cover all streams, also future ones.",
-    none: "There are no streams yet.",
-  });
-  const filters = fold(
-    { title: "Choose what to be told" },
-    conditions.element,
-    mounts.element,
-    field("Delay", select("delay", DELAYS), { hint: "Trouble that ends sooner causes no message." }),
-  );
-  const details = h("div", { class: "stack" });
-  const showDetails = () =>
-    fill(
-      details,
-      addressFields(channel.value),
-      channel.value === "heartbeat" ? field("Interval", select("every", INTERVALS, "60")) : filters,
-    );
-  channel.addEventListener("change", showDetails);
-  showDetails();
+  const [filters, address] = [await filterFields({}), h("div", { class: "stack" })];
+  const showChannel = () => {
+    fill(address, addressFields(channel.value));
+    filters.show(channel.value);
+  };
+  channel.addEventListener("change", showChannel);
+  showChannel();
   /**
    * @param {Values} values
    * @param {HTMLFormElement} form
@@ -194,9 +199,27 @@ export async function alertDialog() {
       url: values.channel === "mail" ? mailUrl(values, form) : values.url,
       to: values.to?.split(",") ?? [],
       from: values.from || null,
-      ...(values.channel === "heartbeat"
-        ? { every_s: Number(values.every) }
-        : { conditions: conditions.read(), mounts: mounts.read(), delay_s: Number(values.delay) || null }),
+      ...givenValues(filters.read()),
     });
-  return formDialog({ title: "Add an alert", submit: "Add the alert", onSubmit }, field("Send by", channel), details);
+  return formDialog(
+    { title: "Add an alert", submit: "Add the alert", onSubmit },
+    field("Send by", channel),
+    address,
+    filters.elements,
+    filters.fields.others(...OWN_CONTROLS),
+  );
+}
+
+/**
+ * Resolves to the changed alert, or to undefined if the user cancels.
+ * @param {Api.AlertInfo} alert
+ */
+export async function editAlertDialog({ id, channel, settings, etag }) {
+  const { fields, elements, show, read } = await filterFields(settings ?? {});
+  show(channel);
+  const address = fields.elements(...(channel === "mail" ? ["to", "from"] : channel === "telegram" ? ["to"] : []), "url");
+  const hint = h("p", { class: "hint" }, "The secret part of the address is hidden. Leave it as it is to keep it.");
+  const [others, before] = [fields.others(...OWN_CONTROLS), read()];
+  const onSubmit = () => api.patch(apiPath("alerts", id), fields.changes(before, read()), { etag }).catch(explainStale("this alert"));
+  return formDialog({ title: `Edit alert ${id}`, submit: "Save", onSubmit }, address, hint, elements, others);
 }

@@ -7,7 +7,7 @@ import { formatDateTime, formatDuration } from "../../lib/format.js";
 import { table } from "../../lib/table.js";
 import { toast } from "../../lib/toast.js";
 import { button, card, emptyState, notice } from "../../lib/ui.js";
-import { CHANNELS, CONDITIONS, alertDialog } from "./alert-dialog.js";
+import { CHANNELS, CONDITIONS, alertDialog, editAlertDialog } from "./alert-dialog.js";
 import { REFRESH_MS, deliveryCell, testButton } from "./deliveries.js";
 
 /** @typedef {import("./deliveries.js").Refresh} Refresh */
@@ -68,6 +68,16 @@ async function deleteAlert(alert, refresh) {
   await refresh();
 }
 
+/**
+ * @param {Api.AlertInfo} alert
+ * @param {Refresh} refresh
+ */
+async function editAlert(alert, refresh) {
+  if (!(await editAlertDialog(alert))) return;
+  toast("Saved the alert. Press Test to try it.");
+  await refresh();
+}
+
 /** @param {import("../../lib/page.js").Page} page */
 export async function alertsTab({ signal, every }) {
   /** @type {import("../../lib/table.js").Column<Api.AlertInfo>[]} */
@@ -91,7 +101,8 @@ export async function alertsTab({ signal, every }) {
           () => api.post(apiPath("alerts", alert.id, "test")),
           refresh,
         ),
-        button("Delete", () => deleteAlert(alert, refresh), {
+        button("Edit", () => editAlert(alert, refresh), { small: true, ariaLabel: `Edit the alert to ${receiver(alert)}` }),
+ button("Delete", () => deleteAlert(alert, refresh), {
           small: true,
           kind: "danger",
           icon: "trash",

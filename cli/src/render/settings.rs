@@ -1,9 +1,9 @@
-//! The settings in `show-mount`, built from the table in `autoradio_settings`.
+//! The settings of a resource as rows, built from its table in `autoradio_settings`.
 
 use std::time::Duration;
 
 use autoradio_proto::admin::MountSettings;
-use autoradio_settings::{ALL, Json, Kind, Setting};
+use autoradio_settings::{Json, Kind, Setting, Settings};
 use serde_json::Value;
 
 use super::units::count;
@@ -11,8 +11,16 @@ use crate::duration;
 
 /// The name and the value of each setting that is set or is always shown.
 pub(super) fn rows(settings: &MountSettings) -> Vec<(&'static str, String)> {
-    let json = Json::from(settings);
-    ALL.iter().filter_map(|setting| Some((setting.name, display(setting, json.object())?))).collect()
+    let json = Json::of(settings);
+    MountSettings::TABLE.iter().filter_map(|setting| Some((setting.name, display(setting, json.object())?))).collect()
+}
+
+/// The rows of the settings that are set, apart from those that the caller has `described` in its own words.
+pub(super) fn other_rows<S: Settings>(settings: &S, described: &str) -> Vec<(&'static str, String)> {
+    let json = Json::of(settings);
+    let others =
+        json.given().filter(|(it, value)| **value != false && !described.split(' ').any(|name| name == it.name));
+    others.filter_map(|(setting, _)| Some((setting.name, display(setting, json.object())?))).collect()
 }
 
 fn display(setting: &Setting, object: &Value) -> Option<String> {
@@ -21,11 +29,15 @@ fn display(setting: &Setting, object: &Value) -> Option<String> {
         Kind::Duration(_) => duration::show(Duration::from_millis(value.as_u64()?)),
         Kind::LongDuration(_) => duration::show(Duration::from_secs(value.as_u64()?)),
         Kind::Count(_) => count(value.as_u64()?.try_into().ok()?),
-        Kind::Number(_) | Kind::Integer | Kind::OptionalBool => value.to_string(),
+        Kind::Number(_) | Kind::Integer(_) | Kind::OptionalBool => value.to_string(),
         Kind::Switch => if value.as_bool()? { "yes" } else { "no" }.into(),
         Kind::Flag => value.as_bool()?.then_some(setting.name)?.into(),
         Kind::Text(_) | Kind::Choice(_) => value.as_str()?.into(),
-        Kind::List(..) => value.as_array()?.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(", "),
+        Kind::Paragraph => value.as_str()?.replace('\n', " "),
+        Kind::Time => setting.texts(value).concat(),
+        Kind::List(..) | Kind::Items(..) | Kind::Choices(_) => {
+            value.as_array()?.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(", ")
+        }
         Kind::Group(members) | Kind::Section(members) => {
             members.iter().filter_map(|member| display(member, value)).collect::<Vec<_>>().join(", ")
         }

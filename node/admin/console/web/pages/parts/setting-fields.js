@@ -1,15 +1,15 @@
-// Builds a form field from the API's description of a mount setting.
+// Builds a form field from the API's description of a setting.
 
 import { h } from "../../lib/dom.js";
 import { InvalidFields, checkbox, checkboxList, field, input, select, textarea } from "../../lib/form.js";
 import { mountChoice } from "../../lib/mount-picker.js";
 import { isOwner } from "../../lib/session.js";
-import { coverField } from "../parts/cover-field.js";
-import { isPicture } from "../parts/upload.js";
+import { coverField } from "./cover-field.js";
+import { isPicture } from "./upload.js";
 import { numberProblem, parseValue, valueText } from "./setting-values.js";
 
 /**
- * @typedef {Pick<Api.MountSetting, "name" | "field" | "kind" | "help"> & Partial<Api.MountSetting>} Setting
+ * @typedef {Pick<Api.MountSetting, "name" | "field" | "label" | "kind" | "help"> & Partial<Api.MountSetting>} Setting
  */
 /**
  * @typedef {object} Editor
@@ -19,35 +19,6 @@ import { numberProblem, parseValue, valueText } from "./setting-values.js";
  */
 /** @typedef {{files: Api.FileInfo[], mounts: Api.MountRow[]}} Lists The stored files and the other mounts. */
 
-/** Settings that are not listed are labelled with their name. @type {Record<string, string>} */
-const LABELS = {
-  title: "Stream name",
-  url: "Website",
-  public: "List in the directory",
-  "max-listeners": "Maximum listeners",
-  sid: "SHOUTcast stream id",
-  shortcode: "AzuraCast shortcode",
-  "hls-aac": "AAC for HLS",
-  variants: "HLS variants",
-  shoutcast: "Accept SHOUTcast sources",
-  "shoutcast-port": "SHOUTcast port",
-  "auth-url": "Auth URL",
-  "auth-remove-url": "Auth URL for leaving",
-  "auth-timelimit-header": "Auth time limit header",
-  chain: "Chained Ogg",
-  "max-listen-time": "Maximum listening time",
-  record: "Keep recordings for",
-  relay: "Relay URLs",
-  source: "Mount to transcode",
-  bitrate: "Bit rate",
-  samplerate: "Sample rate",
-  username: "User name",
-  "allow-private": "Allow private addresses",
-  "playout-bitrate": "Playout bit rate",
-  "public-queue": "Publish the next song",
-  hidden: "Keep it off the public page",
-  private: "Members only",
-};
 /** Replaces the API's help where that is written for radioctl. @type {Record<string, string>} */
 const HELP = {
   cover: "Picture for the public page and for songs without a cover",
@@ -56,11 +27,6 @@ const HELP = {
   private: "Listeners need a signed link that expires. The Share tab creates such links",
   "require-account": "Require a listener account to listen. The Listeners tab manages the accounts",
 };
-
-/** @param {Setting} setting */
-export function labelOf({ name }) {
-  return LABELS[name] ?? name[0].toUpperCase() + name.slice(1).replaceAll("-", " ");
-}
 
 /**
  * @param {Setting} setting
@@ -80,7 +46,9 @@ function controlFor({ name, kind, choices = [] }, { files, mounts }) {
       ["false", "No"],
     ]);
   if (kind === "choice") return select(name, [["", "Not set"], ...choices]);
-  if (kind === "list") return textarea(name, { rows: 2, spellcheck: "false" });
+  if (kind === "paragraph") return textarea(name, { rows: 4, autocapitalize: "sentences" });
+  if (kind === "time") return input(name, { type: "datetime-local" });
+  if (kind === "list" || kind === "items") return textarea(name, { rows: 2, spellcheck: "false" });
   return input(name, { inputmode: kind === "number" && "numeric" });
 }
 
@@ -89,6 +57,7 @@ function hintFor(setting) {
   const { name, help, kind, limits } = setting;
   const format = {
     list: name !== "variants" && "One per line",
+    items: "One per line",
     duration_ms: "Such as 30s or 2m",
     duration_s: "Such as 1h or 7d",
   }[kind];
@@ -147,7 +116,7 @@ function groupEditor(members, lists) {
       if (values.every(value => value === null || typeof value === "boolean")) return null;
       members.forEach((member, index) => {
         if (member.required && values[index] === null)
-          mistakes.push({ control: controlOf(editors[index]), message: `${labelOf(member)} is required.` });
+          mistakes.push({ control: controlOf(editors[index]), message: `${member.label} is required.` });
       });
       if (mistakes.length > 0) throw new InvalidFields(...mistakes);
       return Object.fromEntries(
@@ -164,13 +133,17 @@ function groupEditor(members, lists) {
  */
 export function editorFor(setting, lists) {
   if (setting.kind === "group") return groupEditor(setting.members ?? [], lists);
-  const [label, hint] = [labelOf(setting), hintFor(setting)];
+  const [{ label }, hint] = [setting, hintFor(setting)];
   if (setting.name === "cover") return coverField(lists.files, hint);
   if (setting.name === "variants") {
     const list = checkboxList(label, lists.mounts.map(mountChoice), { hint, none: "There is no other mount." });
     return { ...list, read: () => (list.read().length > 0 ? list.read() : null) };
   }
-  if (setting.kind === "switch") {
+  if (setting.kind === "choices") {
+    const list = checkboxList(label, (setting.choices ?? []).map(choice => [choice, choice]), { hint });
+    return { ...list, read: () => (list.read().length > 0 ? list.read() : null) };
+  }
+  if (setting.kind === "switch" || setting.default === "true") {
     const element = checkbox(setting.name, label, { hint });
     const box = /** @type {HTMLInputElement} */ (element.querySelector("input"));
     box.disabled = isOwnerOnly(setting);
@@ -178,7 +151,7 @@ export function editorFor(setting, lists) {
       element,
       read: () => box.checked,
       write: value => {
-        box.checked = Boolean(value);
+        box.checked = value ?? setting.default === "true";
       },
     };
   }

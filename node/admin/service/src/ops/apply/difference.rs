@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_machine::Mount;
-use autoradio_proto::admin::SettingChange;
-use autoradio_settings::{Kind, Setting};
+use autoradio_proto::admin::{MountSettings, SettingChange};
+use autoradio_settings::{Json, Kind, Setting, Settings};
 use autoradio_text::redact;
 use serde_json::Value;
 
@@ -28,9 +28,21 @@ pub(super) fn difference(old: &Mount, new: &Mount) -> Vec<SettingChange> {
     names.into_iter().map(change).collect()
 }
 
+/// Lists the differences between two sets of settings that have no secrets.
+pub(super) fn of_settings<S: Settings>(old: &S, new: &S) -> Vec<SettingChange> {
+    let (old, new) = (Json::of(old), Json::of(new));
+    let change = |setting: &Setting| {
+        let value = |json: &Json| setting.value_in(json.object()).filter(|value| **value != false).cloned();
+        let [old, new] =
+            [&old, &new].map(|json| value(json).map(|it| setting.texts(&it).join(", ")).unwrap_or_default());
+        (old != new).then(|| SettingChange { name: setting.name.into(), old, new })
+    };
+    S::TABLE.iter().filter_map(change).collect()
+}
+
 /// The setting that is stored in this field. `None` for a member of a group, which is shown under its field's name.
 fn setting(field: &str) -> Option<&'static Setting> {
-    autoradio_settings::ALL.iter().find(|setting| setting.field == field)
+    MountSettings::TABLE.iter().find(|setting| setting.field == field)
 }
 
 /// Collects the values that are set, under dotted names such as `relay.urls`.

@@ -1,6 +1,6 @@
-// Converts between a mount setting's value and the text in its field.
+// Converts between a setting's value and the text in its field.
 
-import { durationText } from "../../lib/format.js";
+import { durationText, fromLocalInput, toLocalInput } from "../../lib/format.js";
 
 /** @typedef {import("./setting-fields.js").Setting} Setting */
 
@@ -18,7 +18,8 @@ const storedUnitMs = ({ kind }) => ({ duration_ms: 1, duration_s: 1000 })[kind];
  */
 export function valueText(setting, value) {
   if (value === null || value === undefined) return "";
-  const unitMs = storedUnitMs(setting);
+  if (setting.kind === "time") return toLocalInput(value);
+ const unitMs = storedUnitMs(setting);
   return unitMs ? durationText(value * unitMs) : Array.isArray(value) ? value.join("\n") : String(value);
 }
 
@@ -29,12 +30,13 @@ export function valueText(setting, value) {
  */
 export function parseValue({ kind, placeholder }, text) {
   // URLs may contain commas.
-  if (kind === "list")
+  if (kind === "list" || kind === "items")
     return text
-      .split(placeholder === "URL" ? "\n" : /[\n,]/)
+      .split(kind === "items" || placeholder === "URL" ? "\n" : /[\n,]/)
       .map(item => item.trim())
       .filter(Boolean);
-  if (kind === "optional_bool") return text === "true";
+  if (kind === "time") return fromLocalInput(text);
+ if (kind === "optional_bool") return text === "true";
   if (kind === "duration_ms" && Number.isFinite(Number(text))) return `${text}s`;
   return kind === "number" || kind === "integer" ? Number(text) : text;
 }
@@ -50,7 +52,7 @@ export function numberProblem({ kind, min, max }, value) {
     (Number.isInteger(value) && value >= (min ?? -Infinity) && value <= (max ?? Infinity))
   )
     return "";
-  if (kind === "integer") return "must be a whole number.";
+  
   return max === U32_MAX && !(value > max)
     ? `must be a whole number of at least ${min}.`
     : `must be a whole number from ${min} to ${max}.`;

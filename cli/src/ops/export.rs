@@ -1,0 +1,122 @@
+//! `export`: prints the configuration as a file for `apply`.
+
+use autoradio_proto::admin::{ApplyMountsRequest, ExportRequest, WantedMount, WantedPlaylist};
+use autoradio_settings::{Json, Kind, Setting, Settings};
+use toml::{Table, Value};
+
+use super::Ops;
+use crate::{
+    command::{Outcome, RESPONSE_BYTES_MAX, Session},
+    error::{CliError, Effect},
+};
+
+impl Session {
+    pub(super) async fn export(&self) -> Result<Outcome, CliError> {
+        let call = async |ops: Ops| ops.max_decoding_message_size(RESPONSE_BYTES_MAX).export(ExportRequest {}).await;
+        let file = to_table(&self.call("export", Effect::Reads, call).await?);
+        Ok(self.format_outcome(|| file.to_string(), || &file))
+    }
+}
+
+fn to_table(all: &ApplyMountsRequest) -> Table {
+    let mut file: Table = all.mounts.iter().map(|mount| (mount.name.clone(), mount_table(mount).into())).collect();
+    let playlists = all.playlists.iter().flat_map(|playlists| &playlists.items);
+    let playlists: Table = playlists.map(|playlist| (playlist.name.clone(), playlist_table(playlist).into())).collect();
+    let alerts: Vec<Table> = all.alerts.iter().flat_map(|alerts| &alerts.items).map(keys).collect();
+    file.extend([("playlists".into(), playlists.into()), ("alerts".into(), alerts.into())]);
+    file
+}
+
+fn mount_table(mount: &WantedMount) -> Table {
+    let mut table = mount.settings.as_ref().map(keys).unwrap_or_default();
+    let djs = mount.djs.iter().flat_map(|djs| &djs.items);
+    let djs: Table =
+        djs.map(|dj| (dj.name.clone(), dj.settings.as_ref().map(keys).unwrap_or_default().into())).collect();
+    let shows = mount.shows.iter().flat_map(|shows| &shows.items).map(|show| {
+        let mut table = keys(show);
+        table.remove("name");
+        (show.name().to_owned(), table.into())
+    });
+    table.insert("username".into(), mount.username.clone().into());
+    table.extend([("djs".into(), djs.into()), ("shows".into(), shows.collect::<Table>().into())]);
+    table
+}
+
+fn playlist_table(playlist: &WantedPlaylist) -> Table {
+    let (mut table, content) =
+        (playlist.settings.as_ref().map(keys).unwrap_or_default(), playlist.content.clone().unwrap_or_default());
+    let folders: Vec<_> = content.folders.into_iter().map(|it| if it.is_empty() { "/".into() } else { it }).collect();
+    for (key, list) in [("track", content.tracks), ("folder", folders)] {
+        table.extend((!list.is_empty()).then(|| (key.into(), list.into())));
+    }
+    table.extend((!playlist.mount.is_empty()).then(|| ("mount".into(), playlist.mount.clone().into())));
+    table
+}
+
+fn keys<S: Settings>(settings: &S) -> Table {
+    members(S::TABLE, Json::of(settings).object())
+}
+
+/// A key for each setting that has a value.
+fn members(settings: &[Setting], object: &serde_json::Value) -> Table {
+    let mut table = Table::new();
+    for setting in settings {
+        let Some(value) = setting.value_in(object) else { continue };
+        let mut texts = setting.texts(value);
+        let value: Value = match (&setting.kind, value.as_bool(), value.as_i64()) {
+            (Kind::Group(group), ..) => {
+                table.extend(members(group, value));
+                continue;
+            }
+            (Kind::Section(section), ..) => members(section, value).into(),
+            (Kind::Switch | Kind::Flag, Some(false), _) if setting.default.is_none() => continue,
+            (Kind::Paragraph, ..) if *value == "" => continue,
+            (_, Some(is_on), _) => is_on.into(),
+            (Kind::Count(_) | Kind::Number(_) | Kind::Integer(_), _, Some(number)) => number.into(),
+            _ if value.is_array() => texts.into(),
+            _ => texts.pop().unwrap_or_default().into(),
+        };
+        table.insert(setting.name.into(), value);
+    }
+    table
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ops::mounts_file;
+
+    #[test]
+    fn exported_file_is_read_back_unchanged() {
+        let mut file: Vec<_> = mounts_file::HELP.lines().filter(|line| line.starts_with("  ")).collect();
+        file.push(
+            r#"
+            ["/r"]
+            username = "studio"
+            relay = ["http://a.test/1,http://2"]
+            relay-on-demand = true
+            hold = "90s"
+            convert-sources = false
+            ["/r".djs."Jo 'DJ' \"X\".2"]
+            until = 2027-01-05T20:00:00.5+01:00
+            priority = -3
+            ["/r".shows.Talk]
+            description = "two\nlines"
+            relay = ["http://a.test/1,2"]
+            [playlists.all]
+            folder = ["/", "Jazz"]
+            track = "a, b.mp3"
+            mount = "/r"
+            normalize = false
+            crossfade = "off"
+            "#,
+        );
+        let mut wanted = mounts_file::read(file.join("\n").as_bytes()).unwrap();
+        for mount in &mut wanted.mounts {
+            mount.djs.get_or_insert_default();
+            mount.shows.get_or_insert_default();
+        }
+        let exported = to_table(&wanted).to_string();
+        assert_eq!(mounts_file::read(exported.as_bytes()), Ok(wanted), "{exported}");
+    }
+}

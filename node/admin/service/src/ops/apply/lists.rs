@@ -1,0 +1,196 @@
+//! Plans and writes the playlists and the alerts of a request.
+
+use std::sync::Arc;
+
+use autoradio_cluster::caller::Requester;
+use autoradio_machine::{
+    ALERTS_KEY, Alert, Catalog,
+    library::{LibraryWrite, PLAYLISTS_MAX, Playlist, PlaylistName},
+};
+use autoradio_proto::admin::{
+    AlertSettings, MountChange, PlaylistContent, PlaylistSettings, PutPlaylistRequest, SettingChange, WantedPlaylist,
+};
+use autoradio_settings::{Resource, omitted};
+use autoradio_text::{plural, redact};
+use tonic::Status;
+
+use super::{
+    difference,
+    report::{Report, Subject, check_unique},
+};
+use crate::{
+    context::Context,
+    if_match::IfMatch,
+    library::{self, Visible, playlists},
+    ops::{alerts, receivers::edit_list},
+};
+
+/// The planned change to one playlist.
+#[derive(Clone)]
+pub(super) struct PlaylistStep {
+    name: PlaylistName,
+    before: Option<Arc<Playlist>>,
+    /// `None` deletes the playlist.
+    after: Option<Playlist>,
+    pub(super) change: MountChange,
+}
+
+impl PlaylistStep {
+    /// Whether it can be written before the mounts, which may need it.
+    pub(super) fn precedes_mounts(&self, catalog: &Catalog) -> bool {
+        self.after.as_ref().is_some_and(|it| it.mount.as_ref().is_none_or(|mount| catalog.mounts.contains_key(mount)))
+    }
+
+    pub(super) async fn write(&self, context: &Context, caller: &Requester) -> Result<(), Status> {
+        let Self { name, before, after, .. } = self.clone();
+        let build = move |visible: &Visible| {
+            if visible.catalog.library.playlists.get(&name) != before.as_ref() {
+                return Err(Status::aborted(format!("the playlist {name} was changed concurrently; try again")));
+            }
+            let owner = after.as_ref().or(before.as_deref()).and_then(|playlist| playlist.mount.clone());
+            Ok((LibraryWrite::new(owner, visible.catalog.revision).playlist(&name, after.as_ref()), ()))
+        };
+        library::change(context, caller, build).await
+    }
+}
+
+fn playlist_subject(name: &str) -> Subject<'_> {
+    Subject { mount: "", kind: "playlist", name }
+}
+
+/// The ids of the tracks, and the folders. Tracks in the bin keep their places, but a file cannot name them.
+fn content(catalog: &Catalog, playlist: &Playlist) -> (Vec<String>, Vec<String>) {
+    let present = playlist.tracks.iter().filter(|id| catalog.library.tracks.contains_key(*id));
+    (present.map(ToString::to_string).collect(), playlist.folders.clone())
+}
+
+fn playlist_difference(catalog: &Catalog, before: Option<&Playlist>, after: &Playlist) -> Vec<SettingChange> {
+    let mut changes =
+        difference::of_settings(&before.map_or_else(PlaylistSettings::default, Playlist::read), &after.read());
+    let (old, new) = (before.map(|it| content(catalog, it)).unwrap_or_default(), content(catalog, after));
+    if old.1 != new.1 {
+        let [old, new] =
+            [&old.1, &new.1].map(|all| all.iter().map(|it| format!("{it}/")).collect::<Vec<_>>().join(", "));
+        changes.push(SettingChange { name: "folder".into(), old, new });
+    }
+    if old.0 != new.0 {
+        let [old, new] =
+            [&old.0, &new.0].map(|all| if all.is_empty() { String::new() } else { plural(all.len(), "track") });
+        changes.push(SettingChange { name: "track".into(), old, new });
+    }
+    changes
+}
+
+/// Plans the playlists, and changes `catalog` accordingly. It must already have the request's mounts.
+pub(super) fn plan_playlists(
+    catalog: &mut Catalog,
+    wanted: &[WantedPlaylist],
+    prune: bool,
+    unchanged: &mut usize,
+) -> Result<Vec<PlaylistStep>, Status> {
+    check_unique(wanted.iter().map(|playlist| playlist_subject(&playlist.name)), str::to_owned)?;
+    if let Some(excess) = wanted.get(PLAYLISTS_MAX) {
+        return Err(playlist_subject(&excess.name).rejected(format!("there may be at most {PLAYLISTS_MAX} playlists")));
+    }
+    let (visible, mut steps) = (Visible::all(catalog.clone()), Vec::new());
+    for WantedPlaylist { name, mount, content, settings } in wanted.iter().cloned() {
+        let (subject, settings) = (playlist_subject(&name), settings.unwrap_or_default());
+        let parsed: PlaylistName = name.parse().map_err(|reason| subject.rejected(reason))?;
+        let before = catalog.library.playlists.get(&parsed).cloned();
+        if before.as_ref().is_some_and(|it| it.mount.as_ref().map_or("", |mount| mount.as_str()) != mount) {
+            return Err(subject.rejected("a playlist cannot move to another mount; give the new one another name"));
+        }
+        let content = content.or(Some(PlaylistContent { folders: vec![String::new()], ..PlaylistContent::default() }));
+        let (create, clear) = (before.is_none(), omitted(&settings));
+        let request =
+            PutPlaylistRequest { name: name.clone(), create, mount, content, settings: Some(settings), clear };
+        let seed = getrandom::u32().map_err(|error| Status::internal(error.to_string()))?;
+        let (after, _) = playlists::wanted(&visible, &request, seed).map_err(|it| subject.rejected(it.message()))?;
+        let changes = playlist_difference(catalog, before.as_deref(), &after);
+        if changes.is_empty() {
+            *unchanged += 1;
+            continue;
+        }
+        catalog.library.playlists.insert(parsed.clone(), Arc::new(after.clone()));
+        steps.push(PlaylistStep { name: parsed, change: subject.saved(!create, changes), before, after: Some(after) });
+    }
+    let is_unlisted = |name: &PlaylistName| prune && wanted.iter().all(|it| it.name != name.as_str());
+    for (name, playlist) in visible.catalog.library.playlists.iter().filter(|(name, _)| is_unlisted(name)) {
+        let subject = playlist_subject(name.as_str());
+        playlists::delete(&visible, name.as_str(), &IfMatch::default()).map_err(|it| subject.rejected(it.message()))?;
+        steps.push(PlaylistStep {
+            name: name.clone(),
+            before: Some(playlist.clone()),
+            after: None,
+            change: subject.deleted(),
+        });
+    }
+    Ok(steps)
+}
+
+/// The position of the stored alert that `settings` describes best. Its channel and its URL must match.
+fn find_alert(stored: &[Alert], settings: &AlertSettings) -> Option<usize> {
+    let likeness = |alert: &Alert| {
+        let shown = alert.read();
+        let complete = || autoradio_alerts::prepare(Alert { url: settings.url.clone(), ..alert.clone() });
+        let has_url = shown.url == settings.url || complete().is_ok_and(|it| it.url == alert.url);
+        let differences =
+            difference::of_settings(&AlertSettings { url: settings.url.clone(), ..shown }, settings).len();
+        (alert.channel.name() == settings.channel && has_url).then_some(differences)
+    };
+    stored.iter().enumerate().filter_map(|(at, alert)| Some((likeness(alert)?, at))).min().map(|(_, at)| at)
+}
+
+/// Plans the alerts, and returns the new list. `catalog` must already have the request's mounts.
+pub(super) fn plan_alerts(
+    catalog: &Catalog,
+    wanted: &[AlertSettings],
+    prune: bool,
+) -> Result<(Vec<Alert>, Report), Status> {
+    let (mut unmatched, mut after, mut report) = (catalog.alerts.to_vec(), catalog.clone(), Report::default());
+    let name = |channel: &str, url: &str| format!("{channel} to {}", redact::origin(url));
+    for settings in wanted {
+        let name = name(&settings.channel, &settings.url);
+        let subject = Subject { mount: "", kind: "alert", name: &name };
+        let before = find_alert(&unmatched, settings).map(|at| unmatched.remove(at));
+        let base = before.clone().unwrap_or_else(|| alerts::blank(&after));
+        let alert = alerts::changed(&after, &base, settings, &omitted(settings));
+        let alert = alert.map_err(|status| subject.rejected(status.message()))?;
+        if alert == base {
+            report.unchanged += 1;
+            continue;
+        }
+        let old = before.as_ref().map_or_else(AlertSettings::default, Alert::read);
+        report.changes.push(subject.saved(before.is_some(), difference::of_settings(&old, &alert.read())));
+        let mut all = after.alerts.to_vec();
+        match all.iter_mut().find(|other| other.id == alert.id) {
+            Some(stored) => *stored = alert,
+            None => all.push(alert),
+        }
+        if all.len() > Alert::COUNT_MAX + if prune { unmatched.len() } else { 0 } {
+            return Err(subject.rejected(format!("there may be at most {} alerts", Alert::COUNT_MAX)));
+        }
+        after.alerts = all.into();
+    }
+    let mut all = after.alerts.to_vec();
+    for alert in unmatched.iter().filter(|_| prune) {
+        let name = name(alert.channel.name(), &alert.url);
+        report.changes.push(Subject { mount: "", kind: "alert", name: &name }.deleted());
+        all.retain(|other| other.id != alert.id);
+    }
+    Ok((all, report))
+}
+
+/// Replaces the list of alerts, provided that it is still `before`.
+pub(super) async fn write_alerts(
+    context: &Context,
+    caller: &Requester,
+    before: &[Alert],
+    after: &[Alert],
+) -> Result<(), Status> {
+    let replace = |catalog: &Catalog| match catalog.alerts[..] == *before {
+        true => Ok((Alert::list_to_json(after), ())),
+        false => Err(Status::aborted("the alerts were changed concurrently; try again")),
+    };
+    edit_list(&context.raft, caller, ALERTS_KEY, replace).await
+}

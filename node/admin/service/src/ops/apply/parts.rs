@@ -1,0 +1,125 @@
+//! Plans the DJs and the shows of one mount.
+
+use autoradio_cluster::password;
+use autoradio_machine::{Catalog, Dj, Mount, MountName, UniqueId, show::Show};
+use autoradio_proto::admin::{DjSettings, MountChange, ShowSettings, WantedDj, WantedMount};
+use autoradio_schedule::{self as schedule, Clock};
+use autoradio_settings::{Resource, omitted};
+use tonic::Status;
+
+use super::{
+    difference,
+    report::{Report, Subject, check_unique},
+};
+use crate::{djs, settings::check_username, shows::check_no_audio};
+
+/// The things that are needed to plan a mount's parts.
+pub(super) struct Parts<'a> {
+    pub(super) catalog: &'a Catalog,
+    pub(super) name: &'a MountName,
+    /// `None` if no mount of the request lists shows.
+    pub(super) clock: Option<&'a Clock>,
+    pub(super) prune: bool,
+    pub(super) dry_run: bool,
+}
+
+impl Parts<'_> {
+    pub(super) fn plan(&self, mount: &mut Mount, wanted: &WantedMount, report: &mut Report) -> Result<(), Status> {
+        if let Some(djs) = &wanted.djs {
+            self.plan_djs(mount, &djs.items, report)?;
+        }
+        if let Some((shows, clock)) = wanted.shows.as_ref().zip(self.clock) {
+            self.plan_shows(mount, &shows.items, clock, report)?;
+        }
+        Ok(())
+    }
+
+    fn subject<'a>(&'a self, kind: &'static str, name: &'a str) -> Subject<'a> {
+        Subject { mount: self.name.as_str(), kind, name }
+    }
+
+    fn plan_djs(&self, mount: &mut Mount, wanted: &[WantedDj], report: &mut Report) -> Result<(), Status> {
+        check_unique(wanted.iter().map(|dj| self.subject("dj", &dj.name)), str::to_owned)?;
+        for WantedDj { name, settings } in wanted {
+            let (subject, settings) = (self.subject("dj", name), settings.clone().unwrap_or_default());
+            check_username(name).map_err(|reason| subject.rejected(reason))?;
+            if *name == mount.username {
+                return Err(subject.rejected("the mount's own user has that name"));
+            }
+            let before = mount.djs.get(name).cloned();
+            let (password, base) = match before.clone() {
+                Some(dj) => (String::new(), dj),
+                None => password::generate()
+                    .map(|(password, password_hash)| (password, Dj { password_hash, ..Dj::default() }))?,
+            };
+            let dj = djs::changed(base, &settings, &omitted(&settings)).map_err(|reason| subject.rejected(reason))?;
+            if before.as_ref() == Some(&dj) {
+                report.unchanged += 1;
+                continue;
+            }
+            let old = before.as_ref().map_or_else(DjSettings::default, Dj::read);
+            let change = subject.saved(before.is_some(), difference::of_settings(&old, &dj.read()));
+            report
+                .changes
+                .push(MountChange { password: if self.dry_run { String::new() } else { password }, ..change });
+            mount.djs.insert(name.clone(), dj);
+        }
+        let is_unlisted = |name: &&String| self.prune && wanted.iter().all(|dj| dj.name != **name);
+        for name in mount.djs.keys().filter(is_unlisted).cloned().collect::<Vec<_>>() {
+            report.changes.push(self.subject("dj", &name).deleted());
+            mount.djs.remove(&name);
+            for show in &mut mount.shows {
+                show.djs.retain(|dj| *dj != name);
+            }
+        }
+        Ok(())
+    }
+
+    fn plan_shows(
+        &self,
+        mount: &mut Mount,
+        wanted: &[ShowSettings],
+        clock: &Clock,
+        report: &mut Report,
+    ) -> Result<(), Status> {
+        let fold = |name: &str| name.trim().to_lowercase();
+        if let Some(excess) = wanted.get(Show::PER_MOUNT_MAX) {
+            let reason = format!("a mount can have at most {} shows", Show::PER_MOUNT_MAX);
+            return Err(self.subject("show", excess.name()).rejected(reason));
+        }
+        check_unique(wanted.iter().map(|show| self.subject("show", show.name())), fold)?;
+        // A repeat needs the show that it repeats.
+        let (repeats, originals): (Vec<_>, Vec<_>) = wanted.iter().partition(|show| show.repeat_of.is_some());
+        for settings in originals.into_iter().chain(repeats) {
+            let subject = self.subject("show", settings.name());
+            let at = mount.shows.iter().position(|show| fold(&show.name) == fold(settings.name()));
+            let id = UniqueId(getrandom::u64().map_err(|error| Status::internal(error.to_string()))?);
+            let before = at.map_or_else(|| Show { id, ..Show::default() }, |at| mount.shows[at].clone());
+            let show = schedule::apply(mount, &before, settings, &omitted(settings), clock);
+            let show = show.map_err(|reason| subject.rejected(reason))?;
+            // Replies state the defaults in force, so a file may set them without changing anything.
+            if at.is_some() && (show.read(), show.relay()) == (before.read(), before.relay()) {
+                report.unchanged += 1;
+                continue;
+            }
+            let old = if at.is_some() { schedule::settings(mount, &before) } else { ShowSettings::default() };
+            report
+                .changes
+                .push(subject.saved(at.is_some(), difference::of_settings(&old, &schedule::settings(mount, &show))));
+            match at {
+                Some(at) => mount.shows[at] = show,
+                None => mount.shows.push(show),
+            }
+        }
+        let is_kept = |show: &Show| !self.prune || wanted.iter().any(|it| fold(it.name()) == fold(&show.name));
+        for show in mount.shows.iter().filter(|show| !is_kept(show)) {
+            let subject = self.subject("show", &show.name);
+            if check_no_audio(self.catalog, self.name, show).is_err() {
+                return Err(subject.rejected("it has episodes or uploaded files; list it, or delete it by itself"));
+            }
+            report.changes.push(subject.deleted());
+        }
+        mount.shows.retain(is_kept);
+        Ok(())
+    }
+}

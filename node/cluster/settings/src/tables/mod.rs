@@ -1,0 +1,20 @@
+//! One table for each resource. `docs/contributing.md` has the recipes for a new setting and for a new resource.
+
+mod alert;
+mod dj;
+pub(crate) mod mount;
+mod playlist;
+mod show;
+
+use autoradio_proto::admin::{AlertSettings, DjSettings, MountSettings, PlaylistSettings, ShowSettings};
+
+use crate::{Setting, Settings};
+
+/// Each resource's name, and its table.
+pub const TABLES: [(&str, &[Setting]); 5] = [
+    ("mount", MountSettings::TABLE),
+    ("show", ShowSettings::TABLE),
+    ("playlist", PlaylistSettings::TABLE),
+    ("dj", DjSettings::TABLE),
+    ("alert", AlertSettings::TABLE),
+];
