@@ -24,7 +24,7 @@ fn clauses() -> Vec<String> {
         let path = entry.unwrap().path();
         let source = fs::read_to_string(&path).unwrap();
         // These files parse XML, and quote its punctuation.
-        if ["tests.rs", "document.rs", "parser.rs", "prolog.rs"].iter().any(|it| path.to_str().unwrap().ends_with(it)) {
+        if ["tests.rs", "document.rs", "parser.rs"].iter().any(|it| path.to_str().unwrap().ends_with(it)) {
             continue;
         }
         let lines = source.lines().take_while(|line| *line != "mod tests {").map(str::trim);

@@ -14,7 +14,6 @@ mod login;
 mod mount;
 mod parser;
 mod plan;
-mod prolog;
 mod protection;
 mod relay;
 mod roles;

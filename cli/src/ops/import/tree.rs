@@ -24,7 +24,7 @@ pub(super) struct Node {
     pub(super) end: usize,
     /// The size of the element in the file, with its tags.
     pub(super) source_bytes: usize,
-    /// The line of the start tag, from 1.
+    /// The line of the start tag, from 1. For an element from an entity, that line is in the entity's declaration.
     pub(super) line: usize,
     pub(super) is_used: Cell<bool>,
 }
