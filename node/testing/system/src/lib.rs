@@ -35,7 +35,7 @@ pub use listener::Recording;
 pub use numbered_mp3::{NumberedListener, NumberedSource, ReconnectingSource, Run, Symptom, frame_numbers};
 pub use own_ca::OwnCa;
 pub use own_etc::own_etc;
-pub use process::{CpuTime, open_files, raise_priority, resident_kib};
+pub use process::{CpuTime, raise_priority, resident_kib};
 pub use testbed::{Host, Job, Link, Testbed, program};
 pub use timing::record_time;
 pub use tones::{Tone, detect_tones};
