@@ -40,7 +40,9 @@ pub(crate) fn settings<S: Settings>(mut settings: Value) -> Result<Option<S>, Pr
             *value = match setting.parse(text) {
                 // The field's name suggests milliseconds, whereas a typed number is in seconds.
                 _ if unit != SECOND && is_bare_number => return Err(invalid(", with a unit".into())),
-                Ok(count) if count.as_u64().and_then(|it| u32::try_from(it).ok()).is_some_and(|it| valid.contains(&it)) => {
+                Ok(count)
+                    if count.as_u64().and_then(|it| u32::try_from(it).ok()).is_some_and(|it| valid.contains(&it)) =>
+                {
                     count
                 }
                 Err(readings) if is_bare_number || is_ambiguous => return Err(invalid(format!(": {readings}"))),
