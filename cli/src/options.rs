@@ -167,7 +167,7 @@ fn options(setting: &'static Setting) -> Vec<Arg> {
                 option.help(format!("{help}. Give a time such as \"2026-12-31 22:00\", or a delay such as 2h"));
             option.value_name("TIME").value_parser(check_future)
         }
-        Kind::Switch => boolean(option).require_equals(true),
+        Kind::Switch => boolean(option).num_args(0..=1).require_equals(true).default_missing_value("true"),
         Kind::OptionalBool => boolean(option),
         Kind::Flag => option.action(ArgAction::SetTrue),
         Kind::Text(placeholder) => parsed(option, placeholder),
@@ -213,7 +213,7 @@ fn split_urls(list: &str) -> Vec<String> {
 }
 
 fn boolean(option: Arg) -> Arg {
-    option.value_name("true|false").value_parser(value_parser!(bool)).num_args(0..=1).default_missing_value("true")
+    option.value_name("true|false").value_parser(value_parser!(bool))
 }
 
 /// A JSON object with a field for each setting that was given, apart from moments.

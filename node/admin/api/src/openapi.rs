@@ -1,7 +1,7 @@
 //! Completes the OpenAPI document with the parts that all operations share.
 
 use utoipa::{
-    Modify, PartialSchema,
+    Modify, PartialSchema, ToSchema,
     openapi::{
         Content, InfoBuilder, OpenApi, Ref, RefOr, Required, ResponseBuilder,
         path::{Operation, ParameterBuilder, ParameterIn},
@@ -17,7 +17,9 @@ pub(crate) fn complete(document: &mut OpenApi) {
     document.info =
         InfoBuilder::new().title("autoradio").version(env!("CARGO_PKG_VERSION")).description(Some(DESCRIPTION)).build();
     SecuritySchemes.modify(document);
-    document.components.get_or_insert_default().schemas.insert("Problem".into(), Problem::schema());
+    let mut schemas = vec![("Problem".into(), Problem::schema())];
+    Problem::schemas(&mut schemas);
+    document.components.get_or_insert_default().schemas.extend(schemas);
     let problem = |description: &str| {
         let content = Content::new(Some(Ref::from_schema_name("Problem")));
         ResponseBuilder::new().description(description).content(Problem::MEDIA_TYPE, content).build()

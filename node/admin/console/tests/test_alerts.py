@@ -57,6 +57,16 @@ class Alerts(support.BrowserTest):
         expect(row).to_contain_text("Delivered")
         self.assertEqual(json.loads(Receiver.requests[-1][1])["state"], "test")
 
+        row.get_by_role("button", name="Edit").click()
+        dialog = page.get_by_role("dialog")
+        dialog.get_by_label("Delay").fill("100 years")
+        dialog.get_by_role("button", name="Save").click()
+        expect(dialog.get_by_label("Delay")).to_have_attribute("aria-invalid", "true")
+        self.add(page, "Save", {"Delay": "5m"})
+        row.get_by_role("button", name="Test").click()
+        expect(row).to_contain_text("Delivered")
+        self.assertEqual(Receiver.requests[-1][0], "/SECRET")
+
         page.get_by_role("button", name="Add an alert").click()
         mail = {"Recipients": "a@example.org", "Mail server": "127.0.0.1:9", "User name": "a@", "Password": "SECRET/#"}
         self.add(page, "Add the alert", mail)

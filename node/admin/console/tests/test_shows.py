@@ -67,7 +67,7 @@ class ShowsTest(support.BrowserTest):
         expect(dialog.get_by_label("Cover")).to_have_value("file:cover.png")
         unfold(dialog, "Listen again and podcast")
         dialog.get_by_label("Podcast feed").check()
-        dialog.get_by_label("Episodes expire after").fill("7")
+        dialog.get_by_label("Episodes expire after").fill("7d")
         self.assert_accessible(page)
         press(dialog, "Create show")
         expect(tuesday).to_have_text(f"{MARKUP} 20:00–22:00")

@@ -170,7 +170,9 @@ function markFields(element, mistakes) {
 function rejectedField(element, error) {
   if (!(error instanceof ApiError && error.field)) return [];
   const name = CSS.escape(error.field);
-  const control = element.querySelector(`[name="${name}"]:enabled, [data-field="${name}"] :is(input, select, textarea):enabled`);
+  const control = element.querySelector(
+    `[name="${name}"]:enabled, [data-field="${name}"] :is(input, select, textarea):enabled`,
+  );
   return control ? [{ control, message: errorText(error) }] : [];
 }
 

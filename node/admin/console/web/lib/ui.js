@@ -128,7 +128,7 @@ export function notice(tone, ...children) {
   return h("div", { class: `notice tone-${tone}` }, icon(name), h("div", {}, ...children));
 }
 
-/** @param {{icon?: string, title: string, text?: Child, action?: Child}} content */
+/** @param {{icon?: string, title: Child, text?: Child, action?: Child}} content */
 export function emptyState({ icon: name = "info", title, text, action }) {
   return h(
     "div",

@@ -29,7 +29,8 @@ const djFields = fields => [
 async function add(mount) {
   const fields = await SettingsForm.load("dj", { priority: DJ_PRIORITY });
   /** @param {Values} values */
-  const onSubmit = values => api.post(mountPath(mount.name, "djs"), { name: values.name.trim(), ...givenValues(fields.read()) });
+  const onSubmit = values =>
+    api.post(mountPath(mount.name, "djs"), { name: values.name.trim(), ...givenValues(fields.read()) });
   const reply = await formDialog(
     { title: "Add a DJ", submit: "Add DJ", onSubmit },
     field("Name", input("name", { required: true })),

@@ -18,7 +18,13 @@ import { valueText } from "../parts/setting-values.js";
 /** @typedef {{setting: Setting, editor: import("../parts/setting-fields.js").Editor, value: any}} Edit */
 
 /** The user name is no setting in the API, but the form treats it as one. @type {Setting} */
-const USERNAME = { name: "username", field: "username", label: "User name", kind: "text", help: "User name of the mount's own encoder" };
+const USERNAME = {
+  name: "username",
+  field: "username",
+  label: "User name",
+  kind: "text",
+  help: "User name of the mount's own encoder",
+};
 /** These settings have tabs of their own. */
 const ON_OTHER_TABS = ["playlist", "fallback"];
 /** The settings that most stations need. */

@@ -23,16 +23,29 @@ function jingleFields(fields, { jingle_every_songs: songs, jingle_at_minute: min
     ["jingle_every_songs", "Jingles, after a number of songs"],
     ["jingle_at_minute", "Jingles, once an hour"],
   ];
-  const kind = select("jingle", choices, songs ? "jingle_every_songs" : typeof minute === "number" ? "jingle_at_minute" : "");
-  const groups = Object.entries({ jingle_every_songs: songs || 4, jingle_at_minute: minute ?? 0 }).map(([name, value]) => {
-    const { label, min, max } = fields.setting(name);
-    const hint = name === "jingle_at_minute" && "The jingle waits for the song to end.";
-    return h("fieldset", { name }, field(label, input(name, { type: "number", min, max, required: true, value }), { hint }));
-  });
+  const kind = select(
+    "jingle",
+    choices,
+    songs ? "jingle_every_songs" : typeof minute === "number" ? "jingle_at_minute" : "",
+  );
+  const groups = Object.entries({ jingle_every_songs: songs || 4, jingle_at_minute: minute ?? 0 }).map(
+    ([name, value]) => {
+      const { label, min, max } = fields.setting(name);
+      const hint = name === "jingle_at_minute" && "The jingle waits for the song to end.";
+      return h(
+        "fieldset",
+        { name },
+        field(label, input(name, { type: "number", min, max, required: true, value }), { hint }),
+      );
+    },
+  );
   const show = () => groups.forEach(group => showFields(group, group.name === kind.value));
   kind.addEventListener("change", show);
   show();
-  return [field("The tracks are", kind, { hint: "Jingles keep the song's title, and are not in royalty reports." }), groups];
+  return [
+    field("The tracks are", kind, { hint: "Jingles keep the song's title, and are not in royalty reports." }),
+    groups,
+  ];
 }
 
 /**

@@ -140,7 +140,11 @@ export function editorFor(setting, lists) {
     return { ...list, read: () => (list.read().length > 0 ? list.read() : null) };
   }
   if (setting.kind === "choices") {
-    const list = checkboxList(label, (setting.choices ?? []).map(choice => [choice, choice]), { hint });
+    const list = checkboxList(
+      label,
+      (setting.choices ?? []).map(choice => [choice, choice]),
+      { hint },
+    );
     return { ...list, read: () => (list.read().length > 0 ? list.read() : null) };
   }
   if (setting.kind === "switch" || setting.default === "true") {

@@ -19,7 +19,7 @@ const storedUnitMs = ({ kind }) => ({ duration_ms: 1, duration_s: 1000 })[kind];
 export function valueText(setting, value) {
   if (value === null || value === undefined) return "";
   if (setting.kind === "time") return toLocalInput(value);
- const unitMs = storedUnitMs(setting);
+  const unitMs = storedUnitMs(setting);
   return unitMs ? durationText(value * unitMs) : Array.isArray(value) ? value.join("\n") : String(value);
 }
 
@@ -36,7 +36,7 @@ export function parseValue({ kind, placeholder }, text) {
       .map(item => item.trim())
       .filter(Boolean);
   if (kind === "time") return fromLocalInput(text);
- if (kind === "optional_bool") return text === "true";
+  if (kind === "optional_bool") return text === "true";
   if (kind === "duration_ms" && Number.isFinite(Number(text))) return `${text}s`;
   return kind === "number" || kind === "integer" ? Number(text) : text;
 }
@@ -46,13 +46,13 @@ export function parseValue({ kind, placeholder }, text) {
  * @param {Setting} setting
  * @param {unknown} value
  */
-export function numberProblem({ kind, min, max }, value) {
+export function numberProblem({ min, max }, value) {
   if (
     typeof value !== "number" ||
     (Number.isInteger(value) && value >= (min ?? -Infinity) && value <= (max ?? Infinity))
   )
     return "";
-  
+
   return max === U32_MAX && !(value > max)
     ? `must be a whole number of at least ${min}.`
     : `must be a whole number from ${min} to ${max}.`;

@@ -33,7 +33,7 @@ export class SettingsForm {
   }
 
   /**
-   * @param {"show" | "playlist" | "dj" | "alert"} resource
+   * @param {string} resource "show", "playlist", "dj" or "alert".
    * @param {Values} stored The values that the fields start with.
    */
   static async load(resource, stored) {
@@ -73,7 +73,9 @@ export class SettingsForm {
     const isPlaced = (/** @type {Api.MountSetting} */ setting) =>
       except.includes(setting.field) || this.#fields.some(entry => entry.setting === setting);
     const fields = this.#table.filter(setting => !isPlaced(setting)).map(setting => setting.field);
-    return fields.length > 0 && fold({ title: "More settings" }, h("div", { class: "fields" }, this.elements(...fields)));
+    return (
+      fields.length > 0 && fold({ title: "More settings" }, h("div", { class: "fields" }, this.elements(...fields)))
+    );
   }
 
   /**
@@ -93,7 +95,9 @@ export class SettingsForm {
    * @param {Values} after
    */
   changes(before, after) {
-    const changed = Object.entries(after).filter(([field, value]) => JSON.stringify(value) !== JSON.stringify(before[field]));
+    const changed = Object.entries(after).filter(
+      ([field, value]) => JSON.stringify(value) !== JSON.stringify(before[field]),
+    );
     const clear = changed.filter(([field, value]) => isUnset(value) && this.setting(field).clearable);
     return { settings: givenValues(Object.fromEntries(changed)), clear: clear.map(([field]) => field) };
   }
@@ -106,5 +110,7 @@ export class SettingsForm {
  */
 export const explainStale = name => error => {
   if (!(error instanceof ApiError && error.status === 412)) throw error;
-  throw new Error(`Somebody else changed ${name} meanwhile, so nothing was saved. Cancel, and edit it again.`, { cause: error });
+  throw new Error(`Somebody else changed ${name} meanwhile, so nothing was saved. Cancel, and edit it again.`, {
+    cause: error,
+  });
 };

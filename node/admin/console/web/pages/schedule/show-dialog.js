@@ -27,7 +27,8 @@ const KINDS = [
   ["repeat_of", "A repeat of another show"],
 ];
 /** The settings whose controls are built here. */
-const OWN_CONTROLS = "name cover djs slots runs from until playlist relay_urls relay_allow_private repeat_of category".split(" ");
+const OWN_CONTROLS =
+  "name cover djs slots runs from until playlist relay_urls relay_allow_private repeat_of category".split(" ");
 const COVER_HINT = "Podcast directories need a square JPEG or PNG of 1,400 to 3,000 pixels.";
 
 /**
@@ -148,7 +149,7 @@ export async function editShow({ mount, shows, djs }, show, preset) {
   /** @type {Settings} */
   const settings = show?.settings ?? {};
   const fields = await SettingsForm.load("show", settings);
- const originals = shows
+  const originals = shows
     .filter(other => other.id !== show?.id && !other.settings.repeat_of)
     .map(other => other.settings.name);
   const content = contentFields(
@@ -162,7 +163,7 @@ export async function editShow({ mount, shows, djs }, show, preset) {
   /** @type {(values: Values) => Settings} */
   const read = values => ({
     name: values.name,
-    
+
     cover: cover.read(),
     djs: people.read(),
     ...fields.read(),
@@ -175,10 +176,7 @@ export async function editShow({ mount, shows, djs }, show, preset) {
   const onSubmit = values =>
     show
       ? saveShow(show, fields.changes(before, read(values)))
-      : api.post(
-          mountPath(mount, "shows"),
-          givenValues(read(values)),
-        );
+      : api.post(mountPath(mount, "shows"), givenValues(read(values)));
   const dialog = formDialog(
     { title: show ? `Edit ${settings.name}` : "New show", submit: show ? "Save" : "Create show", onSubmit },
     field("Name", name, { hint: "Listeners see it in the schedule and the player." }),
@@ -188,20 +186,13 @@ export async function editShow({ mount, shows, djs }, show, preset) {
     h(
       "div",
       {},
-      fold(
-        { title: "Description and cover" },
-        fields.elements("description"),
-        cover.element,
-      ),
-      fold(
-        { title: "Dates and start" },
-        times.dates,
-        fields.elements("finish_track"),
-      ),
+      fold({ title: "Description and cover" }, fields.elements("description"), cover.element),
+      fold({ title: "Dates and start" }, times.dates, fields.elements("finish_track")),
       fold(
         { title: "Listen again and podcast", summary: settings.listen_again || settings.podcast ? "On" : "Off" },
-        publishing.elements),
- fields.others(...OWN_CONTROLS),
+        publishing.elements,
+      ),
+      fields.others(...OWN_CONTROLS),
     ),
   );
   const before = read(formValues(/** @type {HTMLFormElement} */ (name.form)));

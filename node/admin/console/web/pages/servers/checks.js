@@ -15,11 +15,13 @@ export function findingNotice({ topic, severity, text, cure, fix }) {
   return notice(
     tone,
     h("p", {}, h("strong", {}, `${topic.charAt(0).toUpperCase()}${topic.slice(1)}: `), text),
-    cure && fix.advice ? h("p", { class: "small" }, messageView(fix)) : cure.split("\n").map(line => line && h("p", { class: "small" }, line)),
+    cure && fix.advice
+      ? h("p", { class: "small" }, messageView(fix))
+      : cure.split("\n").map(line => line && h("p", { class: "small" }, line)),
   );
 }
 
-/** @param {Api.FindingInfo[]} findings */
+/** @param {Api.Finding[]} findings */
 function results(findings) {
   const [problems, notes, passed] = ["problem", "note", "ok"].map(severity =>
     findings.filter(finding => finding.severity === severity),

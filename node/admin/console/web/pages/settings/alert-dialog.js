@@ -159,7 +159,12 @@ async function filterFields(stored) {
     none: "There are no streams yet.",
   });
   mounts.write(stored.mounts);
-  const filters = fold({ title: "Choose what to be told" }, conditions.element, mounts.element, fields.elements("delay_s"));
+  const filters = fold(
+    { title: "Choose what to be told" },
+    conditions.element,
+    mounts.element,
+    fields.elements("delay_s"),
+  );
   const [messages, heartbeat] = [h("fieldset", {}, filters), h("fieldset", {}, fields.elements("every_s"))];
   return {
     fields,
@@ -169,7 +174,10 @@ async function filterFields(stored) {
       showFields(heartbeat, channel === "heartbeat");
       showFields(messages, channel !== "heartbeat");
     },
-    read: () => ({ ...fields.read(), ...(messages.disabled ? {} : { conditions: conditions.read(), mounts: mounts.read() }) }),
+    read: () => ({
+      ...fields.read(),
+      ...(messages.disabled ? {} : { conditions: conditions.read(), mounts: mounts.read() }),
+    }),
   };
 }
 
@@ -217,9 +225,13 @@ export async function alertDialog() {
 export async function editAlertDialog({ id, channel, settings, etag }) {
   const { fields, elements, show, read } = await filterFields(settings ?? {});
   show(channel);
-  const address = fields.elements(...(channel === "mail" ? ["to", "from"] : channel === "telegram" ? ["to"] : []), "url");
+  const address = fields.elements(
+    ...(channel === "mail" ? ["to", "from"] : channel === "telegram" ? ["to"] : []),
+    "url",
+  );
   const hint = h("p", { class: "hint" }, "The secret part of the address is hidden. Leave it as it is to keep it.");
   const [others, before] = [fields.others(...OWN_CONTROLS), read()];
-  const onSubmit = () => api.patch(apiPath("alerts", id), fields.changes(before, read()), { etag }).catch(explainStale("this alert"));
+  const onSubmit = () =>
+    api.patch(apiPath("alerts", id), fields.changes(before, read()), { etag }).catch(explainStale("this alert"));
   return formDialog({ title: `Edit alert ${id}`, submit: "Save", onSubmit }, address, hint, elements, others);
 }

@@ -101,8 +101,11 @@ export async function alertsTab({ signal, every }) {
           () => api.post(apiPath("alerts", alert.id, "test")),
           refresh,
         ),
-        button("Edit", () => editAlert(alert, refresh), { small: true, ariaLabel: `Edit the alert to ${receiver(alert)}` }),
- button("Delete", () => deleteAlert(alert, refresh), {
+        button("Edit", () => editAlert(alert, refresh), {
+          small: true,
+          ariaLabel: `Edit the alert to ${receiver(alert)}`,
+        }),
+        button("Delete", () => deleteAlert(alert, refresh), {
           small: true,
           kind: "danger",
           icon: "trash",
