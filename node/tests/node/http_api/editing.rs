@@ -43,6 +43,26 @@ async fn every_error_is_a_problem() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn problem_names_its_field_and_its_advice() {
+    let cluster = Cluster::start(1).await;
+    let api = Client::owner(cluster.context(0)).await;
+    for (line, body, field) in [
+        ("POST mounts", json!({ "name": "/a", "settings": { "hold_ms": 999_999_999 } }), "hold_ms"),
+        ("POST playlists", json!({ "name": "a", "settings": { "crossfade_ms": 999_999 } }), "crossfade_ms"),
+        ("POST playlists", json!({ "name": "a/b" }), "name"),
+    ] {
+        assert_eq!(api.send(line, body).await.expect(400)["field"], field, "{line}");
+    }
+    let problem = api.call("DELETE playlists/none").await.expect(404);
+    assert_eq!(
+        (&problem["reason"], &problem["advice"]["action"]),
+        (&json!("no playlist none"), &json!("list_playlists"))
+    );
+    assert!(text(&problem["detail"]).ends_with("radioctl playlist list"), "{problem}");
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn lists_are_paged_filtered_and_compressed() {
     let cluster = Cluster::start(1).await;
     let api = Client::owner(cluster.context(0)).await;
@@ -108,6 +128,12 @@ async fn editors_cannot_overwrite_each_other() {
     check_one_editor_wins(&nodes, "PATCH", "mounts/a/djs/ada", |editor| json!({ "priority": editor + 1 })).await;
     api.call("DELETE mounts/a/djs/ada").await.expect(404);
     check_one_editor_wins(&nodes, "PATCH", "mounts/a", |editor| json!({ "settings": { "sid": editor + 1 } })).await;
+    api.send("POST playlists", json!({ "name": "night" })).await.expect(201);
+    let folders = |editor: usize| json!({ "content": { "folders": [editor.to_string()] } });
+    check_one_editor_wins(&nodes, "PATCH", "playlists/night", folders).await;
+    let alert = api.send("POST alerts", json!({ "channel": "json", "url": format!("http://{}/", api.address) })).await;
+    let alert = format!("alerts/{}", alert.expect(201)["id"].to_string().trim_matches('"'));
+    check_one_editor_wins(&nodes, "PATCH", &alert, |editor| json!({ "settings": { "delay_s": 100 + editor } })).await;
     check_one_editor_wins(&nodes, "PUT", "settings/station-name", |editor| json!({ "value": editor.to_string() }))
         .await;
     assert_eq!(api.call("GET audit?q=station-name").await.expect(200)["total"], 1);

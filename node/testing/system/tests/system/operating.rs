@@ -45,6 +45,25 @@ fn apply_changes_all_mounts_or_none() {
 }
 
 #[test]
+#[ignore = "needs root and network namespaces"]
+fn export_of_a_station_applies_without_a_change() {
+    let cluster = Cluster::up_with(1, &["--icecast", "off"]);
+    let station = "['/a']\nplaylist = ['night']\n['/a'.djs.anna]\npriority = 3\nuntil = '2099-01-01T00:00:00Z'\n\
+                   ['/a'.shows.Jazz]\nslot = ['Tue 20:00-22:00']\ndj = ['anna']\nexpire = '3d'\n\
+                   [playlists.night]\nfolder = ['Jazz']\nshuffle = true\ncrossfade = '3s'\n\
+                   [[alerts]]\nchannel = 'ntfy'\nurl = 'http://127.0.0.1:9/secret-topic'\ndelay = '5m'\n";
+    assert_radioctl(&cluster, &["apply", "-f", &file(&cluster, "station.toml", station)], 0, "0 changed");
+    let socket = cluster.socket(1).display().to_string();
+    let output =
+        std::process::Command::new(program("radioctl")).args(["--socket", &socket, "export"]).output().unwrap();
+    let export = String::from_utf8(output.stdout).unwrap();
+    assert!(["anna", "Jazz", "night", "ntfy"].iter().all(|name| export.contains(name)), "{export}");
+    assert!(!export.contains("secret-topic"), "{export}");
+    let path = file(&cluster, "export.toml", &export);
+    assert_radioctl(&cluster, &["apply", "-f", &path, "--prune", "--yes"], 0, "0 created, 0 changed, 0 deleted");
+}
+
+#[test]
 #[ignore = "needs root, network namespaces and ffmpeg"]
 fn imported_password_works_and_events_cover_all_nodes() {
     let cluster = Cluster::up_with(2, &["--icecast", "off"]);
