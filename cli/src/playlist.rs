@@ -120,14 +120,18 @@ impl Session {
         let mut warnings = Vec::new();
         let content = self.playlist_content(&what, &args.content, &mut warnings).await?;
         args.settings.check_edit(create || content.is_some(), &clear).map_err(CliError::Usage)?;
-        let (settings, has_clear) = (args.settings.resolve(self).await?, !clear.is_empty());
+        // A node without entity tags would ignore `clear`, and apply the rest.
+        if !clear.is_empty() && self.playlists(&what).await?.iter().any(|playlist| playlist.etag.is_empty()) {
+            return Err(CliError::Usage(
+                "this node's release cannot clear a playlist's settings; upgrade it, or give the default value".into(),
+            ));
+        }
+        let settings = args.settings.resolve(self).await?;
         let (name, mount) = (args.name.to_string(), mount.unwrap_or_default().into());
         let request = PutPlaylistRequest { name, create, mount, content, settings: Some(settings), clear };
         let call = async |mut library: Library| library.put_playlist(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
-        // A node without tags ignores `clear`.
-        let playlist = reply.playlist.filter(|it| !has_clear || !it.etag.is_empty());
-        let playlist = playlist.ok_or(CliError::Incomplete { what, lacks: "the changed playlist" })?;
+        let playlist = reply.playlist.ok_or(CliError::Incomplete { what, lacks: "the changed playlist" })?;
         warnings.extend(reply.warnings);
         self.warn(&warnings)?;
         let to_json = || json!({"playlist": json::playlist(&playlist), "warnings": warnings});

@@ -76,5 +76,5 @@ pub fn message(status: &Status) -> Message {
         };
         Some(Message { reason: part("reason")?, field: None, advice })
     });
-    Message { field, ..from_details.unwrap_or_else(|| status.message().into()) }
+    Message { field, ..from_details.unwrap_or_else(|| Message::parse(status.message())) }
 }

@@ -1,6 +1,6 @@
 //! `export`: prints the configuration as a file for `apply`.
 
-use autoradio_proto::admin::{ApplyMountsRequest, ExportRequest, WantedMount, WantedPlaylist};
+use autoradio_proto::admin::{ApplyMountsRequest, ExportRequest, WantedAlert, WantedMount, WantedPlaylist};
 use autoradio_settings::{Json, Kind, Setting, Settings};
 use toml::{Table, Value};
 
@@ -22,7 +22,7 @@ fn to_table(all: &ApplyMountsRequest) -> Table {
     let mut file: Table = all.mounts.iter().map(|mount| (mount.name.clone(), mount_table(mount).into())).collect();
     let playlists = all.playlists.iter().flat_map(|playlists| &playlists.items);
     let playlists: Table = playlists.map(|playlist| (playlist.name.clone(), playlist_table(playlist).into())).collect();
-    let alerts: Vec<Table> = all.alerts.iter().flat_map(|alerts| &alerts.items).map(keys).collect();
+    let alerts: Vec<Table> = all.alerts.iter().flat_map(|alerts| &alerts.items).map(alert_table).collect();
     file.extend([("playlists".into(), playlists.into()), ("alerts".into(), alerts.into())]);
     file
 }
@@ -46,10 +46,16 @@ fn playlist_table(playlist: &WantedPlaylist) -> Table {
     let (mut table, content) =
         (playlist.settings.as_ref().map(keys).unwrap_or_default(), playlist.content.clone().unwrap_or_default());
     let folders: Vec<_> = content.folders.into_iter().map(|it| if it.is_empty() { "/".into() } else { it }).collect();
-    for (key, list) in [("track", content.tracks), ("folder", folders)] {
-        table.extend((!list.is_empty()).then(|| (key.into(), list.into())));
-    }
+    // Without both keys, a playlist has the whole library.
+    table.extend((!content.tracks.is_empty() || folders.is_empty()).then(|| ("track".into(), content.tracks.into())));
+    table.extend((!folders.is_empty()).then(|| ("folder".into(), folders.into())));
     table.extend((!playlist.mount.is_empty()).then(|| ("mount".into(), playlist.mount.clone().into())));
+    table
+}
+
+fn alert_table(alert: &WantedAlert) -> Table {
+    let mut table = alert.settings.as_ref().map(keys).unwrap_or_default();
+    table.extend(alert.id.and_then(|id| i64::try_from(id).ok()).map(|id| ("id".into(), id.into())));
     table
 }
 

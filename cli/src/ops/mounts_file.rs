@@ -2,8 +2,8 @@
 
 use autoradio_machine::library::Playlist;
 use autoradio_proto::admin::{
-    APPLY_MOUNTS_MAX, AlertSettings, ApplyMountsRequest, MountSettings, PlaylistContent, ShowSettings, WantedAlerts,
-    WantedDj, WantedDjs, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
+    APPLY_MOUNTS_MAX, AlertSettings, ApplyMountsRequest, MountSettings, PlaylistContent, ShowSettings, WantedAlert,
+    WantedAlerts, WantedDj, WantedDjs, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
 };
 use autoradio_settings::{Kind, Settings};
 use autoradio_text::file::{self, spelling};
@@ -166,6 +166,8 @@ fn named_tables<T>(
 }
 
 fn parse_mount(name: &str, mut table: Table) -> Result<WantedMount, Mistake> {
+    // A line such as ["/live.mp3".djs.anna] makes a table for the mount, but says nothing about the mount itself.
+    let has_settings = table.is_empty() || table.keys().any(|key| key != "djs" && key != "shows");
     let username = table.remove("username").map(|value| text("username", &value)).transpose()?;
     let transcode = match table.remove("transcode") {
         Some(Value::Table(table)) => Some(settings::<_, false>(&table).map_err(|it| it.below("transcode"))?),
@@ -179,12 +181,13 @@ fn parse_mount(name: &str, mut table: Table) -> Result<WantedMount, Mistake> {
         username: username.unwrap_or_default(),
         djs: named_tables(&mut table, "djs", dj)?.map(|items| WantedDjs { items }),
         shows: named_tables(&mut table, "shows", show)?.map(|items| WantedShows { items }),
-        settings: Some(MountSettings { transcode, ..settings::<_, false>(&table)? }),
+        settings: has_settings.then_some(MountSettings { transcode, ..settings::<_, false>(&table)? }),
         password: String::new(),
     })
 }
 
 fn parse_playlist(name: &str, mut table: Table) -> Result<WantedPlaylist, Mistake> {
+    let has_content = table.contains_key("track") || table.contains_key("folder");
     let mut list = |key: &str| match table.remove(key) {
         Some(value) => values(key, &value, Playlist::TRACKS_MAX)?.iter().map(|it| text(key, it)).collect(),
         None => Ok(Vec::new()),
@@ -195,21 +198,26 @@ fn parse_playlist(name: &str, mut table: Table) -> Result<WantedPlaylist, Mistak
     Ok(WantedPlaylist {
         name: name.into(),
         mount: table.remove("mount").map(|value| text("mount", &value)).transpose()?.unwrap_or_default(),
-        content: Some(content).filter(|content| *content != PlaylistContent::default()),
+        content: has_content.then_some(content),
         settings: Some(settings::<_, false>(&table)?),
     })
 }
 
-fn parse_alerts(alerts: Value) -> Result<Vec<AlertSettings>, Mistake> {
+fn parse_alerts(alerts: Value) -> Result<Vec<WantedAlert>, Mistake> {
     let misshapen = || Mistake::new("alerts", "begin each alert with the line [[alerts]]");
     let Value::Array(alerts) = alerts else { return Err(misshapen()) };
     let parse = |(at, alert): (usize, &Value)| {
         let place = |mistake: Mistake| mistake.below(&at.to_string()).within("alerts");
-        let alert: AlertSettings = settings::<_, true>(alert.as_table().ok_or_else(misshapen)?).map_err(place)?;
+        let mut table = alert.as_table().ok_or_else(misshapen)?.clone();
+        let id = table.remove("id").map(|id| {
+            let number = id.as_integer().and_then(|id| id.try_into().ok());
+            number.ok_or_else(|| place(Mistake::new("id", "id must be a number from radioctl alert list")))
+        });
+        let alert: AlertSettings = settings::<_, true>(&table).map_err(place)?;
         if alert.channel.is_empty() || alert.url.is_empty() {
             return Err(place(Mistake::new("", "an alert needs a channel and a url")));
         }
-        Ok(alert)
+        Ok(WantedAlert { id: id.transpose()?, settings: Some(alert) })
     };
     alerts.iter().enumerate().map(parse).collect()
 }

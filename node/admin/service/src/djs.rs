@@ -139,7 +139,7 @@ pub(super) async fn take_over(
             Some(times) if matches!(times.access(&zone, now_ms), Access::Open { .. }) => user,
             None if user == mount.username => "",
             _ => {
-                return Err(invalid!("{user} may not send to {name} now{}", Action::ListDjs.on(name)));
+                return Err(invalid!("{user} may not send to {name} now").with_advice(Action::ListDjs.on(name)));
             }
         };
         mount.takeover = Some(Takeover::after(mount.takeover.as_ref(), dj, now_ms));

@@ -10,7 +10,7 @@ use autoradio_proto::{
     admin::{FileInfo, PutFileRequest},
     failure,
 };
-use autoradio_text::{Action, advise, shell};
+use autoradio_text::{Action, InvalidValue, advise, invalid, shell};
 use tonic::Status;
 
 use super::error::from_raft;
@@ -152,7 +152,7 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &str) -> 
 }
 
 /// Rejects a mount whose fallback, intro or cover names a missing file, or a file of the wrong kind.
-pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), String> {
+pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), InvalidValue> {
     let covers: Vec<_> = mount.cover_files().collect();
     if let Some(missing) =
         mount.all_files().chain(&covers).find(|name| raft.read(|machine| machine.file(name)).is_none())
@@ -160,16 +160,16 @@ pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), String> {
         return Err(no_file(missing));
     }
     if let Some(image) = mount.all_files().find(|name| is_image(name)) {
-        return Err(format!("{image} is an image; a fallback or an intro must be an audio file or a video file"));
+        return Err(invalid!("{image} is an image; a fallback or an intro must be an audio file or a video file"));
     }
     match covers.iter().find(|name| !is_image(name)) {
-        Some(name) => Err(format!("{name} is not an image; a cover must be a PNG, JPEG or WebP file")),
+        Some(name) => Err(invalid!("{name} is not an image; a cover must be a PNG, JPEG or WebP file")),
         None => Ok(()),
     }
 }
 
-fn no_file(name: &FileName) -> String {
-    format!("there is no file {name}; upload it first{}", Action::UploadFile)
+fn no_file(name: &FileName) -> InvalidValue {
+    invalid!("there is no file {name}; upload it first").with_advice(Action::UploadFile)
 }
 
 #[cfg(test)]

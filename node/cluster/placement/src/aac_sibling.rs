@@ -66,9 +66,9 @@ pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), I
         mount.variants.iter().find(|it| *it == name || !(catalog.mounts.contains_key(*it) || was_named(it)))
     {
         return Err(invalid!(
-            "variant {unknown} must be another existing mount that carries the same audio; create one{}",
-            Action::CreateTranscodingMount
-        ));
+            "variant {unknown} must be another existing mount that carries the same audio; create one"
+        )
+        .with_advice(Action::CreateTranscodingMount));
     }
     if !mount.hls_aac {
         return Ok(());

@@ -106,17 +106,13 @@ pub fn check_sid(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(
         && let Some((other, _)) =
             catalog.mounts.iter().find(|(other, its)| *other != name && its.shortcode == mount.shortcode)
     {
-        return Err(invalid!(
-            "{other} already uses the shortcode {code}; free it first{}",
-            Action::EditMount.on(other).with("--clear shortcode")
-        ));
+        return Err(invalid!("{other} already uses the shortcode {code}; free it first")
+            .with_advice(Action::EditMount.on(other).with("--clear shortcode")));
     }
     let Some(sid) = mount.sid else { return Ok(()) };
     match catalog.mounts.iter().find(|(other, its)| *other != name && its.sid == Some(sid)) {
-        Some((other, _)) => Err(invalid!(
-            "{other} already uses sid {sid}; free this id first{}",
-            Action::EditMount.on(other).with("--clear sid")
-        )),
+        Some((other, _)) => Err(invalid!("{other} already uses sid {sid}; free this id first")
+            .with_advice(Action::EditMount.on(other).with("--clear sid"))),
         None => Ok(()),
     }
 }

@@ -153,12 +153,9 @@ pub fn check(view: &ClusterView, name: &MountName, mount: &Mount) -> Result<(), 
         if let (Some(own), Some(theirs)) = (own, theirs)
             && own != theirs
         {
-            return Err(invalid!(
-                "players cannot switch from {own} ({name}) to {theirs} ({other}): a fallback must have the same codec, sample rate and \
+            return Err(invalid!("players cannot switch from {own} ({name}) to {theirs} ({other}): a fallback must have the same codec, sample rate and \
                 channels. Video also needs the same picture size. Use a file or `silence`, or create a mount \
-                in that format{}",
-                Action::CreateTranscodingMount
-            ));
+                in that format").with_advice(Action::CreateTranscodingMount));
         }
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! Entity tags, with which a client makes a change depend on the version that it has read.
 //!
 //! A tag covers only configuration, so listener counts and titles do not change it. It is computed from redacted
-//! values, so it reveals nothing about secrets.
+//! values, so it reveals nothing about secrets to viewers and operators.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -70,10 +70,10 @@ impl ETag {
         Self::of(&(&playlist.tracks, &playlist.folders, set_fields(&playlist.read(), "")))
     }
 
-    /// The tag of an alert.
+    /// The tag of an alert. It covers the whole URL, because only owners see it.
     #[must_use]
     pub fn of_alert(alert: &Alert) -> Self {
-        Self::of(&(alert.id, set_fields(&alert.read(), "")))
+        Self::of(&(alert.id, &alert.url, set_fields(&alert.read(), "")))
     }
 
     /// The tag of a node.

@@ -1,13 +1,23 @@
 //! The error of a parser or a check whose callers need only the reason.
 
-use std::fmt::Display;
+use std::fmt::{self, Display};
+
+use crate::{Advice, Message};
 
 /// Why a value from a user, a peer or the store was rejected. The text names the violated rule and the valid values.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text}")]
+
 pub struct InvalidValue {
     text: String,
     field: Option<&'static str>,
+    advice: Option<Box<Advice>>,
+}
+
+impl Display for InvalidValue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)?;
+        self.advice.as_ref().map_or(Ok(()), |advice| advice.fmt(f))
+    }
 }
 
 /// Creates an [`InvalidValue`] from the arguments of [`format!`].
@@ -21,6 +31,12 @@ impl InvalidValue {
     #[must_use]
     pub fn in_field(self, field: &'static str) -> Self {
         Self { field: Some(field), ..self }
+    }
+
+    /// Adds the next step.
+    #[must_use]
+    pub fn with_advice(self, advice: impl Into<Advice>) -> Self {
+        Self { advice: Some(Box::new(advice.into())), ..self }
     }
 
     /// Begins the text with the thing that the value belongs to.
@@ -38,7 +54,7 @@ impl InvalidValue {
 
 impl From<String> for InvalidValue {
     fn from(text: String) -> Self {
-        Self { text, field: None }
+        Self { text, field: None, advice: None }
     }
 }
 
@@ -51,6 +67,12 @@ impl From<&str> for InvalidValue {
 /// The result of `apply` carries the reason as text.
 impl From<InvalidValue> for String {
     fn from(error: InvalidValue) -> Self {
-        error.text
+        error.to_string()
+    }
+}
+
+impl From<InvalidValue> for Message {
+    fn from(InvalidValue { text, field, advice }: InvalidValue) -> Self {
+        Self { reason: text, field: field.map(Into::into), advice: advice.map(|advice| *advice) }
     }
 }

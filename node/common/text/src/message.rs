@@ -2,12 +2,11 @@
 
 use std::fmt;
 
-use crate::{Advice, InvalidValue};
+use crate::Advice;
 
 /// A reason, and optionally a field and advice.
 ///
-/// Its text is the reason followed by the advice. Load reports and the state machine's results carry only that text,
-/// so converting a text to a message recovers the advice.
+/// Its text is the reason followed by the advice.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Message {
     /// The message without its advice.
@@ -33,25 +32,34 @@ impl fmt::Display for Message {
     }
 }
 
-impl From<&str> for Message {
-    fn from(text: &str) -> Self {
+impl Message {
+    /// Recovers the advice from a message's text. Use it only where nothing but the text arrives, as in load reports
+    /// and from earlier releases, because a user's words can look like advice.
+    #[must_use]
+    pub fn parse(text: &str) -> Self {
         // A problem in the status is a sentence, and ends with a full stop after the command.
         match Advice::split_off(text.strip_suffix('.').unwrap_or(text)) {
-            Some((reason, advice)) => Self { reason: reason.to_owned(), field: None, advice: Some(advice) },
-            None => Self { reason: text.to_owned(), ..Self::default() },
+            Some((reason, advice)) if !ends_within_quotes(reason) => {
+                Self { reason: reason.to_owned(), field: None, advice: Some(advice) }
+            }
+            _ => text.into(),
         }
     }
 }
 
-impl From<String> for Message {
-    fn from(text: String) -> Self {
-        text.as_str().into()
+fn ends_within_quotes(text: &str) -> bool {
+    text.replace("\\\\", "").replace("\\\"", "").matches('"').count() % 2 == 1
+}
+
+impl From<&str> for Message {
+    fn from(text: &str) -> Self {
+        text.to_owned().into()
     }
 }
 
-impl From<InvalidValue> for Message {
-    fn from(error: InvalidValue) -> Self {
-        Self { field: error.field().map(Into::into), ..String::from(error).into() }
+impl From<String> for Message {
+    fn from(reason: String) -> Self {
+        Self { reason, ..Self::default() }
     }
 }
 
@@ -75,8 +83,8 @@ mod tests {
         all.push(Action::CreatePlaylist.with("'late night'"));
         for advice in all {
             let message = advise!(advice, "it failed: do this");
-            assert_eq!(Message::from(message.to_string()), message);
-            assert_eq!(Message::from(format!("{message}.")), message);
+            assert_eq!(Message::parse(&message.to_string()), message);
+            assert_eq!(Message::parse(&format!("{message}.")), message);
         }
     }
 
@@ -86,10 +94,13 @@ mod tests {
             "run radioctl cluster secure",
             "switch to TLS: radioctl cluster secure",
             "no track \"a; see radioctl status\"",
+            "the show \"\\\"; see radioctl status x\" has no DJ",
             "list mounts with: radioctl list-mounts",
         ] {
-            assert_eq!(Message::from(text), Message { reason: text.into(), ..Message::default() });
+            assert_eq!(Message::parse(text), Message { reason: text.into(), ..Message::default() });
         }
+        let typed = "no mount x; see radioctl status";
+        assert_eq!(Message::from(crate::invalid!("{typed}")).advice, None);
     }
 
     #[test]

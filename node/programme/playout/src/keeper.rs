@@ -177,7 +177,7 @@ impl Keeper<'_> {
     fn format_problem(&self, mount: &Mount, own: Option<OutputFormat>) -> Option<String> {
         let streamed = self.playout.stream_format(self.name).filter(|_| self.role == Role::Planner);
         match (own, streamed) {
-            (None, _) | (_, Some(None)) => Some(unsupported(self.name)),
+            (None, _) | (_, Some(None)) => Some(unsupported(self.name).to_string()),
             (Some(own), Some(Some(streamed))) if own != streamed && !mount.convert_sources => {
                 Some(mismatch(self.name, own, streamed))
             }

@@ -43,7 +43,7 @@ pub(crate) struct Message {
 
 impl Message {
     pub(crate) fn of(text: &str) -> Self {
-        let text::Message { reason, advice, .. } = text.into();
+        let text::Message { reason, advice, .. } = text::Message::parse(text);
         Self { reason, advice: advice.map(Into::into) }
     }
 

@@ -12,7 +12,7 @@ use autoradio_proto::{
     },
     failure,
 };
-use autoradio_text::{Action, advise};
+use autoradio_text::{Action, InvalidValue, advise, invalid};
 use tonic::{Code, Status};
 
 use super::{check_count, conflict, write};
@@ -111,13 +111,13 @@ async fn prepare(listener: NewListener) -> Result<Prepared, Status> {
 }
 
 /// The stored form of a hash from an htpasswd file.
-fn imported_hash(hash: &str) -> Result<String, String> {
+fn imported_hash(hash: &str) -> Result<String, InvalidValue> {
     let is_md5 = hash.bytes().all(|byte| byte.is_ascii_hexdigit());
     let password_hash = if is_md5 { format!("{MD5_PREFIX}{}", hash.to_ascii_lowercase()) } else { hash.to_owned() };
     let account = ListenerAccount { password_hash };
-    account
-        .check()
-        .map_err(|reason| format!("{reason}; give the listener a new password{}", Action::AddListenerAccount))?;
+    account.check().map_err(|reason| {
+        invalid!("{reason}; give the listener a new password").with_advice(Action::AddListenerAccount)
+    })?;
     if !account.password_hash.starts_with(MD5_PREFIX) {
         password::check_hash(hash).map_err(|reason| format!("the password hash {reason}"))?;
     }
@@ -179,7 +179,7 @@ mod tests {
         let costly = BCRYPT.replace("$10$", "$31$");
         for hash in ["5ebe2294", "hunter2", "$apr1$salt$hash", "$6$salt$hash", "{SHA}c2VjcmV0", "$2y$10$short", &costly]
         {
-            assert!(!imported_hash(hash).expect_err(hash).contains(hash), "{hash}");
+            assert!(!imported_hash(hash).expect_err(hash).to_string().contains(hash), "{hash}");
         }
     }
 }

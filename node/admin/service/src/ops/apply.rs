@@ -17,6 +17,7 @@ use autoradio_proto::{
     admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange},
     failure,
 };
+use autoradio_text::Message;
 use tokio::task::spawn_blocking;
 use tonic::Status;
 
@@ -59,7 +60,8 @@ pub(super) async fn run(
         Err(status) => return Ok(ApplyMountsReply { failure: status.message().into(), ..reply }),
     }
     let names = plan.mounts.iter().map(|step| step.name.clone()).collect();
-    reply.warnings = Box::pin(crate::expiry::after_mounts(context, names, &catalog)).await;
+    reply.warnings = plan.warnings;
+    reply.warnings.extend(Box::pin(crate::expiry::after_mounts(context, names, &catalog)).await);
     if has_shows {
         reply.warnings.extend(Box::pin(crate::expiry::after_episodes(context, &catalog)).await);
     }
@@ -72,7 +74,7 @@ fn check_against_store(context: &Context, before: &Catalog, plan: &Plan) -> Resu
         let Some(mount) = mount else { continue };
         files::check(&context.raft, mount).map_err(|reason| invalid_mount(name, reason))?;
         let supported = context.raft.read(|machine| machine.require_level(mount.level()));
-        supported.map_err(|refusal| invalid_mount(name, refusal))?;
+        supported.map_err(|refusal| invalid_mount(name, Message::parse(&refusal.to_string())))?;
         let stored = before.mounts.get(name);
         for show in mount.shows.iter().filter(|show| stored.is_none_or(|it| it.show(show.id) != Some(show))) {
             let checked = shows::check_references(context, &plan.after, name, show);

@@ -8,7 +8,7 @@ use autoradio_machine::{
 };
 use autoradio_placement::aac_sibling::is_sibling;
 use autoradio_proto::admin::{
-    ApplyMountsRequest, PlaylistContent, WantedAlerts, WantedDj, WantedDjs, WantedMount, WantedPlaylist,
+    ApplyMountsRequest, PlaylistContent, WantedAlert, WantedAlerts, WantedDj, WantedDjs, WantedMount, WantedPlaylist,
     WantedPlaylists, WantedShows,
 };
 use autoradio_settings::Resource;
@@ -18,13 +18,14 @@ pub(super) fn export(catalog: &Catalog) -> ApplyMountsRequest {
     for path in catalog.library.tracks.values().flat_map(|track| &track.paths) {
         *path_counts.entry(path).or_default() += 1;
     }
+    let alert = |alert: &Alert| WantedAlert { id: Some(alert.id), settings: Some(alert.read()) };
     let playlists = catalog.library.playlists.iter().map(|(name, it)| playlist(catalog, &path_counts, name, it));
     // The cluster creates and deletes the AAC copy of an HLS mount by itself.
     let mounts = catalog.mounts.iter().filter(|(_, mount)| !is_sibling(mount));
     ApplyMountsRequest {
         mounts: mounts.map(|(name, it)| mount(name, it)).collect(),
         playlists: Some(WantedPlaylists { items: playlists.collect() }),
-        alerts: Some(WantedAlerts { items: catalog.alerts.iter().map(Alert::read).collect() }),
+        alerts: Some(WantedAlerts { items: catalog.alerts.iter().map(alert).collect() }),
         ..ApplyMountsRequest::default()
     }
 }

@@ -87,6 +87,14 @@ impl Resource for Alert {
                 return Err(invalid!("the URL {} is redacted: give the complete URL", redact::url(&settings.url))
                     .in_field("url"));
             }
+            // Lists show only this part, so it is more likely copied from there than meant.
+            if settings.url != self.url && settings.url == redact::origin(&self.url) {
+                let url = &settings.url;
+                return Err(invalid!(
+                    "{url} lacks the secret part of the URL: give the complete URL, or {url}/ for none"
+                )
+                .in_field("url"));
+            }
             self.url.clone_from(&settings.url);
         }
         update_fields(self, settings)?;

@@ -173,12 +173,12 @@ pub(crate) fn mismatch(mount: &MountName, own: OutputFormat, source: OutputForma
 }
 
 /// The advice for a mount whose format playout cannot produce.
-pub(crate) fn unsupported(mount: &MountName) -> String {
-    format!(
+pub(crate) fn unsupported(mount: &MountName) -> InvalidValue {
+    invalid!(
         "playlists play only as MP3, AAC or Ogg Opus, in mono or stereo; play them on such a mount, and give \
-         {mount} a transcoded copy of it as the fallback{}",
-        Action::CreateTranscodingMount
+         {mount} a transcoded copy of it as the fallback"
     )
+    .with_advice(Action::CreateTranscodingMount)
 }
 
 /// Checks that a mount's playlists exist and can play on it.
@@ -202,7 +202,7 @@ pub fn check_mount(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result
 /// # Errors
 /// The reason, with the command that fixes it.
 pub fn check_format(name: &MountName) -> Result<(), InvalidValue> {
-    OutputFormat::for_path(name).map(drop).ok_or_else(|| unsupported(name).into())
+    OutputFormat::for_path(name).map(drop).ok_or_else(|| unsupported(name))
 }
 
 /// Checks that playout can play a show's playlist or repeat on its mount.
@@ -220,9 +220,7 @@ pub fn check_show(catalog: &Catalog, name: &MountName, show: &Show) -> Result<()
 fn check_playlist(catalog: &Catalog, name: &MountName, playlist: &PlaylistName) -> Result<(), InvalidValue> {
     check_format(name)?;
     catalog.library.playlist_for(playlist, name).map(drop).ok_or_else(|| {
-        invalid!(
-            "there is no playlist {playlist} that is shared or belongs to {name}; choose another, or create it{}",
-            Action::CreatePlaylist.with(shell::quote(playlist.as_str()))
-        )
+        invalid!("there is no playlist {playlist} that is shared or belongs to {name}; choose another, or create it")
+            .with_advice(Action::CreatePlaylist.with(shell::quote(playlist.as_str())))
     })
 }

@@ -7,8 +7,12 @@ use autoradio_machine::{
     ALERTS_KEY, Alert, Catalog,
     library::{LibraryWrite, PLAYLISTS_MAX, Playlist, PlaylistName},
 };
-use autoradio_proto::admin::{
-    AlertSettings, MountChange, PlaylistContent, PlaylistSettings, PutPlaylistRequest, SettingChange, WantedPlaylist,
+use autoradio_proto::{
+    admin::{
+        AlertSettings, MountChange, PlaylistContent, PlaylistSettings, PutPlaylistRequest, SettingChange, WantedAlert,
+        WantedPlaylist,
+    },
+    failure,
 };
 use autoradio_settings::{Resource, omitted};
 use autoradio_text::{plural, redact};
@@ -86,7 +90,7 @@ pub(super) fn plan_playlists(
     catalog: &mut Catalog,
     wanted: &[WantedPlaylist],
     prune: bool,
-    unchanged: &mut usize,
+    report: &mut Report,
 ) -> Result<Vec<PlaylistStep>, Status> {
     check_unique(wanted.iter().map(|playlist| playlist_subject(&playlist.name)), str::to_owned)?;
     if let Some(excess) = wanted.get(PLAYLISTS_MAX) {
@@ -100,24 +104,31 @@ pub(super) fn plan_playlists(
         if before.as_ref().is_some_and(|it| it.mount.as_ref().map_or("", |mount| mount.as_str()) != mount) {
             return Err(subject.rejected("a playlist cannot move to another mount; give the new one another name"));
         }
-        let content = content.or(Some(PlaylistContent { folders: vec![String::new()], ..PlaylistContent::default() }));
+        let content = content.unwrap_or(PlaylistContent { folders: vec![String::new()], ..PlaylistContent::default() });
+        // The export of a playlist whose tracks are all deleted has an empty list.
+        let is_still_empty = content == PlaylistContent::default()
+            && before.as_ref().is_some_and(|it| self::content(catalog, it) == (Vec::new(), Vec::new()));
+        let content = (!is_still_empty).then_some(content);
         let (create, clear) = (before.is_none(), omitted(&settings));
         let request =
             PutPlaylistRequest { name: name.clone(), create, mount, content, settings: Some(settings), clear };
         let seed = getrandom::u32().map_err(|error| Status::internal(error.to_string()))?;
-        let (after, _) = playlists::wanted(&visible, &request, seed).map_err(|it| subject.rejected(it.message()))?;
+        let (after, warnings) =
+            playlists::wanted(&visible, &request, seed).map_err(|it| subject.rejected(failure::message(&it)))?;
         let changes = playlist_difference(catalog, before.as_deref(), &after);
         if changes.is_empty() {
-            *unchanged += 1;
+            report.unchanged += 1;
             continue;
         }
+        report.warnings.extend(warnings.iter().map(|warning| subject.about(warning)));
         catalog.library.playlists.insert(parsed.clone(), Arc::new(after.clone()));
         steps.push(PlaylistStep { name: parsed, change: subject.saved(!create, changes), before, after: Some(after) });
     }
     let is_unlisted = |name: &PlaylistName| prune && wanted.iter().all(|it| it.name != name.as_str());
     for (name, playlist) in visible.catalog.library.playlists.iter().filter(|(name, _)| is_unlisted(name)) {
         let subject = playlist_subject(name.as_str());
-        playlists::delete(&visible, name.as_str(), &IfMatch::default()).map_err(|it| subject.rejected(it.message()))?;
+        playlists::delete(&visible, name.as_str(), &IfMatch::default())
+            .map_err(|it| subject.rejected(failure::message(&it)))?;
         steps.push(PlaylistStep {
             name: name.clone(),
             before: Some(playlist.clone()),
@@ -129,7 +140,7 @@ pub(super) fn plan_playlists(
 }
 
 /// The position of the stored alert that `settings` describes best. Its channel and its URL must match.
-fn find_alert(stored: &[Alert], settings: &AlertSettings) -> Option<usize> {
+fn find_alert(stored: &[Alert], settings: &AlertSettings) -> Result<Option<usize>, &'static str> {
     let likeness = |alert: &Alert| {
         let shown = alert.read();
         let complete = || autoradio_alerts::prepare(Alert { url: settings.url.clone(), ..alert.clone() });
@@ -138,24 +149,39 @@ fn find_alert(stored: &[Alert], settings: &AlertSettings) -> Option<usize> {
             difference::of_settings(&AlertSettings { url: settings.url.clone(), ..shown }, settings).len();
         (alert.channel.name() == settings.channel && has_url).then_some(differences)
     };
-    stored.iter().enumerate().filter_map(|(at, alert)| Some((likeness(alert)?, at))).min().map(|(_, at)| at)
+    let matches = Vec::from_iter(stored.iter().enumerate().filter_map(|(at, alert)| Some((likeness(alert)?, at))));
+    if matches.iter().any(|(_, at)| stored[*at].url != stored[matches[0].1].url) {
+        return Err("its URL is redacted, and several alerts have that server; give its id or the complete URL");
+    }
+    Ok(matches.into_iter().min().map(|(_, at)| at))
 }
 
 /// Plans the alerts, and returns the new list. `catalog` must already have the request's mounts.
 pub(super) fn plan_alerts(
     catalog: &Catalog,
-    wanted: &[AlertSettings],
+    wanted: &[WantedAlert],
     prune: bool,
 ) -> Result<(Vec<Alert>, Report), Status> {
     let (mut unmatched, mut after, mut report) = (catalog.alerts.to_vec(), catalog.clone(), Report::default());
     let name = |channel: &str, url: &str| format!("{channel} to {}", redact::origin(url));
-    for settings in wanted {
+    let is_named = |it: &WantedAlert, alert: &Alert| {
+        it.id == Some(alert.id) && it.settings.as_ref().is_some_and(|it| it.channel == alert.channel.name())
+    };
+    let mut take_named = |it| unmatched.iter().position(|alert| is_named(it, alert)).map(|at| unmatched.remove(at));
+    let named = Vec::from_iter(wanted.iter().map(&mut take_named));
+    for (wanted, named) in wanted.iter().zip(named) {
+        let settings = &wanted.settings.clone().unwrap_or_default();
         let name = name(&settings.channel, &settings.url);
         let subject = Subject { mount: "", kind: "alert", name: &name };
-        let before = find_alert(&unmatched, settings).map(|at| unmatched.remove(at));
+        let before = match named {
+            Some(alert) => Some(alert),
+            None => find_alert(&unmatched, settings)
+                .map_err(|reason| subject.rejected(reason))?
+                .map(|at| unmatched.remove(at)),
+        };
         let base = before.clone().unwrap_or_else(|| alerts::blank(&after));
         let alert = alerts::changed(&after, &base, settings, &omitted(settings));
-        let alert = alert.map_err(|status| subject.rejected(status.message()))?;
+        let alert = alert.map_err(|status| subject.rejected(failure::message(&status)))?;
         if alert == base {
             report.unchanged += 1;
             continue;

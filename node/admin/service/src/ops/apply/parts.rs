@@ -1,9 +1,10 @@
 //! Plans the DJs and the shows of one mount.
 
 use autoradio_cluster::password;
-use autoradio_machine::{Catalog, Dj, Mount, MountName, UniqueId, show::Show};
+use autoradio_machine::{Dj, Mount, MountName, UniqueId, show::Show};
+use autoradio_placement::ClusterView;
 use autoradio_proto::admin::{DjSettings, MountChange, ShowSettings, WantedDj, WantedMount};
-use autoradio_schedule::{self as schedule, Clock};
+use autoradio_schedule::{self as schedule, Clock, Schedule, warnings};
 use autoradio_settings::{Resource, omitted};
 use tonic::Status;
 
@@ -15,7 +16,7 @@ use crate::{djs, settings::check_username, shows::check_no_audio};
 
 /// The things that are needed to plan a mount's parts.
 pub(super) struct Parts<'a> {
-    pub(super) catalog: &'a Catalog,
+    pub(super) view: &'a ClusterView,
     pub(super) name: &'a MountName,
     /// `None` if no mount of the request lists shows.
     pub(super) clock: Option<&'a Clock>,
@@ -88,6 +89,7 @@ impl Parts<'_> {
             return Err(self.subject("show", excess.name()).rejected(reason));
         }
         check_unique(wanted.iter().map(|show| self.subject("show", show.name())), fold)?;
+        let earlier = mount.shows.clone();
         // A repeat needs the show that it repeats.
         let (repeats, originals): (Vec<_>, Vec<_>) = wanted.iter().partition(|show| show.repeat_of.is_some());
         for settings in originals.into_iter().chain(repeats) {
@@ -114,12 +116,23 @@ impl Parts<'_> {
         let is_kept = |show: &Show| !self.prune || wanted.iter().any(|it| fold(it.name()) == fold(&show.name));
         for show in mount.shows.iter().filter(|show| !is_kept(show)) {
             let subject = self.subject("show", &show.name);
-            if check_no_audio(self.catalog, self.name, show).is_err() {
+            if check_no_audio(&self.view.catalog, self.name, show).is_err() {
                 return Err(subject.rejected("it has episodes or uploaded files; list it, or delete it by itself"));
             }
             report.changes.push(subject.deleted());
         }
         mount.shows.retain(is_kept);
+        self.warn_about_shows(mount, &earlier, clock, report);
         Ok(())
+    }
+
+    fn warn_about_shows(&self, mount: &Mount, earlier: &[Show], clock: &Clock, report: &mut Report) {
+        let schedule = Schedule { view: self.view, name: self.name, mount, zone: &clock.zone, now_ms: clock.now_ms };
+        let saved = mount.shows.iter().map(|show| (show, earlier.iter().find(|it| it.id == show.id), Some(show)));
+        let deleted = earlier.iter().filter(|show| mount.show(show.id).is_none()).map(|show| (show, Some(show), None));
+        for (show, before, after) in saved.chain(deleted).filter(|(_, before, after)| before != after) {
+            let all = warnings::after_change(&schedule, before, after);
+            report.warnings.extend(all.iter().map(|warning| self.subject("show", &show.name).about(warning)));
+        }
     }
 }

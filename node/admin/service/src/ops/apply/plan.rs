@@ -39,12 +39,13 @@ pub(super) struct Plan {
     /// The new list of alerts, and how it differs.
     pub(super) alerts: Option<(Vec<Alert>, Vec<MountChange>)>,
     pub(super) unchanged: usize,
+    pub(super) warnings: Vec<String>,
     /// The configuration afterwards, apart from passwords and alerts.
     pub(super) after: Catalog,
 }
 
-pub(super) fn invalid_mount(name: &MountName, reason: impl std::fmt::Display) -> Status {
-    let message = Message::from(reason.to_string());
+pub(super) fn invalid_mount(name: &MountName, reason: impl Into<Message>) -> Status {
+    let message: Message = reason.into();
     let reason = match message.advice {
         Some(_) => format!("{name}: nothing was changed, because {}", message.reason),
         None => format!("{name}: {}; nothing was changed", message.reason),
@@ -54,6 +55,7 @@ pub(super) fn invalid_mount(name: &MountName, reason: impl std::fmt::Display) ->
 
 pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Option<&Clock>) -> Result<Plan, Status> {
     let (mut after, mut mounts, mut listed, mut unchanged) = (view.clone(), Vec::new(), BTreeSet::new(), 0);
+    let mut warnings = Vec::new();
     for wanted in &request.mounts {
         let name = parse(&wanted.name)?;
         if !listed.insert(name.clone()) {
@@ -65,10 +67,10 @@ pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Opti
             continue;
         }
         let mut mount = plan_mount(view, &name, wanted, &request.known_settings, &mut report)?;
-        let parts =
-            Parts { catalog: &view.catalog, name: &name, clock, prune: request.prune, dry_run: request.dry_run };
+        let parts = Parts { view, name: &name, clock, prune: request.prune, dry_run: request.dry_run };
         parts.plan(&mut mount, wanted, &mut report)?;
         unchanged += report.unchanged;
+        warnings.append(&mut report.warnings);
         if !report.changes.is_empty() {
             mount.check_settings().map_err(|reason| invalid_mount(&name, reason))?;
             after.catalog.mounts.insert(name.clone(), Arc::new(mount.clone()));
@@ -78,21 +80,27 @@ pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Opti
     }
     // Do not prune the AAC copy of an HLS mount: no file lists it. The cluster deletes the copy when its mount turns
     // `hls-aac` off.
-    let is_pruned = |name, mount| request.prune && !listed.contains(name) && !aac_sibling::is_sibling(mount);
+    // A file with only playlists or alerts has no list of mounts.
+    let has_mounts = !listed.is_empty() || (request.playlists.is_none() && request.alerts.is_none());
+    let is_pruned =
+        |name, mount| request.prune && has_mounts && !listed.contains(name) && !aac_sibling::is_sibling(mount);
     for (name, _) in view.catalog.mounts.iter().filter(|(name, mount)| is_pruned(*name, mount)) {
         after.catalog.mounts.remove(name);
         let change = MountChange { name: name.to_string(), action: "delete".into(), ..MountChange::default() };
         mounts.push(Step { name: name.clone(), mount: None, password: None, changes: vec![change] });
     }
+    let mut report = Report::default();
     let playlists = match &request.playlists {
-        Some(wanted) => lists::plan_playlists(&mut after.catalog, &wanted.items, request.prune, &mut unchanged)?,
+        Some(wanted) => lists::plan_playlists(&mut after.catalog, &wanted.items, request.prune, &mut report)?,
         None => Vec::new(),
     };
+    unchanged += report.unchanged;
+    warnings.append(&mut report.warnings);
     let alerts = request.alerts.as_ref().map(|wanted| lists::plan_alerts(&after.catalog, &wanted.items, request.prune));
     let alerts = alerts.transpose()?.inspect(|(_, report)| unchanged += report.unchanged);
     let alerts = alerts.map(|(all, report)| (all, report.changes)).filter(|(_, changes)| !changes.is_empty());
     check_all(view, &after)?;
-    Ok(Plan { mounts, playlists, alerts, unchanged, after: after.catalog })
+    Ok(Plan { mounts, playlists, alerts, unchanged, warnings, after: after.catalog })
 }
 
 /// The mount with its own wanted settings.
@@ -108,6 +116,10 @@ fn plan_mount(
         name.check_not_reserved().map_err(|reason| invalid_mount(name, reason))?;
     }
     let old = present.map(|mount| Mount::clone(mount)).unwrap_or_default();
+    if present.is_some() && wanted.settings.is_none() && (wanted.djs.is_some() || wanted.shows.is_some()) {
+        report.unchanged += 1;
+        return Ok(old);
+    }
     let mut new = with_wanted_settings(old.clone(), wanted, known).map_err(|reason| invalid_mount(name, reason))?;
     // `radioctl listener add` turns on `require_account`. If the file omits this setting, keep the stored value, so
     // that applying the file does not open the mount to everybody.

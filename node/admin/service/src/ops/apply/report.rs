@@ -1,6 +1,7 @@
 //! Collects what a request changes, for its reply.
 
 use autoradio_proto::admin::{MountChange, SettingChange};
+use autoradio_text::Message;
 use tonic::Status;
 
 /// One DJ, show, playlist or alert of a request.
@@ -22,12 +23,17 @@ impl Subject<'_> {
         MountChange { name, action: "delete".into(), kind, item, ..MountChange::default() }
     }
 
-    pub(super) fn rejected(self, reason: impl std::fmt::Display) -> Status {
+    /// Begins a text with the subject.
+    pub(super) fn about(self, text: &str) -> String {
         let Self { mount, kind, name } = self;
         let place = if mount.is_empty() { String::new() } else { format!("{mount}: ") };
-        let reason = autoradio_text::Message::from(reason.to_string());
-        let text = format!("{place}{kind} {name:?}: nothing was changed, because {}", reason.reason);
-        autoradio_proto::failure::invalid(autoradio_text::Message { reason: text, ..reason })
+        format!("{place}{kind} {name:?}: {text}")
+    }
+
+    pub(super) fn rejected(self, reason: impl Into<Message>) -> Status {
+        let reason: Message = reason.into();
+        let text = self.about(&format!("nothing was changed, because {}", reason.reason));
+        autoradio_proto::failure::invalid(Message { reason: text, ..reason })
     }
 }
 
@@ -36,6 +42,7 @@ impl Subject<'_> {
 pub(super) struct Report {
     pub(super) changes: Vec<MountChange>,
     pub(super) unchanged: usize,
+    pub(super) warnings: Vec<String>,
 }
 
 /// Rejects a list in which two items have the same name.

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use autoradio_machine::library::{Playlist, TrackId};
 use autoradio_proto::admin::{
-    WantedAlerts, WantedDj, WantedDjs, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
+    PlaylistContent, WantedAlert, WantedAlerts, WantedDj, WantedDjs, WantedMount, WantedPlaylist, WantedPlaylists,
+    WantedShows,
 };
 use autoradio_schedule::Clock;
 use jiff::tz::TimeZone;
@@ -35,7 +37,13 @@ fn station() -> ApplyMountsRequest {
     ApplyMountsRequest {
         mounts: vec![mount],
         playlists: Some(WantedPlaylists { items: vec![night] }),
-        alerts: Some(WantedAlerts { items: from_value(alerts).unwrap() }),
+        alerts: Some(WantedAlerts {
+            items: from_value::<Vec<_>>(alerts)
+                .unwrap()
+                .into_iter()
+                .map(|settings| WantedAlert { id: None, settings })
+                .collect(),
+        }),
         ..ApplyMountsRequest::default()
     }
 }
@@ -88,7 +96,56 @@ fn omitted_setting_is_reset() {
     apply(&mut view, &request).unwrap();
     request.mounts[0].djs.as_mut().unwrap().items[0].settings = None;
     request.mounts[0].shows.as_mut().unwrap().items[1].runs = None;
-    request.alerts.as_mut().unwrap().items[1].conditions.clear();
+    request.alerts.as_mut().unwrap().items[1].settings.as_mut().unwrap().conditions.clear();
     let expected = ["change dj anna", "change show Jazz", "change alert ntfy to https://ntfy.example"];
     assert_eq!(apply(&mut view, &request).unwrap(), expected);
+}
+
+#[test]
+fn request_with_only_some_lists_leaves_the_mounts_as_they_are() {
+    let (mut view, mut request) = (ClusterView::default(), ApplyMountsRequest { prune: true, ..station() });
+    apply(&mut view, &request).unwrap();
+    (request.mounts[0].settings, request.known_settings) = (None, vec!["playlist".into()]);
+    assert_eq!(apply(&mut view, &request).unwrap(), [""; 0]);
+    request.mounts.clear();
+    assert_eq!(apply(&mut view, &request).unwrap(), [""; 0]);
+}
+
+#[test]
+fn alerts_on_one_server_never_swap_their_secrets() {
+    let mut view = ClusterView::default();
+    apply(&mut view, &station()).unwrap();
+    let mut request = ApplyMountsRequest { prune: true, ..export(&view.catalog) };
+    let alerts = &mut request.alerts.as_mut().unwrap().items;
+    alerts[1].settings = alerts[0].settings.clone();
+    alerts.remove(0);
+    let mut without_id = request.clone();
+    without_id.alerts.as_mut().unwrap().items[0].id = None;
+    assert!(apply(&mut view, &without_id).unwrap_err().message().contains("give its id"));
+    apply(&mut view, &request).unwrap();
+    assert_eq!(Vec::from_iter(view.catalog.alerts.iter().map(|it| &it.url)), ["https://ntfy.example/other"]);
+}
+
+#[test]
+fn playlist_whose_tracks_are_deleted_does_not_get_the_whole_library() {
+    let mut view = ClusterView::default();
+    let playlist = Playlist { tracks: vec![TrackId(1)], ..Playlist::default() };
+    view.catalog.library.playlists.insert("jingles".parse().unwrap(), Arc::new(playlist));
+    let exported = export(&view.catalog);
+    assert_eq!(apply(&mut view, &exported).unwrap(), [""; 0]);
+}
+
+#[test]
+fn changes_have_the_warnings_of_the_single_commands() {
+    let (mut view, mut request) = (ClusterView::default(), ApplyMountsRequest { prune: true, ..station() });
+    apply(&mut view, &request).unwrap();
+    request.mounts[0].shows = Some(WantedShows::default());
+    request.playlists.as_mut().unwrap().items[0].content =
+        Some(PlaylistContent { folders: vec!["Jaz".into()], ..PlaylistContent::default() });
+    let warnings = plan(&view, &request, Some(&Clock { zone: TimeZone::UTC, now_ms: 0 })).unwrap().warnings;
+    let expected = [
+        "/live.mp3: show \"Jazz\": anna has no show or slot any more, and may now send at any time",
+        "playlist \"night\": the folder Jaz has no tracks for this playlist yet",
+    ];
+    assert_eq!(warnings, expected);
 }
