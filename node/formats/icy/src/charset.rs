@@ -1,5 +1,7 @@
 //! Detects and decodes the charset of text from encoders and playout software.
 
+use std::collections::BTreeSet;
+
 use autoradio_text::{InvalidValue, invalid};
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
@@ -78,6 +80,32 @@ pub(crate) fn to_text(bytes: &[u8], fallback: Option<&'static Encoding>) -> Stri
 #[must_use]
 pub fn decode(bytes: &[u8], fallback: Option<&str>) -> String {
     to_text(bytes, fallback.and_then(|name| by_label(name.as_bytes())))
+}
+
+/// The guessed charset of texts that one program wrote, such as the tags of a file. Each of them may be too short for
+/// a guess of its own.
+///
+/// A few words do not always tell the Latin charsets apart: Icelandic may be read as Central European, and Croatian or
+/// Turkish as Western.
+#[derive(Clone, Copy, Debug)]
+pub struct SharedCharset(Option<&'static Encoding>);
+
+impl SharedCharset {
+    /// Guesses from those texts that are not UTF-8. A repeated text counts once.
+    #[must_use]
+    pub fn guess<'a>(texts: impl IntoIterator<Item = &'a [u8]>) -> Self {
+        let legacy: BTreeSet<_> =
+            texts.into_iter().filter(|text| detect(text, None, Some(WINDOWS_1252)) != UTF_8).collect();
+        let sample: Vec<u8> = legacy.iter().flat_map(|text| text.iter().chain(b" ")).copied().collect();
+        Self((!sample.is_empty()).then(|| guess(&sample)))
+    }
+
+    /// Decodes one of the texts. UTF-8 stays UTF-8, because another program may have written that text.
+    #[must_use]
+    pub fn decode(self, bytes: &[u8]) -> String {
+        let declared = self.0.filter(|charset| !charset.is_single_byte() || std::str::from_utf8(bytes).is_ok());
+        detect(bytes, declared, self.0).decode_without_bom_handling(bytes).0.into_owned()
+    }
 }
 
 #[cfg(test)]

@@ -22,6 +22,18 @@ impl<'a> Tags<'a> {
     /// `ORGANIZATION`, but most taggers write one of the others.
     pub const LABEL_NAMES: [&'static str; 3] = ["label", "organization", "publisher"];
 
+    /// Puts a tag on one line, and truncates it to [`Self::MAX_BYTES`].
+    #[must_use]
+    pub fn clean_text(text: &str) -> String {
+        clean(text)
+    }
+
+    /// Returns the 12 characters of an ISRC, or an empty text if `text` is not an ISRC.
+    #[must_use]
+    pub fn clean_isrc(text: &str) -> String {
+        clean_isrc(text)
+    }
+
     pub(super) fn from_fields(mut fields: impl Iterator<Item = &'a str>) -> Self {
         let [artist, title, album, label, isrc] = std::array::from_fn(|_| fields.next().unwrap_or_default());
         Self { artist, title, album, label, isrc }
