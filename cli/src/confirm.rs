@@ -143,7 +143,7 @@ fn question(command: &Command) -> Option<Question> {
                 yes,
             )
         }
-        // `library delete` and `bin empty` call `ask` themselves, after the node has listed the items.
+        // `library delete`, `library sync` and `bin empty` call `ask` themselves, after the node has listed the items.
         Command::Library(_) | Command::Bin(_) => return None,
         Command::Source { command: SourceCommand::Kick { mount, yes } } => {
             let mount = sanitize::line(mount);

@@ -28,6 +28,20 @@ pub(crate) fn parse_s(text: &str) -> Result<u32, DurationError> {
     duration::parse_count(text, SECOND)
 }
 
+/// Parses a duration, a number of seconds, `MINUTES:SECONDS` or `HOURS:MINUTES:SECONDS`.
+pub(crate) fn parse_position_ms(text: &str) -> Result<u64, String> {
+    if text.split(':').skip(1).any(|part| part.parse().is_ok_and(|number: f64| number >= 60.0)) {
+        return Err("the minutes and seconds after a colon must be below 60, as in 2:15 or 1:58:00".into());
+    }
+    let spelled = match text.split(':').collect::<Vec<_>>()[..] {
+        [minutes, seconds] if !seconds.is_empty() => format!("{minutes}m{seconds}s"),
+        [hours, minutes, seconds] if !seconds.is_empty() => format!("{hours}h{minutes}m{seconds}s"),
+        _ => text.to_owned(),
+    };
+    let position = duration::parse_or_in(&spelled, SECOND).ok().and_then(|it| it.as_millis().try_into().ok());
+    position.ok_or_else(|| "give a position such as 45s, 2:30 or 1:58:00".into())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

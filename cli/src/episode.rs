@@ -8,12 +8,12 @@ use autoradio_proto::admin::{
     DeleteUploadRequest, EditEpisodeRequest, EpisodeEdit, EpisodeInfo, ListEpisodesReply, ListEpisodesRequest,
     ListUploadsReply, ListUploadsRequest, episodes_client::EpisodesClient,
 };
-use autoradio_text::duration::{self, SECOND};
 use clap::{Args, Subcommand};
 use serde_json::json;
 
 use crate::{
     command::{Connection, Outcome, Session},
+    duration::parse_position_ms,
     error::{CliError, Effect},
     render,
     show::ShowName,
@@ -133,20 +133,6 @@ impl UploadName {
     fn parts(&self) -> [String; 3] {
         [&self.show.mount, &self.show.show, &self.date].map(String::clone)
     }
-}
-
-/// Parses a duration, a number of seconds, `MINUTES:SECONDS` or `HOURS:MINUTES:SECONDS`.
-fn parse_position_ms(text: &str) -> Result<u64, String> {
-    if text.split(':').skip(1).any(|part| part.parse().is_ok_and(|number: f64| number >= 60.0)) {
-        return Err("the minutes and seconds after a colon must be below 60, as in 2:15 or 1:58:00".into());
-    }
-    let spelled = match text.split(':').collect::<Vec<_>>()[..] {
-        [minutes, seconds] if !seconds.is_empty() => format!("{minutes}m{seconds}s"),
-        [hours, minutes, seconds] if !seconds.is_empty() => format!("{hours}h{minutes}m{seconds}s"),
-        _ => text.to_owned(),
-    };
-    let position = duration::parse_or_in(&spelled, SECOND).ok().and_then(|it| it.as_millis().try_into().ok());
-    position.ok_or_else(|| "give a position such as 45s, 2:30 or 1:58:00".into())
 }
 
 impl Session {

@@ -118,6 +118,15 @@ fn answer(status: &Status) -> String {
 }
 
 impl CliError {
+    /// Names another command as the one that has failed.
+    pub(crate) fn about(mut self, command: &str) -> Self {
+        if let Self::ConnectionLost { what, .. } | Self::TimedOut { what, .. } | Self::Rejected { what, .. } = &mut self
+        {
+            *what = command.into();
+        }
+        self
+    }
+
     /// The field and the advice of a node's rejection.
     pub(crate) fn details(&self) -> Message {
         if let Self::Rejected { status, .. } = self { failure::message(status) } else { Message::default() }

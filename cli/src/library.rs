@@ -1,5 +1,9 @@
 //! The `library` commands.
 
+mod edit;
+mod file_kind;
+mod moves;
+mod sync;
 mod upload;
 mod walk;
 
@@ -7,8 +11,8 @@ use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use autoradio_machine::{MountName, library::Track};
 use autoradio_proto::admin::{
-    DeleteTracksRequest, DeleteUnfinishedRequest, EditTrackRequest, ListMissingRequest, ListTracksRequest,
-    ListUnfinishedRequest, TRACKS_PER_CALL_MAX, TrackEdit, TrackInfo, library_client::LibraryClient,
+    DeleteTracksRequest, DeleteUnfinishedRequest, ListFoldersRequest, ListMissingRequest, ListTracksRequest,
+    ListUnfinishedRequest, TRACKS_PER_CALL_MAX, TrackInfo, library_client::LibraryClient,
 };
 use autoradio_text::InvalidValue;
 use clap::{Args, Subcommand};
@@ -33,11 +37,13 @@ pub(crate) type Library = LibraryClient<Connection>;
 /// The least time that `library missing` may take. It lists the files of every node and of the archive.
 const MISSING_TIMEOUT: Duration = Duration::from_secs(120);
 
+const SORT_KEYS: [&str; 8] = ["path", "artist", "title", "album", "genre", "year", "length", "added"];
+
 /// Subcommands of `library`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum LibraryCommand {
-    /// Upload audio files and folders. Duplicates are skipped, and an interrupted upload resumes when you repeat the
-    /// command
+    /// Upload audio files and folders. A file replaces the audio of the track at its path. Duplicates are skipped, and
+    /// an interrupted upload resumes when you repeat the command
     #[command(alias = "upload")]
     Add {
         /// Audio files of up to 4 GiB, or folders. A folder keeps its name in the library. Hidden files, pictures and
@@ -54,6 +60,9 @@ pub(crate) enum LibraryCommand {
         #[arg(long, value_name = "TIME", value_parser = crate::duration::parse_limit)]
         wait: Option<Duration>,
     },
+    /// Make a folder of the library match a local folder: upload new and changed files, follow moves, and move the
+    /// tracks of deleted files to the bin
+    Sync(sync::SyncArgs),
     /// List the tracks and episodes whose audio is on no reachable node; exits with 1 if there are any
     Missing,
     /// List the uploads and edits that have not finished, with the disk space that they use
@@ -78,54 +87,47 @@ pub(crate) enum LibraryCommand {
         /// List only the tracks that belong to this mount; "" lists the shared ones
         #[arg(long)]
         mount: Option<String>,
+        /// Sort by path, artist, title, album, genre, year, length or added; a leading - reverses the order
+        #[arg(long, value_name = "KEY", allow_hyphen_values = true, value_parser = parse_sort)]
+        sort: Option<String>,
     },
-    /// Change a track's tags or path; an empty value removes a tag
-    Edit {
-        /// The track's id or path, as shown by library list
-        track: String,
-        #[command(flatten)]
-        edit: EditArgs,
+    /// List the subfolders of a folder, with their numbers of tracks
+    Folders {
+        /// A folder of the library [default: the top]
+        #[arg(value_parser = parse_folder)]
+        folder: Option<String>,
+        /// Count only the tracks that belong to this mount; "" counts the shared ones
+        #[arg(long)]
+        mount: Option<String>,
     },
+    /// Change the tags, cue points, cover or mount of tracks; an empty value removes a tag
+    Edit(Box<edit::EditArgs>),
+    /// Move or rename tracks and folders. They stay in their playlists
+    #[command(alias = "mv", alias = "rename")]
+    Move(moves::MoveArgs),
     /// Move tracks to the bin, which takes them out of all playlists
     Delete(DeleteArgs),
 }
 
-/// The options of `library edit`.
-#[derive(Clone, Debug, Args)]
-#[group(required = true)]
-pub(crate) struct EditArgs {
-    /// The artist
-    #[arg(long, value_name = "TEXT")]
-    artist: Option<String>,
-    /// The song's title, without the artist
-    #[arg(long, value_name = "TEXT")]
-    title: Option<String>,
-    /// The album
-    #[arg(long, value_name = "TEXT")]
-    album: Option<String>,
-    /// The record label
-    #[arg(long, value_name = "TEXT")]
-    label: Option<String>,
-    /// The International Standard Recording Code
-    #[arg(long, value_name = "CODE")]
-    isrc: Option<String>,
-    /// Move the track to this path in the library, such as Jazz/One.flac
+/// The tracks that a command changes.
+#[derive(Debug, Args)]
+struct Selection {
+    /// The tracks' ids or paths, as shown by library list
+    #[arg(value_name = "TRACK", required_unless_present = "folder", conflicts_with = "folder")]
+    tracks: Vec<String>,
+    /// All tracks in this folder and its subfolders; / is the whole library
+    #[arg(long, value_parser = parse_folder)]
+    folder: Option<String>,
+    /// Only the tracks that belong to this mount; "" selects the shared ones
     #[arg(long)]
-    path: Option<String>,
+    mount: Option<String>,
 }
 
 /// The arguments of `library delete`.
 #[derive(Debug, Args)]
 pub(crate) struct DeleteArgs {
-    /// The tracks' ids or paths, as shown by library list
-    #[arg(value_name = "TRACK", required_unless_present = "folder", conflicts_with = "folder")]
-    tracks: Vec<String>,
-    /// Delete all tracks in this folder and its subfolders; / is the whole library
-    #[arg(long, value_parser = parse_folder)]
-    folder: Option<String>,
-    /// Delete only the tracks that belong to this mount; "" selects the shared ones
-    #[arg(long)]
-    mount: Option<String>,
+    #[command(flatten)]
+    selection: Selection,
     #[command(flatten)]
     purge: Purge,
     /// Do not ask for confirmation
@@ -139,6 +141,18 @@ pub(crate) fn parse_folder(text: &str) -> Result<String, InvalidValue> {
         "" if !text.is_empty() => Ok(String::new()),
         folder => Track::check_path(folder).map(|()| folder.to_owned()),
     }
+}
+
+fn parse_sort(text: &str) -> Result<String, String> {
+    if SORT_KEYS.contains(&text.strip_prefix('-').unwrap_or(text)) {
+        return Ok(text.into());
+    }
+    Err(format!("give one of {}", SORT_KEYS.join(", ")))
+}
+
+/// Names a command in an error message, with what its earlier calls have done.
+fn after(what: &str, count: usize, verb: &str) -> String {
+    if count == 0 { what.into() } else { format!("{what} (after {count} tracks were {verb})") }
 }
 
 impl Session {
@@ -170,7 +184,7 @@ impl Session {
                 let outcome = self.format_outcome(|| render::discarded(&list, ids), || json!(list));
                 Ok(Outcome { exit: if is_whole { Exit::Ok } else { Exit::Failed }, ..outcome })
             }
-            LibraryCommand::List { search, folder, playlist, mount } => {
+            LibraryCommand::List { search, folder, playlist, mount, sort } => {
                 let request = ListTracksRequest {
                     search: search.join(" "),
                     folder: folder.clone().unwrap_or_default(),
@@ -179,18 +193,21 @@ impl Session {
                     ..ListTracksRequest::default()
                 };
                 let is_filtered = request != ListTracksRequest::default();
+                let request = ListTracksRequest { sort: sort.clone().unwrap_or_default(), ..request };
                 let tracks = self.list_tracks("library list", request).await?;
                 let to_text = || render::tracks(&tracks, is_filtered, self.style);
                 Ok(self.format_outcome(to_text, || json!({"tracks": json::tracks(&tracks)})))
             }
-            LibraryCommand::Edit { track, edit } => {
-                let EditArgs { artist, title, album, label, isrc, path } = edit.clone();
-                let edit = Some(TrackEdit { artist, title, album, label, isrc, path });
-                let request = EditTrackRequest { track: track.clone(), edit };
-                let call = async |mut library: Library| library.edit_track(request).await;
-                let track = self.call(&format!("library edit {track}"), Effect::Changes, call).await?;
-                Ok(self.format_outcome(|| render::track(&track), || json!({"track": json::track(&track)})))
+            LibraryCommand::Folders { folder, mount } => {
+                let request = ListFoldersRequest { folder: folder.clone().unwrap_or_default(), mount: mount.clone() };
+                let call = async |mut library: Library| library.list_folders(request).await;
+                let reply = self.call("library folders", Effect::Reads, call).await?;
+                let to_json = || json!({"folders": json::folders(&reply.folders), "total": reply.total});
+                Ok(self.format_outcome(|| render::folders(&reply, self.style), to_json))
             }
+            LibraryCommand::Sync(args) => self.sync_library(args).await,
+            LibraryCommand::Edit(args) => self.edit_tracks(args).await,
+            LibraryCommand::Move(args) => self.move_tracks(args).await,
             LibraryCommand::Delete(args) => self.delete_tracks(args).await,
         }
     }
@@ -210,29 +227,39 @@ impl Session {
         }
     }
 
-    async fn delete_tracks(&self, args: &DeleteArgs) -> Result<Outcome, CliError> {
-        const WHAT: &str = "library delete";
-        let folder = args.folder.clone().unwrap_or_default();
+    /// Counts the tracks in a folder and its subfolders.
+    async fn count_tracks(&self, what: &str, folder: &str, mount: Option<&str>) -> Result<u32, CliError> {
+        let (folder, mount) = (folder.into(), mount.map(Into::into));
+        let request = ListTracksRequest { folder, mount, limit: 1, ..ListTracksRequest::default() };
+        Ok(self.call(what, Effect::Reads, async |mut library: Library| library.list_tracks(request).await).await?.total)
+    }
+
+    /// Lists each selected track once. Fails if there is none.
+    async fn select_tracks(&self, what: &str, selection: &Selection) -> Result<Vec<TrackInfo>, CliError> {
         let (mut tracks, mut seen) = (Vec::new(), BTreeSet::new());
-        for names in args.tracks.chunks(TRACKS_PER_CALL_MAX).chain(args.folder.is_some().then_some(&[][..])) {
-            let (folder, mount) = (folder.clone(), args.mount.clone());
+        let whole_folder = selection.folder.is_some().then_some(&[][..]);
+        for names in selection.tracks.chunks(TRACKS_PER_CALL_MAX).chain(whole_folder) {
+            let (folder, mount) = (selection.folder.clone().unwrap_or_default(), selection.mount.clone());
             let request = ListTracksRequest { tracks: names.to_vec(), folder, mount, ..ListTracksRequest::default() };
-            tracks.extend(self.list_tracks(WHAT, request).await?.into_iter().filter(|it| seen.insert(it.id.clone())));
+            tracks.extend(self.list_tracks(what, request).await?.into_iter().filter(|it| seen.insert(it.id.clone())));
         }
         if tracks.is_empty() {
             let status = Status::not_found("no track matches; see radioctl library list");
-            return Err(CliError::Rejected { what: WHAT.into(), status });
+            return Err(CliError::Rejected { what: what.into(), status });
         }
+        Ok(tracks)
+    }
+
+    async fn delete_tracks(&self, args: &DeleteArgs) -> Result<Outcome, CliError> {
+        const WHAT: &str = "library delete";
+        let folder = args.selection.folder.clone().unwrap_or_default();
+        let tracks = self.select_tracks(WHAT, &args.selection).await?;
         confirm::ask(WHAT.into(), &(render::deletion_question(&tracks, &folder) + args.purge.warning()), args.yes)?;
         let (mut deleted, mut bin_ids) = (Vec::new(), Vec::new());
         for batch in tracks.chunks(TRACKS_PER_CALL_MAX) {
             let request = DeleteTracksRequest { tracks: batch.iter().map(|track| track.id.clone()).collect() };
             let call = async |mut library: Library| library.delete_tracks(request).await;
-            let what = match deleted.len() {
-                0 => WHAT.to_owned(),
-                count => format!("{WHAT} (after {count} tracks were deleted)"),
-            };
-            let reply = self.call(&what, Effect::Changes, call).await?;
+            let reply = self.call(&after(WHAT, deleted.len(), "deleted"), Effect::Changes, call).await?;
             deleted.extend(reply.deleted);
             bin_ids.extend(reply.bin_ids);
         }

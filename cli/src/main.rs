@@ -50,6 +50,7 @@ mod route;
 mod screen;
 mod send;
 mod show;
+mod sync_summary;
 mod synonyms;
 mod tls;
 mod trust;

@@ -6,7 +6,7 @@ use autoradio_proto::admin::{CheckCopiesReply, TrackInfo};
 use serde::Serialize;
 
 /// An error or a warning about one local file.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) struct FileNote {
     pub(crate) file: String,
     pub(crate) message: String,
@@ -22,7 +22,13 @@ impl FileNote {
 #[derive(Debug, Default)]
 pub(crate) struct UploadSummary {
     pub(crate) added: Vec<TrackInfo>,
+    /// The tracks that got new audio.
+    pub(crate) replaced: Vec<TrackInfo>,
     pub(crate) duplicates: Vec<TrackInfo>,
+    /// The library paths that now have their file's audio, and whether it has replaced other audio.
+    pub(crate) stored: Vec<(String, bool)>,
+    /// The audio files that were left out on purpose, or are copies of another track.
+    pub(crate) skipped: Vec<FileNote>,
     pub(crate) failed: Vec<FileNote>,
     pub(crate) warnings: Vec<FileNote>,
     pub(crate) passed_over: usize,

@@ -19,6 +19,7 @@ import external
 import files
 import growth
 import history
+import library
 import low_latency
 import mount_cost
 import nowplaying
@@ -66,6 +67,8 @@ GOALS = {
     "audience": "all listeners play, and only the dead node's have a gap",
     "playout": "per mount, at most 0.5 times Liquidsoap's CPU time and 0.25 times its mean memory; "
     "the library adds under 100 MB, and a search takes under 200 ms",
+    "library": f"a search, a sorted page and a folder each take under {library.REQUEST_MS_MAX} ms, "
+    f"and a sync without changes under {library.SYNC_S_MAX} s",
     "backup": f"no audio is written again, and the node stays under {backup.MEMORY_MB_MAX} MB",
     "episodes": f"a download costs at most {episodes.CPU_RATIO_MAX} times nginx's CPU time and "
     f"{episodes.DOWNLOAD_KB_MAX} KB; a seek costs at most {episodes.SEEK_RATIO_MAX} times as much in the long episode",
@@ -199,6 +202,10 @@ def make_parser() -> argparse.ArgumentParser:
     option("--mounts", type=int, default=2, help="of 128 kbit/s")
     option("--warm-up", type=float, default=30, help="seconds before each measurement")
     option("--tracks", type=int, default=50_000, help="of the part `library`")
+
+    summary = "searching, sorting, browsing and synchronizing a large library; three minutes"
+    option = benchmark(library.library, summary, 0, "etcd-server etcd-client")
+    option("--tracks", type=int, default=50_000, help="in the library")
 
     summary = "a nightly backup of a large library that has not changed; three minutes"
     option = benchmark(backup.backup, summary, 0, "etcd-server etcd-client")

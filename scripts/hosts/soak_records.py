@@ -30,13 +30,16 @@ def check_recordings(evidence: Evidence) -> None:
                 evidence.violation(turn.start, f"recording of {mount}: the guest's show is not listed")
 
 
-def check_episodes(evidence: Evidence) -> None:
+def check_episodes(evidence: Evidence, recording: Recording) -> None:
     episodes = evidence.document("episodes.json")["episodes"]
     for show in evidence.during("show"):
         found = [it for it in episodes if (it["show_name"], it["start_ms"]) == (show.subject, show.start * 1000)]
         facts = [(it["state"], it["source"], it["length_ms"] / 1000) for it in found]
         is_one_public = [fact[:2] for fact in facts] == [("public", "broadcast")]
-        if not is_one_public or abs(facts[0][2] - show.length_s) > TIME_ERROR_S:
+        # The episode of a live show lacks what was on air while its DJ was not.
+        fillers = [it for it in recording.sources if show.subject == "Live" and it.subject != "anna"]
+        filled_s = sum(max(0, min(it.end, show.end) - max(it.start, show.start)) for it in fillers)
+        if not is_one_public or not -filled_s - TIME_ERROR_S <= facts[0][2] - show.length_s <= TIME_ERROR_S:
             evidence.violation(show.start, f"the episodes of {show.subject} are {facts}")
     print(f"{len(episodes)} episodes of {len(evidence.during('show'))} broadcasts")
 

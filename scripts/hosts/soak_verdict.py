@@ -146,7 +146,7 @@ def main(evidence: Evidence) -> int:
         lambda: check_listeners(evidence, skips),
         lambda: check_video(evidence, skips),
         lambda: check_recordings(evidence),
-        lambda: check_episodes(evidence),
+        lambda: check_episodes(evidence, recording()),
         lambda: check_plays(evidence, recording()),
         lambda: check_alerts(evidence),
     ]

@@ -1,6 +1,6 @@
 //! JSON output of `library`, `bin`, `playlist` and `queue`.
 
-use autoradio_proto::admin::{ItemInfo, PlaylistInfo, QueueEntry, QueueReply, TrackInfo};
+use autoradio_proto::admin::{FolderInfo, ItemInfo, PlaylistInfo, QueueEntry, QueueReply, TrackInfo};
 use serde_json::{Value, json};
 
 use crate::upload_summary::UploadSummary;
@@ -26,7 +26,26 @@ pub(crate) fn track(it: &TrackInfo) -> Value {
         "added_ms": it.added_ms,
         "leading_silence_ms": it.leading_silence_ms,
         "trailing_silence_ms": it.trailing_silence_ms,
+        "genre": text(&it.genre),
+        "year": it.year,
+        "track_number": it.track_number,
+        "composer": text(&it.composer),
+        "sha256": text(&it.sha256),
+        "file_length_ms": it.file_length_ms,
+        "start_ms": it.start_ms,
+        "end_ms": it.end_ms,
+        "segue_ms": it.segue_ms,
+        "gain_db": it.gain_db,
+        "silences": it.silences.iter().map(|it| json!({"start_ms": it.start_ms, "end_ms": it.end_ms})).collect::<Value>(),
+        "edited": it.edited,
     })
+}
+
+pub(crate) fn folders(folders: &[FolderInfo]) -> Value {
+    folders
+        .iter()
+        .map(|it| json!({"path": it.path, "tracks": it.tracks, "has_subfolders": it.has_subfolders}))
+        .collect()
 }
 
 pub(crate) fn tracks(tracks: &[TrackInfo]) -> Value {
@@ -53,7 +72,10 @@ pub(crate) fn items(items: &[ItemInfo]) -> Value {
 
 pub(crate) fn upload(it: &UploadSummary) -> Value {
     json!({
-        "added": tracks(&it.added),
+        // Release 1.0.0 listed a new version of a file as added, and scripts may look for it there.
+        "added": it.added.iter().chain(&it.replaced).map(track).collect::<Value>(),
+        "replaced": tracks(&it.replaced),
+        "skipped": it.skipped,
         "duplicates": tracks(&it.duplicates),
         "failed": it.failed,
         "warnings": it.warnings,
@@ -95,5 +117,6 @@ pub(crate) fn queue(queue: &QueueReply) -> Value {
         "current": queue.current.as_ref().map(entry),
         "upcoming": queue.upcoming.iter().map(entry).collect::<Value>(),
         "prepared_ms": queue.prepared_ms,
+        "warnings": queue.warnings,
     })
 }

@@ -7,7 +7,7 @@ mod convert;
 mod library;
 mod members_and_backups;
 
-pub(crate) use library::{items, playlist, queue, track, tracks, upload};
+pub(crate) use library::{folders, items, playlist, queue, track, tracks, upload};
 pub(crate) use members_and_backups::{NodeRemoval, Nodes, Recovery, RestoreResult, Transfer, backup_runs};
 
 use autoradio_proto::admin as wire;

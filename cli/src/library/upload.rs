@@ -9,7 +9,10 @@ use std::{
     time::Duration,
 };
 
-use autoradio_proto::admin::{CheckCopiesReply, CheckCopiesRequest, TRACKS_PER_CALL_MAX, UploadTrackRequest};
+use autoradio_proto::admin::{
+    CheckCopiesReply, CheckCopiesRequest, TRACKS_PER_CALL_MAX, UploadTrackReply, UploadTrackRequest,
+};
+use autoradio_text::unicode;
 use indicatif::ProgressBar;
 use tokio::time::{Instant, sleep};
 use tonic::Code;
@@ -41,6 +44,8 @@ struct Upload<'a> {
     bar: ProgressBar,
     added_ids: RefCell<BTreeSet<String>>,
     summary: RefCell<UploadSummary>,
+    /// Whether notes about files are printed as they arise.
+    is_verbose: bool,
 }
 
 impl Session {
@@ -53,25 +58,17 @@ impl Session {
     ) -> Result<Outcome, CliError> {
         let library = Library::on(self.connect(Instant::now() + self.timeout).await?);
         let bar = progress::spinner("Looking for files");
-        let walk::Scan { files, failed, passed_over, .. } = walk::scan(paths, folder);
-        let upload = Upload {
-            session: Self { timeout: self.timeout.max(CHUNK_TIMEOUT), ..self.clone() },
-            mount,
-            files: &files,
-            next_file: Cell::new(0),
-            total_bytes: files.iter().map(|file| file.bytes).sum(),
-            bar,
-            added_ids: RefCell::default(),
-            summary: UploadSummary { passed_over, remaining: files.len(), ..UploadSummary::default() }.into(),
-        };
-        failed.into_iter().try_for_each(|note| upload.fail(note))?;
-        // The node measures one file while it receives the others.
-        let result = tokio::try_join!(upload.work(library.clone()), upload.work(library.clone()), upload.work(library));
-        upload.bar.finish_and_clear();
-        let mut summary = upload.summary.into_inner();
+        let walk::Scan { files, failed, skipped, passed_over, .. } = walk::scan(paths, folder);
+        drop(bar);
+        self.report_files("Skipped", &skipped)?;
+        self.report_files("Not added", &failed)?;
+        let (mut summary, result) = self.upload_files(library, &files, mount, true).await;
+        summary.failed.splice(..0, failed);
+        summary.skipped.splice(..0, skipped);
+        summary.passed_over = passed_over;
         if result.is_ok() {
-            let ids =
-                BTreeSet::from_iter(summary.added.iter().chain(&summary.duplicates).map(|track| track.id.clone()));
+            let tracks = summary.added.iter().chain(&summary.replaced).chain(&summary.duplicates);
+            let ids = BTreeSet::from_iter(tracks.map(|track| track.id.clone()));
             match self.check_copies(Vec::from_iter(ids), wait.unwrap_or_default()).await {
                 Ok(copies) => summary.copies = Some(copies),
                 Err(CliError::Rejected { status, .. }) if status.code() == Code::Unimplemented && wait.is_none() => {}
@@ -85,7 +82,42 @@ impl Session {
         }
         let has_copies = wait.is_none() || summary.copies.as_ref().is_some_and(|copies| copies.single.is_empty());
         let exit = if summary.failed.is_empty() && !files.is_empty() && has_copies { Exit::Ok } else { Exit::Failed };
-        result.map(|_| Outcome { exit, ..outcome })
+        result.map(|()| Outcome { exit, ..outcome })
+    }
+
+    /// Uploads the files. After an error of the node, the summary has what was done before.
+    pub(super) async fn upload_files(
+        &self,
+        library: Library,
+        files: &[LocalFile],
+        mount: &str,
+        is_verbose: bool,
+    ) -> (UploadSummary, Result<(), CliError>) {
+        let upload = Upload {
+            session: Self { timeout: self.timeout.max(CHUNK_TIMEOUT), ..self.clone() },
+            mount,
+            files,
+            next_file: Cell::new(0),
+            total_bytes: files.iter().map(|file| file.stamp.bytes).sum(),
+            bar: progress::spinner("Uploading"),
+            added_ids: RefCell::default(),
+            summary: UploadSummary { remaining: files.len(), ..UploadSummary::default() }.into(),
+            is_verbose,
+        };
+        // The node measures one file while it receives the others.
+        let result = tokio::try_join!(upload.work(library.clone()), upload.work(library.clone()), upload.work(library));
+        upload.bar.finish_and_clear();
+        (upload.summary.into_inner(), result.map(drop))
+    }
+
+    /// Prints notes about files on standard error, unless the JSON output has them.
+    pub(super) fn report_files(&self, label: &str, notes: &[FileNote]) -> Result<(), CliError> {
+        if self.output == Output::Json {
+            return Ok(());
+        }
+        let line =
+            |FileNote { file, message }: &FileNote| sanitize::line(&format!("{label}: {file}: {message}")) + "\n";
+        notify(&notes.iter().map(line).collect::<String>()).map(drop)
     }
 
     /// Finds the tracks that still have only one copy after waiting up to `wait` for the second.
@@ -125,27 +157,48 @@ impl Upload<'_> {
             show_progress(0);
             let destination =
                 UploadTrackRequest { mount: self.mount.into(), path: file.path.clone(), ..Default::default() };
-            let (session, bytes) = (&self.session, file.bytes);
+            let (session, bytes) = (&self.session, file.stamp.bytes);
             let transfer = Transfer { session, client: &mut library, destination, file: &file.file, bytes };
-            match transfer.run(&show_progress).await {
-                Ok(reply) => {
-                    let mut summary = self.summary.borrow_mut();
-                    // The node reports two copies of a file as added if it receives both at the same time.
-                    let id = reply.track.as_ref().map(|track| track.id.clone()).unwrap_or_default();
-                    let is_new = reply.state == "added" && self.added_ids.borrow_mut().insert(id);
-                    let tracks = if is_new { &mut summary.added } else { &mut summary.duplicates };
-                    tracks.extend(reply.track);
-                    if !reply.warning.is_empty() {
-                        let note = FileNote::new(&file.file, reply.warning);
-                        self.report("Warning", &note)?;
-                        summary.warnings.push(note);
-                    }
-                }
+            let result = match &file.sha256 {
+                _ if !file.is_unchanged() => Err(TransferError::File("the file is being changed; try again".into())),
+                Some(hash) => transfer.run_with_hash(hash.clone(), &show_progress).await,
+                None => transfer.run(&show_progress).await,
+            };
+            match result {
+                Ok(reply) => self.record(file, reply)?,
                 Err(TransferError::File(message)) => self.fail(FileNote::new(&file.file, message))?,
                 Err(TransferError::Node(error)) => return Err(*error),
             }
             self.summary.borrow_mut().remaining -= 1;
-            show_progress(file.bytes);
+            show_progress(bytes);
+        }
+        Ok(())
+    }
+
+    fn record(&self, file: &LocalFile, reply: UploadTrackReply) -> Result<(), CliError> {
+        let (track, mut summary) = (reply.track.unwrap_or_default(), self.summary.borrow_mut());
+        if !reply.warning.is_empty() {
+            let note = FileNote::new(&file.file, reply.warning);
+            self.report("Warning", &note)?;
+            summary.warnings.push(note);
+        }
+        if track.paths.iter().any(|path| unicode::is_same(path, &file.path)) {
+            summary.stored.push((file.path.clone(), reply.replaced));
+        }
+        // The node reports two copies of a file as added if it receives both at the same time.
+        let is_new = reply.state == "added" && self.added_ids.borrow_mut().insert(track.id.clone());
+        if reply.replaced {
+            self.report("Replaced", &FileNote::new(&file.file, format!("it is the new audio of {}", file.path)))?;
+            summary.replaced.push(track);
+        } else if is_new {
+            summary.added.push(track);
+        } else {
+            if let Some(other) = track.paths.iter().find(|path| !unicode::is_same(path, &file.path)) {
+                let note = FileNote::new(&file.file, format!("it is a copy of {other}, so both are one track"));
+                self.report("Skipped", &note)?;
+                summary.skipped.push(note);
+            }
+            summary.duplicates.push(track);
         }
         Ok(())
     }
@@ -156,10 +209,10 @@ impl Upload<'_> {
         Ok(())
     }
 
-    fn report(&self, label: &str, FileNote { file, message }: &FileNote) -> Result<(), CliError> {
-        if self.session.output == Output::Json {
+    fn report(&self, label: &str, note: &FileNote) -> Result<(), CliError> {
+        if !self.is_verbose {
             return Ok(());
         }
-        self.bar.suspend(|| notify(&(sanitize::line(&format!("{label}: {file}: {message}")) + "\n"))).map(drop)
+        self.bar.suspend(|| self.session.report_files(label, std::slice::from_ref(note)))
     }
 }

@@ -111,7 +111,8 @@ fn add_list(content: &mut PlaylistContent, file: &Path, warnings: &mut Vec<Strin
             }
             Entry::File(path) => {
                 // The list's own folder tells an album's `01.mp3` from that of another album.
-                let local = path::absolute(file.with_file_name(&path)).ok().filter(|local| local.is_file());
+                let beside = |path: &Path| path::absolute(file.with_file_name(path)).ok().filter(|it| it.is_file());
+                let local = beside(&path).or_else(|| beside(&list_file::percent_decoded(&path)));
                 content.tracks.push(library_path(&local.unwrap_or(path)));
             }
         }
@@ -131,7 +132,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let list = root.path().join("list.m3u");
         fs::write(root.path().join("01.mp3"), "x").unwrap();
-        fs::write(&list, "01.mp3\n../Jazz/02.mp3\nhttp://u:SECRET@radio.test/live\n").unwrap();
+        fs::write(&list, "0%31.mp3\n../Jazz/02.mp3\nhttp://u:SECRET@radio.test/live\n").unwrap();
         let (mut content, mut warnings) = (PlaylistContent::default(), Vec::new());
         add_list(&mut content, &list, &mut warnings).unwrap();
         assert_eq!(content.tracks, [library_path(&root.path().join("01.mp3")), "Jazz/02.mp3".into()]);

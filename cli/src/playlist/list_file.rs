@@ -2,13 +2,13 @@
 
 use std::{
     ffi::OsString,
-    os::unix::ffi::OsStringExt,
+    os::unix::ffi::{OsStrExt, OsStringExt},
     path::{Path, PathBuf},
 };
 
 use autoradio_icy::charset;
 use autoradio_text::file::{self, LineError, TextFile};
-use percent_encoding::percent_decode_str;
+use percent_encoding::percent_decode;
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Entry {
@@ -42,15 +42,30 @@ fn pls_entry(line: &str) -> Option<(u64, &str)> {
 }
 
 fn entry(location: &str) -> Entry {
+    let location = location
+        .strip_prefix('"')
+        .and_then(|rest| rest.strip_suffix('"'))
+        .filter(|rest| !rest.contains('"'))
+        .unwrap_or(location);
     let path = location.replace('\\', "/");
     match path.split_once(':') {
-        Some((scheme, rest)) if scheme.eq_ignore_ascii_case("file") && rest.starts_with('/') => {
-            Entry::File(OsString::from_vec(percent_decode_str(rest).collect()).into())
+        Some((scheme, rest)) if is_file_scheme(scheme) && rest.starts_with('/') => {
+            // The host may come with a password.
+            let on_host = rest.strip_prefix("//").map_or(rest, |rest| rest.find('/').map_or("", |at| &rest[at..]));
+            Entry::File(percent_decoded(on_host.as_ref()))
         }
         // A single letter is a Windows drive.
         Some((scheme, rest)) if scheme.len() > 1 && rest.starts_with("//") => Entry::Stream(location.into()),
         _ => Entry::File(path.into()),
     }
+}
+
+fn is_file_scheme(scheme: &str) -> bool {
+    ["file", "smb", "cifs", "afp", "nfs"].iter().any(|known| scheme.eq_ignore_ascii_case(known))
+}
+
+pub(super) fn percent_decoded(path: &Path) -> PathBuf {
+    OsString::from_vec(percent_decode(path.as_os_str().as_bytes()).collect()).into()
 }
 
 #[cfg(test)]
@@ -78,10 +93,17 @@ mod tests {
     }
 
     #[test]
-    fn only_file_urls_are_files() {
+    fn web_urls_are_streams() {
         let parsed = parse(b"FILE:///m/Caf%C3%A9%20%231.mp3\nC:\\\\m\\a.mp3\nhttps://radio.test/live").unwrap();
         assert_eq!(parsed[..2], files(&["/m/Café #1.mp3", "C:/m/a.mp3"]));
         assert_eq!(parsed[2], Entry::Stream("https://radio.test/live".into()));
+    }
+
+    #[test]
+    fn shares_and_quoted_paths_are_files() {
+        let parsed =
+            parse(b"smb://dj:SECRET@nas/m/A%20B.mp3\n\"..\\m\\a b.mp3\"\n\"file://localhost/m/c.mp3\"").unwrap();
+        assert_eq!(parsed, files(&["/m/A B.mp3", "../m/a b.mp3", "/m/c.mp3"]));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use autoradio_proto::admin::{TrackInfo, UnfinishedInfo, UnfinishedList};
+use autoradio_proto::admin::{ListFoldersReply, TrackInfo, UnfinishedInfo, UnfinishedList};
 use autoradio_text::{duration, shell};
 use indicatif::HumanBytes;
 
@@ -14,7 +14,7 @@ use super::{
 use crate::{sanitize, upload_summary::UploadSummary};
 
 /// How many tracks the confirmation of `library delete` names.
-const NAMED_MAX: usize = 10;
+pub(super) const NAMED_MAX: usize = 10;
 
 /// Such as `2 tracks (7:05, 9.50 MiB)`.
 fn totals(tracks: &[TrackInfo]) -> String {
@@ -89,12 +89,51 @@ pub(crate) fn discarded(list: &UnfinishedList, ids: &[String]) -> String {
 /// One track's tags and measurements.
 pub(crate) fn track(track: &TrackInfo) -> String {
     let mut rows: Vec<_> = track.paths.iter().map(|path| ("path", path.clone())).collect();
-    let TrackInfo { mount, artist, title, album, label, isrc, .. } = track.clone();
+    let TrackInfo { mount, artist, title, album, label, isrc, genre, composer, .. } = track.clone();
+    let number = |number: Option<u32>| number.map(|it| it.to_string()).unwrap_or_default();
     rows.extend([("mount", mount), ("artist", artist), ("title", title), ("album", album), ("label", label)]);
-    rows.extend([("ISRC", isrc), ("length", playing_time(track.length_ms))]);
+    rows.extend([("number", number(track.track_number)), ("year", number(track.year)), ("genre", genre)]);
+    rows.extend([("composer", composer), ("ISRC", isrc), ("length", playing_time(track.length_ms))]);
     rows.extend(track.loudness_lufs.map(|lufs| ("loudness", format!("{lufs:.1} LUFS"))));
+    // A node of release 1.0.0 sends no cues.
+    if track.end_ms > 0 {
+        rows.extend([("start", position(track.start_ms)), ("end", position(track.end_ms))]);
+    }
+    rows.extend(track.segue_ms.map(|ms| ("segue", position(ms))));
+    rows.extend((track.gain_db.abs() > 0.0).then(|| ("gain", format!("{:+.1} dB", track.gain_db))));
+    let silences = track.silences.iter().map(|it| format!("{} to {}", position(it.start_ms), position(it.end_ms)));
+    rows.extend(silences.map(|span| ("silence", span)));
+    let edited = track.edited.iter().map(|field| field.trim_end_matches("_ms").trim_end_matches("_db"));
+    rows.push(("edited", Vec::from_iter(edited).join(", ").replace('_', " ")));
     rows.retain(|(_, value)| !value.is_empty());
     format!("{}\n{}", sanitize::line(&track.id), pairs(&rows))
+}
+
+/// A position in a file, in the form that `--start` takes: `3:05.250`.
+fn position(ms: u64) -> String {
+    format!("{}.{:03}", playing_time(ms - ms % 1_000), ms % 1_000)
+}
+
+/// The result of an edit or a move of several tracks.
+pub(crate) fn changed_tracks(verb: &str, count: usize) -> String {
+    format!("{verb} {}.\n", plural(count, "track"))
+}
+
+/// The output of `library folders`.
+pub(crate) fn folders(reply: &ListFoldersReply, style: OutputStyle) -> String {
+    if reply.folders.is_empty() {
+        return "No folders.\n".into();
+    }
+    let rows = reply
+        .folders
+        .iter()
+        .map(|it| vec![it.path.clone(), it.tracks.to_string(), if it.has_subfolders { "yes" } else { "no" }.into()]);
+    let columns = [("FOLDER", Column::Truncated), ("TRACKS", Column::Number), ("SUBFOLDERS", Column::Text)];
+    let listed = table(style, &columns, rows.collect());
+    match (reply.total as usize).saturating_sub(reply.folders.len()) {
+        0 => listed,
+        more => format!("{listed}… and {more} more\n"),
+    }
 }
 
 /// Names what `library delete` deletes. `folder` is empty unless the tracks were selected by a folder.
@@ -118,8 +157,15 @@ pub(crate) fn deleted_tracks(tracks: &[TrackInfo]) -> String {
 
 /// The summary of `library add`, with the next command. `paths` are the files' paths in the library.
 pub(crate) fn uploaded<'a>(summary: &UploadSummary, paths: impl Iterator<Item = &'a str>, mount: &str) -> String {
-    let UploadSummary { added, duplicates, failed, passed_over, remaining, .. } = summary;
-    let mut out = if added.is_empty() { "Added no tracks.\n".into() } else { format!("Added {}.\n", totals(added)) };
+    let UploadSummary { added, replaced, duplicates, failed, passed_over, remaining, .. } = summary;
+    let mut out = match (added.is_empty(), replaced.is_empty()) {
+        (true, true) => "Added no tracks.\n".into(),
+        (true, false) => String::new(),
+        (false, _) => format!("Added {}.\n", totals(added)),
+    };
+    if !replaced.is_empty() {
+        out += &format!("Replaced the audio of {}. The old audio is in the bin.\n", totals(replaced));
+    }
     for (count, verb, rest) in [
         (duplicates.len(), "Skipped", " that the library already has"),
         (*passed_over, "Passed over", " (hidden, or not audio)"),
@@ -128,8 +174,10 @@ pub(crate) fn uploaded<'a>(summary: &UploadSummary, paths: impl Iterator<Item = 
     ] {
         out.extend((count > 0).then(|| format!("{verb} {}{rest}.\n", plural(count, "file"))));
     }
-    if *remaining == 0 && added.len() + duplicates.len() > 0 {
+    if *remaining == 0 && added.len() + replaced.len() + duplicates.len() > 0 {
         out.extend(summary.copies.as_ref().map(copies));
+    }
+    if *remaining == 0 && added.len() + duplicates.len() > 0 {
         let options = [("folder", common_folder(paths)), ("mount", mount)].into_iter().filter(|it| !it.1.is_empty());
         let options: String = options.map(|(name, value)| format!(" --{name} {}", shell::quote(value))).collect();
         out += &format!("To make a playlist: radioctl playlist create NAME{options} --shuffle\n");
@@ -196,6 +244,23 @@ pub(super) mod tests {
         let stopped = UploadSummary { duplicates: examples(), remaining: 1, ..UploadSummary::default() };
         let text = |summary| uploaded(summary, ["My Jazz/1.mp3"].into_iter(), "/live.mp3");
         insta::assert_snapshot!([text(&done), text(&stopped)].join("\n"));
+    }
+
+    #[test]
+    fn replaced_tracks_are_not_called_added() {
+        let summary = UploadSummary { replaced: examples(), ..UploadSummary::default() };
+        let expected = "Replaced the audio of 2 tracks (6:10, 10.00 MiB). The old audio is in the bin.\n";
+        assert_eq!(uploaded(&summary, ["news.wav"].into_iter(), ""), expected);
+    }
+
+    #[test]
+    fn cues_are_shown_as_the_options_take_them() {
+        let edited = vec!["segue_ms".into(), "track_number".into()];
+        let cued = TrackInfo { end_ms: 185_900, segue_ms: Some(181_050), gain_db: 1.5, edited, ..TrackInfo::default() };
+        for expected in ["3:05.900", "3:01.050", "+1.5 dB", "segue, track number"] {
+            assert!(track(&cued).contains(expected), "{}", track(&cued));
+        }
+        assert_eq!(crate::duration::parse_position_ms(&position(3_785_900)), Ok(3_785_900));
     }
 
     #[test]

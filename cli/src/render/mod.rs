@@ -12,6 +12,7 @@ mod history;
 mod import;
 mod items;
 mod library;
+mod library_sync;
 mod links;
 mod listener_urls;
 mod listening;
@@ -44,7 +45,10 @@ pub(crate) use files::files;
 pub(crate) use history::{incomplete_result, plays, report_summary, stats};
 pub(crate) use import::{ImportReport, imported};
 pub(crate) use items::{bin, emptied, emptying_question, missing_audio, restored_items};
-pub(crate) use library::{deleted_tracks, deletion_question, discarded, track, tracks, unfinished, uploaded};
+pub(crate) use library::{
+    changed_tracks, deleted_tracks, deletion_question, discarded, folders, track, tracks, unfinished, uploaded,
+};
+pub(crate) use library_sync::{removal_question, synchronized};
 pub(crate) use listening::{added_bans, bans, deleted_bans, imported_listeners, listeners, new_listener, signed_link};
 pub(crate) use members_and_backups::{backup_runs, expired, left, nodes, recovery, removed, restored, transferred};
 pub(crate) use mount::{created, list, reset, show};

@@ -59,15 +59,17 @@ fn details(playlist: &PlaylistInfo) -> String {
         ("content", content.join(", ")),
         ("tracks", format!("{} ({})", playlist.track_count, playing_time(playlist.length_ms))),
         ("plays", order(&settings)),
-        ("crossfade", time(settings.crossfade_ms())),
+        if settings.segue() { ("segue", "true".into()) } else { ("crossfade", time(settings.crossfade_ms())) },
         ("normalize", settings.normalize().to_string()),
     ];
     if settings.shuffle() {
         rows.push(("seed", settings.seed().to_string()));
         rows.push(("repeat-track", time(settings.repeat_track_ms())));
         rows.push(("repeat-artist", time(settings.repeat_artist_ms())));
+        rows.extend(settings.repeat_album_ms.filter(|ms| *ms > 0).map(|ms| ("repeat-album", time(ms))));
     }
-    let described = "shuffle seed crossfade normalize repeat-track repeat-artist jingle-every jingle-at";
+    let described =
+        "shuffle seed segue crossfade normalize repeat-track repeat-artist repeat-album jingle-every jingle-at";
     rows.extend(super::settings::other_rows(&settings, described));
     rows.push(("used by", playlist.mounts.join(", ")));
     rows.retain(|(_, value)| !value.is_empty());

@@ -45,6 +45,9 @@ pub(crate) fn queue(mount: &str, queue: &QueueReply, style: OutputStyle) -> Stri
     if !queue.is_on_air {
         out += &format!("The queue waits, because the playlists are not on air. See radioctl show-mount {word}\n");
     }
+    for warning in &queue.warnings {
+        out += &format!("Warning: {}\n", sanitize::line(warning));
+    }
     out
 }
 

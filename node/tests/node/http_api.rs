@@ -4,6 +4,7 @@ mod audio_access;
 mod editing;
 mod episodes;
 mod live;
+mod music;
 mod roles;
 mod shows;
 mod volunteers;
@@ -117,4 +118,10 @@ const JSON: (&str, &str) = ("content-type", "application/json");
 /// Silent MP3 frames of 417 bytes and 26 ms each.
 fn mp3(frames: usize) -> Vec<u8> {
     [&[0xff, 0xfb, 0x90, 0xc4][..], &[0; 413]].concat().repeat(frames)
+}
+
+/// A picture of two by two grey pixels.
+fn bmp(grey: u8) -> Vec<u8> {
+    let header = [70, 0, 54, 40, 2, 2, 24 << 16 | 1, 0, 16, 0, 0, 0, 0].map(u32::to_le_bytes).concat();
+    [&b"BM"[..], &header, &[grey; 16]].concat()
 }

@@ -19,7 +19,7 @@ pub use self::{
 };
 use crate::{
     SharedMap, UniqueId,
-    library::{AudioId, TrackId},
+    library::{AudioId, Track, TrackId},
 };
 
 const PREFIX: &str = "autoradio/cluster/bin/";
@@ -32,7 +32,7 @@ pub const ENTRIES_MAX: usize = 250_000;
 pub enum BinId {
     /// Anything but a track.
     Other(UniqueId),
-    /// A track. It has a new entry if it is uploaded and deleted again.
+    /// A deleted track, or an earlier version of a track whose audio was replaced.
     Track(AudioId),
 }
 
@@ -102,6 +102,15 @@ impl Bin {
     /// The playlists, shows, DJs and mounts. There are usually far fewer of them than of tracks.
     pub fn except_tracks(&self) -> impl Iterator<Item = (BinId, &Item)> {
         self.entries.range(..BinId::FIRST_TRACK).map(|(id, entry)| (*id, &entry.item))
+    }
+
+    /// The entries of one track.
+    pub fn versions(&self, track: TrackId) -> impl Iterator<Item = (BinId, &Track)> {
+        let [first, last] = [0, u64::MAX].map(|added_ms| BinId::Track(AudioId { track, added_ms }));
+        self.entries.range(first..=last).filter_map(|(id, entry)| match &entry.item {
+            Item::Track { track, .. } => Some((*id, &**track)),
+            _ => None,
+        })
     }
 
     /// The first deleted track whose id is not below `first`.

@@ -53,7 +53,8 @@ impl Level {
     /// The level of all changes between 1.0.0 and 1.1.0. It adds the bin, the mount setting `playout_format`, the
     /// cluster settings `bin-retention` and `backup-keep`, and the alert conditions `late-music` and `missing-audio`.
     /// Earlier versions could read neither alerts nor load reports that name those conditions. `apply` also
-    /// records who made each grant, and keeps each person's entries in the audit log.
+    /// records who made each grant, and keeps each person's entries in the audit log. Tracks get cues, separate covers
+    /// and earlier versions in the bin, and mounts get `level_djs`.
     pub const NINTH: Self = Self(9);
     /// The highest level that this version supports.
     pub const LATEST: Self = Self::NINTH;

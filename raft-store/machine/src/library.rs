@@ -5,10 +5,12 @@
 
 mod command;
 mod episode;
+mod levels;
 mod mount;
 mod playlist;
 mod playout_format;
 mod queue;
+mod tags;
 mod track;
 
 use std::sync::Arc;
@@ -19,10 +21,12 @@ use serde::de::DeserializeOwned;
 pub use self::{
     command::LibraryWrite,
     episode::{BroadcastKey, Chapter, Clip, Episode, EpisodeFormat, EpisodeSource, PublicEpisode, Trim},
+    levels::{Cues, Levels, Silence},
     playlist::{JingleRule, Playlist, PlaylistName, WeightedPlaylist},
     playout_format::PlayoutFormat,
     queue::{QueueEdits, QueueRequest},
-    track::{AudioId, Levels, Track, TrackId, TrackTags},
+    tags::{Tag, TrackTags},
+    track::{AudioId, SeparateCover, Track, TrackId},
 };
 use crate::{MountName, SharedMap};
 
@@ -81,7 +85,7 @@ impl LibraryKey {
     }
 
     /// The key without [`PREFIX`].
-    fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         match self {
             Self::Track(id) => format!("tracks/{id}"),
             Self::Playlist(name) => format!("playlists/{name}"),

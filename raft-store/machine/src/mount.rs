@@ -54,7 +54,7 @@ const SEVENTH_LEVEL_FIELDS: [&str; 2] = ["cover", "convert_sources"];
 const EIGHTH_LEVEL_FIELDS: [&str; 6] =
     ["playlist", "playout_bitrate_kbit_per_s", "public_queue", "shows", "shortcode", "latency"];
 /// The fields that need [`Level::NINTH`].
-const NINTH_LEVEL_FIELDS: [&str; 1] = ["playout_format"];
+const NINTH_LEVEL_FIELDS: [&str; 2] = ["playout_format", "level_djs"];
 
 /// A mount's stored configuration. Passwords are stored only as hashes (PHC strings).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -183,6 +183,9 @@ pub struct Mount {
     /// Whether a source in another format is converted to the mount's format.
     #[serde(default, skip_serializing_if = "is_default")]
     pub convert_sources: bool,
+    /// Whether the audio of DJs is brought to the loudness of the playlists.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub level_djs: bool,
     /// The playlists that play while the mount has no other source.
     #[serde(default, skip_serializing_if = "is_default")]
     pub playlist: Vec<WeightedPlaylist>,

@@ -105,9 +105,19 @@ pub(crate) struct Transfer<'a, D: Destination> {
 
 impl<D: Destination> Transfer<'_, D> {
     /// Returns the node's final reply. Calls `show_progress` with the number of bytes that the node has.
-    pub(crate) async fn run(mut self, show_progress: &impl Fn(u64)) -> Result<D::Reply, TransferError> {
+    pub(crate) async fn run(self, show_progress: &impl Fn(u64)) -> Result<D::Reply, TransferError> {
+        let key = sha256(self.file, self.bytes).await?;
+        self.run_with_hash(key, show_progress).await
+    }
+
+    /// Like [`Self::run`], for a file whose SHA-256 is known. The node rejects any other content.
+    pub(crate) async fn run_with_hash(
+        mut self,
+        key: String,
+        show_progress: &impl Fn(u64),
+    ) -> Result<D::Reply, TransferError> {
         let (mut file, bytes) = (File::open(self.file).await?, self.bytes);
-        let first = Chunk { bytes, key: sha256(&mut file, bytes).await?, offset: 0, data: Bytes::new() };
+        let first = Chunk { bytes, key, offset: 0, data: Bytes::new() };
         let (mut chunk, mut pauses_s, mut is_retry) = (first.clone(), RETRY_PAUSES_S.into_iter(), false);
         loop {
             chunk = match self.send(chunk, std::mem::take(&mut is_retry)).await {
@@ -171,12 +181,17 @@ async fn read_chunk(file: &mut File, offset: u64, bytes: u64) -> io::Result<Byte
     Ok(data.into())
 }
 
-async fn sha256(file: &mut File, bytes: u64) -> io::Result<String> {
-    let mut hash = Context::new(&SHA256);
+/// The hash of a file's first `bytes`, in hexadecimal.
+pub(crate) async fn sha256(file: &Path, bytes: u64) -> io::Result<String> {
+    let (mut file, mut hash) = (File::open(file).await?, Context::new(&SHA256));
     for offset in (0..bytes).step_by(TRACK_CHUNK_BYTES) {
-        hash.update(&read_chunk(file, offset, bytes).await?);
+        hash.update(&read_chunk(&mut file, offset, bytes).await?);
     }
-    Ok(hash.finish().as_ref().iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(hex(hash.finish().as_ref()))
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]
@@ -187,11 +202,11 @@ mod tests {
     async fn key_covers_all_chunks_and_a_shortened_file_fails() {
         let (file, data) = (tempfile::NamedTempFile::new().unwrap(), vec![0; TRACK_CHUNK_BYTES + 1]);
         std::fs::write(&file, &data).unwrap();
-        let (mut file, bytes) = (File::open(&file).await.unwrap(), data.len() as u64);
+        let bytes = data.len() as u64;
         // From `head -c 1048577 /dev/zero | sha256sum`.
         let expected = "2cb74edba754a81d121c9db6833704a8e7d417e5b13d1a19f4a52f007d644264";
-        assert_eq!(sha256(&mut file, bytes).await.unwrap(), expected);
-        assert!(matches!(sha256(&mut file, bytes + 1).await.map_err(Into::into), Err(TransferError::File(_))));
+        assert_eq!(sha256(file.path(), bytes).await.unwrap(), expected);
+        assert!(matches!(sha256(file.path(), bytes + 1).await.map_err(Into::into), Err(TransferError::File(_))));
     }
 
     #[test]

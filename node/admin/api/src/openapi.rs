@@ -1,9 +1,10 @@
 //! Completes the OpenAPI document with the parts that all operations share.
 
+use std::collections::BTreeMap;
 use utoipa::{
     Modify, PartialSchema, ToSchema,
     openapi::{
-        Content, InfoBuilder, OpenApi, Ref, RefOr, Required, ResponseBuilder,
+        Content, InfoBuilder, OpenApi, Ref, RefOr, Required, ResponseBuilder, Schema,
         path::{Operation, ParameterBuilder, ParameterIn},
     },
 };
@@ -19,7 +20,12 @@ pub(crate) fn complete(document: &mut OpenApi) {
     SecuritySchemes.modify(document);
     let mut schemas = vec![("Problem".into(), Problem::schema())];
     Problem::schemas(&mut schemas);
-    document.components.get_or_insert_default().schemas.extend(schemas);
+    let components = document.components.get_or_insert_default();
+    components.schemas.extend(schemas);
+    for name in ["NewDj", "DjChange"] {
+        let merged = with_own_fields(&components.schemas, name, "DjSettings");
+        components.schemas.extend(merged.map(|schema| (name.into(), schema.into())));
+    }
     let problem = |description: &str| {
         let content = Content::new(Some(Ref::from_schema_name("Problem")));
         ResponseBuilder::new().description(description).content(Problem::MEDIA_TYPE, content).build()
@@ -49,4 +55,23 @@ fn add_if_match(operation: &mut Operation) {
         .description(Some("The `ETag` that you read. If the resource has changed since, the request fails with 412."))
         .schema(Some(String::schema()));
     operation.parameters.get_or_insert_default().push(RefOr::T(parameter.build()));
+}
+
+/// The schema of a request that has settings beside its own fields, as one object. The derived `allOf` would admit no
+/// request, because the schema of the settings forbids other fields.
+fn with_own_fields(schemas: &BTreeMap<String, RefOr<Schema>>, request: &str, settings: &str) -> Option<Schema> {
+    let (RefOr::T(Schema::AllOf(request)), RefOr::T(Schema::Object(settings))) =
+        (schemas.get(request)?, schemas.get(settings)?)
+    else {
+        return None;
+    };
+    let mut merged = settings.clone();
+    merged.description.clone_from(&request.description);
+    for part in &request.items {
+        if let RefOr::T(Schema::Object(own)) = part {
+            merged.properties.extend(own.properties.clone());
+            merged.required.extend_from_slice(&own.required);
+        }
+    }
+    Some(Schema::Object(merged))
 }

@@ -32,7 +32,7 @@ JSON = {"Content-Type": "application/json"}
 # Text that runs a script, or adds an element, if a page treats it as HTML.
 MARKUP = '<img src=x onerror="window.injected=1"><b>&amp;'
 WEB_FOLDERS = {"console": Path(__file__).resolve().parents[1] / "web"}
-WEB_FOLDERS["public"] = Path(__file__).resolve().parents[2] / "public" / "web"
+WEB_FOLDERS["public"] = Path(__file__).resolve().parents[3] / "web" / "public" / "web"
 
 eventually = functools.partial(wait_until, timeout_s=TIMEOUT_S)
 

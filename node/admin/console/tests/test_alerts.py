@@ -59,6 +59,7 @@ class Alerts(support.BrowserTest):
 
         row.get_by_role("button", name="Edit").click()
         dialog = page.get_by_role("dialog")
+        dialog.get_by_text("Choose what to be told").click()
         dialog.get_by_label("Delay").fill("100 years")
         dialog.get_by_role("button", name="Save").click()
         expect(dialog.get_by_label("Delay")).to_have_attribute("aria-invalid", "true")

@@ -77,6 +77,19 @@ fn skip_older(items: &mut [Candidate], is_by_id: &[bool]) {
     }
 }
 
+/// Skips the earlier versions of tracks, unless they were chosen by their ids. Restoring a folder must not undo uploads.
+fn skip_earlier_versions(catalog: &Catalog, items: &mut [Candidate], is_by_id: &[bool]) {
+    for (item, _) in items.iter_mut().zip(is_by_id).filter(|(_, is_by_id)| !**is_by_id) {
+        let Content::Item(Item::Track { id, track }) = &item.content else { continue };
+        if item.state == State::Pending && catalog.library.tracks.get(id).is_some_and(|it| !it.has_file_of(track)) {
+            item.end(
+                State::Skipped,
+                format!("the track has newer audio; to return to this version, give its id {}", item.id()),
+            );
+        }
+    }
+}
+
 /// Tells which of the restored items have returned without their audio. `before` still has them in its bin.
 async fn note_lost_audio(context: &Context, before: &Catalog, items: &mut [Candidate]) -> Result<(), Status> {
     let (catalog, restored) = (before.clone(), items.iter().filter(|it| it.state == State::Restored));
@@ -188,6 +201,7 @@ impl Bin for AdminService {
             return Err(failure::invalid("name the items to restore, or the time since which they were deleted"));
         }
         let mut chosen = Chosen::of(&context, &asker, request).await?;
+        skip_earlier_versions(&chosen.catalog, &mut chosen.items, &chosen.is_by_id);
         skip_older(&mut chosen.items, &chosen.is_by_id);
         let restoration = Restoration { items: std::mem::take(&mut chosen.items), saved: None, is_dry_run };
         (chosen.items, _) = Box::pin(items::restore(&context, &asker, restoration)).await?;

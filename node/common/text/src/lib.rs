@@ -25,6 +25,7 @@ pub mod sanitize;
 pub mod shell;
 pub mod size;
 mod title;
+pub mod unicode;
 
 pub use advice::{Action, Advice};
 pub use invalid_value::InvalidValue;

@@ -14,6 +14,11 @@ pub use tags::Tags;
 
 /// Separates the text, the URL and the tags in the encoded form (ASCII's unit separator).
 const SEPARATOR: char = '\u{1f}';
+/// The positions of the fields that follow the tags in the encoded form. Release 1.0.0 ignores them.
+const UNSPLIT_FIELD: usize = 7;
+const PLAY_ID_FIELD: usize = 8;
+/// Marks a text that is a song's title alone, although it looks like `Artist - Title`.
+const UNSPLIT: &str = "1";
 /// The replacement for a quote character that a player would mistake for the start or end of an ICY field.
 const APOSTROPHE: char = '\u{2019}';
 
@@ -42,7 +47,13 @@ impl Title {
     pub fn decode(encoded: &[u8]) -> Self {
         let encoded = String::from_utf8_lossy(encoded);
         let (text, url) = split(&encoded);
-        Self::new(text, url).with_tags(given_tags(&encoded))
+        let (plain, tags) = (Self::new(text, url), given_tags(&encoded));
+        let is_unsplit = field(&encoded, UNSPLIT_FIELD) == UNSPLIT;
+        let title = if is_unsplit { plain.with_exact_tags(tags) } else { plain.with_tags(tags) };
+        match field(&encoded, PLAY_ID_FIELD).parse() {
+            Ok(id) => title.with_play_id(id),
+            Err(_) => title,
+        }
     }
 
     /// The same title with these tags, which are cleaned. An ISRC that is not valid is dropped.
@@ -60,10 +71,44 @@ impl Title {
         Self(encoded.trim_end_matches(SEPARATOR).into())
     }
 
+    /// Like [`Title::with_tags`], for tags that are known to be complete. Without an artist, the text is not split to
+    /// find one.
+    #[must_use]
+    pub fn with_exact_tags(&self, tags: Tags<'_>) -> Self {
+        let title = self.with_tags(tags);
+        let has_guessed = Tags::clean_text(tags.artist).is_empty() && !title.tags().artist.is_empty();
+        if has_guessed { title.with_field(UNSPLIT_FIELD, UNSPLIT) } else { title }
+    }
+
     /// The recording's tags. An artist or a title that the source did not supply is taken from the text.
     #[must_use]
     pub fn tags(&self) -> Tags<'_> {
-        given_tags(&self.0).completed_from(self.text())
+        let given = given_tags(&self.0);
+        if field(&self.0, UNSPLIT_FIELD) == UNSPLIT {
+            Tags { artist: "", title: self.text(), ..given }
+        } else {
+            given.completed_from(self.text())
+        }
+    }
+
+    /// The same title for one play of a track. Every node must give the same play the same id. A title without a text
+    /// is no play, and stays as it is. Setting the tags removes the id.
+    #[must_use]
+    pub fn with_play_id(&self, id: u64) -> Self {
+        if self.text().is_empty() { self.clone() } else { self.with_field(PLAY_ID_FIELD, &id.to_string()) }
+    }
+
+    /// Tells two plays with equal titles apart. Only playout knows where a track starts, so other titles have no id.
+    #[must_use]
+    pub fn play_id(&self) -> Option<u64> {
+        field(&self.0, PLAY_ID_FIELD).parse().ok()
+    }
+
+    fn with_field(&self, index: usize, value: &str) -> Self {
+        let mut fields: Vec<&str> = self.0.split(SEPARATOR).collect();
+        fields.resize(fields.len().max(index + 1), "");
+        fields[index] = value;
+        Self(fields.join(&SEPARATOR.to_string()).into())
     }
 
     /// The same title with only its text and URL. Earlier releases would take tags for a part of the URL.
@@ -72,8 +117,8 @@ impl Title {
         self.with_tags(Tags::default())
     }
 
-    /// Returns the encoded title: the text, the URL and the tags, separated by U+001F and without empty fields at the
-    /// end. Frames, messages between nodes and handover state use this form.
+    /// Returns the encoded title: the text, the URL, the tags and the play's id, separated by U+001F and without empty
+    /// fields at the end. Frames, messages between nodes and handover state use this form.
     #[must_use]
     pub fn encoded(&self) -> &str {
         &self.0
@@ -107,6 +152,10 @@ impl Title {
 fn split(encoded: &str) -> (&str, &str) {
     let mut fields = encoded.split(SEPARATOR);
     (fields.next().unwrap_or_default(), fields.next().unwrap_or_default())
+}
+
+fn field(encoded: &str, index: usize) -> &str {
+    encoded.split(SEPARATOR).nth(index).unwrap_or_default()
 }
 
 fn given_tags(encoded: &str) -> Tags<'_> {

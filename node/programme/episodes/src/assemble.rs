@@ -8,7 +8,7 @@ use autoradio_machine::{
     library::{Episode, EpisodeSource, LibraryWrite},
 };
 use autoradio_proto::admin::{PlaysRequest, get_recording_reply::Item};
-use autoradio_recording::{Filter, RecordingError};
+use autoradio_recording::{RecordedSource, RecordingError, SourceFilter};
 use autoradio_recording_file::Download;
 use futures_util::TryStreamExt;
 use tokio::time::timeout;
@@ -19,7 +19,7 @@ use crate::{
     convert::{self, blocking},
     editor::store_episode_audio,
     index,
-    rules::{chapters::Positions, pending::Pending},
+    rules::{chapters::Positions, own_audio::OwnAudio, pending::Pending},
 };
 
 /// Less audio than this is the end of the previous show, or the start of the next one.
@@ -44,7 +44,8 @@ pub(crate) enum BuildError {
 #[derive(Default)]
 struct Logged {
     plays: Vec<(Range<u64>, String)>,
-    had_dj: bool,
+    /// The periods in which the show's DJs were on air.
+    dj_sessions: Vec<Range<u64>>,
 }
 
 /// Whether an episode may hold the audio of the mount's fallbacks and playlists. It must not hold a protected mount's
@@ -62,8 +63,9 @@ pub(crate) async fn build(context: &Context, pending: &Pending, is_overdue: bool
     let (Pending { mount, show, key, .. }, ctx) = (pending, context.library.context());
     let catalog = ctx.raft.catalog();
     let with_fallbacks = may_keep_fallbacks(&catalog, mount);
-    let filter = |it: Recording| catalog.owns(mount, it) && (with_fallbacks || !it.is_fallback);
-    let (recorded_ms, warning) = recorded(context, pending, &filter).await;
+    let permitted =
+        |it: Recording, _: Option<RecordedSource>| catalog.owns(mount, it) && (with_fallbacks || !it.is_fallback);
+    let (recorded_ms, warning) = recorded(context, pending, &permitted).await;
     let lack = warning.filter(|_| pending.lacks_much(recorded_ms));
     match &lack {
         Some(warning) if !is_overdue || recorded_ms == 0 => return Err(BuildError::Incomplete(warning.clone())),
@@ -78,14 +80,18 @@ pub(crate) async fn build(context: &Context, pending: &Pending, is_overdue: bool
         }
         logged => logged?,
     };
-    let live_ms = recorded(context, pending, &|it| filter(it) && !it.is_fallback).await.0;
-    let is_fallback = !logged.had_dj && !pending.had_content(&catalog, live_ms >= PRESENT_MS_MIN);
+    let had_dj = logged.dj_sessions.iter().map(|it| pending.overlap_ms(it)).sum::<u64>() >= PRESENT_MS_MIN;
+    let own_audio = OwnAudio::new(&catalog, pending, logged.dj_sessions);
+    let own = |it, source| permitted(it, source) && own_audio.includes(it, source);
+    let had_audio = recorded(context, pending, &own).await.0 >= PRESENT_MS_MIN;
+    let is_fallback = !(had_audio && (had_dj || pending.has_content(&catalog)));
     let task = Task {
         person: Person { name: "the station".into(), dj: None },
         label: format!("episode of {} from {}", show.name, key.regular_start.strftime("%Y-%m-%d %H:%M")),
         permission: None,
     };
-    let filter: Filter<'_> = &filter;
+    // If nothing of the show played, the episode is withdrawn, and has what played instead.
+    let filter: SourceFilter<'_> = if is_fallback { &permitted } else { &own };
     let work = |permit: WorkPermit| async move {
         let (file, positions) = download(context, pending, filter, &permit).await?;
         // A recording of silence may be small, so its size says nothing about its length.
@@ -114,9 +120,9 @@ pub(crate) async fn build(context: &Context, pending: &Pending, is_overdue: bool
 }
 
 /// How much of the broadcast is recorded, and why there may be more.
-async fn recorded(context: &Context, pending: &Pending, filter: Filter<'_>) -> (u64, Option<String>) {
+async fn recorded(context: &Context, pending: &Pending, filter: SourceFilter<'_>) -> (u64, Option<String>) {
     let Range { start, end } = pending.aired_ms();
-    let mut listed = context.recordings.list(&pending.mount, (start, end), filter).await;
+    let mut listed = context.recordings.list_by_source(&pending.mount, (start, end), filter).await;
     (listed.spans.iter().map(|span| pending.overlap_ms(&(span.from_ms..span.until_ms))).sum(), listed.warnings.pop())
 }
 
@@ -130,15 +136,14 @@ async fn logged(context: &Context, pending: &Pending) -> Result<Logged, Status> 
     }
     let sessions = context.history.source_sessions(&pending.mount, start, end).await?.sessions;
     let own = sessions.iter().filter(|session| pending.show.has_dj(&session.dj));
-    let dj_ms: u64 = own.map(|session| pending.overlap_ms(&(session.start_ms..session.end_ms))).sum();
-    Ok(Logged { plays, had_dj: dj_ms >= PRESENT_MS_MIN })
+    Ok(Logged { plays, dj_sessions: own.map(|session| session.start_ms..session.end_ms).collect() })
 }
 
 /// Joins the recordings of all parts in one file.
 async fn download(
     context: &Context,
     pending: &Pending,
-    filter: Filter<'_>,
+    filter: SourceFilter<'_>,
     permit: &WorkPermit,
 ) -> Result<(File, Positions), BuildError> {
     let folder = permit.work_folder().await.map_err(LibraryError::from)?;
@@ -146,8 +151,8 @@ async fn download(
     let (mut file, mut positions) =
         (blocking(move || Download::in_folder(aired_ms, &spool)).await?, Positions::default());
     for part in &pending.parts {
-        let mut replies = match context.recordings.download(pending.mount.clone(), (part.start, part.end), filter).await
-        {
+        let started = context.recordings.download_by_source(pending.mount.clone(), (part.start, part.end), filter);
+        let mut replies = match started.await {
             Err(RecordingError::NotFound { .. }) => continue,
             replies => replies?,
         };

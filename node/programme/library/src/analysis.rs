@@ -1,8 +1,13 @@
-//! Runs ffmpeg on an uploaded file to measure it, and to read its tags and its cover.
+//! Measures an uploaded file with ffmpeg, and reads its tags and its cover.
 
-use std::{fs::File, io, time::Duration};
+use std::{
+    fs::File,
+    io::{self, Seek, Write},
+    time::Duration,
+};
 
-use autoradio_machine::library::{Levels, TrackTags};
+use autoradio_machine::library::{Levels, Silence, Track};
+use autoradio_tags::{FileTags, TagError};
 use autoradio_text::{duration, invalid};
 use tokio::{
     io::{AsyncRead, AsyncReadExt},
@@ -10,7 +15,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::{LibraryError, WorkPermit, file::BLOCK_BYTES, meter::Meter, tags};
+use crate::{LibraryError, WorkPermit, cache::share_with_ffmpeg, file::BLOCK_BYTES, meter::Meter, tags};
 
 /// The longest track. It bounds the time of the analysis, which decodes the whole track.
 const LENGTH_MAX_S: u64 = 24 * 3_600;
@@ -20,8 +25,7 @@ const FREE_LENGTH_S: u64 = 3_600;
 const BYTES_PER_S_MIN: u64 = 500;
 /// The decoders of covers. Their errors say nothing about the audio.
 const PICTURE_DECODERS: [&str; 7] = ["IMGUTILS", "bmp", "gif", "mjpeg", "png", "tiff", "webp"];
-/// The shortest track. This limits the number of decoders that one segment needs.
-const LENGTH_MIN_US: u64 = 250_000;
+
 /// Measuring the longest track takes about five minutes.
 const RUN_TIMEOUT: Duration = Duration::from_secs(3_600);
 /// Playout converts to stereo in the same way. The format AU has a fixed header that states the sample rate.
@@ -30,13 +34,15 @@ const SAMPLES: &str =
 /// Encoding the cover again limits its size, and leaves nothing but the picture in it.
 const COVER: &str = "-map 0:v:0 -map_metadata -1 -frames:v 1 -pix_fmt yuvj420p -q:v 4 -f mjpeg \
                      -vf scale=w=min(600\\,iw):h=min(600\\,ih):force_original_aspect_ratio=decrease";
+/// The input options for a picture. Its content selects the format.
+const PICTURE: &str = "-format_whitelist jpeg_pipe,png_pipe,gif,gif_pipe,webp_pipe,bmp_pipe,tiff_pipe";
 /// The tags may include lyrics and other long fields.
 const TAGS_BYTES_MAX: usize = 4 << 20;
 const READ_BYTES: u64 = 256 << 10;
 
 pub(crate) struct Analysis {
-    pub levels: Levels,
-    pub tags: TrackTags,
+    /// The measurements and the tags.
+    pub track: Track,
     /// A JPEG file; empty if there is no cover.
     pub cover: Vec<u8>,
     /// The decoder's last error; empty if it had none.
@@ -61,25 +67,64 @@ fn too_long(limit: Duration) -> LibraryError {
 pub(crate) async fn check_length(permit: &WorkPermit, file: &File, bytes: u64) -> Result<(), LibraryError> {
     let limit = length_max(bytes);
     let options = format!("-map 0:a:0 -c:a copy -ss {} -frames:a 1 -f framecrc", limit.as_secs() + 1);
-    let listed = timeout(RUN_TIMEOUT, optional_output(permit, file, &options, TAGS_BYTES_MAX)).await;
+    let listed = timeout(RUN_TIMEOUT, optional_output(permit, file, "", &options, TAGS_BYTES_MAX)).await;
     let listed = listed.map_err(|_| invalid!("reading it took more than an hour"))??;
     let has_later_frame = String::from_utf8_lossy(&listed).lines().any(|line| line.starts_with("0,"));
     if has_later_frame { Err(too_long(limit)) } else { Ok(()) }
 }
 
-pub(crate) async fn analyse(permit: &WorkPermit, file: &File, name: &str) -> Result<Analysis, LibraryError> {
+/// `path` supplies the tags that the file lacks.
+pub(crate) async fn analyse(permit: &WorkPermit, file: &File, path: &str) -> Result<Analysis, LibraryError> {
     let steps = async {
         // ffmpeg fails at a change of the format if it may not rebuild its filters.
-        let (levels, damage) = match measure(permit, file, "-reinit_filter 0").await {
-            Err(LibraryError::Invalid(_)) => measure(permit, file, "")
-                .await
-                .map(|(levels, damage)| (Levels { changes_format: true, ..levels }, damage))?,
+        let (levels, silences, damage) = match measure(permit, file, "-reinit_filter 0").await {
+            Err(LibraryError::Invalid(_)) => {
+                let (levels, silences, damage) = measure(permit, file, "").await?;
+                (Levels { changes_format: true, ..levels }, silences, damage)
+            }
             measured => measured?,
         };
-        let tags = tags::parse(&optional_output(permit, file, tags::OPTIONS, TAGS_BYTES_MAX).await?, name);
-        Ok(Analysis { levels, tags, cover: optional_output(permit, file, COVER, BLOCK_BYTES).await?, damage })
+        let (tags, cover) = read_tags(permit, file).await?;
+        let track = Track { levels, silences, tags: tags::of_file(tags, path), ..Track::default() };
+        Ok(Analysis { track, cover, damage })
     };
     timeout(RUN_TIMEOUT, steps).await.map_err(|_| invalid!("measuring it took more than an hour"))?
+}
+
+/// The file's tags in ffmpeg's metadata format.
+pub(crate) async fn ffmpeg_tags(permit: &WorkPermit, file: &File) -> Result<Vec<u8>, LibraryError> {
+    let output = timeout(RUN_TIMEOUT, optional_output(permit, file, "", tags::OPTIONS, TAGS_BYTES_MAX)).await;
+    output.map_err(|_| invalid!("reading it took more than an hour"))?
+}
+
+/// Also returns the cover as a JPEG file, or nothing.
+async fn read_tags(permit: &WorkPermit, file: &File) -> Result<(FileTags, Vec<u8>), LibraryError> {
+    let mut own = file.try_clone()?;
+    let read = move || own.rewind().map_err(TagError::from).and_then(|()| autoradio_tags::read(own));
+    match spawn_blocking(read).await.map_err(io::Error::other)? {
+        Ok(mut tags) => match tags.cover.take() {
+            Some(cover) => Ok((tags, convert_picture(permit, cover.data).await?)),
+            None => Ok((tags, Vec::new())),
+        },
+        Err(TagError::Io(error)) => Err(error.into()),
+        Err(TagError::Unsupported | TagError::Damaged) => {
+            let tags = autoradio_tags::from_ffmetadata(&ffmpeg_tags(permit, file).await?);
+            Ok((tags, optional_output(permit, file, "", COVER, BLOCK_BYTES).await?))
+        }
+    }
+}
+
+/// Converts a picture to a cover. The result is empty if the picture cannot be read.
+pub(crate) async fn convert_picture(permit: &WorkPermit, picture: Vec<u8>) -> Result<Vec<u8>, LibraryError> {
+    let folder = permit.work_folder().await?;
+    let write = move || {
+        let mut file = tempfile::tempfile_in(folder)?;
+        file.write_all(&picture)?;
+        share_with_ffmpeg(&file).map(|()| file)
+    };
+    let file = spawn_blocking(write).await.map_err(io::Error::other)??;
+    let cover = timeout(RUN_TIMEOUT, optional_output(permit, &file, PICTURE, COVER, BLOCK_BYTES)).await;
+    cover.map_err(|_| invalid!("reading its picture took more than an hour"))?
 }
 
 async fn read_up_to(from: &mut (impl AsyncRead + Unpin), bytes: u64) -> io::Result<Vec<u8>> {
@@ -91,15 +136,21 @@ async fn read_up_to(from: &mut (impl AsyncRead + Unpin), bytes: u64) -> io::Resu
 async fn optional_output(
     permit: &WorkPermit,
     file: &File,
+    input_options: &str,
     options: &str,
     limit: usize,
 ) -> Result<Vec<u8>, LibraryError> {
-    let (ffmpeg, mut output) = permit.start_ffmpeg(file, "", &format!("{options} pipe:1"), Duration::ZERO).await?;
+    let (ffmpeg, mut output) =
+        permit.start_ffmpeg(file, input_options, &format!("{options} pipe:1"), Duration::ZERO).await?;
     let data = read_up_to(&mut output, limit as u64 + 1).await?;
     Ok(if data.len() <= limit && ffmpeg.wait_for_exit().await.is_ok() { data } else { Vec::new() })
 }
 
-async fn measure(permit: &WorkPermit, file: &File, input_options: &str) -> Result<(Levels, String), LibraryError> {
+async fn measure(
+    permit: &WorkPermit,
+    file: &File,
+    input_options: &str,
+) -> Result<(Levels, Vec<Silence>, String), LibraryError> {
     let limit = length_max(file.metadata()?.len());
     let options = format!("{SAMPLES} -t {} pipe:1", limit.as_secs() + 1);
     let (ffmpeg, mut output) = permit.start_ffmpeg(file, input_options, &options, limit).await?;
@@ -122,14 +173,14 @@ async fn measure(permit: &WorkPermit, file: &File, input_options: &str) -> Resul
         };
         meter = spawn_blocking(push).await.map_err(io::Error::other)??;
     }
-    let (damage, levels) = (ffmpeg.finish().await?, meter.finish());
+    let (damage, (levels, silences)) = (ffmpeg.finish().await?, meter.finish());
     if levels.length_us > limit.as_secs() * 1_000_000 {
         return Err(too_long(limit));
-    } else if levels.end_us - levels.start_us < LENGTH_MIN_US {
-        return Err(invalid!("it has less than {} ms of audio", LENGTH_MIN_US / 1_000).into());
+    } else if levels.end_us - levels.start_us < Levels::LENGTH_MIN_US {
+        return Err(invalid!("it has less than {} ms of audio", Levels::LENGTH_MIN_US / 1_000).into());
     }
     // ffmpeg logs only errors here, but its libraries print their own warnings at startup. libgcrypt does so in
     // containers that refuse `mlock`.
     let is_of_cover = PICTURE_DECODERS.iter().any(|decoder| damage.starts_with(&format!("[{decoder} @")));
-    Ok((levels, if is_of_cover || damage.starts_with("Warning: ") { String::new() } else { damage }))
+    Ok((levels, silences, if is_of_cover || damage.starts_with("Warning: ") { String::new() } else { damage }))
 }

@@ -6,6 +6,7 @@ use std::{
     io::{self, Write},
     ops::Range,
     os::unix::fs::FileExt,
+    sync::Arc,
 };
 
 use autoradio_files::{
@@ -19,7 +20,8 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
 use crate::{
-    Library, LibraryError, Shared,
+    Library, LibraryError, Shared, WorkPermit,
+    cache::share_with_ffmpeg,
     file::{BLOCK_BYTES, TrackFile, audio_blocks, group_of},
 };
 
@@ -110,24 +112,50 @@ impl Shared {
         &self,
         audio: AudioId,
         name: String,
-        mut blocks: Range<u32>,
+        blocks: Range<u32>,
     ) -> Result<fs::File, LibraryError> {
         if let Some(file) = self.cached(name.clone()).await? {
             return Ok(file);
         }
-        let (cache, mut reader) = (self.cache.clone(), Reader::new(self, audio));
-        let mut file = self.files.on_disk(move |_| cache.create()).await?;
+        let cache = self.cache.clone();
+        let file = self.append(self.files.on_disk(move |_| cache.create()).await?, audio, blocks).await?;
+        let cache = self.cache.clone();
+        Ok(self.files.on_disk(move |_| cache.keep(file, &name)).await?)
+    }
+
+    /// Opens a plain copy that takes no room in the cache, and goes when it is closed.
+    pub(crate) async fn temporary_copy(
+        &self,
+        permit: &WorkPermit,
+        audio: AudioId,
+        bytes: u64,
+    ) -> Result<Arc<fs::File>, LibraryError> {
+        permit.claim_room(bytes).await?;
+        let folder = self.work_folder().await?;
+        let create =
+            move |_: &_| tempfile::tempfile_in(folder).and_then(|file| share_with_ffmpeg(&file).map(|()| file));
+        let file = self.append(self.files.on_disk(create).await?, audio, 0..audio_blocks(bytes)).await?;
+        permit.release_room();
+        Ok(Arc::new(file))
+    }
+
+    async fn append<F: Write + Send + 'static>(
+        &self,
+        mut file: F,
+        audio: AudioId,
+        mut blocks: Range<u32>,
+    ) -> Result<F, LibraryError> {
+        let mut reader = Reader::new(self, audio);
         while !blocks.is_empty() {
             let run = reader.read(blocks.clone()).await?;
             blocks.nth(run.len() - 1);
             file = self.files.on_disk(move |_| run.iter().try_for_each(|it| file.write_all(it)).map(|()| file)).await?;
         }
-        let cache = self.cache.clone();
-        Ok(self.files.on_disk(move |_| cache.keep(file, &name)).await?)
+        Ok(file)
     }
 
     /// Reads up to one block of a plain file.
-    async fn read_at(&self, file: fs::File, offset: u64) -> Result<Bytes, LibraryError> {
+    pub(crate) async fn read_at(&self, file: fs::File, offset: u64) -> Result<Bytes, LibraryError> {
         let read = move |_: &_| {
             let length = usize::try_from(file.metadata()?.len().saturating_sub(offset)).unwrap_or(usize::MAX);
             let mut data = vec![0; length.min(BLOCK_BYTES)];
@@ -160,17 +188,6 @@ impl Library {
             }
             let data = Bytes::from(Reader::new(&self.0, audio).read(first..audio_blocks(track.bytes)).await?.concat());
             Ok(data.slice(usize::try_from(offset % BLOCK_BYTES as u64).unwrap_or(0).min(data.len())..))
-        })
-    }
-
-    /// Reads a track's cover, which is a JPEG file. `None` if there is no such track, or it has no cover.
-    pub fn cover(&self, id: TrackId) -> BoxFuture<'_, Result<Option<Bytes>, LibraryError>> {
-        Box::pin(async move {
-            let track = self.0.files.ctx.raft.with_catalog(|catalog| catalog.library.tracks.get(&id).cloned());
-            let Some(track) = track.filter(|track| track.has_cover) else { return Ok(None) };
-            let (audio, block) = (track.audio(id), audio_blocks(track.bytes));
-            let file = self.0.copy(audio, format!("{audio}.jpg"), block..block + 1).await?;
-            self.0.read_at(file, 0).await.map(Some)
         })
     }
 

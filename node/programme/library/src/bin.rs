@@ -10,7 +10,10 @@ use autoradio_machine::{
 };
 use autoradio_placement::settings::ClusterSettings;
 
-use crate::retention::{Collection, collections};
+use crate::{
+    release_cover,
+    retention::{Collection, collections},
+};
 
 /// The most entries, episodes or uploads in one command. An episode has up to two clips, which have keys of their own.
 const ITEMS_PER_WRITE: usize = LibraryWrite::ENTRIES_MAX / 6;
@@ -71,9 +74,11 @@ pub fn next_removal(catalog: &Catalog, ids: &BTreeSet<BinId>, from_ms: u64) -> O
     let is_in_use = |audio: &AudioId| {
         catalog.library.tracks.get(&audio.track).is_some_and(|track| track.added_ms == audio.added_ms)
     };
-    let write = batch.iter().fold(start, |write, id| match id {
-        BinId::Track(audio) if !is_in_use(audio) => write.discard(*audio, Some(from_ms)),
-        _ => write,
+    let write = batch.iter().fold(start, |write, entry| {
+        let Some(Item::Track { id, track }) = catalog.bin.entries.get(entry).map(|it| &it.item) else { return write };
+        let present = catalog.library.tracks.get(id).map(|it| &**it);
+        let write = release_cover(write, catalog, track.cover_audio(*id), present, &batch, from_ms);
+        if is_in_use(&track.audio(*id)) { write } else { write.discard(track.audio(*id), Some(from_ms)) }
     });
     Some(BinWrite::new(write, None, &batch))
 }

@@ -31,7 +31,10 @@ impl WorkPermit {
         Box::pin(async move {
             let found = analyse(self, file, "").await?;
             let (mount, paths) = (Some(mount.clone()), vec![name.to_owned()]);
-            Ok((Track { mount, paths, levels: found.levels, tags: found.tags, ..Track::default() }, found.damage))
+            Ok((
+                Track { mount, paths, levels: found.track.levels, tags: found.track.tags, ..Track::default() },
+                found.damage,
+            ))
         })
     }
 

@@ -3,20 +3,25 @@
 //! Read [`Library`] first. The index of tracks is in the replicated store: see [`autoradio_machine::library`].
 //! `docs/architecture/playout.md` explains the design.
 
+mod adding;
 mod analysis;
 mod audio;
 pub mod bin;
 mod cache;
 mod census;
 mod clips;
+mod covers;
+mod destination;
 mod error;
 mod expiry;
 mod file;
 mod kind;
-mod meter;
+pub mod meter;
 mod needed;
+mod reread;
 pub mod retention;
 mod spans;
+mod storing;
 pub mod tags;
 mod unfinished;
 mod upload;
@@ -25,7 +30,7 @@ mod work;
 use std::{collections::BTreeMap, sync::Arc};
 
 use autoradio_files::{Context, Files, Kind, Locked, Metrics, data::Dataset};
-use autoradio_machine::library::{Track, TrackId};
+
 use autoradio_placement::{data_copies::FileCopies, missing_audio::MissingAudio};
 use autoradio_proto::peer::{RecordingReply, RecordingRequest};
 use futures_util::future::BoxFuture;
@@ -33,7 +38,9 @@ use tokio::sync::{OnceCell, Semaphore};
 use tonic::Status;
 
 pub use self::{
+    adding::Added,
     analysis::length_max,
+    covers::{cover_path, release_cover},
     error::LibraryError,
     file::series_of,
     kind::UNDO_MS,
@@ -60,12 +67,6 @@ struct Shared {
     /// Set once the temporary files of earlier processes are deleted.
     work_folder_cleared: OnceCell<()>,
     census: Locked<census::Census>,
-}
-
-/// The path at which every node serves a track's cover; empty if the track has none.
-#[must_use]
-pub fn cover_path(id: TrackId, track: &Track) -> String {
-    if track.has_cover { format!("/api/covers/{id}.jpg") } else { String::new() }
 }
 
 impl Library {
@@ -95,6 +96,11 @@ impl Library {
             Box::pin(async move {
                 stop.run_until_cancelled(expiry::run(&library.0)).await;
                 library.0.jobs.with(BTreeMap::clear);
+            })
+        });
+        self.0.files.ctx.supervisor.supervise("library rereading", self.clone(), |library, stop| {
+            Box::pin(async move {
+                stop.run_until_cancelled(reread::run(library)).await;
             })
         });
         self.0.files.ctx.supervisor.supervise("library census", self.clone(), |library, stop| {

@@ -91,12 +91,17 @@ fn with_broadcasts(
     needed
 }
 
-/// All audio that the index or the bin refers to.
+/// All audio and separate covers that the index or the bin refers to.
 pub fn referenced_audio(catalog: &Catalog) -> impl Iterator<Item = AudioId> {
     let tracks = catalog.library.tracks.iter().map(|(id, track)| track.audio(*id));
     let deleted = catalog.bin.entries.keys().filter_map(|id| match id {
         BinId::Track(audio) => Some(*audio),
         BinId::Other(_) => None,
     });
-    tracks.chain(catalog.library.clips().map(Clip::audio)).chain(deleted)
+    let covers = catalog.library.tracks.iter().filter_map(|(id, track)| track.cover_audio(*id));
+    let deleted_covers = catalog.bin.entries.values().filter_map(|entry| match &entry.item {
+        Item::Track { id, track } => track.cover_audio(*id),
+        _ => None,
+    });
+    tracks.chain(catalog.library.clips().map(Clip::audio)).chain(deleted).chain(covers).chain(deleted_covers)
 }

@@ -114,7 +114,7 @@ impl Library {
                 }
                 if !request.delete.is_empty() {
                     let now_ms = self.0.files.now_ms();
-                    self.0.write(|write, _| write.discard(audio, Some(now_ms)), audio.track).await?;
+                    self.0.write(|write, _| Ok(write.discard(audio, Some(now_ms)))).await?;
                 }
                 let (person, state) = (person.name, "replaced".into());
                 tasks.push(UnfinishedTask { id, person, label, state, bytes, total_bytes: bytes, idle_s: 0 });

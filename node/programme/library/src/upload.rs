@@ -2,27 +2,28 @@
 
 use std::{fs::File, io, os::unix::fs::FileExt, sync::Arc, time::Duration};
 
+use autoradio_cluster::caller::Requester;
 use autoradio_machine::{
-    Command, Level, MountName, Response,
-    library::{AudioId, LibraryWrite, Track, TrackId},
+    Level, MountName,
+    library::{Track, TrackId},
 };
 use autoradio_proto::admin::TRACK_CHUNK_BYTES;
-use autoradio_text::{invalid, size};
+use autoradio_text::{invalid, size, unicode};
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use futures_util::{
     FutureExt,
     future::{self, BoxFuture},
 };
-use ring::digest::{self, SHA256};
+use ring::digest::SHA256;
 use tokio::time::{Instant, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::{
-    Library, LibraryError, Shared, Task, UNDO_MS, WorkPermit,
-    analysis::{analyse, check_length},
-    audio::Reader,
-    file::{BLOCK_BYTES, FILE_BLOCKS, TrackFile, audio_blocks, group_of},
+    Library, LibraryError, Shared, Task, WorkPermit,
+    adding::Added,
+    analysis::check_length,
+    destination::scoped_hash,
     unfinished::{Note, id_of},
     work::share,
 };
@@ -34,16 +35,16 @@ const JOBS_MAX: usize = 256;
 const POLL_TIMEOUT: Duration = Duration::from_secs(5);
 /// A result that nobody collects is dropped after this time.
 const RESULT_TIMEOUT: Duration = Duration::from_secs(600);
-/// How often a write of the index is tried while other writes change the same track.
-const ATTEMPTS_MAX: usize = 5;
+
 const DELETED: &str = "its file was deleted";
-const FILE_BYTES: u64 = FILE_BLOCKS as u64 * BLOCK_BYTES as u64;
 
 /// A file that is being uploaded.
 #[derive(Clone)]
 pub struct Upload {
     /// Who uploads it.
     pub task: Task,
+    /// Their credentials, with which a track is replaced. `None` for a file that has a [`Receiver`].
+    pub caller: Option<Requester>,
     /// The mount that the track belongs to. `None` if it is shared.
     pub mount: Option<MountName>,
     /// The file's path in the library.
@@ -61,8 +62,8 @@ pub enum UploadState {
     Receiving(u64),
     /// The file is complete.
     Measuring,
-    /// The track is new. The text is the decoder's last error, or empty.
-    Added(TrackId, Box<Track>, String),
+    /// The file is a new track, or has replaced the audio of one.
+    Added(Box<Added>),
     /// The library already has the content.
     Duplicate(TrackId, Box<Track>),
     /// The [`Receiver`] has taken the file. The text is its warning, or empty.
@@ -89,23 +90,15 @@ impl Job {
 }
 
 impl Upload {
-    fn scoped_hash(&self, data: &[u8]) -> digest::Digest {
-        let mount = self.mount.as_ref().map_or("", MountName::as_str);
-        digest::digest(&SHA256, &[mount.as_bytes(), b"\0", data].concat())
-    }
-
     /// The name of the partial file. It includes the path, so that two copies of a file can be uploaded at once.
     fn name(&self) -> String {
-        HEXLOWER.encode(self.scoped_hash(format!("{}\0{}\0{}", self.bytes, self.path, self.key).as_bytes()).as_ref())
+        let identity = format!("{}\0{}\0{}", self.bytes, self.path, self.key);
+        HEXLOWER.encode(scoped_hash(self.mount.as_ref(), identity.as_bytes()).as_ref())
     }
 
-    fn stated_hash(&self) -> Option<Vec<u8>> {
-        HEXLOWER.decode(self.key.as_bytes()).ok().filter(|hash| hash.len() == SHA256.output_len())
-    }
-
-    /// The id includes the mount, so that nobody gets another mount's track by stating its hash.
-    fn track_id(&self, content_hash: &[u8]) -> TrackId {
-        TrackId(self.scoped_hash(content_hash).as_ref().first_chunk().copied().map_or(0, u64::from_be_bytes))
+    fn stated_hash(&self) -> Option<&str> {
+        let is_hash = HEXLOWER.decode(self.key.as_bytes()).is_ok_and(|hash| hash.len() == SHA256.output_len());
+        is_hash.then_some(&self.key)
     }
 
     fn check(&self, data: &[u8]) -> Result<(), LibraryError> {
@@ -131,6 +124,7 @@ impl Library {
         data: Bytes,
         receiver: Option<Receiver>,
     ) -> BoxFuture<'_, Outcome> {
+        let upload = Upload { path: unicode::composed(&upload.path).into(), ..upload };
         Box::pin(async move {
             let name = upload.name();
             let known = self.0.jobs.with(|jobs| {
@@ -181,7 +175,7 @@ impl Library {
             // Without a majority, fail before the data is sent.
             self.0.files.ctx.raft.barrier().await?;
             if let Some(hash) = upload.stated_hash().filter(|_| is_track)
-                && let Some(state) = self.0.add_duplicate(upload, upload.track_id(&hash)).await?
+                && let Some(state) = self.0.add_duplicate(upload, hash).await?
             {
                 return Ok(state);
             }
@@ -233,9 +227,12 @@ impl Library {
         let (shared, name) = (&self.0, upload.name());
         let work = |permit: WorkPermit| async move {
             let file = Arc::new(shared.open_partial(upload).await?.ok_or(LibraryError::Stopped(DELETED))?);
-            let hash = shared.checked_hash(upload, &file).await?;
+            let sha256 = shared.hash(&file, upload.bytes).await?;
+            if upload.stated_hash().is_some_and(|stated| stated != sha256) {
+                return Err(invalid!("it changed during the upload; add it again").into());
+            }
             match receiver {
-                None => shared.add(&permit, upload, &file, upload.track_id(hash.as_ref())).await,
+                None => shared.add(&permit, upload, &file, &sha256).await,
                 Some(receiver) => {
                     check_length(&permit, &file, upload.bytes).await?;
                     receiver(file.try_clone()?, permit).await.map(UploadState::Taken)
@@ -257,139 +254,4 @@ impl Shared {
         let (folder, name) = (self.partial_files.clone(), upload.name());
         Ok(self.files.on_disk(move |_| folder.open(&name)).await?)
     }
-
-    async fn checked_hash(&self, upload: &Upload, file: &Arc<File>) -> Result<digest::Digest, LibraryError> {
-        let mut hash = digest::Context::new(&SHA256);
-        for offset in (0..upload.bytes).step_by(FILE_BYTES as usize) {
-            let (file, total) = (file.clone(), upload.bytes);
-            let update = move |_: &_| read_part(&file, offset, total).map(|data| hash.update(&data)).map(|()| hash);
-            hash = self.files.on_disk(update).await?;
-        }
-        let hash = hash.finish();
-        if upload.stated_hash().is_some_and(|stated| stated != hash.as_ref()) {
-            return Err(invalid!("it changed during the upload; add it again").into());
-        }
-        Ok(hash)
-    }
-
-    async fn add(
-        &self,
-        permit: &WorkPermit,
-        upload: &Upload,
-        file: &Arc<File>,
-        id: TrackId,
-    ) -> Result<UploadState, LibraryError> {
-        if let Some(state) = self.add_duplicate(upload, id).await? {
-            return Ok(state);
-        }
-        check_length(permit, file, upload.bytes).await?;
-        let found = analyse(permit, file, upload.path.rsplit('/').next().unwrap_or_default()).await?;
-        let track = Track {
-            mount: upload.mount.clone(),
-            paths: vec![upload.path.clone()],
-            bytes: upload.bytes,
-            has_cover: !found.cover.is_empty(),
-            added_ms: self.files.now_ms(),
-            levels: found.levels,
-            tags: found.tags,
-        };
-        track.check()?;
-        let audio = track.audio(id);
-        permit.claim_room(upload.bytes).await?;
-        self.store_audio(audio, file, upload.bytes).await?;
-        if track.has_cover {
-            self.store(audio, audio_blocks(track.bytes), move || Ok(found.cover)).await?;
-        }
-        let publish = |write: LibraryWrite, old: Option<&Track>| match old {
-            None => write.track(id, &track),
-            // The track has lost its audio, or was added at the same time. It keeps its edits.
-            Some(old) => {
-                let new = Track { added_ms: track.added_ms, has_cover: track.has_cover, ..with_path(old, upload) };
-                write.discard(old.audio(id), Some(audio.added_ms + UNDO_MS)).track(id, &new)
-            }
-        };
-        self.write(publish, id).await?;
-        tracing::info!(%id, path = upload.path, "added a track");
-        Ok(UploadState::Added(id, Box::new(track), found.damage))
-    }
-
-    /// Stores a file as discarded audio. It thus expires if this node dies before it has written the index.
-    pub(crate) async fn store_audio(&self, audio: AudioId, file: &Arc<File>, bytes: u64) -> Result<(), LibraryError> {
-        self.write(|write, _| write.discard(audio, Some(audio.added_ms + UNDO_MS)), audio.track).await?;
-        for (first, offset) in (0..).step_by(FILE_BLOCKS as usize).zip((0..bytes).step_by(FILE_BYTES as usize)) {
-            let file = file.clone();
-            self.store(audio, first, move || read_part(&file, offset, bytes)).await?;
-        }
-        Ok(())
-    }
-
-    async fn store(
-        &self,
-        audio: AudioId,
-        first: u32,
-        data: impl FnOnce() -> io::Result<Vec<u8>> + Send + 'static,
-    ) -> Result<(), LibraryError> {
-        let put = self.files.on_disk(move |folder| {
-            let (file, stored) = TrackFile::encode(audio, first, &data()?);
-            folder.put(&group_of(audio.track), &file, &stored)
-        });
-        Ok(put.await?)
-    }
-
-    /// Adds the upload's path to a track that has its content. `None` if there is no such track, or its audio is lost.
-    async fn add_duplicate(&self, upload: &Upload, id: TrackId) -> Result<Option<UploadState>, LibraryError> {
-        let Some(track) = self.files.ctx.raft.with_catalog(|it| it.library.tracks.get(&id).cloned()) else {
-            return Ok(None);
-        };
-        if !Reader::new(self, track.audio(id)).has_all(0..audio_blocks(track.bytes) + u32::from(track.has_cover)).await
-        {
-            return Ok(None);
-        }
-        let moved = with_path(&track, upload);
-        if moved != *track {
-            let add_path = |write: LibraryWrite, old: Option<&Track>| match old {
-                Some(old) => write.track(id, &with_path(old, upload)),
-                None => write,
-            };
-            self.write(add_path, id).await?;
-        }
-        Ok(Some(UploadState::Duplicate(id, Box::new(moved))))
-    }
-
-    /// Writes the index, based on the current state of one track. An import would flood the audit log, so the write
-    /// names no caller.
-    pub(crate) async fn write(
-        &self,
-        build: impl Fn(LibraryWrite, Option<&Track>) -> LibraryWrite,
-        id: TrackId,
-    ) -> Result<(), LibraryError> {
-        let raft = &self.files.ctx.raft;
-        for _ in 0..ATTEMPTS_MAX {
-            raft.barrier().await?;
-            let catalog = raft.catalog();
-            let write =
-                build(LibraryWrite::new(None, catalog.revision), catalog.library.tracks.get(&id).map(Arc::as_ref));
-            raft.read(|machine| machine.check_values(&Command::Library(write.clone())))
-                .map_err(|refusal| autoradio_files::DataError::Blocked(refusal.to_string()))?;
-            if matches!(raft.propose(Command::Library(write)).await?.response, Response::Txn { succeeded: true, .. }) {
-                return Ok(());
-            }
-        }
-        Err(LibraryError::Busy)
-    }
-}
-
-/// The track with the upload's path as a further one, if there is room for it.
-fn with_path(track: &Track, upload: &Upload) -> Track {
-    let mut track = track.clone();
-    if !track.paths.contains(&upload.path) && track.paths.len() < Track::PATHS_MAX {
-        track.paths.push(upload.path.clone());
-    }
-    track
-}
-
-/// Reads the part of an upload that fills one stored file.
-fn read_part(file: &File, offset: u64, total: u64) -> io::Result<Vec<u8>> {
-    let mut data = vec![0; usize::try_from((total - offset).min(FILE_BYTES)).map_err(io::Error::other)?];
-    file.read_exact_at(&mut data, offset).map(|()| data)
 }

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use autoradio_files::Locked;
 use autoradio_media::{Cut, Format};
+use autoradio_placement::seeded_hash::mix;
 use autoradio_stream::origin::SenderProgress;
 use autoradio_text::Title;
 use bytes::Bytes;
@@ -18,7 +19,7 @@ const SAMPLE_FRAMES: usize = 8;
 
 /// An item of a programme.
 pub enum Item {
-    /// The title of the audio that follows.
+    /// The title of the audio that follows, with the id of its play.
     Title(Title),
     /// A header or a frame of audio, with the progress that lets another node continue after it.
     Frame(Cut, SenderProgress),
@@ -43,6 +44,8 @@ pub struct Player {
     /// The position when the player was opened. It may start earlier, to make up for missed audio.
     opened_at: u64,
     is_on_air: bool,
+    /// Whether the mount's log ended with this programme when the player went on air.
+    continues_log: bool,
     /// The segment and the index of the frame that follows the last one without a joint.
     next_frame: Option<(u64, u64)>,
     title: Option<TitleKey>,
@@ -67,6 +70,7 @@ impl Player {
             position,
             opened_at: position,
             is_on_air: false,
+            continues_log: false,
             next_frame: None,
             title: None,
         })
@@ -93,6 +97,7 @@ impl Player {
     /// Starts to advance the programme. If the mount's log ends with a frame of this programme or of its reserve, which
     /// `logged` tells, the player continues with the next one. `due_ms` is the time at which the log ends.
     pub fn go_on_air(&mut self, logged: Option<autoradio_media::Progress>, due_ms: u64) {
+        self.continues_log = logged.is_some_and(|logged| logged.sender == self.programme_id);
         self.position = self.deck.with(|deck| {
             deck.players += usize::from(!std::mem::replace(&mut self.is_on_air, true));
             deck.plays_reserve = logged.is_some_and(|logged| deck.reserve.seek(logged.sender, logged.next));
@@ -106,11 +111,13 @@ impl Player {
         self.deck.with(|deck| (deck.progress.epoch, deck.progress.aired_ms) = (epoch, now_ms));
     }
 
-    /// Takes at least `wanted` of audio, or all that is ready. `None` if no frame is ready.
+    /// Takes at least `wanted` of audio, or all that is ready. `None` if no frame is ready. It stops where a show's
+    /// audio begins or ends, so that the claim changes at that frame, and an episode gets nothing of the next song.
     pub fn take(&mut self, wanted: Duration) -> Option<Vec<Item>> {
         self.deck.clone().with(|deck| {
             let programme = deck.programme().filter(|programme| programme.id == self.programme_id)?.clone();
             let mut items = Vec::new();
+            let show = deck.show_at(self.position.max(self.opened_at));
             for _ in 0..programme.format.frames(wanted).max(1) {
                 let is_from_reserve = deck.needs_reserve(self.position) && self.take_from_reserve(deck, &mut items);
                 deck.set_plays_reserve(is_from_reserve);
@@ -120,6 +127,9 @@ impl Player {
                 // Without an anchor, the programme waits while the reserve plays.
                 self.position += u64::from(!is_from_reserve || programme.anchor_ms.is_some());
                 deck.progress.position = self.position;
+                if deck.show_at(self.position.max(self.opened_at)) != show {
+                    break;
+                }
             }
             Some(items).filter(|items| !items.is_empty())
         })
@@ -135,7 +145,13 @@ impl Player {
         let title = entry.filter(|entry| entry.start / size <= self.position).and_then(|entry| {
             let (start, title) = entry.title_at(self.position * size);
             let key = TitleKey::Programme(start);
-            self.title.replace(key).is_none_or(|last| last != key && !entry.is_jingle).then_some(title)
+            let last = self.title.replace(key);
+            if entry.is_jingle {
+                // A jingle keeps the title of the song before it, but only if listeners have heard that song.
+                (last.is_none() && self.continues_log).then(|| title.clone())
+            } else {
+                (last != Some(key)).then(|| title.with_play_id(entry.id))
+            }
         });
         let progress = SenderProgress { sender: programme.id, before: self.position, after: self.position + 1 };
         self.push(items, &frame, title, progress);
@@ -145,19 +161,20 @@ impl Player {
     fn take_from_reserve(&mut self, deck: &mut Deck, items: &mut Vec<Item>) -> bool {
         let Some((excerpt, frame)) = deck.reserve_frame() else { return false };
         let key = TitleKey::Reserve(excerpt.entry_id);
-        let title = (self.title.replace(key) != Some(key)).then_some(&excerpt.title);
+        // The song has already played as this entry, so this play needs another id.
+        let title = (self.title.replace(key) != Some(key)).then(|| excerpt.title.with_play_id(mix(!excerpt.entry_id)));
         let progress = SenderProgress { sender: excerpt.id(), before: frame.index, after: frame.index + 1 };
         self.push(items, &frame, title, progress);
         deck.reserve.seek(progress.sender, progress.after)
     }
 
-    fn push(&mut self, items: &mut Vec<Item>, frame: &Frame<'_>, title: Option<&Title>, progress: SenderProgress) {
+    fn push(&mut self, items: &mut Vec<Item>, frame: &Frame<'_>, title: Option<Title>, progress: SenderProgress) {
         // The splicer drops a repeated header, and then renumbers the pages that follow it.
         if self.next_frame.replace((frame.segment, frame.index + 1)) != Some((frame.segment, frame.index)) {
             let unchanged = SenderProgress { after: progress.before, ..progress };
             items.extend(frame.encoded.header.clone().map(|header| Item::Frame(header, unchanged)));
         }
-        items.extend(title.cloned().map(Item::Title));
+        items.extend(title.map(Item::Title));
         items.push(Item::Frame(frame.cut.clone(), progress));
     }
 }

@@ -3,7 +3,7 @@
 //! A plan is a *draft* until enough of it is encoded to replace the installed programme. Later plans build on the draft,
 //! so that they keep the segment that is being encoded.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
 
 use autoradio_files::Locked;
 use autoradio_machine::{
@@ -32,6 +32,8 @@ const INTERRUPTION: Duration = Duration::from_secs(5);
 const REMOTE_MARGIN: Duration = Duration::from_secs(2);
 /// Decoders that wait for longer than the longest segment plays are ended.
 const DECODER_TIMEOUT: Duration = Duration::from_secs(600);
+/// The most warnings about relaxed rules that are remembered, so that the log has each only once.
+const LOGGED_WARNINGS_MAX: usize = 256;
 
 /// The inputs of a plan. The preparer plans again only when they change.
 struct Basis {
@@ -98,6 +100,7 @@ pub(crate) struct Preparer<'a> {
     pub is_empty: bool,
     /// Why the current show cannot play.
     pub show_problem: Option<String>,
+    logged_warnings: BTreeSet<String>,
 }
 
 impl<'a> Preparer<'a> {
@@ -114,6 +117,7 @@ impl<'a> Preparer<'a> {
             encoder: EncoderTrouble::default(),
             is_empty: false,
             show_problem: None,
+            logged_warnings: BTreeSet::new(),
         }
     }
 
@@ -202,7 +206,7 @@ impl<'a> Preparer<'a> {
         spawn_blocking(work).await.map_err(io::Error::other)
     }
 
-    /// Records what a plan lacks, for the status.
+    /// Records what a plan lacks, for the status and the log.
     fn note_plan(&mut self, basis: &Basis, old: &Programme, new: &Programme, situation: Situation) {
         let is_dry =
             new.segments.last().is_none_or(|last| last.start <= situation.position && old.segments.contains(last));
@@ -211,6 +215,11 @@ impl<'a> Preparer<'a> {
         }
         self.is_empty = is_dry && !basis.mount.playlist.is_empty();
         self.show_problem = basis.agenda.at(situation.due_ms).and_then(|it| it.problem(&basis.library, self.name));
+        for warning in new.warnings(situation.position) {
+            if self.logged_warnings.len() < LOGGED_WARNINGS_MAX && self.logged_warnings.insert(warning.clone()) {
+                tracing::info!(mount = %self.name, "{warning}");
+            }
+        }
     }
 
     /// Installs what is ready of the draft, and starts to encode its first missing segment.

@@ -110,6 +110,7 @@ impl Playout {
                     is_on_air,
                     current: reserve.map(|play| reserve_entry(&play, old.format, &library)).or(begun.last().map(show)),
                     upcoming: upcoming.iter().filter(|entry| !entry.is_cut).map(show).collect(),
+                    warnings: new.warnings(position).into_iter().collect(),
                     prepared_ms: old
                         .format
                         .ms(old.end().saturating_sub(situation.position) * old.format.frame_samples()),

@@ -7,15 +7,15 @@ use autoradio_runtime::child::Ffmpeg;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    process::{ChildStdin, ChildStdout},
+    io::{AsyncReadExt, AsyncWrite, AsyncWriteExt},
+    process::ChildStdout,
 };
 
 use crate::{
     decoder::Decoder,
     error::PlayoutError,
     job::Activity,
-    rules::{Mix, OutputFormat},
+    rules::{Limiter, Mix, OutputFormat},
 };
 
 /// The samples per channel that are mixed at a time. In stereo, they fill a pipe.
@@ -65,11 +65,12 @@ async fn read_frames(format: OutputFormat, mut output: ChildStdout) -> Result<Ve
     }
 }
 
-async fn write_mix(
+/// Writes the samples of the mix, and returns the decoders for the next segment.
+pub(crate) async fn write_mix(
     mix: &Mix,
     files: &[Arc<File>],
     mut earlier: Vec<Decoder>,
-    mut input: ChildStdin,
+    mut input: impl AsyncWrite + Unpin,
     activity: &Activity,
 ) -> Result<Vec<Decoder>, PlayoutError> {
     let mut decoders: Vec<_> =
@@ -77,7 +78,7 @@ async fn write_mix(
     drop(earlier);
     let channels = mix.format.channels();
     let values = |range: Range<u64>| usize::try_from(range.end - range.start).unwrap_or(0) * channels;
-    let (mut mixed, mut bytes) = (Vec::new(), Vec::new());
+    let (mut mixed, mut bytes, mut limiter) = (Vec::new(), Vec::new(), Limiter::new(mix));
     for start in (0..mix.samples).step_by(BLOCK_SAMPLES as usize) {
         let block = start..(start + BLOCK_SAMPLES).min(mix.samples);
         mixed.clear();
@@ -100,6 +101,7 @@ async fn write_mix(
                 decoder.suspend(clip, keep_from, activity).await?;
             }
         }
+        limiter.process(&mut mixed);
         bytes.resize(4 * mixed.len(), 0);
         bytes.as_chunks_mut().0.iter_mut().zip(&mixed).for_each(|(bytes, sample)| *bytes = sample.to_le_bytes());
         // The encoder's exit status tells why it has closed its input.

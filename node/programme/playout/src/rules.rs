@@ -2,13 +2,17 @@
 
 mod agenda;
 mod format;
+mod joint;
+mod limiter;
 mod mix;
 mod pace;
 mod plan;
 mod planner_choice;
 mod programme;
+mod repeats;
 mod reserve;
 mod rotation;
+mod shuffle;
 mod succession;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -16,6 +20,7 @@ pub(crate) mod tests;
 pub(crate) use agenda::{Agenda, LEAD};
 pub(crate) use format::{OutputFormat, mismatch, unsupported};
 pub use format::{check_format, check_mount, check_show};
+pub(crate) use limiter::Limiter;
 pub(crate) use mix::{Clip, Mix};
 pub(crate) use pace::{Pace, Stage};
 pub(crate) use plan::{Inputs, Situation, forecast, plan};

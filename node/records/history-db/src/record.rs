@@ -40,7 +40,9 @@ impl Record {
         record.end_ms = self.end_ms.map(|end| end.clamp(record.start_ms, MAX_TIME_MS));
         let texts = match &mut record.detail {
             Detail::Connection(c) => vec![&mut c.player, &mut c.country, &mut c.transport],
-            Detail::Play(t) => vec![&mut t.text, &mut t.title, &mut t.artist, &mut t.album, &mut t.label, &mut t.isrc],
+            Detail::Play(t) | Detail::IdentifiedPlay(t, _) => {
+                vec![&mut t.text, &mut t.title, &mut t.artist, &mut t.album, &mut t.label, &mut t.isrc]
+            }
             Detail::Source(s) | Detail::Show(s, _) => vec![&mut s.dj, &mut s.kind, &mut s.agent],
             Detail::Episode { episode, .. } => vec![episode],
         };
@@ -70,6 +72,8 @@ pub enum Detail {
         /// The show's id and the episode's id, with a slash between them.
         episode: String,
     },
+    /// A title on air, with the id that playout gave this play. Nodes write such records from feature level 9 on.
+    IdentifiedPlay(Track, u64),
 }
 
 /// A listener's connection to one node. Queries merge consecutive connections into sessions.

@@ -23,9 +23,12 @@ pub(crate) fn days_around(from_ms: u64, until_ms: u64) -> RangeInclusive<Day> {
 /// What a reader must know about an epoch's source to choose between the sides of a partition. The fields are those of
 /// `EpochSource`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct RecordedSource {
+pub struct RecordedSource {
+    /// The priority of the source's claim.
     pub priority: i32,
+    /// The start of the DJ's slot, or of the show whose content the source played.
     pub slot_start_ms: Option<u64>,
+    /// Whether the source sends again what a dead node had not replicated.
     pub resends: bool,
 }
 

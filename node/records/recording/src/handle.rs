@@ -24,7 +24,7 @@ use crate::{
     file_name::FileInfo,
     kind::Recorded,
     metrics::Metrics,
-    read::{self, Download, Filter, RewindCache},
+    read::{self, Download, Filter, RewindCache, SourceFilter},
     record,
     shared::Shared,
     upkeep,
@@ -103,6 +103,16 @@ impl Recordings {
         range_ms: (u64, u64),
         filter: Filter<'a>,
     ) -> BoxFuture<'a, ListRecordingsReply> {
+        Box::pin(async move { self.list_by_source(mount, range_ms, &|it, _| filter(it)).await })
+    }
+
+    /// Like [`Recordings::list`], for the audio of some sources.
+    pub fn list_by_source<'a>(
+        &'a self,
+        mount: &'a MountName,
+        range_ms: (u64, u64),
+        filter: SourceFilter<'a>,
+    ) -> BoxFuture<'a, ListRecordingsReply> {
         Box::pin(read::list(&self.shared, mount, range_ms, filter))
     }
 
@@ -112,6 +122,16 @@ impl Recordings {
         mount: MountName,
         range_ms: (u64, u64),
         filter: Filter<'a>,
+    ) -> BoxFuture<'a, Result<Download, RecordingError>> {
+        Box::pin(async move { self.download_by_source(mount, range_ms, &|it, _| filter(it)).await })
+    }
+
+    /// Like [`Recordings::download`], for the audio of some sources.
+    pub fn download_by_source<'a>(
+        &'a self,
+        mount: MountName,
+        range_ms: (u64, u64),
+        filter: SourceFilter<'a>,
     ) -> BoxFuture<'a, Result<Download, RecordingError>> {
         Box::pin(async move {
             let permit = self.downloads.clone().try_acquire_owned().map_err(|_| RecordingError::Busy(DOWNLOADS_MAX))?;

@@ -22,7 +22,8 @@ mod upkeep;
 
 pub use block::RecordedMark;
 pub use error::RecordingError;
+pub use file_name::RecordedSource;
 pub use handle::Recordings;
 pub use metrics::Metrics;
-pub use read::{Download, Filter};
+pub use read::{Download, Filter, SourceFilter};
 pub use rules::retention::{EPISODES_KEEP_S, makes_episodes};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Value, json};
 
 use self::Needs::{Dj, Login, Music, Nothing, Operator, Owner, Viewer};
-use super::{Client, JSON, Reply, mp3, text};
+use super::{Client, JSON, Reply, bmp, mp3, text};
 use crate::support::Cluster;
 
 /// The least that a route needs. `Operator` means an operator of the mount in the path.
@@ -103,6 +103,11 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET tracks/{track}", Music, 200, ""),
     ("GET tracks/{track}/audio", Music, 200, ""),
     ("PATCH tracks/{track}", Music, 200, r#"{"artist": "{name}"}"#),
+    ("POST tracks/edit", Music, 200, r#"{"tracks": ["one.mp3"], "edit": {"genre": "{name}"}}"#),
+    ("PUT tracks/{track}/cover", Music, 200, "picture"),
+    ("DELETE tracks/{track}/cover", Music, 200, ""),
+    ("GET track-folders", Viewer, 200, ""),
+    ("POST track-folders/move", Music, 200, r#"{"folder": "Own", "mount": "/dj/live"}"#),
     ("POST playlists", Owner, 201, r#"{"name": "shared-{name}"}"#),
     ("POST playlists", Operator, 201, r#"{"name": "new-{name}", "mount": "/dj/live"}"#),
     ("GET playlists", Viewer, 200, ""),
@@ -215,7 +220,7 @@ async fn callers(owner: &Client, round: &str) -> Vec<Caller> {
 
 /// Adds the tracks and the playlist that a caller tries to read, change and delete.
 async fn add_music(owner: &Client, caller: &Caller) {
-    for (path, file) in [("one.mp3", mp3(100)), ("two.mp3", mp3(101))] {
+    for (path, file) in [("one.mp3", mp3(100)), ("two.mp3", mp3(101)), ("Own%2F3.mp3", mp3(102))] {
         let line = format!("POST tracks?mount=/dj/live&path={path}&key={path}&bytes={}", file.len());
         while owner.call(&format!("GET tracks/{path}")).await.status == 404 {
             owner.raw(&line, &[], file.clone()).await.expect(200);
@@ -238,7 +243,18 @@ async fn try_route(caller: &Caller, route: &str, body: &str, id: &str) -> Reply 
             return Reply { status: 200, headers: response.headers().clone(), body: Default::default() };
         }
     }
-    caller.client.raw(&line, &[JSON], if body == "audio" { mp3(3) } else { body.into() }).await
+    caller
+        .client
+        .raw(
+            &line,
+            &[JSON],
+            match body.as_str() {
+                "audio" => mp3(3),
+                "picture" => bmp(1),
+                _ => body.into(),
+            },
+        )
+        .await
 }
 
 async fn try_all_routes(caller: &Caller, is_auth_enabled: bool) {

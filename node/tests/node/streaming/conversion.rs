@@ -6,6 +6,7 @@ use autoradio_media::{
     icy::{IcyExtractor, Part},
 };
 use autoradio_placement::epoch;
+use autoradio_proto::admin::{CreateDjRequest, DjInfo};
 use bytes::BytesMut;
 use futures_util::future::join_all;
 
@@ -200,6 +201,30 @@ async fn sender_is_converted() {
     assert_eq!(player.formats, ["aac 32000 Hz mono"]);
     assert!(player.hears_dj().await);
     studio.finish().await.unwrap();
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn quiet_dj_is_levelled_and_the_mounts_encoder_is_not() {
+    let cluster = Cluster::start(1).await;
+    let context = cluster.context(0);
+    let settings = MountSettings { level_djs: Some(true), ..MountSettings::default() };
+    let encoder = create(context, "/a.mp3", settings.clone()).await;
+    create(context, "/b.mp3", settings).await;
+    let dj = DjInfo { name: "anna".into(), ..DjInfo::default() };
+    let request = CreateDjRequest { mount: "/b.mp3".into(), dj: Some(dj) };
+    let password = admin(context).await.create_dj(request).await.expect("the DJ is created").into_inner().password;
+    let dj = MountLogin { login: basic_authorization("anna", password) };
+    let quiet = encode("sine=1000:d=12,volume=0.3", "-ac 2 -b:a 64k -write_xing 0 -id3v2_version 0 -f mp3").await;
+    for (mount, login, expected) in [("/a.mp3", &encoder, 1..=6), ("/b.mp3", &dj, 10..=40)] {
+        let _source = play(context, login, mount, &quiet).await;
+        let mut player = Player::connect(context, mount).await;
+        player.read_until(5_500).await;
+        let stream: Vec<u8> = player.cuts.iter().flat_map(|cut| cut.data.to_vec()).collect();
+        let samples = ffmpeg("-v error -i pipe:0 -ac 1 -ar 8000 -f u8", &stream).await;
+        let peak = samples[40_000..40_800].iter().map(|sample| sample.abs_diff(128)).max().unwrap();
+        assert!(expected.contains(&peak), "{mount} has the peak {peak}");
+    }
     cluster.shutdown().await;
 }
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use super::BinId;
 use crate::{
     Caller, Level, MOUNTS_PREFIX, Machine, MountName, UniqueId,
-    library::{AudioId, LibraryKey},
+    library::{self, AudioId, LibraryKey},
     listening::ListeningKey,
     values,
 };
@@ -42,10 +42,11 @@ impl Machine {
             } else if let Some(LibraryKey::Playlist(name)) = LibraryKey::of(key) {
                 others.extend(deleted().map(|playlist| json!({"playlist": {"name": name, "playlist": playlist}})));
             } else if let Some(LibraryKey::Track(id)) = LibraryKey::of(key)
-                && let Some(track) = deleted()
+                && let Some(track) = self.committed_json(key)
                 && let Some(added_ms) = track["added_ms"].as_u64()
+                && let audio = (AudioId { track: id, added_ms })
+                && self.has_left_track(key, audio)
             {
-                let audio = AudioId { track: id, added_ms };
                 tracks.push((BinId::Track(audio), json!({"track": {"id": id, "track": track}})));
             }
         }
@@ -58,6 +59,14 @@ impl Machine {
             let entry = json!({"deleted_ms": caller.at_ms, "deleted_by": caller.who.name(), "item": item});
             self.store.put(&id.key(), values::json(&entry), 0);
         }
+    }
+
+    /// Whether a track was deleted, or has other audio while this audio is kept.
+    fn has_left_track(&self, key: &Bytes, audio: AudioId) -> bool {
+        let Some(now) = self.store.get(key) else { return true };
+        let now: Value = serde_json::from_slice(now.value).unwrap_or_default();
+        let discarded = [library::PREFIX, &LibraryKey::Discarded(audio).name()].concat();
+        now["added_ms"].as_u64() != Some(audio.added_ms) && self.store.get(discarded.as_bytes()).is_none()
     }
 
     fn committed_json(&self, key: &Bytes) -> Option<Value> {

@@ -46,10 +46,12 @@ impl LibraryWrite {
         self
     }
 
-    /// Also writes a track, and keeps its audio. The command therefore fails if the track was deleted meanwhile.
+    /// Also writes a track, and keeps its audio. The command therefore fails if the track was deleted meanwhile. Audio that
+    /// the track had before goes to the bin, unless it is discarded.
     #[must_use]
     pub fn track(self, id: TrackId, track: &Track) -> Self {
-        self.with(&LibraryKey::Track(id), Some(track)).discard(track.audio(id), None)
+        let write = self.with(&LibraryKey::Track(id), Some(track)).discard(track.audio(id), None);
+        track.cover_audio(id).into_iter().fold(write, |write, cover| write.discard(cover, None))
     }
 
     /// Also deletes a track, and lets its audio be deleted from `from_ms` on.
@@ -111,6 +113,13 @@ impl LibraryWrite {
         self.entries.iter().map(move |(name, value)| (key(name), value.as_ref()))
     }
 
+    /// Whether the command has room for another track or playlist, within the size of a log entry.
+    #[must_use]
+    pub fn has_room(&self) -> bool {
+        let bytes = self.entries.iter().map(|(name, value)| name.len() + value.as_ref().map_or(0, Bytes::len));
+        self.entries.len() + 4 <= Self::ENTRIES_MAX && bytes.sum::<usize>() < 1 << 20
+    }
+
     /// The most bytes that the command can add to the store.
     pub(crate) fn cost(&self) -> u64 {
         self.writes().filter_map(|(key, value)| Some(VERSION_BYTES + (key.len() + value?.len()) as u64)).sum()
@@ -165,6 +174,9 @@ impl Machine {
             let Some(value) = value else { continue };
             let kind = LibraryKey::of(&key).ok_or_else(|| schema::invalid(&key, "is not a key of the library"))?;
             kind.check(value).map_err(|reason| schema::invalid(&key, reason))?;
+            if let (LibraryKey::Playlist(_), Ok(playlist)) = (&kind, serde_json::from_slice::<Playlist>(value)) {
+                self.require_level(playlist.level())?;
+            }
             if self.store.get(&key).is_none() {
                 tracks += usize::from(matches!(kind, LibraryKey::Track(_)));
                 playlists += usize::from(matches!(kind, LibraryKey::Playlist(_)));

@@ -6,10 +6,10 @@ use autoradio_text::{InvalidValue, invalid};
 use serde::{Deserialize, Serialize};
 
 use super::{Track, TrackId};
-use crate::{MountName, check_addressable, mount::check_duration};
+use crate::{Level, MountName, check_addressable, mount::check_duration};
 
 const NAME_BYTES_MAX: usize = 100;
-/// The length of a crossfade between songs.
+/// The overlap of songs that have no segue point, and the crossfade of a playlist that only turns segues off.
 const CROSSFADE_DEFAULT_MS: u32 = 2_000;
 /// A jingle overlaps its neighbours only enough to avoid a click.
 const JINGLE_CROSSFADE_DEFAULT_MS: u32 = 20;
@@ -126,7 +126,7 @@ pub struct Playlist {
     pub shuffle: bool,
     /// Determines the random order.
     pub seed: u32,
-    /// How long a track overlaps the next one. `None` selects the default.
+    /// How long a track fades into the next one. `None` selects segues.
     pub crossfade_ms: Option<u32>,
     /// Whether the tracks are brought to the same loudness.
     pub normalize: bool,
@@ -134,8 +134,19 @@ pub struct Playlist {
     pub repeat_track_ms: u32,
     /// In a shuffled playlist, the shortest time before an artist plays again.
     pub repeat_artist_ms: u32,
+    /// In a shuffled playlist, the shortest time before an album plays again. Needs [`Level::NINTH`].
+    #[serde(skip_serializing_if = "is_zero")]
+    pub repeat_album_ms: u32,
+    /// Whether the limits of the US statutory licence for each artist and album apply. Needs [`Level::NINTH`].
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub us_limits: bool,
     /// Makes this a playlist of jingles.
     pub jingle: Option<JingleRule>,
+}
+
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_zero(ms: &u32) -> bool {
+    *ms == 0
 }
 
 impl Default for Playlist {
@@ -150,6 +161,8 @@ impl Default for Playlist {
             normalize: true,
             repeat_track_ms: 2 * 3_600_000,
             repeat_artist_ms: 30 * 60_000,
+            repeat_album_ms: 0,
+            us_limits: false,
             jingle: None,
         }
     }
@@ -162,12 +175,24 @@ impl Playlist {
     pub const FOLDERS_MAX: usize = 32;
     /// The valid values of `crossfade_ms`.
     pub const CROSSFADE_MS: RangeInclusive<u32> = 0..=15_000;
-    /// The valid values of `repeat_track_ms` and `repeat_artist_ms`.
+    /// The valid values of `repeat_track_ms`, `repeat_artist_ms` and `repeat_album_ms`.
     pub const REPEAT_MS: RangeInclusive<u32> = 0..=24 * 3_600_000;
     /// The valid values of [`JingleRule::EverySongs`].
     pub const JINGLE_SONGS: RangeInclusive<u32> = 1..=1_000;
 
-    /// The crossfade that is in force.
+    /// The feature level that the cluster needs, so that no node drops a setting.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        if self.repeat_album_ms > 0 || self.us_limits { Level::NINTH } else { Level::EIGHTH }
+    }
+
+    /// Whether the next track starts at each track's segue point, instead of fading in.
+    #[must_use]
+    pub fn uses_segues(&self) -> bool {
+        self.crossfade_ms.is_none()
+    }
+
+    /// The crossfade. With segues, it is the overlap of a track that has no segue point.
     #[must_use]
     pub fn crossfade_ms(&self) -> u32 {
         let default = if self.jingle.is_some() { JINGLE_CROSSFADE_DEFAULT_MS } else { CROSSFADE_DEFAULT_MS };
@@ -184,6 +209,7 @@ impl Playlist {
         check_duration("crossfade_ms", self.crossfade_ms, Self::CROSSFADE_MS)?;
         check_duration("repeat_track_ms", Some(self.repeat_track_ms), Self::REPEAT_MS)?;
         check_duration("repeat_artist_ms", Some(self.repeat_artist_ms), Self::REPEAT_MS)?;
+        check_duration("repeat_album_ms", Some(self.repeat_album_ms), Self::REPEAT_MS)?;
         match self.jingle {
             Some(JingleRule::EverySongs(songs)) if !Self::JINGLE_SONGS.contains(&songs) => {
                 Err(invalid!("a jingle can play after every 1 to {} songs", Self::JINGLE_SONGS.end()))

@@ -1,13 +1,14 @@
 //! A track's entry in the library.
 
-use std::{cmp::Ordering, fmt, str::FromStr};
+use std::{cmp::Ordering, collections::BTreeSet, fmt, str::FromStr};
 
-use autoradio_text::{InvalidValue, Tags, Title, invalid};
+use autoradio_text::{InvalidValue, invalid, unicode};
 use serde::{Deserialize, Serialize};
 
+use super::{Cues, Levels, Silence, Tag, TrackTags};
 use crate::MountName;
 
-/// Identifies a track. It is derived from the track's content and mount, so a duplicate has the same id.
+/// Identifies a track. It is derived from the content and the mount of the first upload, and stays when those change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TrackId(#[serde(with = "crate::hex_serde")] pub u64);
 
@@ -27,7 +28,7 @@ impl FromStr for TrackId {
     }
 }
 
-/// Identifies the stored audio of a track. A track that is deleted and added again has new audio.
+/// Identifies the stored audio of a track. Each upload of a file is new audio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AudioId {
     /// The track.
@@ -51,66 +52,6 @@ impl FromStr for AudioId {
     }
 }
 
-/// The tags of a track. A field is empty if it is unknown.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct TrackTags {
-    /// The artist.
-    pub artist: String,
-    /// The song's title, without the artist.
-    pub title: String,
-    /// The album.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub album: String,
-    /// The record label.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub label: String,
-    /// The International Standard Recording Code.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub isrc: String,
-}
-
-impl TrackTags {
-    /// The tags of a title. A missing artist and song title are taken from its text.
-    #[must_use]
-    pub fn of(title: &Title) -> Self {
-        let Tags { artist, title, album, label, isrc } = title.tags();
-        Self { artist: artist.into(), title: title.into(), album: album.into(), label: label.into(), isrc: isrc.into() }
-    }
-
-    /// The title that listeners and the play log receive.
-    #[must_use]
-    pub fn to_title(&self, url: &str) -> Title {
-        let Self { artist, title, album, label, isrc } = self;
-        let separator = if artist.is_empty() || title.is_empty() { "" } else { " - " };
-        Title::new(&format!("{artist}{separator}{title}"), url).with_tags(Tags { artist, title, album, label, isrc })
-    }
-
-    /// All tags.
-    #[must_use]
-    pub fn all(&self) -> [&str; 5] {
-        [&self.artist, &self.title, &self.album, &self.label, &self.isrc]
-    }
-}
-
-/// The result of measuring a track's audio. Levels are in hundredths of a decibel.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Levels {
-    /// The length of the decoded file.
-    pub length_us: u64,
-    /// The end of the silence at the start.
-    pub start_us: u64,
-    /// The start of the silence at the end.
-    pub end_us: u64,
-    /// The integrated loudness (ITU-R BS.1770), relative to full scale. `None` for silence.
-    pub loudness_cdb: Option<i32>,
-    /// The highest sample, relative to full scale.
-    pub peak_cdb: i32,
-    /// Whether the sample rate or the channels change within the file.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub changes_format: bool,
-}
-
 /// A track in the library.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Track {
@@ -129,6 +70,36 @@ pub struct Track {
     pub levels: Levels,
     /// The tags, from the file or as edited.
     pub tags: TrackTags,
+    /// The tags that people have set. They stay when the file is replaced or read again.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub edited: BTreeSet<Tag>,
+    /// What people have set instead of the measurements.
+    #[serde(default, skip_serializing_if = "Cues::is_empty")]
+    pub cues: Cues,
+    /// The long silences between the measured start and end, in order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub silences: Vec<Silence>,
+    /// The file's SHA-256 in hexadecimal. It is empty for a track from release 1.0.0 that has not been read again.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub sha256: String,
+    /// A cover that is stored by itself. It comes before the one that is stored with the audio.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cover: Option<SeparateCover>,
+    /// The track from which this one took its paths, when that track got other audio.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub split_from: Option<TrackId>,
+    /// Whether the track has had another file.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_replaced: bool,
+}
+
+/// A JPEG file that is stored like audio of one block, under the id of its track.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SeparateCover {
+    /// When it was stored, in milliseconds since 1970.
+    pub added_ms: u64,
+    /// Whether a person chose it. Otherwise it comes from the track's file, and goes with that.
+    pub is_uploaded: bool,
 }
 
 impl Track {
@@ -138,6 +109,36 @@ impl Track {
     pub const PATHS_MAX: usize = 16;
     /// The longest path.
     pub const PATH_BYTES_MAX: usize = 1_024;
+    /// The most silences of one track.
+    pub const SILENCES_MAX: usize = 32;
+
+    /// The measurements, with the start, the end and the segue point that are in force.
+    #[must_use]
+    pub fn cued_levels(&self) -> Levels {
+        self.cues.apply(&self.levels)
+    }
+
+    /// The id under which the separate cover is stored.
+    #[must_use]
+    pub fn cover_audio(&self, track: TrackId) -> Option<AudioId> {
+        self.cover.map(|cover| AudioId { track, added_ms: cover.added_ms })
+    }
+
+    /// This track with the audio, the measurements and the tags of `file`. Its place and people's edits stay.
+    #[must_use]
+    pub fn with_file_of(&self, file: &Self) -> Self {
+        Self {
+            mount: self.mount.clone(),
+            paths: self.paths.clone(),
+            tags: self.edited.iter().fold(file.tags.clone(), |tags, tag| tags.with(*tag, &self.tags)),
+            edited: self.edited.clone(),
+            cues: self.cues.fitted_to(&file.levels),
+            cover: self.cover.filter(|cover| cover.is_uploaded).or(file.cover.filter(|cover| !cover.is_uploaded)),
+            split_from: self.split_from.filter(|_| self.has_file_of(file)),
+            is_replaced: self.is_replaced || !self.has_file_of(file),
+            ..file.clone()
+        }
+    }
 
     /// The id of the stored audio.
     #[must_use]
@@ -160,9 +161,33 @@ impl Track {
     /// The track's path in a folder or its subfolders. The empty folder is the whole library.
     #[must_use]
     pub fn path_in(&self, folder: &str) -> Option<&str> {
-        let is_inside =
-            |path: &&str| folder.is_empty() || path.strip_prefix(folder).is_some_and(|rest| rest.starts_with('/'));
-        self.paths.iter().map(String::as_str).find(is_inside)
+        self.paths.iter().map(String::as_str).find(|path| Self::path_below(path, folder).is_some())
+    }
+
+    /// The part of a path that follows a folder, or `None` if the path lies elsewhere. Their Unicode forms may differ.
+    #[must_use]
+    pub fn path_below<'a>(path: &'a str, folder: &str) -> Option<&'a str> {
+        if folder.is_empty() {
+            Some(path)
+        } else if folder.is_ascii() {
+            path.strip_prefix(folder)?.strip_prefix('/')
+        } else {
+            let (end, _) = path.match_indices('/').nth(folder.matches('/').count())?;
+            unicode::is_same(&path[..end], folder).then(|| &path[end + 1..])
+        }
+    }
+
+    /// Whether the track has this path, in any Unicode form.
+    #[must_use]
+    pub fn has_path(&self, path: &str) -> bool {
+        self.paths.iter().any(|own| unicode::is_same(own, path))
+    }
+
+    /// Whether both tracks have the same file. Without a hash, the size and the length decide.
+    #[must_use]
+    pub fn has_file_of(&self, other: &Self) -> bool {
+        (self.bytes, self.levels.length_us) == (other.bytes, other.levels.length_us)
+            && (self.sha256 == other.sha256 || self.sha256.is_empty() || other.sha256.is_empty())
     }
 
     /// Orders paths as a file manager does: ASCII case is ignored, and `2` comes before `10`.
@@ -199,14 +224,16 @@ impl Track {
         Ok(())
     }
 
-    /// Checks the paths and the tags.
+    /// Checks the paths, the tags and the cues.
     pub fn check(&self) -> Result<(), InvalidValue> {
         if !(1..=Self::PATHS_MAX).contains(&self.paths.len()) {
             return Err(invalid!("a track can be in at most {} places of the library", Self::PATHS_MAX));
         }
-        if self.tags.all().iter().any(|tag| tag.len() > Tags::MAX_BYTES || tag.chars().any(char::is_control)) {
-            return Err(invalid!("a tag must be at most {} bytes without control characters", Tags::MAX_BYTES));
+        if self.silences.len() > Self::SILENCES_MAX || self.sha256.len() > 64 {
+            return Err("its measurements are too large".into());
         }
+        self.tags.check()?;
+        self.cues.check(&self.levels)?;
         self.paths.iter().try_for_each(|path| Self::check_path(path))
     }
 }
@@ -227,6 +254,34 @@ mod tests {
         let track = Track { paths: vec!["Jazz/a.mp3".into(), "Best/Old/a.mp3".into()], ..Track::default() };
         let found = ["", "Jazz", "Jaz", "Best", "Best/Old", "Old"].map(|folder| track.path_in(folder).is_some());
         assert_eq!(found, [true, true, false, true, true, false]);
+    }
+
+    #[test]
+    fn folder_matches_in_any_unicode_form() {
+        assert_eq!(Track::path_below("Pop/Bjo\u{308}rk/Live/a.mp3", "Pop/Björk"), Some("Live/a.mp3"));
+        assert_eq!(Track::path_below("Pop/Björk/a.mp3", "Pop/Bjo\u{308}rk"), Some("a.mp3"));
+        assert_eq!(["Pop/Björks/a.mp3", "Pop/Björk"].map(|path| Track::path_below(path, "Pop/Björk")), [None; 2]);
+    }
+
+    #[test]
+    fn new_file_keeps_the_place_and_the_edits() {
+        let tags = |artist: &str, title: &str| TrackTags {
+            artist: artist.into(),
+            title: title.into(),
+            ..TrackTags::default()
+        };
+        let cover = Some(SeparateCover { added_ms: 2, is_uploaded: true });
+        let old = Track {
+            paths: vec!["a".into()],
+            tags: tags("Edited", "Old"),
+            edited: [Tag::Artist].into(),
+            cover,
+            ..Track::default()
+        };
+        let file =
+            Track { paths: vec!["b".into()], tags: tags("File", "New"), bytes: 9, added_ms: 5, ..Track::default() };
+        let expected = Track { tags: tags("Edited", "New"), bytes: 9, added_ms: 5, is_replaced: true, ..old.clone() };
+        assert_eq!(old.with_file_of(&file), expected);
     }
 
     #[test]

@@ -15,6 +15,7 @@ fn track(mount: Option<&str>) -> Track {
         has_cover: true,
         added_ms: 1_000,
         levels: Levels {
+            segue_us: None,
             length_us: 9_000_000,
             start_us: 5_000,
             end_us: 8_000_000,
@@ -22,7 +23,8 @@ fn track(mount: Option<&str>) -> Track {
             peak_cdb: -3,
             changes_format: false,
         },
-        tags: TrackTags { artist, title, album, label, isrc },
+        tags: TrackTags { artist, title, album, label, isrc, ..TrackTags::default() },
+        ..Track::default()
     }
 }
 
@@ -101,4 +103,39 @@ fn every_version_writes_the_library_the_same() {
     let library = run.machine.catalog().library;
     assert_eq!([library.tracks.len(), library.playlists.len(), library.queues.len(), library.discarded.len()], [1; 4]);
     assert_eq!(Machine::from_snapshot(&run.machine.to_snapshot()).unwrap().catalog().library, library);
+}
+
+#[test]
+fn replaced_audio_goes_to_the_bin_unless_it_is_discarded() {
+    let mut run = with_library();
+    run.raise(Level::NINTH);
+    let version = |added_ms| Track { added_ms, ..track(None) };
+    run.ok(by(&run, "root", Command::Library(begin(&run, None).track(ID, &version(1)))));
+    run.ok(by(&run, "root", Command::Library(begin(&run, None).track(ID, &Track { bytes: 1, ..version(1) }))));
+    run.ok(by(
+        &run,
+        "root",
+        Command::Library(begin(&run, None).discard(version(1).audio(ID), Some(9)).track(ID, &version(2))),
+    ));
+    run.ok(by(&run, "root", Command::Library(begin(&run, None).track(ID, &version(3)))));
+    let bin = run.machine.catalog().bin;
+    assert_eq!(Vec::from_iter(bin.versions(ID).map(|(_, track)| track)), [&version(2)]);
+}
+
+#[test]
+fn stored_form_of_a_track_stays_readable() {
+    let first = r#"{"paths":["Jazz/One.flac"],"bytes":7000,"has_cover":true,"added_ms":1000,"levels":{"length_us":9000000,
+        "start_us":5000,"end_us":8000000,"loudness_cdb":-912,"peak_cdb":-3},"tags":{"artist":"Ann","title":"One",
+        "album":"First","label":"Acme","isrc":"USRC17607839"}}"#;
+    assert_eq!(serde_json::from_str::<Track>(first).unwrap(), track(None));
+    let full = serde_json::json!({
+        "mount": "/a", "paths": ["a.mp3"], "bytes": 1, "has_cover": false, "added_ms": 2,
+        "levels": {"length_us": 9, "start_us": 1, "end_us": 8, "segue_us": 7, "loudness_cdb": null, "peak_cdb": 0},
+        "tags": {"artist": "A", "title": "T", "genre": "G", "year": 1999, "track_number": 3, "composer": "C"},
+        "edited": ["artist", "track_number"],
+        "cues": {"start_us": 2, "end_us": null, "segue_us": 6, "gain_cdb": -150},
+        "silences": [{"start_us": 3, "end_us": 4}],
+        "sha256": "ab", "cover": {"added_ms": 5, "is_uploaded": true}, "split_from": "c0ffee00000001", "is_replaced": true
+    });
+    assert_eq!(serde_json::to_value(serde_json::from_value::<Track>(full.clone()).unwrap()).unwrap(), full);
 }

@@ -31,6 +31,7 @@ mod settings;
 mod shows;
 mod sources;
 mod track_audio;
+mod track_edits;
 mod tracks;
 
 pub(crate) use recordings::{AudioQuery, audio_file};
@@ -70,6 +71,7 @@ pub(crate) fn routes() -> OpenApiRouter<Api> {
         sources::routes(),
         track_audio::routes(),
         tracks::routes(),
+        track_edits::routes(),
     ];
     all.into_iter().fold(OpenApiRouter::default(), OpenApiRouter::merge)
 }

@@ -38,17 +38,18 @@ async fn download_track(
     Path(TrackPath { track }): Path<TrackPath>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    // A path could name another track by the time of the next read. An id always names the same content.
+    // A path could name another track by the time of the next read. The id and the time of the upload name the content.
     let track = find(&api, &login, track).await?;
     let name = track.paths.first().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
+    let version = format!("{}-{}", track.id, track.added_ms);
     let head =
-        FileHead { bytes: track.bytes, version: &track.id, name, content_type: media_type(name), is_attachment: false };
+        FileHead { bytes: track.bytes, version: &version, name, content_type: media_type(name), is_attachment: false };
     // The first read precedes the response, so that a missing permission or missing audio gets its own status.
     let offset = head.range(Some(&headers)).filter(|range| !range.is_empty()).map_or(0, |range| range.start);
-    let id = track.id.clone();
+    let (id, added_ms) = (track.id.clone(), track.added_ms);
     let read = move |offset| {
         let (api, is_logged_in) = (api.clone(), login.is_current());
-        let request = login.request(ReadTrack { track: id.clone(), offset });
+        let request = login.request(ReadTrack { track: id.clone(), added_ms, offset });
         async move {
             if !is_logged_in {
                 return Err(Status::unauthenticated("the login has ended"));

@@ -44,7 +44,7 @@ pub(super) struct TrackPath {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 struct TrackFilter {
-    /// Words that must all occur in the tags or a path, in any case.
+    /// Words that must all occur in the tags or a path, whatever their case and accents.
     q: Option<String>,
     /// Lists only this folder and its subfolders.
     folder: Option<String>,
@@ -52,6 +52,8 @@ struct TrackFilter {
     playlist: Option<String>,
     /// Lists only the tracks that belong to this mount, such as `/live.mp3`. If it is empty, only the shared ones.
     mount: Option<String>,
+    /// `path`, `artist`, `title`, `album`, `genre`, `year`, `length` or `added`. A leading `-` reverses the order.
+    sort: Option<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -69,7 +71,7 @@ struct TrackPage {
 /// The list leaves out the tracks of mounts that you may not change.
 #[utoipa::path(
     get, path = "/tracks", tag = "music", params(Paging, TrackFilter),
-    responses((status = 200, description = "The tracks, by path", body = TrackPage))
+    responses((status = 200, description = "The tracks", body = TrackPage))
 )]
 async fn list_tracks(
     State(api): State<Api>,
@@ -78,9 +80,10 @@ async fn list_tracks(
     Query(filter): Query<TrackFilter>,
 ) -> Result<Json<TrackPage>, Problem> {
     let (offset, limit) = paging.window()?;
-    let [search, folder, playlist] = [filter.q, filter.folder, filter.playlist].map(Option::unwrap_or_default);
+    let [search, folder, playlist, sort] =
+        [filter.q, filter.folder, filter.playlist, filter.sort].map(Option::unwrap_or_default);
     let request =
-        ListTracksRequest { search, folder, playlist, mount: filter.mount, tracks: Vec::new(), offset, limit };
+        ListTracksRequest { search, folder, playlist, mount: filter.mount, tracks: Vec::new(), offset, limit, sort };
     let reply = api.admin.list_tracks(login.request(request)).await?.into_inner();
     let page = Page::of_window(reply.tracks, offset, reply.total);
     Ok(Json(TrackPage { page, total_bytes: reply.total_bytes, total_length_ms: reply.total_length_ms }))
@@ -107,7 +110,7 @@ struct UploadQuery {
 ///
 /// Start with an empty body. While `state` is `receiving`, send up to 1 MiB from the response's `offset`. While it is
 /// `measuring`, repeat the request with an empty body. The upload is complete when `state` is `added` or `duplicate`.
-/// A node keeps an unfinished upload for a day, so the same steps resume it there.
+/// A file at the path of a track replaces its audio. A node keeps an unfinished upload for a day, so the same steps resume it there.
 #[utoipa::path(
     post, path = "/tracks", tag = "music", params(UploadQuery),
     request_body(content = Binary, content_type = "application/octet-stream"),
@@ -144,7 +147,7 @@ async fn get_track(
     find(&api, &login, track).await.map(Json)
 }
 
-/// Change a track's tags or path
+/// Change a track's tags, cue points, path or mount
 ///
 /// The stored file does not change.
 #[utoipa::path(

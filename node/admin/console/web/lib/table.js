@@ -12,6 +12,7 @@ import { button, emptyState } from "./ui.js";
  * @property {string} label
  * @property {(row: Row) => Child} cell
  * @property {(row: Row) => string | number} [sort] Makes the column sortable by this key.
+ * @property {string} [order] Makes the column sortable by the caller, which receives this name in `onOrder`.
  * @property {boolean} [numeric]
  * @property {boolean} [wide] Takes the spare width.
  * @property {boolean} [actions] Holds buttons; its heading is only for screen readers.
@@ -25,6 +26,7 @@ import { button, emptyState } from "./ui.js";
  * @property {Child} [empty] Shown instead of a table without rows.
  * @property {(row: Row) => string} [search] The text in which the search field looks.
  * @property {number} [pageSize]
+ * @property {(order: string) => void} [onOrder] Requests the rows in another order. A leading "-" reverses it.
  */
 
 /** A shorter table needs no search field. */
@@ -45,6 +47,7 @@ class Table {
   /** @type {Column<Row> | undefined} */
   #sortedBy;
   #descending = false;
+  #order = "";
   #page = 0;
   #options;
   #body = h("tbody");
@@ -91,25 +94,52 @@ class Table {
     );
   }
 
-  /** @param {Row[]} rows */
-  update(rows) {
+  /**
+   * @param {Row[]} rows
+   * @param {string} [order] The order in which the caller has sorted the rows.
+   */
+  update(rows, order) {
     this.#rows = rows;
+    if (order !== undefined) {
+      this.#order = order;
+      this.#markSorted(
+        this.#options.columns.find(column => column.order === order.replace(/^-/, "")),
+        order.startsWith("-"),
+      );
+    }
     this.element.hidden = false;
     this.#draw();
+  }
+
+  /**
+   * @param {Column<Row> | undefined} column
+   * @param {boolean} isDescending
+   */
+  #markSorted(column, isDescending) {
+    this.#table.querySelectorAll("th").forEach((heading, index) => {
+      if (this.#options.columns[index] === column)
+        heading.setAttribute("aria-sort", isDescending ? "descending" : "ascending");
+      else heading.removeAttribute("aria-sort");
+    });
   }
 
   /** @param {Column<Row>} column */
   #heading(column) {
     const heading = h("th", { scope: "col", class: classOf(column) });
     const onclick = () => {
+      if (column.order) {
+        const [first, second] = column.numeric
+          ? [`-${column.order}`, column.order]
+          : [column.order, `-${column.order}`];
+        return this.#options.onOrder?.(this.#order === first ? second : first);
+      }
       this.#descending = this.#sortedBy === column ? !this.#descending : Boolean(column.numeric);
       this.#sortedBy = column;
       this.#page = 0;
-      this.#table.querySelector("[aria-sort]")?.removeAttribute("aria-sort");
-      heading.setAttribute("aria-sort", this.#descending ? "descending" : "ascending");
+      this.#markSorted(column, this.#descending);
       this.#draw();
     };
-    if (column.sort) heading.append(h("button", { type: "button", onclick }, column.label));
+    if (column.sort || column.order) heading.append(h("button", { type: "button", onclick }, column.label));
     else heading.append(h("span", { class: column.actions && "visually-hidden" }, column.label || "Actions"));
     return heading;
   }
@@ -187,9 +217,9 @@ class Table {
  * The table appears with the first call of `update`. A cell whose content is unchanged keeps its event listeners.
  * @template Row
  * @param {TableOptions<Row>} options
- * @returns {{element: HTMLElement, update: (rows: Row[]) => void}}
+ * @returns {{element: HTMLElement, update: (rows: Row[], order?: string) => void}}
  */
 export function table(options) {
   const instance = new Table(options);
-  return { element: instance.element, update: rows => instance.update(rows) };
+  return { element: instance.element, update: (rows, order) => instance.update(rows, order) };
 }

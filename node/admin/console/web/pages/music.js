@@ -1,4 +1,5 @@
-// The music library at #/music, the playlists at #/music/playlists, and their editor at #/music/playlist/NAME.
+// The music library at #/music, a track at #/music/track/ID, the playlists at #/music/playlists, and their editor at
+// #/music/playlist/NAME.
 
 import { api } from "../lib/api.js";
 import { canEdit, isOwner } from "../lib/session.js";
@@ -7,6 +8,7 @@ import { libraryTab } from "./music/library.js";
 import { missingTab } from "./music/missing.js";
 import { playlistEditor } from "./music/playlist-editor.js";
 import { playlistsTab } from "./music/playlists.js";
+import { trackPage } from "./music/track.js";
 import { unfinishedTab } from "./music/unfinished.js";
 
 const TABS = [
@@ -20,6 +22,7 @@ const TABS = [
 export default async function render(page) {
   const mounts = (await api.all("mounts", { signal: page.signal })).map(mount => mount.name).filter(canEdit);
   if (page.params[0] === "playlist") return page.root.append(...(await playlistEditor(page, mounts)));
+  if (page.params[0] === "track" && page.params[1]) return page.root.append(...(await trackPage(page, mounts)));
   const offered = TABS.filter(tab => !tab.needsOwner || isOwner());
   const shown = offered.find(tab => tab.href === `#/music/${page.params[0]}`) ?? TABS[0];
   page.root.append(

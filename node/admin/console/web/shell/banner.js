@@ -1,6 +1,7 @@
-// The banner above every page. It says when the console is cut off, and why changes must wait.
+// The banner above every page. It says when the console is cut off, why changes must wait, and what is uploading.
 
 import { errorText } from "../lib/api.js";
+import { backgroundEvents, backgroundWork } from "../lib/background.js";
 import { connectionEvents, isHomeNode, isReachable, nodeBase, otherNodes } from "../lib/connection.js";
 import { h, patch } from "../lib/dom.js";
 import { clusterStatus, onStatus, statusFailure } from "../lib/status.js";
@@ -61,15 +62,22 @@ function majorityNotice() {
   );
 }
 
+function backgroundNotice() {
+  const progress = backgroundWork()?.progress;
+  return progress && notice("info", progress.text, " ", h("a", { href: progress.href }, "Show the progress"));
+}
+
 /** @param {AbortSignal} signal */
 export function banner(signal) {
-  const slots = [h("div"), h("div")];
-  // The texts contain no changing figures, so screen readers speak each of them once.
+  const slots = [h("div"), h("div"), h("div", { "aria-live": "off" })];
+  // The first two texts contain no changing figures, so screen readers speak each of them once.
   const draw = () => {
     patch(slots[0], connectionNotice());
     patch(slots[1], majorityNotice());
+    patch(slots[2], backgroundNotice());
   };
   onStatus(signal, draw);
-  for (const source of [connectionEvents, events]) source.addEventListener("change", draw, { signal });
+  for (const source of [connectionEvents, backgroundEvents, events])
+    source.addEventListener("change", draw, { signal });
   return h("div", { class: "banner", "aria-live": "polite" }, slots);
 }

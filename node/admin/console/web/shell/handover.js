@@ -42,5 +42,5 @@ export function shouldMove() {
 /** Moves unless that would lose something. A dialog may show a password, and an error may report a lost change. */
 export function moveIfIdle() {
   const isInUse = document.querySelector("dialog[open], [aria-busy], .toast.tone-bad, [data-in-use]");
-  if (shouldMove() && !holdReason() && !isInUse) move();
+  if (shouldMove() && !holdReason({ unloads: true }) && !isInUse) move();
 }

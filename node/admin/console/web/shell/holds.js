@@ -1,5 +1,6 @@
 // Reasons not to leave the current page, such as unsaved input or a DJ on air.
 
+import { backgroundWork } from "../lib/background.js";
 import { confirmDialog } from "../lib/dialog.js";
 
 /** @type {Set<() => string>} */
@@ -16,15 +17,22 @@ export function addHold(reason, signal) {
   signal.addEventListener("abort", () => holds.delete(reason));
 }
 
-/** A sentence that says why leaving would lose something, or "". */
-export function holdReason() {
+/**
+ * A sentence that says why leaving would lose something, or "".
+ * @param {{unloads: boolean}} [options] Whether the browser loads another document, which ends background work too.
+ */
+export function holdReason({ unloads } = { unloads: false }) {
   const unsaved = document.querySelector("form[data-unsaved]") ? "You have unsaved changes." : "";
-  return [...holds].map(reason => reason()).find(Boolean) ?? unsaved;
+  const reasons = [...[...holds].map(reason => reason()), unsaved, unloads && backgroundWork()?.holdReason];
+  return reasons.find(Boolean) || "";
 }
 
-/** Resolves to whether the page may be left. */
-export async function confirmLeaving() {
-  const text = holdReason();
+/**
+ * Resolves to whether the page may be left.
+ * @param {{unloads: boolean}} [options]
+ */
+export async function confirmLeaving(options) {
+  const text = holdReason(options);
   return !text || confirmDialog({ title: "Leave this page?", text, confirm: "Leave page" });
 }
 
@@ -38,6 +46,6 @@ export function leaveFor(url) {
 }
 
 addEventListener("beforeunload", event => {
-  if (!isConfirmed && holdReason()) event.preventDefault();
+  if (!isConfirmed && holdReason({ unloads: true })) event.preventDefault();
   isConfirmed = false;
 });

@@ -118,9 +118,10 @@ class Router {
 
   async onHashChange() {
     const wanted = location.hash;
-    if (holdReason()) {
+    const leaving = { unloads: shouldMove() };
+    if (holdReason(leaving)) {
       history.replaceState(null, "", this.#shownHash || "#/");
-      if (!(await confirmLeaving())) return;
+      if (!(await confirmLeaving(leaving))) return;
       history.pushState(null, "", wanted || "#/");
     }
     // The node that served the console can no longer serve the next page's script.

@@ -98,6 +98,7 @@ async fn upload(mut scope: Scope, request: UploadShowAudioRequest) -> Result<Upl
     let (editor, show) = (editor(target, start, &name).await?, target.show.id.to_string());
     let file = Upload {
         task: editor.task.clone(),
+        caller: None,
         mount: Some(target.name.clone()),
         path: format!("{show}/{start}/{is_episode}/{name}"),
         bytes,

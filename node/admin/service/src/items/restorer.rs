@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use autoradio_cluster::caller::Requester;
 use autoradio_episodes::kept_until_ms;
+use autoradio_library::release_cover;
 use autoradio_machine::{
     Catalog, Command, Level, ListWrite, Machine, MountName, Op, PutRequest, RangeRequest, Response, TxnRequest,
     bin::{BinId, BinWrite, Item, MountItem, RestoredMount},
@@ -84,9 +85,17 @@ fn restored() -> Outcome {
     (State::Restored, String::new())
 }
 
+/// Whether a track with the same file has the saved place and edits. One from release 1.0.0 may have been read again.
+fn is_as_saved(present: &Track, saved: &Track) -> bool {
+    let has_tags =
+        present.tags.differences(&saved.tags).all(|tag| saved.sha256.is_empty() && !present.edited.contains(&tag));
+    has_tags && (&present.mount, &present.paths, present.cues) == (&saved.mount, &saved.paths, saved.cues)
+}
+
 fn text_bytes(item: &Candidate) -> usize {
     let Content::Item(Item::Track { track, .. }) = &item.content else { return usize::MAX };
-    track.paths.iter().map(String::len).chain(track.tags.all().map(str::len)).sum()
+    track.paths.iter().map(String::len).chain(track.tags.texts().map(str::len)).sum::<usize>()
+        + 64 * track.silences.len()
 }
 
 impl Restorer {
@@ -241,11 +250,28 @@ impl Restorer {
         for item in items {
             outcomes.push(match &item.content {
                 Content::Item(Item::Track { id, track }) => match library.tracks.get(id) {
-                    Some(present) => {
-                        let is_equal = Track { added_ms: track.added_ms, ..Track::clone(present) } == **track;
-                        existing(is_equal, "the library has this track, with other tags or another path")
+                    Some(present) if present.has_file_of(track) => existing(
+                        is_as_saved(present, track),
+                        "the library has this track, with other tags or another path",
+                    ),
+                    Some(present) if item.bin_id.is_none() || present.mount != track.mount => {
+                        (State::Skipped, "the library has this track, with other audio".into())
                     }
-                    None if !added.insert(*id) => (State::Skipped, "another copy of this track was restored".into()),
+                    _ if !added.insert(*id) => (State::Skipped, "another copy of this track was restored".into()),
+                    Some(present) => {
+                        let (earlier, leaving) = (present.with_file_of(track), item.bin_id.as_slice());
+                        // The present version goes to the bin with its cover.
+                        let cover = track.cover_audio(*id).filter(|_| track.cover != present.cover);
+                        write = release_cover(
+                            write.track(*id, &earlier),
+                            catalog,
+                            cover,
+                            Some(&earlier),
+                            leaving,
+                            present.added_ms,
+                        );
+                        (State::Restored, "the audio that it replaces is now in the bin".into())
+                    }
                     None => {
                         write = write.track(*id, track);
                         restored()

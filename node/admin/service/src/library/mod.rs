@@ -1,6 +1,9 @@
 //! The calls of the Library service.
 
 mod copies;
+mod editing;
+mod edits;
+mod listing;
 pub(crate) mod playlists;
 mod queue;
 mod references;
@@ -17,10 +20,11 @@ use autoradio_machine::{
 use autoradio_proto::{
     admin::{
         CheckCopiesReply, CheckCopiesRequest, DeletePlaylistReply, DeletePlaylistRequest, DeleteTracksReply,
-        DeleteTracksRequest, DeleteUnfinishedRequest, EditQueueRequest, EditTrackRequest, GetQueueRequest,
-        ListMissingReply, ListMissingRequest, ListPlaylistsReply, ListPlaylistsRequest, ListTracksReply,
-        ListTracksRequest, ListUnfinishedRequest, PutPlaylistReply, PutPlaylistRequest, QueueReply, TrackInfo,
-        UnfinishedList, UploadTrackReply, UploadTrackRequest,
+        DeleteTracksRequest, DeleteUnfinishedRequest, EditQueueRequest, EditTrackRequest, EditTracksReply,
+        EditTracksRequest, GetQueueRequest, ListFoldersReply, ListFoldersRequest, ListMissingReply, ListMissingRequest,
+        ListPlaylistsReply, ListPlaylistsRequest, ListTracksReply, ListTracksRequest, ListUnfinishedRequest,
+        MoveFolderReply, MoveFolderRequest, PutPlaylistReply, PutPlaylistRequest, QueueReply, SetCoverRequest,
+        TrackInfo, UnfinishedList, UploadTrackReply, UploadTrackRequest,
         library_server::{Library, LibraryServer},
     },
     failure,
@@ -53,6 +57,11 @@ fn existing_owner(catalog: &Catalog, mount: &str) -> Result<Option<MountName>, S
         Some(name) if !catalog.mounts.contains_key(&name) => Err(no_mount(mount)),
         owner => Ok(owner),
     }
+}
+
+/// The mount that everything belongs to; `None` if anything is shared, or if there are several mounts.
+fn common_owner<'a>(owners: impl Iterator<Item = Option<&'a MountName>>) -> Option<MountName> {
+    owners.reduce(|a, b| a.filter(|_| a == b)).flatten().cloned()
 }
 
 fn owner_text(mount: Option<&MountName>) -> String {
@@ -89,6 +98,7 @@ pub(crate) async fn person(raft: &RaftHandle, asker: &Requester) -> Result<Perso
 }
 
 /// The part of the library that a caller may see: what is shared, and what belongs to the mounts that they may change.
+#[derive(Clone)]
 pub(crate) struct Visible {
     pub(crate) catalog: Catalog,
     /// The mounts whose music is hidden.
@@ -175,12 +185,34 @@ impl Library for AdminService {
     async fn list_tracks(&self, request: Request<ListTracksRequest>) -> Result<Response<ListTracksReply>, Status> {
         let (Context { raft, .. }, asker, request) = self.library_call(request).await?;
         let visible = Visible::of(&raft, &asker, mounts::latest(&raft).await).await?;
-        visible.search(move |visible| tracks::list(visible, &request)).await.map(Response::new)
+        visible.search(move |visible| listing::tracks(visible, &request)).await.map(Response::new)
     }
 
     async fn edit_track(&self, request: Request<EditTrackRequest>) -> Result<Response<TrackInfo>, Status> {
         let (context, asker, request) = self.library_call(request).await?;
-        change(&context, &asker, move |visible| tracks::edit(visible, &request)).await.map(Response::new)
+        let mut reply = editing::edit_tracks(&context, &asker, vec![request.track], request.edit).await?;
+        reply.tracks.pop().map(Response::new).ok_or_else(|| failure::not_found("the track was deleted meanwhile"))
+    }
+
+    async fn edit_tracks(&self, request: Request<EditTracksRequest>) -> Result<Response<EditTracksReply>, Status> {
+        let (context, asker, request) = self.library_call(request).await?;
+        editing::edit_tracks(&context, &asker, request.tracks, request.edit).await.map(Response::new)
+    }
+
+    async fn move_folder(&self, request: Request<MoveFolderRequest>) -> Result<Response<MoveFolderReply>, Status> {
+        let (context, asker, request) = self.library_call(request).await?;
+        editing::move_folder(&context, &asker, request).await.map(Response::new)
+    }
+
+    async fn set_cover(&self, request: Request<SetCoverRequest>) -> Result<Response<EditTracksReply>, Status> {
+        let (context, asker, request) = self.library_call(request).await?;
+        editing::set_cover(&context, &asker, request).await.map(Response::new)
+    }
+
+    async fn list_folders(&self, request: Request<ListFoldersRequest>) -> Result<Response<ListFoldersReply>, Status> {
+        let (Context { raft, .. }, asker, request) = self.library_call(request).await?;
+        let visible = Visible::of(&raft, &asker, mounts::latest(&raft).await).await?;
+        visible.search(move |visible| listing::folders(visible, &request)).await.map(Response::new)
     }
 
     async fn delete_tracks(

@@ -2,12 +2,21 @@
 
 use std::{cell::OnceCell, collections::BTreeMap};
 
+use autoradio_icy::charset;
 use autoradio_machine::library::{Library, Track, TrackId};
 use autoradio_proto::failure;
-use autoradio_text::{Action, advise};
-use tonic::Status;
+use autoradio_text::{Action, advise, redact, unicode};
+use percent_encoding::percent_decode_str;
+use tonic::{Code, Status};
 
-/// The tracks with each file name in lower case, and their paths.
+/// The URL schemes with which players name files.
+const FILE_SCHEMES: [&str; 5] = ["file", "smb", "cifs", "afp", "nfs"];
+
+/// The words of which many albums' folders and files are named, such as `Greatest Hits/CD 1/Track 01.mp3`.
+const COMMON_WORDS: &str = "album artist artists audio best bonus cd disc disk greatest hits interlude intro live music \
+    of outro part piste pista side singles the titel title traccia track unknown untitled various vol volume";
+
+/// The tracks with each folded file name, and their paths.
 type ByName<'a> = BTreeMap<String, Vec<(TrackId, &'a str)>>;
 
 /// Looks up tracks among those that `is_candidate` accepts.
@@ -17,9 +26,69 @@ pub(super) struct References<'a, F> {
     by_name: OnceCell<ByName<'a>>,
 }
 
-/// The parts of a path, last first. Playlists from Windows have backslashes, and ignore case.
-fn parts(path: &str) -> impl Iterator<Item = String> {
-    path.rsplit(['/', '\\']).filter(|part| !["", "."].contains(part)).map(str::to_lowercase)
+/// Removes the differences of case and of Unicode form.
+fn folded(text: &str) -> String {
+    if text.is_ascii() { text.to_ascii_lowercase() } else { unicode::composed(&text.to_lowercase()).into() }
+}
+
+/// The parts of a path, last first. Playlists from Windows have backslashes.
+fn parts(path: &str) -> impl Iterator<Item = &str> {
+    let mut levels_up = 0_usize;
+    path.rsplit(['/', '\\']).filter(move |part| match *part {
+        "" | "." => false,
+        ".." => {
+            levels_up += 1;
+            false
+        }
+        _ if levels_up > 0 => {
+            levels_up -= 1;
+            false
+        }
+        _ => true,
+    })
+}
+
+/// The paths that an entry of a playlist file can mean, the likeliest first. A name may contain quotes or `%20` itself.
+fn readings(entry: &str) -> Vec<String> {
+    let decoded = |text: &str| charset::decode(&Vec::from_iter(percent_decode_str(text)), None);
+    let entry = entry.trim();
+    let unquoted = ['"', '\''].into_iter().find_map(|quote| entry.strip_prefix(quote)?.strip_suffix(quote));
+    let mut readings = Vec::new();
+    for text in unquoted.into_iter().chain([entry]) {
+        match text.split_once(':') {
+            Some((scheme, rest)) if FILE_SCHEMES.iter().any(|known| scheme.eq_ignore_ascii_case(known)) => {
+                let path = rest.strip_prefix("//").map_or(rest, |rest| rest.split_once('/').unwrap_or_default().1);
+                readings.extend([decoded(path), path.into()]);
+            }
+            // A stream is no file, whatever its URL ends with. A single letter is a Windows drive.
+            Some((scheme, rest)) if scheme.len() > 1 && rest.starts_with("//") => break,
+            _ => readings.extend([text.into(), decoded(text)]),
+        }
+    }
+    readings.dedup();
+    readings
+}
+
+/// Whether a folded name, without its extension, has more than numbers and common words.
+fn is_distinctive(name: &str) -> bool {
+    let mut words = name.split(|c: char| !c.is_alphabetic()).filter(|word| !word.is_empty());
+    words.any(|word| !COMMON_WORDS.split(' ').any(|common| common == word))
+}
+
+/// Whether an entry of a playlist file surely means `track`, whose `path` ends with the same file name. Both are given
+/// as folded parts, of which the first `common` are equal.
+fn is_same_song(entry: &[String], path: &[String], common: usize, track: &Track) -> bool {
+    let Some((file, folders)) = path[..common].split_first() else { return false };
+    let stem = file.rsplit_once('.').map_or(file.as_str(), |(stem, _)| stem);
+    let distinctive = usize::from(is_distinctive(stem)) + folders.iter().filter(|it| is_distinctive(it)).count();
+    let artist = folded(&track.tags.artist);
+    let names_artist = |parts: &[String]| is_distinctive(&artist) && parts.contains(&artist);
+    match (common == entry.len(), common == path.len()) {
+        (true, true) => true,
+        (true, false) | (false, true) => distinctive >= 1 || names_artist(entry),
+        // The leading folders differ. They may be two places of one collection, or two artists.
+        (false, false) => common >= 2 && (names_artist(entry) || (distinctive >= 2 && !names_artist(path))),
+    }
 }
 
 impl<'a, F: Fn(&Track) -> bool> References<'a, F> {
@@ -31,10 +100,20 @@ impl<'a, F: Fn(&Track) -> bool> References<'a, F> {
         let mut by_name = ByName::new();
         for (id, track) in self.library.tracks.iter().filter(|(_, track)| (self.is_candidate)(track)) {
             for path in &track.paths {
-                by_name.entry(parts(path).next().unwrap_or_default()).or_default().push((*id, path));
+                by_name.entry(folded(parts(path).next().unwrap_or_default())).or_default().push((*id, path));
             }
         }
         by_name
+    }
+
+    fn get(&self, id: TrackId) -> Option<(TrackId, &'a Track)> {
+        Some((id, &**self.library.tracks.get(&id)?)).filter(|(_, track)| (self.is_candidate)(track))
+    }
+
+    /// The tracks that have the same file name as `reference`.
+    fn namesakes(&self, reference: &str) -> &[(TrackId, &'a str)] {
+        let name = folded(parts(reference).next().unwrap_or_default());
+        self.by_name.get_or_init(|| self.index()).get(&name).map_or(&[], Vec::as_slice)
     }
 
     /// Finds a track by its id, its path, or the end of its path.
@@ -42,30 +121,51 @@ impl<'a, F: Fn(&Track) -> bool> References<'a, F> {
         self.search(reference, false)
     }
 
-    /// Also accepts the path of the file on another machine, as in an M3U file. It must end with the track's path, or
-    /// with its folder and name.
-    pub(super) fn find_imported(&self, reference: &str) -> Result<(TrackId, &'a Track), Status> {
-        self.search(reference, true)
+    /// Finds the track for an entry of an M3U or PLS file, which may be the path or the URL of the file on another
+    /// machine. If the entry could as well be another song with that file name, it fails.
+    pub(super) fn find_imported(&self, entry: &str) -> Result<(TrackId, &'a Track), Status> {
+        let readings = readings(entry);
+        for reading in &readings {
+            match self.search(reading, true) {
+                Err(status) if status.code() == Code::NotFound => {}
+                result => return result,
+            }
+        }
+        let entry = redact::urls_in(entry);
+        Err(failure::not_found(match readings.iter().find_map(|reading| self.namesakes(reading).first()) {
+            Some((_, path)) => {
+                advise!(Action::ListTracks, "no track {entry:?} is available, and {path:?} may be another song")
+            }
+            None => advise!(Action::ListTracks, "no track {entry:?} is available"),
+        }))
     }
 
     fn search(&self, reference: &str, is_imported: bool) -> Result<(TrackId, &'a Track), Status> {
-        let get = |id| Some((id, &**self.library.tracks.get(&id)?)).filter(|(_, track)| (self.is_candidate)(track));
-        if let Some(found) = reference.parse().ok().and_then(get) {
+        if let Some(found) = reference.parse().ok().and_then(|id| self.get(id)) {
             return Ok(found);
         }
-        let named = self.by_name.get_or_init(|| self.index()).get(&parts(reference).next().unwrap_or_default());
+        let wanted = Vec::from_iter(parts(reference).map(folded));
         let score = |(id, path): &(TrackId, &str)| {
-            let common = parts(path).zip(parts(reference)).take_while(|(a, b)| a == b).count();
-            let is_match = common == parts(reference).count() || (is_imported && common >= parts(path).count().min(2));
-            is_match.then_some(((*path == reference, common), *id))
+            let stored = Vec::from_iter(parts(path).map(folded));
+            let common = stored.iter().zip(&wanted).take_while(|(a, b)| a == b).count();
+            let is_match = if is_imported {
+                is_same_song(&wanted, &stored, common, self.get(*id)?.1)
+            } else {
+                common == wanted.len()
+            };
+            is_match.then(|| {
+                let has_same_case = parts(path).zip(parts(reference)).take(common).all(|(a, b)| unicode::is_same(a, b));
+                let is_whole = common == stored.len() && common == wanted.len();
+                ((common, is_whole, has_same_case, *path == reference), *id)
+            })
         };
-        let matches: Vec<_> = named.into_iter().flatten().filter_map(score).collect();
+        let matches: Vec<_> = self.namesakes(reference).iter().filter_map(score).collect();
         let best = matches.iter().map(|(score, _)| score).max();
         let mut ids: Vec<_> = matches.iter().filter(|(score, _)| Some(score) == best).map(|(_, id)| *id).collect();
         ids.dedup();
         let unknown = || failure::not_found(advise!(Action::ListTracks, "no track {reference:?} is available"));
         match ids[..] {
-            [] | [_] => ids.pop().and_then(get).ok_or_else(unknown),
+            [] | [_] => ids.pop().and_then(|id| self.get(id)).ok_or_else(unknown),
             _ => Err(failure::invalid(format!(
                 "{} tracks match {reference:?}; give an id, such as {}",
                 ids.len(),
@@ -98,5 +198,87 @@ mod tests {
         }
         let imported = ["D:\\Music\\Live\\B\\01.mp3", "../A/01.mp3", "/music/Rock/Only.mp3"];
         assert_eq!(imported.map(|it| references.find_imported(it).ok().map(|(id, _)| id.0)), [Some(2), Some(0), None]);
+    }
+
+    /// Imports an entry into a library of paths and artists, and returns the path of the track.
+    fn import(tracks: &[(&str, &str)], entry: &str) -> Result<String, Status> {
+        let track = |(path, artist): &(&str, &str)| {
+            let mut track = Track { paths: vec![(*path).into()], ..Track::default() };
+            track.tags.artist = (*artist).into();
+            track.into()
+        };
+        let tracks = (0..).map(TrackId).zip(tracks.iter().map(track)).collect::<Vec<(_, std::sync::Arc<_>)>>();
+        let library = Library { tracks: tracks.into(), ..Library::default() };
+        References::new(&library, |_| true).find_imported(entry).map(|(_, track)| track.path().into())
+    }
+
+    #[test]
+    fn entry_matches_in_any_spelling() {
+        for path in ["Jazz/Caf\u{e9} Noir.mp3", "Jazz/Cafe\u{301} Noir.mp3"] {
+            for entry in [
+                "Jazz/Caf\u{e9} Noir.mp3",
+                "JAZZ/CAFE\u{301} NOIR.MP3",
+                "Jazz/Caf%C3%A9%20Noir.mp3",
+                "Jazz/Cafe%cc%81%20Noir.mp3",
+                "Jazz/Caf%E9%20Noir.mp3",
+                " \"D:\\My Music\\Jazz\\Caf\u{e9} Noir.mp3\" ",
+                "'../Lists/../Jazz/Caf\u{e9} Noir.mp3'",
+                "file:///C:/Jazz/Caf\u{e9}%20Noir.mp3",
+                "\"FILE://localhost/Jazz/Caf%C3%A9%20Noir.mp3\"",
+                "smb://dj:secret@nas/share/Jazz/Caf%C3%A9%20Noir.mp3",
+                "\\\\nas\\share\\Jazz\\Caf\u{e9} Noir.mp3",
+            ] {
+                assert_eq!(import(&[(path, "")], entry).unwrap(), path, "{entry}");
+            }
+        }
+    }
+
+    #[test]
+    fn exact_name_comes_before_other_readings() {
+        let tracks = ["a%20b.mp3", "a b.mp3", "A B.mp3", "9% #1+x.mp3", "\u{30c8}\u{3099}.mp3"].map(|path| (path, ""));
+        for (entry, index) in [
+            ("a%20b.mp3", 0),
+            ("file:///m/a%2520b.mp3", 0),
+            ("file:///m/a%20b.mp3", 1),
+            ("/m/A B.mp3", 2),
+            ("file:///m/9% #1+x.mp3", 3),
+            ("\u{30c9}.mp3", 4),
+        ] {
+            assert_eq!(import(&tracks, entry).unwrap(), tracks[index].0, "{entry}");
+        }
+    }
+
+    #[test]
+    fn collection_may_lie_in_another_place() {
+        for (path, artist, entry) in [
+            ("Music/Jazz/Blue.mp3", "Ann", "D:/MP3/Jazz/Blue.mp3"),
+            ("Music/Ann/First/01.mp3", "", "/mnt/Ann/First/01.mp3"),
+            ("Pop/Greatest Hits/01.mp3", "Ann", "/mnt/Ann/Greatest Hits/01.mp3"),
+            ("news.wav", "", "/home/dj/news.wav"),
+            ("01.mp3", "", "01.mp3"),
+        ] {
+            assert_eq!(import(&[(path, artist)], entry).unwrap(), path);
+        }
+    }
+
+    #[test]
+    fn another_song_with_the_same_file_name_is_not_taken() {
+        for (path, artist, entry) in [
+            ("Ann/Greatest Hits/01.mp3", "", "/m/Ben/Greatest Hits/01.mp3"),
+            ("Ann/First/CD1/Track 01.mp3", "", "/m/Ben/Second/CD1/Track 01.mp3"),
+            ("Ann/Gold/Summer.mp3", "Ann", "/m/Ben/Gold/Summer.mp3"),
+            ("01 Intro.mp3", "", "/m/Ben/Second/01 Intro.mp3"),
+            ("Ann/First/01.mp3", "", "01.mp3"),
+        ] {
+            let status = import(&[(path, artist)], entry).unwrap_err();
+            assert!(status.message().contains("may be another song"), "{entry}: {status}");
+        }
+    }
+
+    #[test]
+    fn streams_are_no_tracks_and_passwords_are_not_repeated() {
+        for entry in ["http://dj:SECRET@radio.test/live.mp3", "smb://dj:SECRET@nas/other.mp3", "", "\"", "file:"] {
+            assert!(!import(&[("live.mp3", "")], entry).unwrap_err().message().contains("SECRET"), "{entry}");
+        }
     }
 }

@@ -1,37 +1,35 @@
-//! Uploads, lists, edits and deletes tracks.
+//! Uploads, describes, reads and deletes tracks.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_cluster::caller::Requester;
-use autoradio_library::{Permission, Task, Upload, UploadState, cover_path};
+use autoradio_library::{Added, Permission, Task, Upload, UploadState, cover_path};
 use autoradio_machine::{
+    MountName,
     bin::BinId,
-    library::{Library, LibraryWrite, Track, TrackId},
+    library::{Cues, LibraryWrite, Silence, Tag, Track, TrackId, TrackTags},
 };
 use autoradio_proto::{
-    admin::{
-        DeleteTracksReply, EditTrackRequest, ListTracksReply, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackInfo,
-        UploadTrackReply, UploadTrackRequest,
-    },
+    admin::{DeleteTracksReply, SilenceInfo, TRACKS_PER_CALL_MAX, TrackInfo, UploadTrackReply, UploadTrackRequest},
     failure,
 };
-use autoradio_text::{Action, advise};
+use autoradio_text::{Action, advise, duration};
 use bytes::Bytes;
 use tonic::Status;
 
 use super::{
-    Visible, existing_owner, from_library, owner_text, parse_owner, permit, person, playlists, references::References,
+    Visible, common_owner, existing_owner, from_library, owner_text, parse_owner, permit, person,
+    references::References,
 };
 use crate::{Context, error::from_refusal};
-
-/// Each word of a search is compared with every track.
-const SEARCH_WORDS_MAX: usize = 16;
 
 /// A request for a part of a track's file.
 #[derive(Clone, Debug)]
 pub struct ReadTrack {
     /// The track's id.
     pub track: String,
+    /// When the file was uploaded. The read fails if the track has another file by now.
+    pub added_ms: u64,
     /// The position in the file.
     pub offset: u64,
 }
@@ -48,11 +46,28 @@ pub struct TrackPart {
 }
 
 pub(super) fn length_ms(track: &Track) -> u64 {
-    track.levels.end_us.saturating_sub(track.levels.start_us) / 1_000
+    let levels = track.cued_levels();
+    levels.end_us.saturating_sub(levels.start_us) / 1_000
 }
 
-fn info(id: TrackId, track: &Track) -> TrackInfo {
-    let [artist, title, album, label, isrc] = track.tags.all().map(String::from);
+/// The names of the fields that people have set.
+fn edited_fields(track: &Track) -> Vec<String> {
+    let Cues { start_us, end_us, segue_us, gain_cdb } = track.cues;
+    let others = [
+        (start_us.is_some(), "start_ms"),
+        (end_us.is_some(), "end_ms"),
+        (segue_us.is_some(), "segue_ms"),
+        (gain_cdb.is_some(), "gain_db"),
+        (track.cover.is_some_and(|cover| cover.is_uploaded), "cover"),
+    ];
+    let tags = Tag::ALL.map(|(tag, name)| (track.edited.contains(&tag), name));
+    tags.into_iter().chain(others).filter(|(is_set, _)| *is_set).map(|(_, name)| name.into()).collect()
+}
+
+pub(super) fn info(id: TrackId, track: &Track) -> TrackInfo {
+    let TrackTags { artist, title, album, label, isrc, genre, year, track_number, composer } = track.tags.clone();
+    let cued = track.cued_levels();
+    let silence = |it: &Silence| SilenceInfo { start_ms: it.start_us / 1_000, end_ms: it.end_us / 1_000 };
     TrackInfo {
         id: id.to_string(),
         mount: owner_text(track.mount.as_ref()),
@@ -69,13 +84,46 @@ fn info(id: TrackId, track: &Track) -> TrackInfo {
         added_ms: track.added_ms,
         leading_silence_ms: track.levels.start_us / 1_000,
         trailing_silence_ms: track.levels.length_us.saturating_sub(track.levels.end_us) / 1_000,
+        genre,
+        year,
+        track_number,
+        composer,
+        sha256: track.sha256.clone(),
+        file_length_ms: cued.length_us / 1_000,
+        start_ms: cued.start_us / 1_000,
+        end_ms: cued.end_us / 1_000,
+        segue_ms: cued.segue_us.map(|us| us / 1_000),
+        gain_db: f64::from(track.cues.gain_cdb.unwrap_or(0)) / 100.0,
+        silences: track.silences.iter().map(silence).collect(),
+        edited: edited_fields(track),
     }
 }
 
 impl Visible {
-    fn references(&self) -> References<'_, impl Fn(&Track) -> bool> {
+    pub(super) fn references(&self) -> References<'_, impl Fn(&Track) -> bool> {
         References::new(&self.catalog.library, |track| self.shows(track.mount.as_ref()))
     }
+
+    /// The tracks that the caller may see.
+    pub(super) fn tracks(&self) -> impl Iterator<Item = (TrackId, &Track)> {
+        let all = self.catalog.library.tracks.iter().map(|(id, track)| (*id, &**track));
+        all.filter(|(_, track)| self.shows(track.mount.as_ref()))
+    }
+}
+
+/// Work on the music of `owner`, which stops if the caller loses the permission for it.
+pub(super) async fn task(
+    context: &Context,
+    asker: &Requester,
+    owner: Option<MountName>,
+    label: String,
+) -> Result<Task, Status> {
+    let (raft, caller) = (context.raft.clone(), asker.clone());
+    let permission: Permission = Arc::new(move || {
+        let (raft, caller, owner) = (raft.clone(), caller.clone(), owner.clone());
+        Box::pin(async move { permit(&raft, &caller, owner.as_ref()).await.is_ok() })
+    });
+    Ok(Task { person: person(&context.raft, asker).await?, label, permission: Some(permission) })
 }
 
 pub(super) async fn upload(
@@ -86,36 +134,55 @@ pub(super) async fn upload(
     let UploadTrackRequest { mount, path, bytes, key, offset, data } = request;
     permit(&context.raft, asker, parse_owner(&mount)?.as_ref()).await?;
     let mount = existing_owner(&context.raft.catalog(), &mount)?;
-    let (raft, caller, owner) = (context.raft.clone(), asker.clone(), mount.clone());
-    let permission: Permission = Arc::new(move || {
-        let (raft, caller, owner) = (raft.clone(), caller.clone(), owner.clone());
-        Box::pin(async move { permit(&raft, &caller, owner.as_ref()).await.is_ok() })
-    });
-    let task = Task { person: person(&context.raft, asker).await?, label: path.clone(), permission: Some(permission) };
-    let state = context.playout.library().upload(Upload { task, mount, path, bytes, key }, offset, data, None).await;
-    let reply =
-        |state: &str, track| UploadTrackReply { state: state.into(), offset: bytes, track, warning: String::new() };
+    let task = task(context, asker, mount.clone(), path.clone()).await?;
+    let upload = Upload { task, caller: Some(asker.clone()), mount, path, bytes, key };
+    let state = context.playout.library().upload(upload, offset, data, None).await;
+    let reply = |state: &str, track| UploadTrackReply {
+        state: state.into(),
+        offset: bytes,
+        track,
+        warning: String::new(),
+        replaced: false,
+    };
     Ok(match state.map_err(|error| from_library(&error))? {
         UploadState::Receiving(offset) => UploadTrackReply { offset, ..reply("receiving", None) },
         UploadState::Measuring => reply("measuring", None),
         UploadState::Taken(_) => return Err(Status::aborted("another upload has the same path and key; try again")),
         UploadState::Duplicate(id, track) => reply("duplicate", Some(info(id, &track))),
-        UploadState::Added(id, track, damage) => {
-            let warning = upload_warning(&context.raft.catalog().library, id, &track, &damage);
-            UploadTrackReply { warning, ..reply("added", Some(info(id, &track))) }
-        }
+        UploadState::Added(added) => UploadTrackReply {
+            warning: upload_warnings(&added).join("; "),
+            replaced: added.replaced.is_some(),
+            ..reply("added", Some(info(added.id, &added.track)))
+        },
     })
 }
 
-fn upload_warning(library: &Library, id: TrackId, track: &Track, damage: &str) -> String {
-    let has_path = |other: &Track| other.mount == track.mount && other.paths.iter().any(|path| path == track.path());
-    let older = library.tracks.iter().find(|(other, it)| **other != id && has_path(it)).map(|(older, _)| {
-        format!(
-            "another track has the same path, and both will play; to replace it, run: radioctl library delete {older}"
-        )
-    });
-    let damage = (!damage.is_empty()).then(|| format!("parts of it are damaged, and will be left out ({damage})"));
-    Vec::from_iter(damage.into_iter().chain(older)).join("; ")
+fn upload_warnings(Added { track, replaced, damage, .. }: &Added) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if !damage.is_empty() {
+        warnings.push(format!("parts of it are damaged, and will be left out ({damage})"));
+    }
+    if let Some(longest) = track.silences.iter().max_by_key(|it| it.end_us - it.start_us) {
+        let [start, length] = [longest.start_us, longest.end_us - longest.start_us]
+            .map(|us| duration::exact(Duration::from_secs(us / 1_000_000)));
+        let others = if track.silences.len() > 1 {
+            format!(", and {} shorter ones", track.silences.len() - 1)
+        } else {
+            String::new()
+        };
+        warnings.push(format!("it has a silence of {length} after {start}{others}, which playlists will shorten"));
+    }
+    let Some(old) = replaced else { return warnings };
+    if old.cues != track.cues {
+        warnings.push("the start, end and segue point that were set do not fit the new audio, and were reset".into());
+    } else if old.levels.length_us != track.levels.length_us && (Cues { gain_cdb: None, ..old.cues }) != Cues::default()
+    {
+        warnings.push("the new audio has another length, so check the start, end and segue point that were set".into());
+    }
+    if let Some(other) = old.paths.iter().find(|path| !track.has_path(path)) {
+        warnings.push(format!("the earlier audio stays at {other} as a track of its own, and playlists that chose the track get the new audio"));
+    }
+    warnings
 }
 
 pub(super) async fn read(context: &Context, asker: &Requester, request: ReadTrack) -> Result<TrackPart, Status> {
@@ -129,83 +196,11 @@ pub(super) async fn read(context: &Context, asker: &Requester, request: ReadTrac
         if own.is_err() && track.mount.is_none() && is_playable() { Ok(()) } else { own }
     });
     permitted.await.map_err(|refusal| from_refusal(&refusal))?;
+    if track.added_ms != request.added_ms {
+        return Err(failure::conflict("the track's audio was replaced meanwhile; download it again"));
+    }
     let data = context.playout.library().read(id, track, request.offset).await.map_err(|error| from_library(&error))?;
     Ok(TrackPart { data, total_bytes: track.bytes, path: track.path().into() })
-}
-
-/// Whether the tags and the paths contain all the words, which are in lower case.
-fn has_words(track: &Track, words: &[String], text: &mut String) -> bool {
-    text.clear();
-    for part in track.tags.all().into_iter().chain(track.paths.iter().map(String::as_str)).filter(|_| !words.is_empty())
-    {
-        text.extend([part, " "]);
-    }
-    if text.is_ascii() {
-        text.make_ascii_lowercase();
-    } else {
-        *text = text.to_lowercase();
-    }
-    words.iter().all(|word| text.contains(word))
-}
-
-pub(super) fn list(visible: &Visible, request: &ListTracksRequest) -> Result<ListTracksReply, Status> {
-    let (library, references) = (&visible.catalog.library, visible.references());
-    let words: Vec<_> = request.search.split_whitespace().map(str::to_lowercase).collect();
-    let limit = if request.limit == 0 { TRACKS_PER_CALL_MAX } else { request.limit as usize };
-    if words.len() > SEARCH_WORDS_MAX || limit.max(request.tracks.len()) > TRACKS_PER_CALL_MAX {
-        let limits = format!("{SEARCH_WORDS_MAX} words, and list at most {TRACKS_PER_CALL_MAX} tracks at a time");
-        return Err(failure::invalid(format!("search for at most {limits}")));
-    }
-    let owner = request.mount.as_deref().map(parse_owner).transpose()?;
-    let chosen = request.tracks.iter().map(|it| references.find(it)).collect::<Result<BTreeMap<_, _>, _>>()?;
-    let mut found = match request.playlist.as_str() {
-        "" => library.tracks.iter().map(|(id, track)| (*id, &**track)).collect(),
-        name => library.members(playlists::find(visible, name)?.1),
-    };
-    let (folder, mut text) = (request.folder.trim_matches('/'), String::new());
-    found.retain(|(id, track)| {
-        visible.shows(track.mount.as_ref())
-            && owner.as_ref().is_none_or(|owner| *owner == track.mount)
-            && (chosen.is_empty() || chosen.contains_key(id))
-            && track.path_in(folder).is_some()
-            && has_words(track, &words, &mut text)
-    });
-    let (start, end) = (request.offset as usize, (request.offset as usize).saturating_add(limit).min(found.len()));
-    if request.playlist.is_empty() && start < end {
-        // Only the page is sorted.
-        let order = |a: &(TrackId, &Track), b: &(TrackId, &Track)| {
-            Track::compare_paths(a.1.path(), b.1.path()).then(a.0.cmp(&b.0))
-        };
-        found.select_nth_unstable_by(end - 1, order);
-        found[..end].select_nth_unstable_by(start, order);
-        found[start..end].sort_unstable_by(order);
-    }
-    Ok(ListTracksReply {
-        tracks: found.iter().skip(start).take(limit).map(|(id, track)| info(*id, track)).collect(),
-        total: u32::try_from(found.len()).unwrap_or(u32::MAX),
-        total_bytes: found.iter().map(|(_, track)| track.bytes).sum(),
-        total_length_ms: found.iter().map(|(_, track)| length_ms(track)).sum(),
-    })
-}
-
-pub(super) fn edit(visible: &Visible, request: &EditTrackRequest) -> Result<(LibraryWrite, TrackInfo), Status> {
-    let (id, old) = visible.references().find(&request.track)?;
-    let (mut track, edit) = (old.clone(), request.edit.clone().unwrap_or_default());
-    let tags = &mut track.tags;
-    let fields = [&mut tags.artist, &mut tags.title, &mut tags.album, &mut tags.label, &mut tags.isrc];
-    for (field, new) in fields.into_iter().zip([edit.artist, edit.title, edit.album, edit.label, edit.isrc]) {
-        *field = new.map_or_else(|| field.clone(), |new| new.trim().to_owned());
-    }
-    let isrc = tags.to_title("").tags().isrc.to_owned();
-    if isrc.is_empty() != tags.isrc.is_empty() {
-        return Err(failure::invalid(format!("{:?} is not an ISRC, such as US-RC1-76-07839", tags.isrc)));
-    } else if tags.title.is_empty() {
-        return Err(failure::invalid("a track needs a title"));
-    }
-    tags.isrc = isrc;
-    track.paths = edit.path.map_or(track.paths, |path| vec![path]);
-    track.check().map_err(failure::invalid)?;
-    Ok((LibraryWrite::new(track.mount.clone(), visible.catalog.revision).track(id, &track), info(id, &track)))
 }
 
 /// `discard_ms` is the time from which the audio may be deleted, in a cluster that has no bin.
@@ -219,8 +214,8 @@ pub(super) fn delete(
     }
     let references = visible.references();
     let found = tracks.iter().map(|it| references.find(it)).collect::<Result<BTreeMap<_, _>, _>>()?;
-    let owner = found.values().map(|track| track.mount.clone()).reduce(|a, b| a.filter(|a| Some(a) == b.as_ref()));
-    let write = LibraryWrite::new(owner.flatten(), visible.catalog.revision);
+    let owner = common_owner(found.values().map(|track| track.mount.as_ref()));
+    let write = LibraryWrite::new(owner, visible.catalog.revision);
     let write = found.iter().fold(write, |write, (id, track)| match discard_ms {
         Some(from_ms) => write.delete_track(track.audio(*id), from_ms),
         None => write.move_track_to_bin(*id),

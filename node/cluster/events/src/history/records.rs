@@ -137,6 +137,8 @@ pub struct Play {
     pub label: String,
     /// The ISRC: 12 capitals and digits, without hyphens.
     pub isrc: String,
+    /// The id that playout gave the play. It needs feature level 9.
+    pub id: Option<u64>,
 }
 
 /// The details of a source's part.

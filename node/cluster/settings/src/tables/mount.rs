@@ -304,6 +304,12 @@ settings_table! {
             "Convert a source in another format to the mount's format, so that no listener is disconnected. Needs ffmpeg",
         )
         .default("turned on when the mount gets playlists"),
+        level_djs: Setting::new(
+            "level-djs",
+            "Level DJs",
+            Switch,
+            "Bring live DJs to the loudness of the playlists, without raising the noise in pauses. Needs ffmpeg",
+        ),
         relay: Setting::new("relay", "Relay URLs", Group(RELAY), "Pull the stream from another server"),
         transcode: Setting::new(
             "transcode",

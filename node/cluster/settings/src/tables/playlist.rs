@@ -33,9 +33,9 @@ settings_table! {
             "crossfade",
             "Crossfade",
             Duration(Playlist::CROSSFADE_MS),
-            "How long a track overlaps the next one. Write off for speech and mixes",
+            "Instead of segues, how long a track fades into the next one. Write off for speech and mixes",
         )
-        .default("2s, or 20ms for jingles")
+        .default("segues")
         .parser(|text| parse_ms(text, Playlist::CROSSFADE_MS)),
         normalize: Setting::new("normalize", "Even loudness", OptionalBool, "Bring all tracks to the same loudness, -16 LUFS")
             .default("true"),
@@ -55,8 +55,30 @@ settings_table! {
         )
         .default("30m")
         .parser(|text| parse_repeat_ms(text, MINUTE)),
+        repeat_album_ms: Setting::new(
+            "repeat-album",
+            "Time before an album repeats",
+            Duration(Playlist::REPEAT_MS),
+            "When shuffling, the shortest time before an album plays again, or off",
+        )
+        .default("off")
+        .parser(|text| parse_repeat_ms(text, MINUTE)),
+        us_limits: Setting::new(
+            "us-limits",
+            "US limits",
+            Switch,
+            "When shuffling, play at most 4 songs of an artist and 3 of an album in 3 hours, as the US licence requires",
+        ),
     }
     combined {
+        segue: Option<bool> = Setting::new(
+            "segue",
+            "Segues",
+            OptionalBool,
+            "Start the next track at full level where an ending has become quiet, instead of a crossfade",
+        )
+        .default("true")
+        .excludes(&["crossfade"]),
         jingle_every_songs: Option<u32> = Setting::new(
             "jingle-every",
             "Songs between jingles",
@@ -84,7 +106,8 @@ impl Resource for Playlist {
             Some(JingleRule::AtMinute(minute)) => (None, Some(minute)),
             None => (None, None),
         };
-        let settings = read_fields(self, Combined { jingle_every_songs, jingle_at_minute });
+        let segue = Some(self.uses_segues());
+        let settings = read_fields(self, Combined { segue, jingle_every_songs, jingle_at_minute });
         PlaylistSettings { crossfade_ms: Some(self.crossfade_ms()), ..settings }
     }
 
@@ -99,13 +122,24 @@ impl Resource for Playlist {
                 return Err(error.in_field("jingle_at_minute"));
             }
         };
-        update_fields(self, settings)
+        update_fields(self, settings)?;
+        match settings.segue {
+            Some(true) => {
+                // A client that knows nothing of segues returns `segue` as it has read it, with a changed crossfade.
+                self.crossfade_ms = None;
+                self.crossfade_ms = settings.crossfade_ms.filter(|ms| *ms != self.crossfade_ms());
+            }
+            Some(false) => self.crossfade_ms = Some(self.crossfade_ms()),
+            None => {}
+        }
+        Ok(())
     }
 
     fn reset(&mut self, field: &str) {
         match (field, self.jingle) {
             ("jingle_every_songs", Some(JingleRule::EverySongs(_)))
             | ("jingle_at_minute", Some(JingleRule::AtMinute(_))) => self.jingle = None,
+            ("segue", _) => self.crossfade_ms = None,
             _ => reset_field(self, field),
         }
     }
@@ -133,6 +167,32 @@ fn parse_ms(text: &str, valid_ms: RangeInclusive<u32>) -> Result<Value, InvalidV
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn crossfade_after(stored_ms: Option<u32>, segue: Option<bool>, crossfade_ms: Option<u32>) -> Option<u32> {
+        let mut playlist = Playlist { crossfade_ms: stored_ms, ..Playlist::default() };
+        crate::change(&mut playlist, &PlaylistSettings { segue, crossfade_ms, ..Default::default() }, &[]).unwrap();
+        playlist.crossfade_ms
+    }
+
+    #[test]
+    fn segues_and_a_crossfade_replace_each_other() {
+        assert_eq!(crossfade_after(Some(5_000), Some(true), None), None);
+        assert_eq!(crossfade_after(None, Some(false), None), Some(2_000));
+        assert_eq!(crossfade_after(None, None, Some(2_000)), Some(2_000));
+        assert_eq!(crossfade_after(None, Some(true), Some(1_000)), Some(1_000));
+    }
+
+    #[test]
+    fn exported_settings_are_applied_unchanged() {
+        for crossfade_ms in [None, Some(0), Some(20), Some(2_000)] {
+            for jingle in [None, Some(JingleRule::EverySongs(3))] {
+                let wanted = Playlist { crossfade_ms, jingle, us_limits: true, ..Playlist::default() };
+                let mut playlist = Playlist { crossfade_ms: Some(700), repeat_album_ms: 1, ..Playlist::default() };
+                crate::change(&mut playlist, &wanted.read(), &crate::omitted(&wanted.read())).unwrap();
+                assert_eq!(playlist, wanted);
+            }
+        }
+    }
 
     #[test]
     fn crossfade_is_off_or_a_bounded_duration() {

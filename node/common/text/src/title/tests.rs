@@ -66,6 +66,29 @@ fn redundant_tags_and_an_invalid_isrc_are_not_encoded() {
     assert_eq!(Title::from("A - B").with_tags(tags).encoded(), "A - B");
 }
 
+#[test]
+fn exact_title_with_a_dash_gets_no_artist() {
+    let exact = |text, artist, title| {
+        let title = Title::new(text, "/u").with_exact_tags(Tags { artist, title, album: "C", ..Tags::default() });
+        assert_eq!(Title::decode(title.with_play_id(5).encoded().as_bytes()), title.with_play_id(5));
+        title
+    };
+    for text in ["Suite - Prelude", "Suite – Prelude", "Prelude"] {
+        assert_eq!(exact(text, "", text).tags(), Tags { title: text, album: "C", ..Tags::default() });
+    }
+    assert_eq!(exact("A - B", "A", "B").encoded(), "A - B\u{1f}/u\u{1f}\u{1f}\u{1f}C");
+}
+
+#[test]
+fn play_id_changes_nothing_that_listeners_see() {
+    let plain = Title::new("A - B", "/u");
+    let played = Title::decode(plain.with_play_id(1).with_play_id(u64::MAX).encoded().as_bytes());
+    assert_eq!((plain.play_id(), played.play_id()), (None, Some(u64::MAX)));
+    assert_eq!((played.text(), played.url(), played.tags()), (plain.text(), plain.url(), plain.tags()));
+    assert_eq!((played.without_tags(), played.without_url()), (plain.clone(), plain.without_url()));
+    assert!(Title::default().with_play_id(1).is_empty());
+}
+
 proptest! {
     #[test]
     fn every_title_is_clean_and_survives_encoding(

@@ -2,6 +2,7 @@
 
 pub(crate) mod chapters;
 pub(crate) mod expiry;
+pub(crate) mod own_audio;
 pub(crate) mod pending;
 #[cfg(test)]
 mod tests;

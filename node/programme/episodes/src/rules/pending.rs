@@ -3,11 +3,7 @@
 use std::{collections::BTreeSet, ops::Range};
 
 use autoradio_library::retention::BUILD_WINDOW_S;
-use autoradio_machine::{
-    Catalog, Mount, MountName,
-    library::BroadcastKey,
-    show::{Content, Show},
-};
+use autoradio_machine::{Catalog, Mount, MountName, library::BroadcastKey, show::Show};
 use autoradio_recording::{EPISODES_KEEP_S, makes_episodes};
 use autoradio_timetable::{Broadcast, timetable};
 use jiff::tz::TimeZone;
@@ -42,22 +38,11 @@ impl Pending {
         self.parts.iter().map(|part| part.end.min(period.end).saturating_sub(part.start.max(period.start))).sum()
     }
 
-    /// Whether the show had audio of its own, apart from its DJs. `had_source` is true if any encoder or relay was on air.
-    pub(crate) fn had_content(&self, catalog: &Catalog, had_source: bool) -> bool {
-        let (Self { mount, show, key, .. }, library) = (self, &catalog.library);
-        match &show.content {
-            _ if catalog.upload(mount, show.id, key.regular_start).is_some() => true,
-            // A show without DJs is sent by the mount's own encoder.
-            None => had_source && show.djs.is_empty(),
-            Some(Content::Relay(_)) => had_source,
-            Some(Content::Playlist(name)) => {
-                library.playlist_for(name, mount).is_some_and(|it| !library.members(it).is_empty())
-            }
-            Some(Content::RepeatOf(original)) => {
-                let aired_ms = self.aired_ms();
-                catalog.repeated(mount, *original, aired_ms.start).is_some_and(|(_, it)| it.available_ms < aired_ms.end)
-            }
-        }
+    /// Whether the show has something other than its DJs that can send it.
+    pub(crate) fn has_content(&self, catalog: &Catalog) -> bool {
+        let Self { mount, show, key, .. } = self;
+        // A show without DJs is sent by the mount's own encoder.
+        show.content.is_some() || show.djs.is_empty() || catalog.upload(mount, show.id, key.regular_start).is_some()
     }
 
     /// Whether so much is missing that a holder which cannot be reached is worth waiting for.

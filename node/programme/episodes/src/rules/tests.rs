@@ -4,15 +4,17 @@ use std::{ops::Range, sync::Arc};
 
 use autoradio_library::retention::collections;
 use autoradio_machine::{
-    Catalog, Mount, MountName, Slot, UniqueId,
+    Catalog, FALLBACK_PRIORITY, Mount, MountName, RELAY_PRIORITY, Recording, Slot, UniqueId,
     library::{BroadcastKey, Chapter, Clip, Episode, Trim},
     show::{Content, Recurrence, Show, Times},
 };
+use autoradio_recording::RecordedSource;
 use jiff::{Timestamp, tz::TimeZone};
 
 use super::{
     chapters::Positions,
     expiry::expired,
+    own_audio::OwnAudio,
     pending::{SETTLE_MS, pending},
 };
 use crate::Edit;
@@ -95,21 +97,62 @@ fn episodes_need_a_reason_to_record_and_a_known_schedule() {
     assert_eq!(ids(&[original, again]), [2]);
 }
 
-#[test]
-fn rotation_is_not_taken_for_the_content_of_a_show() {
-    let with = |content| Show { content, ..show(2, "Tue 20:00-21:00") };
-    let had_content = |mut show: Show, had_source, prepare: fn(&mut Catalog)| {
-        show.publishing.podcast = true;
-        let mut catalog = station(None, &[show]);
-        prepare(&mut catalog);
-        pending(&catalog, &TimeZone::UTC, ms("05T22:00"))[0].had_content(&catalog, had_source)
+/// The sources that an episode from Tuesday 20:00 keeps. The show's DJ is on air from 20:10 to 20:20.
+fn kept(mut show: Show, has_upload: bool) -> Vec<&'static str> {
+    show.publishing.podcast = true;
+    let mut catalog = station(None, &[show]);
+    if has_upload {
+        catalog.library.uploads.insert(key(2, "05T20:00"), Arc::default());
+    }
+    let pending = pending(&catalog, &TimeZone::UTC, ms("05T22:00")).remove(0);
+    let session = (!pending.show.djs.is_empty()).then(|| ms("05T20:10")..ms("05T20:20"));
+    let own = OwnAudio::new(&catalog, &pending, Vec::from_iter(session));
+    let (slot, earlier) = (Some(ms("05T20:00")), Some(ms("05T19:00")));
+    let sources = [
+        ("previous show's last track", FALLBACK_PRIORITY, earlier, "05T20:00"),
+        ("rotation", FALLBACK_PRIORITY, None, "05T20:05"),
+        ("content", FALLBACK_PRIORITY, slot, "05T20:06"),
+        ("DJ without a slot", 0, None, "05T20:09:59.7"),
+        ("encoder", 0, None, "05T20:19:59.7"),
+        ("DJ", 0, slot, "05T20:25"),
+        ("takeover", 1, None, "05T20:30"),
+        ("show's relay", RELAY_PRIORITY, slot, "05T20:35"),
+        ("mount's relay", RELAY_PRIORITY, None, "05T20:40"),
+    ];
+    let is_kept = |(_, priority, slot_start_ms, start): &(&str, i32, Option<u64>, &str)| {
+        let is_fallback = *priority == FALLBACK_PRIORITY;
+        let source = RecordedSource { priority: *priority, slot_start_ms: *slot_start_ms, resends: false };
+        own.includes(Recording { mount_id: UniqueId::NONE, start_ms: ms(start), is_fallback }, Some(source))
     };
-    assert!(!had_content(with(None), false, |_| {}) && had_content(with(None), true, |_| {}));
-    assert!(had_content(with(None), false, |it| _ = it.library.uploads.insert(key(2, "05T20:00"), Arc::default())));
-    assert!(!had_content(Show { djs: vec!["anna".into()], ..with(None) }, true, |_| {}));
-    assert!(!had_content(with(Some(Content::Playlist("missing".parse().unwrap()))), true, |_| {}));
-    let again = || repeat(2, "Tue 20:00-21:00", 1);
-    assert!(!had_content(again(), true, |_| {}) && had_content(again(), false, |it| add(it, 1, "05T18:00")));
+    sources.into_iter().filter(is_kept).map(|(name, ..)| name).collect()
+}
+
+#[test]
+fn prerecorded_show_has_nothing_that_filled_its_slot() {
+    let expected = ["content", "DJ", "takeover", "show's relay"];
+    assert_eq!(kept(show(2, "Tue 20:00-21:00"), true), expected);
+    assert_eq!(kept(repeat(2, "Tue 20:00-21:00", 1), false), expected);
+}
+
+#[test]
+fn automation_around_a_late_dj_is_left_out() {
+    let live = Show { djs: vec!["anna".into()], ..show(2, "Tue 20:00-21:00") };
+    assert_eq!(kept(live, false), ["content", "DJ without a slot", "DJ", "takeover", "show's relay"]);
+}
+
+#[test]
+fn show_without_djs_and_content_has_the_mounts_own_sources() {
+    let kept = kept(show(2, "Tue 20:00-21:00"), false);
+    assert!(kept.contains(&"encoder") && kept.contains(&"mount's relay") && !kept.contains(&"rotation"), "{kept:?}");
+}
+
+#[test]
+fn only_its_djs_can_send_a_live_show_without_an_upload() {
+    let mut catalog = station(Some(60), &[Show { djs: vec!["anna".into()], ..show(2, "Tue 20:00-21:00") }]);
+    let pending = pending(&catalog, &TimeZone::UTC, ms("05T22:00")).remove(0);
+    assert!(!pending.has_content(&catalog));
+    catalog.library.uploads.insert(key(2, "05T20:00"), Arc::default());
+    assert!(pending.has_content(&catalog));
 }
 
 #[test]

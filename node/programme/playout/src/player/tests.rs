@@ -132,3 +132,57 @@ fn long_track_of_the_reserve_ends_as_soon_as_the_programme_is_ready() {
     install(&station, &deck);
     assert_eq!(play(&mut player, 1).0[0], end);
 }
+
+/// The titles and the play ids of the next audio, and its last progress.
+fn plays(player: &mut Player, seconds: u64) -> (Vec<(String, Option<u64>)>, SenderProgress) {
+    let (mut plays, mut last) = (Vec::new(), None);
+    for item in player.take(Duration::from_secs(seconds)).unwrap() {
+        match item {
+            Item::Title(title) => plays.push((title.text().to_owned(), title.play_id())),
+            Item::Frame(_, progress) => last = Some(progress),
+        }
+    }
+    (plays, last.unwrap())
+}
+
+#[test]
+fn each_play_of_one_song_has_its_own_id_which_another_node_keeps() {
+    let mut station = Station::songs(1, 1, 30_000, Playlist::default());
+    station.plan_with(|_| {});
+    let [first, second] = [(); 2].map(|()| {
+        let deck = Arc::new(Locked::<Deck>::default());
+        install(&station, &deck);
+        deck.with(|deck| deck.is_current = true);
+        deck
+    });
+    let (played, progress) = plays(&mut on_air(&first, None, 0), 40);
+    let [(text, Some(id)), (next_text, Some(next_id))] = &played[..] else { panic!("{played:?}") };
+    assert!(text == next_text && id != next_id, "{played:?}");
+    assert_eq!(plays(&mut on_air(&second, Some(progress), 0), 1).0, played[1..]);
+}
+
+#[test]
+fn jingle_starts_no_play() {
+    let (mut station, deck) = deck(30_000);
+    let entries = &mut station.programme.entries;
+    (entries[1].is_jingle, entries[1].title) = (true, entries[0].title.clone());
+    install(&station, &deck);
+    let (played, progress) = plays(&mut on_air(&deck, None, 0), 40);
+    assert_eq!(played.len(), 1);
+    let after_failover = plays(&mut on_air(&deck, Some(progress), 0), 1).0;
+    assert_eq!(after_failover, [(played[0].0.clone(), None)]);
+    assert_eq!(plays(&mut on_air(&deck, None, 0), 1).0, [], "after a DJ, the song before the jingle has not played");
+}
+
+#[test]
+fn take_stops_at_the_last_frame_of_a_show() {
+    let (mut station, deck) = deck(30_000);
+    let programme = &mut station.programme;
+    programme.entries[0].placement.show_start_ms = Some(1);
+    let next_song = programme.entries[1].start / programme.format.frame_samples();
+    install(&station, &deck);
+    let mut player = on_air(&deck, None, 0);
+    assert!(player.show().is_some());
+    let (numbers, titles, _) = play(&mut player, 60);
+    assert_eq!((numbers.len() as u64, titles.len(), player.show()), (next_song, 1, None));
+}

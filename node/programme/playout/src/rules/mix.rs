@@ -10,7 +10,7 @@ use super::{Entry, OutputFormat, Programme, format::PIPE_OUTPUT};
 /// Resampling can raise a peak by about this much.
 const PEAK_MARGIN_CDB: i32 = 100;
 
-/// The part of one entry that a segment's encoder gets.
+/// The part of one entry that a segment's encoder gets. An entry has another clip after each gap.
 #[derive(Clone, Debug)]
 pub(crate) struct Clip {
     pub audio: AudioId,
@@ -22,7 +22,7 @@ pub(crate) struct Clip {
     /// The samples of the entry before the clip, and those of the file.
     elapsed: u64,
     pub skipped: u64,
-    /// The samples of the entry after the clip.
+    /// The samples after the clip, up to the next gap or the end of the entry.
     pub rest: u64,
     pub changes_format: bool,
     fade_in: u64,
@@ -38,6 +38,8 @@ pub(crate) struct Mix {
     pub frames: Range<u64>,
     pub samples: u64,
     pub clips: Vec<Clip>,
+    /// The places at which an entry starts at full level over the one before it. They need the [`super::Limiter`].
+    pub overlaps: Vec<Range<u64>>,
 }
 
 impl Mix {
@@ -54,8 +56,8 @@ impl Mix {
         let (first, end) =
             ((frames.start * size).saturating_sub(pre_roll), frames.end * size + format.post_roll_samples());
         let place = |sample: u64| sample + pre_roll - frames.start * size;
-        let clip = |entry: &Entry| {
-            let (from, until) = (entry.start.max(first), entry.end().min(end));
+        let clip = |entry: &Entry, part: Range<u64>, in_file: u64| {
+            let (from, until) = (part.start.max(first), part.end.min(end));
             let (elapsed, fade_start) = (from - entry.start, entry.length - entry.fade_out);
             Clip {
                 audio: entry.audio(),
@@ -63,22 +65,38 @@ impl Mix {
                 options: decoder_options(format, entry, format.loss_cdb(kbit_per_s)),
                 place: place(from)..place(until),
                 elapsed,
-                skipped: entry.offset + elapsed,
-                rest: entry.end() - until,
+                skipped: in_file + from - part.start,
+                rest: part.end - until,
                 changes_format: entry.changes_format,
-                fade_in: entry.fade_in,
+                fade_in: if entry.starts_at_full_level { 0 } else { entry.fade_in },
                 fade_out: (entry.start + fade_start < until).then_some((fade_start, entry.fade_out)),
             }
         };
-        let audible = programme.entries.iter().filter(|it| it.start < end && it.end() > first && can_play(it.track));
-        let (clips, samples) = (audible.map(clip).collect(), place(end));
-        Self { format, encoder_options: format.encoder_options(kbit_per_s), frames, samples, clips }
+        let is_audible = |samples: &Range<u64>| samples.start < end && samples.end > first;
+        let (mut clips, mut overlaps) = (Vec::new(), Vec::new());
+        for entry in programme.entries.iter().filter(|entry| can_play(entry.track)) {
+            let parts = entry.parts().into_iter().filter(|(part, _)| is_audible(part));
+            clips.extend(parts.map(|(part, in_file)| clip(entry, part, in_file)));
+            let overlap = entry.start..entry.start + entry.fade_in;
+            if entry.starts_at_full_level && is_audible(&overlap) {
+                overlaps.push(place(overlap.start.max(first))..place(overlap.end.min(end)));
+            }
+        }
+        let samples = place(end);
+        Self { format, encoder_options: format.encoder_options(kbit_per_s), frames, samples, clips, overlaps }
     }
 
     /// One frame of silence, with which the encoder can be tested.
     pub(crate) fn silence(format: OutputFormat) -> Self {
         let samples = (format.pre_roll_frames() + 1) * format.frame_samples() + format.post_roll_samples();
-        Self { format, encoder_options: format.encoder_options(64), frames: 0..1, samples, clips: Vec::new() }
+        Self {
+            format,
+            encoder_options: format.encoder_options(64),
+            frames: 0..1,
+            samples,
+            clips: Vec::new(),
+            overlaps: Vec::new(),
+        }
     }
 
     /// The place at which the next segment's mix begins.
@@ -88,13 +106,14 @@ impl Mix {
 
     /// Equal mixes give equal audio, so a segment with this id need not be encoded again.
     pub(crate) fn id(&self) -> u64 {
-        let mut text = format!("{} {} {}", self.encoder_options, self.frames.start, self.frames.end);
+        let mut text =
+            format!("{} {} {} {:?}", self.encoder_options, self.frames.start, self.frames.end, self.overlaps);
         for Clip { audio, options, place, elapsed, skipped, fade_in, fade_out, .. } in &self.clips {
             let (fade_start, fade_out) = fade_out.unwrap_or_default();
             write!(
                 text,
-                " {} {options} {} {} {elapsed} {skipped} {fade_in} {fade_start} {fade_out}",
-                audio.track, place.start, place.end
+                " {audio} {options} {} {} {elapsed} {skipped} {fade_in} {fade_start} {fade_out}",
+                place.start, place.end
             )
             .expect("writing to a String cannot fail");
         }
@@ -134,7 +153,7 @@ impl Clip {
         self.skipped + place.saturating_sub(self.place.start)
     }
 
-    /// The fades are linear, so the sum of two clips never exceeds the louder one's peak.
+    /// The fades are linear, so the sum of two clips in a crossfade never exceeds the louder one's peak.
     #[allow(clippy::cast_precision_loss, reason = "fades are far shorter than 2^24 samples")]
     fn gain(&self, place: u64) -> f32 {
         let at = place - self.place.start + self.elapsed;

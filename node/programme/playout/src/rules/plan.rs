@@ -5,19 +5,21 @@
 
 mod shows;
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{cell::OnceCell, collections::BTreeSet, time::Duration};
 
 use autoradio_machine::{
     Mount, MountName,
-    library::{Chapter, Library, Playlist, PlaylistName, QueueEdits, TrackId},
+    library::{Chapter, Library, Playlist, PlaylistName, QueueEdits, Track, TrackId},
 };
 use autoradio_text::Title;
 
 use self::shows::{Opening, Wanted, file_entry_id};
 use super::{
     Agenda, Entry, LocalTime, Mix, OutputFormat, Pace, Programme, Segment,
+    joint::Extent,
     pace::FIRST_SEGMENT,
-    rotation::{List, Pick, Requests, Rotation},
+    repeats::memory_ms,
+    rotation::{Circumstances, List, Pick, Requests, Rotation, request_playlist},
 };
 
 const DEFAULT_KBIT_PER_S: u32 = 128;
@@ -58,7 +60,11 @@ pub(crate) struct Inputs<'a> {
 
 impl Inputs<'_> {
     pub(crate) fn mix(&self, programme: &Programme, frames: std::ops::Range<u64>) -> Mix {
-        Mix::new(programme, frames, self.mount.playout_bitrate_kbit_per_s.unwrap_or(DEFAULT_KBIT_PER_S), self.can_play)
+        Mix::new(programme, frames, self.kbit_per_s(), self.can_play)
+    }
+
+    fn kbit_per_s(&self) -> u32 {
+        self.mount.playout_bitrate_kbit_per_s.unwrap_or(DEFAULT_KBIT_PER_S)
     }
 }
 
@@ -120,7 +126,7 @@ impl<'a> Planner<'a> {
         let list = |list: &'a PlaylistName, weight| {
             let playlist = library.playlist_for(list, name)?;
             let members = library.members(playlist).into_iter().filter(|(id, _)| can_play(*id)).collect();
-            Some(List { name: list, playlist, weight, members })
+            Some(List { name: list, playlist, weight, members, shuffle: OnceCell::new() })
         };
         let edits = library.queues.get(name).map(|edits| QueueEdits::clone(edits)).unwrap_or_default();
         let (is_on_air, has_content) =
@@ -186,6 +192,9 @@ impl<'a> Planner<'a> {
         let end = programme.end();
         let audible_until = programme.segments.last().map_or(0, |_| end * size + post_roll);
         programme.entries.retain(|entry| entry.start < audible_until);
+        if let Some(last) = programme.entries.last_mut().filter(|last| last.ending() >= audible_until) {
+            last.restore_tail();
+        }
         let fade = format.samples(SKIP_FADE);
         for (index, entry) in programme.entries.iter_mut().enumerate().filter(|(_, entry)| !entry.is_cut) {
             let cut = match edits.dropped.contains(&entry.id) {
@@ -195,6 +204,7 @@ impl<'a> Planner<'a> {
             };
             let fade_start = cut * size + post_roll;
             if fade_start + fade <= entry.ending() {
+                entry.after.rewind(format.ms(entry.ending() - fade_start));
                 (entry.length, entry.fade_out, entry.is_cut) = (fade_start + fade - entry.start, fade, true);
                 (entry.overlap_max, entry.placement.full_length) = (entry.overlap_max.min(fade), None);
                 programme.entries.truncate(index + 1);
@@ -250,60 +260,77 @@ impl<'a> Planner<'a> {
         self.fit(&mut entry, 0);
         let may_fade = |last: &&mut Entry| !last.is_cut && last.placement.full_length.is_none() && !is_padded;
         if let Some(last) = self.programme.entries.last_mut().filter(may_fade) {
-            last.fade_out = entry.fade_in;
+            last.make_way_for(&entry);
         }
         self.programme.entries.push(entry);
         Some(())
     }
 
     fn pick<'b>(&'b self, opening: &Opening<'a>, after: &mut Rotation) -> Option<Pick<'b>> {
+        static NO_REQUESTS: Requests<'static> = Requests::new();
         let (format, situation) = (self.programme.format, self.situation);
+        let memory_ms = self.lists.iter().chain(&self.show_lists).map(|list| memory_ms(list.playlist)).max();
+        let of_show = Circumstances {
+            library: self.inputs.library,
+            requests: &NO_REQUESTS,
+            edits: &self.edits,
+            memory_ms: memory_ms.unwrap_or(0),
+            start: None,
+        };
         match opening.wanted {
             Some(Wanted::File(_, file, _)) => {
-                Some(Pick { entry_id: file_entry_id(file), id: file.clip.id, track: &file.clip.track, list: None })
+                let (entry_id, id, track) = (file_entry_id(file), file.clip.id, &file.clip.track);
+                Some(Pick { entry_id, id, track, list: None, broken_rules: Vec::new() })
             }
-            Some(Wanted::Playlist(name)) => {
-                after.next(std::slice::from_ref(self.show_list(name)?), (&Requests::new(), &self.edits), None)
-            }
+            Some(Wanted::Playlist(name)) => after.next(std::slice::from_ref(self.show_list(name)?), &of_show),
             None => {
                 after.forget_deleted(self.inputs.library, &self.lists);
-                let wait_ms = format.ms(opening.start.saturating_sub(situation.position * format.frame_samples()));
-                let time = situation.now.map(|now| LocalTime { ms: now.ms + wait_ms, ..now });
-                after.next(&self.lists, (&self.requests, &self.edits), time)
+                let last = self.programme.entries.last().filter(|last| opening.may_overlap && last.segue.is_some());
+                let start = last.map_or(opening.start, Entry::ending);
+                let wait_ms = format.ms(start.saturating_sub(situation.position * format.frame_samples()));
+                let start = situation.now.map(|now| LocalTime { ms: now.ms + wait_ms, ..now });
+                after.next(&self.lists, &Circumstances { requests: &self.requests, start, ..of_show })
             }
         }
+    }
+
+    /// `None` leaves the audio as it is.
+    fn gain_cdb(&self, track: &Track, playlist: &Playlist) -> Option<i32> {
+        let (format, own_cdb) = (self.programme.format, track.cues.gain_cdb.unwrap_or(0));
+        if !playlist.normalize {
+            // The mixer makes up for the encoder's loss only in entries that have a gain.
+            return (own_cdb != 0).then(|| own_cdb - format.loss_cdb(self.inputs.kbit_per_s()));
+        }
+        let gain_max_cdb = GAIN_MAX_CDB.min(format.ceiling_cdb() + LIMITING_MAX_CDB - track.levels.peak_cdb);
+        Some(track.levels.loudness_cdb.map_or(0, |loudness| (TARGET_CDB - loudness).min(gain_max_cdb)) + own_cdb)
     }
 
     fn entry(&self, opening: Opening<'a>) -> Option<Entry> {
         let (format, last) = (self.programme.format, self.programme.entries.last());
         let mut after = last.map_or(&self.programme.base, |last| &last.after).clone();
-        let Pick { entry_id, id, track, list } = self.pick(&opening, &mut after)?;
+        let Pick { entry_id, id, track, list, broken_rules } = self.pick(&opening, &mut after)?;
         let Opening { start, may_overlap, wanted, mut placement } = opening;
-        // A request follows the rules of the mount's first playlist of songs.
-        let songs = || self.lists.iter().find(|list| list.playlist.jingle.is_none());
-        let (default, for_files) = (Playlist::default(), Playlist { crossfade_ms: Some(0), ..Playlist::default() });
-        let mut playlist = list.or_else(songs).map_or(&default, |list| list.playlist);
-        let (mut range_us, cover) =
-            ([track.levels.start_us, track.levels.end_us], autoradio_library::cover_path(id, track));
+        let (default, is_file) = (Playlist::default(), matches!(wanted, Some(Wanted::File(..))));
+        let of_request = request_playlist(&self.lists).filter(|_| !is_file);
+        let playlist = list.map(|list| list.playlist).or(of_request).unwrap_or(&default);
+        let cover = autoradio_library::cover_path(id, track);
         let mut title = match playlist.jingle {
             Some(_) => last.map(|last| last.title.clone()).unwrap_or_default(),
             None if cover.is_empty() => track.tags.to_title(""),
             None => track.tags.to_title(&format!("{}{cover}", self.inputs.base_url)),
         };
-        if let Some(Wanted::File(part, file, passed_ms)) = wanted {
-            // A show's file keeps its silences, so that it follows the clock.
-            (playlist, range_us) = (&for_files, [passed_ms * 1_000, track.levels.length_us]);
+        let extent = if let Some(Wanted::File(part, file, passed_ms)) = wanted {
             title = if track.tags.title.is_empty() { Title::new(&part.name, "") } else { track.tags.to_title("") };
             let place = |it: &Chapter| (format.samples(Duration::from_millis(it.start_ms)), Title::new(&it.title, ""));
             placement.chapters = file.chapters.iter().map(place).collect();
-        }
-        let [offset, stop] = range_us.map(|us| format.samples(Duration::from_micros(us)));
-        let length = stop.saturating_sub(offset).max(format.frame_samples());
-        let overlap_max = format.samples(Duration::from_millis(playlist.crossfade_ms().into())).min(length / 2);
-        let overlap = last.filter(|_| may_overlap).map_or(0, |last| last.overlap_max.min(overlap_max));
-        let gain_max_cdb = GAIN_MAX_CDB.min(format.ceiling_cdb() + LIMITING_MAX_CDB - track.levels.peak_cdb);
-        let gain_cdb = track.levels.loudness_cdb.map_or(0, |loudness| (TARGET_CDB - loudness).min(gain_max_cdb));
-        Some(Entry {
+            Extent::of_file(format, track, passed_ms)
+        } else {
+            let extent = Extent::of_track(format, track, playlist);
+            after.advance(format.ms(extent.length - extent.overlap_max));
+            extent
+        };
+        let Extent { offset, length, gaps, overlap_max, segue } = extent;
+        let mut entry = Entry {
             id: entry_id,
             track: id,
             added_ms: track.added_ms,
@@ -311,18 +338,26 @@ impl<'a> Planner<'a> {
             playlist: list.map(|list| list.name.clone()),
             is_jingle: playlist.jingle.is_some(),
             title,
-            start: start - overlap,
+            start,
             length,
             offset,
-            fade_in: overlap,
-            fade_out: 0,
+            gaps,
+            fade_in: 0,
+            starts_at_full_level: false,
+            fade_out: segue.filter(|segue| segue.fades).map_or(0, |segue| segue.tail),
             overlap_max,
+            segue,
             is_cut: false,
-            gain_cdb: playlist.normalize.then_some(gain_cdb),
+            gain_cdb: self.gain_cdb(track, playlist),
             peak_cdb: track.levels.peak_cdb,
             changes_format: track.levels.changes_format,
+            broken_rules,
             after,
             placement,
-        })
+        };
+        if let Some(last) = last.filter(|_| may_overlap && !is_file) {
+            entry.overlap(last, format, playlist);
+        }
+        Some(entry)
     }
 }

@@ -13,7 +13,12 @@ use autoradio_placement::seeded_hash::hash;
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
 
-use super::{OutputFormat, rotation::Rotation};
+use super::{
+    OutputFormat,
+    joint::{Gap, Segue},
+    repeats::Rule,
+    rotation::Rotation,
+};
 
 /// The anchor moves if the time at which the programme plays differs from it by more than this.
 const DRIFT_MAX_MS: u64 = 400;
@@ -65,12 +70,21 @@ pub(crate) struct Entry {
     pub title: Title,
     pub start: u64,
     pub length: u64,
-    /// The samples of silence that are left out at the start of the file.
+    /// The samples that are left out at the start of the file.
     pub offset: u64,
+    /// The silences that are left out after that, in order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<Gap>,
+    /// The overlap with the entry before. Release 1.0.0 fades in during it, whatever `starts_at_full_level` is.
     pub fade_in: u64,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub starts_at_full_level: bool,
     pub fade_out: u64,
     /// The longest overlap with the next entry.
     pub overlap_max: u64,
+    /// `None` if the entry ends with a crossfade.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub segue: Option<Segue>,
     /// Whether the entry was skipped. It then fades out whatever follows it.
     pub is_cut: bool,
     /// In hundredths of a decibel. `None` leaves the audio as it is.
@@ -78,6 +92,9 @@ pub(crate) struct Entry {
     pub peak_cdb: i32,
     #[serde(default)]
     pub changes_format: bool,
+    /// The rules of the playlist that the entry does not keep.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub broken_rules: Vec<Rule>,
     /// The rotation after this entry was chosen.
     pub after: Rotation,
     #[serde(default, skip_serializing_if = "Placement::is_empty")]
@@ -178,6 +195,12 @@ impl Programme {
     pub(crate) fn due_at(&self, frame: u64) -> Option<&Entry> {
         let size = self.format.frame_samples();
         self.entries.iter().rfind(|it| (it.start - it.placement.pause) / size <= frame && frame * size < it.end())
+    }
+
+    /// Reports each rule that an entry does not keep, from the frame `position` on.
+    pub(crate) fn warnings(&self, position: u64) -> BTreeSet<String> {
+        let entries = self.entries.iter().filter(|entry| entry.end() > position * self.format.frame_samples());
+        entries.flat_map(|it| it.broken_rules.iter().map(|rule| rule.warning(it.playlist.as_ref()))).collect()
     }
 
     /// The frame after the last segment.

@@ -20,7 +20,7 @@ const SONG_MAX: Duration = Duration::from_secs(10 * 60);
 /// A shorter excerpt is not worth its joint.
 const EXCERPT_MIN: Duration = Duration::from_secs(2);
 
-/// The frames of one segment that belong to one song alone. Its crossfades are left out.
+/// The frames of one segment that belong to one song alone. Its overlaps are left out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Excerpt {
     pub segment: u64,
@@ -30,6 +30,9 @@ pub(crate) struct Excerpt {
     pub elapsed: u64,
     pub entry_id: u64,
     pub track: TrackId,
+    /// Identifies the track's audio. Release 1.0.0 did not store it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub added_ms: Option<u64>,
     pub playlist: Option<PlaylistName>,
     pub title: Title,
     /// The song's length, in samples.
@@ -47,6 +50,7 @@ impl Excerpt {
             elapsed: first - entry.start / size,
             entry_id: entry.id,
             track: entry.track,
+            added_ms: Some(entry.added_ms),
             playlist: entry.playlist.clone(),
             title: entry.title.clone(),
             length: entry.length,
@@ -80,6 +84,11 @@ pub(crate) struct Selection<'a> {
 }
 
 impl Selection<'_> {
+    /// Whether the track has neither been deleted nor got other audio.
+    fn has_audio(&self, id: TrackId, added_ms: Option<u64>) -> bool {
+        self.library.tracks.get(&id).is_some_and(|track| added_ms.is_none_or(|ms| ms == track.added_ms))
+    }
+
     /// Jingles and shows belong to their times.
     fn admits(&self, entry: &Entry) -> bool {
         let is_music = match entry.placement.content {
@@ -87,7 +96,7 @@ impl Selection<'_> {
             Some(Content::Playlist(_)) => self.includes_shows && !entry.is_jingle,
             Some(Content::File(_)) => false,
         };
-        is_music && self.library.tracks.contains_key(&entry.track) && !self.dropped.contains(&entry.id)
+        is_music && self.has_audio(entry.track, Some(entry.added_ms)) && !self.dropped.contains(&entry.id)
     }
 }
 
@@ -121,7 +130,7 @@ impl Reserve {
             let songs = programme.entries.iter().filter(|entry| selection.admits(entry));
             songs.filter_map(|entry| Excerpt::new(format, segment, entry)).for_each(|excerpt| self.add(excerpt));
         }
-        self.excerpts.retain(|it| on_disk.contains(&it.segment) && selection.library.tracks.contains_key(&it.track));
+        self.excerpts.retain(|it| on_disk.contains(&it.segment) && selection.has_audio(it.track, it.added_ms));
         // A skipped song is better than silence.
         if self.excerpts.iter().any(|it| !selection.dropped.contains(&it.entry_id)) {
             self.excerpts.retain(|it| !selection.dropped.contains(&it.entry_id));

@@ -1,10 +1,15 @@
 //! Chooses the next track. The choice depends only on the [`Rotation`] and the library, so every node makes the same.
 
-use std::collections::BTreeMap;
+use std::{cell::OnceCell, collections::BTreeMap};
 
 use autoradio_machine::library::{JingleRule, Library, Playlist, PlaylistName, QueueEdits, Track, TrackId};
 use autoradio_placement::seeded_hash::{hash, mix};
 use serde::{Deserialize, Serialize};
+
+use super::{
+    repeats::{Play, Rule, Rules},
+    shuffle::{Names, Shuffle},
+};
 
 /// How many tracks of a shuffled order are searched for one that satisfies the repeat rules, and how many that were
 /// passed over are remembered.
@@ -14,8 +19,8 @@ const RECENT_MAX: usize = 500;
 /// The most playlists whose places are remembered.
 const CURSORS_MAX: usize = 64;
 const HOUR_MS: u64 = 3_600_000;
-/// The estimate of an entry's start can change by this much between two choices.
-const START_ERROR_MS: u64 = 10_000;
+/// The estimate of an entry's start can change by this much between two choices, mostly through overlaps.
+const START_ERROR_MS: u64 = 20_000;
 
 /// One of a mount's playlists, with the tracks that can play.
 pub(super) struct List<'a> {
@@ -23,6 +28,18 @@ pub(super) struct List<'a> {
     pub playlist: &'a Playlist,
     pub weight: u32,
     pub members: Vec<(TrackId, &'a Track)>,
+    pub shuffle: OnceCell<Shuffle>,
+}
+
+/// What a choice needs besides the playlists.
+pub(super) struct Circumstances<'a> {
+    pub library: &'a Library,
+    pub requests: &'a Requests<'a>,
+    pub edits: &'a QueueEdits,
+    /// How long the rules of any playlist of the mount or its shows need to remember a play.
+    pub memory_ms: u32,
+    /// When the entry starts. `None` while playout is off air.
+    pub start: Option<LocalTime>,
 }
 
 /// The requests whose tracks can play, by number.
@@ -35,6 +52,7 @@ pub(super) struct Pick<'a> {
     pub track: &'a Track,
     /// `None` for a request.
     pub list: Option<&'a List<'a>>,
+    pub broken_rules: Vec<Rule>,
 }
 
 /// A time in milliseconds since 1970, with the offset of the station's time zone.
@@ -65,7 +83,7 @@ struct Cursor {
     deferred: Vec<TrackId>,
 }
 
-/// A track, the hash of its artist or 0, and the [`Rotation::clock_ms`] at which it last started.
+/// A track, a hash that is 0 for a jingle, and the [`Rotation::clock_ms`] at which it last started.
 type Recent = (TrackId, u64, u64);
 
 /// All that later choices need to know about earlier ones.
@@ -74,7 +92,7 @@ type Recent = (TrackId, u64, u64);
 pub(crate) struct Rotation {
     /// The number of the last request that was taken.
     pub request: u64,
-    /// The total length of all entries. It does not advance during a show.
+    /// The playing time of all tracks. It does not advance while playout is off air.
     clock_ms: u64,
     /// The clock at the start of the last song.
     song_ms: u64,
@@ -89,35 +107,55 @@ pub fn request_entry_id(number: u64) -> u64 {
     mix(number) >> 32
 }
 
-fn artist_of(track: &Track) -> u64 {
-    if track.tags.artist.is_empty() { 0 } else { hash(&track.tags.artist.to_lowercase()) }
+/// The playlist whose settings apply to a request: the first one that has songs.
+pub(super) fn request_playlist<'a>(lists: &[List<'a>]) -> Option<&'a Playlist> {
+    lists.iter().map(|list| list.playlist).find(|playlist| playlist.jingle.is_none())
 }
 
 impl Rotation {
-    /// Chooses the entry that starts at `start`, which is `None` while playout is off air. Returns `None` only if there
-    /// are no tracks.
-    pub(super) fn next<'a>(
-        &mut self,
-        lists: &'a [List<'a>],
-        (requests, edits): (&Requests<'a>, &QueueEdits),
-        start: Option<LocalTime>,
-    ) -> Option<Pick<'a>> {
-        let mut picks = std::iter::from_fn(|| self.choose(lists, requests, start));
-        let pick = picks.find(|pick| !edits.dropped.contains(&pick.entry_id))?;
+    /// Chooses the next entry. Returns `None` only if there are no tracks. Call [`Self::advance`] next.
+    pub(super) fn next<'a>(&mut self, lists: &'a [List<'a>], circumstances: &Circumstances<'a>) -> Option<Pick<'a>> {
+        let Circumstances { library, edits, memory_ms, .. } = *circumstances;
+        let songs = self.plays(library, true);
+        let mut picks = std::iter::from_fn(|| self.choose(lists, circumstances, &songs));
+        let mut pick = picks.find(|pick| !edits.dropped.contains(&pick.entry_id))?;
         let is_song = pick.list.is_none_or(|list| list.playlist.jingle.is_none());
         if is_song {
+            if let Some(playlist) = pick.list.map(|list| list.playlist).or(request_playlist(lists)) {
+                let is_shuffled = pick.list.is_some() && playlist.shuffle;
+                pick.broken_rules = Rules { playlist, plays: &songs }.broken_by(pick.id, pick.track, is_shuffled);
+            }
             self.song_ms = self.clock_ms;
             for list in lists.iter().filter(|list| list.playlist.jingle.is_some()) {
                 self.cursor(list).songs = self.cursor(list).songs.saturating_add(1);
             }
         }
-        let shuffled = lists.iter().map(|list| list.playlist).filter(|playlist| playlist.shuffle);
-        let memory_ms = shuffled.map(|it| it.repeat_track_ms.max(it.repeat_artist_ms)).max().unwrap_or(0);
         self.recent.retain(|(id, _, at_ms)| *id != pick.id && self.clock_ms - at_ms < u64::from(memory_ms));
-        self.recent.insert(0, (pick.id, if is_song { artist_of(pick.track) } else { 0 }, self.clock_ms));
+        // Release 1.0.0 compares artists by this hash.
+        let artist = if is_song { hash(&pick.track.tags.artist.to_lowercase()).max(1) } else { 0 };
+        self.recent.insert(0, (pick.id, artist, self.clock_ms));
         self.recent.truncate(RECENT_MAX);
-        self.clock_ms += pick.track.levels.end_us.saturating_sub(pick.track.levels.start_us) / 1_000;
         Some(pick)
+    }
+
+    /// Counts the time for which the last entry plays.
+    pub(super) fn advance(&mut self, ms: u64) {
+        self.clock_ms += ms;
+    }
+
+    /// Takes back time that the last entry does not play after all.
+    pub(super) fn rewind(&mut self, ms: u64) {
+        let start_ms = self.recent.first().map_or(self.song_ms, |(.., at_ms)| self.song_ms.max(*at_ms));
+        self.clock_ms = self.clock_ms.saturating_sub(ms).max(start_ms);
+    }
+
+    /// The recent songs, or the recent jingles, which have no names.
+    fn plays(&self, library: &Library, of_songs: bool) -> Vec<Play> {
+        let play = |(id, _, at_ms): &Recent| {
+            let names = library.tracks.get(id).filter(|_| of_songs).map(|track| Names::of(track));
+            Play { id: *id, names: names.unwrap_or_default(), age_ms: self.clock_ms - at_ms }
+        };
+        self.recent.iter().filter(|(_, artist, _)| (*artist != 0) == of_songs).map(play).collect()
     }
 
     /// A playlist that leaves the mount keeps its place, because it may return.
@@ -135,31 +173,40 @@ impl Rotation {
     fn choose<'a>(
         &mut self,
         lists: &'a [List<'a>],
-        requests: &Requests<'a>,
-        start: Option<LocalTime>,
+        circumstances: &Circumstances<'a>,
+        songs: &[Play],
     ) -> Option<Pick<'a>> {
+        let Circumstances { library, requests, start, .. } = *circumstances;
+        let jingles = self.plays(library, false);
         let playable = || lists.iter().filter(|list| !list.members.is_empty());
         if let Some(list) = playable().find(|list| start.is_some_and(|start| self.serve_minute(list, start))) {
-            return self.take(list);
+            return self.take(list, &jingles, 1);
         }
         if let Some((number, (id, track))) = requests.range(self.request.saturating_add(1)..).next() {
             self.request = *number;
-            return Some(Pick { entry_id: request_entry_id(*number), id: *id, track, list: None });
+            return Some(Pick {
+                entry_id: request_entry_id(*number),
+                id: *id,
+                track,
+                list: None,
+                broken_rules: Vec::new(),
+            });
         }
         let mut is_due = |list: &&List<'_>| match list.playlist.jingle {
             Some(JingleRule::EverySongs(songs)) => self.cursor(list).songs >= songs,
             _ => false,
         };
         if let Some(list) = playable().find(&mut is_due) {
-            return self.take(list);
+            return self.take(list, &jingles, 1);
         }
         // If there are no songs, jingles are better than silence.
         let has_songs = playable().any(|list| list.playlist.jingle.is_none());
         let rotating: Vec<_> = playable().filter(|list| list.playlist.jingle.is_none() == has_songs).collect();
         rotating.iter().for_each(|list| self.cursor(list).credit += i64::from(list.weight));
         let list = *rotating.iter().min_by_key(|list| -self.cursor(list).credit)?;
-        self.cursor(list).credit -= rotating.iter().map(|list| i64::from(list.weight)).sum::<i64>();
-        self.take(list)
+        let weights: u32 = rotating.iter().map(|list| list.weight).sum();
+        self.cursor(list).credit -= i64::from(weights);
+        self.take(list, if has_songs { songs } else { &jingles }, (weights / list.weight) as usize)
     }
 
     /// Whether the list's minute has come since the last song began. It then counts as served.
@@ -176,54 +223,17 @@ impl Rotation {
         is_due
     }
 
-    fn take<'a>(&mut self, list: &'a List<'a>) -> Option<Pick<'a>> {
+    /// The list supplies one in `stretch` of the `plays`.
+    fn take<'a>(&mut self, list: &'a List<'a>, plays: &[Play], stretch: usize) -> Option<Pick<'a>> {
         let mut cursor = std::mem::take(self.cursor(list));
-        let index = if list.playlist.shuffle { self.shuffled(&mut cursor, list) } else { Some(cursor.in_order(list)) };
+        let index =
+            if list.playlist.shuffle { cursor.shuffled(list, plays, stretch) } else { Some(cursor.in_order(list)) };
         (cursor.turn, cursor.songs) = (cursor.turn + 1, 0);
         let turn = cursor.turn;
         *self.cursor(list) = cursor;
         let (id, track) = *list.members.get(index?)?;
-        Some(Pick { entry_id: mix(hash(list.name.as_str()) ^ mix(turn) ^ id.0) >> 32, id, track, list: Some(list) })
-    }
-
-    /// Each pass plays the tracks in the order of a hash, so adding a track leaves the order of the others as it is.
-    fn shuffled(&self, cursor: &mut Cursor, list: &List<'_>) -> Option<usize> {
-        let index_of = |wanted: &TrackId| list.members.iter().position(|(id, _)| id == wanted);
-        let mut candidates: Vec<_> = cursor.deferred.iter().filter_map(index_of).map(|index| (None, index)).collect();
-        candidates.extend(cursor.upcoming(list).into_iter().map(|(place, index)| (Some(place), index)));
-        let members = |at: &usize| list.members[candidates[*at].1];
-        let mut allowed: Vec<usize> = (0..candidates.len()).collect();
-        self.apply_rule(&mut allowed, list.playlist.repeat_track_ms, |at| {
-            self.recent.iter().position(|(id, ..)| *id == members(at).0)
-        });
-        self.apply_rule(&mut allowed, list.playlist.repeat_artist_ms, |at| {
-            let own = artist_of(members(at).1);
-            self.recent.iter().position(|(_, artist, _)| own != 0 && *artist == own)
-        });
-        let at = *allowed.first()?;
-        let (place, index) = candidates[at];
-        let waiting = candidates.iter().enumerate().filter(|(other, (place, _))| *other < at || place.is_none());
-        cursor.deferred.clear();
-        for id in waiting.map(|(_, (_, other))| list.members[*other].0).filter(|id| *id != list.members[index].0) {
-            if cursor.deferred.len() < CANDIDATES_MAX && !cursor.deferred.contains(&id) {
-                cursor.deferred.push(id);
-            }
-        }
-        (cursor.pass, cursor.key) = place.unwrap_or((cursor.pass, cursor.key));
-        Some(index)
-    }
-
-    /// Keeps the candidates that have not played within `window_ms`. If none remains, the window is halved until one
-    /// does. `age` is a candidate's index among the recent tracks.
-    fn apply_rule(&self, allowed: &mut Vec<usize>, window_ms: u32, age: impl Fn(&usize) -> Option<usize>) {
-        let age = |at: &usize| age(at).unwrap_or(usize::MAX);
-        let mut window =
-            self.recent.iter().take_while(|(.., at_ms)| self.clock_ms - at_ms < u64::from(window_ms)).count();
-        let oldest = allowed.iter().map(age).max().unwrap_or(0);
-        while window > oldest {
-            window /= 2;
-        }
-        allowed.retain(|at| age(at) >= window);
+        let entry_id = mix(hash(list.name.as_str()) ^ mix(turn) ^ id.0) >> 32;
+        Some(Pick { entry_id, id, track, list: Some(list), broken_rules: Vec::new() })
     }
 }
 
@@ -242,20 +252,23 @@ impl Cursor {
         next
     }
 
-    /// The next tracks of this pass and the following one, each with its pass and sort key, and its index.
-    fn upcoming(&self, list: &List<'_>) -> Vec<((u32, u64), usize)> {
-        let mut found = Vec::new();
-        for pass in [self.pass, self.pass.saturating_add(1)] {
-            let seed = mix(u64::from(list.playlist.seed) << 32 | u64::from(pass));
-            let places = list.members.iter().enumerate().map(|(index, (id, _))| ((pass, mix(seed ^ id.0)), index));
-            found.extend(places.filter(|(place, _)| *place > (self.pass, self.key)));
-            if found.len() > CANDIDATES_MAX {
-                found.select_nth_unstable(CANDIDATES_MAX);
-                found.truncate(CANDIDATES_MAX);
-                break;
+    fn shuffled(&mut self, list: &List<'_>, plays: &[Play], stretch: usize) -> Option<usize> {
+        let shuffle = list.shuffle.get_or_init(|| Shuffle::new(list.playlist.seed, &list.members));
+        let index_of = |wanted: &TrackId| list.members.iter().position(|(id, _)| id == wanted);
+        let mut candidates: Vec<_> = self.deferred.iter().filter_map(index_of).map(|index| (None, index)).collect();
+        let upcoming = shuffle.after((self.pass, self.key), CANDIDATES_MAX);
+        candidates.extend(upcoming.into_iter().map(|(place, index)| (Some(place), index)));
+        let tracks: Vec<_> = candidates.iter().map(|(_, index)| list.members[*index]).collect();
+        let at = Rules { playlist: list.playlist, plays }.choose(&tracks, shuffle, stretch);
+        let (place, index) = *candidates.get(at)?;
+        let waiting = candidates.iter().enumerate().filter(|(other, (place, _))| *other < at || place.is_none());
+        self.deferred.clear();
+        for id in waiting.map(|(_, (_, other))| list.members[*other].0).filter(|id| *id != list.members[index].0) {
+            if self.deferred.len() < CANDIDATES_MAX && !self.deferred.contains(&id) {
+                self.deferred.push(id);
             }
         }
-        found.sort_unstable();
-        found
+        (self.pass, self.key) = place.unwrap_or((self.pass, self.key));
+        Some(index)
     }
 }

@@ -1,6 +1,9 @@
 //! Plans programmes for generated libraries.
 
 mod lateness;
+mod real_music;
+mod repeats;
+mod segues;
 mod shows;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -239,7 +242,8 @@ fn jingles_play_whole_and_keep_the_title() {
     station.play(330, 10);
     assert_eq!(station.order(), [0, 1, 20, 2, 3, 21, 4, 5]);
     let (jingle, next) = (&station.played[2], &station.played[3]);
-    assert_eq!((jingle.title.text(), jingle.fade_in, next.fade_in), ("A1 - T1", 882, 882));
+    assert_eq!((jingle.title.text(), jingle.fade_in, next.fade_in), ("A1 - T1", 88_200, 882));
+    assert!(jingle.starts_at_full_level && next.starts_at_full_level);
 }
 
 #[test]
@@ -314,7 +318,7 @@ fn music_of_another_mount_does_not_play() {
 
 #[test]
 fn mix_does_not_depend_on_where_a_segment_begins() {
-    let mut station = Station::songs(3, 3, 10_000, Playlist::default());
+    let mut station = Station::songs(3, 3, 10_000, Playlist { crossfade_ms: Some(2_000), ..Playlist::default() });
     station.plan_with(|_| {});
     let ones = 1.0_f32.to_le_bytes().repeat(2 * 20 * 44_100);
     let mixed = |frames: std::ops::Range<u64>| {

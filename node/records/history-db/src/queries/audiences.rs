@@ -7,13 +7,13 @@ use rusqlite::Connection;
 use crate::{
     error::Result,
     query::{Audience, Selection},
-    record::{ROBOT, Track},
+    record::ROBOT,
     rules::{
         audience::Audiences,
         calendar::MINUTE_MS,
         names::Names,
         sessions::{LOOKBACK_MS, MAX_DELAY_MS, MAX_UNRECORDED_MS, Merger, Span},
-        timeline::Entry,
+        timeline::{Entry, Play},
     },
     tables::{
         days::Unrecorded,
@@ -42,7 +42,7 @@ impl AudienceReader {
         db: &Connection,
         range: &Selection,
         unrecorded: &Unrecorded,
-        plays: &[Entry<Track>],
+        plays: &[Entry<Play>],
     ) -> Result<impl Iterator<Item = (usize, Audience)> + use<'a>> {
         let (mut audiences, mut from_ms, mut last_end_ms) = (Audiences::default(), i64::MAX, i64::MIN);
         for (index, play) in plays.iter().enumerate() {

@@ -8,13 +8,13 @@ use super::audiences::AudienceReader;
 use crate::{
     error::{Error, Result},
     query::{Coverage, MAX_SOURCE_ROWS, PlayRow, Selection, SourceRow},
-    record::{Source, Track, WriterId},
+    record::{Source, WriterId},
     rules::{
         airings::Airings,
         calendar::DAY_MS,
         credits::Credits,
         sessions::LOOKBACK_MS,
-        timeline::{Entry, MAX_GAP_MS, Timeline},
+        timeline::{Entry, MAX_GAP_MS, Play, Timeline},
     },
     tables::{days, records::Kind, scan},
 };
@@ -81,7 +81,7 @@ fn each_play_with_first_part(
         let mut audiences = reader.count(db, &widened(&day), &unrecorded, counted)?.peekable();
         for (index, Entry { mount, start_ms, end_ms, open, subject, first_part, .. }) in plays.into_iter().enumerate() {
             let audience = audiences.next_if(|(own, _)| *own == index).map(|(_, audience)| audience);
-            visit(PlayRow { mount, start_ms, end_ms, open, track: subject, audience }, first_part)?;
+            visit(PlayRow { mount, start_ms, end_ms, open, track: subject.track, audience }, first_part)?;
         }
         from_ms = scan::first_ms(db, Kind::Play, until_ms - 1)?.map_or(i64::MAX, |next_ms| next_ms.max(until_ms));
     }
@@ -90,15 +90,15 @@ fn each_play_with_first_part(
 
 /// Returns the first plays that start in the range, and the time before which all have been returned. `with_earlier`
 /// adds the plays that are on air at the start of the range.
-fn read_window(db: &Connection, range: &Selection, with_earlier: bool) -> Result<(Vec<Entry<Track>>, i64)> {
+fn read_window(db: &Connection, range: &Selection, with_earlier: bool) -> Result<(Vec<Entry<Play>>, i64)> {
     let Selection { from_ms, mut until_ms, .. } = *range;
-    let is_wanted = |play: &Entry<Track>, until_ms: i64| {
+    let is_wanted = |play: &Entry<Play>, until_ms: i64| {
         play.start_ms < until_ms && (play.start_ms >= from_ms || (with_earlier && play.end_ms > from_ms))
     };
     let scanned = Selection { from_ms: from_ms - if with_earlier { MARGIN_MS } else { LOOKBACK_MS }, ..widened(range) };
     let (mut timeline, mut count, mut last_end_ms) = (Timeline::new(), 0, from_ms);
     let airings = read_airings(db, &scanned)?;
-    scan::parts(db, &scanned, |part: Entry<Track>| {
+    scan::parts(db, &scanned, |part: Entry<Play>| {
         if part.start_ms >= until_ms.max(last_end_ms + MAX_GAP_MS + 1) {
             return Ok(ControlFlow::Break(()));
         }

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::{
     names::{Name, Names},
-    timeline::{Entry, MAX_SKEW_MS},
+    timeline::{Entry, MAX_SKEW_MS, Play},
 };
-use crate::record::{Source, Track, WriterId};
+use crate::record::{Source, WriterId};
 
 /// The stored kinds of the source sessions that stand in for a source.
 const FALLBACKS: [&str; 2] = ["fallback", "playout"];
@@ -66,7 +66,7 @@ impl Airings {
     }
 
     /// Earlier releases date a play and its source separately, so the middle of the part decides.
-    pub(crate) fn of(&self, part: &Entry<Track>) -> Airing {
+    pub(crate) fn of(&self, part: &Entry<Play>) -> Airing {
         let sessions = self.mounts.get(&part.mount).map_or(&[][..], |mount| mount.sessions.as_slice());
         let middle_ms = part.start_ms.midpoint(part.end_ms);
         let earlier = &sessions[..sessions.partition_point(|session| session.start_ms <= middle_ms)];

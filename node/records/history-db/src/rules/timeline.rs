@@ -38,17 +38,28 @@ impl Subject for (Source, Option<u64>) {
     }
 }
 
-impl Subject for Track {
+/// A title on air.
+pub(crate) struct Play {
+    pub track: Track,
+    /// The id that playout gave the play. A part without one continues any play with its title.
+    pub id: Option<u64>,
+}
+
+impl Subject for Play {
     const MIN_LENGTH_MS: i64 = 1_000;
 
     fn is_same(&self, other: &Self) -> bool {
-        let other_recording = !self.isrc.is_empty() && !other.isrc.is_empty() && self.isrc != other.isrc;
-        let same_name = !self.text.is_empty() || (self.artist == other.artist && self.title == other.title);
-        self.text == other.text && same_name && !other_recording
+        let other_play = self.id.zip(other.id).is_some_and(|(own, other)| own != other);
+        let (own, other) = (&self.track, &other.track);
+        let other_recording = !own.isrc.is_empty() && !other.isrc.is_empty() && own.isrc != other.isrc;
+        let same_name = !own.text.is_empty() || (own.artist == other.artist && own.title == other.title);
+        own.text == other.text && same_name && !other_recording && !other_play
     }
 
     fn absorb(&mut self, later: &Self) {
-        let fields = [&mut self.title, &mut self.artist, &mut self.album, &mut self.label, &mut self.isrc];
+        self.id = self.id.or(later.id);
+        let (track, later) = (&mut self.track, &later.track);
+        let fields = [&mut track.title, &mut track.artist, &mut track.album, &mut track.label, &mut track.isrc];
         for (own, new) in fields.into_iter().zip([&later.title, &later.artist, &later.album, &later.label, &later.isrc])
         {
             if !new.is_empty() {

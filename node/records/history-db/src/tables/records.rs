@@ -35,7 +35,9 @@ pub(crate) fn put(db: &Connection, writer: WriterId, seq: u64, record: &Record) 
             numbers = [c.listener as i64, c.bytes as i64];
             (Kind::Connection, vec![&numbers[0], &numbers[1], &c.bytes_per_second, &c.player, &c.country, &c.transport])
         }
-        Detail::Play(t) => (Kind::Play, vec![&t.text, &t.title, &t.artist, &t.album, &t.label, &t.isrc]),
+        Detail::Play(t) | Detail::IdentifiedPlay(t, _) => {
+            (Kind::Play, vec![&t.text, &t.title, &t.artist, &t.album, &t.label, &t.isrc])
+        }
         Detail::Source(s) | Detail::Show(s, _) => (Kind::Source, vec![&s.dj, &s.kind, &s.agent]),
         Detail::Episode { listener, episode } => {
             numbers = [*listener as i64, 0];
@@ -46,8 +48,11 @@ pub(crate) fn put(db: &Connection, writer: WriterId, seq: u64, record: &Record) 
     let mut values: Vec<&dyn ToSql> = Vec::with_capacity(COLUMNS);
     values.extend(head.iter().map(|number| number as &dyn ToSql));
     values.extend([&record.mount as &dyn ToSql, &record.start_ms, &record.end_ms]);
-    let dj_id = if let Detail::Show(_, id) = record.detail { Some(id as i64) } else { None };
-    values.extend(dj_id.as_ref().map(|id| id as &dyn ToSql));
+    let subject_id = match record.detail {
+        Detail::Show(_, id) | Detail::IdentifiedPlay(_, id) => Some(id as i64),
+        _ => None,
+    };
+    values.extend(subject_id.as_ref().map(|id| id as &dyn ToSql));
     values.resize(FIRST_COLUMN[kind as usize], &Null);
     values.extend(own);
     values.resize(COLUMNS, &Null);
@@ -67,8 +72,8 @@ pub(crate) fn source(row: &Row<'_>, first: usize) -> Result<Source> {
     Ok(Source { dj: row.get(first)?, kind: row.get(first + 1)?, agent: row.get(first + 2)? })
 }
 
-/// Reads the column `listener`, in which a source keeps its DJ's id.
-pub(crate) fn dj_id(row: &Row<'_>, column: usize) -> Result<Option<u64>> {
+/// Reads the column `listener`, in which a source keeps its DJ's id, and a play its own.
+pub(crate) fn subject_id(row: &Row<'_>, column: usize) -> Result<Option<u64>> {
     Ok(row.get::<_, Option<i64>>(column)?.map(|id| id as u64))
 }
 
@@ -84,8 +89,11 @@ fn from_row(row: &Row<'_>) -> Result<(u64, Record)> {
             country: row.get(13)?,
             transport: row.get(14)?,
         }),
-        1 => Detail::Play(track(row, FIRST_COLUMN[1])?),
-        2 => match dj_id(row, FIRST_COLUMN[0])? {
+        1 => match subject_id(row, FIRST_COLUMN[0])? {
+            Some(id) => Detail::IdentifiedPlay(track(row, FIRST_COLUMN[1])?, id),
+            None => Detail::Play(track(row, FIRST_COLUMN[1])?),
+        },
+        2 => match subject_id(row, FIRST_COLUMN[0])? {
             Some(id) => Detail::Show(source(row, FIRST_COLUMN[2])?, id),
             None => Detail::Source(source(row, FIRST_COLUMN[2])?),
         },

@@ -8,12 +8,12 @@ use super::records::{self, CLASS_BOUNDS_MS, Kind};
 use crate::{
     error::{Error, Result},
     query::Selection,
-    record::{MAX_TIME_MS, ROBOT, Source, Track},
+    record::{MAX_TIME_MS, ROBOT, Source},
     rules::{
         airings::Airing,
         names::Names,
         sessions::{Span, split_transport},
-        timeline::{Entry, Subject},
+        timeline::{Entry, Play, Subject},
     },
 };
 
@@ -36,7 +36,7 @@ static STATEMENTS: LazyLock<[String; 6]> = LazyLock::new(|| {
     let is_robot = format!("AND player = '{ROBOT}'");
     let own = [
         (connection, ""),
-        ("text, title, artist, album, label, isrc", ""),
+        ("text, title, artist, album, label, isrc, listener", ""),
         ("dj, source_kind, agent, listener", ""),
         ("listener, text", ""),
         (connection, is_robot.as_str()),
@@ -141,17 +141,17 @@ pub(crate) trait Stored: Subject + Sized {
     fn read(row: &Row<'_>) -> Result<Self>;
 }
 
-impl Stored for Track {
+impl Stored for Play {
     const KIND: Kind = Kind::Play;
     fn read(row: &Row<'_>) -> Result<Self> {
-        records::track(row, OWN)
+        Ok(Self { track: records::track(row, OWN)?, id: records::subject_id(row, OWN + 6)? })
     }
 }
 
 impl Stored for (Source, Option<u64>) {
     const KIND: Kind = Kind::Source;
     fn read(row: &Row<'_>) -> Result<Self> {
-        Ok((records::source(row, OWN)?, records::dj_id(row, OWN + 3)?))
+        Ok((records::source(row, OWN)?, records::subject_id(row, OWN + 3)?))
     }
 }
 

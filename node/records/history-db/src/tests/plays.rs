@@ -198,3 +198,35 @@ fn overlong_text_and_impossible_times_are_bounded() {
     assert_eq!(node.first_day(), Figures::default());
     node.reader.check().unwrap();
 }
+
+/// A part of a play by playout, with its start and end in seconds after `T0`.
+fn identified(id: u64, start_s: i64, end_s: i64) -> Record {
+    record(T0 + start_s * SECOND, (end_s - start_s) * SECOND, Detail::IdentifiedPlay(track(&["Ann", "One"]), id))
+}
+
+#[test]
+fn equal_titles_from_playout_are_separate_plays_on_every_node() {
+    let origin = Node::with([identified(u64::MAX, 0, 100), identified(2, 100, 200), identified(3, 200, 300)]);
+    let mut copy = Node::new(2);
+    copy.fetch(&origin);
+    for node in [origin, copy] {
+        assert_eq!(timeline(&node.plays(T0, T0 + HOUR)), [("One", 0, 100), ("One", 100, 200), ("One", 200, 300)]);
+    }
+}
+
+#[test]
+fn failover_does_not_split_a_play_from_playout() {
+    // The new origin records the last play again. It takes over within a song, or within the jingle after it.
+    for resumed in [identified(2, 153, 200), play("One", T0 + 153 * SECOND, 47 * SECOND)] {
+        let (dead, mut alive) = (Node::with([identified(1, 0, 100), identified(2, 100, 145)]), Node::new(2));
+        alive.add([identified(2, 100, 150), resumed, identified(3, 200, 300)], T0);
+        alive.fetch(&dead);
+        assert_eq!(timeline(&alive.plays(T0, T0 + HOUR)), [("One", 0, 100), ("One", 100, 200), ("One", 200, 300)]);
+    }
+}
+
+#[test]
+fn play_that_began_before_an_upgrade_gains_its_id() {
+    let node = Node::with([play("One", T0, 50 * SECOND), identified(1, 52, 100), identified(2, 100, 200)]);
+    assert_eq!(timeline(&node.plays(T0, T0 + HOUR)), [("One", 0, 100), ("One", 100, 200)]);
+}

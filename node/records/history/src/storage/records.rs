@@ -23,14 +23,20 @@ pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Rec
             transport: listening.way.as_str().into(),
         }),
         Subject::Episode { listener, episode } => Detail::Episode { listener, episode },
-        Subject::Play(play) => Detail::Play(Track {
-            title: if play.title.is_empty() { play.text.clone() } else { play.title },
-            text: play.text,
-            artist: play.artist,
-            album: play.album,
-            label: play.label,
-            isrc: play.isrc,
-        }),
+        Subject::Play(play) => {
+            let track = Track {
+                title: if play.title.is_empty() { play.text.clone() } else { play.title },
+                text: play.text,
+                artist: play.artist,
+                album: play.album,
+                label: play.label,
+                isrc: play.isrc,
+            };
+            match play.id {
+                Some(id) => Detail::IdentifiedPlay(track, id),
+                None => Detail::Play(track),
+            }
+        }
         Subject::Source(source) => {
             let stored = Source { dj: source.dj, kind: source.kind.as_str().into(), agent: source.agent };
             match source.dj_id {

@@ -48,7 +48,7 @@ impl Cursor {
                 }
                 // The files may have been moved or repaired since they were listed.
                 let range_ms = (near.start_ms, near.end_ms + 1);
-                let found = locate(shared, &all_holders(shared), &self.mount, range_ms, &|_| true).await;
+                let found = locate(shared, &all_holders(shared), &self.mount, range_ms, &|_, _| true).await;
                 self.files
                     .extend(found.runs.into_iter().filter(|run| run.epoch == near.epoch).flat_map(|run| run.files));
                 self.files.make_contiguous().sort_by_key(|stored| stored.file.first_seq);

@@ -13,7 +13,7 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::{
     cursor::Cursor,
-    locate::{Filter, all_holders, locate},
+    locate::{SourceFilter, all_holders, locate},
     repeated_pictures::{self, LOOKAHEAD_ITEMS},
 };
 use crate::{
@@ -66,7 +66,7 @@ impl Download {
         shared: Arc<Shared>,
         mount: MountName,
         range_ms: (u64, u64),
-        filter: Filter<'_>,
+        filter: SourceFilter<'_>,
         permit: OwnedSemaphorePermit,
     ) -> Result<Self, RecordingError> {
         let found = locate(&shared, &all_holders(&shared), &mount, range_ms, filter).await;

@@ -4,7 +4,7 @@ use autoradio_files::{Kind, Policy, layout::timestamp, node_name, rules::copies:
 use autoradio_machine::{MountName, Recording};
 use autoradio_proto::admin::{ListRecordingsReply, RecordingGap, RecordingSpan};
 
-use super::locate::{Filter, all_holders, locate};
+use super::locate::{SourceFilter, all_holders, locate};
 use crate::{
     kind::{Recorded, StoredFile},
     rules::{
@@ -21,7 +21,7 @@ pub(crate) async fn list(
     shared: &Shared,
     mount: &MountName,
     (from_ms, until_ms): (u64, u64),
-    filter: Filter<'_>,
+    filter: SourceFilter<'_>,
 ) -> ListRecordingsReply {
     let mut found = locate(shared, &all_holders(shared), mount, (from_ms, until_ms), filter).await;
     let catalog = shared.ctx.raft.catalog();
@@ -60,7 +60,7 @@ pub(crate) async fn list(
 }
 
 pub(crate) async fn expiring_bytes(shared: &Shared, mount: &MountName, time_ms: u64) -> u64 {
-    let mut runs = locate(shared, &all_holders(shared), mount, (0, time_ms), &|_| true).await.runs;
+    let mut runs = locate(shared, &all_holders(shared), mount, (0, time_ms), &|_, _| true).await.runs;
     let mut policy = Recorded::policy(shared, mount);
     runs.last().into_iter().flat_map(|run| run.files.last()).for_each(|newest| policy.note(&newest.file));
     let expires = |StoredFile { file, .. }: &StoredFile| {

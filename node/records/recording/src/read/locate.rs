@@ -10,7 +10,7 @@ use futures_util::future::join_all;
 use crate::{
     Recordings,
     disk::{Selection, select},
-    file_name::{FileInfo, MARGIN_MS, days_around},
+    file_name::{FileInfo, MARGIN_MS, RecordedSource, days_around},
     format::Records,
     kind::StoredFile,
     rules::{
@@ -25,6 +25,8 @@ const JOINT_MS_MAX: u64 = 3_000;
 
 /// Selects the recordings that a reader may get.
 pub type Filter<'a> = &'a (dyn Fn(Recording) -> bool + Sync);
+/// A [`Filter`] that also gets the recording's source, which is unknown below feature level 8.
+pub type SourceFilter<'a> = &'a (dyn Fn(Recording, Option<RecordedSource>) -> bool + Sync);
 
 /// The result of a search of the cluster.
 pub(super) struct Located {
@@ -44,7 +46,7 @@ pub(super) async fn locate(
     holders: &[Holder],
     mount: &MountName,
     (from_ms, until_ms): (u64, u64),
-    filter: Filter<'_>,
+    filter: SourceFilter<'_>,
 ) -> Located {
     let view = &shared.ctx.view.now();
     let search = |holder: Holder| async move {
@@ -67,7 +69,7 @@ pub(super) async fn locate(
     }
     // Include the neighbouring files, because a later epoch determines where the previous one ends.
     let near = from_ms.saturating_sub(MARGIN_MS)..=until_ms.saturating_add(MARGIN_MS);
-    files.retain(|stored| near.contains(&stored.file.start_ms) && filter(stored.file.recording()));
+    files.retain(|stored| near.contains(&stored.file.start_ms) && filter(stored.file.recording(), stored.file.source));
     let mut runs = runs(files);
     runs.retain(|run| run.start_ms < until_ms && run.end_ms > from_ms);
     let keep_ms = Some(Settings::lookup(&view.catalog, mount).keep_s() * 1_000).filter(|ms| *ms > 0);

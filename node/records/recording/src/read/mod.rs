@@ -9,6 +9,6 @@ mod rewind;
 
 pub use download::Download;
 pub(crate) use listing::{expiring_bytes, list};
-pub use locate::Filter;
 pub(crate) use locate::local_marks;
+pub use locate::{Filter, SourceFilter};
 pub(crate) use rewind::RewindCache;

@@ -57,7 +57,7 @@ async fn locate_for_listeners(shared: &Shared, mount: &MountName, range_ms: (u64
     let is_permitted = |recording| {
         catalog.permit_audio(AudioCaller::Listener(&|_| true), Audio::Recorded(mount, &[recording])).is_ok()
     };
-    Arc::new(locate(shared, &shared.likely_holders(mount), mount, range_ms, &is_permitted).await.runs)
+    Arc::new(locate(shared, &shared.likely_holders(mount), mount, range_ms, &|it, _| is_permitted(it)).await.runs)
 }
 
 impl RewindCache {

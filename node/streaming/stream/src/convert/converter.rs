@@ -111,7 +111,7 @@ impl Converter {
         source_type: &str,
         encoding: Encoding,
     ) -> Result<Self, ConvertError> {
-        let converter = Self::spawn(ctx, mount, source_type, Target { format: None, encodings: vec![encoding] })?;
+        let converter = Self::spawn(ctx, mount, source_type, Target::new(None, vec![encoding]))?;
         Ok(Self { running_stall_limit: RUNNING_TRANSCODER_STALL_LIMIT, ..converter })
     }
 

@@ -11,7 +11,7 @@ use tokio::{
     time::timeout,
 };
 
-use super::{choose_encoding, converter::OUTPUT_TIMEOUT, rules::Target};
+use super::{choose_encoding, converter::OUTPUT_TIMEOUT, leveller::levelled, rules::Target};
 use crate::problems::{Problem, Problems, Scope};
 
 /// Makes ffmpeg start after the first frames. By default it would first read five seconds of audio.
@@ -62,6 +62,7 @@ impl Process {
 
     async fn convert(&mut self) -> Result<(), String> {
         let (encoding, _problem) = self.choose().await?;
+        let encoding = if self.target.is_levelled { levelled(&encoding) } else { encoding };
         let mut first = self.inputs.recv().await.map(|input| input.data);
         while let Some(data) = first {
             first = self.convert_stream(&encoding.for_live_input(), data).await?;
@@ -71,7 +72,7 @@ impl Process {
 
     /// Chooses the encoding. Raises a problem if its output differs from the mount's format.
     async fn choose(&self) -> Result<(Encoding, Option<Problem>), String> {
-        let Target { format: wanted, encodings } = &self.target;
+        let Target { format: wanted, encodings, .. } = &self.target;
         if let ([only], _) | ([only, ..], None) = (encodings.as_slice(), wanted) {
             return Ok((only.clone(), None));
         }

@@ -16,6 +16,8 @@ const AUDIO_EXTENSIONS: [&str; 6] = [".mp3", ".aac", ".ogg", ".oga", ".opus", ".
 pub(crate) enum Policy {
     Never,
     IfDifferent,
+    /// Always, except for video on a mount that is meant for it.
+    IfAudio,
     Always,
 }
 
@@ -41,15 +43,26 @@ pub(crate) struct Target {
     pub(super) format: Option<Format>,
     /// The ffmpeg options that may produce the format, most likely first.
     pub(super) encodings: Vec<Encoding>,
+    /// Whether the audio is brought to the loudness of the playlists.
+    pub(super) is_levelled: bool,
 }
 
 impl Target {
+    pub(super) fn new(format: Option<Format>, encodings: Vec<Encoding>) -> Self {
+        Self { format, encodings, is_levelled: false }
+    }
+
+    pub(crate) fn with_levelling(self, is_levelled: bool) -> Self {
+        Self { is_levelled, ..self }
+    }
+
     /// Whether a conversion to this target also serves `other`.
     pub(crate) fn serves(&self, other: &Self) -> bool {
-        match (&self.format, &other.format) {
+        let has_format = match (&self.format, &other.format) {
             (Some(own), Some(other)) => own.is_compatible_with(other),
             (_, other) => other.is_none(),
-        }
+        };
+        has_format && self.is_levelled == other.is_levelled
     }
 }
 
@@ -57,14 +70,15 @@ impl Target {
 ///
 /// A mount without audio has no listeners to protect. It accepts any source in the container that its name promises.
 pub(crate) fn target(policy: Policy, mount: &str, current: Option<MountFormat>, source: &Format) -> Option<Target> {
-    let by_name = || Target { format: None, encodings: Encoding::default_for(mount) };
+    let by_name = || Target::new(None, Encoding::default_for(mount));
     let is_forced = match policy {
         Policy::Never => return None,
         Policy::IfDifferent => false,
-        Policy::Always => true,
+        Policy::IfAudio | Policy::Always => true,
     };
     // Conversion drops the picture. The mount's current format is no reason for that: it may be an audio fallback's.
-    if !is_forced && source.picture_size().is_some() && !AUDIO_EXTENSIONS.iter().any(|it| mount.ends_with(it)) {
+    let keeps_picture = policy != Policy::Always && !AUDIO_EXTENSIONS.iter().any(|it| mount.ends_with(it));
+    if keeps_picture && source.picture_size().is_some() {
         return None;
     }
     let Some(MountFormat { format, bitrate_bits_per_s }) = current else {
@@ -78,7 +92,7 @@ pub(crate) fn target(policy: Policy, mount: &str, current: Option<MountFormat>, 
         // The mount plays video, or a codec that ffmpeg cannot encode.
         return is_forced.then(by_name);
     }
-    (is_forced || !format.is_compatible_with(source)).then_some(Target { format: Some(format), encodings })
+    (is_forced || !format.is_compatible_with(source)).then(|| Target::new(Some(format), encodings))
 }
 
 #[cfg(test)]
@@ -102,6 +116,14 @@ mod tests {
         for converted in [options(Policy::IfDifferent, &at_48_khz), options(Policy::Always, &faster)] {
             assert!(converted.unwrap().contains("sample_rates=44100:channel_layouts=stereo -c:a libmp3lame -b:a 96k"));
         }
+    }
+
+    #[test]
+    fn levelled_source_is_converted_even_in_the_mounts_format() {
+        let current = MountFormat { format: mp3(0x90, 417), bitrate_bits_per_s: 128_000 };
+        let plain = target(Policy::IfAudio, "/live", Some(current), &mp3(0x90, 417)).unwrap();
+        let levelled = plain.clone().with_levelling(true);
+        assert!(levelled.serves(&levelled) && !levelled.serves(&plain) && !plain.serves(&levelled));
     }
 
     #[test]

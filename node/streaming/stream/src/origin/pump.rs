@@ -398,7 +398,7 @@ impl Pump {
     /// Starts routing a stream whose content type has been detected.
     fn begin_stream(&mut self) {
         self.conversion.set_source(FormatTracker::new(&self.origin.content_type, None));
-        if self.conversion.policy(self.ctx(), self.live.name(), self.origin.kind()) == Policy::Never {
+        if self.conversion.policy(self.ctx(), self.live.name(), &self.origin) == Policy::Never {
             return self.output.begin(Some(&self.origin.content_type));
         }
         self.output.begin(None);
@@ -412,7 +412,7 @@ impl Pump {
             is_new_format = self.conversion.track(cut);
             if is_new_format && self.conversion.is_direct() {
                 is_new_format = false;
-                let target = self.conversion.target(self.ctx(), &self.live, self.origin.kind());
+                let target = self.conversion.target(self.ctx(), &self.live, &self.origin);
                 if target.is_some() || self.output.awaits_format() {
                     self.switch_route(target, (cut.kind != FrameKind::Header).then(|| item.next.saturating_sub(1)));
                 }
@@ -424,7 +424,7 @@ impl Pump {
 
     /// Changes the route of a source that is off air, if the mount's format or its settings have changed.
     fn review_route(&mut self) {
-        let (now, target) = (self.now(), self.conversion.target(self.ctx(), &self.live, self.origin.kind()));
+        let (now, target) = (self.now(), self.conversion.target(self.ctx(), &self.live, &self.origin));
         if self.conversion.review(target.as_ref(), now) {
             self.switch_route(target, Some(self.numbering.as_ref().map_or(0, Numbering::received)));
         }

@@ -21,9 +21,17 @@ impl World<'_> {
         library.files().try_for_each(|(path, file)| fs::write(folder.join(path), file))?;
         self.radioctl(&["library", "add", "songs", "jingles"])?;
         let shuffle = format!("--shuffle={}", !mount.plays_in_order);
-        self.radioctl(&["playlist", "create", "songs", "--folder=songs", &shuffle, &format!("--seed={seed}")])?;
+        self.radioctl(&[
+            "playlist",
+            "create",
+            "songs",
+            "--folder=songs",
+            &shuffle,
+            &format!("--seed={seed}"),
+            "--crossfade=2s",
+        ])?;
         let every = format!("--jingle-every={}", library.jingle_every);
-        self.radioctl(&["playlist", "create", "jingles", "--folder=jingles", &every])?;
+        self.radioctl(&["playlist", "create", "jingles", "--folder=jingles", &every, "--crossfade=20ms"])?;
         self.library = Some(library);
         self.run_until(PLAYOUT_START_MS)?;
         self.radioctl(&["edit-mount", &mount.name, "--playlist=songs,jingles"]).map(drop)

@@ -87,6 +87,17 @@ fn levels(path: &Path) -> [f64; 2] {
     })
 }
 
+/// Checks that the samples are one tone of 400 Hz with an amplitude of 0.3.
+fn assert_steady_tone(mount: &str, samples: &[f32]) {
+    // Whatever its phase, a tone repeats after one period.
+    let error = samples.iter().zip(&samples[120..]).map(|(a, b)| (a - b).abs()).fold(0.0, f32::max);
+    let peaks = samples.chunks_exact(120).map(|period| period.iter().copied().fold(0.0, f32::max));
+    let weakest = peaks.fold(1.0, f32::min);
+    println!("{mount}: error {error}, weakest period {weakest}");
+    // One lost sample would give this error.
+    assert!(error < 0.3 * TAU * 400.0 / 44_100.0 && weakest > 0.27, "{mount}: error {error}, weakest period {weakest}");
+}
+
 /// One tone is cut into files at odd samples, so any lost, added or damaged sample at a joint shows.
 #[test]
 #[ignore = "needs root and network namespaces"]
@@ -108,17 +119,7 @@ fn continuous_mix_has_no_click_or_gap_in_any_format() {
     let listeners = mounts.map(|(mount, _)| listen(&cluster, 1, mount, &mount[1..]));
     wait_for("two passes", || listeners.iter().all(|it| it.len() > 24 * SECOND).then_some(()));
     for (listener, (mount, encoding)) in listeners.into_iter().zip(mounts) {
-        let samples = samples(&listener.finish(encoding));
-        // Whatever its phase, a tone repeats after one period.
-        let error = samples.iter().zip(&samples[120..]).map(|(a, b)| (a - b).abs()).fold(0.0, f32::max);
-        let peaks = samples.chunks_exact(120).map(|period| period.iter().copied().fold(0.0, f32::max));
-        let weakest = peaks.fold(1.0, f32::min);
-        println!("{mount}: error {error}, weakest period {weakest}");
-        // One lost sample would give this error.
-        assert!(
-            error < 0.3 * TAU * 400.0 / 44_100.0 && weakest > 0.27,
-            "{mount}: error {error}, weakest period {weakest}"
-        );
+        assert_steady_tone(mount, &samples(&listener.finish(encoding)));
     }
 }
 
@@ -225,4 +226,28 @@ fn file_that_changes_its_sample_rate_plays_whole() {
     let heard = detect_tones(&listener.finish(Encoding::Mp3));
     let length = |wanted| heard.iter().filter(|(hz, _)| *hz == wanted).map(|(_, length)| *length).sum::<Duration>();
     assert!(length(800).as_secs() >= 15 && length(1_200).as_secs() >= 2 && length(0).is_zero(), "{heard:?}");
+}
+
+/// Each track's segue point is in its middle, so two tracks always play, and their sum is one steady tone.
+#[test]
+#[ignore = "needs root and network namespaces"]
+fn death_of_the_playing_node_in_a_segue_changes_no_sample() {
+    let (mut cluster, mount) = (Cluster::up(3), "/live.mp3");
+    let folder = cluster.testbed.folder("music");
+    for name in ["1.wav", "2.wav", "3.wav"] {
+        make_track(&folder, name, "aevalsrc=0.15*sin(2*PI*400*t):c=stereo:s=44100:d=12");
+    }
+    let _ = cluster.radioctl_ok(1, &["library", "add", &folder.display().to_string(), "--wait", "1m"]);
+    let _ = cluster.radioctl_ok(1, &["library", "edit", "--folder", "music", "--segue", "6s"]);
+    let _ = cluster.radioctl_ok(1, &["playlist", "create", "songs", "--normalize", "false"]);
+    let _ = cluster.radioctl_ok(1, &["create-mount", mount, "--playlist", "songs", "--burst", "1s"]);
+    wait_for("the third track", || (queue(&cluster, 1, mount)["current"]["title"] == "3").then_some(()));
+    let playing = (1..=3).find(|n| cluster.origin(1, mount) == Some(format!("host{n}"))).expect("a node plays");
+    let other = playing % 3 + 1;
+    let mut listener = listen(&cluster, other, mount, "heard.mp3");
+    listener.wait_more(3 * SECOND, STEP_TIMEOUT);
+    cluster.kill(playing);
+    listener.wait_more(20 * SECOND, STEP_TIMEOUT);
+    assert!(listener.connected());
+    assert_steady_tone(mount, &samples(&listener.finish(Encoding::Mp3)));
 }

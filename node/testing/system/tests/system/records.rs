@@ -3,6 +3,7 @@
 mod backup;
 mod bin;
 mod generations;
+mod library;
 mod missing;
 mod month;
 mod music;

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_events::history::{Observer, PartGuard, Play, Source, SourceKind};
-use autoradio_machine::{Catalog, MountName};
+use autoradio_machine::{Catalog, Level, MountName};
 use autoradio_media::{EpochKind, EpochSource, FrameKind, MountLog, Position};
 use autoradio_placement::deadline::millis;
 use autoradio_runtime::aligned;
@@ -27,6 +27,8 @@ const SEGMENTS_PER_POLL_MAX: usize = 10;
 #[derive(Default, PartialEq)]
 struct Content {
     title: Title,
+    /// The title's play id, if every node can read records that have one.
+    play_id: Option<u64>,
     /// `None` for audio that has no record, such as inserted silence.
     source: Option<Source>,
     /// Whether this node is the origin.
@@ -124,9 +126,10 @@ impl Tracker {
 
     /// A play always lies within a source session of the same node, by which a query finds its DJ.
     fn open_parts(&mut self, poll: &Poll<'_>, start_ms: u64) {
-        let Content { title, source: Some(source), .. } = &self.content else { return };
+        let Content { title, play_id, source: Some(source), .. } = &self.content else { return };
         self.session.get_or_insert_with(|| poll.history.source(poll.mount, start_ms, source.clone()));
-        self.play = (!title.text().is_empty()).then(|| poll.history.play(poll.mount, start_ms, play_of(title)));
+        self.play =
+            (!title.text().is_empty()).then(|| poll.history.play(poll.mount, start_ms, play_of(title, *play_id)));
     }
 
     /// Ends the open parts with the last frame, because the mount has no audio any more.
@@ -162,6 +165,7 @@ pub(super) fn start(ctx: &Context) {
 fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previous_ms: u64) -> u64 {
     let (history, catalog) = (&ctx.reporter.history, ctx.raft.catalog());
     let now_ms = history.now_ms();
+    let has_play_ids = ctx.raft.read(|machine| machine.require_level(Level::NINTH)).is_ok();
     trackers.retain(|mount, _| ctx.logs.get(mount).is_some());
     for live in ctx.logs.all() {
         let (mount, Some(idle)) = (live.name(), live.idle_for()) else { continue };
@@ -170,6 +174,7 @@ fn poll_logs(ctx: &Context, trackers: &mut BTreeMap<MountName, Tracker>, previou
             continue;
         }
         let content_of = |title: Title, source: &EpochSource| Content {
+            play_id: title.play_id().filter(|_| has_play_ids),
             title,
             source: source_of(&catalog, mount, source),
             is_own: source.node == Some(ctx.raft.node_id()),
@@ -242,7 +247,7 @@ fn source_of(catalog: &Catalog, mount: &MountName, source: &EpochSource) -> Opti
     Some(Source { kind, dj: source.dj.clone(), dj_id: catalog.dj_id(mount, &source.dj), agent })
 }
 
-fn play_of(title: &Title) -> Play {
+fn play_of(title: &Title, id: Option<u64>) -> Play {
     let tags = title.tags();
     Play {
         text: title.text().to_owned(),
@@ -251,6 +256,7 @@ fn play_of(title: &Title) -> Play {
         album: tags.album.to_owned(),
         label: tags.label.to_owned(),
         isrc: tags.isrc.to_owned(),
+        id,
     }
 }
 
@@ -278,7 +284,8 @@ mod tests {
         for &(second, titles, is_own) in steps {
             let now_ms = second * 1_000;
             let source = Source { kind: SourceKind::Dj, dj: "ann".into(), dj_id: None, agent: String::new() };
-            let content = |title: &str| Content { title: title.into(), source: Some(source.clone()), is_own };
+            let content =
+                |title: &str| Content { title: title.into(), play_id: None, source: Some(source.clone()), is_own };
             let poll = Poll { history: &history, mount: &mount, previous_ms: now_ms - 1_000, now_ms };
             tracker.update(&poll, now_ms, titles.iter().map(|&(title, age_ms)| (content(title), age_ms)).collect());
             if titles.is_empty() {
@@ -393,8 +400,12 @@ mod tests {
             }
         }
         let found = |seen| {
-            let content_of =
-                |title, source: &EpochSource| Content { title, source: None, is_own: source.node == Some(2) };
+            let content_of = |title, source: &EpochSource| Content {
+                title,
+                play_id: None,
+                source: None,
+                is_own: source.node == Some(2),
+            };
             let describe = |(it, age_ms): Segment| format!("{} {} {age_ms}", it.title.text(), it.is_own);
             segments_after(&log, (seen, "Old".into()), content_of).into_iter().map(describe).collect::<Vec<_>>()
         };

@@ -44,7 +44,7 @@ pub(super) async fn serve(State(site): State<Arc<Site>>, Path(mount): Path<Strin
     (caching, [(header::CONTENT_TYPE, content_type)], content).into_response()
 }
 
-/// A track's id is a hash of its content, so its cover never changes, and nobody can guess its URL.
+/// Nobody can guess a track's id. The URL gets another query when the cover changes, so it can be cached for long.
 pub(super) async fn serve_track(State(site): State<Arc<Site>>, Path(file): Path<String>) -> Response {
     let read = async { site.context.playout.library().cover(track_of(&file)?).await.transpose() };
     match read.await {

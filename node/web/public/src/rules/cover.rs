@@ -40,7 +40,7 @@ impl Cover {
 
     /// The picture that the source sent with a title. `StreamUrl` is often a web page, so its ending decides.
     pub(crate) fn of_title(title: &Title) -> Option<Self> {
-        if title.url().strip_prefix("/api/covers/").and_then(track_of).is_some() {
+        if title.url().strip_prefix("/api/covers/").and_then(|rest| track_of(rest.split("?v=").next()?)).is_some() {
             return Some(Self::Path(title.url().into()));
         }
         let is_image = |part: &str| {

@@ -30,9 +30,13 @@ export function queueCard(view) {
   /** Shows the queue that a request returns, unless a later request has started. @param {Promise<Api.QueueReply>} reply */
   const show = async reply => {
     const request = ++requests;
-    const { is_on_air, current, upcoming } = await reply;
+    const { is_on_air, current, upcoming, warnings } = await reply;
     if (request !== requests) return;
-    patch(state, !is_on_air && notice("info", "The playlists are not on air now. The queue continues when they are."));
+    patch(
+      state,
+      !is_on_air && notice("info", "The playlists are not on air now. The queue continues when they are."),
+      warnings.map(warning => notice("warn", `${warning.charAt(0).toUpperCase()}${warning.slice(1)}.`)),
+    );
     list.update(
       [...(current ? [current] : []), ...upcoming].map(entry => ({ ...entry, isCurrent: entry === current })),
     );

@@ -32,7 +32,7 @@ const BASIC = ["title", "description", "genre", "url", "cover", "record", "hidde
 /** The folded sections. A setting that none of them names appears under "Advanced". */
 const SECTIONS = Object.entries({
   "Intro and directory": ["intro", "public"],
-  Source: ["username", "source-timeout", "charset", "convert-sources", "shoutcast", "shoutcast-port"],
+  Source: ["username", "source-timeout", "charset", "convert-sources", "level-djs", "shoutcast", "shoutcast-port"],
   Playout: ["playout-format", "playout-bitrate", "public-queue"],
   "Silence and outages": ["fallback-after", "silence-after", "hold"],
   Delay: ["latency", "burst"],

@@ -1,13 +1,16 @@
 // The card that takes files and folders for the library.
 
-import { h } from "../../lib/dom.js";
+import { h, setText } from "../../lib/dom.js";
 import { button, card, showError } from "../../lib/ui.js";
-import { Uploads } from "./uploads.js";
+import { uploadProgress } from "./upload-progress.js";
+import { uploads } from "./uploads.js";
+
+/** @typedef {import("./upload-rules.js").Found} Found */
 
 /**
  * The files in a dropped file or folder.
  * @param {FileSystemEntry} entry
- * @returns {Promise<import("./uploads.js").Found[]>}
+ * @returns {Promise<Found[]>}
  */
 async function filesIn(entry) {
   if (entry.isFile) {
@@ -30,7 +33,7 @@ async function filesIn(entry) {
 /**
  * The whole window accepts a drop, because the browser would otherwise leave the page to play the file.
  * @param {import("../../lib/page.js").Page} page
- * @param {(found: import("./uploads.js").Found[]) => void} add
+ * @param {(found: Found[]) => void} add
  */
 function acceptDrops({ root, signal }, add) {
   addEventListener(
@@ -62,31 +65,37 @@ function acceptDrops({ root, signal }, add) {
  * @param {() => unknown} onIdle Called when all uploads have ended.
  */
 export function dropCard(page, owner, onIdle) {
-  const uploads = new Uploads(page, onIdle);
-  acceptDrops(page, found => uploads.add(found, owner.control.value));
+  let folder = "";
+  const invitation = h("span", { class: "muted" });
+  /** @param {Found[]} found */
+  const add = found => uploads.add(found, { folder, mount: owner.control.value });
+  acceptDrops(page, add);
   /** @type {(label: string, webkitdirectory: boolean) => HTMLElement[]} */
   const picker = (label, webkitdirectory) => {
     const chooser = h("input", { type: "file", multiple: true, webkitdirectory, hidden: true });
     chooser.addEventListener("change", () => {
-      uploads.add(
-        [...(chooser.files ?? [])].map(file => ({ file, path: file.webkitRelativePath || file.name })),
-        owner.control.value,
-      );
+      add([...(chooser.files ?? [])].map(file => ({ file, path: file.webkitRelativePath || file.name })));
       // Choosing the same files again must fire another event.
       chooser.value = "";
     });
     return [button(label, () => chooser.click(), { icon: "upload" }), chooser];
   };
   const description =
-    "MP3, AAC, M4A, Ogg, FLAC, WAV and more. Duplicates are skipped, and an interrupted upload resumes when you add it again.";
-  return card(
+    "MP3, AAC, M4A, Ogg, FLAC, WAV and more. A file replaces the audio of the track at the same path.";
+  const element = card(
     { title: "Add music", description, actions: owner.element },
     h(
       "div",
       { class: "music-drop" },
-      h("span", { class: "muted" }, "Drop files or folders here"),
+      invitation,
       h("div", { class: "row" }, picker("Choose files", false), picker("Choose folder", true)),
     ),
-    uploads.element,
+    uploadProgress(page.signal, onIdle),
   );
+  /** @param {string} target The folder of the library that receives the files. */
+  const setFolder = target => {
+    folder = target;
+    setText(invitation, `Drop files or folders here${folder && `, to add them to ${folder}`}`);
+  };
+  return { element, setFolder };
 }

@@ -98,7 +98,7 @@ export async function contentFields(playlist, owner, signal) {
     "div",
     { class: "form", hidden: isWhole },
     field("Folders", folders, {
-      hint: "One per line, as in the library's File column. Tracks that you add to a folder later play too.",
+      hint: "One per line, such as Jazz/Live. Tracks that you add to a folder later play too.",
     }),
     chosen.element,
     h("div", { class: "row" }, button("Add tracks", pick, { icon: "plus" })),

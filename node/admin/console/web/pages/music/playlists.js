@@ -11,6 +11,7 @@ import { toast } from "../../lib/toast.js";
 import { button, card, emptyState, linkButton } from "../../lib/ui.js";
 import { canManage, playlistHref, playlistKind, setWeight, weightField } from "../parts/mount-playlists.js";
 import { isUsable } from "../parts/tracks.js";
+import { importPlaylist } from "./playlist-import.js";
 
 const REFRESH_MS = 10_000;
 
@@ -128,7 +129,10 @@ export async function playlistsTab(page, mounts) {
     card(
       {
         title: "Playlists",
-        actions: mayCreate && linkButton("New playlist", "#/music/playlist", { kind: "primary", icon: "plus" }),
+        actions: mayCreate && [
+          button("Import M3U or PLS", () => importPlaylist(mounts).then(refresh), { icon: "upload" }),
+          linkButton("New playlist", "#/music/playlist", { kind: "primary", icon: "plus" }),
+        ],
       },
       list.element,
     ),

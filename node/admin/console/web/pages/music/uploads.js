@@ -1,136 +1,195 @@
-// Uploads files to the library, and shows the progress.
+// The queue of files for the library. It outlives the page, and waits while its user is logged out.
 
-import { api, errorText } from "../../lib/api.js";
-import { fill, h, setText } from "../../lib/dom.js";
-import { formatNumber, plural } from "../../lib/format.js";
-import { button, notice } from "../../lib/ui.js";
+import { ApiError, api, errorText } from "../../lib/api.js";
+import { setBackgroundWork } from "../../lib/background.js";
+import { failOver } from "../../lib/connection.js";
+import { h } from "../../lib/dom.js";
+import { isLoggedIn, session, sessionEvents } from "../../lib/session.js";
+import { toast } from "../../lib/toast.js";
 import { sendInChunks } from "../parts/chunked-upload.js";
+import { skipReason, uploadSummary } from "./upload-rules.js";
 
-/** @typedef {{file: File, path: string}} Found `path` starts with the chosen folder, if there is one. */
-/** @typedef {Found & {mount: string}} Upload */
+/** @typedef {import("./upload-rules.js").Found} Found */
+/** @typedef {import("./upload-rules.js").Outcome} Outcome */
+/** @typedef {Found & {mount: string, state: string, sentBytes: number}} Upload */
+/** @typedef {{tone: "warn" | "bad", path: string, text: string}} Problem */
 
 /** One file is sent while the node measures another. */
 const PARALLEL_FILES = 2;
-const AUDIO_NAME = /\.(mp[234]|aac|m4[ab]|og[ga]|opus|flac|webm|wav|aif[fc]?|mk[av]|ts)$/i;
+const LIBRARY_HREF = "#/music";
+
+const currentUser = () => `${session().kind} ${session().name}`;
 
 /**
- * Folders also hold pictures, playlists and hidden files. A file that the user chose by itself is always tried.
- * @param {Found} found
+ * Sends a request, and repeats it after the next login if the session has ended.
+ * @template T
+ * @param {() => Promise<T>} send
+ * @param {AbortSignal} signal
  */
-const isWanted = ({ file, path }) => !path.includes("/") || (!path.includes("/.") && AUDIO_NAME.test(file.name));
+async function whenLoggedIn(send, signal) {
+  for (;;) {
+    while (!isLoggedIn())
+      await new Promise(resolve => sessionEvents.addEventListener("change", resolve, { once: true }));
+    signal.throwIfAborted();
+    const login = session().csrf_token;
+    try {
+      return await send();
+    } catch (error) {
+      // After a login in another tab, the node refuses this tab's token with 403.
+      if (!(error instanceof ApiError && [401, 403].includes(error.status))) throw error;
+      await failOver();
+      if (session().csrf_token === login) throw error;
+    }
+  }
+}
 
-export class Uploads {
+/** The files that a user has added since the queue was last idle. */
+export class Batch {
+  user = currentUser();
   /** @type {Upload[]} */
-  #waiting = [];
-  #workers = 0;
-  #counts = { total: 0, added: 0, duplicate: 0, failed: 0, ignored: 0 };
-  #stopped = new AbortController();
-  #summary = h("p", { role: "status" });
-  #cancel = button("Cancel", () => this.#stop(), { small: true });
-  #active = h("div", { class: "stack" });
-  #problems = h("div", {
-    class: "notices music-problems",
-    tabindex: 0,
-    role: "group",
-    "aria-label": "Upload problems",
-  });
-  element = h(
-    "div",
-    { class: "stack", hidden: true },
-    h("div", { class: "row" }, this.#summary, this.#cancel),
-    this.#active,
-    this.#problems,
-  );
-  #onIdle;
+  waiting = [];
+  /** @type {Set<Upload>} */
+  active = new Set();
+  /** @type {Problem[]} */
+  problems = [];
+  stopped = new AbortController();
+  /** @type {Map<Outcome, string[]>} */
+  #paths = new Map();
+
+  get left() {
+    return this.waiting.length + this.active.size;
+  }
+
+  get summary() {
+    return uploadSummary(outcome => this.paths(outcome).length, this.left);
+  }
+
+  /** @param {Outcome} outcome */
+  paths(outcome) {
+    return this.#paths.get(outcome) ?? [];
+  }
 
   /**
-   * @param {import("../../lib/page.js").Page} page
-   * @param {() => unknown} onIdle
+   * @param {string} path
+   * @param {Outcome} outcome
    */
-  constructor(page, onIdle) {
-    this.#onIdle = onIdle;
-    page.hold(() =>
-      this.#workers > 0 ? "Music is still being uploaded. To resume later, add the same files again." : "",
-    );
-    page.signal.addEventListener("abort", () => this.#stop());
+  record(path, outcome) {
+    const paths = this.paths(outcome);
+    paths.push(path);
+    this.#paths.set(outcome, paths);
+  }
+}
+
+/** Fires `change` whenever its batch changes, and `idle` when the last file has ended. */
+class Uploads extends EventTarget {
+  /** @type {Batch | null} */
+  batch = null;
+  #watchers = 0;
+
+  constructor() {
+    super();
+    // One person's files must not be uploaded in the name of the next person who logs in.
+    sessionEvents.addEventListener("change", () => {
+      if (this.batch && isLoggedIn() && this.batch.user !== currentUser()) this.dismiss();
+    });
   }
 
   /**
    * @param {Found[]} found
-   * @param {string} mount
+   * @param {{folder: string, mount: string}} target
    */
-  add(found, mount) {
-    if (this.#workers === 0) {
-      this.#counts = { total: 0, added: 0, duplicate: 0, failed: 0, ignored: 0 };
-      fill(this.#problems);
+  add(found, { folder, mount }) {
+    if (!this.batch?.left || this.batch.stopped.signal.aborted) this.batch = new Batch();
+    for (const item of found) {
+      const [path, reason] = [folder ? `${folder}/${item.path}` : item.path, skipReason(item)];
+      if (reason) this.batch.record(path, reason);
+      else this.batch.waiting.push({ file: item.file, path, mount, state: "Starting…", sentBytes: 0 });
     }
-    const wanted = found.filter(isWanted);
-    this.#counts.total += wanted.length;
-    this.#counts.ignored += found.length - wanted.length;
-    this.#waiting = this.#waiting.concat(wanted.map(item => ({ ...item, mount })));
-    while (this.#workers < PARALLEL_FILES && this.#waiting.length > 0) this.#work();
-    this.#summarize();
+    this.#advance(this.batch);
   }
 
-  #stop() {
-    this.#waiting = [];
-    this.#stopped.abort();
-    this.#stopped = new AbortController();
+  cancel() {
+    for (const { path } of this.batch?.waiting.splice(0) ?? []) this.batch?.record(path, "cancelled");
+    this.batch?.stopped.abort();
+    this.#publish();
   }
 
-  async #work() {
-    this.#workers++;
-    for (let upload; (upload = this.#waiting.shift());) {
-      await this.#upload(upload);
-      this.#summarize();
+  /** Cancels the batch, and forgets its results. */
+  dismiss() {
+    this.cancel();
+    this.batch = null;
+    this.#publish();
+  }
+
+  /**
+   * Calls `draw` now and after each change. Meanwhile, the banner does not show the progress.
+   * @param {AbortSignal} signal
+   * @param {() => void} draw
+   */
+  watch(signal, draw) {
+    if (signal.aborted) return;
+    this.#watchers++;
+    this.addEventListener("change", draw, { signal });
+    signal.addEventListener("abort", () => {
+      this.#watchers--;
+      this.#publish();
+    });
+    this.#publish();
+  }
+
+  #publish() {
+    const holdReason = "Music is still being uploaded. To resume later, add the same files again.";
+    const progress =
+      this.#watchers > 0 ? null : { text: `Uploading music. ${this.batch?.summary}`, href: LIBRARY_HREF };
+    setBackgroundWork(this.batch?.left ? { holdReason, progress } : null);
+    this.dispatchEvent(new Event("change"));
+  }
+
+  /** @param {Batch} batch */
+  #advance(batch) {
+    if (batch !== this.batch) return;
+    for (const upload of batch.waiting.splice(0, PARALLEL_FILES - batch.active.size)) {
+      batch.active.add(upload);
+      this.#send(batch, upload).then(outcome => {
+        batch.active.delete(upload);
+        batch.record(upload.path, outcome);
+        this.#advance(batch);
+      });
     }
-    this.#workers--;
-    this.#summarize();
-    if (this.#workers === 0) this.#onIdle();
+    this.#publish();
+    if (batch.left > 0) return;
+    this.dispatchEvent(new Event("idle"));
+    if (this.#watchers > 0) return;
+    const text = h("span", {}, batch.summary, " ", h("a", { href: LIBRARY_HREF }, "Show the details"));
+    toast(text, batch.paths("failed").length > 0 ? "bad" : batch.problems.length > 0 ? "warn" : "ok");
   }
 
-  /** @param {Upload} upload */
-  async #upload(upload) {
-    const { signal } = this.#stopped;
-    const bar = h("progress", { max: upload.file.size, value: 0, "aria-label": upload.path });
-    const state = h("span", { class: "muted small" }, "Starting…");
-    const row = this.#active.appendChild(h("div", { class: "music-upload" }, upload.path, bar, state));
-    /** @type {(tone: "warn" | "bad", text: string) => void} */
-    const showProblem = (tone, text) =>
-      this.#problems.append(notice(tone, h("strong", {}, upload.path), h("p", {}, text)));
+  /**
+   * @param {Batch} batch
+   * @param {Upload} upload
+   * @returns {Promise<Outcome>}
+   */
+  async #send({ stopped: { signal }, problems }, upload) {
+    const { mount, path } = upload;
     try {
-      const { mount, path } = upload;
       const reply = await sendInChunks(
         upload,
-        (chunk, query) => api.post("tracks", chunk, { query: { ...query, mount, path }, signal }),
-        (text, sentBytes = bar.value) => {
-          setText(state, text);
-          bar.value = sentBytes;
+        (chunk, query) =>
+          whenLoggedIn(() => api.post("tracks", chunk, { query: { ...query, mount, path }, signal }), signal),
+        (state, sentBytes = upload.sentBytes) => {
+          Object.assign(upload, { state, sentBytes });
+          this.#publish();
         },
       );
-      this.#counts[reply.state === "added" ? "added" : "duplicate"]++;
-      if (reply.warning) showProblem("warn", errorText(reply.warning));
+      if (reply.warning) problems.push({ tone: "warn", path, text: errorText(reply.warning) });
+      if (reply.replaced) return "replaced";
+      return reply.state === "added" ? "added" : "duplicate";
     } catch (error) {
-      if (signal.aborted) return;
-      this.#counts.failed++;
-      showProblem("bad", errorText(error));
-    } finally {
-      row.remove();
+      if (signal.aborted) return "cancelled";
+      problems.push({ tone: "bad", path, text: errorText(error) });
+      return "failed";
     }
   }
-
-  #summarize() {
-    const { total, added, duplicate, failed, ignored } = this.#counts;
-    const left = total - added - duplicate - failed;
-    const parts = [
-      `Added ${plural(added, "track")}.`,
-      duplicate && `Skipped ${plural(duplicate, "duplicate")}.`,
-      ignored && `Skipped ${plural(ignored, "file")} without audio.`,
-      failed && `${plural(failed, "file")} failed.`,
-      left && (this.#workers > 0 ? `${formatNumber(left)} to go.` : `Cancelled ${plural(left, "file")}.`),
-    ];
-    setText(this.#summary, parts.filter(Boolean).join(" "));
-    this.#cancel.hidden = this.#workers === 0;
-    this.element.hidden = false;
-  }
 }
+
+export const uploads = new Uploads();

@@ -23,6 +23,12 @@ export const trackName = ({ artist, title }) => [artist, title].filter(Boolean).
  */
 export const isUsable = (item, mount) => !item.mount || item.mount === mount;
 
+/** @param {{cover: string}} track */
+export const trackCover = ({ cover }) =>
+  cover
+    ? h("img", { class: "cover", src: cover, alt: "", loading: "lazy" })
+    : h("span", { class: "cover" }, icon("music"));
+
 /**
  * A track's cover, title and artist.
  * @param {{artist: string, title: string, cover: string}} track
@@ -32,9 +38,7 @@ export function trackLabel({ artist, title, cover }, album) {
   return h(
     "div",
     { class: "track" },
-    cover
-      ? h("img", { class: "cover", src: cover, alt: "", loading: "lazy" })
-      : h("span", { class: "cover" }, icon("music")),
+    trackCover({ cover }),
     h(
       "div",
       {},
@@ -44,12 +48,38 @@ export function trackLabel({ artist, title, cover }, album) {
   );
 }
 
+/** @type {Column} */
+export const TRACK_COLUMN = { label: "Track", wide: true, cell: track => trackLabel(track, track.album) };
+
+/** @typedef {{q: string, folder: string, sort: string}} View Which tracks a table lists, and in which order. */
+/**
+ * @typedef {object} TrackTableOptions
+ * @property {Column[]} columns
+ * @property {number} pageSize
+ * @property {import("../../lib/dom.js").Child} empty
+ * @property {AbortSignal} signal
+ * @property {View} [view] The first view.
+ * @property {(view: View, page: Api.TrackPage) => void} [onLoad] Called before the rows are drawn.
+ * @property {HTMLElement} [beside] Shown beside the search field.
+ * @property {HTMLElement} [above] Shown between the search field and the rows.
+ */
+
+/**
+ * Explains why a search or a folder lists nothing. Returns null for the whole library.
+ * @param {View} view
+ */
+function noTracks({ q, folder }) {
+  const text = folder ? "Try a shorter search, or search all music." : "Try a shorter search.";
+  if (q) return emptyState({ icon: "search", title: "Nothing matches", text });
+  return folder ? emptyState({ icon: "music", title: "This folder has no tracks" }) : null;
+}
+
 /**
  * A table of tracks. The node searches and splits it into pages, because a library can be too large to load.
- * @param {{columns: Column[], pageSize: number, empty: import("../../lib/dom.js").Child, signal: AbortSignal, searchAction?: HTMLElement}} options
- *   `searchAction` is shown while a search has results.
+ * @param {TrackTableOptions} options
  */
-export function trackTable({ columns, pageSize, empty, signal, searchAction }) {
+export function trackTable({ columns, pageSize, empty, signal, onLoad, beside, above, ...options }) {
+  let view = options.view ?? { q: "", folder: "", sort: "path" };
   /** The cursor of each page up to the one that is shown. @type {(string | null)[]} */
   let cursors = [null];
   /** @type {string | null} */
@@ -58,6 +88,7 @@ export function trackTable({ columns, pageSize, empty, signal, searchAction }) {
   const search = h("input", {
     type: "search",
     placeholder: "Search",
+    value: view.q,
     class: "table-search",
     "aria-label": "Search tracks",
   });
@@ -67,13 +98,19 @@ export function trackTable({ columns, pageSize, empty, signal, searchAction }) {
     pageSize,
     empty: nothing,
     key: (/** @type {Api.TrackInfo} */ track) => track.id,
-    columns: [{ label: "Track", wide: true, cell: track => trackLabel(track, track.album) }, ...columns],
+    columns,
+    onOrder: sort => show({ sort }).catch(showError),
   });
   /** @param {(string | null)[]} path */
   const turn = async path => {
     cursors = path;
     await refresh();
     announce(range.textContent ?? "");
+  };
+  /** @param {Partial<View>} changes */
+  const show = changes => {
+    view = { ...view, ...changes };
+    return turn([null]);
   };
   const previous = button("Previous", () => cursors.length > 1 && turn(cursors.slice(0, -1)), {
     small: true,
@@ -84,13 +121,14 @@ export function trackTable({ columns, pageSize, empty, signal, searchAction }) {
 
   /** @returns {Promise<void>} */
   async function refresh() {
-    const [request, q] = [++requests, search.value.trim()];
-    const page = await api.get("tracks", { query: { q, limit: pageSize, cursor: cursors.at(-1) }, signal });
+    const request = ++requests;
+    const page = await api.get("tracks", { query: { ...view, limit: pageSize, cursor: cursors.at(-1) }, signal });
     if (request !== requests) return;
     if (page.items.length === 0 && cursors.length > 1) return turn(cursors.slice(0, -1));
     nextCursor = page.next_cursor;
-    patch(nothing, q ? emptyState({ icon: "search", title: "Nothing matches", text: "Try a shorter search." }) : empty);
-    list.update(page.items);
+    patch(nothing, noTracks(view) ?? empty);
+    onLoad?.(view, page);
+    list.update(page.items, view.sort);
     const start = (cursors.length - 1) * pageSize;
     previous.hidden = next.hidden = page.total <= pageSize;
     const part = next.hidden ? "" : `${formatNumber(start + 1)} to ${formatNumber(start + page.items.length)} of `;
@@ -102,16 +140,16 @@ export function trackTable({ columns, pageSize, empty, signal, searchAction }) {
     next.setAttribute("aria-disabled", String(!nextCursor));
     pager.hidden = page.total === 0;
     search.hidden = pager.hidden && !search.value && document.activeElement !== search;
-    if (searchAction) searchAction.hidden = pager.hidden || !q;
+    if (beside) beside.hidden = pager.hidden;
   }
   search.addEventListener("input", () => {
     clearTimeout(timer);
-    timer = window.setTimeout(() => turn([null]).catch(showError), SEARCH_DELAY_MS);
+    timer = window.setTimeout(() => show({ q: search.value.trim() }).catch(showError), SEARCH_DELAY_MS);
   });
   return {
-    element: h("div", {}, h("div", { class: "row track-search" }, search, searchAction), list.element, pager),
+    element: h("div", {}, h("div", { class: "row track-search" }, search, beside), above, list.element, pager),
     refresh,
-    search,
+    show,
   };
 }
 
@@ -139,6 +177,7 @@ export async function pickTracks(title, mount, signal, add) {
     signal,
     empty: emptyState({ icon: "music", title: "The library is empty", action: linkButton("Add music", "#/music") }),
     columns: [
+      TRACK_COLUMN,
       {
         label: "Actions",
         actions: true,

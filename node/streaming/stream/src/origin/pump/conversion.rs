@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use autoradio_description::StreamDescription;
-use autoradio_machine::{MountName, OriginKind};
+use autoradio_machine::{MountName, Origin, OriginKind};
 use autoradio_media::{Cut, Format, FormatTracker, NumberedItem, Parser, StreamItem, UnplayableError};
 use autoradio_placement::deadline::REVIEW_INTERVAL;
 
@@ -42,6 +42,12 @@ pub(super) struct Conversion {
     is_forced: bool,
     route: Route,
     next_review: Duration,
+}
+
+/// Only DJs are levelled. The mount's own encoder and relays usually send audio that is processed already.
+fn is_levelled(ctx: &Context, name: &MountName, origin: &Origin) -> bool {
+    let is_dj = origin.kind() == OriginKind::Encoder && !origin.dj.is_empty();
+    is_dj && ctx.raft.with_catalog(|catalog| catalog.mounts.get(name).is_some_and(|it| it.level_djs))
 }
 
 impl Conversion {
@@ -98,18 +104,21 @@ impl Conversion {
         self.source.push(cut)
     }
 
-    pub(super) fn policy(&self, ctx: &Context, name: &MountName, kind: OriginKind) -> Policy {
+    pub(super) fn policy(&self, ctx: &Context, name: &MountName, origin: &Origin) -> Policy {
         let is_enabled = ctx.raft.with_catalog(|catalog| catalog.mounts.get(name).is_some_and(|it| it.convert_sources));
         match (self.is_forced, is_enabled) {
             (true, _) => Policy::Always,
-            (false, true) if kind.rules().is_converted => Policy::IfDifferent,
+            (false, _) if is_levelled(ctx, name, origin) => Policy::IfAudio,
+            (false, true) if origin.kind().rules().is_converted => Policy::IfDifferent,
             (false, _) => Policy::Never,
         }
     }
 
-    pub(super) fn target(&self, ctx: &Context, live: &LiveMount, kind: OriginKind) -> Option<Target> {
-        let policy = Some(self.policy(ctx, live.name(), kind)).filter(|policy| *policy != Policy::Never)?;
-        rules::target(policy, live.name().as_str(), live.with_log(MountFormat::of), self.source.format()?)
+    pub(super) fn target(&self, ctx: &Context, live: &LiveMount, origin: &Origin) -> Option<Target> {
+        let policy = Some(self.policy(ctx, live.name(), origin)).filter(|policy| *policy != Policy::Never)?;
+        let target =
+            rules::target(policy, live.name().as_str(), live.with_log(MountFormat::of), self.source.format()?)?;
+        Some(target.with_levelling(is_levelled(ctx, live.name(), origin)))
     }
 
     /// Holds a waiting source's first frames until this node has a copy of the mount's audio.

@@ -60,8 +60,11 @@ pub(super) async fn short_response(page: PageResponse, request: &RequestHead) ->
 
 fn problem_json(status: StatusCode, detail: &str) -> String {
     let (title, status) = (status.canonical_reason(), status.as_u16());
-    serde_json::json!({ "type": "about:blank", "title": title, "status": status, "detail": detail, "code": "invalid" })
-        .to_string()
+    let problem = serde_json::json!({
+        "type": "about:blank", "title": title, "status": status, "detail": detail, "code": "invalid",
+        "reason": detail, "field": null, "advice": null,
+    });
+    problem.to_string()
 }
 
 /// An error in the API's format (RFC 9457), for a request that cannot be passed to the router.

@@ -1,0 +1,191 @@
+//! Applies the plan of a sync to the library.
+
+use std::collections::{HashMap, HashSet};
+
+use autoradio_proto::admin::{
+    DeleteTracksRequest, EditTracksRequest, ListFoldersRequest, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackEdit,
+};
+use tokio::time::Instant;
+use tonic::Code;
+
+use super::{
+    WHAT,
+    folder::{LocalFolder, Reading},
+    plan::{self, Plan, Scope},
+};
+use crate::{
+    command::{RpcClient, Session},
+    error::{CliError, Effect},
+    library::Library,
+    progress,
+    sync_summary::{Move, SyncSummary},
+    upload_summary::FileNote,
+};
+
+/// One comparison of the folder with the library.
+pub(super) struct Pass<'a> {
+    pub(super) session: &'a Session,
+    pub(super) scope: &'a Scope,
+    pub(super) reading: Reading,
+    pub(super) summary: &'a mut SyncSummary,
+}
+
+/// The node's reason, if it has rejected only this change, and the others may succeed.
+fn objection(error: CliError) -> Result<String, CliError> {
+    match error {
+        CliError::Rejected { status, .. }
+            if matches!(status.code(), Code::InvalidArgument | Code::AlreadyExists | Code::NotFound) =>
+        {
+            Ok(status.message().into())
+        }
+        error => Err(error),
+    }
+}
+
+/// Fails on a node of release 1.0.0, which would add a changed file as a second track.
+pub(super) async fn check_node(session: &Session, scope: &Scope) -> Result<(), CliError> {
+    let request = ListFoldersRequest { folder: scope.folder.clone(), mount: Some(scope.mount.clone()) };
+    session.call(WHAT, Effect::Reads, async |mut library: Library| library.list_folders(request).await).await.map(drop)
+}
+
+impl Pass<'_> {
+    pub(super) async fn plan(&self) -> Result<Plan, CliError> {
+        let Scope { folder, mount } = self.scope.clone();
+        // This order is the cheapest for the node, and concurrent uploads do not shift its pages.
+        let request = ListTracksRequest { folder, mount: Some(mount), sort: "added".into(), ..Default::default() };
+        Ok(plan::plan(&self.reading.state, self.scope, &self.session.list_tracks(WHAT, request).await?))
+    }
+
+    /// Notes what [`Self::apply`] would do.
+    pub(super) fn preview(&mut self, plan: Plan) {
+        self.summary.moved = plan.moves.into_iter().flat_map(|track| track.moves).collect();
+        self.summary.added = plan.additions;
+        self.summary.replaced = plan.replacements;
+        for removal in plan.removals {
+            let paths =
+                if removal.remaining.is_empty() { &mut self.summary.deleted } else { &mut self.summary.removed };
+            paths.extend(removal.paths);
+        }
+    }
+
+    /// Removals come last, so that a folder's playlist is never empty in between.
+    pub(super) async fn apply(&mut self, mut plan: Plan, folder: &mut LocalFolder) -> Result<(), CliError> {
+        // Moving a folder changes a track's path, and replacing audio can give a path to a new track.
+        let removals = std::mem::take(&mut plan.removals);
+        let approved = HashSet::from_iter(removals.into_iter().flat_map(|it| it.paths.into_iter().chain([it.id])));
+        if self.move_folders(&plan).await? {
+            plan = self.plan().await?;
+        }
+        self.move_tracks(&plan).await?;
+        self.upload(&plan, folder).await?;
+        if approved.is_empty() { Ok(()) } else { self.remove(&approved).await }
+    }
+
+    /// Moves whole folders, so that the playlists that list them follow. Returns whether it has tried any.
+    async fn move_folders(&mut self, plan: &Plan) -> Result<bool, CliError> {
+        for Move { from, to } in &plan.folder_moves {
+            // The call would also move the tracks of other mounts.
+            let own = self.session.count_tracks(WHAT, from, Some(&self.scope.mount)).await?;
+            if own != self.session.count_tracks(WHAT, from, None).await? {
+                continue;
+            }
+            let warnings = match self.session.move_folder(WHAT, from, to).await {
+                Ok(reply) => {
+                    let (moves, prefix) = (plan.moves.iter().flat_map(|track| &track.moves), format!("{from}/"));
+                    self.summary.moved.extend(moves.filter(|it| it.from.starts_with(&prefix)).cloned());
+                    reply.warnings
+                }
+                Err(error) => vec![format!("playlists do not follow the folder to {to}: {}", objection(error)?)],
+            };
+            self.summary.warnings.extend(warnings.iter().map(|warning| FileNote::new(from.as_ref(), warning)));
+        }
+        Ok(!plan.folder_moves.is_empty())
+    }
+
+    async fn connect(&self) -> Result<Library, CliError> {
+        Ok(Library::on(self.session.connect(Instant::now() + self.session.timeout).await?))
+    }
+
+    async fn move_tracks(&mut self, plan: &Plan) -> Result<(), CliError> {
+        if plan.moves.is_empty() {
+            return Ok(());
+        }
+        let (mut library, bar) = (self.connect().await?, progress::spinner("Moving tracks"));
+        for (done, track) in (0..).zip(&plan.moves) {
+            progress::count(&bar, done, plan.moves.len() as u64);
+            if self.set_paths(&mut library, &track.id, &track.paths).await? {
+                self.summary.moved.extend_from_slice(&track.moves);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the node has accepted the paths.
+    async fn set_paths(&mut self, library: &mut Library, id: &str, paths: &[String]) -> Result<bool, CliError> {
+        let edit = Some(TrackEdit { paths: paths.to_vec(), ..TrackEdit::default() });
+        let call = library.edit_tracks(EditTracksRequest { tracks: vec![id.into()], edit });
+        let note = |message| FileNote { file: paths.join(", "), message };
+        match self.session.await_response(WHAT, Effect::Changes, Instant::now() + self.session.timeout, call).await {
+            Ok(reply) => {
+                self.summary.warnings.extend(reply.warnings.into_iter().map(note));
+                Ok(true)
+            }
+            Err(error) => {
+                self.summary.failed.push(note(objection(error)?));
+                Ok(false)
+            }
+        }
+    }
+
+    async fn upload(&mut self, plan: &Plan, folder: &mut LocalFolder) -> Result<(), CliError> {
+        let paths = HashSet::<&String>::from_iter(plan.additions.iter().chain(&plan.replacements));
+        let files = Vec::from_iter(self.reading.files.iter().filter(|file| paths.contains(&file.path)).cloned());
+        if files.is_empty() {
+            return Ok(());
+        }
+        let (uploaded, result) =
+            self.session.upload_files(self.connect().await?, &files, &self.scope.mount, false).await;
+        let stored = HashMap::<String, bool>::from_iter(uploaded.stored);
+        let failed = HashMap::<&str, &FileNote>::from_iter(uploaded.failed.iter().map(|note| (&*note.file, note)));
+        let replacements = HashSet::<&String>::from_iter(&plan.replacements);
+        self.summary.warnings.extend(uploaded.warnings);
+        for file in &files {
+            let note = match (stored.get(&file.path), failed.get(&*file.file.display().to_string())) {
+                (Some(is_replaced), _) if *is_replaced || replacements.contains(&file.path) => {
+                    self.summary.replaced.push(file.path.clone());
+                    continue;
+                }
+                (Some(_), _) => {
+                    self.summary.added.push(file.path.clone());
+                    continue;
+                }
+                (None, Some(note)) => (*note).clone(),
+                (None, None) if result.is_err() => continue,
+                (None, None) => FileNote::new(&file.file, "it is a copy of a track that can have no further paths"),
+            };
+            folder.give_up(file, note.clone()).await;
+            self.summary.failed.push(note);
+        }
+        result.map_err(|error| error.about(WHAT))
+    }
+
+    /// Makes the removals that are still due after the uploads, and whose ids or paths are `approved`.
+    async fn remove(&mut self, approved: &HashSet<String>) -> Result<(), CliError> {
+        let mut removals = self.plan().await?.removals;
+        removals.retain(|it| approved.contains(&it.id) || it.paths.iter().all(|path| approved.contains(path)));
+        let (deletions, others): (Vec<_>, Vec<_>) = removals.into_iter().partition(|it| it.remaining.is_empty());
+        for batch in deletions.chunks(TRACKS_PER_CALL_MAX) {
+            let request = DeleteTracksRequest { tracks: batch.iter().map(|it| it.id.clone()).collect() };
+            let call = async |mut library: Library| library.delete_tracks(request).await;
+            self.session.call(WHAT, Effect::Changes, call).await?;
+            self.summary.deleted.extend(batch.iter().flat_map(|it| &it.paths).cloned());
+        }
+        let mut library = self.connect().await?;
+        for removal in others {
+            if self.set_paths(&mut library, &removal.id, &removal.remaining).await? {
+                self.summary.removed.extend(removal.paths);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,157 @@
+//! Applies edits to tracks and folders, in as many writes as they need.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use autoradio_cluster::caller::Requester;
+use autoradio_library::UNDO_MS;
+use autoradio_machine::{
+    Level,
+    library::{Track, TrackId},
+};
+use autoradio_proto::{
+    admin::{
+        EditTracksReply, MoveFolderReply, MoveFolderRequest, SetCoverRequest, TRACK_CHUNK_BYTES, TRACKS_PER_CALL_MAX,
+        TrackEdit,
+    },
+    failure,
+};
+use autoradio_text::{Action, advise, invalid};
+use tonic::Status;
+
+use super::{
+    Visible, change, common_owner,
+    edits::{Edit, Plan, Target},
+    from_library, permit,
+    tracks::{info, task},
+};
+use crate::{Context, error::from_refusal, mounts};
+
+/// Each track stores its own copy of a cover.
+const COVER_TRACKS_MAX: usize = 100;
+
+async fn visible(context: &Context, asker: &Requester) -> Result<Visible, Status> {
+    Visible::of(&context.raft, asker, mounts::current(&context.raft).await?).await
+}
+
+fn require_new_nodes(context: &Context) -> Result<(), Status> {
+    context.raft.read(|machine| machine.require_level(Level::NINTH)).map_err(|refusal| from_refusal(&refusal))
+}
+
+/// The ids of the tracks, each once and in their order.
+fn find_all(visible: &Visible, tracks: &[String], count_max: usize) -> Result<Vec<TrackId>, Status> {
+    if !(1..=count_max).contains(&tracks.len()) {
+        return Err(failure::invalid(invalid!("give 1 to {count_max} tracks at a time").in_field("tracks")));
+    }
+    let (references, mut seen) = (visible.references(), BTreeSet::new());
+    let mut ids = tracks.iter().map(|it| references.find(it).map(|(id, _)| id)).collect::<Result<Vec<_>, _>>()?;
+    ids.retain(|id| seen.insert(*id));
+    Ok(ids)
+}
+
+/// Returns the chosen tracks, and the plan that was applied.
+async fn apply(
+    context: &Context,
+    asker: &Requester,
+    edit: Edit,
+    choose: impl FnOnce(&Visible) -> Result<Vec<TrackId>, Status> + Send + 'static,
+) -> Result<(Vec<TrackId>, Arc<Plan>), Status> {
+    if edit.is_new() {
+        require_new_nodes(context)?;
+    }
+    let (edit, visible) = (Arc::new(edit), visible(context, asker).await?);
+    let (ids, planned) = (visible.clone().search(choose).await?, edit.clone());
+    let owner = edit.owner(&visible.catalog, &ids)?;
+    permit(&context.raft, asker, owner.as_ref()).await?;
+    let (plan, ids) = visible.search(move |visible| Ok((Arc::new(planned.plan(visible, &ids)?), ids))).await?;
+    let mut done = 0;
+    while done < plan.targets.len() {
+        let (edit, plan, owner) = (edit.clone(), plan.clone(), owner.clone());
+        let step = move |visible: &Visible| edit.step(&visible.catalog, owner.as_ref(), &plan.targets[done..]);
+        done += change(context, asker, step).await?;
+    }
+    Ok((ids, plan))
+}
+
+fn reply(context: &Context, ids: &[TrackId], plan: &Plan) -> EditTracksReply {
+    let all = context.raft.with_catalog(|catalog| catalog.library.tracks.clone());
+    let tracks = ids.iter().filter_map(|id| Some(info(*id, all.get(id)?))).collect();
+    EditTracksReply { tracks, warnings: plan.warnings.clone() }
+}
+
+pub(super) async fn edit_tracks(
+    context: &Context,
+    asker: &Requester,
+    tracks: Vec<String>,
+    edit: Option<TrackEdit>,
+) -> Result<EditTracksReply, Status> {
+    let edit = Edit::Fields(Box::new(edit.unwrap_or_default()));
+    let (ids, plan) =
+        apply(context, asker, edit, move |visible| find_all(visible, &tracks, TRACKS_PER_CALL_MAX)).await?;
+    Ok(reply(context, &ids, &plan))
+}
+
+pub(super) async fn move_folder(
+    context: &Context,
+    asker: &Requester,
+    request: MoveFolderRequest,
+) -> Result<MoveFolderReply, Status> {
+    let from = request.folder.trim_matches('/').to_owned();
+    let to = request.to.map(|to| to.trim_matches('/').to_owned());
+    match to.as_deref() {
+        None if request.mount.is_none() => return Err(failure::invalid("give the folder a new path, or a mount")),
+        // A repeated call would move it again.
+        Some(to) if Track::path_below(to, &from).is_some() => {
+            return Err(failure::invalid(invalid!("a folder cannot be moved into itself").in_field("to")));
+        }
+        Some(to) if !to.is_empty() => Track::check_path(to).map_err(|error| failure::invalid(error.in_field("to")))?,
+        _ => {}
+    }
+    let edit = Edit::Folder { from: from.clone(), to, mount: request.mount };
+    let choose = move |visible: &Visible| {
+        let ids =
+            Vec::from_iter(visible.tracks().filter(|(_, track)| track.path_in(&from).is_some()).map(|(id, _)| id));
+        if ids.is_empty() {
+            Err(failure::not_found(advise!(Action::ListTracks, "the folder {from:?} has no tracks")))
+        } else {
+            Ok(ids)
+        }
+    };
+    let (_, plan) = apply(context, asker, edit, choose).await?;
+    let tracks = plan.targets.iter().filter(|target| matches!(target, Target::Track(_))).count();
+    Ok(MoveFolderReply { tracks: u32::try_from(tracks).unwrap_or(u32::MAX), warnings: plan.warnings.clone() })
+}
+
+pub(super) async fn set_cover(
+    context: &Context,
+    asker: &Requester,
+    request: SetCoverRequest,
+) -> Result<EditTracksReply, Status> {
+    let SetCoverRequest { tracks, picture } = request;
+    if picture.len() > TRACK_CHUNK_BYTES {
+        return Err(failure::invalid(
+            invalid!("the picture is larger than 1 MiB; scale it down to 600 pixels").in_field("picture"),
+        ));
+    }
+    require_new_nodes(context)?;
+    let find = move |visible: &Visible| {
+        let ids = find_all(visible, &tracks, COVER_TRACKS_MAX)?;
+        let owner =
+            common_owner(ids.iter().filter_map(|id| Some(visible.catalog.library.tracks.get(id)?.mount.as_ref())));
+        Ok((ids, owner))
+    };
+    let (ids, owner) = visible(context, asker).await?.search(find).await?;
+    permit(&context.raft, asker, owner.as_ref()).await?;
+    let mut covers = Vec::new();
+    if !picture.is_empty() {
+        let task = task(context, asker, owner, "a cover".into()).await?;
+        covers = context
+            .playout
+            .library()
+            .store_covers(task, picture, ids.clone())
+            .await
+            .map_err(|error| from_library(&error))?;
+    }
+    let edit = Edit::Cover { covers: covers.into_iter().collect(), discard_ms: context.clock.now_ms() + UNDO_MS };
+    let (ids, plan) = apply(context, asker, edit, move |_| Ok(ids)).await?;
+    Ok(reply(context, &ids, &plan))
+}
