@@ -155,6 +155,8 @@ pub(super) fn plan(local: &LocalState, scope: &Scope, tracks: &[TrackInfo]) -> P
             let copies = entry.sha256.and_then(|hash| unclaimed.get_mut(hash)).filter(|_| !local.has_unreadable);
             if let Some(to) = copies.and_then(|copies| take_most_similar(copies, path)) {
                 moves.push(Move { from: std::mem::replace(path, to.into()), to: to.into() });
+            } else if has_file {
+                // Another track has the path too, but this may be the one that a playlist has chosen.
             } else if let Some(reason) = local.reason_to_keep(path, entry.track.bytes, smallest_arriving_bytes) {
                 plan.kept.push(Kept { path: path.clone(), reason });
             } else {

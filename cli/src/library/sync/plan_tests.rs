@@ -90,8 +90,8 @@ fn tracks_of_the_first_release() {
     check(&[
         ("M/e\u{301}=1", "M/\u{e9}=1", ""),
         ("M/e\u{301},M/\u{e9}=1", "M/\u{e9}=1", ""),
-        ("M/news=1 M/news=2", "M/news=2", "delete 0"),
-        ("M/news=1 M/news=2", "M/news=3", "replace M/news; delete 1"),
+        ("M/news=1 M/news=2", "M/news=2", ""),
+        ("M/news=1 M/news=2", "M/news=3", "replace M/news"),
     ]);
     // From `printf '\0\xab\xcd' | sha256sum`.
     let old = [TrackInfo { id: "d1c0915837146822".into(), ..tracks("M/a=").remove(0) }];

@@ -4,7 +4,7 @@ use std::{fs::File, io, sync::Arc};
 
 use autoradio_machine::{
     Catalog, Level, Machine,
-    library::{LibraryWrite, Track, TrackId},
+    library::{Cues, LibraryWrite, Track, TrackId},
 };
 use autoradio_text::unicode;
 use tokio::task::spawn_blocking;
@@ -17,6 +17,8 @@ use crate::{
     file::audio_blocks,
 };
 
+/// Another encoding of a recording differs in length by less than this.
+const SAME_LENGTH_US: u64 = 500_000;
 const CHANGED: &str = "the track at its path was changed meanwhile; add the file again";
 
 /// The result of an upload that has stored audio.
@@ -213,6 +215,11 @@ impl Publication<'_> {
             }
             _ => return Err(LibraryError::Stopped(CHANGED)),
         }
-        Ok(write.track(id, &Track { paths: new.paths.clone(), is_replaced: true, ..old.with_file_of(new) }))
+        let mut track = Track { paths: new.paths.clone(), is_replaced: true, ..old.with_file_of(new) };
+        // The end that was set for yesterday's bulletin would cut today's.
+        if old.levels.length_us.abs_diff(new.levels.length_us) > SAME_LENGTH_US {
+            track.cues = Cues { end_us: None, segue_us: None, ..old.cues }.fitted_to(&new.levels);
+        }
+        Ok(write.track(id, &track))
     }
 }

@@ -37,22 +37,22 @@ async fn upload_to_a_path_replaces_the_audio_and_the_bin_brings_it_back() {
     api.send("POST playlists", json!({ "name": "news", "content": { "tracks": ["news.mp3"] } })).await.expect(201);
     api.send(&format!("PATCH {track}"), json!({ "artist": "Desk", "end_ms": 2_000, "gain_db": -3 })).await.expect(200);
 
-    let second = api.upload("path=Caf%C3%A9/news.mp3", 50).await;
+    let second = api.upload("path=Caf%C3%A9/news.mp3", 200).await;
     assert_eq!((&second["state"], &second["replaced"]), (&json!("added"), &json!(true)));
     assert_eq!(
         (&second["track"]["id"], &second["track"]["edited"]),
         (&first["track"]["id"], &json!(["artist", "gain_db"]))
     );
     assert!(text(&second["warning"]).contains("do not fit the new audio"), "{second}");
-    assert_eq!(api.tracks("playlist=news", "bytes").await, json!([50 * 417]));
-    assert_eq!(api.call(&format!("GET {track}/audio")).await.body, mp3(50));
+    assert_eq!(api.tracks("playlist=news", "bytes").await, json!([200 * 417]));
+    assert_eq!(api.call(&format!("GET {track}/audio")).await.body, mp3(200));
 
     let by_name = api.send("POST bin/restore", json!({ "items": ["news.mp3"] })).await.expect(200);
     assert_eq!(by_name["items"][0]["state"], "skipped", "{by_name}");
     api.send("POST bin/restore", json!({ "items": [by_name["items"][0]["id"]] })).await.expect(200);
     assert_eq!(api.call(&format!("GET {track}/audio")).await.body, mp3(100));
-    assert_eq!(api.tracks("", "artist").await, json!(["Desk"]));
-    assert_eq!(api.call("GET bin").await.expect(200)["items"][0]["bytes"], 50 * 417);
+    assert_eq!((api.tracks("", "artist").await, api.tracks("", "end_ms").await), (json!(["Desk"]), json!([2_000])));
+    assert_eq!(api.call("GET bin").await.expect(200)["items"][0]["bytes"], 200 * 417);
     cluster.shutdown().await;
 }
 
@@ -96,6 +96,11 @@ async fn folder_moves_with_its_playlists_and_never_onto_another_track() {
     operator.send("POST track-folders/move", json!({ "folder": "Music", "mount": "" })).await.expect(403);
     operator.send("POST track-folders/move", json!({ "folder": "Jazzy", "mount": "/a" })).await.expect(403);
     operator.send("POST track-folders/move", json!({ "folder": "Music", "to": "Mine" })).await.expect(200);
+
+    api.upload("path=Ids/id.mp3", 30).await;
+    api.send("POST playlists", json!({ "name": "ids", "content": { "folders": ["Ids"] } })).await.expect(201);
+    let merged = api.send("POST track-folders/move", json!({ "folder": "Ids", "to": "Jazzy" })).await.expect(200);
+    assert_eq!(merged["warnings"], json!(["the playlist ids now also has 1 track of the new folder"]));
     cluster.shutdown().await;
 }
 

@@ -259,7 +259,8 @@ impl Restorer {
                     }
                     _ if !added.insert(*id) => (State::Skipped, "another copy of this track was restored".into()),
                     Some(present) => {
-                        let (earlier, leaving) = (present.with_file_of(track), item.bin_id.as_slice());
+                        let earlier = Track { cues: track.cues, ..present.with_file_of(track) };
+                        let leaving = item.bin_id.as_slice();
                         // The present version goes to the bin with its cover.
                         let cover = track.cover_audio(*id).filter(|_| track.cover != present.cover);
                         write = release_cover(

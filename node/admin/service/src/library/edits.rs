@@ -8,7 +8,7 @@ use autoradio_machine::{
     library::{Cues, LibraryWrite, Playlist, PlaylistName, SeparateCover, Tag, Track, TrackId, TrackTags},
 };
 use autoradio_proto::{admin::TrackEdit, failure};
-use autoradio_text::{Action, InvalidValue, Tags, advise, invalid, unicode};
+use autoradio_text::{Action, InvalidValue, Tags, advise, invalid, plural, unicode};
 use tonic::Status;
 
 use super::{Visible, common_owner, existing_owner, parse_owner};
@@ -229,6 +229,14 @@ impl Edit {
                 if followed != **playlist && !played.is_empty() {
                     followed.check().map_err(failure::invalid)?;
                     targets.push(Target::Playlist(name.clone()));
+                    let others = catalog.library.tracks.iter().filter(|(id, _)| !changes.contains_key(*id));
+                    let gained = others.filter(|(id, it)| plays(&followed, id, it) && !plays(playlist, id, it)).count();
+                    if gained > 0 && warnings.len() < WARNINGS_MAX {
+                        warnings.push(format!(
+                            "the playlist {name} now also has {} of the new folder",
+                            plural(gained, "track")
+                        ));
+                    }
                 }
                 let lost = played.iter().filter(|(id, (_, new))| !plays(&followed, id, new)).count();
                 if lost > 0 && warnings.len() < WARNINGS_MAX {

@@ -174,10 +174,7 @@ fn upload_warnings(Added { track, replaced, damage, .. }: &Added) -> Vec<String>
     }
     let Some(old) = replaced else { return warnings };
     if old.cues != track.cues {
-        warnings.push("the start, end and segue point that were set do not fit the new audio, and were reset".into());
-    } else if old.levels.length_us != track.levels.length_us && (Cues { gain_cdb: None, ..old.cues }) != Cues::default()
-    {
-        warnings.push("the new audio has another length, so check the start, end and segue point that were set".into());
+        warnings.push("cue points that were set do not fit the new audio, and were reset".into());
     }
     if let Some(other) = old.paths.iter().find(|path| !track.has_path(path)) {
         warnings.push(format!("the earlier audio stays at {other} as a track of its own, and playlists that chose the track get the new audio"));
