@@ -46,6 +46,9 @@ fn playlist_table(playlist: &WantedPlaylist) -> Table {
     let (mut table, content) =
         (playlist.settings.as_ref().map(keys).unwrap_or_default(), playlist.content.clone().unwrap_or_default());
     let folders: Vec<_> = content.folders.into_iter().map(|it| if it.is_empty() { "/".into() } else { it }).collect();
+    // A file can have only one of these two.
+    let has_segues = playlist.settings.is_some_and(|settings| settings.segue == Some(true));
+    table.remove(if has_segues { "crossfade" } else { "segue" });
     // Without both keys, a playlist has the whole library.
     table.extend((!content.tracks.is_empty() || folders.is_empty()).then(|| ("track".into(), content.tracks.into())));
     table.extend((!folders.is_empty()).then(|| ("folder".into(), folders.into())));

@@ -83,8 +83,9 @@ pub(super) async fn edit_tracks(
     asker: &Requester,
     tracks: Vec<String>,
     edit: Option<TrackEdit>,
+    may_share_path: bool,
 ) -> Result<EditTracksReply, Status> {
-    let edit = Edit::Fields(Box::new(edit.unwrap_or_default()));
+    let edit = Edit::Fields { edit: Box::new(edit.unwrap_or_default()), may_share_path };
     let (ids, plan) =
         apply(context, asker, edit, move |visible| find_all(visible, &tracks, TRACKS_PER_CALL_MAX)).await?;
     Ok(reply(context, &ids, &plan))

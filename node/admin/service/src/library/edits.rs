@@ -19,19 +19,13 @@ const WARNINGS_MAX: usize = 20;
 /// A change that applies to each of some tracks.
 #[derive(Clone, Debug)]
 pub(super) enum Edit {
-    Fields(Box<TrackEdit>),
+    /// `may_share_path` lets a track take a path that another one has, as `EditTrack` did in release 1.0.0.
+    Fields { edit: Box<TrackEdit>, may_share_path: bool },
     /// Moves the paths that lie in a folder, or gives their tracks to a mount.
-    Folder {
-        from: String,
-        to: Option<String>,
-        mount: Option<String>,
-    },
+    Folder { from: String, to: Option<String>, mount: Option<String> },
     /// The stored cover of each track. A track that has none here loses its uploaded cover. An unused cover may be
     /// deleted from `discard_ms` on.
-    Cover {
-        covers: BTreeMap<TrackId, SeparateCover>,
-        discard_ms: u64,
-    },
+    Cover { covers: BTreeMap<TrackId, SeparateCover>, discard_ms: u64 },
 }
 
 /// An entry of the index that an edit changes.
@@ -134,7 +128,7 @@ fn edited_paths(track: &Track, edit: &TrackEdit) -> Result<Vec<String>, InvalidV
 impl Edit {
     /// Whether nodes of release 1.0.0 would ignore or undo the edit.
     pub(super) fn is_new(&self) -> bool {
-        let Self::Fields(edit) = self else { return true };
+        let Self::Fields { edit, .. } = self else { return true };
         let none = TrackEdit::default();
         let rest = TrackEdit {
             artist: None,
@@ -152,7 +146,7 @@ impl Edit {
         let mut track = old.clone();
         let in_track = |error: InvalidValue| failure::invalid(error.within(old.path()));
         let mount = match self {
-            Self::Fields(edit) => {
+            Self::Fields { edit, .. } => {
                 edit_tags(&mut track, edit)
                     .and_then(|()| edit_cues(&mut track.cues, edit))
                     .map_err(failure::invalid)?;
@@ -196,7 +190,7 @@ impl Edit {
     /// The mount whose operators may make the edit; `None` if it needs the permission for all mounts.
     pub(super) fn owner(&self, catalog: &Catalog, ids: &[TrackId]) -> Result<Option<MountName>, Status> {
         let new = match self {
-            Self::Fields(edit) => edit.mount.as_deref(),
+            Self::Fields { edit, .. } => edit.mount.as_deref(),
             Self::Folder { mount, .. } => mount.as_deref(),
             Self::Cover { .. } => None,
         };
@@ -216,7 +210,9 @@ impl Edit {
         changes.retain(|_, (old, new)| *old != new);
         let (mut targets, mut warnings) = (Vec::new(), Vec::new());
         if changes.values().any(|(old, new)| (&old.mount, &old.paths) != (&new.mount, &new.paths)) {
-            check_places(catalog, &changes)?;
+            if !matches!(self, Self::Fields { may_share_path: true, .. }) {
+                check_places(catalog, &changes)?;
+            }
             for (name, playlist) in catalog.library.playlists.iter().filter(|(_, it)| visible.shows(it.mount.as_ref()))
             {
                 let (followed, chosen) = (self.follow(playlist), BTreeSet::from_iter(&playlist.tracks));

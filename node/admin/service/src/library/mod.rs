@@ -190,13 +190,15 @@ impl Library for AdminService {
 
     async fn edit_track(&self, request: Request<EditTrackRequest>) -> Result<Response<TrackInfo>, Status> {
         let (context, asker, request) = self.library_call(request).await?;
-        let mut reply = editing::edit_tracks(&context, &asker, vec![request.track], request.edit).await?;
+        let may_share_path = request.edit.as_ref().is_some_and(|edit| edit.path.is_some() && edit.mount.is_none());
+        let mut reply =
+            editing::edit_tracks(&context, &asker, vec![request.track], request.edit, may_share_path).await?;
         reply.tracks.pop().map(Response::new).ok_or_else(|| failure::not_found("the track was deleted meanwhile"))
     }
 
     async fn edit_tracks(&self, request: Request<EditTracksRequest>) -> Result<Response<EditTracksReply>, Status> {
         let (context, asker, request) = self.library_call(request).await?;
-        editing::edit_tracks(&context, &asker, request.tracks, request.edit).await.map(Response::new)
+        editing::edit_tracks(&context, &asker, request.tracks, request.edit, false).await.map(Response::new)
     }
 
     async fn move_folder(&self, request: Request<MoveFolderRequest>) -> Result<Response<MoveFolderReply>, Status> {
