@@ -45,11 +45,15 @@ fn has_words(track: &Track, words: &[String], text: &mut String) -> bool {
     for part in
         track.tags.texts().into_iter().chain(track.paths.iter().map(String::as_str)).filter(|_| !words.is_empty())
     {
-        if part.is_ascii() {
-            text.push_str(part)
-        } else {
-            text.push_str(&unicode::fold(part))
+        // Folding is slow, and most of a name with an accent needs none.
+        let mut rest = part;
+        while !rest.is_ascii() {
+            let start = rest.bytes().take_while(u8::is_ascii).count();
+            let end = rest[start..].find(|c: char| c.is_ascii()).map_or(rest.len(), |length| start + length);
+            text.extend([&rest[..start], &unicode::fold(&rest[start..end])]);
+            rest = &rest[end..];
         }
+        text.push_str(rest);
         text.push(' ');
     }
     text.make_ascii_lowercase();
