@@ -1,9 +1,6 @@
 //! Orders each pass of a shuffled playlist, so that every artist's songs are spread over the whole pass.
 
-use std::{
-    cell::RefCell,
-    collections::{BTreeMap, HashMap},
-};
+use std::{cell::RefCell, collections::BTreeMap};
 
 use autoradio_machine::library::{Track, TrackId};
 use autoradio_placement::seeded_hash::{hash, mix};
@@ -48,7 +45,7 @@ impl Names {
 pub(super) struct Shuffle {
     seed: u32,
     /// The number of tracks of each artist and album.
-    counts: HashMap<u64, usize>,
+    counts: BTreeMap<u64, usize>,
     /// Each track's most frequent artist, its id, and its index in the playlist. Sorted.
     by_artist: Vec<(u64, TrackId, usize)>,
     /// The sort keys and indices of the passes that were needed, in order.
@@ -58,8 +55,8 @@ pub(super) struct Shuffle {
 
 impl Shuffle {
     pub(super) fn new(seed: u32, members: &[(TrackId, &Track)]) -> Self {
-        let (mut artists, mut albums) = (HashMap::new(), HashMap::new());
-        let (mut counts, mut all_names, mut length_ms) = (HashMap::new(), Vec::new(), 0);
+        let (mut artists, mut albums) = (BTreeMap::new(), BTreeMap::new());
+        let (mut counts, mut all_names, mut length_ms) = (BTreeMap::new(), Vec::new(), 0);
         for (_, track) in members {
             let (tags, levels) = (&track.tags, track.cued_levels());
             let credited = artists.entry(&tags.artist).or_insert_with(|| hashes(&credits(&tags.artist)));

@@ -1,7 +1,7 @@
 //! Plans programmes for generated libraries.
 
 mod lateness;
-mod real_music;
+mod real_music_tests;
 mod repeats;
 mod segues;
 mod shows;
