@@ -1,7 +1,7 @@
 //! Reads the tags and the cover of an audio file, in bounded time and memory.
 //!
 //! Start with [`read`]. [`from_ffmetadata`] covers the containers that it cannot read, and [`complete`] fills the gaps
-//! from the file's name. [`credits`] and [`featured_in`] name the artists of a track for the repeat rules.
+//! from the file's name. [`credits()`] and [`featured_in`] name the artists of a track for the repeat rules.
 
 mod cover;
 mod credits;
