@@ -33,9 +33,13 @@ const RETRY_DELAY: (Duration, Duration) = (Duration::from_secs(30), Duration::fr
 const DUE_MS: u64 = 2 * 3_600_000;
 const DAY_MS: u64 = 86_400_000;
 
+/// Numbers the days that begin when a backup is due.
+fn night(time_ms: u64) -> u64 {
+    time_ms.saturating_sub(DUE_MS) / DAY_MS
+}
+
 /// A backup from another night is old, also if a wrong clock has dated it in the future.
 fn is_due(last: Option<&LastBackup>, place: &str, now_ms: u64) -> bool {
-    let night = |time_ms: u64| time_ms.saturating_sub(DUE_MS) / DAY_MS;
     last.is_none_or(|last| last.place != place || night(last.time_ms) != night(now_ms))
 }
 
@@ -61,6 +65,7 @@ async fn write_backups(context: &Context, problems: &Problems) {
     let mut failed = None::<(ArchiveSettings, bool, Instant)>;
     // The time and the error of the last request that this node has run.
     let mut finished = None::<(u64, Option<String>)>;
+    let mut current_night = night(context.clock.now_ms());
     loop {
         aligned::sleep(POLL_INTERVAL).await;
         let (view, settings) = (context.view.now(), context.raft.settings().backup.clone());
@@ -75,6 +80,11 @@ async fn write_backups(context: &Context, problems: &Problems) {
         }
         let (last, now_ms) = (|| LastBackup::read(&context.raft, true), context.clock.now_ms());
         let is_needed = || writer(&view) == view.me && is_due(last().as_ref(), &settings.url, now_ms);
+        // Earlier failures do not delay the next night's backup.
+        if std::mem::replace(&mut current_night, night(now_ms)) != current_night {
+            backoff.reset();
+            failed = None;
+        }
         if requested.is_none() && (settings.url.is_empty() || !is_needed()) {
             failure.set(problems, None);
             backoff.reset();
