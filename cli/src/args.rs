@@ -12,6 +12,7 @@ use crate::{
     cluster_settings::ClusterCommand,
     dj::{DjCommand, SourceCommand},
     dns::DnsCommand,
+    download::DownloadCommand,
     duration,
     episode::EpisodeCommand,
     exit,
@@ -24,6 +25,7 @@ use crate::{
     ops::OpsCommand,
     options::{self, Settings, TranscodeArgs},
     playlist::PlaylistCommand,
+    programme::ProgrammeArgs,
     queue::QueueArgs,
     route::RouteCommand,
     send::{self, SendArgs},
@@ -95,7 +97,7 @@ pub(crate) enum Output {
     Table,
     /// JSON for scripts
     Json,
-    /// CSV for spreadsheets (stats, history and report only)
+    /// CSV for spreadsheets (stats, history, spots and report only)
     Csv,
 }
 
@@ -191,8 +193,14 @@ pub(crate) enum Command {
     /// Manage the playlists that mounts play while they have no other source
     #[command(subcommand)]
     Playlist(PlaylistCommand),
-    /// Show what a mount's playlists play now and next, or skip, add and remove tracks
+    /// Show what a mount's playlists play now and next, or skip, add, remove, move and pin tracks
     Queue(QueueArgs),
+    /// Show what a mount will play on a day, and the problems of that plan
+    #[command(alias = "program")]
+    Programme(ProgrammeArgs),
+    /// Manage the tracks that the cluster fetches from URLs and podcast feeds, such as the news
+    #[command(subcommand)]
+    Download(DownloadCommand),
     /// Manage the schedule: shows with DJs, playlists, relays and repeats
     #[command(subcommand, after_help = "To see a mount's settings, run radioctl show-mount.")]
     Show(ShowCommand),

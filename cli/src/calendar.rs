@@ -201,6 +201,11 @@ impl Calendar {
         self.at(time_ms).strftime("%Y-%m-%d %H:%M:%S").to_string()
     }
 
+    /// Formats a time without its date: `14:00:05`. It is rounded, because a start on the hour can be a frame early.
+    pub(crate) fn time_of_day(&self, time_ms: u64) -> String {
+        self.at(time_ms.saturating_add(500)).strftime("%H:%M:%S").to_string()
+    }
+
     /// The IANA name of the cluster's time zone.
     pub(crate) fn zone_name(&self) -> &str {
         self.now.time_zone().iana_name().unwrap_or("UTC")
@@ -212,7 +217,7 @@ impl Calendar {
     }
 }
 
-/// Checks the time of a DJ or a ban before radioctl connects.
+/// Checks the time of a DJ, a ban or a pin before radioctl connects.
 pub(crate) fn check_future(text: &str) -> Result<String, TimeError> {
     Calendar::utc().parse_future_ms(text).map(|_| text.to_owned())
 }

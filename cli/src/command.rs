@@ -67,6 +67,8 @@ impl Session {
             Command::Library(command) => self.library(command).await,
             Command::Playlist(command) => self.playlist(command).await,
             Command::Queue(args) => self.queue(args).await,
+            Command::Programme(args) => self.programme(args).await,
+            Command::Download(command) => self.download(command).await,
             Command::Show(command) => self.shows(command).await,
             Command::Episode(command) => self.episode(command).await,
             Command::Bin(command) => self.bin(command).await,
@@ -105,18 +107,22 @@ impl Session {
             Command::Raft(command) => self.raft(command).await,
             Command::Cert(command) => self.cert(command).await,
             Command::Token { command } => self.token(command).await,
-            Command::Cluster { command } => match command {
-                ClusterCommand::Show => self.settings().await,
-                ClusterCommand::Set { name, value } => self.set_setting(name, value).await,
-                ClusterCommand::Unset { name } => self.set_setting(name, "").await,
-                ClusterCommand::Secure { wait, .. } => self.secure(*wait).await,
-            },
+            Command::Cluster { command } => self.cluster(command).await,
             Command::User { command } => self.user(command).await,
             Command::Console => self.console().await,
             Command::ApiToken(command) => self.api_token(command).await,
             Command::Auth { command } => self.auth(*command).await,
             Command::Audit { number } => self.audit(*number).await,
             Command::Version => Ok(self.version()),
+        }
+    }
+
+    async fn cluster(&self, command: &ClusterCommand) -> Result<Outcome, CliError> {
+        match command {
+            ClusterCommand::Show => self.settings().await,
+            ClusterCommand::Set { name, value } => self.set_setting(name, value).await,
+            ClusterCommand::Unset { name } => self.set_setting(name, "").await,
+            ClusterCommand::Secure { wait, .. } => self.secure(*wait).await,
         }
     }
 
@@ -311,6 +317,7 @@ rpc_clients!(
     admin_client::AdminClient,
     alerts_client::AlertsClient,
     bin_client::BinClient,
+    downloads_client::DownloadsClient,
     episodes_client::EpisodesClient,
     library_client::LibraryClient,
     logins_client::LoginsClient,
@@ -338,10 +345,18 @@ pub(crate) fn rpc_error(what: String, effect: Effect, status: Status) -> CliErro
 /// Fails if the node did not store one of the settings. A node of an earlier release ignores unknown settings. Without
 /// this check, the command could report success although an access restriction was not applied.
 fn check_stored(what: &str, sent: &MountSettings, mount: &MountInfo) -> Result<(), CliError> {
-    let Some(name) = mount.settings.as_ref().and_then(|stored| options::first_missing(sent, stored)) else {
-        return Ok(());
-    };
-    let reason = format!("the mount was saved without --{name}, which this node does not support; upgrade all nodes");
+    check_supported(what, "mount", sent, mount.settings.as_ref())
+}
+
+/// Like [`check_stored`], for any kind of resource.
+pub(crate) fn check_supported<M: autoradio_settings::Settings>(
+    what: &str,
+    kind: &str,
+    sent: &M,
+    stored: Option<&M>,
+) -> Result<(), CliError> {
+    let Some(name) = stored.and_then(|stored| options::first_missing(sent, stored)) else { return Ok(()) };
+    let reason = format!("the {kind} was saved without --{name}, which this node does not support; upgrade all nodes");
     Err(CliError::Rejected { what: what.into(), status: Status::failed_precondition(reason) })
 }
 

@@ -18,6 +18,7 @@ use crate::{
     args::Command,
     cluster_settings::ClusterCommand,
     dj::{DjCommand, SourceCommand},
+    download::DownloadCommand,
     error::CliError,
     files::FileCommand,
     links::LinkSecretCommand,
@@ -71,7 +72,7 @@ fn question(command: &Command) -> Option<Question> {
         Command::Ops(OpsCommand::Apply { prune: true, dry_run: false, yes, .. }) => (
             "apply --prune".into(),
             "Delete all mounts that are not in the file, with their shows and episodes, and whatever its lists of DJs, shows, \
-             playlists and alerts omit (--dry-run lists them)?".into(),
+             playlists, downloads and alerts omit (--dry-run lists them)?".into(),
             yes,
         ),
         Command::ResetPassword { name, yes } => {
@@ -134,6 +135,11 @@ fn question(command: &Command) -> Option<Question> {
             let text = format!("Delete the playlist {name}? Its tracks stay in the library.{}", purge.warning());
             (format!("playlist delete {name}"), text, yes)
         }
+        Command::Download(DownloadCommand::Delete { download, yes }) => {
+            let name = sanitize::line(download);
+            let text = format!("Stop fetching {name}? Its last file stays in the library, and plays whatever its age.");
+            (format!("download delete {name}"), text, yes)
+        }
         Command::Show(ShowCommand::Delete { show, delete_episodes, purge, yes }) => {
             let (mount, name) = (sanitize::line(&show.mount), sanitize::line(&show.show));
             let audio = if *delete_episodes { ", with all its episodes and uploaded files" } else { "" };
@@ -187,6 +193,8 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Playlist(PlaylistCommand::Create { .. } | PlaylistCommand::Edit { .. })
         | Command::Playlist(PlaylistCommand::List | PlaylistCommand::Show { .. })
         | Command::Queue(_)
+        | Command::Programme(_)
+        | Command::Download(_)
         | Command::Show(_)
         | Command::Episode(_)
         | Command::ListMounts

@@ -1,7 +1,8 @@
-//! The commands `stats`, `history` and `report`. Results go to standard output, and notices to standard error.
+//! The commands `stats`, `history`, `spots` and `report`. Results go to standard output, and notices to standard error.
 
 mod args;
 mod chart;
+mod spots;
 mod spreadsheet;
 mod views;
 
@@ -14,11 +15,12 @@ use tonic::{Response, Status, Streaming};
 pub(crate) use self::{
     args::{Grouping, HistoryCommand, TIMES},
     chart::chart,
+    spots::{Airing, Spot, Spots},
     views::{Coverage, Figures, Play, Plays, Report, SessionLengths, Stats},
 };
 use self::{
-    args::{HistoryArgs, ReportArgs, ReportKind, StatsArgs},
-    spreadsheet::{plays_csv, stats_csv},
+    args::{HistoryArgs, ReportArgs, ReportKind, SpotsArgs, StatsArgs},
+    spreadsheet::{plays_csv, spots_csv, stats_csv},
 };
 use crate::{
     args::Output,
@@ -42,6 +44,7 @@ impl Session {
         match command {
             HistoryCommand::Stats(args) => self.stats(args).await,
             HistoryCommand::History(args) => self.plays(args).await,
+            HistoryCommand::Spots(args) => self.spots(args).await,
             HistoryCommand::Report(args) => self.report(args).await,
         }
     }
@@ -116,6 +119,16 @@ impl Session {
         };
         let text = || render::plays(&plays, range, &calendar, self.style);
         self.show_history(&plays, &plays.coverage, text, || plays_csv(&plays, io::stdout()))
+    }
+
+    async fn spots(&self, args: &SpotsArgs) -> Result<Outcome, CliError> {
+        let what = format!("spots {}", args.history.mount);
+        let (mut client, calendar) = self.calendar(&what).await?;
+        let request = args.request(&calendar)?;
+        let replies = self.collect(&what, client.spots(request.clone()), |_| Ok(())).await?;
+        let spots = Spots::new(&request, replies, &calendar);
+        let text = || render::spots(&spots, [request.from_ms, request.until_ms], &calendar, self.style);
+        self.show_history(&spots, &spots.coverage, text, || spots_csv(&spots, io::stdout()))
     }
 
     fn show_history(

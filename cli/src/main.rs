@@ -16,6 +16,7 @@ mod confirm;
 mod connect;
 mod dj;
 mod dns;
+mod download;
 mod drain;
 mod duration;
 mod episode;
@@ -40,6 +41,7 @@ mod options;
 mod passwords;
 mod piped_answer;
 mod playlist;
+mod programme;
 mod progress;
 mod queue;
 mod recording;
@@ -125,7 +127,7 @@ fn check_environment() -> Result<(), String> {
 fn run(args: Args) -> Result<Exit, CliError> {
     check_environment().map_err(CliError::Usage)?;
     if args.output == Output::Csv && !matches!(args.command, Command::History(_)) {
-        return Err(CliError::Usage("only stats, history and report support -o csv: use -o json".into()));
+        return Err(CliError::Usage("only stats, history, spots and report support -o csv: use -o json".into()));
     }
     if let Command::Send(what) = &args.command {
         if args.server.is_some() || args.socket.is_some() {

@@ -170,7 +170,8 @@ fn options(setting: &'static Setting) -> Vec<Arg> {
         Kind::Switch => boolean(option).num_args(0..=1).require_equals(true).default_missing_value("true"),
         Kind::OptionalBool => boolean(option),
         Kind::Flag => option.action(ArgAction::SetTrue),
-        Kind::Text(placeholder) => parsed(option, placeholder),
+        // A range of years can be -1979.
+        Kind::Text(placeholder) => parsed(option, placeholder).allow_negative_numbers(true),
         Kind::Paragraph => parsed(option, "TEXT"),
         Kind::Choice(choices) => option.value_name("NAME").value_parser(PossibleValuesParser::new(choices)),
         Kind::Choices(choices) => separated(option).value_name("NAME").value_parser(PossibleValuesParser::new(choices)),
@@ -250,9 +251,9 @@ pub(crate) fn clearable() -> PossibleValuesParser {
 }
 
 /// The name of a setting that is turned on or has a value in `sent`, and is absent from `stored`.
-pub(crate) fn first_missing(sent: &MountSettings, stored: &MountSettings) -> Option<&'static str> {
+pub(crate) fn first_missing<M: Message>(sent: &M, stored: &M) -> Option<&'static str> {
     let (sent, stored) = (Json::of(sent), Json::of(stored));
-    let mut given = sent.given().filter(|(_, value)| **value != false).map(|(setting, _)| setting);
+    let mut given = sent.given().filter(|(_, value)| **value != false && **value != "").map(|(setting, _)| setting);
     given.find(|setting| setting.value_in(stored.object()).is_none()).map(|setting| setting.name)
 }
 
@@ -282,7 +283,8 @@ mod tests {
 
     #[test]
     fn setting_that_a_node_dropped_is_noticed() {
-        let (sent, stored) = (parse("--title T --hidden=false --private").unwrap(), parse("--title T").unwrap());
+        let (sent, stored): (MountSettings, _) =
+            (parse("--title T --hidden=false --private").unwrap(), parse("--title T").unwrap());
         assert_eq!((first_missing(&sent, &stored), first_missing(&stored, &sent)), (Some("private"), None));
     }
 

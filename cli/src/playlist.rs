@@ -14,7 +14,7 @@ use tonic::Status;
 use self::content::ContentArgs;
 use crate::{
     bin::Purge,
-    command::{Outcome, Session},
+    command::{Outcome, Session, check_supported},
     error::{CliError, Effect},
     json,
     library::Library,
@@ -25,7 +25,7 @@ use crate::{
 /// Subcommands of `playlist`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum PlaylistCommand {
-    /// Create a playlist from folders, tracks, or M3U and PLS files; without any, it has the whole library
+    /// Create a playlist from folders, tracks, or M3U and PLS files; without any, it has the whole library, unless it is a clock
     Create {
         #[command(flatten)]
         playlist: PlaylistArgs,
@@ -48,7 +48,7 @@ pub(crate) enum PlaylistCommand {
         /// The playlist's name
         name: String,
     },
-    /// Move a playlist that no mount plays to the bin; its tracks stay in the library
+    /// Move a playlist that no mount or clock lists to the bin; its tracks stay in the library
     Delete {
         /// The playlist's name
         name: String,
@@ -127,10 +127,13 @@ impl Session {
             ));
         }
         let settings = args.settings.resolve(self).await?;
+        // A rule of 0 songs removes the rule.
+        let sent = PlaylistSettings { jingle_every_songs: None, ..settings.clone() };
         let (name, mount) = (args.name.to_string(), mount.unwrap_or_default().into());
         let request = PutPlaylistRequest { name, create, mount, content, settings: Some(settings), clear };
         let call = async |mut library: Library| library.put_playlist(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
+        check_supported(&what, "playlist", &sent, reply.playlist.as_ref().and_then(|it| it.settings.as_ref()))?;
         let playlist = reply.playlist.ok_or(CliError::Incomplete { what, lacks: "the changed playlist" })?;
         warnings.extend(reply.warnings);
         self.warn(&warnings)?;

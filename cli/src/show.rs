@@ -11,7 +11,7 @@ use tonic::Status;
 use crate::{
     args::Output,
     bin::Purge,
-    command::{Connection, Outcome, Session},
+    command::{Connection, Outcome, Session, check_supported},
     error::{CliError, Effect},
     history::notify,
     options::{Clear, Options},
@@ -170,7 +170,10 @@ impl Session {
     }
 
     async fn put_show(&self, what: String, request: PutShowRequest) -> Result<Outcome, CliError> {
+        let ShowSettings { track, inserts, .. } = request.settings.clone().unwrap_or_default();
         let reply = self.call(&what, Effect::Changes, async |mut shows: Shows| shows.put_show(request).await).await?;
+        let recent = ShowSettings { track, inserts, ..ShowSettings::default() };
+        check_supported(&what, "show", &recent, reply.show.as_ref().and_then(|it| it.settings.as_ref()))?;
         self.saved_show(what, reply)
     }
 

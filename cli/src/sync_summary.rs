@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::upload_summary::FileNote;
 
-/// What a pass did, or what a dry run would do. It is also the JSON output. Paths are those in the library.
+/// The changes that a pass made, or that a dry run would make. This is also the JSON output. Paths are those in the library.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct SyncSummary {
     pub(crate) dry_run: bool,

@@ -21,7 +21,7 @@ const VERBS: [&[&str]; 5] = [
 
 /// Each entry has three parts: the synonyms, the command that they stand for, and the subcommand to use if the user
 /// gives none.
-const NOUNS: [(&[&str], &str, &str); 18] = [
+const NOUNS: [(&[&str], &str, &str); 19] = [
     (&["mount", "mounts", "streams", "sources", "ls"], "mount", "list"),
     (&["nodes", "member", "members", "servers", "peers", "list-nodes"], "node", "list"),
     (&["users"], "user", "list"),
@@ -30,6 +30,7 @@ const NOUNS: [(&[&str], &str, &str); 18] = [
     (&["hooks", "webhook", "webhooks"], "hook", "list"),
     (&["track", "tracks", "songs", "music"], "library", "list"),
     (&["playlists"], "playlist", "list"),
+    (&["downloads"], "download", "list"),
     (&["shows"], "show", "list"),
     (&["schedule"], "show", "week"),
     (&["djs"], "dj", "list"),
@@ -43,13 +44,14 @@ const NOUNS: [(&[&str], &str, &str); 18] = [
 ];
 
 /// Hints for unknown commands whose job is done some other way.
-const HINTS: [(&[&str], &str); 9] = [
+const HINTS: [(&[&str], &str); 10] = [
     (&["init", "join"], "to create a cluster, run autoradio-node init; to join one, run autoradio-node join HOST"),
     (&["start", "stop", "restart"], "use systemctl to start, stop or restart autoradio-node"),
     (&["log", "logs"], "see journalctl -u autoradio-node, radioctl events, or radioctl audit"),
     (&["kick"], "see radioctl source kick"),
     (&["upload"], "see radioctl library add, or radioctl put-file"),
     (&["skip", "next"], "see radioctl queue MOUNT skip"),
+    (&["clock", "clocks", "daypart", "dayparts"], "see radioctl playlist create --help"),
     (&["undo", "undelete"], "see radioctl bin restore"),
     (&["unban"], "see radioctl ban delete"),
     (&["snapshot"], "see radioctl backup"),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use autoradio_admin::{NoNode, NodeHandle};
 use autoradio_cluster::{peer::Peers, raft::RaftHandle, tls::PublicCertificate, trust::ClusterTime, view::ViewHandle};
+use autoradio_downloads::Downloads;
 use autoradio_etcd::WatchHub;
 use autoradio_events::Reporter;
 use autoradio_files::data::{Data, DeletionGuard};
@@ -50,6 +51,8 @@ pub struct Context {
     pub history: History,
     /// The recordings of mounts.
     pub recordings: Recordings,
+    /// Checks the URLs of fetched tracks.
+    pub downloads: Downloads,
     /// All kinds of data outside Raft.
     pub data: Data,
     /// The public page and the now-playing API.
@@ -93,8 +96,9 @@ impl Context {
         let sources = sources_context(&config, &files, &tasks, &metrics);
         let stream = stream_context(&config, &sources, &stop, &metrics);
         let recordings = Recordings::new(files.clone(), stream.logs.clone(), metrics.recording.clone());
-        let public = Public::new(public_context(&stream, &sources.playout));
         let http = http_context(&config, stream, &sources, &https, &recordings, &metrics);
+        let public = Public::new(public_context(&http, &sources.playout));
+        let downloads = Downloads::new(sources.playout.library().clone(), tasks.clone(), stop.clone());
         let history = History::new(history_context(&config, &http, &files, &metrics));
         // The history is handed over last, because it changes for as long as the node has listeners.
         let data = Data::new(files, vec![recordings.dataset(), sources.playout.library().dataset(), history.dataset()]);
@@ -121,6 +125,7 @@ impl Context {
             https,
             history,
             recordings,
+            downloads,
             data,
             public,
             metrics,
@@ -144,6 +149,7 @@ impl Context {
             history: self.history.clone(),
             recordings: self.recordings.clone(),
             playout: self.sources.playout.clone(),
+            downloads: self.downloads.clone(),
             data: self.data.clone(),
             inspector: Arc::new(self.clone()),
             life: self.metrics.life.clone(),
@@ -232,8 +238,10 @@ fn release_data(data: Data) -> autoradio_etcd::ReleaseData {
     })
 }
 
-fn public_context(stream: &autoradio_stream::Context, playout: &Playout) -> autoradio_public::Context {
+fn public_context(http: &autoradio_http::Context, playout: &Playout) -> autoradio_public::Context {
+    let stream = http.claims.context();
     autoradio_public::Context {
+        access: http.access.clone(),
         data_dir: stream.data_dir.clone(),
         raft: stream.raft.clone(),
         view: stream.view.clone(),

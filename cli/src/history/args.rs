@@ -1,7 +1,9 @@
 //! The command-line options, and the requests that they describe. The doc comments on the clap types are the help text.
 
-use autoradio_proto::admin::{PlaysRequest, RoyaltyReportRequest, StatsRequest, royalty_report_request, stats_request};
-use clap::{Args, Subcommand, ValueEnum};
+use autoradio_proto::admin::{
+    PlaysRequest, RoyaltyReportRequest, SpotsRequest, StatsRequest, royalty_report_request, stats_request,
+};
+use clap::{Args, Subcommand, ValueEnum, builder::NonEmptyStringValueParser};
 use jiff::ToSpan;
 
 use crate::calendar::{Calendar, TimeError};
@@ -23,6 +25,11 @@ pub(crate) enum HistoryCommand {
     /// List the titles that a mount played, with their audience
     #[command(after_help = format!("{TIMES}\n\nExample: radioctl history /live.mp3 --from yesterday --until today"))]
     History(HistoryArgs),
+    /// List the airings of a mount's spots and other inserts with their audience, and the missed ones with their reasons
+    #[command(after_help = format!("{TIMES}\n\n\
+        Example: radioctl spots /live.mp3 --from yesterday --until today\n\
+        Example: radioctl spots /live.mp3 --playlist bakery --from 2026-12 --until 2027-01 -o csv"))]
+    Spots(SpotsArgs),
     /// Write a month's royalty report to standard output, and list the plays that lack required fields
     #[command(after_help = "\
         Example: radioctl report soundexchange --month 2026-12 --service \"Radio X\" > report.txt\n\
@@ -119,6 +126,28 @@ impl HistoryArgs {
         let (from_ms, until_ms) =
             calendar.range(self.from.as_deref(), self.until.as_deref(), |last| last.checked_sub(24.hours()))?;
         Ok(PlaysRequest { mount: self.mount.clone(), from_ms, until_ms })
+    }
+}
+
+/// The options of `spots`.
+#[derive(Debug, Args)]
+pub(crate) struct SpotsArgs {
+    #[command(flatten)]
+    pub history: HistoryArgs,
+    /// List only this playlist or break
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    pub playlist: Option<String>,
+    /// List only this track, by its id, path or title; missed airings have no track
+    #[arg(long, value_name = "TRACK", value_parser = NonEmptyStringValueParser::new())]
+    pub track: Option<String>,
+}
+
+impl SpotsArgs {
+    /// Builds the request.
+    pub(crate) fn request(&self, calendar: &Calendar) -> Result<SpotsRequest, TimeError> {
+        let PlaysRequest { mount, from_ms, until_ms } = self.history.request(calendar)?;
+        let (playlist, track) = (self.playlist.clone().unwrap_or_default(), self.track.clone().unwrap_or_default());
+        Ok(SpotsRequest { mount, from_ms, until_ms, playlist, track })
     }
 }
 

@@ -6,6 +6,7 @@ use autoradio_text::sanitize;
 
 use super::{
     Grouping,
+    spots::{Airing, Spots},
     views::{Figures, Play, Plays, SessionLengths, Stats},
 };
 
@@ -48,15 +49,28 @@ pub(crate) fn stats_csv(stats: &Stats, out: impl io::Write) -> io::Result<()> {
 
 /// Writes one row per play.
 pub(crate) fn plays_csv(plays: &Plays, out: impl io::Write) -> io::Result<()> {
-    let header = "start length_s text artist title album label isrc dj listeners unique_listeners";
+    let header = "start length_s text artist title album label isrc dj listeners unique_listeners playlist";
     let row = |play: &Play| {
         let tags = [&play.artist, &play.title, &play.album, &play.label, &play.isrc, &play.dj];
         let mut cells = vec![play.start.clone(), play.length_s.to_string(), text(Some(&play.text))];
         cells.extend(tags.map(|tag| text(tag.as_ref())));
         cells.extend([play.listeners, play.unique_listeners].map(number));
+        cells.push(text(play.playlist.as_ref()));
         cells
     };
     write(out, header.split(' ').map(String::from).collect(), plays.plays.iter().map(row))
+}
+
+/// Writes one row per airing, also for a missed one.
+pub(crate) fn spots_csv(spots: &Spots, out: impl io::Write) -> io::Result<()> {
+    let header = "time due state reason playlist clock track title length_s listeners recording";
+    let row = |it: &Airing| {
+        let mut cells = vec![it.time.clone(), it.due.clone().unwrap_or_default(), text(Some(&it.state))];
+        cells.extend([&it.reason, &it.playlist, &it.clock, &it.track, &it.title].map(|cell| text(cell.as_ref())));
+        cells.extend([it.length_s.to_string(), number(it.listeners), text(it.recording.as_ref())]);
+        cells
+    };
+    write(out, header.split(' ').map(String::from).collect(), spots.airings.iter().map(row))
 }
 
 fn write(mut out: impl io::Write, header: Vec<String>, rows: impl Iterator<Item = Vec<String>>) -> io::Result<()> {
@@ -92,7 +106,7 @@ mod tests {
         let (coverage, [mount, from, until]) = (Coverage::of([].into_iter()), <[String; 3]>::default());
         let mut out = Vec::new();
         plays_csv(&Plays { coverage, mount, from, until, plays: vec![Play::new(play, &berlin())] }, &mut out).unwrap();
-        let row = "1970-01-01T01:00:00+01:00,1.5,\"'=1+1, \"\"x\"\"\",'@a\u{fffd}b,,'-Ü,,,,3,";
+        let row = "1970-01-01T01:00:00+01:00,1.5,\"'=1+1, \"\"x\"\"\",'@a\u{fffd}b,,'-Ü,,,,3,,";
         assert_eq!(String::from_utf8(out).unwrap().lines().nth(1), Some(row));
     }
 

@@ -168,6 +168,8 @@ pub(crate) struct Play {
     pub isrc: Option<String>,
     /// The DJ who was on air.
     pub dj: Option<String>,
+    /// The playlist from which playout took the song.
+    pub playlist: Option<String>,
     /// The sessions that received any part of the play. `None` if those sessions have expired.
     pub listeners: Option<u64>,
     /// The distinct listeners among those sessions.
@@ -188,6 +190,7 @@ impl Play {
             label: non_empty(play.label),
             isrc: non_empty(play.isrc),
             dj: non_empty(play.dj),
+            playlist: non_empty(play.playlist),
             listeners: play.listeners,
             unique_listeners: play.unique_listeners,
         }
@@ -253,11 +256,11 @@ impl Report {
     }
 }
 
-fn non_empty(text: String) -> Option<String> {
+pub(super) fn non_empty(text: String) -> Option<String> {
     Some(text).filter(|text| !text.is_empty())
 }
 
-fn seconds(ms: u64) -> f64 {
+pub(super) fn seconds(ms: u64) -> f64 {
     ms as f64 / 1_000.0
 }
 

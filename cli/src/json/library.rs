@@ -106,6 +106,7 @@ pub(crate) fn queue(queue: &QueueReply) -> Value {
             "artist": text(&it.artist),
             "title": text(&it.title),
             "playlist": text(&it.playlist),
+            "kind": text(&it.kind),
             "is_jingle": it.is_jingle,
             "length_ms": it.length_ms,
             "starts_in_ms": it.starts_in_ms,
@@ -118,5 +119,7 @@ pub(crate) fn queue(queue: &QueueReply) -> Value {
         "upcoming": queue.upcoming.iter().map(entry).collect::<Value>(),
         "prepared_ms": queue.prepared_ms,
         "warnings": queue.warnings,
+        "pins": queue.pins,
+        "listener_requests": queue.listener_requests,
     })
 }

@@ -2,8 +2,10 @@
 
 mod apply;
 mod folder;
+mod given;
 mod hash_cache;
 mod plan;
+mod shifts;
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -196,9 +198,9 @@ impl<'a> SyncJob<'a> {
     }
 
     async fn pass(&mut self, scan: Scan, summary: &mut SyncSummary) -> Result<(), CliError> {
-        apply::check_node(&self.session, &self.scope).await?;
+        apply::check_cluster(&self.session).await?;
         let reading = self.folder.read(scan, summary).await;
-        let mut pass = Pass { session: &self.session, scope: &self.scope, reading, summary };
+        let mut pass = Pass { session: &self.session, scope: &self.scope, reading, summary, given: None };
         let mut plan = pass.plan().await?;
         if plan.removals.len() > self.args.removals_max(plan.tracks) {
             plan.keep(KeepReason::TooMany, |_| true);
@@ -210,6 +212,8 @@ impl<'a> SyncJob<'a> {
             plan.keep(KeepReason::MayBeMoving, |removal| !removal.paths.iter().all(|path| before.contains(path)));
         }
         pass.summary.unchanged = plan.unchanged;
+        pass.summary.waiting.append(&mut plan.waiting);
+        pass.summary.skipped.append(&mut plan.skipped);
         pass.summary.kept = std::mem::take(&mut plan.kept);
         if self.args.dry_run {
             pass.preview(plan);

@@ -1,6 +1,10 @@
 //! `export`: prints the configuration as a file for `apply`.
 
-use autoradio_proto::admin::{ApplyMountsRequest, ExportRequest, WantedAlert, WantedMount, WantedPlaylist};
+use std::collections::BTreeMap;
+
+use autoradio_proto::admin::{
+    ApplyMountsRequest, ExportRequest, WantedAlert, WantedDownload, WantedMount, WantedPlaylist,
+};
 use autoradio_settings::{Json, Kind, Setting, Settings};
 use toml::{Table, Value};
 
@@ -24,7 +28,22 @@ fn to_table(all: &ApplyMountsRequest) -> Table {
     let playlists: Table = playlists.map(|playlist| (playlist.name.clone(), playlist_table(playlist).into())).collect();
     let alerts: Vec<Table> = all.alerts.iter().flat_map(|alerts| &alerts.items).map(alert_table).collect();
     file.extend([("playlists".into(), playlists.into()), ("alerts".into(), alerts.into())]);
+    file.extend(all.downloads.as_ref().map(|downloads| ("downloads".into(), downloads_table(&downloads.items).into())));
     file
+}
+
+fn downloads_table(downloads: &[WantedDownload]) -> Table {
+    let mut by_path = BTreeMap::<String, Vec<Table>>::new();
+    for WantedDownload { mount, settings } in downloads {
+        let settings = settings.clone().unwrap_or_default();
+        let mut table = keys(&settings);
+        table.remove("path");
+        table.extend((!mount.is_empty()).then(|| ("mount".into(), mount.clone().into())));
+        by_path.entry(settings.path().into()).or_default().push(table);
+    }
+    let one_or_all =
+        |mut tables: Vec<Table>| if tables.len() == 1 { Value::from(tables.remove(0)) } else { tables.into() };
+    by_path.into_iter().map(|(path, tables)| (path, one_or_all(tables))).collect()
 }
 
 fn mount_table(mount: &WantedMount) -> Table {
@@ -47,10 +66,11 @@ fn playlist_table(playlist: &WantedPlaylist) -> Table {
         (playlist.settings.as_ref().map(keys).unwrap_or_default(), playlist.content.clone().unwrap_or_default());
     let folders: Vec<_> = content.folders.into_iter().map(|it| if it.is_empty() { "/".into() } else { it }).collect();
     // A file can have only one of these two.
-    let has_segues = playlist.settings.is_some_and(|settings| settings.segue == Some(true));
+    let has_segues = playlist.settings.as_ref().is_some_and(|settings| settings.segue == Some(true));
     table.remove(if has_segues { "crossfade" } else { "segue" });
-    // Without both keys, a playlist has the whole library.
-    table.extend((!content.tracks.is_empty() || folders.is_empty()).then(|| ("track".into(), content.tracks.into())));
+    // Without both keys, a playlist has the whole library, unless it is a clock.
+    let is_empty = folders.is_empty() && !table.contains_key("clock");
+    table.extend((!content.tracks.is_empty() || is_empty).then(|| ("track".into(), content.tracks.into())));
     table.extend((!folders.is_empty()).then(|| ("folder".into(), folders.into())));
     table.extend((!playlist.mount.is_empty()).then(|| ("mount".into(), playlist.mount.clone().into())));
     table
@@ -118,6 +138,23 @@ mod tests {
             mount = "/r"
             normalize = false
             crossfade = "off"
+            [playlists.hour]
+            clock = ["all", "night", "all"]
+            slot = ["Mon 06:00-10:00"]
+            last-date = 2027-03-31
+            insert-at-minutes = [20, 50]
+            on-time = true
+            [playlists.old]
+            folder = "/"
+            artist = ["Earth, Wind & Fire"]
+            year = "-1979"
+            older-than = "30d"
+            [[downloads."Weather/now.mp3"]]
+            url = "https://a.test/{yyyy}.mp3"
+            at = ["05:50"]
+            [[downloads."Weather/now.mp3"]]
+            url = "https://b.test/feed"
+            mount = "/r"
             "#,
         );
         let mut wanted = mounts_file::read(file.join("\n").as_bytes()).unwrap();

@@ -101,7 +101,7 @@ pub(super) fn check_delivered(what: &str, delivery: Option<&DeliveryInfo>) -> Re
 }
 
 /// The URL that an argument stands for. `-` means standard input.
-pub(super) fn read_url(argument: &str) -> Result<String, CliError> {
+pub(crate) fn read_url(argument: &str) -> Result<String, CliError> {
     match argument {
         "-" => url_in(&input::read(Path::new("-"), URL_INPUT_BYTES_MAX)?)
             .map_err(|error| CliError::Usage(format!("standard input: {error}"))),

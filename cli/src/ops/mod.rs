@@ -16,8 +16,8 @@ use std::{net::IpAddr, path::PathBuf, time::Duration};
 use autoradio_proto::admin::ops_client::OpsClient;
 use clap::Subcommand;
 
-pub(crate) use self::check::unknown;
 use self::{alert::AlertCommand, hook::HookCommand};
+pub(crate) use self::{check::unknown, hook::read_url};
 use crate::{
     command::{Connection, Outcome, Session},
     error::CliError,

@@ -2,8 +2,9 @@
 
 use autoradio_machine::library::Playlist;
 use autoradio_proto::admin::{
-    APPLY_MOUNTS_MAX, AlertSettings, ApplyMountsRequest, MountSettings, PlaylistContent, ShowSettings, WantedAlert,
-    WantedAlerts, WantedDj, WantedDjs, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
+    APPLY_MOUNTS_MAX, AlertSettings, ApplyMountsRequest, DownloadSettings, MountSettings, PlaylistContent,
+    ShowSettings, WantedAlert, WantedAlerts, WantedDj, WantedDjs, WantedDownload, WantedDownloads, WantedMount,
+    WantedPlaylist, WantedPlaylists, WantedShows,
 };
 use autoradio_settings::{Kind, Settings};
 use autoradio_text::file::{self, spelling};
@@ -17,7 +18,7 @@ use toml_parser::{Source, lexer::TokenKind};
 
 use crate::{library::parse_folder, options::Options};
 
-pub(super) const HELP: &str = r#"The keys are the options of create-mount, dj create, show create, playlist create and alert add.
+pub(super) const HELP: &str = r#"The keys are the options of create-mount, dj create, show create, playlist create, download add and alert add.
 A setting that is omitted is reset to its default. Passwords are not changed. radioctl export prints such a file.
 
   ["/live.ogg"]
@@ -37,6 +38,9 @@ A setting that is omitted is reset to its default. Passwords are not changed. ra
   [playlists.night]
   folder = ["Jazz"]
   shuffle = true
+
+  [downloads."News/latest.mp3"]
+  url = "https://news.example.org/bulletin.mp3"
 
   [[alerts]]
   channel = "ntfy"
@@ -94,6 +98,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<ApplyMountsRequest, String> {
 
 fn parse_all(mut all: Table) -> Result<ApplyMountsRequest, Mistake> {
     let playlists = named_tables(&mut all, "playlists", parse_playlist)?.map(|items| WantedPlaylists { items });
+    let downloads = parse_downloads(&mut all)?.map(|items| WantedDownloads { items });
     let alerts = all.remove("alerts").map(parse_alerts).transpose()?.map(|items| WantedAlerts { items });
     let mounts = all.into_iter().map(|(name, value)| match value {
         Value::Table(table) if name.starts_with('/') => parse_mount(&name, table).map_err(|it| it.within(&name)),
@@ -102,7 +107,13 @@ fn parse_all(mut all: Table) -> Result<ApplyMountsRequest, Mistake> {
             format!("{name} is not a mount; begin each mount with a line such as [\"/live.mp3\"]"),
         )),
     });
-    Ok(ApplyMountsRequest { mounts: mounts.collect::<Result<_, _>>()?, playlists, alerts, ..Default::default() })
+    Ok(ApplyMountsRequest {
+        mounts: mounts.collect::<Result<_, _>>()?,
+        playlists,
+        downloads,
+        alerts,
+        ..Default::default()
+    })
 }
 
 /// The byte offset of the last key of the path that the file has. This parses the file again, because only an error
@@ -203,6 +214,27 @@ fn parse_playlist(name: &str, mut table: Table) -> Result<WantedPlaylist, Mistak
     })
 }
 
+/// Several mounts can have a download with one path. The file then has a list of tables for that path.
+fn parse_downloads(all: &mut Table) -> Result<Option<Vec<WantedDownload>>, Mistake> {
+    let misshapen = || Mistake::new("downloads", "downloads needs one table for each path; see radioctl apply --help");
+    let Some(paths) = all.remove("downloads") else { return Ok(None) };
+    let mut downloads = Vec::new();
+    for (path, value) in paths.as_table().ok_or_else(misshapen)? {
+        for table in values("downloads", value, VALUES_MAX)? {
+            let parsed = parse_download(path, table.as_table().ok_or_else(misshapen)?.clone());
+            downloads.push(parsed.map_err(|mistake| mistake.within(path).below("downloads"))?);
+        }
+    }
+    Ok(Some(downloads))
+}
+
+fn parse_download(path: &str, mut table: Table) -> Result<WantedDownload, Mistake> {
+    let mut take = |key: &str| table.remove(key).map(|value| text(key, &value)).transpose();
+    let (mount, url) = (take("mount")?, take("url")?.ok_or_else(|| Mistake::new("", "a download needs a url"))?);
+    let settings = DownloadSettings { path: Some(path.into()), url: Some(url), ..settings::<_, false>(&table)? };
+    Ok(WantedDownload { mount: mount.unwrap_or_default(), settings: Some(settings) })
+}
+
 fn parse_alerts(alerts: Value) -> Result<Vec<WantedAlert>, Mistake> {
     let misshapen = || Mistake::new("alerts", "begin each alert with the line [[alerts]]");
     let Value::Array(alerts) = alerts else { return Err(misshapen()) };
@@ -297,6 +329,7 @@ mod tests {
             ("['/a']\nshows = ['Jazz']", "line 2: /a: shows needs one table for each name"),
             ("[playlists.a]\nshuffle = true\nshufle = true", "line 3: a: unknown setting shufle"),
             ("[[alerts]]\nchannel = 'json'\nurl = 'x'\n[[alerts]]\nchannel = 'json'", "line 4: alerts: an alert needs"),
+            ("[downloads.'a.mp3']\nevery = '5m'", "line 1: a.mp3: a download needs a url"),
             ("[alerts]\nchannel = 'json'", "line 1: begin each alert"),
         ] {
             let error = read(file.as_bytes()).unwrap_err();

@@ -95,15 +95,18 @@ pub(crate) fn plays(plays: &Plays, range: [u64; 2], calendar: &Calendar, style: 
         return format!("{} played no titles from {from} until {until}.\n", sanitize::line(&plays.mount));
     }
     let has_djs = plays.plays.iter().any(|play| play.dj.is_some());
+    let has_playlists = plays.plays.iter().any(|play| play.playlist.is_some());
     let row = |play: &Play| {
         let mut cells =
             vec![calendar.local(play.start_ms), length(play.length_s.round() as u64), number(play.listeners)];
         cells.extend(has_djs.then(|| play.dj.clone().unwrap_or_default()));
+        cells.extend(has_playlists.then(|| play.playlist.clone().unwrap_or_default()));
         cells.push(play.text.clone());
         cells
     };
     let mut columns = vec![("START", Text), ("LENGTH", Number), ("LISTENERS", Number)];
     columns.extend(has_djs.then_some(("DJ", Text)));
+    columns.extend(has_playlists.then_some(("PLAYLIST", Text)));
     columns.push(("TITLE", Truncated));
     table(style, &columns, plays.plays.iter().map(row).collect())
 }
@@ -135,10 +138,10 @@ pub(crate) fn incomplete_result(coverage: &Coverage) -> String {
         .collect()
 }
 
-fn number(value: Option<u64>) -> String {
+pub(super) fn number(value: Option<u64>) -> String {
     value.map_or_else(|| "-".into(), |value| u32::try_from(value).map_or_else(|_| value.to_string(), count))
 }
 
-fn length(seconds: u64) -> String {
+pub(super) fn length(seconds: u64) -> String {
     duration::show(Duration::from_secs(seconds))
 }

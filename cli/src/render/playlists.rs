@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use autoradio_proto::admin::{PlaylistInfo, PlaylistSettings, TrackInfo};
+use autoradio_proto::admin::{PlaylistInfo, TrackInfo};
 use autoradio_text::shell;
 
 use super::{
     OutputStyle,
     library::track_table,
+    playlist_rules::{DESCRIBED, insert_rule, order, selection, times},
     table::{Column, pairs, table},
     units::{playing_time, plural},
 };
@@ -25,8 +26,11 @@ pub(crate) fn playlists(playlists: &[PlaylistInfo], style: OutputStyle) -> Strin
         ("USED BY", Column::Truncated),
     ];
     let row = |it: &PlaylistInfo| {
-        let order = order(&it.settings.unwrap_or_default());
-        vec![it.name.clone(), it.track_count.to_string(), playing_time(it.length_ms), order, it.mounts.join(", ")]
+        let settings = it.settings.clone().unwrap_or_default();
+        let mut rules = vec![order(&settings), selection(&settings), times(&settings)];
+        rules.retain(|rule| !rule.is_empty());
+        let plays = rules.join("; ");
+        vec![it.name.clone(), it.track_count.to_string(), playing_time(it.length_ms), plays, it.mounts.join(", ")]
     };
     table(style, &columns, playlists.iter().map(row).collect())
 }
@@ -41,15 +45,19 @@ pub(crate) fn saved_playlist(playlist: &PlaylistInfo) -> String {
     if !playlist.mounts.is_empty() {
         return details(playlist);
     }
+    let (settings, name) = (playlist.settings.clone().unwrap_or_default(), shell::quote(&playlist.name));
+    if settings.insert_in_clocks() {
+        return format!("{}\nTo play it: radioctl playlist create CLOCK --clock {name},SONGS\n", details(playlist));
+    }
     let mount = if playlist.mount.is_empty() { "MOUNT".into() } else { shell::quote(&playlist.mount) };
-    // `--playlist` replaces the mount's list, and jingles alone are no programme.
-    let songs = if jingle_rule(&playlist.settings.unwrap_or_default()).is_some() { "SONGS," } else { "" };
-    let name = shell::quote(&playlist.name);
+    // `--playlist` replaces the mount's list, and inserts or a daypart alone are no programme.
+    let is_partial = insert_rule(&settings).is_some() || !times(&settings).is_empty();
+    let songs = if is_partial { "SONGS," } else { "" };
     format!("{}\nTo play it: radioctl edit-mount {mount} --playlist {songs}{name}\n", details(playlist))
 }
 
 fn details(playlist: &PlaylistInfo) -> String {
-    let settings = playlist.settings.unwrap_or_default();
+    let settings = playlist.settings.clone().unwrap_or_default();
     let time = |ms: u32| if ms == 0 { "off".into() } else { duration::show(Duration::from_millis(ms.into())) };
     let chosen = (!playlist.tracks.is_empty()).then(|| plural(playlist.tracks.len(), "chosen track"));
     let folder = |name: &String| if name.is_empty() { "the whole library".into() } else { format!("{name}/") };
@@ -57,39 +65,37 @@ fn details(playlist: &PlaylistInfo) -> String {
     let mut rows = vec![
         ("belongs to", playlist.mount.clone()),
         ("content", content.join(", ")),
+        ("selects", selection(&settings)),
         ("tracks", format!("{} ({})", playlist.track_count, playing_time(playlist.length_ms))),
         ("plays", order(&settings)),
-        if settings.segue() { ("segue", "true".into()) } else { ("crossfade", time(settings.crossfade_ms())) },
-        ("normalize", settings.normalize().to_string()),
+        ("due", times(&settings)),
     ];
+    // The steps of a clock play with their own settings.
+    if settings.clock.is_empty() {
+        rows.push(if settings.segue() {
+            ("segue", "true".into())
+        } else {
+            ("crossfade", time(settings.crossfade_ms()))
+        });
+        rows.push(("normalize", settings.normalize().to_string()));
+    }
     if settings.shuffle() {
         rows.push(("seed", settings.seed().to_string()));
         rows.push(("repeat-track", time(settings.repeat_track_ms())));
         rows.push(("repeat-artist", time(settings.repeat_artist_ms())));
         rows.extend(settings.repeat_album_ms.filter(|ms| *ms > 0).map(|ms| ("repeat-album", time(ms))));
     }
-    let described =
-        "shuffle seed segue crossfade normalize repeat-track repeat-artist repeat-album jingle-every jingle-at";
-    rows.extend(super::settings::other_rows(&settings, described));
+    let described = format!("{DESCRIBED} seed segue crossfade normalize repeat-track repeat-artist repeat-album");
+    rows.extend(super::settings::other_rows(&settings, &described));
     rows.push(("used by", playlist.mounts.join(", ")));
     rows.retain(|(_, value)| !value.is_empty());
     format!("{}\n{}", sanitize::line(&playlist.name), pairs(&rows))
 }
 
-fn order(settings: &PlaylistSettings) -> String {
-    let order = if settings.shuffle() { "shuffled" } else { "in order" };
-    jingle_rule(settings).map_or_else(|| order.into(), |rule| format!("{order}, one jingle {rule}"))
-}
-
-fn jingle_rule(settings: &PlaylistSettings) -> Option<String> {
-    match settings.jingle_every_songs() {
-        0 => settings.jingle_at_minute.map(|minute| format!("at minute {minute} of each hour")),
-        songs => Some(format!("after {}", plural(songs as usize, "song"))),
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use autoradio_proto::admin::PlaylistSettings;
+
     use super::{super::library::tests::examples, *};
 
     #[test]
@@ -99,7 +105,11 @@ mod tests {
             name: "Late night".into(),
             tracks: vec!["0000000000000001".into()],
             folders: vec!["Jazz".into()],
-            settings: Some(PlaylistSettings { shuffle: Some(true), repeat_track_ms: Some(7_200_000), ..settings }),
+            settings: Some(PlaylistSettings {
+                shuffle: Some(true),
+                repeat_track_ms: Some(7_200_000),
+                ..settings.clone()
+            }),
             track_count: 2,
             length_ms: 3_700_000,
             ..PlaylistInfo::default()

@@ -8,15 +8,44 @@ use super::{
     table::{Column, table},
     units::playing_time,
 };
-use crate::sanitize;
+use crate::{calendar::Calendar, sanitize};
 
 /// Such as `Anna - One`.
-pub(crate) fn song(QueueEntry { artist, title, .. }: &QueueEntry) -> String {
+pub(crate) fn song(artist: &str, title: &str) -> String {
     let separator = if artist.is_empty() || title.is_empty() { "" } else { " - " };
     format!("{artist}{separator}{title}")
 }
 
-pub(crate) fn queue(mount: &str, queue: &QueueReply, style: OutputStyle) -> String {
+pub(crate) fn queue(mount: &str, queue: &QueueReply, calendar: &Calendar, style: OutputStyle) -> String {
+    entries(mount, queue, style) + &waiting(queue, calendar, style)
+}
+
+/// The pins and the listeners' requests, which may lie beyond the upcoming entries.
+fn waiting(queue: &QueueReply, calendar: &Calendar, style: OutputStyle) -> String {
+    let mut out = String::new();
+    let pins = queue.pins.iter().map(|it| {
+        let starts = if it.on_time { "on the second" } else { "after the song" };
+        vec![calendar.local(it.time_ms), it.id.clone(), starts.into(), song(&it.artist, &it.title)]
+    });
+    if !queue.pins.is_empty() {
+        let columns = [
+            ("PINNED TO", Column::Text),
+            ("ENTRY", Column::Text),
+            ("STARTS", Column::Text),
+            ("SONG", Column::Truncated),
+        ];
+        out += &format!("\n{}", table(style, &columns, pins.collect()));
+    }
+    let requests = queue.listener_requests.iter();
+    let requests = requests.map(|it| vec![calendar.local(it.time_ms), it.id.clone(), song(&it.artist, &it.title)]);
+    if !queue.listener_requests.is_empty() {
+        let columns = [("REQUESTED AT", Column::Text), ("ENTRY", Column::Text), ("SONG", Column::Truncated)];
+        out += &format!("\n{}", table(style, &columns, requests.collect()));
+    }
+    out
+}
+
+fn entries(mount: &str, queue: &QueueReply, style: OutputStyle) -> String {
     let (name, word) = (sanitize::line(mount), shell::quote(mount));
     if queue.current.is_none() && queue.upcoming.is_empty() {
         return format!("{name} has no tracks to play. To choose some: radioctl edit-mount {word} --playlist NAME\n");
@@ -32,12 +61,19 @@ pub(crate) fn queue(mount: &str, queue: &QueueReply, style: OutputStyle) -> Stri
     let row = |position: String, entry: &QueueEntry| {
         let time = playing_time(entry.starts_in_ms.unsigned_abs());
         let starts = if entry.starts_in_ms < 0 { format!("{time} ago") } else { format!("in {time}") };
-        let playlist = match (entry.playlist.as_str(), entry.is_jingle) {
-            ("", _) => "(added)".into(),
-            (playlist, true) => format!("{playlist} (jingle)"),
-            (playlist, false) => playlist.into(),
+        let note = match entry.kind.as_str() {
+            "insert" => "(insert)",
+            "pin" => "(pinned)",
+            "request" => "(request)",
+            "file" => "(show)",
+            // Release 1.0.0 sends no kind.
+            _ if entry.is_jingle => "(jingle)",
+            _ if entry.playlist.is_empty() => "(added)",
+            _ => "",
         };
-        vec![position, entry.id.clone(), starts, playing_time(entry.length_ms), song(entry), playlist]
+        let playlist = format!("{} {note}", entry.playlist).trim().to_owned();
+        let song = song(&entry.artist, &entry.title);
+        vec![position, entry.id.clone(), starts, playing_time(entry.length_ms), song, playlist]
     };
     let upcoming = queue.upcoming.iter().zip(1_u32..).map(|(entry, position)| row(position.to_string(), entry));
     let rows = queue.current.iter().map(|entry| row("now".into(), entry)).chain(upcoming);
@@ -53,7 +89,22 @@ pub(crate) fn queue(mount: &str, queue: &QueueReply, style: OutputStyle) -> Stri
 
 #[cfg(test)]
 mod tests {
+    use autoradio_proto::admin::{ListenerRequestInfo, PinInfo};
+
     use super::*;
+    use crate::calendar::tests::berlin;
+
+    #[test]
+    fn pins_and_requests_follow_with_their_local_times() {
+        let time_ms = berlin().parse_future_ms("2027-01-05 18:00").unwrap();
+        let pins =
+            vec![PinInfo { id: "0000000a".into(), title: "One".into(), time_ms, on_time: true, ..Default::default() }];
+        let request = ListenerRequestInfo { id: "0000000b".into(), title: "Two".into(), time_ms, ..Default::default() };
+        let reply = QueueReply { pins, listener_requests: vec![request], ..QueueReply::default() };
+        let text = queue("/a", &reply, &berlin(), OutputStyle::default());
+        assert!(text.contains("2027-01-05 18:00:00  0000000a  on the second  One\n"), "{text}");
+        assert!(text.ends_with("2027-01-05 18:00:00  0000000b  Two\n"), "{text}");
+    }
 
     #[test]
     fn on_air_waiting_and_empty() {
@@ -71,7 +122,8 @@ mod tests {
         let waiting = QueueReply { upcoming, ..QueueReply::default() };
         let on_air =
             QueueReply { is_on_air: true, current: Some(entry(1, "Anna", "night", -63_000)), ..waiting.clone() };
-        let texts = [on_air, waiting, QueueReply::default()].map(|it| queue("/live.mp3", &it, OutputStyle::default()));
+        let texts = [on_air, waiting, QueueReply::default()]
+            .map(|it| queue("/live.mp3", &it, &berlin(), OutputStyle::default()));
         insta::assert_snapshot!(texts.join("\n"));
     }
 }

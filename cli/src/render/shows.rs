@@ -54,6 +54,7 @@ pub(crate) fn show_details(show: &ShowInfo) -> String {
         ("cover", settings.cover().into()),
         ("when", when(&settings)),
         ("plays", content(&settings)),
+        ("inserts", settings.inserts.map(|has_them| if has_them { "yes" } else { "no" }).unwrap_or_default().into()),
         ("starts", if settings.finish_track() { "after playout's track".into() } else { String::new() }),
         ("next", show.next.as_ref().map_or_else(|| "none".into(), broadcast)),
     ];
@@ -63,7 +64,7 @@ pub(crate) fn show_details(show: &ShowInfo) -> String {
         ("feed", show.feed_path.clone()),
     ]);
     let described = "name description cover dj finish-track slot runs from until playlist relay relay-allow-private \
-                     repeat-of listen-again podcast expire";
+                     repeat-of track inserts listen-again podcast expire";
     rows.extend(super::settings::other_rows(&settings, described));
     rows.extend(show.feed_problems.iter().map(|problem| ("feed problem", problem.clone())));
     rows.retain(|(_, value)| !value.is_empty());
@@ -113,6 +114,7 @@ fn content(settings: &ShowSettings) -> String {
     let parts = [
         (!settings.djs.is_empty()).then(|| format!("DJ {}", settings.djs.join(", "))),
         settings.playlist.as_ref().map(|name| format!("playlist {name}")),
+        settings.track.as_ref().map(|id| format!("track {id}")),
         (!settings.relay_urls.is_empty()).then(|| format!("relay {}", settings.relay_urls.join(" "))),
         settings.repeat_of.as_ref().map(|name| format!("repeat of {name}")),
     ];

@@ -4,8 +4,6 @@ use std::f32::consts::TAU;
 
 /// Mono at this rate is enough for the soft tones, and an unoptimized build measures it quickly.
 const RATE_HZ: u32 = 22_050;
-/// A bar has eight steps, and each chord lasts one bar.
-const BARS: usize = 8;
 /// The time in which a note fades out.
 const NOTE_S: f32 = 1.6;
 const COVER_PIXELS: i32 = 300;
@@ -14,6 +12,10 @@ const SCALE: [u8; 7] = [0, 2, 4, 5, 7, 9, 11];
 
 /// The description of a track. Chords and notes are degrees of the scale.
 pub(crate) struct Song {
+    /// The folder in the library, and the name of the playlist that has it.
+    pub folder: &'static str,
+    /// A bar has eight steps, and each chord lasts one bar.
+    bars: usize,
     artist: &'static str,
     pub title: &'static str,
     key_hz: f32,
@@ -27,16 +29,22 @@ pub(crate) struct Song {
     colour: [u8; 3],
 }
 
+pub(crate) const UPBEAT: &str = "upbeat";
+pub(crate) const MELLOW: &str = "mellow";
+pub(crate) const IDS: &str = "ids";
+
 #[rustfmt::skip]
-pub(crate) static SONGS: [Song; 4] = [
+pub(crate) static SONGS: [Song; 5] = [
     Song { artist: "The Followers", title: "Morning Heartbeat", key_hz: 261.6, step_s: 0.26, chords: [0, 4, 5, 3],
-           pattern: b"024797427-4-24--", timbre: 1.0, colour: [240, 130, 60] },
+           pattern: b"024797427-4-24--", timbre: 1.0, colour: [240, 130, 60], folder: MELLOW, bars: 8 },
     Song { artist: "Quorum Trio", title: "Two out of Three", key_hz: 196.0, step_s: 0.22, chords: [5, 3, 0, 4],
-           pattern: b"7-47-49-7-42-024", timbre: 2.0, colour: [40, 160, 150] },
+           pattern: b"7-47-49-7-42-024", timbre: 2.0, colour: [40, 160, 150], folder: UPBEAT, bars: 8 },
     Song { artist: "Ada Epoch", title: "Night Shift", key_hz: 220.0, step_s: 0.34, chords: [3, 2, 1, 0],
-           pattern: b"046-9-6-0468-6--", timbre: 4.0, colour: [80, 70, 190] },
+           pattern: b"046-9-6-0468-6--", timbre: 4.0, colour: [80, 70, 190], folder: MELLOW, bars: 8 },
     Song { artist: "Raft and the Leaders", title: "Still on Air", key_hz: 293.7, step_s: 0.24, chords: [0, 5, 1, 4],
-           pattern: b"0-242-7-4747924-", timbre: 3.0, colour: [210, 70, 130] },
+           pattern: b"0-242-7-4747924-", timbre: 3.0, colour: [210, 70, 130], folder: UPBEAT, bars: 8 },
+    Song { artist: "Demo Radio", title: "Top of the Hour", key_hz: 392.0, step_s: 0.2, chords: [0, 0, 0, 0],
+           pattern: b"0-2-4-2-7-------", timbre: 4.0, colour: [230, 180, 40], folder: IDS, bars: 1 },
 ];
 
 impl Song {
@@ -53,8 +61,8 @@ impl Song {
         let position = |step: usize| (step as f32 * self.step_s * RATE_HZ as f32) as usize;
         let pitch_hz =
             |degree: u8| self.key_hz * (f32::from(12 * (degree / 7) + SCALE[usize::from(degree % 7)]) / 12.0).exp2();
-        let mut samples = vec![0.0; position(8 * BARS) + (NOTE_S * RATE_HZ as f32) as usize];
-        for step in 0..=8 * BARS {
+        let mut samples = vec![0.0; position(8 * self.bars) + (NOTE_S * RATE_HZ as f32) as usize];
+        for step in 0..=8 * self.bars {
             let (root, rest) = (self.chords[step / 8 % 4], &mut samples[position(step)..]);
             if step % 4 == 0 {
                 add_note(rest, pitch_hz(root) / 2.0, 1.0);

@@ -1,4 +1,4 @@
-//! The demo's station: a mount that plays a shuffled playlist of synthesized music.
+//! The demo's station: a mount that plays a clock of synthesized music, an hourly ID and listeners' requests.
 
 use std::{
     net::SocketAddr,
@@ -7,8 +7,8 @@ use std::{
 };
 
 use autoradio_proto::admin::{
-    CreateMountRequest, GetQueueRequest, MountSettings, PlaylistSettings, PutPlaylistRequest, TRACK_CHUNK_BYTES,
-    UploadTrackRequest, admin_client::AdminClient, library_client::LibraryClient,
+    CreateMountRequest, GetQueueRequest, MountSettings, PlaylistContent, PlaylistSettings, PutPlaylistRequest,
+    TRACK_CHUNK_BYTES, UploadTrackRequest, admin_client::AdminClient, library_client::LibraryClient,
 };
 use autoradio_runtime::child::{self, FfmpegError, ProgramMode};
 use tokio::{
@@ -20,12 +20,14 @@ use tonic::{Status, transport::Channel};
 use crate::{
     DemoError, admin,
     listener::{ListenerStats, listen},
-    music::{SONGS, Song},
+    music::{IDS, MELLOW, SONGS, Song, UPBEAT},
     player::{KBIT_PER_S, Player},
 };
 
 pub(crate) const MOUNT: &str = "/radio.mp3";
-const PLAYLIST: &str = "demo";
+const CLOCK: &str = "demo";
+/// The songs last about 20 s, and there are only four. The default of 2 hours would refuse every request.
+const REPEAT_TRACK_MS: u32 = 20_000;
 /// An idle machine needs a few seconds.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -59,12 +61,12 @@ async fn put_on_air(index: usize) -> Result<(), DemoError> {
     let uploads: JoinSet<_> = SONGS.iter().map(|song| upload(library.clone(), song)).collect();
     uploads.join_all().await.into_iter().collect::<Result<(), _>>().map_err(DemoError::refused)?;
 
-    let settings = Some(PlaylistSettings { shuffle: Some(true), ..PlaylistSettings::default() });
-    let playlist = PutPlaylistRequest { name: PLAYLIST.into(), create: true, settings, ..Default::default() };
-    library.put_playlist(playlist).await.map_err(DemoError::refused)?;
+    for playlist in playlists() {
+        library.put_playlist(playlist).await.map_err(DemoError::refused)?;
+    }
     let settings = MountSettings {
         title: Some("Demo Radio".into()),
-        playlist: vec![PLAYLIST.into()],
+        playlist: vec![CLOCK.into(), IDS.into()],
         playout_bitrate_kbit_per_s: Some(KBIT_PER_S),
         public_queue: Some(true),
         // The public page shows the station with this id first.
@@ -80,9 +82,30 @@ async fn put_on_air(index: usize) -> Result<(), DemoError> {
     Ok(())
 }
 
+/// The clock comes after its steps.
+fn playlists() -> [PutPlaylistRequest; 4] {
+    let create = |name: &str, settings| PutPlaylistRequest {
+        name: name.into(),
+        create: true,
+        content: (name != CLOCK).then(|| PlaylistContent { folders: vec![name.into()], ..PlaylistContent::default() }),
+        settings: Some(settings),
+        ..PutPlaylistRequest::default()
+    };
+    let songs = PlaylistSettings {
+        shuffle: Some(true),
+        repeat_track_ms: Some(REPEAT_TRACK_MS),
+        repeat_artist_ms: Some(0),
+        requests: Some(true),
+        ..PlaylistSettings::default()
+    };
+    let hourly = PlaylistSettings { insert_at_minutes: vec!["0".into()], on_time: Some(true), ..Default::default() };
+    let clock = PlaylistSettings { clock: vec![UPBEAT.into(), MELLOW.into()], ..PlaylistSettings::default() };
+    [create(UPBEAT, songs.clone()), create(MELLOW, songs), create(IDS, hourly), create(CLOCK, clock)]
+}
+
 async fn upload(mut library: LibraryClient<Channel>, song: &'static Song) -> Result<(), Status> {
     let file = spawn_blocking(|| song.file()).await.map_err(|error| Status::internal(error.to_string()))?;
-    let (path, bytes) = (format!("{}.wav", song.title), file.len() as u64);
+    let (path, bytes) = (format!("{}/{}.wav", song.folder, song.title), file.len() as u64);
     let mut request = UploadTrackRequest { key: path.clone(), path, bytes, ..Default::default() };
     loop {
         let reply = library.upload_track(request.clone()).await?.into_inner();

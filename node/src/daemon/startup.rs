@@ -70,6 +70,7 @@ pub(super) async fn start(
         recordings: context.recordings.clone(),
         history: context.history.clone(),
     });
+    context.downloads.start();
     context.sources.playout.start();
     context.public.start();
     Ok(())

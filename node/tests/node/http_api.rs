@@ -5,6 +5,7 @@ mod editing;
 mod episodes;
 mod live;
 mod music;
+mod programme;
 mod roles;
 mod shows;
 mod volunteers;

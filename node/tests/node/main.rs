@@ -7,6 +7,7 @@ mod clocks;
 mod cluster;
 mod connection;
 mod dns_records;
+mod downloads;
 mod etcd;
 mod history_storage;
 mod http_api;

@@ -39,6 +39,7 @@ mod players;
 mod ports;
 mod relay;
 mod reporting;
+mod requests;
 mod rtmp;
 mod sender;
 mod short;

@@ -23,6 +23,8 @@ pub enum Condition {
     Fallback,
     /// No DJ has come to a show that has no other audio.
     MissedShow,
+    /// A fetched track will be stale at its next air time, or has no file.
+    StaleDownload,
     /// A node is unreachable.
     NodeDown,
     /// The cluster has no majority.
@@ -43,11 +45,12 @@ pub enum Condition {
 
 impl Condition {
     /// All conditions.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 13] = [
         Self::DeadAir,
         Self::LateMusic,
         Self::Fallback,
         Self::MissedShow,
+        Self::StaleDownload,
         Self::NodeDown,
         Self::NoMajority,
         Self::OneCopy,
@@ -66,6 +69,7 @@ impl Condition {
             Self::LateMusic => "late-music",
             Self::Fallback => "fallback",
             Self::MissedShow => "missed-show",
+            Self::StaleDownload => "stale-download",
             Self::NodeDown => "node-down",
             Self::NoMajority => "no-majority",
             Self::OneCopy => "one-copy",
@@ -80,7 +84,11 @@ impl Condition {
     /// The lowest feature level at which every node knows the condition.
     #[must_use]
     pub const fn level(self) -> Level {
-        if matches!(self, Self::LateMusic | Self::MissingAudio) { Level::NINTH } else { Level::EIGHTH }
+        if matches!(self, Self::LateMusic | Self::StaleDownload | Self::MissingAudio) {
+            Level::NINTH
+        } else {
+            Level::EIGHTH
+        }
     }
 
     /// The delay of an alert that sets none. It outlasts a hand-over, a reboot, or the cluster's own repair.
@@ -88,7 +96,7 @@ impl Condition {
     pub const fn default_delay_s(self) -> u32 {
         match self {
             Self::LateMusic => 5,
-            Self::DeadAir => 30,
+            Self::DeadAir | Self::StaleDownload => 30,
             Self::NodeDown | Self::NoMajority | Self::MissingAudio => 120,
             Self::Fallback | Self::MissedShow | Self::Disk => 300,
             Self::OneCopy | Self::Backup | Self::Archive | Self::Certificate => 900,

@@ -4,12 +4,16 @@
 //! A track or a playlist belongs to one mount, or is *shared*. Only an operator of all mounts may change what is shared.
 
 mod command;
+mod download;
 mod episode;
+mod insert;
 mod levels;
+mod members;
 mod mount;
 mod playlist;
 mod playout_format;
 mod queue;
+mod selection;
 mod tags;
 mod track;
 
@@ -20,15 +24,19 @@ use serde::de::DeserializeOwned;
 
 pub use self::{
     command::LibraryWrite,
+    download::{Download, DownloadState},
     episode::{BroadcastKey, Chapter, Clip, Episode, EpisodeFormat, EpisodeSource, PublicEpisode, Trim},
+    insert::{InsertRule, TimeOfDay},
     levels::{Cues, Levels, Silence},
-    playlist::{JingleRule, Playlist, PlaylistName, WeightedPlaylist},
+    members::{Members, NamedPlaylist},
+    playlist::{Playlist, PlaylistName, WeightedPlaylist},
     playout_format::PlayoutFormat,
-    queue::{QueueEdits, QueueRequest},
+    queue::{ListenerRequest, Pin, QueueEdits, QueueRequest},
+    selection::{Selection, Years},
     tags::{Tag, TrackTags},
     track::{AudioId, SeparateCover, Track, TrackId},
 };
-use crate::{MountName, SharedMap};
+use crate::{MountName, SharedMap, UniqueId};
 
 /// The prefix of all keys of the library.
 pub(crate) const PREFIX: &str = "autoradio/cluster/library/";
@@ -40,6 +48,8 @@ pub const PLAYLISTS_MAX: usize = 1_000;
 pub const EPISODES_MAX: usize = 50_000;
 /// The most files that wait for their broadcasts.
 pub const UPLOADS_MAX: usize = 10_000;
+/// The most fetched tracks. One node checks them all.
+pub const DOWNLOADS_MAX: usize = 200;
 
 /// The library's index. Cheap to clone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -50,6 +60,8 @@ pub struct Library {
     pub playlists: SharedMap<PlaylistName, Arc<Playlist>>,
     /// The edits of each mount's queue.
     pub queues: SharedMap<MountName, Arc<QueueEdits>>,
+    /// The sources of the fetched tracks.
+    pub downloads: SharedMap<UniqueId, Arc<Download>>,
     /// The episodes. Read them through [`crate::Catalog::episodes`], which knows the mount that they belong to.
     pub episodes: SharedMap<BroadcastKey, Arc<Episode>>,
     /// The files that were uploaded for broadcasts. Read them through [`crate::Catalog::uploads`].
@@ -65,6 +77,7 @@ pub(crate) enum LibraryKey {
     Track(TrackId),
     Playlist(PlaylistName),
     Queue(MountName),
+    Download(UniqueId),
     Episode(BroadcastKey),
     Upload(BroadcastKey),
     Discarded(AudioId),
@@ -77,6 +90,7 @@ impl LibraryKey {
             "tracks" => name.parse().ok().map(Self::Track),
             "playlists" => name.parse().ok().map(Self::Playlist),
             "queues" => MountName::parse(&format!("/{name}")).ok().map(Self::Queue),
+            "downloads" => name.parse().ok().map(Self::Download),
             "episodes" => name.parse().ok().map(Self::Episode),
             "uploads" => name.parse().ok().map(Self::Upload),
             "discarded" => name.parse().ok().map(Self::Discarded),
@@ -90,6 +104,7 @@ impl LibraryKey {
             Self::Track(id) => format!("tracks/{id}"),
             Self::Playlist(name) => format!("playlists/{name}"),
             Self::Queue(mount) => format!("queues{mount}"),
+            Self::Download(id) => format!("downloads/{id}"),
             Self::Episode(key) => format!("episodes/{key}"),
             Self::Upload(key) => format!("uploads/{key}"),
             Self::Discarded(id) => format!("discarded/{id}"),
@@ -101,6 +116,7 @@ impl LibraryKey {
             Self::Track(_) => parse::<Track>(value)?.check(),
             Self::Playlist(_) => parse::<Playlist>(value)?.check(),
             Self::Queue(_) => parse::<QueueEdits>(value)?.check(),
+            Self::Download(_) => parse::<Download>(value)?.check(),
             Self::Episode(_) => parse::<Episode>(value)?.check(),
             Self::Upload(_) => parse::<Clip>(value)?.track.check(),
             Self::Discarded(_) => parse::<u64>(value).map(drop),
@@ -125,6 +141,7 @@ impl Library {
             LibraryKey::Track(id) => set(&mut self.tracks, id, value),
             LibraryKey::Playlist(name) => set(&mut self.playlists, name, value),
             LibraryKey::Queue(mount) => set(&mut self.queues, mount, value),
+            LibraryKey::Download(id) => set(&mut self.downloads, id, value),
             LibraryKey::Episode(key) => set(&mut self.episodes, key, value),
             LibraryKey::Upload(key) => set(&mut self.uploads, key, value),
             LibraryKey::Discarded(id) => set(&mut self.discarded, id, value),
@@ -141,36 +158,6 @@ impl Library {
     #[must_use]
     pub fn track_for(&self, id: TrackId, mount: Option<&MountName>) -> Option<&Track> {
         self.tracks.get(&id).map(Arc::as_ref).filter(|track| track.is_usable_by(mount))
-    }
-
-    /// Whether [`Self::members`] has any track.
-    #[must_use]
-    pub fn has_members(&self, playlist: &Playlist) -> bool {
-        let mount = playlist.mount.as_ref();
-        let has_folder = |folder: &String| {
-            self.tracks.values().any(|track| track.is_usable_by(mount) && track.path_in(folder).is_some())
-        };
-        playlist.tracks.iter().any(|id| self.track_for(*id, mount).is_some()) || playlist.folders.iter().any(has_folder)
-    }
-
-    /// A playlist's tracks: the chosen ones, and then those of its folders. Unless the playlist is shuffled, each
-    /// folder's tracks are ordered by path.
-    #[must_use]
-    pub fn members(&self, playlist: &Playlist) -> Vec<(TrackId, &Track)> {
-        let mount = playlist.mount.as_ref();
-        let mut members: Vec<_> =
-            playlist.tracks.iter().filter_map(|id| Some((*id, self.track_for(*id, mount)?))).collect();
-        let mut found = Vec::new();
-        for (id, track) in self.tracks.iter().filter(|_| !playlist.folders.is_empty()) {
-            let mut folders = playlist.folders.iter().enumerate();
-            let place = folders.find_map(|(at, folder)| Some((at, track.path_in(folder)?)));
-            found.extend(place.filter(|_| track.is_usable_by(mount)).map(|it| (it, *id, &**track)));
-        }
-        if !playlist.shuffle {
-            found.sort_by(|(a, ..), (b, ..)| a.0.cmp(&b.0).then_with(|| Track::compare_paths(a.1, b.1)));
-        }
-        members.extend(found.into_iter().map(|(_, id, track)| (id, track)));
-        members
     }
 }
 

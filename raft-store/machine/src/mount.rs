@@ -55,6 +55,8 @@ const EIGHTH_LEVEL_FIELDS: [&str; 6] =
     ["playlist", "playout_bitrate_kbit_per_s", "public_queue", "shows", "shortcode", "latency"];
 /// The fields that need [`Level::NINTH`].
 const NINTH_LEVEL_FIELDS: [&str; 2] = ["playout_format", "level_djs"];
+/// More playlists need [`Level::NINTH`].
+const EIGHTH_LEVEL_PLAYLISTS_MAX: usize = 16;
 
 /// A mount's stored configuration. Passwords are stored only as hashes (PHC strings).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -238,7 +240,7 @@ impl Mount {
     /// The maximum length of `fallback`.
     pub const FALLBACKS_MAX: usize = 8;
     /// The maximum length of `playlist`.
-    pub const PLAYLISTS_MAX: usize = 16;
+    pub const PLAYLISTS_MAX: usize = 100;
     /// The valid values of `playout_bitrate_kbit_per_s`.
     pub const PLAYOUT_KBIT_PER_S: RangeInclusive<u32> = 32..=320;
     /// The maximum length of `variants`.
@@ -300,7 +302,8 @@ impl Mount {
         let fields = values::object(self);
         let has_slots = self.djs.values().any(|dj| !dj.slots.is_empty());
         if NINTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field))
-            || self.shows.iter().any(|show| show.publishing.needs_ninth_level())
+            || self.shows.iter().any(Show::needs_ninth_level)
+            || self.playlist.len() > EIGHTH_LEVEL_PLAYLISTS_MAX
         {
             Level::NINTH
         } else if EIGHTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field)) {

@@ -12,7 +12,7 @@ pub use self::{
 };
 use crate::{
     FileName, Mount, Relay, UniqueId, check_addressable,
-    library::PlaylistName,
+    library::{PlaylistName, TrackId},
     mount::{check_cover, is_default, uploaded_cover},
 };
 
@@ -40,6 +40,9 @@ pub struct Show {
     /// Whether playout may finish its track before the show starts.
     #[serde(default, skip_serializing_if = "is_default")]
     pub finish_track: bool,
+    /// Whether the mount's inserts play during the show's playlist.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub inserts: bool,
     /// How its episodes are published.
     #[serde(default, skip_serializing_if = "is_default")]
     pub publishing: Publishing,
@@ -55,6 +58,8 @@ pub enum Content {
     Relay(Relay),
     /// The latest episode of another show of the mount.
     RepeatOf(UniqueId),
+    /// A track of the library, such as a fetched one. It plays once, as an uploaded file does.
+    Track(TrackId),
 }
 
 impl Show {
@@ -83,6 +88,16 @@ impl Show {
     #[must_use]
     pub fn relay(&self) -> Option<&Relay> {
         if let Some(Content::Relay(relay)) = &self.content { Some(relay) } else { None }
+    }
+
+    /// The show's track, if it has one.
+    #[must_use]
+    pub fn track(&self) -> Option<TrackId> {
+        if let Some(Content::Track(id)) = self.content { Some(id) } else { None }
+    }
+
+    pub(crate) fn needs_ninth_level(&self) -> bool {
+        self.inserts || self.track().is_some() || self.publishing.needs_ninth_level()
     }
 
     /// The id of the show that this one repeats.
@@ -121,7 +136,7 @@ impl Show {
                 Some(original) => Err(invalid!("it cannot repeat {:?}, which is itself a repeat", original.name)),
                 None => Err("the show that it repeats does not exist".into()),
             },
-            Some(Content::Playlist(_)) | None => Ok(()),
+            Some(Content::Playlist(_) | Content::Track(_)) | None => Ok(()),
         }
     }
 }

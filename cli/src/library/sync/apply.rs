@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use autoradio_proto::admin::{
-    DeleteTracksRequest, EditTracksRequest, ListFoldersRequest, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackEdit,
+    DeleteTracksRequest, EditTracksRequest, ListTracksRequest, TRACKS_PER_CALL_MAX, TrackEdit, TrackInfo,
 };
 use tokio::time::Instant;
 use tonic::Code;
@@ -11,14 +11,16 @@ use tonic::Code;
 use super::{
     WHAT,
     folder::{LocalFolder, Reading},
-    plan::{self, Plan, Scope},
+    given,
+    plan::{self, Plan, Removal, Scope},
+    shifts::{self, Step},
 };
 use crate::{
     command::{RpcClient, Session},
     error::{CliError, Effect},
     library::Library,
     progress,
-    sync_summary::{Move, SyncSummary},
+    sync_summary::{KeepReason, Move, SyncSummary},
     upload_summary::FileNote,
 };
 
@@ -28,6 +30,8 @@ pub(super) struct Pass<'a> {
     pub(super) scope: &'a Scope,
     pub(super) reading: Reading,
     pub(super) summary: &'a mut SyncSummary,
+    /// The tracks that were given to mounts, once they are needed.
+    pub(super) given: Option<Vec<TrackInfo>>,
 }
 
 /// The node's reason, if it has rejected only this change, and the others may succeed.
@@ -42,18 +46,39 @@ fn objection(error: CliError) -> Result<String, CliError> {
     }
 }
 
-/// Fails on a node of release 1.0.0, which would add a changed file as a second track.
-pub(super) async fn check_node(session: &Session, scope: &Scope) -> Result<(), CliError> {
-    let request = ListFoldersRequest { folder: scope.folder.clone(), mount: Some(scope.mount.clone()) };
-    session.call(WHAT, Effect::Reads, async |mut library: Library| library.list_folders(request).await).await.map(drop)
+/// Fails unless the cluster's feature level allows every step, so that a sync never stops halfway. Below that level,
+/// there is no bin, and a node of release 1.0.0 would add a changed file as a second track.
+pub(super) async fn check_cluster(session: &Session) -> Result<(), CliError> {
+    let call = async |mut library: Library| library.edit_tracks(EditTracksRequest::default()).await;
+    session.call(WHAT, Effect::Reads, call).await.map(drop)
 }
 
 impl Pass<'_> {
-    pub(super) async fn plan(&self) -> Result<Plan, CliError> {
-        let Scope { folder, mount } = self.scope.clone();
+    async fn list(&self, folder: &str, mount: Option<&str>) -> Result<Vec<TrackInfo>, CliError> {
         // This order is the cheapest for the node, and concurrent uploads do not shift its pages.
-        let request = ListTracksRequest { folder, mount: Some(mount), sort: "added".into(), ..Default::default() };
-        Ok(plan::plan(&self.reading.state, self.scope, &self.session.list_tracks(WHAT, request).await?))
+        let (folder, mount, sort) = (folder.into(), mount.map(Into::into), "added".into());
+        self.session.list_tracks(WHAT, ListTracksRequest { folder, mount, sort, ..Default::default() }).await
+    }
+
+    /// A mount's operator may have moved a track since, so this searches the whole library.
+    async fn list_given(&self) -> Result<Vec<TrackInfo>, CliError> {
+        if self.session.count_tracks(WHAT, "", None).await? == self.session.count_tracks(WHAT, "", Some("")).await? {
+            return Ok(Vec::new());
+        }
+        Ok(self.list("", None).await?.into_iter().filter(given::may_be_given).collect())
+    }
+
+    pub(super) async fn plan(&mut self) -> Result<Plan, CliError> {
+        let tracks = self.list(&self.scope.folder, Some(&self.scope.mount)).await?;
+        let mut plan = plan::plan(&self.reading.state, self.scope, &tracks);
+        if self.scope.mount.is_empty() && !plan.additions.is_empty() {
+            if self.given.is_none() {
+                self.given = Some(self.list_given().await?);
+            }
+            let tracks = self.given.as_deref().unwrap_or_default();
+            plan.skipped = given::leave_out(&mut plan.additions, &self.reading.state, tracks);
+        }
+        Ok(plan)
     }
 
     /// Notes what [`Self::apply`] would do.
@@ -68,17 +93,37 @@ impl Pass<'_> {
         }
     }
 
-    /// Removals come last, so that a folder's playlist is never empty in between.
+    /// Removals come last, so that a folder's playlist is never empty in between. Only a track that is in the way of a
+    /// move goes first.
     pub(super) async fn apply(&mut self, mut plan: Plan, folder: &mut LocalFolder) -> Result<(), CliError> {
-        // Moving a folder changes a track's path, and replacing audio can give a path to a new track.
-        let removals = std::mem::take(&mut plan.removals);
-        let approved = HashSet::from_iter(removals.into_iter().flat_map(|it| it.paths.into_iter().chain([it.id])));
+        // Moving a folder changes a track's path.
+        let approved = plan.removals.iter().flat_map(|it| it.paths.iter().chain([&it.id])).cloned();
+        let approved = HashSet::<String>::from_iter(approved);
         if self.move_folders(&plan).await? {
-            plan = self.plan().await?;
+            plan = self.approved_plan(&approved).await?;
         }
-        self.move_tracks(&plan).await?;
-        self.upload(&plan, folder).await?;
-        if approved.is_empty() { Ok(()) } else { self.remove(&approved).await }
+        let displaced = plan.take_displaced();
+        if !displaced.is_empty() {
+            self.remove(displaced).await?;
+        }
+        self.move_tracks(&mut plan).await?;
+        // Otherwise a copy of a file's earlier content would join that file's track, and then keep it.
+        self.upload(&plan.replacements, true, folder).await?;
+        self.upload(&plan.additions, false, folder).await?;
+        if approved.is_empty() {
+            return Ok(());
+        }
+        let removals = self.approved_plan(&approved).await?.removals;
+        self.remove(removals).await
+    }
+
+    /// A new plan, with only the removals whose ids or paths are `approved`.
+    async fn approved_plan(&mut self, approved: &HashSet<String>) -> Result<Plan, CliError> {
+        let mut plan = self.plan().await?;
+        let is_approved =
+            |it: &Removal| approved.contains(&it.id) || it.paths.iter().all(|path| approved.contains(path));
+        plan.keep(KeepReason::MayBeMoving, |removal| !is_approved(removal));
+        Ok(plan)
     }
 
     /// Moves whole folders, so that the playlists that list them follow. Returns whether it has tried any.
@@ -106,17 +151,28 @@ impl Pass<'_> {
         Ok(Library::on(self.session.connect(Instant::now() + self.session.timeout).await?))
     }
 
-    async fn move_tracks(&mut self, plan: &Plan) -> Result<(), CliError> {
+    async fn move_tracks(&mut self, plan: &mut Plan) -> Result<(), CliError> {
         if plan.moves.is_empty() {
             return Ok(());
         }
         let (mut library, bar) = (self.connect().await?, progress::spinner("Moving tracks"));
-        for (done, track) in (0..).zip(&plan.moves) {
-            progress::count(&bar, done, plan.moves.len() as u64);
-            if self.set_paths(&mut library, &track.id, &track.paths).await? {
-                self.summary.moved.extend_from_slice(&track.moves);
+        let (steps, mut failed) = (shifts::steps(&plan.moves), HashSet::new());
+        for (done, step) in (0..).zip(&steps) {
+            progress::count(&bar, done, steps.len() as u64);
+            match step {
+                Step::Aside(track, paths) => {
+                    self.set_paths(&mut library, &track.id, paths).await?;
+                }
+                Step::Move(track) => {
+                    if self.set_paths(&mut library, &track.id, &track.paths).await? {
+                        self.summary.moved.extend_from_slice(&track.moves);
+                    } else {
+                        failed.insert(track.id.clone());
+                    }
+                }
             }
         }
+        plan.postpone(&failed);
         Ok(())
     }
 
@@ -137,8 +193,8 @@ impl Pass<'_> {
         }
     }
 
-    async fn upload(&mut self, plan: &Plan, folder: &mut LocalFolder) -> Result<(), CliError> {
-        let paths = HashSet::<&String>::from_iter(plan.additions.iter().chain(&plan.replacements));
+    async fn upload(&mut self, paths: &[String], are_changed: bool, folder: &mut LocalFolder) -> Result<(), CliError> {
+        let paths = HashSet::<&String>::from_iter(paths);
         let files = Vec::from_iter(self.reading.files.iter().filter(|file| paths.contains(&file.path)).cloned());
         if files.is_empty() {
             return Ok(());
@@ -147,11 +203,10 @@ impl Pass<'_> {
             self.session.upload_files(self.connect().await?, &files, &self.scope.mount, false).await;
         let stored = HashMap::<String, bool>::from_iter(uploaded.stored);
         let failed = HashMap::<&str, &FileNote>::from_iter(uploaded.failed.iter().map(|note| (&*note.file, note)));
-        let replacements = HashSet::<&String>::from_iter(&plan.replacements);
         self.summary.warnings.extend(uploaded.warnings);
         for file in &files {
             let note = match (stored.get(&file.path), failed.get(&*file.file.display().to_string())) {
-                (Some(is_replaced), _) if *is_replaced || replacements.contains(&file.path) => {
+                (Some(is_replaced), _) if *is_replaced || are_changed => {
                     self.summary.replaced.push(file.path.clone());
                     continue;
                 }
@@ -169,10 +224,7 @@ impl Pass<'_> {
         result.map_err(|error| error.about(WHAT))
     }
 
-    /// Makes the removals that are still due after the uploads, and whose ids or paths are `approved`.
-    async fn remove(&mut self, approved: &HashSet<String>) -> Result<(), CliError> {
-        let mut removals = self.plan().await?.removals;
-        removals.retain(|it| approved.contains(&it.id) || it.paths.iter().all(|path| approved.contains(path)));
+    async fn remove(&mut self, removals: Vec<Removal>) -> Result<(), CliError> {
         let (deletions, others): (Vec<_>, Vec<_>) = removals.into_iter().partition(|it| it.remaining.is_empty());
         for batch in deletions.chunks(TRACKS_PER_CALL_MAX) {
             let request = DeleteTracksRequest { tracks: batch.iter().map(|it| it.id.clone()).collect() };

@@ -30,6 +30,7 @@ fn steps(local: &LocalState, tracks: &[TrackInfo]) -> String {
         _ => format!("leave {} at {}", it.id, it.remaining.join(",")),
     }));
     steps.extend(plan.kept.iter().map(|it| format!("keep {} {:?}", it.path, it.reason)));
+    steps.extend(plan.waiting.iter().map(|path| format!("wait {path}")));
     steps.join("; ")
 }
 
@@ -64,12 +65,70 @@ fn track_follows_its_file() {
 }
 
 #[test]
-fn path_with_a_file_keeps_its_track() {
+fn bulletin_keeps_its_track_when_its_files_are_rotated() {
     check(&[
         ("M/news=1", "M/old=1 M/news=2", "add M/old; replace M/news"),
         ("M/news=1 M/next=2", "M/news=2", "replace M/news; delete 1"),
-        ("M/a=1 M/b=2", "M/a=2 M/b=1", "replace M/a; replace M/b"),
+        ("M/news=2 M/news.1=1", "M/news=3 M/news.1=2 M/news.2=1", "add M/news.2; replace M/news; replace M/news.1"),
     ]);
+}
+
+#[test]
+fn files_that_swap_or_shift_their_names_are_moves() {
+    check(&[
+        ("M/a=1 M/b=2", "M/a=2 M/b=1", "move 0 to M/b; move 1 to M/a"),
+        ("M/a=1 M/b=2 M/c=3", "M/a=3 M/b=1 M/c=2", "move 0 to M/b; move 1 to M/c; move 2 to M/a"),
+        ("M/a=1 M/b=2", "M/b=1 M/c=2", "move 0 to M/b; move 1 to M/c"),
+        ("M/9.mp3=1", "M/9.mp3=2 M/10.mp3=1", "move 0 to M/10.mp3; add M/9.mp3"),
+        ("M/1=1 M/2=2", "M/1=3 M/2=1 M/3=2", "move 0 to M/2; move 1 to M/3; add M/1"),
+        ("M/1=1 M/2=2 M/3=3", "M/1=2 M/2=3", "move 1 to M/1; move 2 to M/2; delete 0"),
+        ("X/1,M/1=1 M/2=2", "M/1=2", "move 1 to M/1; leave 0 at X/1"),
+    ]);
+}
+
+#[test]
+fn shift_waits_while_a_track_in_its_way_must_stay() {
+    let (library, files) = (tracks("M/1=1 M/2=2 M/3=3"), "M/1=2 M/2=3 M/3=4");
+    let unreadable = LocalState { has_unreadable: true, ..local(files) };
+    assert_eq!(steps(&unreadable, &library), "keep M/1 Unreadable; wait M/3; wait M/1; wait M/2");
+    let mut plan = plan(&local(files), &scope(), &library);
+    plan.keep(KeepReason::TooMany, |_| true);
+    assert!(plan.moves.is_empty() && plan.additions.is_empty() && plan.replacements.is_empty(), "{plan:?}");
+}
+
+#[test]
+fn half_of_a_swap_is_no_replacement() {
+    let half = LocalState { changing: [("M/b".into(), 100)].into(), ..local("M/a=2") };
+    assert_eq!(steps(&half, &tracks("M/a=1 M/b=2")), "wait M/a");
+    // An interrupted pass has moved one track aside.
+    check(&[("M/moving-0-0=1 M/b=2", "M/a=2 M/b=1", "move 0 to M/b; move 1 to M/a")]);
+}
+
+#[test]
+fn rescans_that_other_programs_get_wrong() {
+    check(&[
+        // Two missing tracks must not both take the one file that is left.
+        ("M/x/a=1 M/y/a=1", "M/z/a=1", "move 0 to M/z/a; delete 1"),
+        // Padding the numbers or changing the case duplicates nothing, and needs one pass.
+        ("M/1-a=1 M/2-b=2", "M/01-A=1 M/02-B=2", "move 0 to M/01-A; move 1 to M/02-B"),
+        // Equal names and sizes do not make two songs one.
+        ("M/x/01=1", "M/x/01=1 M/y/01=2", "add M/y/01"),
+        // A collection that is sorted into new folders keeps all its tracks.
+        ("M/a=1 M/b=2", "M/Ann/First/a=1 M/Ben/b=2", "move 0 to M/Ann/First/a; move 1 to M/Ben/b"),
+    ]);
+}
+
+#[test]
+fn file_of_a_track_that_was_given_to_a_mount_is_not_shared_again() {
+    use crate::library::sync::given::{leave_out, may_be_given};
+    let mut library = tracks("M/changed=01 Mine/moved=02 M/own=03");
+    library.iter_mut().for_each(|track| track.mount = "/jazz".into());
+    library[2].id = TrackId::of_file("/jazz", "03").to_string();
+    library.retain(may_be_given);
+    let local = local("M/changed=09 M/moved=02 M/own=03 M/new=04");
+    let mut additions = Vec::from_iter(local.files.keys().cloned());
+    assert_eq!(leave_out(&mut additions, &local, &library).len(), 2);
+    assert_eq!(additions, ["M/new", "M/own"]);
 }
 
 #[test]
@@ -148,28 +207,42 @@ fn only_a_folder_that_has_moved_as_a_whole_takes_its_playlists_along() {
     }
 }
 
-/// Tries every assignment of three contents, or none, to three paths on both sides.
+/// Gives a track new paths as the node does, which allows only one track at a path.
+fn set_paths(library: &mut [TrackInfo], id: &str, paths: &[String]) {
+    assert!(library.iter().all(|other| other.id == id || other.paths.iter().all(|path| !paths.contains(path))));
+    library.iter_mut().find(|track| track.id == id).unwrap().paths = paths.to_vec();
+}
+
+/// Tries every assignment of three contents, or none, to four paths on both sides.
 #[test]
 fn every_plan_leads_to_the_folder() {
     let state = |number: usize| {
-        let contents = [("M/a", number % 4), ("M/b", number / 4 % 4), ("M/x/a", number / 16)];
+        let contents = [("M/1", number % 4), ("M/2", number / 4 % 4), ("M/3", number / 16 % 4), ("M/x/a", number / 64)];
         let present = contents.into_iter().filter(|(_, content)| *content > 0);
         BTreeMap::from_iter(present.map(|(path, content)| (path.to_owned(), content.to_string())))
     };
-    for (before, files) in (0..64).flat_map(|before| (1..64).map(move |after| (state(before), state(after)))) {
+    for (before, files) in (0..256).flat_map(|before| (1..256).map(move |after| (state(before), state(after)))) {
         let mut library = tracks("X/1=1 X/2=2 X/3=3");
         for track in &mut library {
             let paths = before.iter().filter(|(_, hash)| **hash == track.sha256).map(|(path, _)| path.clone());
             track.paths.extend(paths);
         }
         let local = LocalState { files, ..LocalState::default() };
-        let (plan, mut result) = (plan(&local, &scope(), &library), before.clone());
-        for Move { from, to } in plan.moves.iter().flat_map(|track| &track.moves) {
-            let content = result.remove(from).unwrap();
-            assert_eq!(result.insert(to.clone(), content), None);
+        let mut plan = plan(&local, &scope(), &library);
+        for removal in plan.take_displaced() {
+            set_paths(&mut library, &removal.id, &removal.remaining);
         }
+        for step in shifts::steps(&plan.moves) {
+            match step {
+                shifts::Step::Aside(track, paths) => set_paths(&mut library, &track.id, &paths),
+                shifts::Step::Move(track) => set_paths(&mut library, &track.id, &track.paths),
+            }
+        }
+        let paths = library.iter().flat_map(|it| it.paths[1..].iter().map(|path| (path.clone(), it.sha256.clone())));
+        let mut result = BTreeMap::from_iter(paths);
         for path in plan.additions.iter().chain(&plan.replacements) {
-            result.insert(path.clone(), local.files[path].clone());
+            let earlier = result.insert(path.clone(), local.files[path].clone());
+            assert_eq!(earlier.is_some(), plan.replacements.contains(path), "from {before:?} to {local:?}");
         }
         for removal in &plan.removals {
             assert!(removal.remaining[0].starts_with("X/"));

@@ -27,6 +27,7 @@ struct State {
     uploads: usize,
     folder_moves: usize,
     is_down: bool,
+    has_old_member: bool,
 }
 
 /// Stores a file's key without asking for its data. It cannot play files of one byte.
@@ -53,7 +54,7 @@ mock_library! {
             if bytes == 1 {
                 return Err(Status::invalid_argument("it is not audio"));
             }
-            let old = state.tracks.extract_if(.., |track| track.paths.contains(&path)).next();
+            let old = state.tracks.extract_if(.., |track| track.mount.is_empty() && track.paths.contains(&path)).next();
             let (replaced, id) = (old.is_some(), old.map_or_else(|| state.uploads.to_string(), |old| old.id));
             let track = TrackInfo { id, paths: vec![path], sha256: key, bytes, ..TrackInfo::default() };
             state.tracks.push(track.clone());
@@ -61,21 +62,26 @@ mock_library! {
             Ok(Response::new(reply))
         }
 
-        async fn list_tracks(&self, _: Request<proto::ListTracksRequest>) -> RpcResult<proto::ListTracksReply> {
-            let tracks = self.0.lock().unwrap().tracks.clone();
-            Ok(Response::new(proto::ListTracksReply { tracks, ..Default::default() }))
-        }
-
-        async fn list_folders(&self, _: Request<proto::ListFoldersRequest>) -> RpcResult<proto::ListFoldersReply> {
-            if self.0.lock().unwrap().is_down {
-                return Err(Status::unavailable("no leader"));
-            }
-            Ok(Response::new(proto::ListFoldersReply::default()))
+        async fn list_tracks(&self, request: Request<proto::ListTracksRequest>) -> RpcResult<proto::ListTracksReply> {
+            let mut tracks = self.0.lock().unwrap().tracks.clone();
+            tracks.retain(|track| request.get_ref().mount.as_ref().is_none_or(|mount| *mount == track.mount));
+            let total = tracks.len().try_into().unwrap();
+            Ok(Response::new(proto::ListTracksReply { tracks, total, ..Default::default() }))
         }
 
         async fn edit_tracks(&self, request: Request<proto::EditTracksRequest>) -> RpcResult<proto::EditTracksReply> {
             let (request, mut state) = (request.into_inner(), self.0.lock().unwrap());
-            state.tracks.iter_mut().find(|it| it.id == request.tracks[0]).unwrap().paths = request.edit.unwrap().paths;
+            if state.is_down {
+                return Err(Status::unavailable("no leader"));
+            } else if state.has_old_member {
+                return Err(Status::failed_precondition("this needs feature level 9"));
+            }
+            if let Some(proto::TrackEdit { paths, .. }) = request.edit {
+                if state.tracks.iter().any(|it| it.id != request.tracks[0] && paths.contains(&it.paths[0])) {
+                    return Err(Status::already_exists("another track has the path"));
+                }
+                state.tracks.iter_mut().find(|it| it.id == request.tracks[0]).unwrap().paths = paths;
+            }
             Ok(Response::new(proto::EditTracksReply::default()))
         }
 
@@ -94,6 +100,8 @@ mock_library! {
         }
     }
     edit_track(EditTrackRequest) -> TrackInfo;
+    list_folders(ListFoldersRequest) -> ListFoldersReply;
+    get_programme(GetProgrammeRequest) -> ProgrammeReply;
     set_cover(SetCoverRequest) -> EditTracksReply;
     list_missing(ListMissingRequest) -> ListMissingReply;
     check_copies(CheckCopiesRequest) -> CheckCopiesReply;
@@ -209,6 +217,49 @@ async fn single_run_follows_all_changes_and_a_dry_run_predicts_them() {
     assert_eq!(run("--yes").await["unchanged"], 4);
     let state = station.state.lock().unwrap();
     assert_eq!((state.uploads, state.folder_moves), (6, 1));
+}
+
+#[tokio::test]
+async fn watched_album_keeps_its_tracks_when_it_is_renumbered() {
+    let station = Station::new(&[]);
+    for (bytes, name) in (2..).zip(["1.mp3", "2.mp3", "3.mp3", "a.mp3", "b.mp3"]) {
+        station.write(name, &"x".repeat(bytes));
+    }
+    let args = station.args("--watch");
+    let mut job = station.job(&args);
+    passes(&mut job, 2).await;
+    let before = station.library();
+    for (from, to) in [("2", "1"), ("3", "2"), ("a", "aside"), ("b", "a"), ("aside", "b")] {
+        fs::rename(station.file(&format!("{from}.mp3")), station.file(&format!("{to}.mp3"))).unwrap();
+    }
+    station.write("3.mp3", "a bonus track");
+    assert!(passes(&mut job, 4).await.is_complete());
+    let after = station.library();
+    for (old, new) in [("2", "1"), ("3", "2"), ("a", "b"), ("b", "a")] {
+        assert_eq!(before[&format!("M/{old}.mp3")], after[&format!("M/{new}.mp3")]);
+    }
+    assert_eq!((after.len(), station.state.lock().unwrap().uploads), (5, 6));
+}
+
+#[tokio::test]
+async fn given_track_is_not_uploaded_again() {
+    let station = Station::new(&["a.mp3", "b.mp3"]);
+    let args = station.args("--watch");
+    let mut job = station.job(&args);
+    passes(&mut job, 2).await;
+    station.state.lock().unwrap().tracks[0].mount = "/jazz".into();
+    let summary = passes(&mut job, 1).await;
+    assert!(summary.is_complete() && summary.skipped[0].message.contains("/jazz"), "{summary:?}");
+    assert_eq!(station.state.lock().unwrap().uploads, 2);
+}
+
+#[tokio::test]
+async fn low_feature_level_stops_a_sync_before_its_first_change() {
+    let station = Station::new(&["a.mp3"]);
+    station.state.lock().unwrap().has_old_member = true;
+    let error = station.job(&station.args("--yes")).run_once().await.unwrap_err();
+    assert!(error.to_string().contains("feature level 9"), "{error}");
+    assert_eq!(station.state.lock().unwrap().uploads, 0);
 }
 
 #[tokio::test]

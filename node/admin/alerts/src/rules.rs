@@ -3,6 +3,7 @@
 //! Every node observes the same conditions and times them, so any node can take over. Only an alert's *sender* sends,
 //! and the ledger tells the next sender what has been delivered.
 
+mod downloads;
 mod findings;
 mod message;
 mod mounts;

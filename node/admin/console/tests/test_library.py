@@ -161,8 +161,9 @@ class BrowsingTest(LibraryCase):
         act("Give to mount", 2)
         dialog.get_by_label("Belongs to").select_option("/pop.mp3")
         press(dialog, "Save")
-        expect(page.get_by_role("group", name="Warnings")).to_contain_text("hits")
-        press(dialog, "Done")
+        expect(dialog.get_by_role("alert")).to_contain_text("hits would lose")
+        self.cluster.radioctl("playlist", "delete", "hits", "--yes")
+        press(dialog, "Save")
         expect(page.get_by_text("Only for /pop.mp3")).to_have_count(2)
 
         page.get_by_label("Select all 4").click()

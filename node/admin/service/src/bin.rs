@@ -67,7 +67,7 @@ fn is_for_operator(catalog: &Catalog, entry: &BinEntry, operator: &str) -> bool 
 fn skip_older(items: &mut [Candidate], is_by_id: &[bool]) {
     let mut seen = BTreeSet::new();
     for (item, is_by_id) in items.iter_mut().zip(is_by_id) {
-        // Several tracks may have one path.
+        // Another track with this path may have further paths, to which it can return.
         let track = if let Content::Item(Item::Track { id, .. }) = &item.content { Some(*id) } else { None };
         if !seen.insert((item.kind, item.mount.clone(), item.name.clone(), track)) && !is_by_id {
             item.end(

@@ -32,6 +32,8 @@ pub struct Context {
     pub recordings: autoradio_recording::Recordings,
     /// The mounts' programmes, and the library.
     pub playout: autoradio_playout::Playout,
+    /// Checks the URLs of fetched tracks.
+    pub downloads: autoradio_downloads::Downloads,
     /// All kinds of data outside Raft.
     pub data: autoradio_files::data::Data,
     /// Provides this node's diagnostics and events.

@@ -5,14 +5,29 @@
 
 use autoradio_cluster::caller::Requester;
 use autoradio_history::Replies;
+use autoradio_machine::MountName;
 use autoradio_proto::admin::{
-    CalendarReply, CalendarRequest, PlaysReply, PlaysRequest, RoyaltyReportReply, RoyaltyReportRequest, StatsReply,
-    StatsRequest,
+    CalendarReply, CalendarRequest, PlaysReply, PlaysRequest, RecordingSpan, RoyaltyReportReply, RoyaltyReportRequest,
+    SpotAiring, SpotsReply, SpotsRequest, StatsReply, StatsRequest,
     history_server::{History, HistoryServer},
 };
+use futures_util::{StreamExt, TryStreamExt};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tonic::{Request, Response, Status};
 
-use crate::{context::NodeHandle, service::AdminService};
+use crate::{
+    context::NodeHandle,
+    service::{AdminService, parse},
+};
+
+/// The recording of an airing begins this much earlier, and ends this much later.
+const RECORDING_MARGIN_MS: u64 = 2_000;
+/// An airing that starts within a range has ended this long after it.
+const AIRING_MS_MAX: u64 = 86_400_000;
+/// The spans that are searched for an airing. Spans overlap only after a partition.
+const SPANS_SEARCHED: usize = 4;
+/// The characters that are encoded in a segment of a path.
+const SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'_');
 
 /// The History service: listener statistics, the play log and royalty reports. Calls fail while the daemon has no
 /// running node.
@@ -20,11 +35,25 @@ pub(crate) fn history(node: NodeHandle) -> HistoryServer<AdminService> {
     HistoryServer::new(AdminService::new(node))
 }
 
+/// The path and query with which the HTTP API downloads an airing. `spans` are in order of their starts.
+fn recording_link(mount: &MountName, spans: &[RecordingSpan], airing: &SpotAiring) -> Option<String> {
+    let (start_ms, end_ms) = (airing.time_ms, airing.time_ms.saturating_add(airing.length_ms));
+    let earlier = &spans[..spans.partition_point(|span| span.from_ms < end_ms)];
+    let is_recorded = start_ms < end_ms && earlier.iter().rev().take(SPANS_SEARCHED).any(|it| it.until_ms > start_ms);
+    is_recorded.then(|| {
+        let mount = utf8_percent_encode(mount.as_str().trim_start_matches('/'), SEGMENT);
+        let (from_ms, until_ms) =
+            (start_ms.saturating_sub(RECORDING_MARGIN_MS), end_ms.saturating_add(RECORDING_MARGIN_MS));
+        format!("/api/v1/mounts/{mount}/recordings/audio?from_ms={from_ms}&until_ms={until_ms}")
+    })
+}
+
 #[tonic::async_trait]
 impl History for AdminService {
     type StatsStream = Replies<StatsReply>;
     type PlaysStream = Replies<PlaysReply>;
     type ReportStream = Replies<RoyaltyReportReply>;
+    type SpotsStream = Replies<SpotsReply>;
 
     async fn calendar(&self, request: Request<CalendarRequest>) -> Result<Response<CalendarReply>, Status> {
         Ok(Response::new(self.for_viewer(&Requester::of(&request)).await?.history.calendar()))
@@ -43,5 +72,51 @@ impl History for AdminService {
     async fn report(&self, request: Request<RoyaltyReportRequest>) -> Result<Response<Self::ReportStream>, Status> {
         let context = self.for_viewer(&Requester::of(&request)).await?;
         context.history.report(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn spots(&self, request: Request<SpotsRequest>) -> Result<Response<Self::SpotsStream>, Status> {
+        let (context, request) = (self.for_viewer(&Requester::of(&request)).await?, request.into_inner());
+        let replies = context.history.spots(request.clone()).await?;
+        let mount: MountName = parse(&request.mount)?;
+        if !context.recordings.mounts().contains(&mount) {
+            return Ok(Response::new(replies));
+        }
+        let until_ms = if request.until_ms == 0 { u64::MAX } else { request.until_ms.saturating_add(AIRING_MS_MAX) };
+        let catalog = context.raft.catalog();
+        let is_deleted = !catalog.mounts.contains_key(&mount);
+        let range_ms = (request.from_ms, until_ms);
+        let recorded = context.recordings.list(&mount, range_ms, &|it| is_deleted || catalog.owns(&mount, it)).await;
+        let add_links = move |mut reply: SpotsReply| {
+            if let Some(coverage) = &mut reply.coverage {
+                let warnings = recorded.warnings.iter().map(|it| format!("links to recordings may be missing: {it}"));
+                coverage.warnings.extend(warnings);
+            }
+            for airing in &mut reply.airings {
+                airing.recording = recording_link(&mount, &recorded.spans, airing).unwrap_or_default();
+            }
+            reply
+        };
+        Ok(Response::new(replies.map_ok(add_links).boxed()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_recorded_airing_has_a_link() {
+        let mount = MountName::parse("/dj/live.mp3").unwrap();
+        let spans = [(10_000, 20_000), (50_000, 60_000)].map(|(from_ms, until_ms)| RecordingSpan {
+            from_ms,
+            until_ms,
+            ..RecordingSpan::default()
+        });
+        let link = |time_ms, length_ms| {
+            recording_link(&mount, &spans, &SpotAiring { time_ms, length_ms, ..SpotAiring::default() })
+        };
+        let expected = "/api/v1/mounts/dj%2Flive.mp3/recordings/audio?from_ms=10000&until_ms=15000";
+        assert_eq!(link(12_000, 1_000).as_deref(), Some(expected));
+        assert_eq!([link(1_000, 1_000), link(20_000, 30_000), link(12_000, 0)], [None, None, None]);
     }
 }

@@ -12,6 +12,7 @@ mod connected_listeners;
 mod context;
 mod djs;
 mod dns;
+mod downloads;
 mod episodes;
 mod error;
 mod expiry;
@@ -82,6 +83,7 @@ pub fn services(node: &NodeHandle) -> Routes {
         .add_service(history::history(node.clone()))
         .add_service(bin::service(node.clone()))
         .add_service(library::service(node.clone()))
+        .add_service(downloads::service(node.clone()))
         .add_service(shows::service(node.clone()))
         .add_service(episodes::service(node.clone()))
         .add_service(recordings::recordings(node.clone()))

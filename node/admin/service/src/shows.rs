@@ -1,20 +1,20 @@
 //! The calls of the Shows service.
 
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
-use autoradio_machine::{Catalog, Mount, MountName, UniqueId, bin::Item, show::Show};
+use autoradio_machine::{Catalog, Machine, Mount, MountName, UniqueId, bin::Item, show::Show};
 use autoradio_placement::ClusterView;
 use autoradio_placement::relay_address::check_relay;
 use autoradio_proto::{
     admin::{
         ChangeBroadcastRequest, DeleteShowReply, DeleteShowRequest, ListBroadcastsReply, ListBroadcastsRequest,
-        ListShowsReply, ListShowsRequest, PutShowReply, PutShowRequest, ShowInfo,
+        ListShowsReply, ListShowsRequest, PutShowReply, PutShowRequest, ShowInfo, ShowSettings,
         shows_server::{Shows, ShowsServer},
     },
     failure,
 };
 use autoradio_schedule::{self as schedule, Clock, Schedule, warnings};
 use autoradio_settings::ETag;
-use autoradio_text::{Action, InvalidValue, advise, invalid};
+use autoradio_text::{Action, InvalidValue, Message, advise, invalid};
 use jiff::tz::TimeZone;
 use tokio::task::spawn_blocking;
 use tonic::{Request, Response, Status};
@@ -24,6 +24,7 @@ use crate::{
     error::no_mount,
     files,
     if_match::IfMatch,
+    library::find_track,
     mounts,
     service::{AdminService, parse, view_now},
 };
@@ -66,6 +67,24 @@ pub(crate) fn check_references(
     let relay = Mount { relay: show.relay().cloned(), ..Mount::default() };
     check_relay(catalog, &relay).map_err(|error| error.to_string())?;
     autoradio_playout::check_show(catalog, name, show)
+}
+
+/// Replaces the path of a show's track by its id.
+pub(crate) fn with_track_id(
+    catalog: &Catalog,
+    name: &MountName,
+    mut settings: ShowSettings,
+) -> Result<ShowSettings, Message> {
+    let Some(reference) = settings.track.as_deref().map(str::trim) else { return Ok(settings) };
+    // A show keeps a track that is in the bin, so its settings can be sent back as they were read.
+    let mut in_use = catalog.mounts.get(name).into_iter().flat_map(|mount| &mount.shows).filter_map(Show::track);
+    let id = match in_use.find(|id| id.to_string() == reference) {
+        Some(id) => Ok(id),
+        None => find_track(&catalog.library, name, reference).map(|(id, _)| id),
+    };
+    let id = id.map_err(|status| Message { field: Some("track".into()), ..failure::message(&status) })?;
+    settings.track = Some(id.to_string());
+    Ok(settings)
 }
 
 /// Computes a reply on another thread, because a year of a full schedule has thousands of broadcasts.
@@ -141,10 +160,14 @@ impl Shows for AdminService {
         let (asker, expected, request) = (Requester::of(&request), IfMatch::of(&request), request.into_inner());
         let name = parse(&request.mount)?;
         let context = self.for_mount(&asker, &name).await?;
+        let (catalog, mount) = (mounts::latest(&context.raft).await, name.clone());
         let settings = request.settings.unwrap_or_default();
+        let settings = compute(&context, move |_| with_track_id(&catalog, &mount, settings).map_err(failure::invalid));
+        let (settings, level) = (settings.await??, context.raft.read(Machine::level));
         let change = |mount: &Mount, before: &Show, clock: &Clock| {
             check_version(&expected, mount, before)?;
-            let show = schedule::apply(mount, before, &settings, &request.clear, clock).map_err(failure::invalid)?;
+            let show = schedule::apply(mount, before, &settings, &request.clear, clock, level);
+            let show = show.map_err(failure::invalid)?;
             if mount.find_show(&show.name).is_some_and(|other| other.id != show.id) {
                 return Err(failure::exists(
                     invalid!("{name} already has a show named {:?}", show.name).in_field("name"),

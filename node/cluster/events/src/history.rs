@@ -13,4 +13,4 @@ mod tests;
 
 pub use observer::{Identify, Observer, PartGuard};
 pub(crate) use playhead::Playhead;
-pub use records::{Batch, Client, Identity, Listening, Part, Play, Source, SourceKind, Subject, Way};
+pub use records::{Batch, Client, Identity, Listening, Order, Part, Play, Source, SourceKind, Subject, Way};

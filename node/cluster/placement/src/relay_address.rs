@@ -1,4 +1,4 @@
-//! Keeps relays from connecting to private networks or to the cluster's own nodes.
+//! Keeps relays and downloads from connecting to private networks or to the cluster's own nodes.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -62,6 +62,14 @@ pub enum AddressError {
     Localhost,
 }
 
+impl AddressError {
+    /// The message with the hint for a download, which follows the same rule as a relay.
+    #[must_use]
+    pub fn for_download(&self) -> String {
+        self.to_string().replace(HINT, "to let the download connect to it, an owner can set --allow-private")
+    }
+}
+
 /// Checks the host of a URL, and the address that a relay is about to connect to.
 ///
 /// # Errors
@@ -78,16 +86,25 @@ pub fn check_destination(catalog: &Catalog, host: &str, ip: IpAddr) -> Result<()
 /// A URL is invalid or forbidden.
 pub fn check_relay(catalog: &Catalog, mount: &Mount) -> Result<(), AddressError> {
     let relays = mount.relay.iter().chain(mount.shows.iter().filter_map(|show| show.relay()));
-    relays.filter(|relay| !relay.allow_private).flat_map(|relay| &relay.urls).try_for_each(|url| {
-        let shown = || redact::url(url);
-        let parsed = Url::parse(url).map_err(|error| AddressError::InvalidUrl(shown(), error))?;
-        match parsed.host() {
-            Some(Host::Ipv4(ip)) => check_address(catalog, ip.into()),
-            Some(Host::Ipv6(ip)) => check_address(catalog, ip.into()),
-            Some(Host::Domain(name)) => check_host(catalog, name.trim_end_matches('.')),
-            None => Err(AddressError::NoHost(shown())),
-        }
-    })
+    relays
+        .filter(|relay| !relay.allow_private)
+        .flat_map(|relay| &relay.urls)
+        .try_for_each(|url| check_url(catalog, url))
+}
+
+/// Like [`check_relay`], for one URL.
+///
+/// # Errors
+/// The URL is invalid or forbidden.
+pub fn check_url(catalog: &Catalog, url: &str) -> Result<(), AddressError> {
+    let shown = || redact::url(url);
+    let parsed = Url::parse(url).map_err(|error| AddressError::InvalidUrl(shown(), error))?;
+    match parsed.host() {
+        Some(Host::Ipv4(ip)) => check_address(catalog, ip.into()),
+        Some(Host::Ipv6(ip)) => check_address(catalog, ip.into()),
+        Some(Host::Domain(name)) => check_host(catalog, name.trim_end_matches('.')),
+        None => Err(AddressError::NoHost(shown())),
+    }
 }
 
 fn check_address(catalog: &Catalog, ip: IpAddr) -> Result<(), AddressError> {

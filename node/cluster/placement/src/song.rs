@@ -1,7 +1,10 @@
 //! The song that a mount's origin reports to the other nodes, for the public list of recent songs.
 
+use autoradio_machine::library::PlaylistName;
 use autoradio_text::Title;
 use serde::{Deserialize, Serialize};
+
+use crate::seeded_hash::{hash, mix};
 
 /// One play of a song. The origin sets the start time, so that all nodes show the same time.
 ///
@@ -29,8 +32,18 @@ pub struct Song {
 pub struct TrackPlay {
     /// How long the track is planned to play.
     pub length_ms: u64,
-    /// The name of its playlist; empty if the track was requested.
+    /// The name of its playlist; empty if the track was added to the queue.
     pub playlist: String,
+    /// Whether a listener requested it.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_request: bool,
+}
+
+/// The id of the queue's entry for a step of a timed insert or break. It does not depend on the track, so an airing
+/// that was removed from the queue stays removed.
+#[must_use]
+pub fn airing_entry_id(name: &PlaylistName, due_ms: u64, step: usize) -> u64 {
+    mix(hash(name.as_str()) ^ mix(due_ms + step as u64)) >> 32
 }
 
 impl Song {

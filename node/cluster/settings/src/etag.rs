@@ -5,7 +5,10 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use autoradio_machine::{Alert, Revision, library::Playlist};
+use autoradio_machine::{
+    Alert, Revision,
+    library::{Download, Playlist},
+};
 use autoradio_proto::admin::{DjInfo, MountSettings, ShowSettings};
 use serde::Serialize;
 use sha2::{Digest, Sha256};
@@ -68,6 +71,12 @@ impl ETag {
     #[must_use]
     pub fn of_playlist(playlist: &Playlist) -> Self {
         Self::of(&(&playlist.tracks, &playlist.folders, set_fields(&playlist.read(), "")))
+    }
+
+    /// The tag of a download. A new file does not change it.
+    #[must_use]
+    pub fn of_download(download: &Download) -> Self {
+        Self::of(&set_fields(&download.read(), ""))
     }
 
     /// The tag of an alert. It covers the whole URL, because only owners see it.

@@ -1,9 +1,13 @@
 //! Conversion between a stored field and its counterpart in the API.
 
-use std::{fmt::Display, str::FromStr};
+use std::{collections::BTreeSet, fmt::Display, str::FromStr};
 
-use autoradio_machine::{Condition, Fallback, MountName, Slot, library::WeightedPlaylist};
-use autoradio_text::InvalidValue;
+use autoradio_machine::{
+    Condition, Fallback, MountName, Slot,
+    library::{PlaylistName, TimeOfDay, WeightedPlaylist, Years},
+};
+use autoradio_text::{InvalidValue, invalid};
+use jiff::civil::Date;
 use serde::de::{DeserializeOwned, IntoDeserializer, value::Error};
 
 use crate::value::reason;
@@ -99,6 +103,29 @@ impl Stored<Option<String>> for String {
     }
 }
 
+/// Stores an optional value that the API has as text. An empty text resets it.
+macro_rules! parsed {
+    ($($type:ty: $parse:expr),*) => {$(
+        impl Stored<Option<String>> for Option<$type> {
+            fn to_wire(&self, _: Style) -> Option<String> {
+                self.map(|value| value.to_string())
+            }
+
+            fn update(&mut self, wire: &Option<String>, _: Style) -> Result<(), InvalidValue> {
+                if let Some(text) = wire.as_deref().map(str::trim) {
+                    *self = (!text.is_empty()).then(|| $parse(text)).transpose()?;
+                }
+                Ok(())
+            }
+        }
+    )*};
+}
+parsed!(Years: Years::from_str, Date: parse_date);
+
+fn parse_date(text: &str) -> Result<Date, InvalidValue> {
+    text.parse().map_err(|_| invalid!("{text:?} is not a date; give one such as 2027-03-31"))
+}
+
 /// An item of a stored list, which the API has as text.
 pub(crate) trait Item: Sized {
     fn text(&self) -> String;
@@ -124,6 +151,27 @@ macro_rules! item {
     )*};
 }
 item!(Fallback, MountName, WeightedPlaylist);
+
+impl Item for PlaylistName {
+    fn text(&self) -> String {
+        self.to_string()
+    }
+
+    fn parse_all(texts: &[String], _: Style) -> Result<Vec<Self>, InvalidValue> {
+        texts.iter().map(|text| text.trim().parse()).collect()
+    }
+}
+
+/// The times are stored in order, each once.
+impl Item for TimeOfDay {
+    fn text(&self) -> String {
+        self.to_string()
+    }
+
+    fn parse_all(texts: &[String], _: Style) -> Result<Vec<Self>, InvalidValue> {
+        Ok(BTreeSet::from_iter(parse_each::<Self>(texts)?).into_iter().collect())
+    }
+}
 
 impl Item for String {
     fn text(&self) -> String {

@@ -28,6 +28,10 @@ fn example(setting: &Setting) -> Value {
         "FORMAT" => "aac 48000 Hz mono",
         "SLOT" => "Tue 20:00-22:00",
         "NAME" => "Music",
+        "DATE" => "2027-03-31",
+        "MINUTE" => "30",
+        "TIME" => "08:15",
+        "YEARS" => "1980-1989",
         _ if placeholder.starts_with("MOUNT") => "/other",
         _ => "text",
     };
@@ -148,6 +152,7 @@ fn check_table<R: Resource + Default>(except: &[&str]) {
     for setting in R::Settings::TABLE.iter().filter(|setting| !except.contains(&setting.name)) {
         let value = match (&setting.kind, setting.name) {
             (Kind::Number(range), _) => json!(range.end()),
+            (_, "inserts") => json!(true),
             (Kind::OptionalBool, _) => json!(false),
             (_, "language") => json!("de"),
             _ => example(setting),
@@ -172,6 +177,7 @@ fn check_table<R: Resource + Default>(except: &[&str]) {
 fn settings_of_the_other_resources_are_stored_read_back_and_cleared() {
     check_table::<Playlist>(&[]);
     check_table::<Dj>(&[]);
+    check_table::<autoradio_machine::library::Download>(&["path", "url"]);
     check_table::<Alert>(&["url"]);
     check_table::<Show>(&["slot", "runs", "from", "until", "playlist", "relay", "relay-allow-private", "repeat-of"]);
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use autoradio_machine::Slot;
+use autoradio_machine::{Slot, library::TimeOfDay};
 use jiff::{
     SignedDuration, Timestamp,
     civil::{Date, DateTime},
@@ -53,6 +53,27 @@ pub(crate) fn next_start(slot: Slot, date: Date) -> Date {
 /// The local dates on which a period can touch `during`. The margins cover any change of the clocks.
 pub(crate) fn dates_around(zone: &TimeZone, during: &Range<u64>) -> Range<Date> {
     add_days(local_time(zone, during.start).date(), -1)..add_days(local_time(zone, during.end).date(), 2)
+}
+
+/// The dates of a range.
+pub(crate) fn each_date(dates: Range<Date>) -> impl Iterator<Item = Date> {
+    (0..).map(move |days| add_days(dates.start, days)).take_while(move |date| *date < dates.end)
+}
+
+/// The moments within `during` at which these times of the day occur. Each occurs once a day, also when the clocks change.
+#[must_use]
+pub fn daily_times(zone: &TimeZone, times: &[TimeOfDay], during: &Range<u64>) -> Vec<u64> {
+    let mut found = Vec::new();
+    for date in each_date(dates_around(zone, during)) {
+        for time in times {
+            let local = DateTime::from(date).saturating_add(SignedDuration::from_secs(time.seconds().into()));
+            found.push(real_time(zone, &(local..local)).start);
+        }
+    }
+    found.retain(|time_ms| during.contains(time_ms));
+    found.sort_unstable();
+    found.dedup();
+    found
 }
 
 /// The weekly occurrences of a slot that touch `dates`, in local time.

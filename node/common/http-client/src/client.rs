@@ -194,3 +194,28 @@ pub fn request(method: Method, url: &Url) -> Result<Builder, Error> {
         .header(header::HOST, &url[Position::BeforeHost..Position::AfterPort])
         .header(header::USER_AGENT, USER_AGENT))
 }
+
+/// Whether `to` has the origin of `from`, or is the same host's HTTPS port. Only then may it get the login of `from`.
+#[must_use]
+pub fn is_same_server(from: &Url, to: &Url) -> bool {
+    let is_upgrade = to.scheme() == "https" && from.port().is_none() && to.port().is_none();
+    from.origin() == to.origin() || (is_upgrade && from.host() == to.host())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn credentials_go_only_to_the_same_server() {
+        for (from, to, expected) in [
+            ("http://u:p@a.example/x", "http://a.example:80/y", true),
+            ("http://u:p@a.example/x", "https://a.example/y", true),
+            ("https://u:p@a.example/x", "http://a.example/y", false),
+            ("http://u:p@a.example/x", "http://a.example:8000/y", false),
+            ("http://u:p@a.example/x", "https://b.a.example/y", false),
+        ] {
+            assert_eq!(is_same_server(&from.parse().unwrap(), &to.parse().unwrap()), expected, "{from} {to}");
+        }
+    }
+}

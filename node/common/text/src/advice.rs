@@ -67,7 +67,12 @@ actions! {
     ListUnfinishedUploads: "list_unfinished_uploads", "library unfinished", Shows;
     ListPlaylists: "list_playlists", "playlist list", Shows;
     CreatePlaylist: "create_playlist", "playlist create", Changes;
+    EditPlaylist: "edit_playlist", "playlist edit", Changes;
     ShowQueue: "show_queue", "queue", Shows;
+    ShowProgramme: "show_programme", "programme", Shows;
+    ShowHistory: "show_history", "history", Shows;
+    ListDownloads: "list_downloads", "download list", Shows;
+    EditDownload: "edit_download", "download edit", Changes;
     ListFiles: "list_files", "list-files", Shows;
     UploadFile: "upload_file", "put-file", Changes;
     ListRecordings: "list_recordings", "recording list", Shows;

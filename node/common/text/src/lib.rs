@@ -12,6 +12,7 @@
 
 mod advice;
 pub mod clock;
+pub mod credits;
 pub mod duration;
 pub mod file;
 mod invalid_value;
@@ -32,4 +33,4 @@ pub use invalid_value::InvalidValue;
 pub use message::Message;
 pub use mount_name::{MOUNTS_PREFIX, MountName};
 pub use plural::plural;
-pub use title::{Tags, Title};
+pub use title::{InsertPlay, Tags, Title};

@@ -6,10 +6,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use crate::sanitize::{is_control_or_separator, is_unsafe};
 
+mod insert;
 mod tags;
 #[cfg(test)]
 mod tests;
 
+pub use insert::InsertPlay;
 pub use tags::Tags;
 
 /// Separates the text, the URL and the tags in the encoded form (ASCII's unit separator).
@@ -17,6 +19,9 @@ const SEPARATOR: char = '\u{1f}';
 /// The positions of the fields that follow the tags in the encoded form. Release 1.0.0 ignores them.
 const UNSPLIT_FIELD: usize = 7;
 const PLAY_ID_FIELD: usize = 8;
+const PLAYLIST_FIELD: usize = 9;
+/// The first of the fields of an [`InsertPlay`], which are the last ones.
+const INSERT_FIELD: usize = 10;
 /// Marks a text that is a song's title alone, although it looks like `Artist - Title`.
 const UNSPLIT: &str = "1";
 /// The replacement for a quote character that a player would mistake for the start or end of an ICY field.
@@ -50,9 +55,13 @@ impl Title {
         let (plain, tags) = (Self::new(text, url), given_tags(&encoded));
         let is_unsplit = field(&encoded, UNSPLIT_FIELD) == UNSPLIT;
         let title = if is_unsplit { plain.with_exact_tags(tags) } else { plain.with_tags(tags) };
-        match field(&encoded, PLAY_ID_FIELD).parse() {
-            Ok(id) => title.with_play_id(id),
+        let title = match field(&encoded, PLAY_ID_FIELD).parse() {
+            Ok(id) => title.with_play_id(id).with_playlist(field(&encoded, PLAYLIST_FIELD)),
             Err(_) => title,
+        };
+        match InsertPlay::from_fields(encoded.split(SEPARATOR).skip(INSERT_FIELD)) {
+            Some(insert) => title.with_insert(&insert),
+            None => title,
         }
     }
 
@@ -104,11 +113,55 @@ impl Title {
         field(&self.0, PLAY_ID_FIELD).parse().ok()
     }
 
+    /// The same play with the name of its playlist. A title without a play id stays as it is.
+    #[must_use]
+    pub fn with_playlist(&self, name: &str) -> Self {
+        if self.play_id().is_none() { self.clone() } else { self.with_field(PLAYLIST_FIELD, &Tags::clean_text(name)) }
+    }
+
+    /// The playlist from which playout took the song. Empty if there is none.
+    #[must_use]
+    pub fn playlist(&self) -> &str {
+        field(&self.0, PLAYLIST_FIELD)
+    }
+
+    /// The same title while an insert plays. The insert is only for the play log, so listeners must not be sent such a
+    /// title as a new one: see [`Title::changes_only_insert`].
+    #[must_use]
+    pub fn with_insert(&self, insert: &InsertPlay) -> Self {
+        self.without_insert().with_field(INSERT_FIELD, &insert.clean_fields().join(&SEPARATOR.to_string()))
+    }
+
+    /// The insert that is on air under this title.
+    #[must_use]
+    pub fn insert(&self) -> Option<InsertPlay> {
+        InsertPlay::from_fields(self.0.split(SEPARATOR).skip(INSERT_FIELD))
+    }
+
+    /// The title as it was before an insert began.
+    #[must_use]
+    pub fn without_insert(&self) -> Self {
+        let song = self.song();
+        if song.len() == self.0.len() { self.clone() } else { Self(song.into()) }
+    }
+
+    /// Whether an insert has begun or ended since the title `before`, and nothing else has changed.
+    #[must_use]
+    pub fn changes_only_insert(&self, before: Option<&Self>) -> bool {
+        self.encoded() != before.map_or("", Self::encoded) && self.song() == before.map_or("", Self::song)
+    }
+
+    /// The encoded title without its insert.
+    fn song(&self) -> &str {
+        let end = self.0.match_indices(SEPARATOR).nth(INSERT_FIELD - 1).map_or(self.0.len(), |(at, _)| at);
+        self.0[..end].trim_end_matches(SEPARATOR)
+    }
+
     fn with_field(&self, index: usize, value: &str) -> Self {
         let mut fields: Vec<&str> = self.0.split(SEPARATOR).collect();
         fields.resize(fields.len().max(index + 1), "");
         fields[index] = value;
-        Self(fields.join(&SEPARATOR.to_string()).into())
+        Self(fields.join(&SEPARATOR.to_string()).trim_end_matches(SEPARATOR).into())
     }
 
     /// The same title with only its text and URL. Earlier releases would take tags for a part of the URL.
@@ -117,8 +170,8 @@ impl Title {
         self.with_tags(Tags::default())
     }
 
-    /// Returns the encoded title: the text, the URL, the tags and the play's id, separated by U+001F and without empty
-    /// fields at the end. Frames, messages between nodes and handover state use this form.
+    /// Returns the encoded title: the text, the URL, the tags and the details of the play, separated by U+001F and without
+    /// empty fields at the end. Frames, messages between nodes and handover state use this form.
     #[must_use]
     pub fn encoded(&self) -> &str {
         &self.0
@@ -145,7 +198,7 @@ impl Title {
     /// Whether the title has no text, no URL and no tags.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.song().is_empty()
     }
 }
 

@@ -58,7 +58,7 @@ impl IcyInserter {
 
     fn next_block(&mut self, title: Option<&Title>) -> Bytes {
         match title {
-            Some(title) if self.sent.as_ref() != Some(title) => {
+            Some(title) if self.sent.as_ref() != Some(title) && !title.changes_only_insert(self.sent.as_ref()) => {
                 let before = self.sent.replace(title.clone());
                 block(title, before.is_some_and(|before| !before.url().is_empty()))
             }

@@ -54,6 +54,8 @@ pub struct ChunkReader {
     packed: Vec<String>,
     track: Option<Arc<Track>>,
     title: Option<Title>,
+    /// The last title that was read, also after it has been sent.
+    last_title: Option<Title>,
     time_flicks: u64,
     count: u64,
     /// Whether the next chunk is the first live audio after an intro.
@@ -82,7 +84,19 @@ impl ChunkReader {
         let next = first.unwrap_or(next);
         let demuxer = Demuxer::at(log, next.min(log.newest()?));
         let title = log.title_before(next);
-        Some(Self { next, demuxer, video, packed, track: None, title, time_flicks: 0, count: 0, follows_intro: false })
+        let last_title = title.clone();
+        Some(Self {
+            next,
+            demuxer,
+            video,
+            packed,
+            track: None,
+            title,
+            last_title,
+            time_flicks: 0,
+            count: 0,
+            follows_intro: false,
+        })
     }
 
     /// Returns the intro's chunk at `index`. Returns `None` after the last chunk, or if the intro cannot precede the
@@ -127,7 +141,11 @@ impl ChunkReader {
                 break;
             }
             if frame.kind == FrameKind::Title {
-                self.title = Some(Title::decode(&frame.data));
+                let title = Title::decode(&frame.data);
+                if !title.changes_only_insert(self.last_title.as_ref()) {
+                    self.title = Some(title.clone());
+                }
+                self.last_title = Some(title);
             }
             let container = log.container(frame.position.epoch);
             let packets = container.and_then(|container| self.demuxer.push(container, &frame));

@@ -1,10 +1,8 @@
 //! Fills missing tags from a file's name. A doubtful name becomes the title as a whole.
 
-use crate::{
-    FileTags,
-    credits::{credits, fold},
-    merge::clean,
-};
+use autoradio_text::credits::{credits, fold};
+
+use crate::{FileTags, merge::clean};
 
 const DASHES: [&str; 3] = [" - ", " – ", " — "];
 /// The last words of what describes a version of a song, as in `Evening - 2011 Remaster`.

@@ -1,10 +1,9 @@
 //! Reads the tags and the cover of an audio file, in bounded time and memory.
 //!
 //! Start with [`read`]. [`from_ffmetadata`] covers the containers that it cannot read, and [`complete`] fills the gaps
-//! from the file's name. [`credits()`] and [`featured_in`] name the artists of a track for the repeat rules.
+//! from the file's name.
 
 mod cover;
-mod credits;
 mod ffmetadata;
 mod fields;
 mod file_name;
@@ -17,7 +16,6 @@ mod tests;
 use std::io::{self, Read, Seek};
 
 pub use cover::{Cover, ImageFormat};
-pub use credits::{credits, featured_in};
 pub use ffmetadata::from_ffmetadata;
 pub use file_name::complete;
 

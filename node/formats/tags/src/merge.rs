@@ -5,9 +5,10 @@ use autoradio_text::Tags;
 use icu_normalizer::ComposingNormalizerBorrowed;
 use lofty::id3::v1::GENRES;
 
+use autoradio_text::credits::fold;
+
 use crate::{
     FileTags,
-    credits::fold,
     fields::{Charset, Field, RawTag, Value},
 };
 

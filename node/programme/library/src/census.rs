@@ -36,7 +36,7 @@ type Folder = (Group, Day);
 /// The audio that was not found, and the archive's error if it could not be searched.
 type OutOfReach = (Vec<NeededAudio>, Option<DataError>);
 
-/// What this node last found in a folder.
+/// The result of this node's last scan of a folder.
 struct Listing {
     holders: Vec<(NodeId, u64)>,
     complete: BTreeSet<AudioId>,

@@ -9,15 +9,19 @@ mod audio;
 pub mod bin;
 mod cache;
 mod census;
+mod choices;
 mod clips;
 mod covers;
 mod destination;
 mod error;
 mod expiry;
+mod fetched;
 mod file;
+mod index;
 mod kind;
 pub mod meter;
 mod needed;
+mod publication;
 mod reread;
 pub mod retention;
 mod spans;
@@ -40,9 +44,12 @@ use tonic::Status;
 pub use self::{
     adding::Added,
     analysis::length_max,
+    choices::{Choice, choices},
     covers::{cover_path, release_cover},
     error::LibraryError,
+    fetched::{BuildWrite, FetchedFile, FinishWrite, Measured, Placement},
     file::series_of,
+    index::TrackIndex,
     kind::UNDO_MS,
     needed::{AudioUse, NeededAudio, audio_in_bin, needed_audio, referenced_audio},
     spans::{Span, Spans},
@@ -58,6 +65,7 @@ pub struct Library(Arc<Shared>);
 struct Shared {
     files: Arc<Files<Tracks>>,
     cache: Cache,
+    index: Arc<Locked<TrackIndex>>,
     /// The complete uploads that are being added, or whose result nobody has collected yet.
     jobs: Locked<BTreeMap<String, upload::Job>>,
     partial_files: PartialFiles,
@@ -80,6 +88,7 @@ impl Library {
         Self(Arc::new(Shared {
             files: Arc::new(Files::new(ctx, metrics)),
             cache: Cache::new(&root),
+            index: Arc::default(),
             jobs: Locked::default(),
             partial_files: PartialFiles(root.join("uploads")),
             admission: Semaphore::new(1),

@@ -32,7 +32,7 @@ pub struct NeededAudio {
     pub audio: AudioId,
     /// The number of its blocks, without a cover. A track plays without that.
     pub(crate) blocks: u32,
-    /// What needs it.
+    /// The item that needs it.
     pub used_by: AudioUse,
 }
 

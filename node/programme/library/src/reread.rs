@@ -3,11 +3,11 @@
 
 mod first_tags;
 
-use std::{collections::BTreeSet, fs::File, io, time::Duration};
+use std::{collections::BTreeSet, fs::File, io, sync::Arc, time::Duration};
 
 use autoradio_machine::{
-    Catalog, Level, Machine,
-    library::{LibraryWrite, Tag, Track, TrackId, TrackTags},
+    Catalog, Level, Machine, SharedMap,
+    library::{self, LibraryWrite, Tag, Track, TrackId, TrackTags},
 };
 use tokio::{
     task::spawn_blocking,
@@ -24,19 +24,43 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(10);
 /// How long a track waits if its audio is out of reach.
 const RETRY_INTERVAL: Duration = Duration::from_secs(600);
 
+/// The tracks that have not been read again.
+#[derive(Default)]
+struct Unread {
+    ids: BTreeSet<TrackId>,
+    /// The tracks as of the last update.
+    seen: SharedMap<TrackId, Arc<Track>>,
+}
+
+impl Unread {
+    /// Visits only the tracks that have changed.
+    fn updated(mut self, library: library::Library) -> Self {
+        for id in library.changed_tracks(&self.seen) {
+            if library.tracks.get(&id).is_some_and(|track| track.sha256.is_empty()) {
+                self.ids.insert(id);
+            } else {
+                self.ids.remove(&id);
+            }
+        }
+        Self { ids: self.ids, seen: library.tracks }
+    }
+}
+
 pub(crate) async fn run(library: &Library) {
     let raft = &library.context().raft;
     let is_due = || raft.is_leader() && raft.read(Machine::level) >= Level::NINTH;
+    let mut unread = Unread::default();
     loop {
         sleep(IDLE_INTERVAL).await;
         if !is_due() {
+            unread = Unread::default();
             continue;
         }
-        let tracks = raft.with_catalog(|catalog| catalog.library.tracks.clone());
-        let unread = move || Vec::from_iter(tracks.iter().filter(|(_, it)| it.sha256.is_empty()).map(|(id, _)| *id));
-        let Ok(unread) = spawn_blocking(unread).await else { return };
+        let current = raft.with_catalog(|catalog| catalog.library.clone());
+        let Ok(updated) = spawn_blocking(move || unread.updated(current)).await else { return };
+        unread = updated;
         let mut failed = 0;
-        for id in unread.iter().take_while(|_| is_due()) {
+        for id in unread.ids.iter().take_while(|_| is_due()) {
             let started = Instant::now();
             if let Err(error) = read_in_turn(library, *id).await {
                 tracing::debug!(%id, %error, "cannot read a track again");
@@ -45,8 +69,8 @@ pub(crate) async fn run(library: &Library) {
             // The streams share the machine.
             sleep(started.elapsed().min(IDLE_INTERVAL)).await;
         }
-        if !unread.is_empty() && is_due() {
-            tracing::info!(read = unread.len() - failed, failed, "read the tags and segue points of older tracks");
+        if !unread.ids.is_empty() && is_due() {
+            tracing::info!(read = unread.ids.len() - failed, failed, "read the tags and segue points of older tracks");
         }
         if failed > 0 {
             sleep(RETRY_INTERVAL).await;
@@ -90,8 +114,10 @@ impl Shared {
         let Track { levels, silences, tags, .. } = found;
         let file = Track { levels, silences, tags, sha256, cover, ..old.clone() };
         let publish = |write: LibraryWrite, catalog: &Catalog| {
-            let new = with_edits(catalog, id, old, &edits)?.with_file_of(&file);
-            Ok(write.track(id, &Track { is_replaced: old.is_replaced, ..new }))
+            let now = with_edits(catalog, id, old, &edits)?;
+            // It is the same file, even if it measures differently.
+            let Track { is_replaced, follows_path, expires_ms, .. } = now;
+            Ok(write.track(id, &Track { is_replaced, follows_path, expires_ms, ..now.with_file_of(&file) }))
         };
         self.write(publish).await
     }

@@ -13,7 +13,7 @@ pub fn parse(output: &[u8], path: &str) -> TrackTags {
     of_file(autoradio_tags::from_ffmetadata(output), path)
 }
 
-/// What the tags lack is taken from the file's path.
+/// Values that the tags lack are taken from the file's path.
 pub(crate) fn of_file(tags: FileTags, path: &str) -> TrackTags {
     let FileTags { artists, title, album, label, isrc, genre, year, track_number, composer, cover: _ } =
         autoradio_tags::complete(tags, path);

@@ -24,7 +24,7 @@ pub(crate) const UPLOAD_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 const ID_DIGITS: usize = 16;
 const NOTE_EXTENSION: &str = "json";
 
-/// What is known about an upload. It stands in a file beside the data. Uploads of release 1.0.0 have none.
+/// The description of an upload. It stands in a file beside the data. Uploads of release 1.0.0 have none.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Note {
     pub(crate) person: Person,

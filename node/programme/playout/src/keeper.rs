@@ -21,7 +21,7 @@ use crate::{
     loader::Loader,
     peers::{self, Report},
     preparer::Preparer,
-    rules::{Agenda, EncoderState, LEAD, OutputFormat, Selection, mismatch, planner, unsupported},
+    rules::{Agenda, EncoderState, LEAD, OutputFormat, Selection, can_fill, mismatch, planner, unsupported},
     store::Store,
 };
 
@@ -157,9 +157,11 @@ impl Keeper<'_> {
         let is_needed = !mount.playlist.is_empty() || agenda.has_content();
         self.settings_problem =
             zone_problem.or_else(|| self.format_problem(mount, wanted_format).filter(|_| is_needed));
-        let has_tracks = |name| library.playlist_for(name, self.name).is_some_and(|it| library.has_members(it));
-        let show = agenda.at(self.playout.now_ms());
-        let needs_music = mount.playlist.iter().any(|it| has_tracks(&it.name))
+        let now_ms = self.playout.now_ms();
+        let has_tracks = |name| library.playlist_for(name, self.name).is_some_and(|it| library.has_members(it, now_ms));
+        let is_music = |name| library.playlist_for(name, self.name).is_some_and(can_fill);
+        let show = agenda.at(now_ms);
+        let needs_music = mount.playlist.iter().any(|it| is_music(&it.name) && has_tracks(&it.name))
             || show.is_some_and(|show| show.file.is_some() || show.playlist.as_ref().is_some_and(has_tracks));
         self.expects_music = needs_music || agenda.has_content();
         let burst = LiveMount::default_buffer(mount).max;

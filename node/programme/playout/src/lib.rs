@@ -16,6 +16,7 @@ mod loader;
 mod peers;
 mod player;
 mod preparer;
+mod preview;
 mod queue;
 mod reconciler;
 mod render;
@@ -37,20 +38,22 @@ use autoradio_placement::{
 use autoradio_runtime::supervisor::Supervisor;
 use autoradio_stream::{logs::MountLogs, problems::Problems};
 use autoradio_timetable::{UnknownTimeZone, cached_time_zone};
-use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
+use tokio::sync::Semaphore;
 
 pub use self::{
     deck::ShowPart,
     player::{Item, Player},
+    preview::PREVIEW_DAYS_MAX,
     queue::Queue,
-    rules::{check_format, check_mount, check_show, request_entry_id},
+    rules::{check_format, check_mount, check_show, listener_request_entry_id, pin_entry_id, request_entry_id},
     store::FOLDER,
 };
 use self::{
     deck::{Deck, Edition, Progress},
     encoders::Encoders,
-    rules::{Agenda, LocalTime, OutputFormat, Programme, Situation},
+    rules::{Agenda, OutputFormat, Programme, Situation},
 };
 
 /// The handles that playout uses.
@@ -110,14 +113,16 @@ struct Shared {
     decks: Locked<BTreeMap<MountName, Arc<Locked<Deck>>>>,
     next_songs: Locked<BTreeMap<MountName, autoradio_text::Title>>,
     encoders: Encoders,
+    /// Lets one preview run at a time.
+    previews: Arc<Semaphore>,
 }
 
 impl Playout {
     /// Creates the handle. It does no IO.
     #[must_use]
     pub fn new(ctx: Context) -> Self {
-        let encoders = Encoders::default();
-        Self(Arc::new(Shared { ctx, decks: Locked::default(), next_songs: Locked::default(), encoders }))
+        let (encoders, previews) = (Encoders::default(), Arc::new(Semaphore::new(1)));
+        Self(Arc::new(Shared { ctx, decks: Locked::default(), next_songs: Locked::default(), encoders, previews }))
     }
 
     /// Starts the background tasks.
@@ -206,6 +211,11 @@ impl Playout {
         Ok(Agenda::new(&ctx.raft.catalog(), (name, mount), &zone, &during, is_waiting))
     }
 
+    /// The cluster's time zone, or UTC if that is unknown. The status reports an unknown zone.
+    fn zone(&self) -> TimeZone {
+        cached_time_zone(&self.0.ctx.raft.settings().zone()).unwrap_or(TimeZone::UTC)
+    }
+
     fn is_on_air(&self, mount: &MountName) -> bool {
         self.playing_node(mount).is_some()
     }
@@ -252,11 +262,6 @@ impl Playout {
         let (ctx, is_on_air, known) = (&self.0.ctx, self.is_on_air(name), edition.map(|it| it.programme.clone()));
         let format = self.wanted_format(name, mount, known.as_ref().map(|programme| programme.format))?;
         let ms = self.now_ms();
-        let offset_s = || {
-            let now = Timestamp::from_millisecond(i64::try_from(ms).ok()?).ok()?;
-            Some(cached_time_zone(&ctx.raft.settings().zone()).ok()?.to_offset(now).seconds())
-        };
-        let now = is_on_air.then(|| LocalTime { ms, offset_ms: i64::from(offset_s().unwrap_or(0)) * 1_000 });
         let is_playing = self.deck(name).is_some_and(|deck| deck.with(|deck| deck.players > 0));
         let lead_us = ctx.logs.get(name).filter(|_| is_playing).and_then(|live| live.playout().lead_us());
         let due_ms = ms.saturating_add_signed(lead_us.unwrap_or(0) / 1_000);
@@ -264,7 +269,7 @@ impl Playout {
         let situation = Situation {
             format,
             position: progress.position,
-            now,
+            is_on_air,
             due_ms,
             margin: pace.margin(),
             pace,

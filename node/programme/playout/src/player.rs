@@ -3,15 +3,16 @@
 use std::{sync::Arc, time::Duration};
 
 use autoradio_files::Locked;
+use autoradio_machine::library::PlaylistName;
 use autoradio_media::{Cut, Format};
 use autoradio_placement::seeded_hash::mix;
 use autoradio_stream::origin::SenderProgress;
-use autoradio_text::Title;
+use autoradio_text::{InsertPlay, Title};
 use bytes::Bytes;
 
 use crate::{
     deck::{Deck, Frame, ShowPart},
-    rules::Programme,
+    rules::{Entry, Programme},
 };
 
 /// The number of frames from which a segment's format is detected.
@@ -19,7 +20,7 @@ const SAMPLE_FRAMES: usize = 8;
 
 /// An item of a programme.
 pub enum Item {
-    /// The title of the audio that follows, with the id of its play.
+    /// The title of the audio that follows, with the details of its play. An insert has the title of the song before it.
     Title(Title),
     /// A header or a frame of audio, with the progress that lets another node continue after it.
     Frame(Cut, SenderProgress),
@@ -49,6 +50,37 @@ pub struct Player {
     /// The segment and the index of the frame that follows the last one without a joint.
     next_frame: Option<(u64, u64)>,
     title: Option<TitleKey>,
+    /// The title that listeners have. It stays during inserts.
+    song: Title,
+    /// Whether the last title had an insert.
+    is_in_insert: bool,
+}
+
+fn song_title(title: &Title, play_id: u64, playlist: Option<&PlaylistName>) -> Title {
+    title.with_play_id(play_id).with_playlist(playlist.map_or("", PlaylistName::as_str))
+}
+
+/// The title under which the song before an insert has played.
+fn song_before(programme: &Programme, insert: &Entry) -> Title {
+    let song = programme.entries.iter().rfind(|it| it.start < insert.start && !it.is_jingle);
+    match song.filter(|song| song.title == insert.title) {
+        Some(song) => song_title(&song.title, song.id, song.playlist.as_ref()),
+        None => insert.title.clone(),
+    }
+}
+
+fn insert_play(programme: &Programme, entry: &Entry) -> InsertPlay {
+    let name = |name: &Option<PlaylistName>| name.as_ref().map(ToString::to_string).unwrap_or_default();
+    let length = entry.placement.full_length.unwrap_or(entry.length);
+    InsertPlay {
+        id: entry.id,
+        planned_ms: programme.format.ms(length.saturating_sub(entry.overlap_max)),
+        due_ms: entry.due_ms,
+        playlist: name(&entry.playlist),
+        clock: name(&entry.clock),
+        track: entry.track.to_string(),
+        title: entry.insert_title.as_ref().map_or("", Title::text).to_owned(),
+    }
 }
 
 impl Player {
@@ -73,6 +105,8 @@ impl Player {
             continues_log: false,
             next_frame: None,
             title: None,
+            song: Title::default(),
+            is_in_insert: false,
         })
     }
 
@@ -141,28 +175,47 @@ impl Player {
         else {
             return false;
         };
-        // No title is sent during a pause, because a source may take over before its entry starts.
-        let title = entry.filter(|entry| entry.start / size <= self.position).and_then(|entry| {
-            let (start, title) = entry.title_at(self.position * size);
-            let key = TitleKey::Programme(start);
-            let last = self.title.replace(key);
-            if entry.is_jingle {
-                // A jingle keeps the title of the song before it, but only if listeners have heard that song.
-                (last.is_none() && self.continues_log).then(|| title.clone())
-            } else {
-                (last != Some(key)).then(|| title.with_play_id(entry.id))
-            }
-        });
+        // No new title is sent during a pause, because a source may take over before its entry starts.
+        let title = match entry.filter(|entry| entry.start / size <= self.position) {
+            Some(entry) => self.new_title(programme, entry),
+            None => std::mem::take(&mut self.is_in_insert).then(|| self.song.clone()),
+        };
         let progress = SenderProgress { sender: programme.id, before: self.position, after: self.position + 1 };
         self.push(items, &frame, title, progress);
         true
+    }
+
+    /// The title for the next frame of an entry, if it differs from the last one.
+    fn new_title(&mut self, programme: &Programme, entry: &Entry) -> Option<Title> {
+        let (start, title) = entry.title_at(self.position * programme.format.frame_samples());
+        let key = TitleKey::Programme(start);
+        let last = self.title.replace(key);
+        if last == Some(key) {
+            return None;
+        }
+        if !entry.is_jingle {
+            return Some(self.begin_song(song_title(title, entry.id, entry.playlist.as_ref())));
+        }
+        // An insert keeps the title of the song before it, but only if listeners have heard that song.
+        if last.is_none() && self.continues_log {
+            self.song = song_before(programme, entry);
+        }
+        self.is_in_insert = true;
+        Some(self.song.with_insert(&insert_play(programme, entry)))
+    }
+
+    fn begin_song(&mut self, title: Title) -> Title {
+        self.is_in_insert = false;
+        self.song = title.clone();
+        title
     }
 
     fn take_from_reserve(&mut self, deck: &mut Deck, items: &mut Vec<Item>) -> bool {
         let Some((excerpt, frame)) = deck.reserve_frame() else { return false };
         let key = TitleKey::Reserve(excerpt.entry_id);
         // The song has already played as this entry, so this play needs another id.
-        let title = (self.title.replace(key) != Some(key)).then(|| excerpt.title.with_play_id(mix(!excerpt.entry_id)));
+        let title = (self.title.replace(key) != Some(key))
+            .then(|| self.begin_song(song_title(&excerpt.title, mix(!excerpt.entry_id), excerpt.playlist.as_ref())));
         let progress = SenderProgress { sender: excerpt.id(), before: frame.index, after: frame.index + 1 };
         self.push(items, &frame, title, progress);
         deck.reserve.seek(progress.sender, progress.after)

@@ -11,6 +11,7 @@ use autoradio_machine::{
     library::{Library, TrackId},
 };
 use autoradio_runtime::child::FfmpegError;
+use jiff::tz::TimeZone;
 use tokio::{task::spawn_blocking, time::Instant};
 
 use crate::{
@@ -22,7 +23,10 @@ use crate::{
     installer::Installer,
     job::{Job, Output},
     peers::Report,
-    rules::{Agenda, Inputs, Mix, OutputFormat, Programme, Situation, Succession, plan},
+    rules::{
+        Agenda, Inputs, Mix, OutputFormat, Programme, Situation, Succession, can_fill, depends_on_time, due_on_return,
+        plan,
+    },
     trouble::{EncoderTrouble, Playable, TrackTrouble},
 };
 
@@ -41,6 +45,7 @@ struct Basis {
     mount: Arc<Mount>,
     playable: Playable,
     agenda: Agenda,
+    zone: TimeZone,
     state: State,
 }
 
@@ -51,7 +56,12 @@ struct State {
     /// The first segment that can no longer change.
     segment: Option<u64>,
     show_start_ms: Option<u64>,
-    has_drifted: bool,
+    /// The anchor that the programme needs. It changes when the playout clock has drifted.
+    anchor_ms: Option<u64>,
+    /// The minute, while playout waits off air with a first song that depends on the time.
+    minute: Option<u64>,
+    /// The ordered times with which playout would return, while it is off air.
+    due_on_return: Vec<u64>,
 }
 
 impl Basis {
@@ -61,7 +71,7 @@ impl Basis {
             && old.playlists.ptr_eq(&new.playlists)
             && old.queues.ptr_eq(&new.queues)
             && (&self.mount, &self.playable, &self.agenda) == (&other.mount, &other.playable, &other.agenda)
-            && self.state == other.state
+            && (&self.zone, &self.state) == (&other.zone, &other.state)
     }
 }
 
@@ -149,7 +159,7 @@ impl<'a> Preparer<'a> {
         else {
             return Ok(());
         };
-        let (digest, is_on_air) = (edition.map_or(0, |edition| edition.digest), situation.now.is_some());
+        let (digest, is_on_air) = (edition.map_or(0, |edition| edition.digest), situation.is_on_air);
         self.drop_outdated_draft(digest, is_on_air);
         situation.is_interrupted = !is_on_air && off_air_for >= INTERRUPTION;
         if is_on_air && self.deck.with(|deck| deck.players == 0) {
@@ -160,8 +170,13 @@ impl<'a> Preparer<'a> {
             situation.position = draft.position(&installed, situation.position, situation.due_ms);
             old = draft.programme.clone();
         }
+        let library = self.playout.0.ctx.raft.with_catalog(|catalog| catalog.library.clone());
+        let minute = (!is_on_air && depends_on_time(&library, self.name, &mount)).then_some(situation.due_ms / 60_000);
+        let zone = self.playout.zone();
+        let due_on_return =
+            if is_on_air { Vec::new() } else { due_on_return(&library, self.name, &mount, &zone, situation.due_ms) };
         let basis = Basis {
-            library: self.playout.0.ctx.raft.with_catalog(|catalog| catalog.library.clone()),
+            library,
             mount,
             playable: self.tracks.playable(Instant::now()),
             state: State {
@@ -169,9 +184,12 @@ impl<'a> Preparer<'a> {
                 is_interrupted: situation.is_interrupted,
                 segment: old.segment_at(situation.position + old.format.frames(situation.margin)).map(|it| it.id),
                 show_start_ms: agenda.at(situation.due_ms).map(|part| part.period.start),
-                has_drifted: old.anchor_ms.is_some_and(|ms| ms != old.anchor_for(situation.position, situation.due_ms)),
+                anchor_ms: old.anchor_ms.map(|_| old.anchor_for(situation.position, situation.due_ms)),
+                minute,
+                due_on_return,
             },
             agenda,
+            zone,
         };
         if !self.draft.as_ref().is_some_and(|draft| draft.basis.is_same(&basis)) {
             let (basis, new, mixes) = self.plan(basis, old.clone(), situation).await?;
@@ -197,8 +215,8 @@ impl<'a> Preparer<'a> {
         let (name, base_url) = (self.name.clone(), self.playout.base_url());
         let work = move || {
             let can_play = &|id| basis.playable.contains(id);
-            let Basis { library, mount, agenda, .. } = &basis;
-            let inputs = Inputs { library, name: &name, mount, agenda, can_play, base_url: &base_url };
+            let Basis { library, mount, agenda, zone, .. } = &basis;
+            let inputs = Inputs { library, name: &name, mount, agenda, zone, can_play, base_url: &base_url };
             let new = plan(&old, &inputs, situation);
             let mixes = new.segments.iter().map(|segment| inputs.mix(&new, segment.start..segment.end)).collect();
             (basis, new, mixes)
@@ -213,7 +231,8 @@ impl<'a> Preparer<'a> {
         if is_dry || new.due_at(new.end()).is_none() {
             self.tracks.try_all();
         }
-        self.is_empty = is_dry && !basis.mount.playlist.is_empty();
+        let mut playlists = basis.mount.playlist.iter().map(|it| basis.library.playlist_for(&it.name, self.name));
+        self.is_empty = is_dry && playlists.any(|playlist| playlist.is_none_or(can_fill));
         self.show_problem = basis.agenda.at(situation.due_ms).and_then(|it| it.problem(&basis.library, self.name));
         for warning in new.warnings(situation.position) {
             if self.logged_warnings.len() < LOGGED_WARNINGS_MAX && self.logged_warnings.insert(warning.clone()) {
@@ -325,6 +344,7 @@ impl<'a> Preparer<'a> {
 
     async fn pass_over(&mut self, id: TrackId, error: &PlayoutError) {
         let ctx = &self.playout.0.ctx;
+        let is_timed = self.draft().is_some_and(|it| it.entries.iter().any(|it| it.track == id && it.due_ms.is_some()));
         // The draft may count the failed segment among those that can no longer change.
         self.draft = None;
         let path = ctx.raft.with_catalog(|it| match it.library.tracks.get(&id) {
@@ -332,7 +352,7 @@ impl<'a> Preparer<'a> {
             None if it.library.clips().any(|clip| clip.id == id) => "the file of a show".to_owned(),
             None => id.to_string(),
         });
-        if self.tracks.failed(id, format!("{path} is passed over, because {error}"), Instant::now()) {
+        if self.tracks.failed(id, format!("{path} is passed over, because {error}"), is_timed, Instant::now()) {
             // If the list cannot be read, the failures of further tracks show why.
             self.tracks.restrict_to(ctx.library.cached_tracks().await.unwrap_or_default(), Instant::now());
         }

@@ -4,10 +4,10 @@ use std::{collections::BTreeMap, time::Duration};
 
 use autoradio_machine::{
     MountName, OriginKind,
-    library::{Library, PlaylistName},
+    library::{Library, ListenerRequest, PlaylistName, QueueEdits, TrackId},
 };
 use autoradio_placement::{music::keepers, song::TrackPlay};
-use autoradio_proto::admin::{QueueEntry, QueueReply};
+use autoradio_proto::admin::{ListenerRequestInfo, PinInfo, QueueEntry, QueueReply};
 use autoradio_runtime::aligned;
 use autoradio_text::Title;
 use futures_util::future::BoxFuture;
@@ -16,7 +16,10 @@ use tokio::task::spawn_blocking;
 use crate::{
     Playout,
     peers::{self, Report, ReservePlay},
-    rules::{Agenda, Entry, Inputs, OutputFormat, Programme, Situation, forecast},
+    rules::{
+        Agenda, Entry, Inputs, Origin, OutputFormat, Programme, Rotation, Situation, forecast,
+        listener_request_entry_id, pin_entry_id,
+    },
 };
 
 /// How often the next song of a mount with a public queue is updated.
@@ -32,6 +35,10 @@ pub struct Queue {
     pub reply: QueueReply,
     /// The number of the last request that has begun to play.
     pub played_request: u64,
+    /// The times of the listeners' requests that have begun to play.
+    pub granted: Vec<u64>,
+    /// The milliseconds since each recent song began.
+    pub recent: BTreeMap<TrackId, u64>,
 }
 
 /// The queue's entry for a song that plays from the reserve.
@@ -45,14 +52,54 @@ fn reserve_entry(ReservePlay { excerpt, frame }: &ReservePlay, format: OutputFor
         title: excerpt.title.tags().title.into(),
         playlist: excerpt.playlist.as_ref().map(ToString::to_string).unwrap_or_default(),
         is_jingle: false,
+        kind: "rotation".into(),
         length_ms: format.ms(excerpt.length),
         starts_in_ms: -i64::try_from(played.as_millis()).unwrap_or(i64::MAX),
         cover: track.map(|track| autoradio_library::cover_path(excerpt.track, track)).unwrap_or_default(),
     }
 }
 
+fn artist_and_title(library: &Library, id: TrackId) -> (String, String) {
+    library.tracks.get(&id).map(|track| (track.tags.artist.clone(), track.tags.title.clone())).unwrap_or_default()
+}
+
+/// The pins whose time is to come, or that wait for a song's end. `rotation` is that of the entry that is playing.
+fn waiting_pins(
+    edits: &QueueEdits,
+    rotation: &Rotation,
+    upcoming: &[Entry],
+    library: &Library,
+    now_ms: u64,
+) -> Vec<PinInfo> {
+    let is_upcoming = |time_ms| time_ms > now_ms || upcoming.iter().any(|entry| entry.id == pin_entry_id(time_ms));
+    let waiting = edits.pins.iter().filter(|pin| pin.time_ms != rotation.pinned_ms && is_upcoming(pin.time_ms));
+    waiting
+        .map(|pin| {
+            let (id, (artist, title)) = (pin_entry_id(pin.time_ms), artist_and_title(library, pin.track));
+            let (id, track) = (format!("{id:08x}"), pin.track.to_string());
+            PinInfo { id, track, artist, title, time_ms: pin.time_ms, on_time: pin.on_time }
+        })
+        .collect()
+}
+
+fn waiting_requests(
+    edits: &QueueEdits,
+    rotation: &Rotation,
+    library: &Library,
+    now_ms: u64,
+) -> Vec<ListenerRequestInfo> {
+    let is_waiting = |time_ms| !rotation.granted.contains(&time_ms) && now_ms < time_ms + ListenerRequest::TIMEOUT_MS;
+    let waiting = edits.listener_requests.iter().filter(|request| is_waiting(request.time_ms));
+    waiting
+        .map(|&ListenerRequest { time_ms, track, .. }| {
+            let (id, (artist, title)) = (listener_request_entry_id(time_ms), artist_and_title(library, track));
+            ListenerRequestInfo { id: format!("{id:08x}"), track: track.to_string(), artist, title, time_ms }
+        })
+        .collect()
+}
+
 impl Playout {
-    async fn best_report(&self, name: &MountName) -> Report {
+    pub(crate) async fn best_report(&self, name: &MountName) -> Report {
         let (ctx, own) = (&self.0.ctx, self.report(name));
         let mut reports = peers::poll(ctx, name, &keepers(&ctx.view.now(), name), own.edition.as_ref()).await;
         reports.push(own.clone());
@@ -71,9 +118,9 @@ impl Playout {
                 return Ok(Queue::default());
             };
             // The status reports an unknown time zone.
-            let agenda = situation.now.and_then(|_| self.agenda(name, &mount, FORECAST_HORIZON).ok());
-            let agenda: Agenda = agenda.unwrap_or_default();
-            let (name, is_on_air, library) = (name.clone(), situation.now.is_some(), catalog.library);
+            let agenda = self.agenda(name, &mount, FORECAST_HORIZON).ok().filter(|_| situation.is_on_air);
+            let (agenda, zone): (Agenda, _) = (agenda.unwrap_or_default(), self.zone());
+            let (name, is_on_air, library) = (name.clone(), situation.is_on_air, catalog.library);
             let situation = Situation { is_interrupted: !is_on_air, ..situation };
             // The planner passes over tracks that it cannot read, so a forecast would differ from its plan.
             let lacks_tracks = self.library().copies().is_some_and(|copies| copies.unreachable_bytes > 0);
@@ -83,6 +130,7 @@ impl Playout {
                     name: &name,
                     mount: &mount,
                     agenda: &agenda,
+                    zone: &zone,
                     can_play: &|_| true,
                     base_url: "",
                 };
@@ -100,13 +148,18 @@ impl Playout {
                         title: tags.tags().title.into(),
                         playlist: entry.playlist.as_ref().map(ToString::to_string).unwrap_or_default(),
                         is_jingle: entry.is_jingle,
+                        kind: entry.kind().into(),
                         length_ms: format.ms(entry.length),
                         starts_in_ms: signed_ms(entry.start) - signed_ms(now),
                         cover: track.map(|track| autoradio_library::cover_path(entry.track, track)).unwrap_or_default(),
                     }
                 };
                 let (begun, upcoming) = new.entries.split_at(new.entries.partition_point(|entry| entry.start < now));
+                let rotation = begun.last().map_or(&new.base, |entry| &entry.after);
+                let edits = library.queues.get(&name).cloned().unwrap_or_default();
                 let reply = QueueReply {
+                    pins: waiting_pins(&edits, rotation, upcoming, &library, situation.due_ms),
+                    listener_requests: waiting_requests(&edits, rotation, &library, situation.due_ms),
                     is_on_air,
                     current: reserve.map(|play| reserve_entry(&play, old.format, &library)).or(begun.last().map(show)),
                     upcoming: upcoming.iter().filter(|entry| !entry.is_cut).map(show).collect(),
@@ -115,7 +168,9 @@ impl Playout {
                         .format
                         .ms(old.end().saturating_sub(situation.position) * old.format.frame_samples()),
                 };
-                Queue { reply, played_request: begun.last().map_or(&new.base, |entry| &entry.after).request }
+                let played_ms = begun.last().map_or(0, |entry| format.ms(now - entry.start));
+                let recent = rotation.recent_songs().map(|(id, age_ms)| (id, age_ms + played_ms)).collect();
+                Queue { reply, played_request: rotation.request, granted: rotation.granted.clone(), recent }
             };
             spawn_blocking(list).await.map_err(std::io::Error::other)
         })
@@ -135,14 +190,15 @@ impl Playout {
         let play = |length, playlist: &Option<PlaylistName>| TrackPlay {
             length_ms: programme.format.ms(length),
             playlist: playlist.as_ref().map(ToString::to_string).unwrap_or_default(),
+            is_request: false,
         };
         if let Some(ReservePlay { excerpt, .. }) = reserve.filter(|it| it.excerpt.title.text() == title.text()) {
             return Some(play(excerpt.length, &excerpt.playlist));
         }
         let now = progress.position * programme.format.frame_samples();
-        let with_title = programme.entries.iter().filter(|entry| entry.title.text() == title.text());
+        let with_title = programme.entries.iter().filter(|it| !it.is_jingle && it.title.text() == title.text());
         let entry = with_title.min_by_key(|entry| entry.start.abs_diff(now))?;
-        Some(play(entry.length, &entry.playlist))
+        Some(TrackPlay { is_request: entry.origin == Origin::Request, ..play(entry.length, &entry.playlist) })
     }
 
     /// Never returns.

@@ -13,6 +13,8 @@ use crate::rules::EncoderState;
 /// A track that has failed is passed over for this long. After a run has failed or was late, another node prepares the
 /// programme for this long.
 const RETRY: Duration = Duration::from_secs(60);
+/// A track that is ordered for a time would miss it after that long, so it gets one earlier attempt.
+const TIMED_RETRY: Duration = Duration::from_secs(5);
 /// If this many tracks fail in a row, their holder is probably down, and only tracks on this node are chosen.
 const FAILURES_MAX: usize = 2;
 /// The pause before the next run grows by the first time with each failure in a row, up to the second.
@@ -36,13 +38,18 @@ impl Playable {
 pub(crate) struct TrackTrouble {
     /// When each track failed, and the message for the status.
     tracks: BTreeMap<TrackId, (Instant, String)>,
+    /// When the tracks that get an earlier attempt first failed.
+    timed: BTreeMap<TrackId, Instant>,
     in_a_row: usize,
     local: Option<(Instant, BTreeSet<TrackId>)>,
 }
 
 impl TrackTrouble {
     /// Returns whether the caller should pass this node's tracks to [`Self::restrict_to`].
-    pub(crate) fn failed(&mut self, id: TrackId, message: String, now: Instant) -> bool {
+    pub(crate) fn failed(&mut self, id: TrackId, message: String, is_timed: bool, now: Instant) -> bool {
+        if is_timed {
+            self.timed.entry(id).or_insert(now);
+        }
         self.tracks.insert(id, (now, message));
         self.in_a_row += 1;
         self.in_a_row >= FAILURES_MAX && self.local.is_none()
@@ -68,7 +75,8 @@ impl TrackTrouble {
 
     /// Forgets the failures that are due for another attempt.
     pub(crate) fn playable(&mut self, now: Instant) -> Playable {
-        self.tracks.retain(|_, (at, _)| now < *at + RETRY);
+        self.tracks.retain(|id, (at, _)| now < *at + if self.timed.get(id) == Some(at) { TIMED_RETRY } else { RETRY });
+        self.timed.retain(|_, at| now < *at + RETRY);
         self.local.take_if(|(at, _)| now >= *at + RETRY);
         Playable { failed: self.tracks.keys().copied().collect(), only: self.local.as_ref().map(|(_, it)| it.clone()) }
     }
@@ -119,5 +127,20 @@ impl EncoderTrouble {
 
     pub(crate) fn cause(&self, now: Instant) -> Option<&str> {
         self.cause.as_deref().filter(|_| self.state(now) != EncoderState::Ready)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn timed_track_gets_one_early_attempt() {
+        let (mut trouble, start, id) = (TrackTrouble::default(), Instant::now(), TrackId(1));
+        let at = |seconds| start + Duration::from_secs(seconds);
+        trouble.failed(id, String::new(), true, at(0));
+        assert_eq!([4, 5].map(|second| trouble.playable(at(second)).contains(id)), [false, true]);
+        trouble.failed(id, String::new(), true, at(6));
+        assert_eq!([20, 66].map(|second| trouble.playable(at(second)).contains(id)), [false, true]);
     }
 }

@@ -121,5 +121,7 @@ impl Schedule<'_> {
 #[must_use]
 pub fn settings(mount: &Mount, show: &Show) -> ShowSettings {
     let repeat_of = show.repeat_of().and_then(|id| mount.show(id)).map(|original| original.name.clone());
-    ShowSettings { repeat_of, ..show.read() }
+    // A client that sends these settings back with a playlist then gets the default.
+    let inserts = show.playlist().map(|_| show.inserts);
+    ShowSettings { repeat_of, inserts, ..show.read() }
 }

@@ -1,7 +1,7 @@
 //! Applies a request to a show.
 
 use autoradio_machine::{
-    Mount, Relay, Slot,
+    Level, Mount, Relay, Slot,
     show::{Content, DateChange, Recurrence, Show, Times},
 };
 use autoradio_proto::admin::{ChangeBroadcastRequest, ShowSettings, change_broadcast_request::Change};
@@ -18,6 +18,7 @@ const DAY_MS: u64 = 86_400_000;
 const CHANGE_KEPT_MS: u64 = 35 * DAY_MS;
 
 /// The cluster's time zone and time.
+#[derive(Clone)]
 pub struct Clock {
     /// The time zone of the schedule.
     pub zone: TimeZone,
@@ -26,7 +27,9 @@ pub struct Clock {
 }
 
 impl Clock {
-    fn today(&self) -> Date {
+    /// The date in the cluster's time zone.
+    #[must_use]
+    pub fn today(&self) -> Date {
         timetable::local_time(&self.zone, self.now_ms).date()
     }
 
@@ -43,17 +46,27 @@ pub fn next_broadcast<'a>(show: &'a Show, zone: &TimeZone, now_ms: u64) -> Optio
     within(15).or_else(|| within(366))
 }
 
-/// The show with the given settings. `before` has no slots if it is new.
+/// The show with the given settings. `before` has no slots if it is new. A track must be given by its id.
+/// `level` is the cluster's feature level.
 pub fn apply(
     mount: &Mount,
     before: &Show,
     settings: &ShowSettings,
     clear: &[String],
     clock: &Clock,
+    level: Level,
 ) -> Result<Show, InvalidValue> {
     let mut show = before.clone();
     autoradio_settings::change(&mut show, settings, clear)?;
     set_content(mount, &mut show, settings)?;
+    show.inserts = match (show.playlist(), settings.inserts) {
+        (None, Some(true)) if !before.inserts => {
+            return Err(InvalidValue::from("inserts play only during a show's playlist").in_field("inserts"));
+        }
+        (None, _) => false,
+        (Some(_), None) if before.playlist().is_none() => level >= Level::NINTH,
+        (Some(_), _) => show.inserts,
+    };
     set_times(&mut show, settings, clock)?;
     let key = |times: &Times| (times.slots.clone(), times.runs, times.from, times.until);
     if key(&show.times) != key(&before.times) {
@@ -67,20 +80,21 @@ pub fn apply(
 }
 
 fn set_content(mount: &Mount, show: &mut Show, given: &ShowSettings) -> Result<(), InvalidValue> {
-    match (&given.playlist, &given.relay_urls[..], &given.repeat_of) {
-        (None, [], None) => {}
-        (Some(playlist), [], None) => show.content = Some(Content::Playlist(playlist.trim().parse()?)),
-        (None, [], Some(original)) => {
+    match (&given.playlist, &given.track, &given.relay_urls[..], &given.repeat_of) {
+        (None, None, [], None) => {}
+        (Some(playlist), None, [], None) => show.content = Some(Content::Playlist(playlist.trim().parse()?)),
+        (None, Some(track), [], None) => show.content = Some(Content::Track(track.parse()?)),
+        (None, None, [], Some(original)) => {
             let original = mount.find_show(original).filter(|original| original.id != show.id);
             let original = original.ok_or("the show to repeat must be another show of this mount")?;
             show.content = Some(Content::RepeatOf(original.id));
         }
-        (None, urls, None) => {
+        (None, None, urls, None) => {
             let mut urls = urls.iter().map(|url| url.trim().to_owned()).collect();
             restore_relay_urls(show.relay(), &mut urls).map_err(|error| error.in_field("relay_urls"))?;
             show.content = Some(Content::Relay(Relay { urls, ..show.relay().cloned().unwrap_or_default() }));
         }
-        _ => return Err("a show can have a playlist, a relay or a repeat, but only one of them".into()),
+        _ => return Err("a show can have a playlist, a track, a relay or a repeat, but only one of them".into()),
     }
     match (&mut show.content, given.relay_allow_private) {
         (Some(Content::Relay(relay)), Some(is_allowed)) => relay.allow_private = is_allowed,

@@ -1,4 +1,8 @@
-use autoradio_machine::{Dj, Mount, Slot, UniqueId, show::Show};
+use autoradio_machine::{
+    Dj, Level, Mount, Slot, UniqueId,
+    library::{Levels, Track, TrackId},
+    show::Show,
+};
 use autoradio_placement::ClusterView;
 use autoradio_proto::admin::{ChangeBroadcastRequest, ShowSettings, change_broadcast_request::Change};
 use jiff::tz::TimeZone;
@@ -18,7 +22,7 @@ fn mount() -> Mount {
 
 fn edited(mount: &Mount, before: &Show, settings: serde_json::Value) -> Result<Show, String> {
     let settings: ShowSettings = serde_json::from_value(settings).unwrap();
-    edit::apply(mount, before, &settings, &[], &clock()).map_err(String::from)
+    edit::apply(mount, before, &settings, &[], &clock(), Level::LATEST).map_err(String::from)
 }
 
 fn created(settings: serde_json::Value) -> Result<Show, String> {
@@ -54,6 +58,8 @@ fn invalid_settings_are_rejected_with_a_reason() {
         (json!({"slots": ["Tue 20-22"], "runs": "daily"}), "every-second-week"),
         (json!({"slots": ["Tue 20-22"], "from": "5.1.2027"}), "not a date"),
         (json!({"slots": ["Tue 20-22"], "playlist": "a", "relay_urls": ["http://a.test/"]}), "only one"),
+        (json!({"slots": ["Tue 20-22"], "playlist": "a", "track": "0000000000000001"}), "only one"),
+        (json!({"slots": ["Tue 20-22"], "inserts": true}), "only during a show's playlist"),
         (json!({"slots": ["Tue 20-22"], "repeat_of": "nothing"}), "another show"),
         (json!({"slots": ["Tue 20-22"], "category": "Jazz"}), "Music"),
     ] {
@@ -73,6 +79,30 @@ fn settings_from_a_reply_change_nothing() {
 }
 
 #[test]
+fn only_a_show_that_gets_its_first_playlist_gets_inserts() {
+    let settings = json!({"slots": ["Tue 20-22"], "playlist": "a"});
+    let new = created(settings.clone()).unwrap();
+    let old = Show { inserts: false, ..new.clone() };
+    let live = created(json!({"slots": ["Tue 20-22"]})).unwrap();
+    let mut sent_back = serde_json::to_value(describe::settings(&mount(), &live)).unwrap();
+    sent_back["playlist"] = "a".into();
+    for (before, settings, expected) in [
+        (&new, json!({"playlist": "b"}), true),
+        (&new, json!({"inserts": false}), false),
+        (&new, json!({"track": "0000000000000001"}), false),
+        (&old, json!({"playlist": "b"}), false),
+        (&old, json!({"inserts": true}), true),
+        (&live, json!({"playlist": "a", "inserts": false}), false),
+        (&live, sent_back, true),
+    ] {
+        assert_eq!(edited(&mount(), before, settings.clone()).unwrap().inserts, expected, "{settings}");
+    }
+    let settings = serde_json::from_value(settings).unwrap();
+    let during_upgrade = edit::apply(&mount(), &Show::default(), &settings, &[], &clock(), Level::EIGHTH);
+    assert!(!during_upgrade.unwrap().inserts);
+}
+
+#[test]
 fn broadcast_is_cancelled_moved_and_restored() {
     let change = |show: &Show, date: &str, change| {
         let request = ChangeBroadcastRequest { broadcast: date.into(), change: Some(change), ..Default::default() };
@@ -85,6 +115,23 @@ fn broadcast_is_cancelled_moved_and_restored() {
     assert_eq!(change(&moved, "tomorrow", Change::Restore(true)), Ok(show.clone()));
     assert!(change(&show, "today", Change::Cancel(true)).is_err(), "it has ended");
     assert!(change(&show, "2027-01-12", Change::MoveTo("today 18-20".into())).is_err(), "it is in the past");
+}
+
+#[test]
+fn track_that_is_too_long_or_stale_gets_a_warning() {
+    let show = created(json!({"slots": ["Wed 10:00-10:05"], "track": "0000000000000001"})).unwrap();
+    let warned = |seconds: u64, expires_ms| {
+        let levels = Levels { end_us: seconds * 1_000_000, ..Levels::default() };
+        let track = Track { paths: vec!["news.mp3".into()], levels, expires_ms, ..Track::default() };
+        let (mut view, Clock { zone, now_ms }) = (ClusterView::default(), clock());
+        view.catalog.library.tracks.insert(TrackId(1), track.into());
+        let (mount, name) = (Mount { shows: vec![show.clone()], ..mount() }, "/a".parse().unwrap());
+        let schedule = Schedule { view: &view, name: &name, mount: &mount, zone: &zone, now_ms };
+        warnings::after_change(&schedule, None, Some(&show)).concat()
+    };
+    assert_eq!(warned(300, None), "");
+    assert!(warned(330, None).contains("30 s longer than the show"));
+    assert!(warned(60, Some(1)).contains("stale"));
 }
 
 #[test]

@@ -1,6 +1,9 @@
 //! The consequences of a change to a show that an operator may not expect.
 
+use std::time::Duration;
+
 use autoradio_machine::{Mount, show::Show};
+use autoradio_text::duration;
 use autoradio_timetable::{self as timetable, DjTimes, Overlap};
 use jiff::civil::DateTime;
 
@@ -31,11 +34,14 @@ pub fn after_change(schedule: &Schedule<'_>, before: Option<&Show>, after: Optio
         warnings.extend(lost_changes(schedule, before, show));
         warnings.extend(unused_uploads(schedule, before, show));
     }
+    if has_new_times || before.is_none_or(|before| before.content != show.content) {
+        warnings.extend(about_track(schedule, show));
+    }
     let has_content = |show: &Show| !show.djs.is_empty() || show.content.is_some();
     if !has_content(show) && before.is_none_or(has_content) {
         warnings.push(
-            "the show has no DJ, playlist, relay or repeat, so it changes what plays only if a file is uploaded for a \
-             broadcast"
+            "the show has no DJ, playlist, track, relay or repeat, so it changes what plays only if a file is uploaded \
+             for a broadcast"
                 .into(),
         );
     }
@@ -45,6 +51,21 @@ pub fn after_change(schedule: &Schedule<'_>, before: Option<&Show>, after: Optio
         );
     }
     warnings
+}
+
+/// Why the show's track would not play to its end in the next broadcast.
+fn about_track(schedule: &Schedule<'_>, show: &Show) -> Option<String> {
+    let track = schedule.view.catalog.library.track_for(show.track()?, Some(schedule.name))?;
+    if track.is_stale(schedule.now_ms) {
+        return Some(format!("{:?} is stale, and plays only after a newer file has arrived", track.path()));
+    }
+    let period = next_broadcast(show, schedule.zone, schedule.now_ms)?.period;
+    let levels = track.cued_levels();
+    let length = Duration::from_micros(levels.end_us.saturating_sub(levels.start_us));
+    let excess = length.checked_sub(Duration::from_millis(period.end - period.start))?;
+    let (path, shown) = (track.path(), duration::show(excess));
+    (excess >= duration::SECOND)
+        .then(|| format!("{path:?} is {shown} longer than the show, and is faded out at its end"))
 }
 
 /// Names the DJs who have gained their first show, or lost their last one. `mount` includes the change.

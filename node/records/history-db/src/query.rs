@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     error::{Error, Result},
-    record::{MAX_TIME_MS, Source, Track},
+    record::{Insert, MAX_TIME_MS, Source, Track},
 };
 
 /// The largest number of rows in [`Stats`]. A leap year has 8,784 hours.
@@ -156,8 +156,53 @@ pub struct PlayRow {
     pub open: bool,
     /// The metadata.
     pub track: Track,
+    /// The playlist from which playout took the song. Empty if there is none.
+    pub playlist: String,
     /// `None` if the raw sessions of that time are deleted.
     pub audience: Option<Audience>,
+}
+
+/// The parameters of a report on inserts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SpotsQuery {
+    /// The report covers the airings that started in this selection, and the missed ones that were due in it. It needs
+    /// a mount.
+    pub selection: Selection,
+    /// The current time, which decides whether an airing can still come.
+    pub now_ms: i64,
+    /// Whether the database has the records of every node for that time.
+    pub is_complete: bool,
+    /// Only this playlist, clock or break.
+    pub playlist: Option<String>,
+    /// Only the tracks with one of these ids or titles, whatever their case. Empty for all tracks.
+    pub tracks: Vec<String>,
+}
+
+/// What became of an airing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SpotState {
+    /// It played whole.
+    Aired,
+    /// Only a part of it played, for this reason.
+    Cut(String),
+    /// It did not play, for this reason.
+    Missed(String),
+}
+
+/// One airing of an insert, merged across changes of origin.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SpotRow {
+    /// When it started. For a missed airing, when it was due.
+    pub start_ms: i64,
+    /// How long it played.
+    pub length_ms: i64,
+    /// What became of it.
+    pub state: SpotState,
+    /// The details. A missed airing has only a playlist and a due time.
+    pub insert: Insert,
+    /// The sessions that received any part of it, also on transcoded mounts. `None` if it was missed, or if the raw
+    /// sessions of that time are deleted.
+    pub listeners: Option<u64>,
 }
 
 /// One source session, merged across reconnects and changes of origin.

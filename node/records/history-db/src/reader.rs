@@ -11,8 +11,11 @@ use rusqlite::{Connection, InterruptHandle};
 use crate::{
     encoding,
     error::{Error, Result},
-    queries::{episodes, export, plays, reports, rollup, stats},
-    query::{By, Coverage, EpisodePlays, PlayRow, ReportRequest, ReportSummary, Selection, SourceRow, Stats},
+    queries::{episodes, export, plays, reports, rollup, spots, stats},
+    query::{
+        By, Coverage, EpisodePlays, PlayRow, ReportRequest, ReportSummary, Selection, SourceRow, SpotRow, SpotsQuery,
+        Stats,
+    },
     record::{Batch, MAX_BATCH_RECORDS, MAX_TIME_MS, SealedDay, WriterId, WriterState},
     rules::totals::Grouping,
     tables::{
@@ -137,6 +140,12 @@ impl Reader {
         mut visit: impl FnMut(PlayRow, &str) -> io::Result<()>,
     ) -> Result<Coverage> {
         self.snapshot(|db| plays::each_play_with_dj(db, selection, |play, dj| Ok(visit(play, dj)?)))
+    }
+
+    /// Passes the airings of a mount's inserts to `visit`, oldest first, also the missed ones. It leaves out those whose
+    /// outcome is still open.
+    pub fn spots(&self, query: &SpotsQuery, visit: impl FnMut(SpotRow) -> Result<()>) -> Result<()> {
+        self.snapshot(|db| spots::each_spot(db, query, visit))
     }
 
     /// Returns the source sessions that touch the selection, oldest first.

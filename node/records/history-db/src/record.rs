@@ -17,7 +17,7 @@ pub const MAX_TIME_MS: i64 = 221_845_392_000_000;
 /// The player family of search engines, link previews and monitors. They are no audience, and cause no royalties.
 pub(crate) const ROBOT: &str = "Robot";
 
-/// A listener connection, a play, a source connection or a request for an episode, as one node observed it.
+/// A listener connection, a play, an order, a source connection or a request for an episode, as one node observed it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// Unique within the writer. Writing the same id again replaces the record.
@@ -43,6 +43,11 @@ impl Record {
             Detail::Play(t) | Detail::IdentifiedPlay(t, _) => {
                 vec![&mut t.text, &mut t.title, &mut t.artist, &mut t.album, &mut t.label, &mut t.isrc]
             }
+            Detail::PlaylistPlay(t, _, playlist) => {
+                vec![&mut t.text, &mut t.title, &mut t.artist, &mut t.album, &mut t.label, &mut t.isrc, playlist]
+            }
+            Detail::Insert(i) => vec![&mut i.playlist, &mut i.clock, &mut i.track, &mut i.title],
+            Detail::Order(o) => vec![&mut o.playlist, &mut o.obstacle],
             Detail::Source(s) | Detail::Show(s, _) => vec![&mut s.dj, &mut s.kind, &mut s.agent],
             Detail::Episode { episode, .. } => vec![episode],
         };
@@ -74,6 +79,42 @@ pub enum Detail {
     },
     /// A title on air, with the id that playout gave this play. Nodes write such records from feature level 9 on.
     IdentifiedPlay(Track, u64),
+    /// Such a play, with the name of its playlist. Nodes write such records from feature level 9 on.
+    PlaylistPlay(Track, u64, String),
+    /// An insert on air. Nodes write such records from feature level 9 on.
+    Insert(Insert),
+    /// A time for which an insert was ordered, which lasts 1 ms. Nodes write such records from feature level 9 on.
+    Order(Order),
+}
+
+/// One play of a jingle, a spot or a bulletin.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Insert {
+    /// The id that playout gave this play.
+    pub id: u64,
+    /// The time for which it was ordered.
+    pub due_ms: Option<i64>,
+    /// How long it plays unless it is cut.
+    pub planned_ms: u32,
+    /// The playlist that has the track.
+    pub playlist: String,
+    /// The clock or the break that chose the playlist. Empty if there is none.
+    pub clock: String,
+    /// The track's id.
+    pub track: String,
+    /// The track's title.
+    pub title: String,
+}
+
+/// An airing for which a timed insert was ordered. Several nodes record each one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Order {
+    /// When it was due.
+    pub due_ms: i64,
+    /// The mount's playlist of inserts, or its break.
+    pub playlist: String,
+    /// What in the configuration kept it from airing. Empty if nothing is known.
+    pub obstacle: String,
 }
 
 /// A listener's connection to one node. Queries merge consecutive connections into sessions.

@@ -17,7 +17,8 @@ use crate::{
 /// Handles the next expired day from `from_ms` on that has records, and returns its end. A sealed day is unsealed only
 /// if its sessions add up to its totals, so a partial backup hides nothing.
 pub(crate) fn reopen_day(db: &Connection, zone: &TimeZone, from_ms: i64) -> Result<Option<i64>> {
-    let firsts = [Kind::Connection, Kind::Play, Kind::Episode].map(|kind| scan::first_ms(db, kind, from_ms));
+    let firsts =
+        [Kind::Connection, Kind::Play, Kind::Episode, Kind::Insert].map(|kind| scan::first_ms(db, kind, from_ms));
     let (raw_from_ms, expiry) = (days::raw_from_ms(db)?, days::expiry(db)?);
     let first_ms = firsts.into_iter().collect::<Result<Vec<_>>>()?.into_iter().flatten().min();
     let Some(first_ms) = first_ms.filter(|first_ms| *first_ms < raw_from_ms) else { return Ok(None) };

@@ -10,6 +10,7 @@ mod plays;
 mod reports;
 mod retention;
 mod sessions;
+mod spots;
 mod zones;
 
 use std::path::PathBuf;

@@ -65,7 +65,8 @@ fn delete_records(db: &Connection, plays_ms: i64) -> Result<bool> {
     let sealed_ms = days::expiry(db)?.sessions_ms - LOOKBACK_MS;
     let plays_ms = plays_ms.min(sealed_ms);
     let listeners = [Kind::Connection, Kind::Episode].map(|kind| (kind, sealed_ms));
-    for (kind, before_ms) in listeners.into_iter().chain([(Kind::Play, plays_ms), (Kind::Source, plays_ms)]) {
+    let on_air = [Kind::Play, Kind::Source, Kind::Insert, Kind::Order].map(|kind| (kind, plays_ms));
+    for (kind, before_ms) in listeners.into_iter().chain(on_air) {
         if records::expire(db, kind, before_ms, DELETE_RECORDS)? > 0 {
             return Ok(true);
         }
@@ -89,7 +90,7 @@ fn delete_totals(db: &Connection, before_ms: i64) -> Result<bool> {
 /// Seals the oldest day that has raw records, if it ended before `before_ms`.
 fn seal_day(db: &Connection, zone: &TimeZone, before_ms: i64) -> Result<bool> {
     let expiry = days::expiry(db)?;
-    let kinds = [Kind::Connection, Kind::Play, Kind::Source, Kind::Episode];
+    let kinds = [Kind::Connection, Kind::Play, Kind::Source, Kind::Episode, Kind::Insert, Kind::Order];
     let firsts = kinds.map(|kind| scan::first_ms(db, kind, expiry.sessions_ms));
     let Some(first_ms) = firsts.into_iter().collect::<Result<Vec<_>>>()?.into_iter().flatten().min() else {
         return Ok(false);

@@ -7,7 +7,8 @@ use autoradio_machine::MountName;
 use autoradio_placement::history::HistoryLoad;
 use autoradio_proto::{
     admin::{
-        CalendarReply, PlaysReply, PlaysRequest, RoyaltyReportReply, RoyaltyReportRequest, StatsReply, StatsRequest,
+        CalendarReply, PlaysReply, PlaysRequest, RoyaltyReportReply, RoyaltyReportRequest, SpotsReply, SpotsRequest,
+        StatsReply, StatsRequest,
     },
     peer::{
         HistoryQuery, HistoryReply, HistoryRequest, SourceSessionsReply, SourceSessionsRequest, history_query::Kind,
@@ -112,6 +113,11 @@ impl History {
     /// The titles that a mount played, with their audience.
     pub async fn plays(&self, request: PlaysRequest) -> Result<Replies<PlaysReply>, Status> {
         self.query(Kind::Plays, request.encode_to_vec()).await
+    }
+
+    /// The airings of a mount's inserts, also the missed ones. The caller adds the links to recordings.
+    pub async fn spots(&self, request: SpotsRequest) -> Result<Replies<SpotsReply>, Status> {
+        self.query(Kind::Spots, request.encode_to_vec()).await
     }
 
     /// A royalty report.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::gaps::PAUSE_MAX;
-use crate::Context;
+use crate::{Context, relay::ends_with_show_file};
 use autoradio_machine::{Catalog, Mount, MountName, NodeId, OriginKind, Rank};
 use autoradio_media::{MountLog, playout::PlayerBuffer};
 use autoradio_placement::{
@@ -43,6 +43,8 @@ pub(super) enum Cause {
     FallbackEnded(Option<NodeId>),
     /// A show's content outranks the source.
     ShowBegan,
+    /// A show's relayed file has ended, so no source will return.
+    FileEnded,
 }
 
 impl Cause {
@@ -55,6 +57,7 @@ impl Cause {
             Self::DeadAir => "the source is silent",
             Self::Unreachable(_) => "the source's node is unreachable",
             Self::ShowBegan => "a show has begun",
+            Self::FileEnded => "the show's file has ended",
             Self::FallbackEnded(_) => return None,
         })
     }
@@ -88,7 +91,7 @@ impl Cause {
                 let latest = buffer.stall_limit().saturating_sub(deadline.dead_holder_time());
                 latest.min(2 * deadline.dead_holder_time()) + buffer.frame
             }
-            Self::FallbackEnded(None) | Self::DeadAir | Self::ShowBegan => Duration::ZERO,
+            Self::FallbackEnded(None) | Self::DeadAir | Self::ShowBegan | Self::FileEnded => Duration::ZERO,
         }
     }
 }
@@ -159,6 +162,7 @@ impl Vacancy {
             (None, None) if current.is_some_and(|live| live.with_log(MountLog::ends_with_fallback)) => {
                 Cause::FallbackEnded(None)
             }
+            (None, None) if current.is_some_and(|live| live.with_log(ends_with_show_file)) => Cause::FileEnded,
             (None, None) if live.as_ref().is_some_and(|live| live.newest().is_some()) => Cause::Disconnected,
             (None, None) => Cause::NeverConnected,
             (None, Some(claim)) if claim.origin.node == view.me && claim.origin.is_stand_in() => {

@@ -43,12 +43,17 @@ impl Audio {
             BodyKind::Gzip => return Err(FetchError::NotAudio("data that is compressed more than twice".into())),
             BodyKind::Text | BodyKind::Binary => audio.detect_format().await?,
         };
-        let has_end = audio.response.head.content_length().is_some_and(|length| length < ENDLESS_BYTES_MIN);
-        if has_end && !audio.response.has_icy_headers() && !audio.is_always_timed() {
+        if audio.is_file() && !audio.is_always_timed() {
             // Nothing would slow the file down to real time.
             return Err(FetchError::FileFormat(format!("a file of the type {}", audio.content_type)));
         }
         Ok(audio)
+    }
+
+    /// Whether the response declares its end, and comes from no live server.
+    pub(super) fn is_file(&self) -> bool {
+        self.response.head.content_length().is_some_and(|length| length < ENDLESS_BYTES_MIN)
+            && !self.response.has_icy_headers()
     }
 
     /// Whether every stream in this container is played in real time. For MPEG-TS, that depends on the codecs.

@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_http_client::{self as http_client, exchange};
+use autoradio_http_client::{self as http_client, exchange, is_same_server};
 use autoradio_icy::{
     charset,
     response::{ResponseHead, authorization},
@@ -54,6 +54,8 @@ pub(super) struct Client {
     /// The HLS playlists that this client has seen stall.
     pub(super) stalled_playlists: StalledPlaylists,
     pub(super) played_files: PlayedFiles,
+    /// Whether a URL that leads straight to a file ends with that file. Otherwise the file repeats.
+    pub(super) plays_file_once: bool,
 }
 
 impl Client {
@@ -70,12 +72,18 @@ impl Client {
             charset: Arc::new(|| None),
             stalled_playlists: StalledPlaylists::default(),
             played_files: PlayedFiles::default(),
+            plays_file_once: false,
         }
     }
 
     /// Sets the charset for titles, headers and playlists that are not UTF-8.
     pub(super) fn with_charset(self, charset: impl Fn() -> Option<String> + Send + Sync + 'static) -> Self {
         Self { charset: Arc::new(charset), ..self }
+    }
+
+    /// Sets whether a URL that leads straight to a file ends with that file.
+    pub(super) fn playing_file_once(self, plays_file_once: bool) -> Self {
+        Self { plays_file_once, ..self }
     }
 
     /// Returns a client for one attempt to open `station_url`. It starts without cookies, because a stale session
@@ -147,29 +155,5 @@ impl Client {
     fn authorization(&self, url: &Url) -> Option<String> {
         let station = self.station_url.as_deref().filter(|station| is_same_server(station, url));
         authorization(url).or_else(|| authorization(station?))
-    }
-}
-
-/// Whether `to` has the origin of `from`, or is the same host's HTTPS port.
-fn is_same_server(from: &Url, to: &Url) -> bool {
-    let is_upgrade = to.scheme() == "https" && from.port().is_none() && to.port().is_none();
-    from.origin() == to.origin() || (is_upgrade && from.host() == to.host())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn credentials_go_only_to_the_same_server() {
-        for (from, to, expected) in [
-            ("http://u:p@a.example/x", "http://a.example:80/y", true),
-            ("http://u:p@a.example/x", "https://a.example/y", true),
-            ("https://u:p@a.example/x", "http://a.example/y", false),
-            ("http://u:p@a.example/x", "http://a.example:8000/y", false),
-            ("http://u:p@a.example/x", "https://b.a.example/y", false),
-        ] {
-            assert_eq!(is_same_server(&from.parse().unwrap(), &to.parse().unwrap()), expected, "{from} {to}");
-        }
     }
 }

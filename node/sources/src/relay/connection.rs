@@ -34,6 +34,9 @@ const RECOVERED_AFTER: Duration = Duration::from_secs(5);
 impl Puller<'_> {
     /// Copies a stream into the mount's log until it ends or a better one is found.
     pub(super) async fn copy_stream(&mut self, (at, fetch): OpenStream) -> NextStep {
+        if fetch.station.is_single_file {
+            return Box::pin(self.play_file((at, fetch))).await;
+        }
         let Fetch { station, mut bytes, titles, title_sender: told, mut failure, copy_task: _copying } = fetch;
         let control = SourceControl::new(self.job.rank().priority(), told, self.stop.child_token());
         let origin = Origin { slot_start_ms: self.job.start_ms(), ..origin_of(self.ctx(), &station) };
@@ -174,7 +177,7 @@ impl Puller<'_> {
 }
 
 /// Describes the upstream station for the mount's claim.
-fn origin_of(ctx: &Context, station: &Station) -> Origin {
+pub(super) fn origin_of(ctx: &Context, station: &Station) -> Origin {
     Origin {
         node: ctx.raft.node_id(),
         content_type: station.content_type.clone(),

@@ -36,6 +36,9 @@ pub(super) enum FetchError {
     /// The response does not contain the requested byte range.
     #[error("the server did not send the requested byte range")]
     WrongRange,
+    /// The connection ended before the declared end of a file.
+    #[error("the server sent only a part of the file")]
+    Truncated,
     /// The audio is in a format that can only be played from its beginning.
     #[error("the station sends {0}, which a relay cannot play; use the URL of an MP3, AAC, Ogg, FLAC or HLS stream")]
     FileFormat(String),

@@ -36,6 +36,8 @@ const PIPE_BYTES: usize = 64 * 1024;
 /// The size of the pipe for audio that the node slows down to real time. A read of several seconds would be followed by
 /// a pause that looks like a stall, and titles would run ahead of the audio.
 const SHORT_PIPE_BYTES: usize = 2 * 1024;
+/// The size of the pipe for a single file. It holds an hour at 128 kbit/s, because servers disconnect slow readers.
+const FILE_PIPE_BYTES: usize = 64 << 20;
 /// The capacity of the title queue.
 const TITLES_MAX: usize = 16;
 
@@ -52,13 +54,16 @@ pub(super) struct Station {
     pub(super) is_segmented: bool,
     /// Whether the server is known to send in real time. HLS segments and files arrive at line speed.
     pub(super) is_real_time: bool,
+    /// Whether the stream is one finished file, which plays once.
+    pub(super) is_single_file: bool,
 }
 
 impl Station {
     fn of(response: &UpstreamResponse, content_type: &str, is_segmented: bool) -> Self {
         let (url, address) = (redact::bare_url(response.url.as_str()), response.from.to_string());
         let is_real_time = !is_segmented && response.has_icy_headers();
-        Self { url, address, content_type: content_type.into(), ice: response.head.ice(), is_segmented, is_real_time }
+        let (content_type, ice) = (content_type.into(), response.head.ice());
+        Self { url, address, content_type, ice, is_segmented, is_real_time, is_single_file: false }
     }
 }
 
@@ -97,14 +102,25 @@ impl Fetch {
     ) -> Result<Self, FetchError> {
         let url = Url::parse(url).map_err(|error| FetchError::Url(error.to_string()))?;
         let client = client.for_attempt(&url);
-        let (stream, station) = resolve(&client, &url, start).await?;
-        let (bytes, pipe) = duplex(if station.is_real_time { PIPE_BYTES } else { SHORT_PIPE_BYTES });
+        let (stream, mut station) = resolve(&client, &url, start).await?;
+        let own_entry = EntryIds::default().assign(&url);
+        let is_single_file = client.plays_file_once
+            && matches!(&stream, Stream::Direct(audio, entry) if audio.is_file() && *entry == own_entry);
+        station.is_single_file = is_single_file;
+        let (bytes, pipe) = duplex(match station.is_real_time {
+            true => PIPE_BYTES,
+            false if is_single_file => FILE_PIPE_BYTES,
+            false => SHORT_PIPE_BYTES,
+        });
         let (title_sender, titles) = mpsc::channel(TITLES_MAX);
         let (failure_sender, failure) = oneshot::channel();
         let mut sink = FetchSink::new(pipe, title_sender.clone());
         let copy_task = AbortOnDropHandle::new(tasks.spawn(async move {
             let copied = match stream {
                 Stream::Segmented(hls) => hls.run(&mut sink).await,
+                Stream::Direct(mut audio, _) if is_single_file => {
+                    audio.copy_to(&mut sink).await.and_then(|played| played.map(drop).ok_or(FetchError::Truncated))
+                }
                 Stream::Direct(audio, entry) => copy(&client, &url, (audio, entry), &mut sink).await,
             };
             // `sink` is still open here, so the reason arrives before `bytes` ends.

@@ -162,3 +162,23 @@ async fn first_url_with_audio_is_chosen() {
     let why = first(&["/gone", "/page"]).await.unwrap_err();
     assert!(why.contains("/gone: the server returned HTTP 404") && why.contains("/page: expected audio"), "{why}");
 }
+
+#[tokio::test]
+async fn only_a_url_that_leads_straight_to_a_file_plays_once() {
+    let (server, client) = (Server::start().await, client().playing_file_once(true));
+    serve_file(&server, "/news.mp3", &mp3(1));
+    server.raw("/latest", "HTTP/1.1 302 Found\r\nLocation: /news.mp3\r\n\r\n", "");
+    let mut fetch = open(&client, &server.url("/latest")).await.unwrap();
+    assert!(fetch.station.is_single_file && read_all(&mut fetch).await == mp3(1) && fetch.failure.try_recv().is_err());
+
+    server.raw("/cut.mp3", "HTTP/1.1 200 OK\r\nContent-Length: 99999\r\n\r\n", mp3(1));
+    let mut fetch = open(&client, &server.url("/cut.mp3")).await.unwrap();
+    read_all(&mut fetch).await;
+    assert!(matches!(fetch.failure.try_recv(), Ok(FetchError::Truncated)));
+
+    server.ok("/live", mp3(2));
+    server.ok("/list.m3u", "/news.mp3\n/live");
+    for path in ["/live", "/list.m3u"] {
+        assert!(!open(&client, &server.url(path)).await.unwrap().station.is_single_file, "{path}");
+    }
+}

@@ -3,6 +3,7 @@
 //! From the top down:
 //! - `index` and `job` list the relays of mounts and shows, and `reconciler` decides which node fetches each.
 //! - `pull`, `connection` and `takeover` write the stream to the mount's log.
+//! - `show_file` and `file_frames` do that for a show whose URL is a finished file.
 //! - `choice` picks one of the URLs, and `fetch` follows it to the audio.
 //! - `audio` reads streams and files, and `hls` reads HLS streams. Both write to a `sink`.
 //! - `client` makes the HTTP requests, `icy_adapter` repairs the responses of radio servers, and `response` decodes
@@ -19,6 +20,7 @@ mod error;
 mod fetch;
 #[cfg(test)]
 mod fetch_tests;
+mod file_frames;
 mod hls;
 mod icy_adapter;
 mod index;
@@ -32,9 +34,12 @@ mod pull;
 mod reconciler;
 mod response;
 pub mod rules;
+mod show_file;
 mod sink;
 mod stalled_playlists;
 mod takeover;
+
+pub(crate) use show_file::ends_with_show_file;
 
 use autoradio_stream::origin::Claims;
 

@@ -63,6 +63,8 @@ pub(super) struct Puller<'a> {
     pub(super) stop: CancellationToken,
     /// The epoch of this node's claim, if it holds one.
     pub(super) claimed: Option<u64>,
+    /// When the show's file began, if any node has had it on air.
+    pub(super) aired_ms: Option<u64>,
     /// The index of a URL that failed soon after connecting. It is tried last.
     pub(super) failed_url: Option<usize>,
     /// Whether the last stream failed after it was opened. The reason then stays in the status until a stream has
@@ -73,7 +75,7 @@ pub(super) struct Puller<'a> {
 }
 
 /// Relays the mount until another source takes over or the relay is no longer needed.
-pub(super) async fn pull(claims: &Claims, name: &MountName, job: Job, stop: CancellationToken) {
+pub(super) async fn pull(claims: &Claims, name: &MountName, job: Job, aired_ms: Option<u64>, stop: CancellationToken) {
     let ctx = claims.context();
     let catalog = ctx.raft.catalog();
     let (raft, allow_private) = (ctx.raft.clone(), job.relay.allow_private);
@@ -85,11 +87,12 @@ pub(super) async fn pull(claims: &Claims, name: &MountName, job: Job, stop: Canc
         claims,
         name,
         live: ctx.logs.open(name, &catalog),
-        client: Client::new(address_filter).with_charset(charset),
+        client: Client::new(address_filter).with_charset(charset).playing_file_once(job.show.is_some()),
         job,
         problem: watch::Sender::default(),
         stop: stop.clone(),
         claimed: None,
+        aired_ms,
         failed_url: None,
         has_stream_failed: false,
         stall_timeout: STALL_TIMEOUT.0,

@@ -50,6 +50,8 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
     let mut relays = Relays::default();
     let mut vacant_since: BTreeMap<JobKey, Duration> = BTreeMap::new();
     let mut running: BTreeMap<JobKey, RelayTask> = BTreeMap::new();
+    // The `since_ms` of the last claim of each show's relay.
+    let mut aired: BTreeMap<JobKey, u64> = BTreeMap::new();
     loop {
         tokio::select! {
             _ = tick.tick(), if !relays.is_empty() => {}
@@ -65,6 +67,12 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
             let is_due = || due.iter().any(|(other, due)| other == name && due == job);
             !task.is_finished() && if job.show.is_some() { is_due() } else { own_job(name).as_ref() == Some(job) }
         });
+        aired = BTreeMap::from_iter(due.iter().filter_map(|(name, job)| {
+            let claim = catalog.origins.get(name).filter(|claim| job.owns(&claim.origin));
+            let key = (name.clone(), job.start_ms());
+            let since_ms = claim.and_then(|claim| claim.origin.since_ms).or_else(|| aired.get(&key).copied())?;
+            Some((key, since_ms))
+        }));
         let own = relays.due(&view, &catalog, &ctx.logs.with_listeners());
         due.extend(own.into_iter().filter_map(|name| own_job(&name).map(|job| (name, job))));
         let waited = std::mem::take(&mut vacant_since);
@@ -78,7 +86,8 @@ pub(super) async fn reconcile(claims: &Claims, stop: CancellationToken) {
             let now = ctx.logs.clock().now();
             let since = *vacant_since.entry(key.clone()).or_insert(*waited.get(&key).unwrap_or(&now));
             if turn.is_some_and(|turn| now.saturating_sub(since) >= TURN_DELAY * turn) {
-                running.insert(key, begin(claims, name, job, stop.child_token()));
+                let task = begin(claims, name, job, aired.get(&key).copied(), stop.child_token());
+                running.insert(key, task);
             }
         }
     }
@@ -113,9 +122,9 @@ fn own_turn(
     })
 }
 
-fn begin(claims: &Claims, name: MountName, job: Job, stop: CancellationToken) -> RelayTask {
+fn begin(claims: &Claims, name: MountName, job: Job, aired_ms: Option<u64>, stop: CancellationToken) -> RelayTask {
     let own = (claims.clone(), job.clone(), stop.clone());
-    let task = claims.context().tasks.spawn(async move { pull(&own.0, &name, own.1, own.2).await });
+    let task = claims.context().tasks.spawn(async move { pull(&own.0, &name, own.1, aired_ms, own.2).await });
     RelayTask { job, task, _stop: stop.drop_guard() }
 }
 

@@ -142,6 +142,7 @@ async fn feed_once(
     }
     let (mut reader, mut writer) = stream.split();
     let mut byte = [0; 1];
+    let mut shown = start.title.clone();
     loop {
         let next = tokio::select! {
             next = tap.next() => next,
@@ -154,7 +155,12 @@ async fn feed_once(
                     with_timeout("sending audio", writer.write_all(&chunk)).await?;
                 }
             }
-            FeedItem::Title(title) if sends_titles => set_title(mount, target, &title).await,
+            FeedItem::Title(title) if sends_titles => {
+                if !title.changes_only_insert(Some(&shown)) {
+                    set_title(mount, target, &title).await;
+                }
+                shown = title;
+            }
             FeedItem::Title(_) => {}
             over @ (FeedItem::NewType | FeedItem::End) => return Ok(over),
         }

@@ -11,7 +11,7 @@ use crate::support::{Cluster, eventually};
 
 impl Client {
     /// Uploads a file of this many frames. `place` is the query with the path and the mount.
-    async fn upload(&self, place: &str, frames: usize) -> Value {
+    pub(super) async fn upload(&self, place: &str, frames: usize) -> Value {
         let file = mp3(frames);
         let line = format!("POST tracks?{place}&key=k{frames}&bytes={}", file.len());
         let mut reply = self.raw(&line, &[], file).await.expect(200);
@@ -57,16 +57,38 @@ async fn upload_to_a_path_replaces_the_audio_and_the_bin_brings_it_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn other_paths_of_a_replaced_track_keep_their_audio() {
+async fn playlist_keeps_its_song_when_a_copy_of_it_is_overwritten() {
     let cluster = Cluster::start(1).await;
     let api = Client::owner(cluster.context(0)).await;
-    api.upload("path=Archive/monday.mp3", 100).await;
-    assert_eq!(api.upload("path=news.mp3", 100).await["state"], "duplicate");
-    assert!(text(&api.upload("path=news.mp3", 50).await["warning"]).contains("stays at Archive/monday.mp3"));
-    assert_eq!(api.call("GET tracks/monday.mp3/audio").await.body, mp3(100));
-    assert_eq!(api.call("GET tracks/news.mp3/audio").await.body, mp3(50));
-    api.upload("path=Archive/monday.mp3", 50).await;
-    assert_eq!(api.tracks("", "paths").await, json!([["news.mp3", "Archive/monday.mp3"]]));
+    api.upload("path=Album/song.mp3", 100).await;
+    assert_eq!(api.upload("path=pick.mp3", 100).await["state"], "duplicate");
+    api.send("POST playlists", json!({ "name": "best", "content": { "tracks": ["song.mp3"] } })).await.expect(201);
+    let changed = api.upload("path=pick.mp3", 50).await;
+    assert!(text(&changed["warning"]).contains("still plays in the playlist best"), "{changed}");
+    assert_eq!(api.tracks("playlist=best", "paths").await, json!([["Album/song.mp3"]]));
+    assert_eq!(api.call("GET tracks/song.mp3/audio").await.body, mp3(100));
+    assert_eq!(api.call("GET tracks/pick.mp3/audio").await.body, mp3(50));
+
+    assert_eq!(api.upload("path=Archive/monday.mp3", 50).await["state"], "added");
+    assert_eq!(api.upload("path=pick.mp3", 60).await["track"]["id"], changed["track"]["id"]);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deleted_track_returns_to_its_playlist_once_its_path_is_free() {
+    let cluster = Cluster::start(1).await;
+    let api = Client::owner(cluster.context(0)).await;
+    let id = api.upload("path=a.mp3", 20).await["track"]["id"].clone();
+    api.send("POST playlists", json!({ "name": "one", "content": { "tracks": ["a.mp3"] } })).await.expect(201);
+    api.call("DELETE tracks/a.mp3").await.expect(204);
+    api.upload("path=a.mp3", 30).await;
+    let restore = async || api.send("POST bin/restore", json!({ "items": ["a.mp3"] })).await.expect(200);
+    let refused = restore().await;
+    assert!(text(&refused["items"][0]["notes"][0]).contains("another track is at a.mp3"), "{refused}");
+    assert_eq!(api.tracks("", "bytes").await, json!([30 * 417]));
+    api.send("PATCH tracks/a.mp3", json!({ "path": "b.mp3" })).await.expect(200);
+    assert_eq!(restore().await["items"][0]["state"], "restored");
+    assert_eq!(api.tracks("playlist=one", "id").await, json!([id]));
     cluster.shutdown().await;
 }
 
@@ -86,8 +108,12 @@ async fn folder_moves_with_its_playlists_and_never_onto_another_track() {
     let folders = api.call("GET track-folders?folder=Music").await.expect(200);
     assert_eq!(folders["folders"], json!([{ "path": "Music/Jazz", "tracks": 2, "has_subfolders": true }]));
 
-    let given = api.send("POST track-folders/move", json!({ "folder": "Music", "mount": "/a" })).await.expect(200);
-    assert_eq!(given, json!({ "tracks": 2, "warnings": ["the playlist live no longer has 1 of these tracks"] }));
+    let give = async || api.send("POST track-folders/move", json!({ "folder": "Music", "mount": "/a" })).await;
+    let refused = give().await.expect(409);
+    assert!(refused.to_string().contains("the playlist live would lose 1 track"), "{refused}");
+    assert_eq!(api.tracks("playlist=live", "mount").await, json!([""]));
+    api.call("DELETE playlists/live").await.expect(204);
+    assert_eq!(give().await.expect(200), json!({ "tracks": 2, "warnings": [] }));
     assert_eq!(api.upload("path=copy.mp3&mount=/a", 20).await["state"], "duplicate");
     assert_eq!(api.upload("path=copy.mp3", 20).await["state"], "added");
 
@@ -149,12 +175,19 @@ async fn track_from_the_first_release_is_read_again_and_keeps_its_edits() {
     let catalog = raft.catalog();
     let new = Track::clone(&catalog.library.tracks[&id]);
     let tags = TrackTags { artist: "01".into(), title: "Edited".into(), ..TrackTags::default() };
-    let old = Track { tags, sha256: String::new(), levels: Levels { segue_us: None, ..new.levels }, ..new.clone() };
+    let old = Track {
+        tags,
+        sha256: String::new(),
+        levels: Levels { segue_us: None, ..new.levels },
+        expires_ms: Some(u64::MAX),
+        ..new.clone()
+    };
     raft.propose(Command::Library(LibraryWrite::new(None, catalog.revision).track(id, &old))).await.unwrap();
     let read = async || Some(api.call(&format!("GET tracks/{id}")).await.expect(200)).filter(|it| it["sha256"] != "");
     let track = eventually("the track is read again", read).await;
     let fields = ["artist", "title", "track_number", "edited", "sha256"].map(|name| track[name].clone());
     assert_eq!(json!(fields), json!(["", "Edited", 1, ["title"], new.sha256]));
     assert!(track["segue_ms"].is_u64() && api.call("GET bin").await.expect(200)["total"] == 0, "{track}");
+    assert_eq!(raft.catalog().library.tracks[&id].expires_ms, Some(u64::MAX));
     cluster.shutdown().await;
 }

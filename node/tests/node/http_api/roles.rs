@@ -15,7 +15,7 @@ enum Needs {
     Login,
     Viewer,
     Operator,
-    /// An operator of the mount that a track or a playlist belongs to. It does not exist for other viewers.
+    /// An operator of the mount that a track, a playlist or a download belongs to. It does not exist for other viewers.
     Music,
     Owner,
     Dj,
@@ -126,6 +126,17 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("POST mounts/{mount}/queue", Operator, 409, r#"{"track": "one.mp3"}"#),
     ("POST mounts/{mount}/queue/skip", Operator, 409, "{}"),
     ("DELETE mounts/{mount}/queue/{entry}", Operator, 409, ""),
+    ("POST mounts/{mount}/queue/{entry}/move", Operator, 409, "{}"),
+    ("POST mounts/{mount}/queue/pins", Operator, 409, r#"{"track": "one.mp3", "time_ms": 1}"#),
+    ("GET mounts/{mount}/programme", Viewer, 409, ""),
+    ("POST downloads", Owner, 201, r#"{"settings": {"path": "shared-{name}.mp3", "url": "http://{address}/none", "allow_private": true}}"#),
+    // The operator is admitted, and then the private address is rejected.
+    ("POST downloads", Operator, 400, r#"{"mount": "/dj/live", "settings": {"path": "new-{name}.mp3", "url": "http://{address}/none"}}"#),
+    ("GET downloads", Viewer, 200, ""),
+    ("GET downloads/{download}", Music, 200, ""),
+    ("PATCH downloads/{download}", Music, 200, r#"{"settings": {"max_age_s": "2h"}}"#),
+    ("POST downloads/{download}/run", Music, 200, ""),
+    ("DELETE downloads/{download}", Music, 204, ""),
     ("GET hooks", Owner, 200, ""),
     ("POST hooks", Owner, 201, r#"{"event": "node-down", "url": "http://{address}/{name}"}"#),
     ("POST hooks/{id}/test", Owner, 200, ""),
@@ -151,6 +162,8 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET audit", Owner, 200, ""),
     ("GET stats", Viewer, 200, ""),
     ("GET mounts/{mount}/plays", Viewer, 200, ""),
+    ("GET mounts/{mount}/spots", Viewer, 200, ""),
+    ("GET mounts/{mount}/spots/csv", Viewer, 200, ""),
     ("GET reports/{kind}?month=2025-01", Viewer, 200, ""),
     ("GET reports/{kind}/summary?month=2025-01", Viewer, 200, ""),
     ("GET mounts/{mount}/recordings", Viewer, 200, ""),
@@ -218,7 +231,7 @@ async fn callers(owner: &Client, round: &str) -> Vec<Caller> {
     all
 }
 
-/// Adds the tracks and the playlist that a caller tries to read, change and delete.
+/// Adds the tracks, the playlist and the download that a caller tries to read, change and delete.
 async fn add_music(owner: &Client, caller: &Caller) {
     for (path, file) in [("one.mp3", mp3(100)), ("two.mp3", mp3(101)), ("Own%2F3.mp3", mp3(102))] {
         let line = format!("POST tracks?mount=/dj/live&path={path}&key={path}&bytes={}", file.len());
@@ -227,12 +240,15 @@ async fn add_music(owner: &Client, caller: &Caller) {
         }
     }
     owner.send("POST playlists", json!({ "name": caller.name, "mount": "/dj/live" })).await.expect(201);
+    let settings = json!({ "path": format!("{}.mp3", caller.name), "url": format!("http://{}/none", owner.address), "allow_private": true });
+    owner.send("POST downloads", json!({ "mount": "/dj/live", "settings": settings })).await.expect(201);
 }
 
 async fn try_route(caller: &Caller, route: &str, body: &str, id: &str) -> Reply {
     let mount = if route == "DELETE mounts/{mount}" { "dj%2F{name}" } else { "dj%2Flive" };
     let line = route.replace("settings/{name}", "settings/station-name").replace("{mount}", mount);
     let line = line.replace("{episode}", "20990106-2000").replace("{run}", "1").replace("{resource}", "show");
+    let line = line.replace("{download}", "{name}.mp3");
     let line = line.replace("{track}", "one.mp3").replace("{entry}", "1").replace("{date}", "2099-01-06");
     let line =
         line.replace("{node}", "n0").replace("{kind}", "ppl").replace("{id}", id).replace("{name}", &caller.name);

@@ -1,9 +1,11 @@
-//! Supplies the history with the observations that no request produces: plays, source sessions and the listeners of the
-//! local Icecast. It also anonymizes all listeners.
+//! Supplies the history with the observations that no request produces: plays, inserts and their orders, source sessions
+//! and the listeners of the local Icecast. It also anonymizes all listeners.
 
 mod icecast_listeners;
 mod identity;
+mod inserts;
 mod on_air;
+mod orders;
 mod player_family;
 
 use autoradio_icecast::Icecast;
@@ -19,6 +21,7 @@ pub(crate) fn is_robot(user_agent: &str) -> bool {
 pub(crate) fn start(ctx: &Context, icecast: Option<Icecast>) {
     identity::start(ctx);
     on_air::start(ctx);
+    orders::start(ctx);
     if let Some(icecast) = icecast {
         icecast_listeners::start(ctx, icecast);
     }

@@ -12,7 +12,9 @@ use tokio_util::sync::CancellationToken;
 pub struct Context {
     /// The folder in which the recent songs are saved.
     pub data_dir: PathBuf,
-    /// Reads the uploaded covers.
+    /// Decides who may search and request songs.
+    pub access: autoradio_access::Access,
+    /// Reads the uploaded covers, and stores song requests.
     pub raft: RaftHandle,
     /// The current view of the cluster.
     pub view: ViewHandle,

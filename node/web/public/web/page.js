@@ -2,6 +2,7 @@
 // The server renders every state. This script fetches the page again and applies the differences.
 
 import { EpisodeBar } from "./episodes.js";
+import { requestPanel } from "./requests.js";
 import { localizeTimes } from "./times.js";
 
 const POLL_INTERVAL_MS = 1_000 * Number(document.body.dataset.pollS ?? 10);
@@ -46,7 +47,7 @@ function showBriefly(text) {
 function prepare(page) {
   localizeTimes(page);
   for (const fallback of page.querySelectorAll("noscript")) fallback.remove();
-  for (const button of page.querySelectorAll(".copy button")) button.removeAttribute("hidden");
+  for (const element of page.querySelectorAll(".copy button, .requests")) element.removeAttribute("hidden");
   for (const image of page.querySelectorAll("img")) {
     if (brokenCovers.has(image.getAttribute("src") ?? "")) image.setAttribute("src", DEFAULT_COVER);
   }
@@ -68,6 +69,11 @@ function replaceBrokenCover(image) {
 function update(shown, fresh) {
   // The listener decides which days are unfolded.
   if (shown instanceof HTMLDetailsElement && fresh instanceof HTMLDetailsElement) fresh.open = shown.open;
+  // The search for requests stays until the listener chooses another station.
+  if (shown instanceof HTMLElement && shown.matches(".requests")) {
+    if (!(fresh instanceof HTMLElement && fresh.dataset.station === shown.dataset.station)) shown.replaceWith(fresh);
+    return;
+  }
   if (shown.isEqualNode(fresh)) return;
   if (!(shown instanceof Element && fresh instanceof Element && shown.tagName === fresh.tagName)) {
     shown.replaceWith(fresh);
@@ -128,7 +134,7 @@ async function navigate(url, isNew) {
   const title = await load(url);
   if (title === null) return;
   document.title = title;
-  document.querySelector("form")?.reset();
+  for (const form of document.forms) if (!requestPanel(form)) form.reset();
   const isList = ["#streams", "#episodes"].includes(url.hash);
   const heading = document.getElementById(isList ? url.hash.slice(1) : "selected");
   heading?.focus({ preventScroll: true });
@@ -166,7 +172,7 @@ document.addEventListener("click", event => {
 });
 
 document.addEventListener("submit", event => {
-  if (!(event.target instanceof HTMLFormElement)) return;
+  if (!(event.target instanceof HTMLFormElement) || requestPanel(event.target)) return;
   event.preventDefault();
   const url = new URL(event.target.action);
   for (const [name, value] of new FormData(event.target)) url.searchParams.set(name, String(value));

@@ -3,7 +3,7 @@
 use super::Change;
 use crate::{
     Event, EventKind,
-    library::{LibraryKey, Track},
+    library::{Download, LibraryKey, Track},
 };
 
 /// How many tracks an entry names.
@@ -18,11 +18,19 @@ pub(super) fn change(events: &[Event]) -> Option<Change> {
         }
         LibraryKey::Playlist(name) => Some(("playlist", name.to_string())),
         LibraryKey::Queue(mount) => Some(("queue", mount.to_string())),
+        LibraryKey::Download(_) => {
+            let value = event.prev_kv.as_ref().unwrap_or(&event.kv);
+            Some(("download", serde_json::from_slice::<Download>(&value.value).ok()?.path))
+        }
         LibraryKey::Episode(key) => Some(("episode", format!("{} of show {}", key.episode_id(), key.show))),
         LibraryKey::Upload(key) => Some(("upload", format!("{} of show {}", key.episode_id(), key.show))),
         LibraryKey::Discarded(_) => None,
     };
-    let changes: Vec<_> = events.iter().filter_map(|event| Some((event.kind, named(event)?))).collect();
+    let mut changes: Vec<_> = events.iter().filter_map(|event| Some((event.kind, named(event)?))).collect();
+    // A download and its track are written together, and have the same path.
+    if changes.iter().any(|(_, (noun, _))| *noun == "download") {
+        changes.retain(|(_, (noun, _))| *noun != "track");
+    }
     let (kind, (noun, _)) = changes.first()?;
     let verb = if *kind == EventKind::Delete { "deleted" } else { "written" };
     let mut names: Vec<_> = changes.iter().take(NAMES_MAX).map(|(_, (_, name))| name.as_str()).collect();

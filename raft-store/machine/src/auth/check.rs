@@ -196,9 +196,13 @@ impl Machine {
                 Some(mount) => self.check_range(who, &mount.key(), b"", true),
                 None => self.check_root(who),
             },
-            Command::Library(write) => self.permit_library(who, write.mount()),
+            Command::Library(write) => {
+                self.permit_library(who, write.mount())?;
+                self.permit_downloads(who, write)
+            }
             Command::Bin(write) => {
                 self.permit_library(who, write.library.mount())?;
+                self.permit_downloads(who, &write.library)?;
                 write.mount.iter().try_for_each(|mount| self.permit_put(who, &mount.put))
             }
             Command::Login(LoginCommand::ChoosePassword { user, .. }) => self.permit(who, Access::User(user)),

@@ -7,11 +7,11 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AudioId, BroadcastKey, Clip, EPISODES_MAX, Episode, LibraryKey, PLAYLISTS_MAX, PREFIX, Playlist, PlaylistName,
-    QueueEdits, TRACKS_MAX, Track, TrackId, UPLOADS_MAX,
+    AudioId, BroadcastKey, Clip, DOWNLOADS_MAX, Download, EPISODES_MAX, Episode, LibraryKey, PLAYLISTS_MAX, PREFIX,
+    Playlist, PlaylistName, QueueEdits, TRACKS_MAX, Track, TrackId, UPLOADS_MAX, parse,
 };
 use crate::{
-    Access, CallerIdentity, Level, MOUNTS_PREFIX, Machine, MountName, Refusal, Response, Revision,
+    Access, CallerIdentity, Level, MOUNTS_PREFIX, Machine, MountName, Refusal, Response, Revision, UniqueId,
     listening::check_room, quota::VERSION_BYTES, schema,
 };
 
@@ -78,6 +78,12 @@ impl LibraryWrite {
         self.with(&LibraryKey::Queue(mount.clone()), edits)
     }
 
+    /// Also writes or deletes the source of a fetched track.
+    #[must_use]
+    pub fn download(self, id: UniqueId, download: Option<&Download>) -> Self {
+        self.with(&LibraryKey::Download(id), download)
+    }
+
     /// Also replaces the episode `old` with `new`. The audio that only `old` has may be deleted from `from_ms` on.
     #[must_use]
     pub fn episode(self, key: BroadcastKey, old: Option<&Episode>, new: Option<&Episode>, from_ms: u64) -> Self {
@@ -108,7 +114,7 @@ impl LibraryWrite {
         self.with(&LibraryKey::Discarded(audio), from_ms.as_ref())
     }
 
-    fn writes(&self) -> impl Iterator<Item = (Bytes, Option<&Bytes>)> {
+    pub(super) fn writes(&self) -> impl Iterator<Item = (Bytes, Option<&Bytes>)> {
         let key = |name| Bytes::from([PREFIX, name].concat());
         self.entries.iter().map(move |(name, value)| (key(name), value.as_ref()))
     }
@@ -169,23 +175,28 @@ impl Machine {
     /// Checks the entries and the limits, before the command is proposed.
     pub(crate) fn check_library_write(&self, write: &LibraryWrite) -> Result<(), Refusal> {
         self.require_level(Level::EIGHTH)?;
-        let (mut tracks, mut playlists, mut episodes, mut uploads) = (0, 0, 0, 0);
+        let (mut tracks, mut playlists, mut episodes, mut uploads, mut downloads) = (0, 0, 0, 0, 0);
         for (key, value) in write.writes() {
             let Some(value) = value else { continue };
             let kind = LibraryKey::of(&key).ok_or_else(|| schema::invalid(&key, "is not a key of the library"))?;
             kind.check(value).map_err(|reason| schema::invalid(&key, reason))?;
-            if let (LibraryKey::Playlist(_), Ok(playlist)) = (&kind, serde_json::from_slice::<Playlist>(value)) {
-                self.require_level(playlist.level())?;
-            }
+            self.require_level(match kind {
+                LibraryKey::Playlist(_) => parse::<Playlist>(value).map_or(Level::EIGHTH, |it| it.level()),
+                LibraryKey::Queue(_) => parse::<QueueEdits>(value).map_or(Level::EIGHTH, |it| it.level()),
+                LibraryKey::Download(_) => Level::NINTH,
+                _ => Level::EIGHTH,
+            })?;
             if self.store.get(&key).is_none() {
                 tracks += usize::from(matches!(kind, LibraryKey::Track(_)));
                 playlists += usize::from(matches!(kind, LibraryKey::Playlist(_)));
                 episodes += usize::from(matches!(kind, LibraryKey::Episode(_)));
+                downloads += usize::from(matches!(kind, LibraryKey::Download(_)));
                 uploads += usize::from(matches!(kind, LibraryKey::Upload(_)));
             }
         }
         check_room("tracks", self.catalog.library.tracks.len(), tracks, TRACKS_MAX)?;
         check_room("episodes", self.catalog.library.episodes.len(), episodes, EPISODES_MAX)?;
+        check_room("downloads", self.catalog.library.downloads.len(), downloads, DOWNLOADS_MAX)?;
         check_room("uploads", self.catalog.library.uploads.len(), uploads, UPLOADS_MAX)?;
         check_room("playlists", self.catalog.library.playlists.len(), playlists, PLAYLISTS_MAX)
     }

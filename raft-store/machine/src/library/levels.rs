@@ -14,7 +14,7 @@ pub struct Levels {
     pub start_us: u64,
     /// The start of the silence at the end.
     pub end_us: u64,
-    /// Where the ending has become quiet, so that the next track can start. `None` if the file was not measured for it.
+    /// The time from which the ending is quiet, so that the next track can start. `None` if it was not measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub segue_us: Option<u64>,
     /// The integrated loudness (ITU-R BS.1770), relative to full scale. `None` for silence.
@@ -40,15 +40,15 @@ pub struct Silence {
     pub end_us: u64,
 }
 
-/// What people have set for playing a track. Times count from the start of the file. `None` leaves the measurement in force.
+/// People's settings for playing a track. Times count from the start of the file. `None` leaves the measurement in force.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Cues {
-    /// Where the track starts.
+    /// The start of the track.
     pub start_us: Option<u64>,
-    /// Where the track ends.
+    /// The end of the track.
     pub end_us: Option<u64>,
-    /// Where the next track starts.
+    /// The start of the next track.
     pub segue_us: Option<u64>,
     /// A gain in hundredths of a decibel. It is added to the gain that evens out the loudness.
     pub gain_cdb: Option<i32>,

@@ -3,10 +3,15 @@
 use std::{fmt, ops::RangeInclusive, str::FromStr};
 
 use autoradio_text::{InvalidValue, invalid};
+use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
 
-use super::{Track, TrackId};
-use crate::{Level, MountName, check_addressable, mount::check_duration};
+use super::{InsertRule, Selection, Track, TrackId};
+use crate::{
+    Level, MountName, Slot, check_addressable,
+    mount::{check_duration, is_default},
+    show::Times,
+};
 
 const NAME_BYTES_MAX: usize = 100;
 /// The overlap of songs that have no segue point, and the crossfade of a playlist that only turns segues off.
@@ -102,16 +107,6 @@ impl From<WeightedPlaylist> for String {
     }
 }
 
-/// When a playlist of jingles plays its next one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum JingleRule {
-    /// After this many songs.
-    EverySongs(u32),
-    /// After the song that is playing at this minute of each hour.
-    AtMinute(u32),
-}
-
 /// A list of tracks, and the rules for playing them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -135,18 +130,41 @@ pub struct Playlist {
     /// In a shuffled playlist, the shortest time before an artist plays again.
     pub repeat_artist_ms: u32,
     /// In a shuffled playlist, the shortest time before an album plays again. Needs [`Level::NINTH`].
-    #[serde(skip_serializing_if = "is_zero")]
+    #[serde(skip_serializing_if = "is_default")]
     pub repeat_album_ms: u32,
     /// Whether the limits of the US statutory licence for each artist and album apply. Needs [`Level::NINTH`].
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub us_limits: bool,
-    /// Makes this a playlist of jingles.
-    pub jingle: Option<JingleRule>,
-}
-
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_zero(ms: &u32) -> bool {
-    *ms == 0
+    /// Makes the tracks inserts. With a clock, this is a *break*, which plays all its steps each time.
+    #[serde(rename = "jingle")]
+    pub insert: Option<InsertRule>,
+    /// Whether a timed insert starts on the second, and fades the song out.
+    #[serde(skip_serializing_if = "is_default")]
+    pub on_time: bool,
+    /// The weekly times at which the playlist is due. Without any, it is due all day.
+    #[serde(skip_serializing_if = "is_default")]
+    pub slots: Vec<Slot>,
+    /// The first date on which it is due.
+    #[serde(skip_serializing_if = "is_default")]
+    pub first_date: Option<Date>,
+    /// The last date on which it is due.
+    #[serde(skip_serializing_if = "is_default")]
+    pub last_date: Option<Date>,
+    /// Whether the mount's playlists of songs that lack this setting pause while this one is due.
+    #[serde(skip_serializing_if = "is_default")]
+    pub exclusive: bool,
+    /// Whether it starts from its first track or step in each slot.
+    #[serde(skip_serializing_if = "is_default")]
+    pub restart: bool,
+    /// Selects among the tracks of the folders.
+    #[serde(skip_serializing_if = "is_default")]
+    pub selection: Selection,
+    /// Makes this a *clock*, which has no tracks of its own. It takes one track from each of these playlists in turn.
+    #[serde(skip_serializing_if = "is_default")]
+    pub clock: Vec<PlaylistName>,
+    /// Whether listeners may request its songs.
+    #[serde(skip_serializing_if = "is_default")]
+    pub requests: bool,
 }
 
 impl Default for Playlist {
@@ -163,7 +181,16 @@ impl Default for Playlist {
             repeat_artist_ms: 30 * 60_000,
             repeat_album_ms: 0,
             us_limits: false,
-            jingle: None,
+            insert: None,
+            on_time: false,
+            slots: Vec::new(),
+            first_date: None,
+            last_date: None,
+            exclusive: false,
+            restart: false,
+            selection: Selection::default(),
+            clock: Vec::new(),
+            requests: false,
         }
     }
 }
@@ -177,13 +204,31 @@ impl Playlist {
     pub const CROSSFADE_MS: RangeInclusive<u32> = 0..=15_000;
     /// The valid values of `repeat_track_ms`, `repeat_artist_ms` and `repeat_album_ms`.
     pub const REPEAT_MS: RangeInclusive<u32> = 0..=24 * 3_600_000;
-    /// The valid values of [`JingleRule::EverySongs`].
-    pub const JINGLE_SONGS: RangeInclusive<u32> = 1..=1_000;
+    /// The most steps of a clock, which is more than an hour has.
+    pub const STEPS_MAX: usize = 100;
 
     /// The feature level that the cluster needs, so that no node drops a setting.
     #[must_use]
     pub fn level(&self) -> Level {
-        if self.repeat_album_ms > 0 || self.us_limits { Level::NINTH } else { Level::EIGHTH }
+        let is_new = self.repeat_album_ms > 0
+            || [self.us_limits, self.on_time, self.exclusive, self.restart, self.requests].contains(&true)
+            || !matches!(self.insert, None | Some(InsertRule::EverySongs(_) | InsertRule::AtMinute(_)))
+            || self.has_times()
+            || self.selection != Selection::default()
+            || !self.clock.is_empty();
+        if is_new { Level::NINTH } else { Level::EIGHTH }
+    }
+
+    /// Whether its tracks play as inserts, and not as songs.
+    #[must_use]
+    pub fn is_insert(&self) -> bool {
+        self.insert.is_some()
+    }
+
+    /// Whether it has slots or dates.
+    #[must_use]
+    pub fn has_times(&self) -> bool {
+        !self.slots.is_empty() || self.first_date.is_some() || self.last_date.is_some()
     }
 
     /// Whether the next track starts at each track's segue point, instead of fading in.
@@ -195,7 +240,7 @@ impl Playlist {
     /// The crossfade. With segues, it is the overlap of a track that has no segue point.
     #[must_use]
     pub fn crossfade_ms(&self) -> u32 {
-        let default = if self.jingle.is_some() { JINGLE_CROSSFADE_DEFAULT_MS } else { CROSSFADE_DEFAULT_MS };
+        let default = if self.is_insert() { JINGLE_CROSSFADE_DEFAULT_MS } else { CROSSFADE_DEFAULT_MS };
         self.crossfade_ms.unwrap_or(default)
     }
 
@@ -210,13 +255,47 @@ impl Playlist {
         check_duration("repeat_track_ms", Some(self.repeat_track_ms), Self::REPEAT_MS)?;
         check_duration("repeat_artist_ms", Some(self.repeat_artist_ms), Self::REPEAT_MS)?;
         check_duration("repeat_album_ms", Some(self.repeat_album_ms), Self::REPEAT_MS)?;
-        match self.jingle {
-            Some(JingleRule::EverySongs(songs)) if !Self::JINGLE_SONGS.contains(&songs) => {
-                Err(invalid!("a jingle can play after every 1 to {} songs", Self::JINGLE_SONGS.end()))
+        self.selection.check()?;
+        self.check_times()?;
+        self.check_role()
+    }
+
+    fn check_times(&self) -> Result<(), InvalidValue> {
+        if self.slots.len() > Slot::PER_DJ_MAX {
+            return Err(invalid!("a playlist can have at most {} slots", Slot::PER_DJ_MAX).in_field("slots"));
+        }
+        for (field, date) in [("first_date", self.first_date), ("last_date", self.last_date)] {
+            if let Some(date) = date.filter(|date| !Times::YEARS.contains(&date.year())) {
+                let (first, last) = Times::YEARS.into_inner();
+                return Err(invalid!("the year of {date} must be {first} to {last}").in_field(field));
             }
-            Some(JingleRule::AtMinute(60..)) => Err("a jingle's minute must be 0 to 59".into()),
+        }
+        match self.first_date.zip(self.last_date) {
+            Some((first, last)) if last < first => {
+                Err(invalid!("its last date {last} is before its first, {first}").in_field("last_date"))
+            }
             _ => Ok(()),
         }
+    }
+
+    /// Checks the settings that only a clock, an insert or a playlist of songs can have.
+    fn check_role(&self) -> Result<(), InvalidValue> {
+        self.insert.as_ref().map_or(Ok(()), InsertRule::check)?;
+        let has_tracks = !self.tracks.is_empty() || !self.folders.is_empty() || self.selection != Selection::default();
+        let (field, problem) = if self.clock.len() > Self::STEPS_MAX {
+            ("clock", format!("a clock can have at most {} steps", Self::STEPS_MAX))
+        } else if !self.clock.is_empty() && has_tracks {
+            ("clock", "a clock has no tracks, folders or selection of its own; give those to its playlists".into())
+        } else if self.on_time && !self.insert.as_ref().is_some_and(InsertRule::is_timed) {
+            ("on_time", "only an insert that has minutes, times or an interval can start on the second".into())
+        } else if self.requests && self.is_insert() {
+            ("requests", "listeners can request songs, but not inserts".into())
+        } else if self.exclusive && self.is_insert() {
+            ("exclusive", "only a playlist of songs can make the others pause".into())
+        } else {
+            return Ok(());
+        };
+        Err(InvalidValue::from(problem).in_field(field))
     }
 }
 

@@ -1,16 +1,33 @@
 //! A track's entry in the library.
 
-use std::{cmp::Ordering, collections::BTreeSet, fmt, str::FromStr};
+use std::{cmp::Ordering, collections::BTreeSet, fmt, str::FromStr, sync::Arc};
 
 use autoradio_text::{InvalidValue, invalid, unicode};
+use imbl::ordmap::DiffItem;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
-use super::{Cues, Levels, Silence, Tag, TrackTags};
-use crate::MountName;
+use super::{Cues, Levels, Library, Silence, Tag, TrackTags};
+use crate::{MountName, SharedMap};
+
+/// Another encoding of a recording differs in length by less than this.
+const SAME_LENGTH_US: u64 = 500_000;
 
 /// Identifies a track. It is derived from the content and the mount of the first upload, and stays when those change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct TrackId(#[serde(with = "crate::hex_serde")] pub u64);
+
+impl TrackId {
+    /// The id that a file gets if it is free. `mount` is empty for a shared file, and `sha256` is in hexadecimal. In
+    /// release 1.0.0, a track always had this id.
+    #[must_use]
+    pub fn of_file(mount: &str, sha256: &str) -> Self {
+        let byte = |at| u8::from_str_radix(sha256.get(at..at + 2)?, 16).ok();
+        let hash = Vec::from_iter((0..sha256.len()).step_by(2).filter_map(byte));
+        let scoped = Sha256::digest([mount.as_bytes(), b"\0", &hash].concat());
+        Self(scoped.iter().take(8).fold(0, |id, byte| (id << 8) | u64::from(*byte)))
+    }
+}
 
 impl fmt::Display for TrackId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -73,7 +90,7 @@ pub struct Track {
     /// The tags that people have set. They stay when the file is replaced or read again.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub edited: BTreeSet<Tag>,
-    /// What people have set instead of the measurements.
+    /// The values that people have set instead of the measurements.
     #[serde(default, skip_serializing_if = "Cues::is_empty")]
     pub cues: Cues,
     /// The long silences between the measured start and end, in order.
@@ -85,12 +102,19 @@ pub struct Track {
     /// A cover that is stored by itself. It comes before the one that is stored with the audio.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cover: Option<SeparateCover>,
-    /// The track from which this one took its paths, when that track got other audio.
+    /// The track from which this one took its path, when the file there changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub split_from: Option<TrackId>,
     /// Whether the track has had another file.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_replaced: bool,
+    /// Whether its path has had another recording, as a bulletin's has. A copy of its file becomes a track of its own,
+    /// so that this one can go on changing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_path: bool,
+    /// For a fetched track, the time from which its file is stale, in milliseconds since 1970. Playout then skips it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_ms: Option<u64>,
 }
 
 /// A JPEG file that is stored like audio of one block, under the id of its track.
@@ -124,20 +148,31 @@ impl Track {
         self.cover.map(|cover| AudioId { track, added_ms: cover.added_ms })
     }
 
-    /// This track with the audio, the measurements and the tags of `file`. Its place and people's edits stay.
+    /// This track with the audio, the measurements, the tags and the expiry of `file`. Its place and people's edits stay,
+    /// except for cues that do not fit.
     #[must_use]
     pub fn with_file_of(&self, file: &Self) -> Self {
+        // The end that was set for yesterday's bulletin would cut today's.
+        let has_same_length = self.levels.length_us.abs_diff(file.levels.length_us) <= SAME_LENGTH_US;
+        let cues = if has_same_length { self.cues } else { Cues { end_us: None, segue_us: None, ..self.cues } };
         Self {
             mount: self.mount.clone(),
             paths: self.paths.clone(),
             tags: self.edited.iter().fold(file.tags.clone(), |tags, tag| tags.with(*tag, &self.tags)),
             edited: self.edited.clone(),
-            cues: self.cues.fitted_to(&file.levels),
+            cues: cues.fitted_to(&file.levels),
             cover: self.cover.filter(|cover| cover.is_uploaded).or(file.cover.filter(|cover| !cover.is_uploaded)),
             split_from: self.split_from.filter(|_| self.has_file_of(file)),
             is_replaced: self.is_replaced || !self.has_file_of(file),
+            follows_path: self.follows_path || !self.sounds_like(file),
             ..file.clone()
         }
+    }
+
+    /// Whether the file is too old to start at this time.
+    #[must_use]
+    pub fn is_stale(&self, time_ms: u64) -> bool {
+        self.expires_ms.is_some_and(|expires_ms| expires_ms <= time_ms)
     }
 
     /// The id of the stored audio.
@@ -190,6 +225,13 @@ impl Track {
             && (self.sha256 == other.sha256 || self.sha256.is_empty() || other.sha256.is_empty())
     }
 
+    /// Whether both files measure the same, as they do if only their tags differ.
+    #[must_use]
+    pub fn sounds_like(&self, other: &Self) -> bool {
+        let sound = |levels: &Levels| (levels.length_us, levels.loudness_cdb, levels.peak_cdb);
+        sound(&self.levels) == sound(&other.levels)
+    }
+
     /// Orders paths as a file manager does: ASCII case is ignored, and `2` comes before `10`.
     #[must_use]
     pub fn compare_paths(a: &str, b: &str) -> Ordering {
@@ -238,9 +280,39 @@ impl Track {
     }
 }
 
+impl Library {
+    /// The tracks that were added, changed or deleted since `earlier`. The time depends only on their number.
+    pub fn changed_tracks<'a>(&'a self, earlier: &'a SharedMap<TrackId, Arc<Track>>) -> impl Iterator<Item = TrackId> {
+        earlier.diff(&self.tracks).map(|change| match change {
+            DiffItem::Add(id, _) | DiffItem::Remove(id, _) | DiffItem::Update { new: (id, _), .. } => *id,
+        })
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn id_of_a_file_is_that_of_the_first_release() {
+        // From `printf '\0\xab\xcd' | sha256sum`.
+        assert_eq!(TrackId::of_file("", "abcd").to_string(), "d1c0915837146822");
+        assert_ne!(TrackId::of_file("/a", "abcd"), TrackId::of_file("", "abcd"));
+    }
+
+    #[test]
+    fn longer_bulletin_is_not_cut_at_the_end_of_the_earlier_one() {
+        let file = |length_us| Track {
+            levels: Levels { length_us, end_us: length_us, ..Levels::default() },
+            ..Track::default()
+        };
+        let cues = Cues { start_us: Some(1), end_us: Some(9_000_000), segue_us: Some(8_000_000), gain_cdb: Some(5) };
+        let old = Track { cues, expires_ms: Some(1), ..file(10_000_000) };
+        let [retagged, encoded, longer] = [10_000_000, 10_026_000, 20_000_000].map(|us| old.with_file_of(&file(us)));
+        assert_eq!([retagged.cues, encoded.cues], [cues; 2]);
+        assert_eq!(longer.cues, Cues { end_us: None, segue_us: None, ..cues });
+        assert_eq!((retagged.follows_path, longer.follows_path, longer.expires_ms), (false, true, None));
+    }
 
     #[test]
     fn paths_sort_by_number_and_without_case() {

@@ -82,10 +82,14 @@ fn every_version_writes_the_library_the_same() {
     let playlist = Playlist {
         tracks: vec![ID],
         folders: vec!["Jazz".into()],
-        jingle: Some(JingleRule::AtMinute(5)),
+        insert: Some(InsertRule::AtMinute(5)),
         ..Playlist::default()
     };
-    let edits = QueueEdits { requests: vec![QueueRequest { number: 9, track: ID }], dropped: vec![4] };
+    let edits = QueueEdits {
+        requests: vec![QueueRequest { number: 9, track: ID, playlist: None }],
+        dropped: vec![4],
+        ..QueueEdits::default()
+    };
     let (other, audit_length) = (TrackId(2), run.machine.audit().count());
     let start = || LibraryWrite::new(None, 100);
     for write in [
@@ -135,7 +139,8 @@ fn stored_form_of_a_track_stays_readable() {
         "edited": ["artist", "track_number"],
         "cues": {"start_us": 2, "end_us": null, "segue_us": 6, "gain_cdb": -150},
         "silences": [{"start_us": 3, "end_us": 4}],
-        "sha256": "ab", "cover": {"added_ms": 5, "is_uploaded": true}, "split_from": "c0ffee00000001", "is_replaced": true
+        "sha256": "ab", "cover": {"added_ms": 5, "is_uploaded": true}, "split_from": "c0ffee00000001", "is_replaced": true,
+        "follows_path": true
     });
     assert_eq!(serde_json::to_value(serde_json::from_value::<Track>(full.clone()).unwrap()).unwrap(), full);
 }

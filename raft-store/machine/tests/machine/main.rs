@@ -8,6 +8,7 @@ mod auth;
 mod bin;
 mod catalog;
 mod costs;
+mod downloads;
 mod faults;
 mod files;
 mod first_release;

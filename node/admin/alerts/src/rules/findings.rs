@@ -6,9 +6,9 @@ use autoradio_machine::{Alert, Condition, Level, MountName};
 use autoradio_placement::ClusterView;
 use jiff::tz::TimeZone;
 
-use super::{Memory, mounts, nodes};
+use super::{Memory, downloads, mounts, nodes};
 
-/// A condition, and the key of the mount, show or node that it concerns. The key is empty for the whole cluster.
+/// A condition, and the key of the mount, show, download or node that it concerns. The key is empty for the whole cluster.
 pub(super) type Subject = (Condition, String);
 
 /// The inputs of an observation.
@@ -61,6 +61,7 @@ impl Findings {
     pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory) -> Self {
         let mut findings = Self::default();
         mounts::observe(facts, memory, &mut findings);
+        downloads::observe(facts, &mut findings);
         nodes::observe(facts, &mut findings);
         findings
     }

@@ -109,6 +109,7 @@ pub fn headline(condition: Condition, name: &str) -> String {
         Condition::LateMusic => format!("New music for {name} is late"),
         Condition::Fallback => format!("The fallback is playing on {name}"),
         Condition::MissedShow => format!("No DJ has come to {name}"),
+        Condition::StaleDownload => format!("{name} has no fresh file for its air time"),
         Condition::NodeDown => format!("Node {name} is down"),
         Condition::NoMajority => "The cluster has no majority".into(),
         Condition::OneCopy => "Some data has no second copy".into(),
@@ -126,6 +127,7 @@ fn recovery(condition: Condition, name: &str) -> String {
         Condition::LateMusic => format!("{name} gets new music again"),
         Condition::Fallback => format!("{name} no longer needs its fallback"),
         Condition::MissedShow => format!("no DJ is awaited for {name} any more"),
+        Condition::StaleDownload => format!("no file is awaited for {name} any more"),
         Condition::NodeDown => format!("node {name} is back"),
         Condition::NoMajority => "the cluster has a majority again".into(),
         Condition::OneCopy => "all data has enough copies again".into(),
@@ -149,6 +151,9 @@ fn advice(view: &ClusterView, condition: Condition, key: &str) -> String {
         }
         Condition::Fallback => "Check the encoder or the relayed station, and connect it again.",
         Condition::MissedShow => "Call the DJ, or upload a file for this broadcast.",
+        Condition::StaleDownload => {
+            "The track is skipped unless a new file arrives. Check its URL or ask its publisher, upload a file in its place, or allow a higher age."
+        }
         Condition::NodeDown => {
             "Its own listeners had to reconnect to another node. Start the machine or fix its network, or remove the node if it is gone for good."
         }

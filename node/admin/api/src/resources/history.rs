@@ -25,7 +25,7 @@ pub(super) fn routes() -> OpenApiRouter<Api> {
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
-struct TimeRange {
+pub(super) struct TimeRange {
     /// The default is 24 hours before the end.
     from_ms: Option<u64>,
     /// The end, which the range excludes. The default is now.
@@ -34,7 +34,7 @@ struct TimeRange {
 
 impl TimeRange {
     /// The start and the end, as the History service takes them: an end of 0 means now.
-    fn resolve(&self, now_ms: u64) -> (u64, u64) {
+    pub(super) fn resolve(&self, now_ms: u64) -> (u64, u64) {
         let until_ms = self.until_ms.unwrap_or(0);
         let end_ms = if until_ms == 0 { now_ms } else { until_ms.min(now_ms) };
         (self.from_ms.unwrap_or(end_ms.saturating_sub(DEFAULT_RANGE_MS)), until_ms)

@@ -10,6 +10,7 @@ mod change;
 mod cluster;
 mod djs;
 mod domain;
+mod downloads;
 mod episodes;
 mod events;
 mod files;
@@ -22,6 +23,7 @@ mod mounts;
 mod params;
 mod people;
 mod playlists;
+mod programme;
 mod queue;
 mod recordings;
 mod reports;
@@ -30,6 +32,7 @@ mod setting_tables;
 mod settings;
 mod shows;
 mod sources;
+mod spots;
 mod track_audio;
 mod track_edits;
 mod tracks;
@@ -50,6 +53,7 @@ pub(crate) fn routes() -> OpenApiRouter<Api> {
         cluster::routes(),
         djs::routes(),
         domain::routes(),
+        downloads::routes(),
         episodes::routes(),
         events::routes(),
         files::routes(),
@@ -62,6 +66,7 @@ pub(crate) fn routes() -> OpenApiRouter<Api> {
         mounts::routes(),
         people::routes(),
         playlists::routes(),
+        programme::routes(),
         queue::routes(),
         recordings::routes(),
         reports::routes(),
@@ -69,6 +74,7 @@ pub(crate) fn routes() -> OpenApiRouter<Api> {
         settings::routes(),
         shows::routes(),
         sources::routes(),
+        spots::routes(),
         track_audio::routes(),
         tracks::routes(),
         track_edits::routes(),

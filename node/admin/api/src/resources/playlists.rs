@@ -44,7 +44,7 @@ impl From<NewPlaylistContent> for PlaylistContent {
     }
 }
 
-/// Without `content`, the playlist has the whole library.
+/// Without `content`, the playlist has the whole library, unless it is a clock.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct NewPlaylist {

@@ -1,7 +1,8 @@
 //! The queue of a mount's playlists.
 
 use autoradio_proto::admin::{
-    EditQueueRequest, GetQueueRequest, QueueReply, edit_queue_request::Edit, library_server::Library,
+    EditQueueRequest, GetQueueRequest, MoveEntry, PinTrack, QueueReply, edit_queue_request::Edit,
+    library_server::Library,
 };
 use axum::extract::State;
 use serde::Deserialize;
@@ -18,7 +19,9 @@ pub(super) fn routes() -> OpenApiRouter<Api> {
     OpenApiRouter::default()
         .routes(routes!(get_queue, add_to_queue))
         .routes(routes!(skip_queue_entry))
+        .routes(routes!(pin_track))
         .routes(routes!(remove_queue_entry))
+        .routes(routes!(move_queue_entry))
 }
 
 async fn edit(api: &Api, login: &Login, mount: &MountPath, edit: Edit) -> Result<Json<QueueReply>, Problem> {
@@ -83,14 +86,40 @@ async fn skip_queue_entry(
     edit(&api, &login, &mount, Edit::Skip(skip.entry.unwrap_or_default())).await
 }
 
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct NewPin {
+    /// The track's id, or its path in the library.
+    track: String,
+    /// When it plays.
+    time_ms: u64,
+    /// Whether it waits for the song's end. Otherwise it starts on the second, and fades the song out.
+    #[serde(default)]
+    waits: bool,
+}
+
+/// Pin a track to a time
+#[utoipa::path(
+    post, path = "/mounts/{mount}/queue/pins", tag = "music", params(MountPath), request_body = NewPin,
+    responses((status = 200, description = "The queue", body = QueueReply))
+)]
+async fn pin_track(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Path(mount): Path<MountPath>,
+    Json(NewPin { track, time_ms, waits }): Json<NewPin>,
+) -> Result<Json<QueueReply>, Problem> {
+    edit(&api, &login, &mount, Edit::Pin(PinTrack { track, time_ms, waits })).await
+}
+
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
 struct EntryPath {
-    /// The id of an upcoming entry.
+    /// The `id` of an entry in the queue.
     entry: String,
 }
 
-/// Remove an upcoming entry from the queue
+/// Remove an upcoming entry, a pin or a listener's request
 #[utoipa::path(
     delete, path = "/mounts/{mount}/queue/{entry}", tag = "music", params(MountPath, EntryPath),
     responses((status = 200, description = "The queue", body = QueueReply))
@@ -102,4 +131,28 @@ async fn remove_queue_entry(
     Path(EntryPath { entry }): Path<EntryPath>,
 ) -> Result<Json<QueueReply>, Problem> {
     edit(&api, &login, &mount, Edit::Remove(entry)).await
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct QueueMove {
+    /// The id of the upcoming entry that will follow it. Without it, the song moves behind the last one.
+    before: Option<String>,
+}
+
+/// Move an upcoming song
+///
+/// Inserts keep their rules. The songs may have other ids afterwards.
+#[utoipa::path(
+    post, path = "/mounts/{mount}/queue/{entry}/move", tag = "music", params(MountPath, EntryPath),
+    request_body = QueueMove, responses((status = 200, description = "The queue", body = QueueReply))
+)]
+async fn move_queue_entry(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Path(mount): Path<MountPath>,
+    Path(EntryPath { entry }): Path<EntryPath>,
+    Json(QueueMove { before }): Json<QueueMove>,
+) -> Result<Json<QueueReply>, Problem> {
+    edit(&api, &login, &mount, Edit::Move(MoveEntry { id: entry, before: before.unwrap_or_default() })).await
 }

@@ -109,7 +109,7 @@ async fn list_mount_settings(
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
 struct ResourcePath {
-    /// `mount`, `show`, `playlist`, `dj` or `alert`.
+    /// `mount`, `show`, `playlist`, `download`, `dj` or `alert`.
     #[param(example = "show")]
     resource: String,
 }

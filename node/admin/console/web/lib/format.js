@@ -134,6 +134,12 @@ export function formatTime(ms) {
   return `${twoDigits(hour)}:${twoDigits(minute)}`;
 }
 
+/**
+ * The time of day, to the second.
+ * @param {number} ms
+ */
+export const formatSeconds = ms => `${formatTime(ms)}:${twoDigits(zonedParts(ms).second)}`;
+
 /** @param {number} ms */
 export function formatDay(ms) {
   const { day, month } = zonedParts(ms);

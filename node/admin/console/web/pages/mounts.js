@@ -13,6 +13,7 @@ import { listenersTab } from "./mounts/listeners.js";
 import { needsEncoder, streamName } from "./mounts/mount.js";
 import { nowTab } from "./mounts/now.js";
 import { playlistsTab } from "./mounts/playlists.js";
+import { programmeTab } from "./mounts/programme.js";
 import { settingsTab } from "./mounts/settings.js";
 import { shareTab } from "./mounts/share.js";
 import { MOUNTS_REFRESH_MS, mountTable, newMountButton, stateBadge } from "./parts/mount-table.js";
@@ -28,6 +29,7 @@ const TABS = [
   { name: "encoder", label: "Encoder", render: encoderTab, isShown: needsEncoder },
   { name: "djs", label: "DJs", render: djsTab },
   { name: "playlists", label: "Playlists", render: playlistsTab, isShown: mount => !mount.settings.transcode },
+  { name: "programme", label: "Programme", render: programmeTab, isShown: mount => !mount.settings.transcode },
   { name: "fallback", label: "Fallback", render: fallbackTab },
   { name: "share", label: "Share", render: shareTab },
   { name: "settings", label: "Settings", render: settingsTab },

@@ -1,9 +1,10 @@
-// The music library at #/music, a track at #/music/track/ID, the playlists at #/music/playlists, and their editor at
-// #/music/playlist/NAME.
+// The music library at #/music, a track at #/music/track/ID, the playlists at #/music/playlists, their editor at
+// #/music/playlist/NAME, and the downloads at #/music/downloads.
 
 import { api } from "../lib/api.js";
 import { canEdit, isOwner } from "../lib/session.js";
 import { pageHeader, tabs } from "../lib/ui.js";
+import { downloadsTab } from "./music/downloads.js";
 import { libraryTab } from "./music/library.js";
 import { missingTab } from "./music/missing.js";
 import { playlistEditor } from "./music/playlist-editor.js";
@@ -14,6 +15,7 @@ import { unfinishedTab } from "./music/unfinished.js";
 const TABS = [
   { href: "#/music", label: "Library", content: libraryTab },
   { href: "#/music/playlists", label: "Playlists", content: playlistsTab },
+  { href: "#/music/downloads", label: "Downloads", content: downloadsTab },
   { href: "#/music/missing", label: "Missing audio", content: missingTab },
   { href: "#/music/unfinished", label: "Unfinished uploads", content: unfinishedTab, needsOwner: true },
 ];

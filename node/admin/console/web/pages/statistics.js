@@ -1,4 +1,4 @@
-// Listener statistics, the play log and royalty reports.
+// Listener statistics, the play log, the report of spots and royalty reports.
 
 import { api } from "../lib/api.js";
 import { h } from "../lib/dom.js";
@@ -7,10 +7,12 @@ import { pageHeader, tabs } from "../lib/ui.js";
 import { listenersView } from "./statistics/listeners.js";
 import { playsView } from "./statistics/plays.js";
 import { reportsView } from "./statistics/reports.js";
+import { spotsView } from "./statistics/spots.js";
 
 const VIEWS = [
   { path: "", label: "Listeners", create: listenersView },
   { path: "plays", label: "Play log", create: playsView },
+  { path: "spots", label: "Spots", create: spotsView },
   { path: "reports", label: "Reports", create: reportsView },
 ];
 

@@ -118,6 +118,10 @@ pub(super) fn all(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
     let tracks = library.tracks.iter().map(|(id, track)| Item::Track { id: *id, track: track.clone() });
     all.extend(mounts.chain(playlists).chain(tracks).map(Candidate::of_item));
     all.extend(Candidate::of_broadcasts(&catalog));
+    all.extend(library.downloads.iter().map(|(id, it)| Candidate {
+        mount: it.mount.clone(),
+        ..Candidate::new(Kind::Download, &it.path, Content::Download(*id, it.clone()))
+    }));
     let file = |(name, file): (autoradio_machine::FileName, _)| {
         Candidate::new(Kind::File, name.to_string(), Content::File(name, file))
     };

@@ -4,9 +4,9 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use autoradio_library::{AudioUse, NeededAudio, retention::collections};
 use autoradio_machine::{
-    Catalog, FileName, MountName, StoredFile,
+    Catalog, FileName, MountName, StoredFile, UniqueId,
     bin::{BinId, Item},
-    library::{BroadcastKey, Clip, Episode},
+    library::{BroadcastKey, Clip, Download, Episode},
     show::Show,
 };
 use autoradio_proto::admin::ItemInfo;
@@ -24,6 +24,7 @@ pub(crate) enum Kind {
     Episode,
     Upload,
     Playlist,
+    Download,
     File,
     Dns,
     Setting,
@@ -36,13 +37,14 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    pub(crate) const NAMES: [(Self, &'static str); 15] = [
+    pub(crate) const NAMES: [(Self, &'static str); 16] = [
         (Self::Mount, "mount"),
         (Self::Dj, "dj"),
         (Self::Show, "show"),
         (Self::Episode, "episode"),
         (Self::Upload, "upload"),
         (Self::Playlist, "playlist"),
+        (Self::Download, "download"),
         (Self::File, "file"),
         (Self::Dns, "dns"),
         (Self::Setting, "setting"),
@@ -70,12 +72,13 @@ pub(crate) enum State {
     Failed,
 }
 
-/// What a restore writes.
+/// The data that a restore writes.
 #[derive(Clone, Debug)]
 pub(crate) enum Content {
     Item(Item),
     Episode(BroadcastKey, Arc<Episode>),
     Upload(BroadcastKey, Arc<Clip>),
+    Download(UniqueId, Arc<Download>),
     File(FileName, StoredFile),
     /// A key of the store, and its value.
     Key(Bytes, Bytes),

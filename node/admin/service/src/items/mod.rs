@@ -2,6 +2,7 @@
 
 mod candidate;
 mod mount_parts;
+mod places;
 mod restorer;
 mod selection;
 mod warnings;

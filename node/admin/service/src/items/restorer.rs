@@ -1,15 +1,16 @@
 //! Restores items. It changes nothing that the cluster has. Each command is atomic, so an interrupted restore can be
 //! run again. A dry run applies the same commands to a copy of the store.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{cell::RefCell, collections::BTreeSet, sync::Arc};
 
 use autoradio_cluster::caller::Requester;
 use autoradio_episodes::kept_until_ms;
-use autoradio_library::release_cover;
+use autoradio_library::{TrackIndex, release_cover};
 use autoradio_machine::{
     Catalog, Command, Level, ListWrite, Machine, MountName, Op, PutRequest, RangeRequest, Response, TxnRequest,
+    UniqueId,
     bin::{BinId, BinWrite, Item, MountItem, RestoredMount},
-    library::{LibraryWrite, Track},
+    library::{Download, Library, LibraryWrite, Track},
 };
 use autoradio_placement::{ClusterView, alias};
 use autoradio_proto::admin::PutFileRequest;
@@ -19,6 +20,7 @@ use tonic::{Code, Status};
 use super::{
     Candidate, Content, Kind, State,
     mount_parts::{self, OLD_PASSWORD},
+    places::Places,
     warnings,
 };
 use crate::{
@@ -58,7 +60,14 @@ pub(crate) async fn restore(
 ) -> Result<(Vec<Candidate>, Catalog), Status> {
     mounts::current(&context.raft).await?;
     let copy = is_dry_run.then(|| context.raft.read(Machine::clone));
-    let mut restorer = Restorer { context: context.clone(), asker: asker.clone(), runtime: Handle::current(), copy };
+    let mut restorer = Restorer {
+        context: context.clone(),
+        asker: asker.clone(),
+        runtime: Handle::current(),
+        copy,
+        saved_library: saved.as_ref().map(|saved| saved.catalog().library),
+        index: RefCell::default(),
+    };
     // A library has up to 200,000 tracks, which would hold up the runtime's thread.
     let work = spawn_blocking(move || restorer.run(&mut items, saved.as_deref()).map(|()| (items, restorer.catalog())));
     work.await.map_err(|error| Status::internal(error.to_string()))?
@@ -70,6 +79,9 @@ struct Restorer {
     runtime: Handle,
     /// The store of a dry run.
     copy: Option<Machine>,
+    /// The library of the backup.
+    saved_library: Option<Library>,
+    index: RefCell<TrackIndex>,
 }
 
 fn pending<'a>(items: &'a mut [Candidate], kinds: &[Kind]) -> Vec<&'a mut Candidate> {
@@ -90,6 +102,16 @@ fn is_as_saved(present: &Track, saved: &Track) -> bool {
     let has_tags =
         present.tags.differences(&saved.tags).all(|tag| saved.sha256.is_empty() && !present.edited.contains(&tag));
     has_tags && (&present.mount, &present.paths, present.cues) == (&saved.mount, &saved.paths, saved.cues)
+}
+
+/// The result for a download that the cluster has, or whose track another download has.
+fn plan_download(catalog: &Catalog, id: UniqueId, saved: &Download) -> Option<Outcome> {
+    let (_, present) = catalog.library.downloads.iter().find(|(other, it)| {
+        let has_track = saved.state.track.is_some() && it.state.track == saved.state.track;
+        **other == id || has_track || (&it.mount, &it.path) == (&saved.mount, &saved.path)
+    })?;
+    let is_equal = **present == Download { state: present.state.clone(), ..saved.clone() };
+    Some(existing(is_equal, "the cluster has this download, with other settings"))
 }
 
 fn text_bytes(item: &Candidate) -> usize {
@@ -189,7 +211,7 @@ impl Restorer {
                 if text_bytes(alike[0]) > SHORT_TRACK_BYTES { LONG_TRACKS_PER_WRITE } else { SHORT_TRACKS_PER_WRITE };
             alike.chunks_mut(count).try_for_each(|batch| self.step(batch, Self::plan_library))?;
         }
-        pending(items, &[Kind::Playlist])
+        pending(items, &[Kind::Playlist, Kind::Download])
             .into_iter()
             .try_for_each(|item| self.step(&mut [item], Self::plan_library))?;
         self.restore_mounts(pending(items, &[Kind::Mount]))?;
@@ -243,10 +265,12 @@ impl Restorer {
         (returning.count() > 0).then(|| Command::Bin(Box::new(BinWrite::new(library, mount, &entries))))
     }
 
-    /// Plans tracks or playlists of one mount.
+    /// Plans tracks, playlists or downloads of one mount.
     fn plan_library(&self, catalog: &Catalog, items: &[&mut Candidate]) -> (Option<Command>, Vec<Outcome>) {
         let (library, mut write) = (&catalog.library, LibraryWrite::new(items[0].mount.clone(), catalog.revision));
         let (mut outcomes, mut added) = (Vec::new(), BTreeSet::new());
+        let mut index = self.index.borrow_mut();
+        let mut places = Places::new(library, &mut index, self.saved_library.as_ref());
         for item in items {
             outcomes.push(match &item.content {
                 Content::Item(Item::Track { id, track }) => match library.tracks.get(id) {
@@ -273,15 +297,28 @@ impl Restorer {
                         );
                         (State::Restored, "the audio that it replaces is now in the bin".into())
                     }
-                    None => {
-                        write = write.track(*id, track);
-                        restored()
-                    }
+                    None => match places.assign(track) {
+                        Ok((track, note)) => {
+                            write = write.track(*id, &track);
+                            (State::Restored, note)
+                        }
+                        Err(reason) => {
+                            added.remove(id);
+                            (State::Skipped, reason)
+                        }
+                    },
                 },
                 Content::Item(Item::Playlist { name, playlist }) => match library.playlists.get(name) {
                     Some(present) => existing(present == playlist, "another playlist has this name"),
                     None => {
                         write = write.playlist(name, Some(playlist));
+                        restored()
+                    }
+                },
+                Content::Download(id, download) => match plan_download(catalog, *id, download) {
+                    Some(outcome) => outcome,
+                    None => {
+                        write = write.download(*id, Some(download));
                         restored()
                     }
                 },

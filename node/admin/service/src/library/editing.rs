@@ -1,11 +1,14 @@
 //! Applies edits to tracks and folders, in as many writes as they need.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use autoradio_cluster::caller::Requester;
 use autoradio_library::UNDO_MS;
 use autoradio_machine::{
-    Level,
+    Level, MountName,
     library::{Track, TrackId},
 };
 use autoradio_proto::{
@@ -19,7 +22,7 @@ use autoradio_text::{Action, advise, invalid};
 use tonic::Status;
 
 use super::{
-    Visible, change, common_owner,
+    Visible, change,
     edits::{Edit, Plan, Target},
     from_library, permit,
     tracks::{info, task},
@@ -28,10 +31,6 @@ use crate::{Context, error::from_refusal, mounts};
 
 /// Each track stores its own copy of a cover.
 const COVER_TRACKS_MAX: usize = 100;
-
-async fn visible(context: &Context, asker: &Requester) -> Result<Visible, Status> {
-    Visible::of(&context.raft, asker, mounts::current(&context.raft).await?).await
-}
 
 fn require_new_nodes(context: &Context) -> Result<(), Status> {
     context.raft.read(|machine| machine.require_level(Level::NINTH)).map_err(|refusal| from_refusal(&refusal))
@@ -48,21 +47,41 @@ fn find_all(visible: &Visible, tracks: &[String], count_max: usize) -> Result<Ve
     Ok(ids)
 }
 
+/// Tracks that the caller may edit.
+struct Chosen {
+    visible: Visible,
+    ids: Vec<TrackId>,
+    /// The mount whose operators may make the edit.
+    owner: Option<MountName>,
+}
+
+/// Finds the tracks, and checks that the cluster and the caller can make the edit.
+async fn choose(
+    context: &Context,
+    asker: &Requester,
+    edit: &Edit,
+    find: impl FnOnce(&Visible) -> Result<Vec<TrackId>, Status> + Send + 'static,
+) -> Result<Chosen, Status> {
+    if edit.is_new() {
+        require_new_nodes(context)?;
+    }
+    let visible = Visible::of(&context.raft, asker, mounts::current(&context.raft).await?).await?;
+    let ids = visible.clone().search(find).await?;
+    let owner = edit.owner(&visible.catalog, &ids)?;
+    permit(&context.raft, asker, owner.as_ref()).await?;
+    Ok(Chosen { visible, ids, owner })
+}
+
 /// Returns the chosen tracks, and the plan that was applied.
 async fn apply(
     context: &Context,
     asker: &Requester,
     edit: Edit,
-    choose: impl FnOnce(&Visible) -> Result<Vec<TrackId>, Status> + Send + 'static,
+    Chosen { visible, ids, owner }: Chosen,
 ) -> Result<(Vec<TrackId>, Arc<Plan>), Status> {
-    if edit.is_new() {
-        require_new_nodes(context)?;
-    }
-    let (edit, visible) = (Arc::new(edit), visible(context, asker).await?);
-    let (ids, planned) = (visible.clone().search(choose).await?, edit.clone());
-    let owner = edit.owner(&visible.catalog, &ids)?;
-    permit(&context.raft, asker, owner.as_ref()).await?;
-    let (plan, ids) = visible.search(move |visible| Ok((Arc::new(planned.plan(visible, &ids)?), ids))).await?;
+    let (edit, now_ms) = (Arc::new(edit), context.clock.now_ms());
+    let planned = edit.clone();
+    let (plan, ids) = visible.search(move |visible| Ok((Arc::new(planned.plan(visible, &ids, now_ms)?), ids))).await?;
     let mut done = 0;
     while done < plan.targets.len() {
         let (edit, plan, owner) = (edit.clone(), plan.clone(), owner.clone());
@@ -85,9 +104,13 @@ pub(super) async fn edit_tracks(
     edit: Option<TrackEdit>,
     may_share_path: bool,
 ) -> Result<EditTracksReply, Status> {
+    // A client asks this before it begins a series of changes.
+    if tracks.is_empty() && edit.is_none() {
+        return require_new_nodes(context).map(|()| EditTracksReply::default());
+    }
     let edit = Edit::Fields { edit: Box::new(edit.unwrap_or_default()), may_share_path };
-    let (ids, plan) =
-        apply(context, asker, edit, move |visible| find_all(visible, &tracks, TRACKS_PER_CALL_MAX)).await?;
+    let chosen = choose(context, asker, &edit, move |visible| find_all(visible, &tracks, TRACKS_PER_CALL_MAX)).await?;
+    let (ids, plan) = apply(context, asker, edit, chosen).await?;
     Ok(reply(context, &ids, &plan))
 }
 
@@ -108,7 +131,7 @@ pub(super) async fn move_folder(
         _ => {}
     }
     let edit = Edit::Folder { from: from.clone(), to, mount: request.mount };
-    let choose = move |visible: &Visible| {
+    let find = move |visible: &Visible| {
         let ids =
             Vec::from_iter(visible.tracks().filter(|(_, track)| track.path_in(&from).is_some()).map(|(id, _)| id));
         if ids.is_empty() {
@@ -117,7 +140,8 @@ pub(super) async fn move_folder(
             Ok(ids)
         }
     };
-    let (_, plan) = apply(context, asker, edit, choose).await?;
+    let chosen = choose(context, asker, &edit, find).await?;
+    let (_, plan) = apply(context, asker, edit, chosen).await?;
     let tracks = plan.targets.iter().filter(|target| matches!(target, Target::Track(_))).count();
     Ok(MoveFolderReply { tracks: u32::try_from(tracks).unwrap_or(u32::MAX), warnings: plan.warnings.clone() })
 }
@@ -133,26 +157,14 @@ pub(super) async fn set_cover(
             invalid!("the picture is larger than 1 MiB; scale it down to 600 pixels").in_field("picture"),
         ));
     }
-    require_new_nodes(context)?;
-    let find = move |visible: &Visible| {
-        let ids = find_all(visible, &tracks, COVER_TRACKS_MAX)?;
-        let owner =
-            common_owner(ids.iter().filter_map(|id| Some(visible.catalog.library.tracks.get(id)?.mount.as_ref())));
-        Ok((ids, owner))
-    };
-    let (ids, owner) = visible(context, asker).await?.search(find).await?;
-    permit(&context.raft, asker, owner.as_ref()).await?;
-    let mut covers = Vec::new();
+    let discard_ms = context.clock.now_ms() + UNDO_MS;
+    let mut edit = Edit::Cover { covers: BTreeMap::new(), discard_ms };
+    let chosen = choose(context, asker, &edit, move |visible| find_all(visible, &tracks, COVER_TRACKS_MAX)).await?;
     if !picture.is_empty() {
-        let task = task(context, asker, owner, "a cover".into()).await?;
-        covers = context
-            .playout
-            .library()
-            .store_covers(task, picture, ids.clone())
-            .await
-            .map_err(|error| from_library(&error))?;
+        let task = task(context, asker, chosen.owner.clone(), "a cover".into()).await?;
+        let covers = context.playout.library().store_covers(task, picture, chosen.ids.clone()).await;
+        edit = Edit::Cover { covers: covers.map_err(|error| from_library(&error))?.into_iter().collect(), discard_ms };
     }
-    let edit = Edit::Cover { covers: covers.into_iter().collect(), discard_ms: context.clock.now_ms() + UNDO_MS };
-    let (ids, plan) = apply(context, asker, edit, move |_| Ok(ids)).await?;
+    let (ids, plan) = apply(context, asker, edit, chosen).await?;
     Ok(reply(context, &ids, &plan))
 }

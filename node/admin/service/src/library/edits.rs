@@ -1,5 +1,7 @@
 //! Decides what an edit does to tracks and playlists. This module does no IO.
 
+mod giving;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use autoradio_library::release_cover;
@@ -15,6 +17,9 @@ use super::{Visible, common_owner, existing_owner, parse_owner};
 
 /// The most playlists that a reply warns about.
 const WARNINGS_MAX: usize = 20;
+
+/// Tracks as they are, and as they will be.
+type Changes<'a> = BTreeMap<TrackId, (&'a Track, Track)>;
 
 /// A change that applies to each of some tracks.
 #[derive(Clone, Debug)]
@@ -38,7 +43,6 @@ pub(super) enum Target {
 /// An edit that is valid for all its tracks.
 pub(super) struct Plan {
     pub(super) targets: Vec<Target>,
-
     pub(super) warnings: Vec<String>,
 }
 
@@ -200,7 +204,7 @@ impl Edit {
     }
 
     /// Checks the edit for all the tracks.
-    pub(super) fn plan(&self, visible: &Visible, ids: &[TrackId]) -> Result<Plan, Status> {
+    pub(super) fn plan(&self, visible: &Visible, ids: &[TrackId], now_ms: u64) -> Result<Plan, Status> {
         let catalog = &visible.catalog;
         let mut changes = BTreeMap::new();
         for (id, old) in ids.iter().filter_map(|id| Some((*id, &**catalog.library.tracks.get(id)?))) {
@@ -213,6 +217,7 @@ impl Edit {
             if !matches!(self, Self::Fields { may_share_path: true, .. }) {
                 check_places(catalog, &changes)?;
             }
+            giving::check(catalog, &changes, now_ms)?;
             for (name, playlist) in catalog.library.playlists.iter().filter(|(_, it)| visible.shows(it.mount.as_ref()))
             {
                 let (followed, chosen) = (self.follow(playlist), BTreeSet::from_iter(&playlist.tracks));
@@ -278,7 +283,7 @@ impl Edit {
 }
 
 /// Rejects changes that would put two tracks of one mount at one path. An upload could then not tell which to replace.
-fn check_places(catalog: &Catalog, changes: &BTreeMap<TrackId, (&Track, Track)>) -> Result<(), Status> {
+fn check_places(catalog: &Catalog, changes: &Changes<'_>) -> Result<(), Status> {
     let taken = |path: &str| {
         let error =
             advise!(Action::ListTracks, "another track has the path {path}; rename or delete one of them first");

@@ -22,7 +22,7 @@ const SEARCH_WORDS_MAX: usize = 16;
 /// The most folders in one reply.
 const FOLDERS_MAX: usize = 10_000;
 
-/// What a track is sorted by, before its path.
+/// The sort key of a track. Its path breaks ties.
 type Key = (String, u64);
 
 type KeyOf = fn(&Track) -> Key;
@@ -87,7 +87,7 @@ fn sorted_page<'a>(
     Ok(keyed[start..end].iter().map(|(_, id, track)| (*id, *track)).collect())
 }
 
-pub(super) fn tracks(visible: &Visible, request: &ListTracksRequest) -> Result<ListTracksReply, Status> {
+pub(super) fn tracks(visible: &Visible, request: &ListTracksRequest, now_ms: u64) -> Result<ListTracksReply, Status> {
     let (library, references) = (&visible.catalog.library, visible.references());
     let words: Vec<_> = request.search.split_whitespace().map(unicode::fold).collect();
     let limit = if request.limit == 0 { TRACKS_PER_CALL_MAX } else { request.limit as usize };
@@ -99,7 +99,7 @@ pub(super) fn tracks(visible: &Visible, request: &ListTracksRequest) -> Result<L
     let chosen = request.tracks.iter().map(|it| references.find(it)).collect::<Result<BTreeMap<_, _>, _>>()?;
     let mut found = match request.playlist.as_str() {
         "" => library.tracks.iter().map(|(id, track)| (*id, &**track)).collect(),
-        name => library.members(playlists::find(visible, name)?.1),
+        name => library.members(playlists::find(visible, name)?.1, now_ms),
     };
     let (folder, mut text) = (request.folder.trim_matches('/'), String::new());
     found.retain(|(id, track)| {

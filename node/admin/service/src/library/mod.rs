@@ -1,10 +1,13 @@
 //! The calls of the Library service.
 
+pub(crate) mod clocks;
 mod copies;
 mod editing;
 mod edits;
 mod listing;
+pub(crate) mod playlist_warnings;
 pub(crate) mod playlists;
+mod programme;
 mod queue;
 mod references;
 mod tracks;
@@ -15,16 +18,17 @@ use autoradio_library::{LibraryError, Person, UNDO_MS};
 use autoradio_machine::{
     Catalog, Command, Level, Machine, MountName, Response as Applied,
     bin::Item,
-    library::{self, LibraryWrite},
+    library::{self, LibraryWrite, Track, TrackId},
 };
 use autoradio_proto::{
     admin::{
         CheckCopiesReply, CheckCopiesRequest, DeletePlaylistReply, DeletePlaylistRequest, DeleteTracksReply,
         DeleteTracksRequest, DeleteUnfinishedRequest, EditQueueRequest, EditTrackRequest, EditTracksReply,
-        EditTracksRequest, GetQueueRequest, ListFoldersReply, ListFoldersRequest, ListMissingReply, ListMissingRequest,
-        ListPlaylistsReply, ListPlaylistsRequest, ListTracksReply, ListTracksRequest, ListUnfinishedRequest,
-        MoveFolderReply, MoveFolderRequest, PutPlaylistReply, PutPlaylistRequest, QueueReply, SetCoverRequest,
-        TrackInfo, UnfinishedList, UploadTrackReply, UploadTrackRequest,
+        EditTracksRequest, GetProgrammeRequest, GetQueueRequest, ListFoldersReply, ListFoldersRequest,
+        ListMissingReply, ListMissingRequest, ListPlaylistsReply, ListPlaylistsRequest, ListTracksReply,
+        ListTracksRequest, ListUnfinishedRequest, MoveFolderReply, MoveFolderRequest, ProgrammeReply, PutPlaylistReply,
+        PutPlaylistRequest, QueueReply, SetCoverRequest, TrackInfo, UnfinishedList, UploadTrackReply,
+        UploadTrackRequest,
         library_server::{Library, LibraryServer},
     },
     failure,
@@ -52,7 +56,7 @@ fn parse_owner(mount: &str) -> Result<Option<MountName>, Status> {
 }
 
 /// Like [`parse_owner`], for new music. A misspelt mount would make it unplayable.
-fn existing_owner(catalog: &Catalog, mount: &str) -> Result<Option<MountName>, Status> {
+pub(crate) fn existing_owner(catalog: &Catalog, mount: &str) -> Result<Option<MountName>, Status> {
     match parse_owner(mount)? {
         Some(name) if !catalog.mounts.contains_key(&name) => Err(no_mount(mount)),
         owner => Ok(owner),
@@ -66,6 +70,15 @@ fn common_owner<'a>(owners: impl Iterator<Item = Option<&'a MountName>>) -> Opti
 
 fn owner_text(mount: Option<&MountName>) -> String {
     mount.map(ToString::to_string).unwrap_or_default()
+}
+
+/// Finds a track that a mount may play, by its id or its path. A path takes a search of the whole library.
+pub(crate) fn find_track<'a>(
+    library: &'a library::Library,
+    mount: &MountName,
+    reference: &str,
+) -> Result<(TrackId, &'a Track), Status> {
+    references::References::new(library, |track: &Track| track.is_usable_by(Some(mount))).find(reference)
 }
 
 pub(crate) fn from_library(error: &LibraryError) -> Status {
@@ -183,9 +196,9 @@ impl Library for AdminService {
     }
 
     async fn list_tracks(&self, request: Request<ListTracksRequest>) -> Result<Response<ListTracksReply>, Status> {
-        let (Context { raft, .. }, asker, request) = self.library_call(request).await?;
-        let visible = Visible::of(&raft, &asker, mounts::latest(&raft).await).await?;
-        visible.search(move |visible| listing::tracks(visible, &request)).await.map(Response::new)
+        let (Context { raft, clock, .. }, asker, request) = self.library_call(request).await?;
+        let (visible, now_ms) = (Visible::of(&raft, &asker, mounts::latest(&raft).await).await?, clock.now_ms());
+        visible.search(move |visible| listing::tracks(visible, &request, now_ms)).await.map(Response::new)
     }
 
     async fn edit_track(&self, request: Request<EditTrackRequest>) -> Result<Response<TrackInfo>, Status> {
@@ -262,7 +275,8 @@ impl Library for AdminService {
             permit(&context.raft, &asker, parse_owner(&request.mount)?.as_ref()).await?;
         }
         let seed = getrandom::u32().map_err(|error| Status::internal(error.to_string()))?;
-        change(&context, &asker, move |visible| playlists::put(visible, &request, &expected, seed))
+        let clock = crate::shows::clock(&context).await?;
+        change(&context, &asker, move |visible| playlists::put(visible, &request, &expected, seed, &clock))
             .await
             .map(Response::new)
     }
@@ -271,9 +285,9 @@ impl Library for AdminService {
         &self,
         request: Request<ListPlaylistsRequest>,
     ) -> Result<Response<ListPlaylistsReply>, Status> {
-        let (Context { raft, .. }, asker, _) = self.library_call(request).await?;
-        let visible = Visible::of(&raft, &asker, mounts::latest(&raft).await).await?;
-        visible.search(|visible| Ok(playlists::list(visible))).await.map(Response::new)
+        let (Context { raft, clock, .. }, asker, _) = self.library_call(request).await?;
+        let (visible, now_ms) = (Visible::of(&raft, &asker, mounts::latest(&raft).await).await?, clock.now_ms());
+        visible.search(move |visible| Ok(playlists::list(visible, now_ms))).await.map(Response::new)
     }
 
     async fn delete_playlist(
@@ -297,5 +311,10 @@ impl Library for AdminService {
     async fn edit_queue(&self, request: Request<EditQueueRequest>) -> Result<Response<QueueReply>, Status> {
         let (context, asker, request) = self.library_call(request).await?;
         queue::edit(&context, &asker, request).await.map(Response::new)
+    }
+
+    async fn get_programme(&self, request: Request<GetProgrammeRequest>) -> Result<Response<ProgrammeReply>, Status> {
+        let (context, _, request) = self.library_call(request).await?;
+        programme::get(&context, &request).await.map(Response::new)
     }
 }

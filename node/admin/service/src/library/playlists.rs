@@ -1,17 +1,31 @@
 //! Creates, changes, lists and deletes playlists. This module does no IO.
 
-use std::collections::{BTreeMap, BTreeSet};
+#[cfg(test)]
+mod tests;
 
-use autoradio_machine::library::{LibraryWrite, Playlist, PlaylistName, Track, TrackId};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use autoradio_machine::{
+    Catalog, MountName,
+    library::{Library, LibraryWrite, Members, Playlist, PlaylistName, Selection, Track, TrackId},
+};
 use autoradio_proto::{
-    admin::{ListPlaylistsReply, PlaylistContent, PlaylistInfo, PutPlaylistReply, PutPlaylistRequest},
+    admin::{
+        ListPlaylistsReply, PlaylistContent, PlaylistInfo, PlaylistSettings, PutPlaylistReply, PutPlaylistRequest,
+    },
     failure,
 };
+use autoradio_schedule::Clock;
 use autoradio_settings::{ETag, Resource};
 use autoradio_text::{Action, InvalidValue, advise, invalid, shell};
 use tonic::Status;
 
-use super::{Visible, existing_owner, owner_text, references::References, tracks::length_ms};
+use super::{
+    Visible, clocks, existing_owner, owner_text, playlist_warnings, references::References, tracks::length_ms,
+};
 use crate::if_match::IfMatch;
 
 /// The most unknown tracks that a reply names.
@@ -25,28 +39,60 @@ pub(super) fn find<'a>(visible: &'a Visible, name: &str) -> Result<(PlaylistName
     }
 }
 
-fn info(visible: &Visible, name: &PlaylistName, playlist: &Playlist) -> PlaylistInfo {
-    // The order does not matter here, and a shuffled playlist is not sorted.
-    let members = visible.catalog.library.members(&Playlist { shuffle: true, ..playlist.clone() });
-    let users = visible.catalog.mounts.iter().filter(|(_, mount)| {
-        mount.playlist.iter().any(|it| it.name == *name) || mount.shows.iter().any(|it| it.playlist() == Some(name))
-    });
-    PlaylistInfo {
-        name: name.to_string(),
-        mount: owner_text(playlist.mount.as_ref()),
-        tracks: playlist.tracks.iter().map(ToString::to_string).collect(),
-        folders: playlist.folders.clone(),
-        settings: Some(playlist.read()),
-        etag: ETag::of_playlist(playlist).to_string(),
-        track_count: u32::try_from(members.len()).unwrap_or(u32::MAX),
-        length_ms: members.iter().map(|(_, track)| length_ms(track)).sum(),
-        mounts: users.map(|(mount, _)| mount.to_string()).collect(),
+/// Describes playlists. It finds the mounts' playlists, and each owner's inserts, only once.
+struct Describer<'a> {
+    library: &'a Library,
+    users: BTreeMap<&'a PlaylistName, BTreeSet<&'a MountName>>,
+    members: BTreeMap<Option<&'a MountName>, Members<'a>>,
+    now_ms: u64,
+}
+
+impl<'a> Describer<'a> {
+    fn new(catalog: &'a Catalog, now_ms: u64) -> Self {
+        Self { library: &catalog.library, users: clocks::users(catalog), members: BTreeMap::new(), now_ms }
+    }
+
+    /// The tracks of [`Library::members`] in any order, because sorting takes most of its time.
+    fn tracks(&mut self, name: &PlaylistName, playlist: &'a Playlist) -> Vec<(TrackId, &'a Track)> {
+        let (library, owner) = (self.library, playlist.mount.as_ref());
+        let members = self.members.entry(owner).or_insert_with(|| Members::new(library, owner, self.now_ms));
+        let mut all = Vec::new();
+        for part in clocks::with_all_steps(library, [name]).into_values() {
+            let mut found = members.of(&Playlist { shuffle: true, ..part.clone() }, self.now_ms);
+            // A shuffled playlist leaves out the chosen inserts, which one in order plays.
+            if !part.shuffle && !found.iter().any(|(id, _)| members.is_insert(*id)) {
+                let chosen = part.tracks.iter().filter(|id| members.is_insert(**id));
+                found.extend(chosen.filter_map(|id| Some((*id, library.track_for(*id, part.mount.as_ref())?))));
+            }
+            all.append(&mut found);
+            if !playlist.clock.is_empty() {
+                all.sort_by_key(|(id, _)| *id);
+                all.dedup_by_key(|(id, _)| *id);
+            }
+        }
+        all
+    }
+
+    fn info(&mut self, name: &PlaylistName, playlist: &'a Playlist) -> PlaylistInfo {
+        let tracks = self.tracks(name, playlist);
+        PlaylistInfo {
+            name: name.to_string(),
+            mount: owner_text(playlist.mount.as_ref()),
+            tracks: playlist.tracks.iter().map(ToString::to_string).collect(),
+            folders: playlist.folders.clone(),
+            settings: Some(playlist.read()),
+            etag: ETag::of_playlist(playlist).to_string(),
+            track_count: u32::try_from(tracks.len()).unwrap_or(u32::MAX),
+            length_ms: tracks.iter().map(|(_, track)| length_ms(track)).sum(),
+            mounts: self.users.get(name).into_iter().flatten().map(ToString::to_string).collect(),
+        }
     }
 }
 
-pub(super) fn list(visible: &Visible) -> ListPlaylistsReply {
+pub(super) fn list(visible: &Visible, now_ms: u64) -> ListPlaylistsReply {
+    let mut describer = Describer::new(&visible.catalog, now_ms);
     let shown = visible.catalog.library.playlists.iter().filter(|(_, it)| visible.shows(it.mount.as_ref()));
-    ListPlaylistsReply { playlists: shown.map(|(name, playlist)| info(visible, name, playlist)).collect() }
+    ListPlaylistsReply { playlists: shown.map(|(name, playlist)| describer.info(name, playlist)).collect() }
 }
 
 /// The `new` tracks, and those of the `earlier` list that keep their places. Each of these follows the nearest track
@@ -87,7 +133,7 @@ fn fill(visible: &Visible, playlist: &mut Playlist, content: &PlaylistContent) -
         }
     }
     playlist.folders = content.folders.iter().map(|folder| folder.trim_matches('/').to_owned()).collect();
-    if playlist.tracks.is_empty() && playlist.folders.is_empty() {
+    if playlist.tracks.is_empty() && playlist.folders.is_empty() && playlist.selection == Selection::default() {
         return Err(failure::invalid(advise!(Action::AddTracks, "the playlist would have no tracks; add them first")));
     }
     let is_in_bin = |id| !library.tracks.contains_key(&id) && visible.catalog.bin.track_from(id) == Some(id);
@@ -106,30 +152,91 @@ fn fill(visible: &Visible, playlist: &mut Playlist, content: &PlaylistContent) -
     Ok(warnings)
 }
 
-/// The playlist that a request asks for, and the warnings.
+/// Replaces words such as `tomorrow` by their dates.
+fn with_dates(mut settings: PlaylistSettings, clock: &Clock) -> Result<PlaylistSettings, InvalidValue> {
+    for (field, text) in [("first_date", &mut settings.first_date), ("last_date", &mut settings.last_date)] {
+        if let Some(text) = text.as_mut().filter(|text| !text.trim().is_empty()) {
+            *text = clock.date(text).map_err(|error| error.in_field(field))?.to_string();
+        }
+    }
+    Ok(settings)
+}
+
+/// Whether this content is the default, which nobody would miss.
+fn is_whole_library<T>(tracks: &[T], folders: &[String]) -> bool {
+    tracks.is_empty() && matches!(folders, [folder] if folder.trim_matches('/').is_empty())
+}
+
+/// Removes the content of a playlist that has steps, and returns the warnings. Only a request that gives an empty
+/// content gives up tracks or folders.
+fn empty_clock(playlist: &mut Playlist, content: Option<&PlaylistContent>) -> Result<Vec<String>, InvalidValue> {
+    let is_empty = playlist.tracks.is_empty() && playlist.folders.is_empty();
+    let has_own = !is_empty && !is_whole_library(&playlist.tracks, &playlist.folders);
+    match content {
+        Some(content) if !content.tracks.is_empty() || !content.folders.is_empty() => {
+            let error = invalid!("a clock has no tracks or folders of its own; give them to one of its steps");
+            return Err(error.in_field("clock"));
+        }
+        None if has_own => {
+            let error =
+                invalid!("a clock would lose this playlist's tracks and folders; create another playlist for it");
+            let advice = Action::CreatePlaylist.with("NAME --clock PLAYLIST,PLAYLIST");
+            return Err(error.in_field("clock").with_advice(advice));
+        }
+        _ => {}
+    }
+    playlist.tracks.clear();
+    playlist.folders.clear();
+    Ok(Vec::from_iter(has_own.then(|| "it is now a clock, and no longer has its own tracks and folders".into())))
+}
+
+/// The playlist that a request asks for, and the warnings about its content. The caller checks a clock's steps, which
+/// other playlists of the same file may change.
 pub(crate) fn wanted(
     visible: &Visible,
     request: &PutPlaylistRequest,
     seed: u32,
+    clock: &Clock,
 ) -> Result<(Playlist, Vec<String>), Status> {
     let name: PlaylistName =
         request.name.parse().map_err(|error: InvalidValue| failure::invalid(error.in_field("name")))?;
-    let everything = PlaylistContent { folders: vec![String::new()], ..PlaylistContent::default() };
-    let (mut playlist, content) = if !request.create {
-        (find(visible, &request.name)?.1.clone(), request.content.as_ref())
+    let mut playlist = if !request.create {
+        find(visible, &request.name)?.1.clone()
     } else if visible.catalog.library.playlists.contains_key(&name) {
         return Err(failure::exists(
             invalid!("the playlist {name} exists; choose another name, or edit it").in_field("name"),
         ));
     } else {
-        let playlist =
-            Playlist { mount: existing_owner(&visible.catalog, &request.mount)?, seed, ..Playlist::default() };
-        (playlist, request.content.as_ref().or(Some(&everything)))
+        Playlist { mount: existing_owner(&visible.catalog, &request.mount)?, seed, ..Playlist::default() }
     };
-    let settings = request.settings.unwrap_or_default();
+    let (was_clock, had_selection) = (!playlist.clock.is_empty(), playlist.selection != Selection::default());
+    let settings = with_dates(request.settings.clone().unwrap_or_default(), clock).map_err(failure::invalid)?;
     autoradio_settings::change(&mut playlist, &settings, &request.clear).map_err(failure::invalid)?;
-    let warnings = content.map(|content| fill(visible, &mut playlist, content)).transpose()?.unwrap_or_default();
+    let has_selection = playlist.selection != Selection::default();
+    let everything = PlaylistContent { folders: vec![String::new()], ..PlaylistContent::default() };
+    let mut warnings = match request.content.as_ref() {
+        content if !playlist.clock.is_empty() => {
+            let content = content.filter(|it| was_clock || !is_whole_library(&it.tracks, &it.folders));
+            empty_clock(&mut playlist, content).map_err(failure::invalid)?
+        }
+        Some(content) => fill(visible, &mut playlist, content)?,
+        None if request.create => fill(visible, &mut playlist, &everything)?,
+        None if was_clock && !has_selection => {
+            let advice = Action::EditPlaylist.with(format!("{} FOLDER --clear clock", shell::quote(name.as_str())));
+            return Err(failure::invalid(advise!(advice, "without its steps, {name} has no tracks; give it some")));
+        }
+        None => Vec::new(),
+    };
     playlist.check().map_err(failure::invalid)?;
+    if has_selection && playlist.folders.is_empty() {
+        playlist.folders.push(String::new());
+        if !playlist.tracks.is_empty() {
+            warnings.push("its chosen tracks all play, and the selection adds tracks of the whole library".into());
+        }
+    }
+    if had_selection && !has_selection && request.content.is_none() && playlist.folders.iter().any(String::is_empty) {
+        warnings.push("without its selection, it has the whole library".into());
+    }
     Ok((playlist, warnings))
 }
 
@@ -138,25 +245,28 @@ pub(super) fn put(
     request: &PutPlaylistRequest,
     expected: &IfMatch,
     seed: u32,
+    clock: &Clock,
 ) -> Result<(LibraryWrite, PutPlaylistReply), Status> {
     if !request.create {
         expected.check(&ETag::of_playlist(find(visible, &request.name)?.1))?;
     }
-    let (playlist, warnings) = wanted(visible, request, seed)?;
-    let name = request.name.parse().map_err(failure::invalid)?;
+    let (playlist, mut warnings) = wanted(visible, request, seed, clock)?;
+    let name: PlaylistName = request.name.parse().map_err(failure::invalid)?;
+    let mut after = visible.clone();
+    after.catalog.library.playlists.insert(name.clone(), Arc::new(playlist.clone()));
+    clocks::check_steps(&after, &name, &playlist).map_err(failure::invalid)?;
+    warnings.extend(playlist_warnings::warnings(&after.catalog.library, &playlist, clock));
+    let (old, new) = (&visible.catalog.library, &after.catalog.library);
+    warnings.extend(playlist_warnings::about_lost_songs(old, new, &playlist, clock.now_ms));
+    let info = Describer::new(&after.catalog, clock.now_ms).info(&name, &playlist);
     let write = LibraryWrite::new(playlist.mount.clone(), visible.catalog.revision).playlist(&name, Some(&playlist));
-    Ok((write, PutPlaylistReply { playlist: Some(info(visible, &name, &playlist)), warnings }))
+    Ok((write, PutPlaylistReply { playlist: Some(info), warnings }))
 }
 
-pub(crate) fn delete(
-    visible: &Visible,
-    name: &str,
-    expected: &IfMatch,
-) -> Result<(LibraryWrite, PlaylistName), Status> {
-    let (name, playlist) = find(visible, name)?;
-    expected.check(&ETag::of_playlist(playlist))?;
-    for (mount, settings) in &visible.catalog.mounts {
-        if let Some(show) = settings.shows.iter().find(|show| show.playlist() == Some(&name)) {
+/// Rejects the deletion of a playlist that a show, a clock or a mount lists.
+pub(crate) fn check_unused(catalog: &Catalog, name: &PlaylistName) -> Result<(), Status> {
+    for (mount, settings) in &catalog.mounts {
+        if let Some(show) = settings.shows.iter().find(|show| show.playlist() == Some(name)) {
             let advice = Action::EditShow.on(mount).with(format!("{} --clear playlist", shell::quote(&show.name)));
             return Err(failure::conflict(advise!(
                 advice,
@@ -165,21 +275,24 @@ pub(crate) fn delete(
             )));
         }
     }
-    if let Some(mount) = info(visible, &name, playlist).mounts.first() {
+    if let Some((clock, _)) = clocks::listing(&catalog.library, name).find(|(clock, _)| *clock != name) {
+        let advice = clocks::change_steps(clock);
+        return Err(failure::conflict(advise!(advice, "the clock {clock} lists {name}; remove that step first")));
+    }
+    if let Some((mount, _)) = catalog.mounts.iter().find(|(_, it)| it.playlist.iter().any(|it| it.name == *name)) {
         let advice = Action::EditMount.on(mount).with("--clear playlist");
         return Err(failure::conflict(advise!(advice, "{mount} plays {name}; give it other playlists, or none")));
     }
-    Ok((LibraryWrite::new(playlist.mount.clone(), visible.catalog.revision).playlist(&name, None), name))
+    Ok(())
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn deleted_tracks_keep_their_places_when_the_others_move() {
-        let ids = |numbers: &[u64]| Vec::from_iter(numbers.iter().copied().map(TrackId));
-        let kept = with_places(&ids(&[3, 1, 4]), &ids(&[10, 1, 2, 11, 12, 3]), |id| id.0 >= 10);
-        assert_eq!(kept, ids(&[10, 3, 1, 11, 12, 4]));
-    }
+pub(super) fn delete(
+    visible: &Visible,
+    name: &str,
+    expected: &IfMatch,
+) -> Result<(LibraryWrite, PlaylistName), Status> {
+    let (name, playlist) = find(visible, name)?;
+    expected.check(&ETag::of_playlist(playlist))?;
+    check_unused(&visible.catalog, &name)?;
+    Ok((LibraryWrite::new(playlist.mount.clone(), visible.catalog.revision).playlist(&name, None), name))
 }

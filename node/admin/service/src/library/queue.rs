@@ -1,20 +1,28 @@
 //! Shows and edits a mount's queue.
 
+mod editor;
+#[cfg(test)]
+mod tests;
+
+use std::sync::Arc;
+
 use autoradio_cluster::caller::Requester;
 use autoradio_machine::{
-    MountName,
-    library::{LibraryWrite, QueueEdits, QueueRequest, Track},
+    Catalog, MountName,
+    library::{LibraryWrite, QueueEdits},
 };
-use autoradio_playout::{Queue, request_entry_id};
+use autoradio_playout::Queue;
 use autoradio_proto::{
     admin::{EditQueueRequest, QueueReply, edit_queue_request::Edit},
     failure,
 };
 use autoradio_text::{Action, advise};
+use jiff::tz::TimeZone;
 use tonic::Status;
 
-use super::{Visible, change, permit, references::References};
-use crate::{Context, mounts, service::parse};
+use self::editor::Editor;
+use super::{Visible, change, permit};
+use crate::{Context, mounts, service::parse, shows};
 
 pub(super) async fn get(context: &Context, name: &MountName) -> Result<Queue, Status> {
     if !mounts::find(&context.raft, name).await?.has_playout() {
@@ -24,21 +32,8 @@ pub(super) async fn get(context: &Context, name: &MountName) -> Result<Queue, St
     Ok(context.playout.queue(name).await?)
 }
 
-/// The entry that an edit removes from the queue.
-fn dropped_entry(queue: &QueueReply, edit: &Edit) -> Result<Option<u64>, Status> {
-    let id = match (edit, &queue.current) {
-        (Edit::Add(_), _) => return Ok(None),
-        (Edit::Skip(id), Some(current)) if id.is_empty() || *id == current.id => &current.id,
-        (Edit::Skip(_), Some(_)) => return Err(failure::conflict("that entry is no longer playing")),
-        (Edit::Skip(_), None) => {
-            return Err(failure::conflict("the playlists are not on air, so nothing can be skipped"));
-        }
-        (Edit::Remove(id), _) if queue.upcoming.iter().any(|entry| entry.id == *id) => id,
-        (Edit::Remove(id), _) => {
-            return Err(failure::not_found(advise!(Action::ShowQueue, "no upcoming entry {id:?}")));
-        }
-    };
-    u64::from_str_radix(id, 16).map(Some).map_err(|error| Status::internal(error.to_string()))
+fn stored_edits(catalog: &Catalog, name: &MountName) -> QueueEdits {
+    catalog.library.queues.get(name).map(|edits| QueueEdits::clone(edits)).unwrap_or_default()
 }
 
 pub(super) async fn edit(
@@ -46,28 +41,24 @@ pub(super) async fn edit(
     asker: &Requester,
     request: EditQueueRequest,
 ) -> Result<QueueReply, Status> {
-    let (name, edit) =
-        (parse(&request.mount)?, request.edit.ok_or_else(|| failure::invalid("give skip, add or remove"))?);
+    let name: MountName = parse(&request.mount)?;
+    let edit = request.edit.ok_or_else(|| failure::invalid("give skip, add, remove, move or pin"))?;
     permit(&context.raft, asker, Some(&name)).await?;
-    let Queue { reply, played_request } = get(context, &name).await?;
-    let (dropped, mount) = (dropped_entry(&reply, &edit)?, name.clone());
+    let is_move = matches!(edit, Edit::Move(_));
+    // Only a move reads the schedule, so a skip works also if the time zone is unknown.
+    let zone = if is_move { shows::time_zone(&context.raft).await? } else { TimeZone::UTC };
+    let seen = stored_edits(&mounts::current(&context.raft).await?, &name);
+    let (queue, mount) = (Arc::new(get(context, &name).await?), name.clone());
+    let now_ms = context.clock.now_ms();
     let build = move |visible: &Visible| {
-        let library = &visible.catalog.library;
-        let mut edits = library.queues.get(&mount).map(|edits| QueueEdits::clone(edits)).unwrap_or_default();
-        // The revision alone could repeat a number after a restore.
-        let last = edits.requests.last().map_or(0, |last| last.number).max(played_request);
-        let number = visible.catalog.revision.unsigned_abs().max(last + 1);
-        edits.requests.retain(|it| it.number > played_request && Some(request_entry_id(it.number)) != dropped);
-        edits.dropped.retain(|id| Some(*id) != dropped);
-        edits.dropped.extend(dropped);
-        edits.dropped.drain(..edits.dropped.len().saturating_sub(QueueEdits::LENGTH_MAX));
-        if let Edit::Add(reference) = &edit {
-            let (track, _) =
-                References::new(library, |track: &Track| track.is_usable_by(Some(&mount))).find(reference)?;
-            edits.requests.push(QueueRequest { number, track });
+        let catalog = &visible.catalog;
+        let mut edits = stored_edits(catalog, &mount);
+        // A move rewrites the entries that it has seen, so it would bring back one that was removed meanwhile.
+        if is_move && (edits.requests != seen.requests || edits.dropped != seen.dropped) {
+            return Err(Status::aborted("another client changed the queue at the same time; try again"));
         }
-        edits.check().map_err(Status::resource_exhausted)?;
-        Ok((LibraryWrite::new(Some(mount.clone()), visible.catalog.revision).queue(&mount, Some(&edits)), ()))
+        Editor { catalog, name: &mount, queue: &queue, zone: &zone, now_ms }.apply(&mut edits, &edit)?;
+        Ok((LibraryWrite::new(Some(mount.clone()), catalog.revision).queue(&mount, Some(&edits)), ()))
     };
     change(context, asker, build).await?;
     Ok(get(context, &name).await?.reply)

@@ -3,9 +3,9 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use autoradio_cluster::caller::Requester;
-use autoradio_library::{Added, Permission, Task, Upload, UploadState, cover_path};
+use autoradio_library::{Added, Permission, Task, Upload, UploadState, choices, cover_path};
 use autoradio_machine::{
-    MountName,
+    Catalog, MountName,
     bin::BinId,
     library::{Cues, LibraryWrite, Silence, Tag, Track, TrackId, TrackTags},
 };
@@ -22,6 +22,9 @@ use super::{
     references::References,
 };
 use crate::{Context, error::from_refusal};
+
+/// The most playlists and shows that the warning of an upload names.
+const CHOICES_NAMED_MAX: usize = 5;
 
 /// A request for a part of a track's file.
 #[derive(Clone, Debug)]
@@ -150,14 +153,14 @@ pub(super) async fn upload(
         UploadState::Taken(_) => return Err(Status::aborted("another upload has the same path and key; try again")),
         UploadState::Duplicate(id, track) => reply("duplicate", Some(info(id, &track))),
         UploadState::Added(added) => UploadTrackReply {
-            warning: upload_warnings(&added).join("; "),
+            warning: upload_warnings(&context.raft.catalog(), &added).join("; "),
             replaced: added.replaced.is_some(),
             ..reply("added", Some(info(added.id, &added.track)))
         },
     })
 }
 
-fn upload_warnings(Added { track, replaced, damage, .. }: &Added) -> Vec<String> {
+fn upload_warnings(catalog: &Catalog, Added { track, replaced, damage, .. }: &Added) -> Vec<String> {
     let mut warnings = Vec::new();
     if !damage.is_empty() {
         warnings.push(format!("parts of it are damaged, and will be left out ({damage})"));
@@ -173,11 +176,23 @@ fn upload_warnings(Added { track, replaced, damage, .. }: &Added) -> Vec<String>
         warnings.push(format!("it has a silence of {length} after {start}{others}, which playlists will shorten"));
     }
     let Some(old) = replaced else { return warnings };
-    if old.cues != track.cues {
-        warnings.push("cue points that were set do not fit the new audio, and were reset".into());
-    }
-    if let Some(other) = old.paths.iter().find(|path| !track.has_path(path)) {
-        warnings.push(format!("the earlier audio stays at {other} as a track of its own, and playlists that chose the track get the new audio"));
+    let other_path = old.paths.iter().find(|path| !track.has_path(path));
+    let Some((earlier, other_path)) = track.split_from.zip(other_path) else {
+        if old.cues != track.cues {
+            warnings.push("cue points that were set do not fit the new audio, and were reset".into());
+        }
+        return warnings;
+    };
+    // New tags change nothing on air.
+    if !old.sounds_like(track) {
+        warnings.push(format!("it is a new track, because the earlier one stays at {other_path}"));
+        let chosen = choices(catalog, track.added_ms, |id| id == earlier);
+        let mut labels = Vec::from_iter(chosen.iter().take(CHOICES_NAMED_MAX).map(|choice| choice.label.as_str()));
+        labels.extend((chosen.len() > CHOICES_NAMED_MAX).then_some("others"));
+        if !labels.is_empty() {
+            let (labels, path) = (labels.join(", "), track.path());
+            warnings.push(format!("the earlier audio still plays in {labels}; for the new audio, choose {path} there"));
+        }
     }
     warnings
 }

@@ -1,6 +1,7 @@
-//! The `ApplyMounts` RPC, which brings mounts, DJs, shows, playlists and alerts to a desired state.
+//! The `ApplyMounts` RPC, which brings mounts, DJs, shows, playlists, downloads and alerts to a desired state.
 
 mod difference;
+mod downloads;
 mod lists;
 mod parts;
 mod plan;
@@ -11,7 +12,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use autoradio_cluster::{caller::Requester, password};
-use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Op, TxnRequest};
+use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Machine, Op, TxnRequest};
 use autoradio_placement::ClusterView;
 use autoradio_proto::{
     admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange},
@@ -43,9 +44,10 @@ pub(super) async fn run(
     let view = ClusterView { catalog: mounts::current(&context.raft).await?, ..(*context.view.now()).clone() };
     let catalog = view.catalog.clone();
     let has_shows = request.mounts.iter().any(|mount| mount.shows.is_some());
-    let clock = if has_shows { Some(shows::clock(context).await?) } else { None };
+    let level = context.raft.read(Machine::level);
+    let clock = if has_shows || request.playlists.is_some() { Some(shows::clock(context).await?) } else { None };
     // Plan on a blocking thread: thousands of mounts would delay audio and heartbeats on an async worker.
-    let planned = spawn_blocking(move || plan(&view, &request, clock.as_ref())).await;
+    let planned = spawn_blocking(move || plan(&view, &request, clock.as_ref(), level)).await;
     let mut plan = planned.map_err(|error| Status::internal(error.to_string()))??;
     check_against_store(context, &catalog, &plan)?;
     if !dry_run {
@@ -81,7 +83,10 @@ fn check_against_store(context: &Context, before: &Catalog, plan: &Plan) -> Resu
             checked.map_err(|reason| invalid_mount(name, reason.within(format_args!("show {:?}", show.name))))?;
         }
     }
-    Ok(())
+    context.raft.read(|machine| {
+        plan.playlists.iter().try_for_each(|step| step.check_level(machine))?;
+        plan.downloads.iter().try_for_each(|step| step.check_level(machine))
+    })
 }
 
 /// Makes the changes in an order in which none lacks what it refers to, and adds each to `done`.
@@ -107,6 +112,12 @@ async fn write_all(
         done.extend(batch.iter().flat_map(|step| step.changes.clone()));
     }
     for step in late {
+        if !dry_run {
+            step.write(context, caller).await?;
+        }
+        done.push(step.change.clone());
+    }
+    for step in &plan.downloads {
         if !dry_run {
             step.write(context, caller).await?;
         }

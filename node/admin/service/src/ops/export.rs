@@ -4,35 +4,65 @@ use std::collections::BTreeMap;
 
 use autoradio_machine::{
     Alert, Catalog, Mount, MountName,
-    library::{Playlist, PlaylistName},
+    library::{Download, Playlist, PlaylistName, TrackId},
 };
 use autoradio_placement::aac_sibling::is_sibling;
 use autoradio_proto::admin::{
-    ApplyMountsRequest, PlaylistContent, WantedAlert, WantedAlerts, WantedDj, WantedDjs, WantedMount, WantedPlaylist,
-    WantedPlaylists, WantedShows,
+    ApplyMountsRequest, PlaylistContent, ShowSettings, WantedAlert, WantedAlerts, WantedDj, WantedDjs, WantedDownload,
+    WantedDownloads, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
 };
 use autoradio_settings::Resource;
 
 pub(super) fn export(catalog: &Catalog) -> ApplyMountsRequest {
-    let mut path_counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for path in catalog.library.tracks.values().flat_map(|track| &track.paths) {
-        *path_counts.entry(path).or_default() += 1;
-    }
+    let names = TrackNames::new(catalog);
     let alert = |alert: &Alert| WantedAlert { id: Some(alert.id), settings: Some(alert.read()) };
-    let playlists = catalog.library.playlists.iter().map(|(name, it)| playlist(catalog, &path_counts, name, it));
+    let playlists = catalog.library.playlists.iter().map(|(name, it)| playlist(&names, name, it));
+    let downloads = catalog.library.downloads.values().map(|it| download(it));
     // The cluster creates and deletes the AAC copy of an HLS mount by itself.
     let mounts = catalog.mounts.iter().filter(|(_, mount)| !is_sibling(mount));
     ApplyMountsRequest {
-        mounts: mounts.map(|(name, it)| mount(name, it)).collect(),
+        mounts: mounts.map(|(name, it)| mount(&names, name, it)).collect(),
         playlists: Some(WantedPlaylists { items: playlists.collect() }),
+        downloads: Some(WantedDownloads { items: downloads.collect() }),
         alerts: Some(WantedAlerts { items: catalog.alerts.iter().map(alert).collect() }),
         ..ApplyMountsRequest::default()
     }
 }
 
-fn mount(name: &MountName, mount: &Mount) -> WantedMount {
+/// Names a track by its path, which also works in another cluster, unless several tracks have that path.
+struct TrackNames<'a> {
+    catalog: &'a Catalog,
+    path_counts: BTreeMap<&'a str, usize>,
+}
+
+impl<'a> TrackNames<'a> {
+    fn new(catalog: &'a Catalog) -> Self {
+        let mut path_counts = BTreeMap::new();
+        for path in catalog.library.tracks.values().flat_map(|track| &track.paths) {
+            *path_counts.entry(path.as_str()).or_default() += 1;
+        }
+        Self { catalog, path_counts }
+    }
+
+    /// `None` if the track was deleted.
+    fn of(&self, id: TrackId) -> Option<String> {
+        let paths = &self.catalog.library.tracks.get(&id)?.paths;
+        let unique = paths.iter().find(|path| self.path_counts.get(path.as_str()) == Some(&1));
+        Some(unique.map_or_else(|| id.to_string(), Clone::clone))
+    }
+}
+
+fn download(download: &Download) -> WantedDownload {
+    let mount = download.mount.as_ref().map(ToString::to_string).unwrap_or_default();
+    WantedDownload { mount, settings: Some(download.read()) }
+}
+
+fn mount(names: &TrackNames<'_>, name: &MountName, mount: &Mount) -> WantedMount {
     let djs = mount.djs.iter().map(|(name, dj)| WantedDj { name: name.clone(), settings: Some(dj.read()) });
-    let shows = mount.shows.iter().map(|show| autoradio_schedule::settings(mount, show));
+    let shows = mount.shows.iter().map(|show| {
+        let track = show.track().map(|id| names.of(id).unwrap_or_else(|| id.to_string()));
+        ShowSettings { track, ..autoradio_schedule::settings(mount, show) }
+    });
     let mut settings = mount.read();
     // A file that omits this setting turns it on for a new mount with playlists.
     settings.convert_sources = (mount.convert_sources || !mount.playlist.is_empty()).then_some(mount.convert_sources);
@@ -46,18 +76,8 @@ fn mount(name: &MountName, mount: &Mount) -> WantedMount {
     }
 }
 
-/// A track is named by its path, which also works in another cluster, unless several tracks have that path.
-fn playlist(
-    catalog: &Catalog,
-    path_counts: &BTreeMap<&str, usize>,
-    name: &PlaylistName,
-    playlist: &Playlist,
-) -> WantedPlaylist {
-    let tracks = playlist.tracks.iter().filter_map(|id| {
-        let paths = &catalog.library.tracks.get(id)?.paths;
-        let unique = paths.iter().find(|path| path_counts.get(path.as_str()) == Some(&1));
-        Some(unique.map_or_else(|| id.to_string(), Clone::clone))
-    });
+fn playlist(names: &TrackNames<'_>, name: &PlaylistName, playlist: &Playlist) -> WantedPlaylist {
+    let tracks = playlist.tracks.iter().filter_map(|id| names.of(*id));
     let content = PlaylistContent { tracks: tracks.collect(), folders: playlist.folders.clone(), skip_unknown: false };
     WantedPlaylist {
         name: name.to_string(),

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, mem};
 use autoradio_machine::MountName;
 
 use super::{
-    Client, Play, Source, Way,
+    Client, Play, Source, Subject, Way,
     allowance::{Allowances, LONG_MS},
 };
 
@@ -18,10 +18,16 @@ const ENDED_SHORT_MAX: usize = ENDED_MAX / 2;
 /// A part's details, before its listener is anonymized.
 #[derive(Clone, Debug)]
 pub(super) enum Details {
-    Listening { client: Client, way: Way, bytes: u64 },
+    Listening {
+        client: Client,
+        way: Way,
+        bytes: u64,
+    },
     Play(Box<Play>),
     Source(Box<Source>),
     Episode(Box<(Client, String)>),
+    /// An insert, an order or the watch for orders.
+    Spot(Box<Subject>),
 }
 
 #[derive(Clone, Debug)]
@@ -149,7 +155,7 @@ impl Entry {
         match &self.details {
             Details::Listening { client, .. } => Some(client),
             Details::Episode(request) => Some(&request.0),
-            Details::Play(_) | Details::Source(_) => None,
+            Details::Play(_) | Details::Source(_) | Details::Spot(_) => None,
         }
     }
 

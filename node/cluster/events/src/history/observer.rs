@@ -12,10 +12,11 @@ use std::{
 
 use autoradio_machine::{MountName, UniqueId};
 use autoradio_runtime::connection_limits::LogThrottle;
+use autoradio_text::InsertPlay;
 use jiff::Timestamp;
 
 use super::{
-    Batch, Client, Identity, Listening, Part, Play, Source, Subject, Way,
+    Batch, Client, Identity, Listening, Order, Part, Play, Source, Subject, Way,
     ledger::{Details, Entry, Ledger},
 };
 
@@ -164,6 +165,26 @@ impl Observer {
         self.open(mount, start_ms, Details::Source(Box::new(source)))
     }
 
+    /// Records that an insert has been playing since `start_ms`.
+    pub fn insert(&self, mount: &MountName, start_ms: u64, insert: InsertPlay) -> PartGuard {
+        self.open(mount, start_ms, Details::Spot(Box::new(Subject::Insert(insert))))
+    }
+
+    /// Records that a timed insert was due.
+    pub fn order(&self, mount: &MountName, order: Order) {
+        let now_ms = self.now_ms();
+        let (start_ms, details) = (order.due_ms.min(now_ms), Details::Spot(Box::new(Subject::Order(order))));
+        self.with(|ledger| {
+            let number = ledger.open(mount.clone(), start_ms, details, now_ms);
+            ledger.close(number, start_ms + 1, 0, now_ms);
+        });
+    }
+
+    /// Records that this node watches for orders from now on. `mount` is any mount that has some.
+    pub fn watch_orders(&self, mount: &MountName) -> PartGuard {
+        self.open(mount, self.now_ms(), Details::Spot(Box::new(Subject::OrderWatch)))
+    }
+
     /// Records that a listener has requested an episode.
     pub fn episode_played(&self, mount: &MountName, client: Client, show: UniqueId, episode_id: &str) {
         let (now_ms, details) = (self.now_ms(), Details::Episode(Box::new((client, format!("{show}/{episode_id}")))));
@@ -198,6 +219,7 @@ fn anonymize(
         }
         Details::Play(play) => Subject::Play(*play),
         Details::Source(source) => Subject::Source(*source),
+        Details::Spot(subject) => *subject,
     };
     Some(Part { number, mount, start_ms, end_ms, subject })
 }

@@ -3,6 +3,7 @@
 use std::{borrow::Cow, net::IpAddr, sync::Arc};
 
 use autoradio_machine::MountName;
+use autoradio_text::InsertPlay;
 
 /// The changes in one run since the previous batch. Each batch is also the run's heartbeat.
 ///
@@ -54,6 +55,23 @@ pub enum Subject {
         /// The show's id and the episode's id, with a slash between them.
         episode: String,
     },
+    /// Playout played an insert. It needs feature level 9, as the next two do.
+    Insert(InsertPlay),
+    /// A timed insert was due.
+    Order(Order),
+    /// The node was ready to record the orders of all mounts. The part's mount is not stored.
+    OrderWatch,
+}
+
+/// An airing for which a timed insert was ordered.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Order {
+    /// The mount's playlist of inserts, or its break.
+    pub playlist: String,
+    /// When it was due.
+    pub due_ms: u64,
+    /// What in the configuration kept it from airing. Empty if nothing is known.
+    pub obstacle: String,
 }
 
 /// The details of a listener's part.
@@ -139,6 +157,8 @@ pub struct Play {
     pub isrc: String,
     /// The id that playout gave the play. It needs feature level 9.
     pub id: Option<u64>,
+    /// The playlist from which playout took the song. It is stored only with an id.
+    pub playlist: String,
 }
 
 /// The details of a source's part.

@@ -46,7 +46,7 @@ settings_table! {
             "mount",
             "Streams",
             Items("MOUNT", Alert::MOUNTS_MAX),
-            "Report dead air, late music, fallbacks and missed shows only for this mount",
+            "Report dead air, late music, fallbacks, missed shows and stale downloads only for this mount",
         )
         .default("all"),
         delay_s: Setting::new(

@@ -1,21 +1,23 @@
 //! The table of a playlist's settings.
 
-use std::{ops::RangeInclusive, time};
+use std::{collections::BTreeSet, ops::RangeInclusive, time};
 
-use autoradio_machine::library::{JingleRule, Playlist};
+use autoradio_machine::{
+    Slot,
+    library::{InsertRule, Playlist, Selection, TimeOfDay},
+};
 use autoradio_proto::admin::PlaylistSettings;
 use autoradio_text::{
     InvalidValue,
-    duration::{DurationError, HOUR, MILLISECOND, MINUTE, check_bare_number},
-    invalid,
+    duration::{self, DurationError, HOUR, MILLISECOND, MINUTE, check_bare_number},
 };
 use serde_json::Value;
 
 use crate::{
-    Kind::{Duration, Number, OptionalBool, Switch},
+    Kind::{Duration, Items, List, LongDuration, Number, OptionalBool, Switch, Text},
     Resource, Setting,
     resource::settings_table,
-    stored::{Stored, Style},
+    stored::{Item, Stored, Style},
     value::reason,
 };
 
@@ -43,7 +45,7 @@ settings_table! {
             "repeat-track",
             "Time before a track repeats",
             Duration(Playlist::REPEAT_MS),
-            "When shuffling, the shortest time before a track plays again, or off",
+            "For shuffling and requests, the shortest time before a track plays again, or off",
         )
         .default("2h")
         .parser(|text| parse_repeat_ms(text, HOUR)),
@@ -51,7 +53,7 @@ settings_table! {
             "repeat-artist",
             "Time before an artist repeats",
             Duration(Playlist::REPEAT_MS),
-            "When shuffling, the shortest time before an artist plays again, or off",
+            "For shuffling and requests, the shortest time before an artist plays again, or off",
         )
         .default("30m")
         .parser(|text| parse_repeat_ms(text, MINUTE)),
@@ -59,7 +61,7 @@ settings_table! {
             "repeat-album",
             "Time before an album repeats",
             Duration(Playlist::REPEAT_MS),
-            "When shuffling, the shortest time before an album plays again, or off",
+            "For shuffling and requests, the shortest time before an album plays again, or off",
         )
         .default("off")
         .parser(|text| parse_repeat_ms(text, MINUTE)),
@@ -69,6 +71,40 @@ settings_table! {
             Switch,
             "When shuffling, play at most 4 songs of an artist and 3 of an album in 3 hours, as the US licence requires",
         ),
+        slots: Setting::new(
+            "slot",
+            "Times",
+            Items("SLOT", Slot::PER_DJ_MAX),
+            "A weekly time at which the playlist is due, such as \"Mon-Fri 06:00-10:00\"",
+        )
+        .default("always"),
+        first_date: Setting::new("first-date", "First date", Text("DATE"), "The first date on which it is due, such as 2027-03-01"),
+        last_date: Setting::new("last-date", "Last date", Text("DATE"), "The last date on which it is due"),
+        exclusive: Setting::new(
+            "exclusive",
+            "Pause the other playlists",
+            Switch,
+            "While it is due, the mount's playlists of songs that lack this setting do not play",
+        ),
+        restart: Setting::new(
+            "restart",
+            "Start from the top",
+            Switch,
+            "Start with the first track or step in each slot or show, instead of continuing",
+        ),
+        clock: Setting::new(
+            "clock",
+            "Steps of the clock",
+            List("PLAYLIST", Playlist::STEPS_MAX),
+            "Take one track from each of these playlists in turn. As an insert, play them all as one break",
+        ),
+        on_time: Setting::new(
+            "on-time",
+            "Start on the second",
+            Switch,
+            "Fade the song out for a timed insert, instead of waiting for its end",
+        ),
+        requests: Setting::new("requests", "Listeners' requests", Switch, "Let listeners search and request its songs"),
     }
     combined {
         segue: Option<bool> = Setting::new(
@@ -82,9 +118,10 @@ settings_table! {
         jingle_every_songs: Option<u32> = Setting::new(
             "jingle-every",
             "Songs between jingles",
-            Number(0..=*Playlist::JINGLE_SONGS.end()),
+            Number(0..=*InsertRule::SONGS.end()),
             "Make the tracks jingles, and play one after this many songs. 0 makes them songs again",
         )
+        .alias("insert-every-songs")
         .excludes(&["jingle-at"]),
         jingle_at_minute: Option<u32> = Setting::new(
             "jingle-at",
@@ -92,36 +129,90 @@ settings_table! {
             Number(0..=59),
             "Make the tracks jingles, and play one after the song that is on air at this minute of each hour",
         )
-        .parser(parse_minute),
+        .parser(|text| parse_minute(text).map(Into::into)),
+        insert_every_ms: Option<u32> = Setting::new(
+            "insert-every",
+            "Time between inserts",
+            Duration(InsertRule::INTERVAL_MS),
+            "Make the tracks inserts, and play one at this interval from the start of each slot, or from midnight",
+        )
+        .parser(parse_interval),
+        insert_at_minutes: Vec<String> = Setting::new(
+            "insert-at-minutes",
+            "Minutes of the hour",
+            List("MINUTE", 60),
+            "Make the tracks inserts, and play one at these minutes of each hour",
+        ),
+        insert_at_times: Vec<String> = Setting::new(
+            "insert-at-times",
+            "Times of the day",
+            List("TIME", InsertRule::TIMES_MAX),
+            "Make the tracks inserts, and play one at these times of each day, such as 08:15 or 07:59:50",
+        ),
+        insert_in_clocks: Option<bool> = Setting::new(
+            "insert-in-clocks",
+            "Inserts for clocks",
+            Switch,
+            "Make the tracks inserts that play only where a clock lists the playlist",
+        ),
     }
-    other { mount, tracks, folders, jingle }
+    in selection: Selection {
+        genres: Setting::new("genre", "Genres", List("GENRE", Selection::NAMES_MAX), "Only tracks of one of these genres"),
+        artists: Setting::new(
+            "artist",
+            "Artists",
+            Items("NAME", Selection::NAMES_MAX),
+            "Only tracks of this artist, also in a duet or as a guest",
+        ),
+        years: Setting::new("year", "Years", Text("YEARS"), "Only tracks of these years, such as 1994, 1980-1989 or 2020-"),
+        newer_than_s: Setting::new(
+            "newer-than",
+            "Newer than",
+            LongDuration(Selection::AGE_S),
+            "Only tracks that were uploaded within this time",
+        )
+        .parser(parse_age),
+        older_than_s: Setting::new(
+            "older-than",
+            "Older than",
+            LongDuration(Selection::AGE_S),
+            "Only tracks that were uploaded at least this long ago",
+        )
+        .parser(parse_age),
+    }
+    other { mount, tracks, folders, insert }
 }
 
 impl Resource for Playlist {
     type Settings = PlaylistSettings;
 
     fn read(&self) -> PlaylistSettings {
-        let (jingle_every_songs, jingle_at_minute) = match self.jingle {
-            Some(JingleRule::EverySongs(songs)) => (Some(songs), None),
-            Some(JingleRule::AtMinute(minute)) => (None, Some(minute)),
-            None => (None, None),
+        let mut combined = Combined {
+            segue: Some(self.uses_segues()),
+            jingle_every_songs: None,
+            jingle_at_minute: None,
+            insert_every_ms: None,
+            insert_at_minutes: Vec::new(),
+            insert_at_times: Vec::new(),
+            insert_in_clocks: Some(false),
         };
-        let segue = Some(self.uses_segues());
-        let settings = read_fields(self, Combined { segue, jingle_every_songs, jingle_at_minute });
+        match &self.insert {
+            Some(InsertRule::EverySongs(songs)) => combined.jingle_every_songs = Some(*songs),
+            Some(InsertRule::AtMinute(minute)) => combined.jingle_at_minute = Some(*minute),
+            Some(InsertRule::EveryMs(ms)) => combined.insert_every_ms = Some(*ms),
+            Some(InsertRule::AtMinutes(all)) => combined.insert_at_minutes = all.iter().map(u32::to_string).collect(),
+            Some(InsertRule::AtTimes(times)) => combined.insert_at_times = times.iter().map(Item::text).collect(),
+            Some(InsertRule::InClocks) => combined.insert_in_clocks = Some(true),
+            None => {}
+        }
+        let settings = read_fields(self, combined);
         PlaylistSettings { crossfade_ms: Some(self.crossfade_ms()), ..settings }
     }
 
     fn update(&mut self, settings: &PlaylistSettings) -> Result<(), InvalidValue> {
-        self.jingle = match (settings.jingle_every_songs, settings.jingle_at_minute) {
-            (None, None) => self.jingle,
-            (Some(0), None) => None,
-            (Some(songs), None) => Some(JingleRule::EverySongs(songs)),
-            (None | Some(0), Some(minute)) => Some(JingleRule::AtMinute(minute)),
-            (Some(_), Some(_)) => {
-                let error = invalid!("jingles play after some songs or at a minute; use two playlists for both");
-                return Err(error.in_field("jingle_at_minute"));
-            }
-        };
+        let is_ended = settings.jingle_every_songs == Some(0)
+            || (settings.insert_in_clocks == Some(false) && self.insert == Some(InsertRule::InClocks));
+        self.insert = given_rule(settings)?.or(self.insert.take().filter(|_| !is_ended));
         update_fields(self, settings)?;
         match settings.segue {
             Some(true) => {
@@ -136,13 +227,58 @@ impl Resource for Playlist {
     }
 
     fn reset(&mut self, field: &str) {
-        match (field, self.jingle) {
-            ("jingle_every_songs", Some(JingleRule::EverySongs(_)))
-            | ("jingle_at_minute", Some(JingleRule::AtMinute(_))) => self.jingle = None,
-            ("segue", _) => self.crossfade_ms = None,
+        match field {
+            "segue" => self.crossfade_ms = None,
+            _ if self.insert.as_ref().map(field_of) == Some(field) => self.insert = None,
             _ => reset_field(self, field),
         }
     }
+}
+
+/// The setting that holds a rule.
+fn field_of(rule: &InsertRule) -> &'static str {
+    match rule {
+        InsertRule::EverySongs(_) => "jingle_every_songs",
+        InsertRule::AtMinute(_) => "jingle_at_minute",
+        InsertRule::EveryMs(_) => "insert_every_ms",
+        InsertRule::AtMinutes(_) => "insert_at_minutes",
+        InsertRule::AtTimes(_) => "insert_at_times",
+        InsertRule::InClocks => "insert_in_clocks",
+    }
+}
+
+fn given_rule(settings: &PlaylistSettings) -> Result<Option<InsertRule>, InvalidValue> {
+    let minutes: Result<BTreeSet<_>, _> = settings.insert_at_minutes.iter().map(|text| parse_minute(text)).collect();
+    let minutes = minutes.map_err(|error| error.in_field("insert_at_minutes"))?;
+    let times = TimeOfDay::parse_all(&settings.insert_at_times, Style::Tidy);
+    let times = times.map_err(|error| error.in_field("insert_at_times"))?;
+    let rules = [
+        settings.jingle_every_songs.filter(|songs| *songs > 0).map(InsertRule::EverySongs),
+        settings.jingle_at_minute.map(InsertRule::AtMinute),
+        settings.insert_every_ms.map(InsertRule::EveryMs),
+        (!minutes.is_empty()).then(|| InsertRule::AtMinutes(minutes.into_iter().collect())),
+        (!times.is_empty()).then_some(InsertRule::AtTimes(times)),
+        (settings.insert_in_clocks == Some(true)).then_some(InsertRule::InClocks),
+    ];
+    let mut given = rules.into_iter().flatten();
+    let (first, second) = (given.next(), given.next());
+    let Some(second) = second else { return Ok(first) };
+    let error = match second {
+        InsertRule::AtMinute(_) => "jingles play after some songs or at a minute; use two playlists for both",
+        _ => "a playlist has one rule for when its inserts play; use two playlists for two rules",
+    };
+    Err(InvalidValue::from(error).in_field(field_of(&second)))
+}
+
+fn parse_interval(text: &str) -> Result<Value, InvalidValue> {
+    check_bare_number(text, HOUR, MINUTE).map_err(reason)?;
+    Duration(InsertRule::INTERVAL_MS).parse_duration(text).map(Into::into).map_err(reason)
+}
+
+fn parse_age(text: &str) -> Result<Value, InvalidValue> {
+    check_bare_number(text, HOUR, duration::DAY).map_err(reason)?;
+    let age_s = duration::parse_count(text, duration::SECOND).map_err(reason)?;
+    if Selection::AGE_S.contains(&age_s) { Ok(age_s.into()) } else { Err("give 1h to 3650d, such as 90d".into()) }
 }
 
 fn parse_repeat_ms(text: &str, likely_unit: time::Duration) -> Result<Value, InvalidValue> {
@@ -152,9 +288,9 @@ fn parse_repeat_ms(text: &str, likely_unit: time::Duration) -> Result<Value, Inv
 }
 
 /// Stations write the minute of each hour as `:30`.
-fn parse_minute(text: &str) -> Result<Value, InvalidValue> {
-    let minute = text.strip_prefix(':').unwrap_or(text).parse::<u32>().ok();
-    Ok(minute.filter(|minute| *minute < 60).ok_or("give a minute from 0 to 59")?.into())
+fn parse_minute(text: &str) -> Result<u32, InvalidValue> {
+    let minute = text.trim().trim_start_matches(':').parse().ok();
+    Ok(minute.filter(|minute| *minute < 60).ok_or("give a minute from 0 to 59")?)
 }
 
 fn parse_ms(text: &str, valid_ms: RangeInclusive<u32>) -> Result<Value, InvalidValue> {
@@ -185,9 +321,16 @@ mod tests {
     #[test]
     fn exported_settings_are_applied_unchanged() {
         for crossfade_ms in [None, Some(0), Some(20), Some(2_000)] {
-            for jingle in [None, Some(JingleRule::EverySongs(3))] {
-                let wanted = Playlist { crossfade_ms, jingle, us_limits: true, ..Playlist::default() };
-                let mut playlist = Playlist { crossfade_ms: Some(700), repeat_album_ms: 1, ..Playlist::default() };
+            let (minutes, times) = (InsertRule::AtMinutes(vec![0, 30]), vec!["8:15".parse().unwrap()]);
+            let rules = [InsertRule::EverySongs(3), minutes, InsertRule::AtTimes(times), InsertRule::InClocks];
+            for insert in rules.into_iter().map(Some).chain([None]) {
+                let wanted = Playlist { crossfade_ms, insert, us_limits: true, ..Playlist::default() };
+                let mut playlist = Playlist {
+                    crossfade_ms: Some(700),
+                    repeat_album_ms: 1,
+                    insert: Some(InsertRule::EveryMs(60_000)),
+                    ..Playlist::default()
+                };
                 crate::change(&mut playlist, &wanted.read(), &crate::omitted(&wanted.read())).unwrap();
                 assert_eq!(playlist, wanted);
             }

@@ -11,7 +11,7 @@ use autoradio_text::{InvalidValue, duration, redact};
 use serde_json::Value;
 
 use crate::{
-    Kind::{Items, LongDuration, Paragraph, Switch, Text},
+    Kind::{Items, LongDuration, OptionalBool, Paragraph, Switch, Text},
     Resource, Setting,
     resource::settings_table,
     stored::{Stored, Style},
@@ -33,6 +33,9 @@ settings_table! {
             Switch,
             "Let playout finish its track before the show starts, instead of fading it out",
         ),
+        inserts: Setting::new("inserts", "Inserts", OptionalBool, "Play the mount's jingles, spots and news during the show's playlist")
+            .default("true for a show that gets a playlist")
+            .permanent(),
     }
     combined {
         slots: Vec<String> = Setting::new(
@@ -56,6 +59,8 @@ settings_table! {
         until: Option<String> = Setting::new("until", "Last date", Text("DATE"), "The last date"),
         playlist: Option<String> = Setting::new("playlist", "Playlist", Text("NAME"), "Play this playlist")
             .excludes(&["relay", "repeat-of"]),
+        track: Option<String> = Setting::new("track", "Track", Text("TRACK"), "Play this track of the library once, such as a fetched one")
+            .excludes(&["playlist", "relay", "repeat-of"]),
         relay_urls: Vec<String> = Setting::new(
             "relay",
             "URLs to relay",
@@ -132,6 +137,7 @@ impl Resource for Show {
             from: Some(self.times.from.to_string()),
             until: self.times.until.map(|date| date.to_string()),
             playlist: self.playlist().map(ToString::to_string),
+            track: self.track().map(|id| id.to_string()),
             relay_urls: self.relay().into_iter().flat_map(|relay| &relay.urls).map(|url| redact::url(url)).collect(),
             relay_allow_private: self.relay().map(|relay| relay.allow_private),
             repeat_of: self.repeat_of().map(|id| id.to_string()),
@@ -156,6 +162,7 @@ impl Resource for Show {
             ("until", _) => self.times.until = None,
             ("relay_allow_private", Some(Content::Relay(relay))) => relay.allow_private = false,
             ("playlist", Some(Content::Playlist(_)))
+            | ("track", Some(Content::Track(_)))
             | ("relay_urls", Some(Content::Relay(_)))
             | ("repeat_of", Some(Content::RepeatOf(_))) => self.content = None,
             _ => reset_field(self, field),

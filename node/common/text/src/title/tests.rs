@@ -104,3 +104,40 @@ proptest! {
         prop_assert_eq!(Title::decode(title.encoded().as_bytes()), title);
     }
 }
+
+#[test]
+fn insert_travels_with_a_title_and_changes_nothing_that_listeners_see() {
+    let insert = InsertPlay {
+        id: u64::MAX,
+        planned_ms: 1_000,
+        due_ms: Some(5),
+        playlist: "spots".into(),
+        clock: String::new(),
+        track: "0123".into(),
+        title: "Bakery".into(),
+    };
+    let song = Title::new("A - B", "https://a.example/").with_play_id(7).with_playlist("hits");
+    assert_eq!((song.playlist(), song.insert()), ("hits", None));
+    for before in [song, Title::from("A"), Title::default()] {
+        for insert in [insert.clone(), InsertPlay::default()] {
+            let during = before.with_insert(&InsertPlay { title: "earlier".into(), ..insert.clone() });
+            let during = during.with_insert(&insert);
+            assert_eq!(Title::decode(during.encoded().as_bytes()), during);
+            assert_eq!((during.insert(), during.without_insert()), (Some(insert), before.clone()));
+            assert_eq!((during.text(), during.url(), during.tags()), (before.text(), before.url(), before.tags()));
+            assert_eq!((during.is_empty(), during.without_url()), (before.is_empty(), before.without_url()));
+            assert!(during.changes_only_insert(Some(&before)) && before.changes_only_insert(Some(&during)));
+            assert!(!during.changes_only_insert(Some(&"C".into())) && !before.changes_only_insert(Some(&before)));
+            assert_eq!(during.changes_only_insert(None), before.is_empty());
+        }
+    }
+}
+
+#[test]
+fn names_cannot_add_fields_to_a_title() {
+    let insert = InsertPlay { playlist: "a\u{1f}b".into(), title: "x".repeat(5_000), ..InsertPlay::default() };
+    let title = Title::from("A").with_play_id(1).with_playlist("c\u{1f}1\u{1f}2");
+    assert_eq!((title.playlist(), title.insert()), ("c 1 2", None));
+    let found = title.with_insert(&insert).insert().unwrap();
+    assert_eq!((found.playlist.as_str(), found.clock.as_str(), found.title.len()), ("a b", "", Tags::MAX_BYTES));
+}

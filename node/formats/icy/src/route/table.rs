@@ -219,11 +219,15 @@ pub const ROUTES: &[RouteEntry] = {
         public(Exact("/api/live/nowplaying/sse"), Web, "Now-playing updates as server-sent events."),
         public(Exact("/api/live/nowplaying/websocket"), Web, "Now-playing updates through a WebSocket."),
         public(Exact("/api/stations"), Web, "All public stations, in AzuraCast's format."),
-        public(
-            Subtree("/api/station/{station}"),
-            Web,
-            "One station. `/nowplaying` adds its songs, and `/schedule` lists its shows.",
-        ),
+        RouteEntry {
+            methods: &["GET", "HEAD", "POST"],
+            path: Subtree("/api/station/{station}"),
+            handler: Web,
+            access: Access::Anyone,
+            summary: "One station. `/nowplaying` adds its songs, and `/schedule` lists its shows. `/requests` lists the \
+             songs that listeners may request, and `/request/{song}` requests one. The mount's access rules apply to \
+             those two.",
+        },
         public(Exact("/api/time"), Web, "The cluster's time, in AzuraCast's format."),
         public(Exact("/api/status"), Web, "AzuraCast's check that the server is online."),
         public(

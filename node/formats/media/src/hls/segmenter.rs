@@ -224,7 +224,7 @@ impl Segmenter {
             packet: 0,
             start_flicks: self.time_flicks,
             discontinuity: self.discontinuity,
-            title: self.title.clone(),
+            title: self.title.without_insert(),
             wall_clock_ms: Some(self.clock.start_segment(arrival_ms)),
             video: Bytes::new(),
             length: self.length,

@@ -105,3 +105,12 @@ fn url_has_its_own_field_and_cannot_be_injected() {
     assert_eq!(block_text("Next", ""), "StreamTitle='Next';StreamUrl='';");
     assert_eq!(block_text("A';StreamUrl='x", ""), "StreamTitle='A’;StreamUrl=’x';");
 }
+
+#[test]
+fn insert_sends_no_title() {
+    let (mut inserter, audio, song) = (IcyInserter::new(1), Bytes::from_static(b"x"), Title::from("Song"));
+    let insert = autoradio_text::InsertPlay::default();
+    let titles = [Title::default().with_insert(&insert), song.clone(), song.with_insert(&insert), song];
+    let is_sent = titles.map(|title| inserter.insert(&audio, Some(&title))[1] != UNCHANGED);
+    assert_eq!(is_sent, [false, true, false, false]);
+}

@@ -1,5 +1,6 @@
 use super::*;
-use crate::{complete, credits, featured_in};
+use crate::complete;
+use autoradio_text::credits::{credits, featured_in};
 
 /// The result as `track number/artist: title`.
 fn completed(artist: &str, title: &str, path: &str) -> String {

@@ -35,7 +35,7 @@ pub type Permission = Arc<dyn Fn() -> BoxFuture<'static, bool> + Send + Sync>;
 pub struct Task {
     /// Who asked for it.
     pub person: Person,
-    /// What it is, for the list of unfinished uploads.
+    /// Its description, for the list of unfinished uploads.
     pub label: String,
     /// `None` for the node's own work.
     pub permission: Option<Permission>,
@@ -147,7 +147,7 @@ impl Library {
         })
     }
 
-    /// What counts against a DJ's limit; `None` for other people.
+    /// The bytes that count against a DJ's limit; `None` for other people.
     pub(crate) fn stored_bytes(&self, person: &Person) -> Option<u64> {
         let replaced_bytes: u64 =
             self.replaced_audio().iter().filter(|it| it.person == *person).map(|it| it.bytes).sum();

@@ -161,17 +161,33 @@ fn each_play_of_one_song_has_its_own_id_which_another_node_keeps() {
     assert_eq!(plays(&mut on_air(&second, Some(progress), 0), 1).0, played[1..]);
 }
 
+fn titles(player: &mut Player, seconds: u64) -> (Vec<Title>, SenderProgress) {
+    let (mut titles, mut last) = (Vec::new(), None);
+    for item in player.take(Duration::from_secs(seconds)).unwrap() {
+        match item {
+            Item::Title(title) => titles.push(title),
+            Item::Frame(_, progress) => last = Some(progress),
+        }
+    }
+    (titles, last.unwrap())
+}
+
 #[test]
-fn jingle_starts_no_play() {
+fn insert_is_marked_on_the_title_of_the_song_before_it() {
     let (mut station, deck) = deck(30_000);
     let entries = &mut station.programme.entries;
     (entries[1].is_jingle, entries[1].title) = (true, entries[0].title.clone());
+    (entries[1].insert_title, entries[1].due_ms) = (Some("Bakery".into()), Some(7));
+    let (id, playlist) = (entries[1].id, entries[0].playlist.clone().unwrap());
     install(&station, &deck);
-    let (played, progress) = plays(&mut on_air(&deck, None, 0), 40);
-    assert_eq!(played.len(), 1);
-    let after_failover = plays(&mut on_air(&deck, Some(progress), 0), 1).0;
-    assert_eq!(after_failover, [(played[0].0.clone(), None)]);
-    assert_eq!(plays(&mut on_air(&deck, None, 0), 1).0, [], "after a DJ, the song before the jingle has not played");
+    let (played, progress) = titles(&mut on_air(&deck, None, 0), 40);
+    let [song, marked] = &played[..] else { panic!("{played:?}") };
+    assert!(song.playlist() == playlist.as_str() && marked.changes_only_insert(Some(song)), "{played:?}");
+    let insert = marked.insert().unwrap();
+    assert_eq!((insert.id, insert.title.as_str(), insert.due_ms), (id, "Bakery", Some(7)));
+    assert_eq!(titles(&mut on_air(&deck, Some(progress), 0), 1).0, played[1..], "another node sends the same title");
+    let after_dj = titles(&mut on_air(&deck, None, 0), 1).0;
+    assert_eq!(after_dj, [Title::default().with_insert(&insert)], "after a DJ, the song before has not played");
 }
 
 #[test]

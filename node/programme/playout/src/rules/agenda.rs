@@ -10,16 +10,26 @@ use autoradio_text::Action;
 use autoradio_timetable::{Airtime, DjTimes, timetable};
 use jiff::tz::TimeZone;
 
+use super::lists::staleness_ms;
+
 /// Playout follows a show from this long before its start, so that a large file is copied and encoded in time.
 pub(crate) const LEAD: Duration = Duration::from_secs(180);
 
-/// The file that a show plays: an upload, or the episode that it repeats.
+/// The file that a show plays: an upload, a track, or the episode that it repeats.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ShowFile {
     pub clip: Clip,
     /// The time at which the file's first sample is due.
     pub start_ms: u64,
     pub chapters: Vec<Chapter>,
+}
+
+/// Why a show has no file, although it should have one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Missing {
+    Episode,
+    Track,
+    FreshTrack,
 }
 
 /// One airtime of a show.
@@ -30,25 +40,45 @@ pub(crate) struct Part {
     pub finish_track: bool,
     pub file: Option<ShowFile>,
     pub playlist: Option<PlaylistName>,
-    pub is_repeat: bool,
+    /// Whether the mount's inserts play during the playlist.
+    pub has_inserts: bool,
+    /// Whether the show has DJs or a relay.
+    pub has_source: bool,
+    pub missing: Option<Missing>,
 }
 
 impl Part {
-    fn new(catalog: &Catalog, name: &MountName, Airtime { broadcast, period }: &Airtime<'_>) -> Self {
+    fn new(catalog: &Catalog, name: &MountName, Airtime { broadcast, period }: &Airtime<'_>, now_ms: u64) -> Self {
         let (show, start_ms) = (broadcast.show, broadcast.period.start);
         let upload = catalog.upload(name, show.id, broadcast.regular_start);
-        let file = upload.map(|(_, clip)| (Clip::clone(clip), Vec::new())).or_else(|| {
-            let (_, episode) = catalog.repeated(name, show.repeat_of()?, start_ms)?;
-            Some((episode.clip().clone(), episode.chapters()))
-        });
+        let file = match (upload, show.repeat_of(), show.track()) {
+            (Some((_, clip)), ..) => Some(Ok((Clip::clone(clip), Vec::new()))),
+            (None, Some(original), _) => {
+                let episode = catalog.repeated(name, original, start_ms).ok_or(Missing::Episode);
+                Some(episode.map(|(_, episode)| (episode.clip().clone(), episode.chapters())))
+            }
+            (None, None, Some(id)) => Some(match catalog.library.track_for(id, Some(name)) {
+                None => Err(Missing::Track),
+                Some(track) if track.is_stale(staleness_ms(now_ms, start_ms)) => Err(Missing::FreshTrack),
+                Some(track) => Ok((Clip { id, track: track.clone() }, Vec::new())),
+            }),
+            (None, None, None) => None,
+        };
         Self {
             name: show.name.clone(),
             period: period.clone(),
             finish_track: show.finish_track,
-            file: file.map(|(clip, chapters)| ShowFile { clip, start_ms, chapters }),
+            missing: file.as_ref().and_then(|file| file.as_ref().err().copied()),
+            file: file.and_then(Result::ok).map(|(clip, chapters)| ShowFile { clip, start_ms, chapters }),
             playlist: show.playlist().cloned(),
-            is_repeat: show.repeat_of().is_some(),
+            has_inserts: show.inserts,
+            has_source: !show.djs.is_empty() || show.relay().is_some(),
         }
+    }
+
+    /// Whether only a DJ or a relay supplies the show's audio.
+    pub(super) fn is_live(&self) -> bool {
+        self.has_source && self.file.is_none() && self.playlist.is_none()
     }
 
     /// Why the show has nothing to play, although it should have.
@@ -56,12 +86,16 @@ impl Part {
         let why = match self.playlist.as_ref().map(|name| (name, library.playlist_for(name, mount))) {
             _ if self.file.is_some() => return None,
             Some((name, None)) => format!("its playlist {name} does not exist{}", Action::ListPlaylists),
-            Some((name, Some(playlist))) if library.members(playlist).is_empty() => {
+            Some((name, Some(playlist))) if library.members(playlist, self.period.start).is_empty() => {
                 format!("its playlist {name} has no tracks; add some{}", Action::AddTracks)
             }
-            None if self.is_repeat => {
-                format!("the show that it repeats has no episode{}", Action::ListEpisodes.on(mount))
-            }
+            None => match self.missing? {
+                Missing::Episode => {
+                    format!("the show that it repeats has no episode{}", Action::ListEpisodes.on(mount))
+                }
+                Missing::Track => "its track is no longer in the library; restore it, or choose another".into(),
+                Missing::FreshTrack => "its track is stale; check the track's download".into(),
+            },
             _ => return None,
         };
         Some(format!("the show {:?} cannot play, because {why}", self.name))
@@ -94,7 +128,7 @@ impl Agenda {
             let slots = with_slots.flat_map(|times| times.periods(zone, during.start)).map(|period| period.start);
             handovers_ms.extend(live.map(|(_, start_ms)| start_ms).chain(slots.filter(|ms| during.contains(ms))));
         }
-        let parts: Vec<_> = airtimes.iter().map(|airtime| Part::new(catalog, name, airtime)).collect();
+        let parts: Vec<_> = airtimes.iter().map(|airtime| Part::new(catalog, name, airtime, during.start)).collect();
         Self { has_waiting_source: has_waiting_source && !parts.is_empty(), parts, handovers_ms }
     }
 

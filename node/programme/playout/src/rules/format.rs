@@ -212,7 +212,7 @@ pub fn check_format(name: &MountName) -> Result<(), InvalidValue> {
 pub fn check_show(catalog: &Catalog, name: &MountName, show: &Show) -> Result<(), InvalidValue> {
     match show.playlist() {
         Some(playlist) => check_playlist(catalog, name, playlist),
-        None if show.repeat_of().is_some() => check_format(name),
+        None if show.repeat_of().is_some() || show.track().is_some() => check_format(name),
         None => Ok(()),
     }
 }

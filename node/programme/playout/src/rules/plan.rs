@@ -3,32 +3,24 @@
 //! Planning again with the same inputs gives the same segments. Any change, such as an edited playlist or a skip, is
 //! therefore applied by planning again and encoding the segments that are new.
 
+mod entry;
+mod preview;
+mod problems;
 mod shows;
 
-use std::{cell::OnceCell, collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use autoradio_machine::{
     Mount, MountName,
-    library::{Chapter, Library, Playlist, PlaylistName, QueueEdits, Track, TrackId},
+    library::{Library, QueueEdits, TrackId},
 };
-use autoradio_text::Title;
+use jiff::tz::TimeZone;
 
-use self::shows::{Opening, Wanted, file_entry_id};
-use super::{
-    Agenda, Entry, LocalTime, Mix, OutputFormat, Pace, Programme, Segment,
-    joint::Extent,
-    pace::FIRST_SEGMENT,
-    repeats::memory_ms,
-    rotation::{Circumstances, List, Pick, Requests, Rotation, request_playlist},
-};
+pub(crate) use self::preview::preview;
+use self::shows::Opening;
+use super::{Agenda, Entry, Mix, OutputFormat, Pace, Programme, Segment, lists::Lists, pace::FIRST_SEGMENT};
 
 const DEFAULT_KBIT_PER_S: u32 = 128;
-/// The loudness of normalized tracks: -16 LUFS, which AES TD1008 recommends for music streams.
-const TARGET_CDB: i32 = -1_600;
-/// More gain would mostly amplify noise.
-const GAIN_MAX_CDB: i32 = 4_000;
-/// A track stays quieter than the target if its peaks would have to be limited by more than this.
-const LIMITING_MAX_CDB: i32 = 1_200;
 /// The programme reaches this many segments and this much time ahead. It then outlasts slow encoders and short outages
 /// of the archive, and an edit wastes little work.
 const AHEAD: (usize, Duration) = (3, Duration::from_secs(60));
@@ -45,13 +37,19 @@ const SKIP_FADE: Duration = Duration::from_secs(1);
 const REPLAY_MAX: Duration = Duration::from_secs(5);
 /// How many entries a forecast has after the requests.
 const FORECAST_ENTRIES: usize = 10;
+/// The playlists' times are known for this long before the present, and after the time that is planned.
+const CALENDAR_MS: u64 = 24 * 3_600_000;
+/// The programme keeps its anchor for this long after a pin's time, because the pin may wait for a long track.
+const PIN_WAIT_MS: u64 = 3_600_000;
 
 /// The configuration from which a programme is planned.
+#[derive(Clone, Copy)]
 pub(crate) struct Inputs<'a> {
     pub library: &'a Library,
     pub name: &'a MountName,
     pub mount: &'a Mount,
     pub agenda: &'a Agenda,
+    pub zone: &'a TimeZone,
     /// Whether this node can read a track.
     pub can_play: &'a dyn Fn(TrackId) -> bool,
     /// The part of a cover's URL before its path.
@@ -74,8 +72,7 @@ pub(crate) struct Situation {
     pub format: OutputFormat,
     /// The frame that plays next.
     pub position: u64,
-    /// The time at which that frame plays. `None` while playout is off air.
-    pub now: Option<LocalTime>,
+    pub is_on_air: bool,
     /// The time at which that frame is due by the mount's playout clock, or the present while playout is off air.
     pub due_ms: u64,
     /// While the position advances, no audio within this time may change, because encoding takes time.
@@ -91,15 +88,15 @@ struct Planner<'a> {
     earlier: Vec<Segment>,
     inputs: &'a Inputs<'a>,
     situation: Situation,
-    lists: Vec<List<'a>>,
-    show_lists: Vec<List<'a>>,
-    requests: Requests<'a>,
+    lists: Lists<'a>,
     edits: QueueEdits,
+    /// Whether the programme has an anchor because of shows. It then has silence where nothing can play.
+    follows_shows: bool,
 }
 
 /// Plans the entries and the segments that are needed next.
 pub(crate) fn plan(old: &Programme, inputs: &Inputs<'_>, situation: Situation) -> Programme {
-    let mut planner = Planner::new(old, inputs, situation);
+    let mut planner = Planner::new(old, inputs, situation, situation.due_ms);
     let (format, position) = (planner.programme.format, planner.situation.position);
     let is_enough = |programme: &Programme| {
         programme.segments.iter().filter(|segment| segment.start > position).count() >= AHEAD.0
@@ -111,7 +108,7 @@ pub(crate) fn plan(old: &Programme, inputs: &Inputs<'_>, situation: Situation) -
 
 /// Plans the entries that a queue shows.
 pub(crate) fn forecast(old: &Programme, inputs: &Inputs<'_>, situation: Situation) -> Programme {
-    let mut planner = Planner::new(old, inputs, situation);
+    let mut planner = Planner::new(old, inputs, situation, situation.due_ms);
     let now = planner.situation.position * planner.programme.format.frame_samples();
     let upcoming =
         |programme: &Programme| programme.entries.iter().filter(|it| it.start >= now && it.playlist.is_some()).count();
@@ -120,30 +117,18 @@ pub(crate) fn forecast(old: &Programme, inputs: &Inputs<'_>, situation: Situatio
 }
 
 impl<'a> Planner<'a> {
-    /// Starts with the part of `old` that can no longer change.
-    fn new(old: &Programme, inputs: &'a Inputs<'a>, situation: Situation) -> Self {
-        let Inputs { library, name, mount, agenda, can_play, .. } = *inputs;
-        let list = |list: &'a PlaylistName, weight| {
-            let playlist = library.playlist_for(list, name)?;
-            let members = library.members(playlist).into_iter().filter(|(id, _)| can_play(*id)).collect();
-            Some(List { name: list, playlist, weight, members, shuffle: OnceCell::new() })
-        };
+    /// Starts with the part of `old` that can no longer change. Entries will be added up to about `until_ms`.
+    fn new(old: &Programme, inputs: &'a Inputs<'a>, situation: Situation, until_ms: u64) -> Self {
+        let (Inputs { library, name, agenda, .. }, Situation { is_on_air, due_ms, .. }) = (*inputs, situation);
+        let lists = Lists::new(inputs, due_ms, &(due_ms.saturating_sub(CALENDAR_MS)..until_ms + CALENDAR_MS));
         let edits = library.queues.get(name).map(|edits| QueueEdits::clone(edits)).unwrap_or_default();
-        let (is_on_air, has_content) =
-            (situation.now.is_some(), old.entries.iter().any(|it| it.placement.content.is_some()));
+        let has_content = old.entries.iter().any(|it| it.placement.content.is_some());
         let is_shortened = old.entries.iter().any(|entry| entry.placement.full_length.is_some());
-        let is_anchored =
-            if is_on_air { !agenda.is_empty() || has_content || is_shortened } else { agenda.has_content() };
-        // Nobody would hear a request while the programme follows the clock off air.
-        let requests = edits.requests.iter().filter(|request| can_play(request.track) && (is_on_air || !is_anchored));
-        let requests =
-            requests.filter_map(|it| Some((it.number, (it.track, library.track_for(it.track, Some(name))?))));
-        let (lists, requests) =
-            (mount.playlist.iter().filter_map(|it| list(&it.name, it.weight)).collect(), requests.collect());
-        let of_shows: BTreeSet<_> = agenda.parts.iter().filter_map(|part| part.playlist.as_ref()).collect();
-        let show_lists = of_shows.into_iter().filter_map(|name| list(name, 1)).collect();
+        let follows_shows = if is_on_air { !agenda.is_empty() || has_content } else { agenda.has_content() };
+        let has_pins = edits.pins.iter().any(|pin| pin.time_ms + PIN_WAIT_MS > due_ms);
+        let is_anchored = follows_shows || (is_on_air && (is_shortened || has_pins || !lists.airings.is_empty()));
         let (programme, earlier) = (old.clone(), old.segments.clone());
-        let mut planner = Self { programme, earlier, inputs, situation, lists, show_lists, requests, edits };
+        let mut planner = Self { programme, earlier, inputs, situation, lists, edits, follows_shows };
         let is_interrupted = !is_anchored && (situation.is_interrupted || has_content);
         let is_fresh = situation.format != old.format || is_interrupted || situation.position > old.end();
         if is_fresh {
@@ -156,6 +141,13 @@ impl<'a> Planner<'a> {
             planner.release_the_future();
         }
         planner
+    }
+
+    /// The time at which a sample plays, if playout is on air.
+    fn time_ms(&self, sample: u64) -> u64 {
+        let (format, Situation { position, due_ms, .. }) = (self.programme.format, self.situation);
+        let unanchored = || (due_ms + format.ms(sample)).saturating_sub(format.ms(position * format.frame_samples()));
+        self.programme.time_ms(sample).unwrap_or_else(unanchored)
     }
 
     fn start_afresh(&mut self) {
@@ -186,7 +178,7 @@ impl<'a> Planner<'a> {
         let Self { programme, situation, edits, inputs, .. } = self;
         let (format, size, post_roll) =
             (programme.format, programme.format.frame_samples(), programme.format.post_roll_samples());
-        let is_advancing = situation.now.is_some() || programme.anchor_ms.is_some();
+        let is_advancing = situation.is_on_air || programme.anchor_ms.is_some();
         let fixed = situation.position + if is_advancing { format.frames(situation.margin) } else { 0 };
         programme.segments.retain(|segment| segment.start < fixed);
         let end = programme.end();
@@ -229,7 +221,7 @@ impl<'a> Planner<'a> {
                 Some(end) => break end,
                 None if self.add_entry().is_some() => {}
                 // Silence keeps the timeline going, so that the last entry plays to its end.
-                None => break self.programme.anchor_ms.map(|_| start + format.frames(SILENCE))?,
+                None => break self.follows_shows.then(|| start + format.frames(SILENCE))?,
             }
         };
         let segment = |end: u64| Segment { id: self.inputs.mix(&self.programme, start..end).id(), start, end };
@@ -256,7 +248,7 @@ impl<'a> Planner<'a> {
         let is_padded = last.is_none_or(|last| last.ending() < encoded);
         let openings = self.openings(last.map_or(0, Entry::end).max(if is_padded { encoded } else { 0 }));
         let with_overlap = |it: Opening<'a>| Opening { may_overlap: it.may_overlap && !is_padded, ..it };
-        let mut entry = openings.into_iter().find_map(|opening| self.entry(with_overlap(opening)))?;
+        let mut entry = openings.map(with_overlap).find_map(|opening| self.entry(opening))?;
         self.fit(&mut entry, 0);
         let may_fade = |last: &&mut Entry| !last.is_cut && last.placement.full_length.is_none() && !is_padded;
         if let Some(last) = self.programme.entries.last_mut().filter(may_fade) {
@@ -264,100 +256,5 @@ impl<'a> Planner<'a> {
         }
         self.programme.entries.push(entry);
         Some(())
-    }
-
-    fn pick<'b>(&'b self, opening: &Opening<'a>, after: &mut Rotation) -> Option<Pick<'b>> {
-        static NO_REQUESTS: Requests<'static> = Requests::new();
-        let (format, situation) = (self.programme.format, self.situation);
-        let memory_ms = self.lists.iter().chain(&self.show_lists).map(|list| memory_ms(list.playlist)).max();
-        let of_show = Circumstances {
-            library: self.inputs.library,
-            requests: &NO_REQUESTS,
-            edits: &self.edits,
-            memory_ms: memory_ms.unwrap_or(0),
-            start: None,
-        };
-        match opening.wanted {
-            Some(Wanted::File(_, file, _)) => {
-                let (entry_id, id, track) = (file_entry_id(file), file.clip.id, &file.clip.track);
-                Some(Pick { entry_id, id, track, list: None, broken_rules: Vec::new() })
-            }
-            Some(Wanted::Playlist(name)) => after.next(std::slice::from_ref(self.show_list(name)?), &of_show),
-            None => {
-                after.forget_deleted(self.inputs.library, &self.lists);
-                let last = self.programme.entries.last().filter(|last| opening.may_overlap && last.segue.is_some());
-                let start = last.map_or(opening.start, Entry::ending);
-                let wait_ms = format.ms(start.saturating_sub(situation.position * format.frame_samples()));
-                let start = situation.now.map(|now| LocalTime { ms: now.ms + wait_ms, ..now });
-                after.next(&self.lists, &Circumstances { requests: &self.requests, start, ..of_show })
-            }
-        }
-    }
-
-    /// `None` leaves the audio as it is.
-    fn gain_cdb(&self, track: &Track, playlist: &Playlist) -> Option<i32> {
-        let (format, own_cdb) = (self.programme.format, track.cues.gain_cdb.unwrap_or(0));
-        if !playlist.normalize {
-            // The mixer makes up for the encoder's loss only in entries that have a gain.
-            return (own_cdb != 0).then(|| own_cdb - format.loss_cdb(self.inputs.kbit_per_s()));
-        }
-        let gain_max_cdb = GAIN_MAX_CDB.min(format.ceiling_cdb() + LIMITING_MAX_CDB - track.levels.peak_cdb);
-        Some(track.levels.loudness_cdb.map_or(0, |loudness| (TARGET_CDB - loudness).min(gain_max_cdb)) + own_cdb)
-    }
-
-    fn entry(&self, opening: Opening<'a>) -> Option<Entry> {
-        let (format, last) = (self.programme.format, self.programme.entries.last());
-        let mut after = last.map_or(&self.programme.base, |last| &last.after).clone();
-        let Pick { entry_id, id, track, list, broken_rules } = self.pick(&opening, &mut after)?;
-        let Opening { start, may_overlap, wanted, mut placement } = opening;
-        let (default, is_file) = (Playlist::default(), matches!(wanted, Some(Wanted::File(..))));
-        let of_request = request_playlist(&self.lists).filter(|_| !is_file);
-        let playlist = list.map(|list| list.playlist).or(of_request).unwrap_or(&default);
-        let cover = autoradio_library::cover_path(id, track);
-        let mut title = match playlist.jingle {
-            Some(_) => last.map(|last| last.title.clone()).unwrap_or_default(),
-            None if cover.is_empty() => track.tags.to_title(""),
-            None => track.tags.to_title(&format!("{}{cover}", self.inputs.base_url)),
-        };
-        let extent = if let Some(Wanted::File(part, file, passed_ms)) = wanted {
-            title = if track.tags.title.is_empty() { Title::new(&part.name, "") } else { track.tags.to_title("") };
-            let place = |it: &Chapter| (format.samples(Duration::from_millis(it.start_ms)), Title::new(&it.title, ""));
-            placement.chapters = file.chapters.iter().map(place).collect();
-            Extent::of_file(format, track, passed_ms)
-        } else {
-            let extent = Extent::of_track(format, track, playlist);
-            after.advance(format.ms(extent.length - extent.overlap_max));
-            extent
-        };
-        let Extent { offset, length, gaps, overlap_max, segue } = extent;
-        let mut entry = Entry {
-            id: entry_id,
-            track: id,
-            added_ms: track.added_ms,
-            bytes: track.bytes,
-            playlist: list.map(|list| list.name.clone()),
-            is_jingle: playlist.jingle.is_some(),
-            title,
-            start,
-            length,
-            offset,
-            gaps,
-            fade_in: 0,
-            starts_at_full_level: false,
-            fade_out: segue.filter(|segue| segue.fades).map_or(0, |segue| segue.tail),
-            overlap_max,
-            segue,
-            is_cut: false,
-            gain_cdb: self.gain_cdb(track, playlist),
-            peak_cdb: track.levels.peak_cdb,
-            changes_format: track.levels.changes_format,
-            broken_rules,
-            after,
-            placement,
-        };
-        if let Some(last) = last.filter(|_| may_overlap && !is_file) {
-            entry.overlap(last, format, playlist);
-        }
-        Some(entry)
     }
 }

@@ -54,6 +54,18 @@ impl Placement {
     }
 }
 
+/// Who chose an entry's track.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Origin {
+    /// A playlist or a show. Release 1.0.0 stores no origin, and no playlist for an added track.
+    #[default]
+    Rotation,
+    Added,
+    Request,
+    Pin,
+}
+
 /// One play of a track.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Entry {
@@ -63,11 +75,23 @@ pub(crate) struct Entry {
     /// These identify the audio, so that a track that is deleted while it plays can finish.
     pub added_ms: u64,
     pub bytes: u64,
-    /// `None` for a request.
+    #[serde(default)]
+    pub origin: Origin,
+    /// The playlist that has the track. `None` for a show's file, a pin, or an added track.
     pub playlist: Option<PlaylistName>,
+    /// The clock or the break that chose that playlist.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock: Option<PlaylistName>,
+    /// The time for which a timed insert or a pin is ordered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub due_ms: Option<u64>,
+    /// Whether the entry is an insert of any kind.
     pub is_jingle: bool,
-    /// The title that listeners see. A jingle has the title of the entry before it.
+    /// The title that listeners see. An insert has the title of the entry before it.
     pub title: Title,
+    /// An insert's own title.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub insert_title: Option<Title>,
     pub start: u64,
     pub length: u64,
     /// The samples that are left out at the start of the file.
@@ -104,6 +128,22 @@ pub(crate) struct Entry {
 impl Entry {
     pub(crate) fn audio(&self) -> AudioId {
         AudioId { track: self.track, added_ms: self.added_ms }
+    }
+
+    pub(crate) fn is_file(&self) -> bool {
+        matches!(self.placement.content, Some(Content::File(_)))
+    }
+
+    /// The entry's kind in the API.
+    pub(crate) fn kind(&self) -> &'static str {
+        match self.origin {
+            Origin::Rotation if self.is_file() => "file",
+            Origin::Rotation if self.is_jingle => "insert",
+            Origin::Rotation if self.playlist.is_some() => "rotation",
+            Origin::Rotation | Origin::Added => "added",
+            Origin::Request => "request",
+            Origin::Pin => "pin",
+        }
     }
 
     pub(crate) fn end(&self) -> u64 {
@@ -148,8 +188,8 @@ pub(crate) struct Programme {
     pub entries: Vec<Entry>,
     /// Consecutive segments. Once the programme is installed, the planning node has them all on its disk.
     pub segments: Vec<Segment>,
-    /// The time of the timeline's first sample, in milliseconds since 1970. It is set while shows are near. The
-    /// timeline then follows the clock even while playout is off air, and may have silence between its entries.
+    /// The time of the timeline's first sample, in milliseconds since 1970. It is set while shows are near, or
+    /// timed inserts or pins are on air. The timeline then follows the clock even while playout is off air, and may have silence between its entries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub anchor_ms: Option<u64>,
 }

@@ -1,9 +1,11 @@
 //! The rules against repeating a track, an artist or an album, and the order in which they are relaxed.
 
+use std::ops::Range;
+
 use autoradio_machine::library::{Playlist, PlaylistName, Track, TrackId};
 use serde::{Deserialize, Serialize};
 
-use super::shuffle::{Names, Shuffle};
+use super::shuffle::{Names, Shuffle, length_ms};
 
 /// The period of the "sound recording performance complement" (17 U.S.C. § 114(j)(13)).
 const US_PERIOD_MS: u32 = 3 * 3_600_000;
@@ -54,10 +56,10 @@ impl Rule {
     }
 }
 
-/// How long the rules of a playlist need to remember a play.
-pub(super) fn memory_ms(playlist: &Playlist) -> u32 {
+/// How long the rules of a playlist need to remember a play. Its times apply only to shuffling and to requests.
+pub(super) fn memory_ms(playlist: &Playlist, has_times: bool) -> u32 {
     let longest_ms = playlist.repeat_track_ms.max(playlist.repeat_artist_ms).max(playlist.repeat_album_ms);
-    (if playlist.shuffle { longest_ms } else { 0 }).max(if playlist.us_limits { US_PERIOD_MS } else { 0 })
+    (if has_times { longest_ms } else { 0 }).max(if playlist.us_limits { US_PERIOD_MS } else { 0 })
 }
 
 /// The last play of a track.
@@ -79,8 +81,14 @@ pub(super) struct Rules<'a> {
 
 impl Rules<'_> {
     /// Returns the index of the first candidate that keeps the rules, after relaxing them as little as possible.
-    /// The playlist supplies one in `stretch` of the mount's songs.
-    pub(super) fn choose(&self, candidates: &[(TrackId, &Track)], shuffle: &Shuffle, stretch: usize) -> usize {
+    /// The playlist supplies one in `stretch` of the mount's songs. A length within `awkward_ms` is the second choice.
+    pub(super) fn choose(
+        &self,
+        candidates: &[(TrackId, &Track)],
+        shuffle: &Shuffle,
+        stretch: usize,
+        awkward_ms: &Range<u64>,
+    ) -> usize {
         let names: Vec<_> = candidates.iter().map(|(_, track)| Names::of(track)).collect();
         let mut allowed: Vec<_> = (0..names.len()).filter(|at| !self.exceeds_us_limits(&names[*at])).collect();
         if allowed.is_empty() {
@@ -106,7 +114,7 @@ impl Rules<'_> {
                 [(wanted[0] / for_track).max(wanted[0].min(1)), artist, album]
             });
             match std::iter::once(strict).chain(relaxed).position(keeps) {
-                Some(0) => return at,
+                Some(0) if !awkward_ms.contains(&length_ms(candidates[at].1)) => return at,
                 step => judged.push((step.unwrap_or(usize::MAX), at)),
             }
         }

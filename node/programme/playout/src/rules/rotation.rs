@@ -1,96 +1,86 @@
-//! Chooses the next track. The choice depends only on the [`Rotation`] and the library, so every node makes the same.
+//! Chooses the next track. The choice depends only on the [`Rotation`], the library and the time, so every node makes
+//! the same.
 
-use std::{cell::OnceCell, collections::BTreeMap};
+mod cursor;
+mod inserts;
+mod songs;
 
-use autoradio_machine::library::{JingleRule, Library, Playlist, PlaylistName, QueueEdits, Track, TrackId};
+use std::collections::BTreeMap;
+
+use autoradio_machine::library::{Library, NamedPlaylist, PlaylistName, QueueEdits, Track, TrackId};
 use autoradio_placement::seeded_hash::{hash, mix};
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::inserts::{EARLY_MS, Timing};
+use self::{
+    cursor::Cursor,
+    inserts::{Break, Window},
+};
 use super::{
+    agenda::Part,
+    lists::Lists,
+    programme::Origin,
     repeats::{Play, Rule, Rules},
-    shuffle::{Names, Shuffle},
+    shuffle::Names,
 };
 
-/// How many tracks of a shuffled order are searched for one that satisfies the repeat rules, and how many that were
-/// passed over are remembered.
-const CANDIDATES_MAX: usize = 64;
 /// How many tracks the repeat rules remember. This is more than a day of songs.
 const RECENT_MAX: usize = 500;
-/// The most playlists whose places are remembered.
-const CURSORS_MAX: usize = 64;
-const HOUR_MS: u64 = 3_600_000;
-/// The estimate of an entry's start can change by this much between two choices, mostly through overlaps.
-const START_ERROR_MS: u64 = 20_000;
+/// The most playlists whose places are remembered, besides those in use.
+const CURSORS_MAX: usize = 200;
 
-/// One of a mount's playlists, with the tracks that can play.
-pub(super) struct List<'a> {
-    pub name: &'a PlaylistName,
-    pub playlist: &'a Playlist,
-    pub weight: u32,
-    pub members: Vec<(TrackId, &'a Track)>,
-    pub shuffle: OnceCell<Shuffle>,
+/// What a choice depends on, besides the earlier ones.
+#[derive(Clone, Copy)]
+pub(super) struct Circumstances<'a, 'b> {
+    pub lists: &'b Lists<'a>,
+    pub edits: &'b QueueEdits,
+    /// When the entry starts, in milliseconds since 1970. While playout waits off air, this is the present.
+    pub start_ms: u64,
+    pub timing: Timing,
+    /// The show whose playlist is wanted.
+    pub show: Option<&'b Part>,
+    /// Whether added tracks and listeners' requests may play.
+    pub takes_requests: bool,
 }
 
-/// What a choice needs besides the playlists.
-pub(super) struct Circumstances<'a> {
-    pub library: &'a Library,
-    pub requests: &'a Requests<'a>,
-    pub edits: &'a QueueEdits,
-    /// How long the rules of any playlist of the mount or its shows need to remember a play.
-    pub memory_ms: u32,
-    /// When the entry starts. `None` while playout is off air.
-    pub start: Option<LocalTime>,
+impl Circumstances<'_, '_> {
+    fn has_inserts(&self) -> bool {
+        self.show.is_none_or(|show| show.has_inserts)
+    }
 }
-
-/// The requests whose tracks can play, by number.
-pub(super) type Requests<'a> = BTreeMap<u64, (TrackId, &'a Track)>;
 
 /// The result of a choice.
 pub(super) struct Pick<'a> {
     pub entry_id: u64,
     pub id: TrackId,
     pub track: &'a Track,
-    /// `None` for a request.
-    pub list: Option<&'a List<'a>>,
+    pub origin: Origin,
+    /// The playlist that has the track.
+    pub list: Option<NamedPlaylist<'a>>,
+    /// The clock or the break that chose that playlist.
+    pub clock: Option<&'a PlaylistName>,
+    pub is_insert: bool,
+    /// The time for which it is ordered.
+    pub due_ms: Option<u64>,
     pub broken_rules: Vec<Rule>,
 }
 
-/// A time in milliseconds since 1970, with the offset of the station's time zone.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct LocalTime {
-    pub ms: u64,
-    pub offset_ms: i64,
+impl<'a> Pick<'a> {
+    /// A song without a playlist.
+    pub(super) fn new(origin: Origin, entry_id: u64, id: TrackId, track: &'a Track) -> Self {
+        let broken_rules = Vec::new();
+        Self { entry_id, id, track, origin, list: None, clock: None, is_insert: false, due_ms: None, broken_rules }
+    }
 }
 
-/// The progress in one playlist.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-struct Cursor {
-    /// How many tracks were taken from the playlist.
-    turn: u64,
-    /// The playlist with the most credit supplies the next song.
-    credit: i64,
-    /// For jingles: the songs since the last one, and the last minute that was served.
-    songs: u32,
-    served_ms: u64,
-    /// For a playlist in order: the last track, its index, and the track that followed it then.
-    last: Option<(TrackId, usize)>,
-    successor: Option<TrackId>,
-    /// For a shuffled playlist: the number of the pass, and the sort key that was reached in it.
-    pass: u32,
-    key: u64,
-    /// The tracks that the repeat rules have passed over. They have the next turn.
-    deferred: Vec<TrackId>,
-}
-
-/// A track, a hash that is 0 for a jingle, and the [`Rotation::clock_ms`] at which it last started.
+/// A track, a hash that is 0 for an insert, and the [`Rotation::clock_ms`] at which it last started.
 type Recent = (TrackId, u64, u64);
 
 /// All that later choices need to know about earlier ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Rotation {
-    /// The number of the last request that was taken.
+    /// The number of the last added track that was taken.
     pub request: u64,
     /// The playing time of all tracks. It does not advance while playout is off air.
     clock_ms: u64,
@@ -99,43 +89,77 @@ pub(crate) struct Rotation {
     cursors: BTreeMap<PlaylistName, Cursor>,
     /// Newest first.
     recent: Vec<Recent>,
+    /// The times of the listeners' requests that were taken, and are still listed.
+    pub granted: Vec<u64>,
+    /// The time of the last pin that was taken.
+    pub pinned_ms: u64,
+    /// The entry of the last show's file, and the time at which its audio was stored.
+    pub file: Option<(u64, u64)>,
+    window: Option<Window>,
+    open_break: Option<Break>,
 }
 
-/// The id of the queue's entry for a request.
+/// The id of the queue's entry for an added track.
 #[must_use]
 pub fn request_entry_id(number: u64) -> u64 {
     mix(number) >> 32
 }
 
-/// The playlist whose settings apply to a request: the first one that has songs.
-pub(super) fn request_playlist<'a>(lists: &[List<'a>]) -> Option<&'a Playlist> {
-    lists.iter().map(|list| list.playlist).find(|playlist| playlist.jingle.is_none())
+/// The id of the queue's entry for a pin.
+#[must_use]
+pub fn pin_entry_id(time_ms: u64) -> u64 {
+    mix(mix(time_ms) ^ hash("pin")) >> 32
+}
+
+/// The id of the queue's entry for a listener's request.
+#[must_use]
+pub fn listener_request_entry_id(time_ms: u64) -> u64 {
+    mix(mix(time_ms) ^ hash("request")) >> 32
 }
 
 impl Rotation {
     /// Chooses the next entry. Returns `None` only if there are no tracks. Call [`Self::advance`] next.
-    pub(super) fn next<'a>(&mut self, lists: &'a [List<'a>], circumstances: &Circumstances<'a>) -> Option<Pick<'a>> {
-        let Circumstances { library, edits, memory_ms, .. } = *circumstances;
-        let songs = self.plays(library, true);
-        let mut picks = std::iter::from_fn(|| self.choose(lists, circumstances, &songs));
+    pub(super) fn next<'a>(&mut self, circumstances: &Circumstances<'a, '_>) -> Option<Pick<'a>> {
+        let Circumstances { lists, edits, .. } = *circumstances;
+        self.forget_deleted(lists);
+        self.granted.retain(|time_ms| edits.listener_requests.iter().any(|request| request.time_ms == *time_ms));
+        self.open_window(circumstances);
+        let songs = self.plays(lists.library(), true);
+        let mut picks = std::iter::from_fn(|| self.choose(circumstances, &songs));
         let mut pick = picks.find(|pick| !edits.dropped.contains(&pick.entry_id))?;
-        let is_song = pick.list.is_none_or(|list| list.playlist.jingle.is_none());
-        if is_song {
-            if let Some(playlist) = pick.list.map(|list| list.playlist).or(request_playlist(lists)) {
-                let is_shuffled = pick.list.is_some() && playlist.shuffle;
+        if !pick.is_insert {
+            if let Some(playlist) = pick.list.map(|(_, playlist)| playlist).or(lists.default_playlist()) {
+                let is_shuffled = pick.origin == Origin::Rotation && playlist.shuffle;
                 pick.broken_rules = Rules { playlist, plays: &songs }.broken_by(pick.id, pick.track, is_shuffled);
             }
             self.song_ms = self.clock_ms;
-            for list in lists.iter().filter(|list| list.playlist.jingle.is_some()) {
-                self.cursor(list).songs = self.cursor(list).songs.saturating_add(1);
-            }
+            self.count_song(circumstances);
+            // A request is also granted if its song plays for another reason.
+            let waiting = edits.listener_requests.iter().filter(|it| it.track == pick.id);
+            let waiting: Vec<_> = waiting.map(|it| it.time_ms).filter(|ms| !self.granted.contains(ms)).collect();
+            self.granted.extend(waiting);
         }
-        self.recent.retain(|(id, _, at_ms)| *id != pick.id && self.clock_ms - at_ms < u64::from(memory_ms));
+        self.recent.retain(|(id, _, at_ms)| *id != pick.id && self.clock_ms - at_ms < u64::from(lists.memory_ms));
         // Release 1.0.0 compares artists by this hash.
-        let artist = if is_song { hash(&pick.track.tags.artist.to_lowercase()).max(1) } else { 0 };
+        let artist = if pick.is_insert { 0 } else { hash(&pick.track.tags.artist.to_lowercase()).max(1) };
         self.recent.insert(0, (pick.id, artist, self.clock_ms));
         self.recent.truncate(RECENT_MAX);
         Some(pick)
+    }
+
+    /// The order of precedence of everything that can play.
+    fn choose<'a>(&mut self, circumstances: &Circumstances<'a, '_>, songs: &[Play]) -> Option<Pick<'a>> {
+        let mut is_deferring = false;
+        let timed = self.continue_break(circumstances).or_else(|| self.timed(circumstances, &mut is_deferring));
+        if timed.is_some() {
+            return timed;
+        }
+        if !is_deferring {
+            self.close_window();
+        }
+        self.added(circumstances, false)
+            .or_else(|| self.counted_insert(circumstances))
+            .or_else(|| self.rotate(circumstances, songs))
     }
 
     /// Counts the time for which the last entry plays.
@@ -149,7 +173,19 @@ impl Rotation {
         self.clock_ms = self.clock_ms.saturating_sub(ms).max(start_ms);
     }
 
-    /// The recent songs, or the recent jingles, which have no names.
+    /// Notes that a source has replaced the last song, so that no insert waits for its end.
+    pub(super) fn interrupt(&mut self) {
+        self.song_ms = self.clock_ms;
+    }
+
+    /// The time from the start of each recent song to that of the last entry.
+    pub(crate) fn recent_songs(&self) -> impl Iterator<Item = (TrackId, u64)> {
+        let last_ms = self.recent.first().map_or(0, |(.., at_ms)| *at_ms);
+        let songs = self.recent.iter().filter(|(_, artist, _)| *artist != 0);
+        songs.map(move |(id, _, at_ms)| (*id, last_ms.saturating_sub(*at_ms)))
+    }
+
+    /// The recent songs, or the recent inserts, which have no names.
     fn plays(&self, library: &Library, of_songs: bool) -> Vec<Play> {
         let play = |(id, _, at_ms): &Recent| {
             let names = library.tracks.get(id).filter(|_| of_songs).map(|track| Names::of(track));
@@ -159,116 +195,45 @@ impl Rotation {
     }
 
     /// A playlist that leaves the mount keeps its place, because it may return.
-    pub(super) fn forget_deleted(&mut self, library: &Library, lists: &[List<'_>]) {
-        let has_room = self.cursors.len() <= CURSORS_MAX;
+    fn forget_deleted(&mut self, lists: &Lists<'_>) {
+        let has_room = self.cursors.len() <= lists.used.len() + CURSORS_MAX;
         self.cursors.retain(|name, _| {
-            (has_room && library.playlists.contains_key(name)) || lists.iter().any(|it| it.name == name)
+            lists.used.contains_key(name) || (has_room && lists.library().playlists.contains_key(name))
         });
     }
 
-    fn cursor(&mut self, list: &List<'_>) -> &mut Cursor {
-        self.cursors.entry(list.name.clone()).or_default()
+    fn cursor(&mut self, name: &PlaylistName) -> &mut Cursor {
+        self.cursors.entry(name.clone()).or_default()
     }
 
-    fn choose<'a>(
+    /// The cursor of a playlist that is about to play.
+    fn playing_cursor(&mut self, (name, playlist): NamedPlaylist<'_>, at: &Circumstances<'_, '_>) -> &mut Cursor {
+        let cursor = self.cursor(name);
+        let of_show = at.show.filter(|show| show.playlist.as_ref() == Some(name)).map(|show| show.period.start);
+        if let Some(period_ms) = of_show.or(at.lists.period_start_ms(name, at.start_ms)).filter(|_| playlist.restart) {
+            cursor.restart_in(period_ms);
+        }
+        cursor
+    }
+
+    /// Takes a playlist's next track. The playlist supplies one in `stretch` of the `plays`.
+    fn take<'a>(
         &mut self,
-        lists: &'a [List<'a>],
-        circumstances: &Circumstances<'a>,
-        songs: &[Play],
+        list: NamedPlaylist<'a>,
+        circumstances: &Circumstances<'a, '_>,
+        plays: &[Play],
+        stretch: usize,
     ) -> Option<Pick<'a>> {
-        let Circumstances { library, requests, start, .. } = *circumstances;
-        let jingles = self.plays(library, false);
-        let playable = || lists.iter().filter(|list| !list.members.is_empty());
-        if let Some(list) = playable().find(|list| start.is_some_and(|start| self.serve_minute(list, start))) {
-            return self.take(list, &jingles, 1);
-        }
-        if let Some((number, (id, track))) = requests.range(self.request.saturating_add(1)..).next() {
-            self.request = *number;
-            return Some(Pick {
-                entry_id: request_entry_id(*number),
-                id: *id,
-                track,
-                list: None,
-                broken_rules: Vec::new(),
-            });
-        }
-        let mut is_due = |list: &&List<'_>| match list.playlist.jingle {
-            Some(JingleRule::EverySongs(songs)) => self.cursor(list).songs >= songs,
-            _ => false,
-        };
-        if let Some(list) = playable().find(&mut is_due) {
-            return self.take(list, &jingles, 1);
-        }
-        // If there are no songs, jingles are better than silence.
-        let has_songs = playable().any(|list| list.playlist.jingle.is_none());
-        let rotating: Vec<_> = playable().filter(|list| list.playlist.jingle.is_none() == has_songs).collect();
-        rotating.iter().for_each(|list| self.cursor(list).credit += i64::from(list.weight));
-        let list = *rotating.iter().min_by_key(|list| -self.cursor(list).credit)?;
-        let weights: u32 = rotating.iter().map(|list| list.weight).sum();
-        self.cursor(list).credit -= i64::from(weights);
-        self.take(list, if has_songs { songs } else { &jingles }, (weights / list.weight) as usize)
-    }
-
-    /// Whether the list's minute has come since the last song began. It then counts as served.
-    fn serve_minute(&mut self, list: &List<'_>, start: LocalTime) -> bool {
-        let Some(JingleRule::AtMinute(minute)) = list.playlist.jingle else { return false };
-        let late_ms =
-            (start.ms.saturating_add_signed(start.offset_ms) + HOUR_MS - u64::from(minute) * 60_000) % HOUR_MS;
-        let minute_ms = start.ms.saturating_sub(late_ms);
-        let is_due =
-            late_ms <= self.clock_ms - self.song_ms + START_ERROR_MS && minute_ms != self.cursor(list).served_ms;
-        if is_due {
-            self.cursor(list).served_ms = minute_ms;
-        }
-        is_due
-    }
-
-    /// The list supplies one in `stretch` of the `plays`.
-    fn take<'a>(&mut self, list: &'a List<'a>, plays: &[Play], stretch: usize) -> Option<Pick<'a>> {
-        let mut cursor = std::mem::take(self.cursor(list));
-        let index =
-            if list.playlist.shuffle { cursor.shuffled(list, plays, stretch) } else { Some(cursor.in_order(list)) };
-        (cursor.turn, cursor.songs) = (cursor.turn + 1, 0);
-        let turn = cursor.turn;
-        *self.cursor(list) = cursor;
-        let (id, track) = *list.members.get(index?)?;
-        let entry_id = mix(hash(list.name.as_str()) ^ mix(turn) ^ id.0) >> 32;
-        Some(Pick { entry_id, id, track, list: Some(list), broken_rules: Vec::new() })
-    }
-}
-
-impl Cursor {
-    fn in_order(&mut self, list: &List<'_>) -> usize {
-        let is_at = |id, index: usize| list.members.get(index).is_some_and(|(other, _)| *other == id);
-        let find = |id| list.members.iter().position(|(other, _)| *other == id);
-        let next = match self.last {
-            None => 0,
-            Some((id, index)) if is_at(id, index) => index + 1,
-            Some((id, index)) => find(id).map(|at| at + 1).or_else(|| find(self.successor?)).unwrap_or(index),
-        };
-        let next = if next < list.members.len() { next } else { 0 };
-        self.last = list.members.get(next).map(|(id, _)| (*id, next));
-        self.successor = list.members.get(next + 1).map(|(id, _)| *id);
-        next
-    }
-
-    fn shuffled(&mut self, list: &List<'_>, plays: &[Play], stretch: usize) -> Option<usize> {
-        let shuffle = list.shuffle.get_or_init(|| Shuffle::new(list.playlist.seed, &list.members));
-        let index_of = |wanted: &TrackId| list.members.iter().position(|(id, _)| id == wanted);
-        let mut candidates: Vec<_> = self.deferred.iter().filter_map(index_of).map(|index| (None, index)).collect();
-        let upcoming = shuffle.after((self.pass, self.key), CANDIDATES_MAX);
-        candidates.extend(upcoming.into_iter().map(|(place, index)| (Some(place), index)));
-        let tracks: Vec<_> = candidates.iter().map(|(_, index)| list.members[*index]).collect();
-        let at = Rules { playlist: list.playlist, plays }.choose(&tracks, shuffle, stretch);
-        let (place, index) = *candidates.get(at)?;
-        let waiting = candidates.iter().enumerate().filter(|(other, (place, _))| *other < at || place.is_none());
-        self.deferred.clear();
-        for id in waiting.map(|(_, (_, other))| list.members[*other].0).filter(|id| *id != list.members[index].0) {
-            if self.deferred.len() < CANDIDATES_MAX && !self.deferred.contains(&id) {
-                self.deferred.push(id);
-            }
-        }
-        (self.pass, self.key) = place.unwrap_or((self.pass, self.key));
-        Some(index)
+        let tracks =
+            Some(circumstances.lists.tracks(list, circumstances.start_ms)).filter(|it| !it.members.is_empty())?;
+        let awkward_ms = if list.1.shuffle { self.awkward_lengths_ms(circumstances) } else { 0..0 };
+        let cursor = self.playing_cursor(list, circumstances);
+        let (id, track) = *tracks.members.get(cursor.take(&tracks, plays, stretch, &awkward_ms)?)?;
+        let entry_id = mix(hash(list.0.as_str()) ^ mix(cursor.turn) ^ id.0) >> 32;
+        Some(Pick {
+            list: Some(list),
+            is_insert: list.1.is_insert(),
+            ..Pick::new(Origin::Rotation, entry_id, id, track)
+        })
     }
 }

@@ -4,7 +4,7 @@ use std::{cell::RefCell, collections::BTreeMap};
 
 use autoradio_machine::library::{Track, TrackId};
 use autoradio_placement::seeded_hash::{hash, mix};
-use autoradio_tags::{credits, featured_in};
+use autoradio_text::credits::{credits, featured_in};
 
 /// The number of a pass, and a sort key within it.
 pub(super) type Place = (u32, u64);
@@ -16,6 +16,12 @@ pub(super) struct Names {
     pub artists: Vec<u64>,
     /// Albums with one name count as one, because the tracks of a compilation share nothing else.
     pub album: Option<u64>,
+}
+
+/// The time from a track's start to its end.
+pub(super) fn length_ms(track: &Track) -> u64 {
+    let levels = track.cued_levels();
+    levels.end_us.saturating_sub(levels.start_us) / 1_000
 }
 
 fn hashes(names: &[String]) -> Vec<u64> {
@@ -58,7 +64,7 @@ impl Shuffle {
         let (mut artists, mut albums) = (BTreeMap::new(), BTreeMap::new());
         let (mut counts, mut all_names, mut length_ms) = (BTreeMap::new(), Vec::new(), 0);
         for (_, track) in members {
-            let (tags, levels) = (&track.tags, track.cued_levels());
+            let tags = &track.tags;
             let credited = artists.entry(&tags.artist).or_insert_with(|| hashes(&credits(&tags.artist)));
             let album = *albums.entry(&tags.album).or_insert_with(|| album_hash(&tags.album));
             let names = Names::with_guests(credited.clone(), album, track);
@@ -66,7 +72,7 @@ impl Shuffle {
                 *counts.entry(*name).or_insert(0) += 1;
             }
             all_names.push(names);
-            length_ms += levels.end_us.saturating_sub(levels.start_us) / 1_000;
+            length_ms += self::length_ms(track);
         }
         let mut by_artist = Vec::new();
         for (index, ((id, _), names)) in members.iter().zip(all_names).enumerate() {

@@ -1,8 +1,12 @@
 //! Plans programmes for generated libraries.
 
+mod dayparts;
+mod inserts;
 mod lateness;
+mod preview;
 mod real_music_tests;
 mod repeats;
+mod requests;
 mod segues;
 mod shows;
 
@@ -10,8 +14,10 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use autoradio_machine::{
     Mount, MountName,
-    library::{JingleRule, Levels, Library, Playlist, QueueEdits, QueueRequest, Track, TrackId, TrackTags},
+    library::{InsertRule, Levels, Library, Playlist, QueueEdits, QueueRequest, Track, TrackId, TrackTags},
 };
+
+use jiff::tz::{Offset, TimeZone};
 
 use super::*;
 use crate::{
@@ -20,7 +26,7 @@ use crate::{
 };
 
 const HOUR_MS: u64 = 3_600_000;
-/// The time at which a station starts.
+/// The time at which a station starts: 04:30 on Monday, 1970-01-05, by its clocks.
 const START_MS: u64 = 100 * HOUR_MS;
 
 /// A mount that plays in virtual time.
@@ -30,6 +36,8 @@ pub(crate) struct Station {
     name: MountName,
     mount: Mount,
     agenda: Agenda,
+    zone: TimeZone,
+    start_ms: u64,
     broken: BTreeSet<u64>,
     pub programme: Programme,
     pub position: u64,
@@ -42,7 +50,8 @@ impl Station {
         let name = MountName::parse(path).unwrap();
         let programme = Programme::new(&name, OutputFormat::for_path(&name).unwrap());
         let (library, mount, agenda, broken, played) = Default::default();
-        Self { library, name, mount, agenda, broken, programme, position: 0, played }
+        let zone = TimeZone::fixed(Offset::from_seconds(1_800).unwrap());
+        Self { library, name, mount, agenda, zone, start_ms: START_MS, broken, programme, position: 0, played }
     }
 
     /// Adds the tracks `ids` to a folder. Their artists repeat after `artists` tracks.
@@ -61,10 +70,17 @@ impl Station {
     /// Puts a folder on the mount. `entry` is the folder's name, and may have a weight.
     fn with(mut self, entry: &str, playlist: Playlist) -> Self {
         let entry: autoradio_machine::library::WeightedPlaylist = entry.parse().unwrap();
-        let playlist = Playlist { folders: vec![entry.name.to_string()], ..playlist };
-        self.library.playlists.insert(entry.name.clone(), Arc::new(playlist));
+        self.define(entry.name.as_str(), playlist);
         self.mount.playlist.push(entry);
         self
+    }
+
+    /// Creates a playlist that is not on the mount. Unless it is a clock or names folders, it has the folder of its name.
+    fn define(&mut self, name: &str, mut playlist: Playlist) {
+        if playlist.clock.is_empty() && playlist.folders.is_empty() {
+            playlist.folders.push(name.into());
+        }
+        self.library.playlists.insert(name.parse().unwrap(), Arc::new(playlist));
     }
 
     pub(crate) fn songs(count: u64, artists: u64, length_ms: u64, playlist: Playlist) -> Self {
@@ -74,38 +90,42 @@ impl Station {
     }
 
     fn edit(&mut self, requests: &[u64], dropped: &[u64]) {
-        let requests = (1..).zip(requests).map(|(number, id)| QueueRequest { number, track: TrackId(*id) }).collect();
-        self.library.queues.insert(self.name.clone(), Arc::new(QueueEdits { requests, dropped: dropped.into() }));
+        let requests = (1..)
+            .zip(requests)
+            .map(|(number, id)| QueueRequest { number, track: TrackId(*id), playlist: None })
+            .collect();
+        self.library.queues.insert(
+            self.name.clone(),
+            Arc::new(QueueEdits { requests, dropped: dropped.into(), ..QueueEdits::default() }),
+        );
     }
 
     fn ms(&self, frames: u64) -> u64 {
         self.programme.format.ms(frames * self.programme.format.frame_samples())
     }
 
-    pub(crate) fn plan_with(&mut self, change: impl FnOnce(&mut Situation)) {
-        let (format, can_play) = (self.programme.format, &|id: TrackId| !self.broken.contains(&id.0));
-        let inputs = Inputs {
-            library: &self.library,
-            name: &self.name,
-            mount: &self.mount,
-            agenda: &self.agenda,
-            can_play,
-            base_url: "",
-        };
-        let due_ms = START_MS + self.ms(self.position);
-        let now = Some(LocalTime { ms: due_ms, offset_ms: 30 * 60_000 });
-        let mut situation = Situation {
-            format,
+    fn with_inputs<T>(&self, work: impl FnOnce(&Inputs<'_>) -> T) -> T {
+        let Self { library, name, mount, agenda, zone, .. } = self;
+        work(&Inputs { library, name, mount, agenda, zone, can_play: &|id| !self.broken.contains(&id.0), base_url: "" })
+    }
+
+    fn situation(&self) -> Situation {
+        Situation {
+            format: self.programme.format,
             position: self.position,
-            now,
-            due_ms,
+            is_on_air: true,
+            due_ms: self.start_ms + self.ms(self.position),
             margin: Duration::from_secs(3),
             pace: Pace::default(),
             is_interrupted: false,
-        };
+        }
+    }
+
+    pub(crate) fn plan_with(&mut self, change: impl FnOnce(&mut Situation)) {
+        let (format, mut situation) = (self.programme.format, self.situation());
         change(&mut situation);
-        let new = plan(&self.programme, &inputs, situation);
-        if situation.now.is_some() {
+        let new = self.with_inputs(|inputs| plan(&self.programme, inputs, situation));
+        if situation.is_on_air {
             let change = new.first_change(&self.programme).unwrap_or(u64::MAX);
             assert!(change >= self.position + format.frames(situation.margin), "audio changed too late");
         }
@@ -128,9 +148,40 @@ impl Station {
         }
     }
 
+    /// The seconds at which the tracks from `first` on have started, with the tracks.
+    fn starts_of(&self, first: u64) -> Vec<(u64, u64)> {
+        let own = self.played.iter().filter(|entry| entry.track.0 >= first);
+        own.map(|entry| ((self.programme.format.ms(entry.start) + 500) / 1_000, entry.track.0)).collect()
+    }
+
+    fn edits(&mut self) -> &mut QueueEdits {
+        Arc::make_mut(self.library.queues.entry(self.name.clone()).or_default())
+    }
+
     fn order(&self) -> Vec<u64> {
         self.played.iter().map(|entry| entry.track.0).collect()
     }
+}
+
+fn slots(text: &str) -> Vec<autoradio_machine::Slot> {
+    autoradio_machine::Slot::parse_all(&[text.into()]).unwrap()
+}
+
+/// Plays in order, without overlaps.
+fn plain() -> Playlist {
+    Playlist { crossfade_ms: Some(0), ..Playlist::default() }
+}
+
+fn insert(rule: InsertRule) -> Playlist {
+    Playlist { insert: Some(rule), ..plain() }
+}
+
+fn on_time(minutes: &[u32]) -> Playlist {
+    Playlist { on_time: true, ..insert(InsertRule::AtMinutes(minutes.into())) }
+}
+
+fn clock(steps: &str) -> Playlist {
+    Playlist { clock: steps.split(',').map(|name| name.parse().unwrap()).collect(), ..Playlist::default() }
 }
 
 fn shuffled(seed: u32) -> Playlist {
@@ -160,7 +211,7 @@ fn segments_do_not_depend_on_when_the_programme_is_planned() {
         let mut station = Station::new(path);
         station.add("songs", 0..9, 4, length_ms);
         station.add("ids", 20..22, 1, 1_234);
-        let jingles = Playlist { jingle: Some(JingleRule::EverySongs(2)), ..Playlist::default() };
+        let jingles = Playlist { insert: Some(InsertRule::EverySongs(2)), ..Playlist::default() };
         let station = station.with("songs", shuffled(7)).with("ids", jingles);
         let [often, seldom] = [1, 20].map(|step_s| {
             let (mut station, mut heard) = (station.clone(), BTreeSet::new());
@@ -238,7 +289,7 @@ fn playlist_that_returns_to_the_mount_continues() {
 fn jingles_play_whole_and_keep_the_title() {
     let mut station = Station::songs(9, 9, 62_000, Playlist::default());
     station.add("ids", 20..22, 1, 3_000);
-    let mut station = station.with("ids", Playlist { jingle: Some(JingleRule::EverySongs(2)), ..Playlist::default() });
+    let mut station = station.with("ids", Playlist { insert: Some(InsertRule::EverySongs(2)), ..Playlist::default() });
     station.play(330, 10);
     assert_eq!(station.order(), [0, 1, 20, 2, 3, 21, 4, 5]);
     let (jingle, next) = (&station.played[2], &station.played[3]);
@@ -250,7 +301,7 @@ fn jingles_play_whole_and_keep_the_title() {
 fn timed_jingle_follows_the_song_at_its_local_minute() {
     let mut station = Station::songs(9, 9, 202_000, Playlist::default());
     station.add("news", 20..21, 1, 3_000);
-    let mut station = station.with("news", Playlist { jingle: Some(JingleRule::AtMinute(45)), ..Playlist::default() });
+    let mut station = station.with("news", Playlist { insert: Some(InsertRule::AtMinute(45)), ..Playlist::default() });
     station.play(3 * 3_600, 10);
     let starts = station.played.iter().filter(|it| it.is_jingle).map(|it| station.programme.format.ms(it.start));
     let late_ms = Vec::from_iter(starts.zip(0..).map(|(ms, hour)| ms - hour * HOUR_MS - 15 * 60_000));
@@ -287,9 +338,9 @@ fn rotation_continues_with_a_new_track_after_a_show() {
     for (played_s, next) in [(90, 2), (62, 1)] {
         let mut station = Station::songs(9, 9, 62_000, Playlist::default());
         station.play(played_s, 2);
-        station.plan_with(|it| (it.now, it.is_interrupted) = (None, true));
+        station.plan_with(|it| (it.is_on_air, it.is_interrupted) = (false, true));
         let waiting = station.programme.clone();
-        station.plan_with(|it| (it.now, it.is_interrupted) = (None, true));
+        station.plan_with(|it| (it.is_on_air, it.is_interrupted) = (false, true));
         assert_eq!(station.programme, waiting);
         assert_eq!((waiting.entries[0].track.0, waiting.entries[0].start), (next, station.position * 1_152));
     }

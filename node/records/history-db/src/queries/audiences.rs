@@ -13,7 +13,7 @@ use crate::{
         calendar::MINUTE_MS,
         names::Names,
         sessions::{LOOKBACK_MS, MAX_DELAY_MS, MAX_UNRECORDED_MS, Merger, Span},
-        timeline::{Entry, Play},
+        timeline::Entry,
     },
     tables::{
         days::Unrecorded,
@@ -37,13 +37,13 @@ pub(super) struct AudienceReader {
 impl AudienceReader {
     /// Returns the audiences that the plays had within `range`, with the indexes of their plays. Plays that start at
     /// an `unrecorded` time have none.
-    pub(super) fn count<'a>(
+    pub(super) fn count<'a, T>(
         &'a mut self,
         db: &Connection,
         range: &Selection,
         unrecorded: &Unrecorded,
-        plays: &[Entry<Play>],
-    ) -> Result<impl Iterator<Item = (usize, Audience)> + use<'a>> {
+        plays: &[Entry<T>],
+    ) -> Result<impl Iterator<Item = (usize, Audience)> + use<'a, T>> {
         let (mut audiences, mut from_ms, mut last_end_ms) = (Audiences::default(), i64::MAX, i64::MIN);
         for (index, play) in plays.iter().enumerate() {
             let (start_ms, end_ms) = (play.start_ms.max(range.from_ms), play.end_ms.min(range.until_ms));

@@ -7,4 +7,5 @@ mod listening;
 pub(crate) mod plays;
 pub(crate) mod reports;
 pub(crate) mod rollup;
+pub(crate) mod spots;
 pub(crate) mod stats;

@@ -35,7 +35,7 @@ pub(crate) enum Listing {
     StartedWithoutAudience,
 }
 
-fn widened(selection: &Selection) -> Selection {
+pub(super) fn widened(selection: &Selection) -> Selection {
     let (from_ms, until_ms) = (selection.from_ms - MARGIN_MS, selection.until_ms + MARGIN_MS);
     Selection { mount: selection.mount.clone(), from_ms, until_ms }
 }
@@ -81,7 +81,8 @@ fn each_play_with_first_part(
         let mut audiences = reader.count(db, &widened(&day), &unrecorded, counted)?.peekable();
         for (index, Entry { mount, start_ms, end_ms, open, subject, first_part, .. }) in plays.into_iter().enumerate() {
             let audience = audiences.next_if(|(own, _)| *own == index).map(|(_, audience)| audience);
-            visit(PlayRow { mount, start_ms, end_ms, open, track: subject.track, audience }, first_part)?;
+            let Play { track, playlist, .. } = subject;
+            visit(PlayRow { mount, start_ms, end_ms, open, track, playlist, audience }, first_part)?;
         }
         from_ms = scan::first_ms(db, Kind::Play, until_ms - 1)?.map_or(i64::MAX, |next_ms| next_ms.max(until_ms));
     }
@@ -129,7 +130,7 @@ fn read_airings(db: &Connection, range: &Selection) -> Result<Airings> {
     Ok(airings)
 }
 
-fn check_sessions(count: usize) -> Result<ControlFlow<()>> {
+pub(super) fn check_sessions(count: usize) -> Result<ControlFlow<()>> {
     if count > MAX_SOURCE_ROWS {
         let message = format!("the time range has more than {MAX_SOURCE_ROWS} source sessions: choose a shorter one");
         return Err(Error::Invalid(message));

@@ -6,6 +6,7 @@ pub(crate) mod calendar;
 pub(crate) mod credits;
 pub(crate) mod names;
 pub(crate) mod sessions;
+pub(crate) mod spots;
 pub(crate) mod text;
 pub(crate) mod timeline;
 pub(crate) mod totals;

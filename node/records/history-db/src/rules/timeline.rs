@@ -43,6 +43,8 @@ pub(crate) struct Play {
     pub track: Track,
     /// The id that playout gave the play. A part without one continues any play with its title.
     pub id: Option<u64>,
+    /// Empty if it is unknown.
+    pub playlist: String,
 }
 
 impl Subject for Play {
@@ -58,6 +60,9 @@ impl Subject for Play {
 
     fn absorb(&mut self, later: &Self) {
         self.id = self.id.or(later.id);
+        if self.playlist.is_empty() {
+            self.playlist.clone_from(&later.playlist);
+        }
         let (track, later) = (&mut self.track, &later.track);
         let fields = [&mut track.title, &mut track.artist, &mut track.album, &mut track.label, &mut track.isrc];
         for (own, new) in fields.into_iter().zip([&later.title, &later.artist, &later.album, &later.label, &later.isrc])

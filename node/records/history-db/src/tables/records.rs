@@ -5,7 +5,7 @@ use rusqlite::{Connection, OptionalExtension, Row, ToSql, types::Null};
 use crate::{
     encoding,
     error::{Error, Result},
-    record::{self, Detail, Record, Source, Track, WriterId},
+    record::{self, Detail, Insert, Order, Record, Source, Track, WriterId},
 };
 
 /// The value of the `kind` column.
@@ -15,14 +15,16 @@ pub(crate) enum Kind {
     Play = 1,
     Source = 2,
     Episode = 3,
+    Insert = 4,
+    Order = 5,
 }
 
 /// The exclusive upper bounds of the length classes from 1 on. Within a class, the records that reach into a time
 /// range start at most this long before it, so an index on the start time finds them.
 pub(crate) const CLASS_BOUNDS_MS: [i64; 5] = [1 << 22, 1 << 25, 1 << 28, 1 << 32, 1 << 62];
 const COLUMNS: usize = 24;
-/// The first column of each kind's own fields.
-const FIRST_COLUMN: [usize; 4] = [9, 15, 21, 9];
+/// The first column of each kind's own fields. The later kinds use columns that are named after the first three.
+const FIRST_COLUMN: [usize; 6] = [9, 15, 21, 9, 9, 10];
 
 /// Inserts or replaces a record, which must be [bounded](Record::bounded).
 pub(crate) fn put(db: &Connection, writer: WriterId, seq: u64, record: &Record) -> Result<()> {
@@ -38,6 +40,14 @@ pub(crate) fn put(db: &Connection, writer: WriterId, seq: u64, record: &Record) 
         Detail::Play(t) | Detail::IdentifiedPlay(t, _) => {
             (Kind::Play, vec![&t.text, &t.title, &t.artist, &t.album, &t.label, &t.isrc])
         }
+        Detail::PlaylistPlay(t, _, playlist) => {
+            (Kind::Play, vec![&t.text, &t.title, &t.artist, &t.album, &t.label, &t.isrc, playlist])
+        }
+        Detail::Insert(i) => {
+            numbers = [i.id as i64, 0];
+            (Kind::Insert, vec![&numbers[0], &i.due_ms, &i.planned_ms, &i.playlist, &i.clock, &i.track, &i.title])
+        }
+        Detail::Order(o) => (Kind::Order, vec![&o.due_ms, &Null, &o.playlist, &o.obstacle]),
         Detail::Source(s) | Detail::Show(s, _) => (Kind::Source, vec![&s.dj, &s.kind, &s.agent]),
         Detail::Episode { listener, episode } => {
             numbers = [*listener as i64, 0];
@@ -49,7 +59,7 @@ pub(crate) fn put(db: &Connection, writer: WriterId, seq: u64, record: &Record) 
     values.extend(head.iter().map(|number| number as &dyn ToSql));
     values.extend([&record.mount as &dyn ToSql, &record.start_ms, &record.end_ms]);
     let subject_id = match record.detail {
-        Detail::Show(_, id) | Detail::IdentifiedPlay(_, id) => Some(id as i64),
+        Detail::Show(_, id) | Detail::IdentifiedPlay(_, id) | Detail::PlaylistPlay(_, id, _) => Some(id as i64),
         _ => None,
     };
     values.extend(subject_id.as_ref().map(|id| id as &dyn ToSql));
@@ -72,6 +82,24 @@ pub(crate) fn source(row: &Row<'_>, first: usize) -> Result<Source> {
     Ok(Source { dj: row.get(first)?, kind: row.get(first + 1)?, agent: row.get(first + 2)? })
 }
 
+/// Reads the columns `listener` to `text`, which start at `first`.
+pub(crate) fn insert(row: &Row<'_>, first: usize) -> Result<Insert> {
+    Ok(Insert {
+        id: row.get::<_, i64>(first)? as u64,
+        due_ms: row.get(first + 1)?,
+        planned_ms: row.get(first + 2)?,
+        playlist: row.get(first + 3)?,
+        clock: row.get(first + 4)?,
+        track: row.get(first + 5)?,
+        title: row.get(first + 6)?,
+    })
+}
+
+/// Reads the columns `bytes` to `country`, which start at `first`.
+pub(crate) fn order(row: &Row<'_>, first: usize) -> Result<Order> {
+    Ok(Order { due_ms: row.get(first)?, playlist: row.get(first + 2)?, obstacle: row.get(first + 3)? })
+}
+
 /// Reads the column `listener`, in which a source keeps its DJ's id, and a play its own.
 pub(crate) fn subject_id(row: &Row<'_>, column: usize) -> Result<Option<u64>> {
     Ok(row.get::<_, Option<i64>>(column)?.map(|id| id as u64))
@@ -89,15 +117,18 @@ fn from_row(row: &Row<'_>) -> Result<(u64, Record)> {
             country: row.get(13)?,
             transport: row.get(14)?,
         }),
-        1 => match subject_id(row, FIRST_COLUMN[0])? {
-            Some(id) => Detail::IdentifiedPlay(track(row, FIRST_COLUMN[1])?, id),
-            None => Detail::Play(track(row, FIRST_COLUMN[1])?),
+        1 => match (subject_id(row, FIRST_COLUMN[0])?, row.get::<_, Option<String>>(FIRST_COLUMN[2])?) {
+            (Some(id), Some(playlist)) => Detail::PlaylistPlay(track(row, FIRST_COLUMN[1])?, id, playlist),
+            (Some(id), None) => Detail::IdentifiedPlay(track(row, FIRST_COLUMN[1])?, id),
+            (None, _) => Detail::Play(track(row, FIRST_COLUMN[1])?),
         },
         2 => match subject_id(row, FIRST_COLUMN[0])? {
             Some(id) => Detail::Show(source(row, FIRST_COLUMN[2])?, id),
             None => Detail::Source(source(row, FIRST_COLUMN[2])?),
         },
         3 => Detail::Episode { listener: unsigned(9)?, episode: row.get(FIRST_COLUMN[1])? },
+        4 => Detail::Insert(insert(row, FIRST_COLUMN[4])?),
+        5 => Detail::Order(order(row, FIRST_COLUMN[5])?),
         kind => return Err(Error::Damaged(format!("a record has the unknown kind {kind}"))),
     };
     let record = Record { id: unsigned(1)?, mount: row.get(6)?, start_ms: row.get(7)?, end_ms: row.get(8)?, detail };

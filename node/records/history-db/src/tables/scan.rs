@@ -8,12 +8,12 @@ use super::records::{self, CLASS_BOUNDS_MS, Kind};
 use crate::{
     error::{Error, Result},
     query::Selection,
-    record::{MAX_TIME_MS, ROBOT, Source},
+    record::{Insert, MAX_TIME_MS, Order, ROBOT, Source},
     rules::{
         airings::Airing,
         names::Names,
         sessions::{Span, split_transport},
-        timeline::{Entry, Play, Subject},
+        timeline::{Entry, Play},
     },
 };
 
@@ -24,21 +24,23 @@ const OWN: usize = 6;
 #[derive(Clone, Copy)]
 pub(crate) enum Only {
     All = 0,
-    Robots = 4,
+    Robots = 6,
     /// The connections that received earlier audio.
-    Delayed = 5,
+    Delayed = 7,
 }
 
 /// One statement per kind, and one per further variant of [`Only`]. SQLite merges the sorted index ranges of the length
 /// classes, so it needs no sorting.
-static STATEMENTS: LazyLock<[String; 6]> = LazyLock::new(|| {
+static STATEMENTS: LazyLock<[String; 8]> = LazyLock::new(|| {
     let connection = "listener, bytes, bytes_per_second, player, country, transport";
     let is_robot = format!("AND player = '{ROBOT}'");
     let own = [
         (connection, ""),
-        ("text, title, artist, album, label, isrc, listener", ""),
+        ("text, title, artist, album, label, isrc, listener, dj", ""),
         ("dj, source_kind, agent, listener", ""),
         ("listener, text", ""),
+        ("listener, bytes, bytes_per_second, player, country, transport, text", ""),
+        ("bytes, bytes_per_second, player, country", ""),
         (connection, is_robot.as_str()),
         (connection, "AND instr(transport, '-')"),
     ];
@@ -135,8 +137,8 @@ pub(crate) fn episodes(db: &Connection, range: &Selection, mut visit: impl FnMut
     })
 }
 
-/// A play or a source, as read from the table.
-pub(crate) trait Stored: Subject + Sized {
+/// A play, an insert, an order or a source, as read from the table.
+pub(crate) trait Stored: Sized {
     const KIND: Kind;
     fn read(row: &Row<'_>) -> Result<Self>;
 }
@@ -144,7 +146,22 @@ pub(crate) trait Stored: Subject + Sized {
 impl Stored for Play {
     const KIND: Kind = Kind::Play;
     fn read(row: &Row<'_>) -> Result<Self> {
-        Ok(Self { track: records::track(row, OWN)?, id: records::subject_id(row, OWN + 6)? })
+        let playlist = row.get::<_, Option<String>>(OWN + 7)?.unwrap_or_default();
+        Ok(Self { track: records::track(row, OWN)?, id: records::subject_id(row, OWN + 6)?, playlist })
+    }
+}
+
+impl Stored for Insert {
+    const KIND: Kind = Kind::Insert;
+    fn read(row: &Row<'_>) -> Result<Self> {
+        records::insert(row, OWN)
+    }
+}
+
+impl Stored for Order {
+    const KIND: Kind = Kind::Order;
+    fn read(row: &Row<'_>) -> Result<Self> {
+        records::order(row, OWN)
     }
 }
 

@@ -7,6 +7,7 @@ mod request;
 mod results;
 mod route;
 mod sink;
+mod spots;
 
 use std::time::Duration;
 

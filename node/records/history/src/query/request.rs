@@ -1,11 +1,14 @@
 //! Decodes and validates queries.
 
-use autoradio_history_db::{self as db, By, MAX_TIME_MS, ReportKind, ReportRequest, Selection};
+use autoradio_history_db::{self as db, By, MAX_TIME_MS, ReportKind, ReportRequest, Selection, SpotsQuery};
 use autoradio_machine::MountName;
 use autoradio_proto::{
-    admin::{PlaysRequest, RoyaltyReportRequest, StatsRequest, royalty_report_request, stats_request::Grouping},
+    admin::{
+        PlaysRequest, RoyaltyReportRequest, SpotsRequest, StatsRequest, royalty_report_request, stats_request::Grouping,
+    },
     peer::{HistoryQuery, SourceSessionsRequest, history_query::Kind},
 };
+use autoradio_text::Tags;
 use jiff::{civil::Date, tz::TimeZone};
 use prost::Message;
 
@@ -17,6 +20,7 @@ pub(super) enum Query {
     Plays(Selection),
     Report(ReportRequest),
     Sources(Selection),
+    Spots(SpotsQuery),
 }
 
 fn invalid(reason: impl Into<String>) -> db::Error {
@@ -65,6 +69,23 @@ impl Query {
                 let request: SourceSessionsRequest = decode(query)?;
                 of_mount(&request.mount, request.from_ms, request.until_ms).map(Self::Sources)
             }
+            Kind::Spots => {
+                let SpotsRequest { mount, from_ms, until_ms, playlist, track } = decode(query)?;
+                if playlist.len().max(track.len()) > db::MAX_TEXT_BYTES {
+                    return Err(invalid(format!(
+                        "a playlist or a track can have at most {} bytes",
+                        db::MAX_TEXT_BYTES
+                    )));
+                }
+                Ok(Self::Spots(SpotsQuery {
+                    selection: of_mount(&mount, from_ms, until_ms)?,
+                    now_ms,
+                    is_complete: false,
+                    // The names in the records are cleaned in the same way.
+                    playlist: (!playlist.is_empty()).then(|| Tags::clean_text(&playlist)),
+                    tracks: (!track.is_empty()).then_some(track).into_iter().collect(),
+                }))
+            }
             Kind::Report => report(decode(query)?, now_ms, zone, domain).map(Self::Report),
             Kind::Unknown => Err(unknown("kind of history query")),
         }
@@ -77,6 +98,7 @@ impl Query {
             | Self::Plays(selection)
             | Self::Sources(selection) => selection,
             Self::Report(request) => &request.selection,
+            Self::Spots(query) => &query.selection,
         }
     }
 }

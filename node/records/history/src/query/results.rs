@@ -6,7 +6,7 @@ use std::{
 };
 
 use autoradio_history_db::{
-    self as db, By, Figures, LENGTH_BOUNDS_S, PlayRow, Reader, ReportRequest, Selection, SourceRow,
+    self as db, By, Figures, LENGTH_BOUNDS_S, PlayRow, Reader, ReportRequest, Selection, SourceRow, SpotsQuery,
 };
 use autoradio_machine::Catalog;
 use autoradio_proto::{
@@ -18,18 +18,18 @@ use autoradio_proto::{
 };
 use jiff::tz::TimeZone;
 
-use super::{episodes, request::Query, sink::Sink};
+use super::{episodes, request::Query, sink::Sink, spots};
 use crate::{
     rules::coverage,
     storage::{LOSS_LOG, SWITCHED_OFF},
 };
 
 /// The most rows in one message. With the longest texts, such a message has less than 2 MiB.
-const ROWS_PER_MESSAGE: usize = 200;
+pub(super) const ROWS_PER_MESSAGE: usize = 200;
 /// The size of the chunks of a report.
 const CHUNK_BYTES: usize = 64 << 10;
 /// The most warnings about dropped records in one result.
-const LOSS_WARNINGS_MAX: usize = 20;
+pub(super) const LOSS_WARNINGS_MAX: usize = 20;
 
 /// Runs `query`. `found` holds the warnings about the copy as a whole.
 pub(super) fn run(
@@ -46,7 +46,8 @@ pub(super) fn run(
         _ => coverage::dropped(&loss.source.dj, loss.start_ms, loss.end_ms, zone),
     };
     found.warnings.extend(losses.iter().take(LOSS_WARNINGS_MAX).map(warning));
-    if matches!(query, Query::Plays(_) | Query::Report(_)) {
+    let has_all_records = found.warnings.is_empty();
+    if matches!(query, Query::Plays(_) | Query::Report(_) | Query::Spots(_)) {
         // The first message carries the warnings, so this one cannot wait for the end of the query.
         let expired = reader.sealed_days()?.into_iter();
         let expired = expired.filter(|day| day.end_ms > selection.from_ms && day.start_ms < selection.until_ms);
@@ -60,10 +61,14 @@ pub(super) fn run(
         Query::Plays(selection) => plays(reader, selection, found, sink),
         Query::Report(request) => report(reader, request, found, zone, sink),
         Query::Sources(selection) => sources(reader, selection, found.warnings, sink),
+        Query::Spots(query) => {
+            let query = SpotsQuery { is_complete: has_all_records, ..query.clone() };
+            spots::send(reader, query, found, (zone, catalog), sink)
+        }
     }
 }
 
-fn unsigned(ms: i64) -> u64 {
+pub(super) fn unsigned(ms: i64) -> u64 {
     ms.try_into().unwrap_or(0)
 }
 
@@ -144,6 +149,7 @@ fn play_info(play: PlayRow, dj: &str) -> PlayInfo {
         listeners: play.audience.as_ref().map(|audience| audience.listeners),
         unique_listeners: play.audience.as_ref().map(|audience| audience.unique),
         dj: dj.to_owned(),
+        playlist: play.playlist,
     }
 }
 

@@ -83,6 +83,12 @@ pub(crate) fn switched_off(from_ms: i64, until_ms: i64, zone: &TimeZone) -> Stri
     format!("the history was switched off between {} and {}", time(from_ms, zone), time(until_ms, zone))
 }
 
+/// The warning for a period in which no node recorded the times of timed inserts, as when all nodes were down.
+pub(crate) fn unwatched(from_ms: i64, until_ms: i64, zone: &TimeZone) -> String {
+    let (from, until) = (time(from_ms, zone), time(until_ms, zone));
+    format!("no node recorded what was due between {from} and {until}, so airings that were missed then are not listed")
+}
+
 /// The warning for a report that omits more than 1 % of all performances, because their country is unknown. Every
 /// country database lacks a few addresses, so a smaller share is normal.
 pub(crate) fn unlocated(omitted: u64, all: u64) -> Option<String> {

@@ -1,7 +1,7 @@
 //! Converts this node's observations to database records.
 
 use autoradio_events::history::{Part, Subject};
-use autoradio_history_db::{Connection, Detail, Record, Source, Track};
+use autoradio_history_db::{Connection, Detail, Insert, Order, Record, Source, Track};
 
 /// Periods in which a node dropped records are stored as source sessions under this name, so that they are copied like
 /// all other records. No mount can have the name, because it does not start with a slash.
@@ -11,8 +11,11 @@ const FIRST_LOSS_ID: u64 = 1 << 62;
 /// The kind of a record in the [`LOSS_LOG`] for a period in which the history was switched off.
 pub(crate) const SWITCHED_OFF: &str = "off";
 const FIRST_SWITCHED_OFF_ID: u64 = 1 << 61;
+/// Periods in which a node watched for the orders of timed inserts are stored in the same way, under this name.
+pub(crate) const ORDER_WATCH_LOG: &str = "orders";
 
 pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Record {
+    let mount = if subject == Subject::OrderWatch { ORDER_WATCH_LOG.into() } else { mount.to_string() };
     let detail = match subject {
         Subject::Listening(listening) => Detail::Connection(Connection {
             listener: listening.identity.listener,
@@ -33,10 +36,26 @@ pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Rec
                 isrc: play.isrc,
             };
             match play.id {
-                Some(id) => Detail::IdentifiedPlay(track, id),
+                Some(id) if play.playlist.is_empty() => Detail::IdentifiedPlay(track, id),
+                Some(id) => Detail::PlaylistPlay(track, id, play.playlist),
                 None => Detail::Play(track),
             }
         }
+        Subject::Insert(insert) => Detail::Insert(Insert {
+            id: insert.id,
+            due_ms: insert.due_ms.map(u64::cast_signed),
+            planned_ms: insert.planned_ms.try_into().unwrap_or(u32::MAX),
+            playlist: insert.playlist,
+            clock: insert.clock,
+            track: insert.track,
+            title: insert.title,
+        }),
+        Subject::Order(order) => Detail::Order(Order {
+            due_ms: order.due_ms.cast_signed(),
+            playlist: order.playlist,
+            obstacle: order.obstacle,
+        }),
+        Subject::OrderWatch => Detail::Source(Source { kind: ORDER_WATCH_LOG.into(), ..Source::default() }),
         Subject::Source(source) => {
             let stored = Source { dj: source.dj, kind: source.kind.as_str().into(), agent: source.agent };
             match source.dj_id {
@@ -46,7 +65,7 @@ pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Rec
         }
     };
     let (start_ms, end_ms) = (start_ms.cast_signed(), end_ms.map(u64::cast_signed));
-    Record { id: number, mount: mount.to_string(), start_ms, end_ms, detail }
+    Record { id: number, mount, start_ms, end_ms, detail }
 }
 
 /// The record of a period in which `node` dropped records.

@@ -31,6 +31,7 @@ const WITHOUT_AUDIO: &[&str] = &[
     "/static/console/{file}",
     "GET events",
     "GET reports/{kind}",
+    "GET mounts/{mount}/spots/csv",
     // This serves an uploaded file, not a mount's stream. `roles.rs` tests who may read it.
     "GET tracks/{track}/audio",
     // A DJ sends audio here.

@@ -41,6 +41,13 @@ impl StatusPages {
     }
 }
 
+/// Whether no person has asked for the URL: the client is a crawler or a link preview, or fetches it in advance.
+#[must_use]
+pub fn is_automatic(head: &RequestHead) -> bool {
+    let is_prefetch = ["sec-purpose", "purpose", "x-purpose", "x-moz"].iter().any(|name| head.header(name).is_some());
+    head.method == "HEAD" || is_prefetch || crate::history::is_robot(head.user_agent())
+}
+
 /// Serves `/status.json`.
 pub async fn status_json(State(pages): State<StatusPages>) -> Response {
     let view = pages.view.now();

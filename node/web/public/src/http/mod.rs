@@ -5,6 +5,7 @@ mod events;
 mod now_playing;
 mod page;
 mod player;
+mod requests;
 mod schedule;
 mod site;
 mod subscription;
@@ -43,6 +44,8 @@ pub(crate) fn router(site: Arc<Site>) -> Router {
         .route("/api/station/{station}/nowplaying", get(now_playing::one))
         .route("/api/station/{station}/art/0", get(now_playing::station_art))
         .route("/api/station/{station}/schedule", get(schedule::azuracast))
+        .route("/api/station/{station}/requests", get(requests::list))
+        .route("/api/station/{station}/request/{song}", get(requests::submit).post(requests::submit))
         .route("/api/station/{station}/{*other}", get(unsupported))
         .route("/api/time", get(now_playing::time))
         .route("/api/status", get(now_playing::status))
@@ -64,9 +67,14 @@ async fn allow_any_origin(mut response: Response) -> Response {
 
 /// An error in AzuraCast's format.
 fn error(status: StatusCode, message: &str) -> Response {
+    typed_error(status, "Error", message)
+}
+
+/// Like [`error`], with a type by which a client can tell the causes apart.
+fn typed_error(status: StatusCode, kind: &str, message: &str) -> Response {
     let body = json!({
         "code": status.as_u16(),
-        "type": "Error",
+        "type": kind,
         "message": message,
         "formatted_message": message,
         "extra_data": [],
@@ -85,7 +93,8 @@ fn unknown_mount() -> Response {
 }
 
 async fn unsupported() -> Response {
-    error(StatusCode::NOT_FOUND, "Of AzuraCast's routes for a station, this server has only nowplaying and schedule.")
+    let message = "Of AzuraCast's routes for a station, this server has only nowplaying, schedule and song requests.";
+    error(StatusCode::NOT_FOUND, message)
 }
 
 /// Uses 302, because the oldest clients follow no other redirect.

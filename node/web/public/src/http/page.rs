@@ -72,6 +72,7 @@ pub(super) async fn asset(Path(file): Path<String>) -> Response {
         "page.css" => (CSS, include_bytes!("../../web/page.css")),
         "page.js" => (JAVASCRIPT, include_bytes!("../../web/page.js")),
         "episodes.js" => (JAVASCRIPT, include_bytes!("../../web/episodes.js")),
+        "requests.js" => (JAVASCRIPT, include_bytes!("../../web/requests.js")),
         "times.js" => (JAVASCRIPT, include_bytes!("../../web/times.js")),
         "cover.png" => ("image/png", include_bytes!("../../web/cover.png")),
         _ => return (StatusCode::NOT_FOUND, "There is no such file.\n").into_response(),

@@ -14,6 +14,7 @@ use jiff::tz::TimeZone;
 
 use crate::{
     Context,
+    requests::Requests,
     rules::{
         azuracast::{self, NowPlaying, Rendering},
         broadcast::Broadcast,
@@ -192,6 +193,7 @@ impl Snapshot {
 pub(crate) struct Site {
     pub(super) context: Context,
     pub(crate) songs: Songs,
+    pub(super) requests: Requests,
     snapshot: Mutex<Option<Arc<Snapshot>>>,
     pub(super) all_now_playing: PageCache<Arc<serde_json::Result<AllStations>>>,
     pub(super) all_stations: PageCache<Arc<serde_json::Result<AllStations>>>,
@@ -202,6 +204,7 @@ pub(crate) struct Site {
 impl Site {
     pub(crate) fn new(context: Context, songs: Songs) -> Self {
         Self {
+            requests: Requests::new(context.clone()),
             context,
             songs,
             snapshot: Mutex::default(),

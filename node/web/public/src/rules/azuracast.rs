@@ -121,7 +121,7 @@ struct Play<'a> {
 }
 
 #[derive(Debug, Serialize)]
-struct Track<'a> {
+pub(super) struct Track<'a> {
     id: String,
     art: String,
     custom_fields: EmptyList,
@@ -129,7 +129,7 @@ struct Track<'a> {
     artist: &'a str,
     title: &'a str,
     album: &'a str,
-    genre: &'static str,
+    genre: &'a str,
     isrc: &'a str,
     lyrics: &'static str,
 }
@@ -179,7 +179,7 @@ impl<'a> Station<'a> {
             playlist_pls_url: default.url(base, ".pls"),
             playlist_m3u_url: default.url(base, ".m3u"),
             is_public: true,
-            requests_enabled: false,
+            requests_enabled: broadcast.takes_requests,
             mounts: broadcast.streams().map(|stream| Mount::of(stream, stream.mount == default.mount, base)).collect(),
             remotes: [],
             hls_enabled: hls_url.is_some(),
@@ -224,19 +224,25 @@ impl<'a> Play<'a> {
             duration: duration_ms.saturating_add(500) / 1_000,
             playlist: song.and_then(|song| song.track.as_ref()).map_or("", |track| track.playlist.as_str()),
             streamer: song.map_or("", |song| song.streamer.as_str()),
-            is_request: false,
-            song: Track {
-                id: format!("{:032x}", u128::from_be_bytes(Md5::digest(text).into())),
-                art,
-                custom_fields: [],
-                text,
-                artist: tags.artist,
-                title: tags.title,
-                album: tags.album,
-                genre: "",
-                isrc: tags.isrc,
-                lyrics: "",
-            },
+            is_request: song.and_then(|song| song.track.as_ref()).is_some_and(|track| track.is_request),
+            song: Track::of(text, tags, "", art),
+        }
+    }
+}
+
+impl<'a> Track<'a> {
+    pub(super) fn of(text: &'a str, tags: autoradio_text::Tags<'a>, genre: &'a str, art: String) -> Self {
+        Self {
+            id: format!("{:032x}", u128::from_be_bytes(Md5::digest(text).into())),
+            art,
+            custom_fields: [],
+            text,
+            artist: tags.artist,
+            title: tags.title,
+            album: tags.album,
+            genre,
+            isrc: tags.isrc,
+            lyrics: "",
         }
     }
 }

@@ -11,6 +11,7 @@ use autoradio_text::{Title, sanitize};
 
 use super::{
     cover::{Cover, web_url},
+    requests,
     song_list::{Play, SongList},
     stations::Station,
 };
@@ -114,6 +115,8 @@ pub(crate) struct Broadcast<'a> {
     pub(crate) genre: Option<String>,
     pub(crate) website: Option<String>,
     pub(crate) live: Option<LiveShow>,
+    /// Whether one of its playlists allows requests.
+    pub(crate) takes_requests: bool,
     /// `None` while the station is off air. The title is empty if the source sends none.
     pub(crate) current: Option<Song>,
     /// The next song of a public queue.
@@ -154,6 +157,7 @@ impl<'a> Broadcast<'a> {
             genre: detail(&view.catalog, &station.source, "genre"),
             website: detail(&view.catalog, &station.source, "url").and_then(|url| web_url(&url)).map(String::from),
             live: dj.map(|origin| LiveShow { streamer: streamer(origin), since_ms: origin.since_ms }),
+            takes_requests: requests::is_enabled(&view.catalog, &station.source),
             current,
             next: None,
             history,

@@ -11,6 +11,7 @@ pub(crate) mod listen_again;
 mod markup;
 pub(crate) mod page;
 pub(crate) mod query;
+pub(crate) mod requests;
 pub(crate) mod schedule;
 pub(crate) mod song_list;
 pub(crate) mod stations;

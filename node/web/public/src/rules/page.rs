@@ -13,6 +13,7 @@ use super::{
     listen_again::{ListenAgain, episode_player},
     markup::{TimeStyle, badge, copy_field, picture, shared_head, song_lines, status_line, time},
     query::Query,
+    requests::panel,
     schedule::week::Week,
 };
 
@@ -98,6 +99,7 @@ impl Page<'_> {
     fn station(&self, broadcast: &Broadcast<'_>, stream: &Stream<'_>) -> Markup {
         html! {
             (self.hero(broadcast, stream))
+            div { @if broadcast.takes_requests { (panel::render(broadcast.station, self.words)) } }
             div { @if let Some(week) = &self.week { (week.render(&self.words.schedule, self.base)) } }
             div { @if let Some(episodes) = &self.listen_again { (episodes.render(self.query, &self.timezone)) } }
             div.columns {

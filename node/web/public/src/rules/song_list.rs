@@ -26,6 +26,11 @@ impl Entry {
     }
 }
 
+/// Whether two titles can belong to one play. Only playout's titles have ids, which tell a repeated song apart.
+fn is_same_play(a: &Title, b: &Title) -> bool {
+    a.text() == b.text() && a.play_id().zip(b.play_id()).is_none_or(|(a, b)| a == b)
+}
+
 /// A song as listeners see it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Play {
@@ -54,9 +59,12 @@ impl SongList {
     /// failover, the new origin continues the song.
     pub(crate) fn record_title(&mut self, title: &Title, streamer: &str, now_ms: u64) -> Song {
         self.end_if_interrupted(now_ms);
-        let newest = self.entries.first();
+        let (newest, title) = (self.entries.first(), &title.without_insert());
         let song = match newest {
-            Some(Entry { song, ended_ms }) if song.title.text() == title.text() && !self.is_interrupted(now_ms) => {
+            Some(Entry { song, ended_ms }) if is_same_play(&song.title, title) && !self.is_interrupted(now_ms) => {
+                // A node that takes over during an insert may not know the song's id any more.
+                let title =
+                    if title.play_id().is_none() && song.title.play_id().is_some() { &song.title } else { title };
                 // A node that was cut off from the origin may have ended the song. A new revision undoes that.
                 let revision = song.revision.saturating_add((song.title != *title || ended_ms.is_some()).into());
                 Song { revision, title: title.clone(), ..song.clone() }
@@ -131,7 +139,7 @@ impl SongList {
             current.map(|song| Play { song: song.clone(), duration_ms: 0 }).into_iter().collect();
         for Entry { song, ended_ms } in self.entries.iter().filter(is_earlier) {
             match plays.last_mut() {
-                Some(next) if ended_ms.is_none() && next.song.title.text() == song.title.text() => {
+                Some(next) if ended_ms.is_none() && is_same_play(&next.song.title, &song.title) => {
                     if next.duration_ms > 0 {
                         next.duration_ms += next.song.started_ms.saturating_sub(song.started_ms);
                     }

@@ -119,11 +119,11 @@ fn chosen_shortcode_takes_precedence_and_the_derived_one_keeps_working() {
 fn song_of_the_library_has_its_length_and_playlist() {
     let mut cluster = cluster(&["/live.mp3"]);
     cluster.on_air("/live.mp3", 2, 7, 9, &[2]);
-    let track = Some(TrackPlay { length_ms: 179_600, playlist: "Night".into() }.into());
+    let track = Some(TrackPlay { length_ms: 179_600, playlist: "Night".into(), is_request: true }.into());
     cluster.log("/live.mp3", 2, 7, 9).song = Song { started_ms: 100_000, title: "A".into(), track, ..Song::default() };
     let play = &now_playing(&cluster, &SongList::default())["now_playing"];
-    let fields = ["duration", "elapsed", "remaining", "playlist"].map(|field| &play[field]);
-    assert_eq!(json!(fields), json!([180, 30, 150, "Night"]));
+    let fields = ["duration", "elapsed", "remaining", "playlist", "is_request"].map(|field| &play[field]);
+    assert_eq!(json!(fields), json!([180, 30, 150, "Night", true]));
 }
 
 #[test]
@@ -278,4 +278,17 @@ fn a_thousand_stations_are_paged_and_searchable() {
         let html = render(search, page);
         assert!(html.matches("<li").count() == cards && html.contains(expected), "{html}");
     }
+}
+
+#[test]
+fn song_that_plays_twice_is_listed_twice_and_an_insert_adds_nothing() {
+    let mut list = SongList::new(1);
+    let [first, second] = [1, 2].map(|id| Title::from("Ann - One").with_play_id(id));
+    let insert = autoradio_text::InsertPlay::default();
+    let song = list.record_title(&first, "", 1_000);
+    assert_eq!(list.record_title(&first.with_insert(&insert), "", 5_000), song);
+    assert_eq!(list.record_title(&Title::from("Ann - One").with_insert(&insert), "", 6_000), song);
+    list.record_title(&second, "", 9_000);
+    let times: Vec<_> = list.plays(None).iter().map(|play| (play.song.started_ms, play.duration_ms)).collect();
+    assert_eq!(times, [(9_000, 0), (1_000, 8_000)]);
 }

@@ -2,7 +2,7 @@
 
 use autoradio_machine::{
     Dj, FALLBACK_PRIORITY, Origin, Slot, UniqueId,
-    library::BroadcastKey,
+    library::{BroadcastKey, Download, Track, TrackId},
     show::{Content, Show, Times},
 };
 use autoradio_placement::{DiskLoad, data_copies::FileCopies, example::name};
@@ -191,4 +191,22 @@ fn shows_without_audio_do_not_end_dead_air() {
     assert_eq!(cluster.run(12), [DEAD_AIR]);
     cluster.now_ms += 7 * 86_400_000;
     assert_eq!(cluster.run(300), NONE);
+}
+
+#[test]
+fn stale_download_is_reported_before_its_air_time_and_ends_only_with_a_new_file() {
+    let (mut cluster, id) = (Simulation::new(1), TrackId(3));
+    let show = cluster.add_show();
+    show.djs.clear();
+    show.content = Some(Content::Track(id));
+    let mut download = Download { path: "jazz.mp3".into(), ..Download::default() };
+    download.state.track = Some(id);
+    let library = &mut cluster.example.view.catalog.library;
+    library.downloads.insert(UniqueId(1), Arc::new(download));
+    library.tracks.insert(id, Arc::new(Track { added_ms: START_MS - 86_400_000, ..Track::default() }));
+    assert_eq!(cluster.run(20), ["jazz.mp3 has no fresh file for its air time"]);
+    assert!(cluster.last().text.contains("it is due at 20:01, but its file from 2027-01-04 20:00 is too old"));
+    assert_eq!(cluster.run(240), NONE);
+    cluster.example.view.catalog.library.tracks.insert(id, Arc::new(Track { added_ms: START_MS, ..Track::default() }));
+    assert_eq!(cluster.run(10), ["Resolved: no file is awaited for jazz.mp3 any more"]);
 }

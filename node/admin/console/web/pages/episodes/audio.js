@@ -27,17 +27,18 @@ const uploadPath = ({ mount, show_id, regular_start }) =>
 
 /**
  * The browser's own player, for a dialog. Call `close` when the dialog has closed.
- * @param {AudioPath} path
- * @param {{label: string, autoplay?: boolean, untrimmed?: boolean}} options
+ * @param {AudioPath | "mounts/{}/recordings/audio"} path
+ * @param {{label: string, autoplay?: boolean, untrimmed?: boolean, range?: {from_ms: number, until_ms: number}}} options
+ *   `range` is for a recording.
  */
-export function audioPlayer(path, { label, autoplay, untrimmed }) {
+export function audioPlayer(path, { label, autoplay, untrimmed, range }) {
   const closed = new AbortController();
   const audio = h("audio", { controls: true, autoplay, preload: "metadata", "aria-label": label });
   const problem = h("div", { role: "alert" });
   /** @param {unknown} error */
   const report = error => closed.signal.aborted || fill(problem, notice("bad", errorView(error)));
   audio.addEventListener("error", () => report("The audio could not be loaded. Close this dialog, and try again."));
-  api.mediaUrl(path, { query: { untrimmed }, signal: closed.signal }).then(url => {
+  api.mediaUrl(path, { query: { untrimmed, ...range }, signal: closed.signal }).then(url => {
     audio.src = url;
   }, report);
   const close = () => {

@@ -10,13 +10,14 @@ import { table } from "../../lib/table.js";
 import { button, card, emptyState, linkButton } from "../../lib/ui.js";
 import {
   canManage,
-  jingleText,
   parseEntry,
+  playlistDetails,
   playlistHref,
-  playlistKind,
+  playlistTimes,
   setWeight,
   weightField,
 } from "../parts/mount-playlists.js";
+import { isClock, isInsert } from "../parts/playlist-summary.js";
 import { isUsable } from "../parts/tracks.js";
 import { streamName } from "./mount.js";
 import { queueCard } from "./queue.js";
@@ -74,7 +75,7 @@ function rowActions(view, { name, weight, info }) {
   return h(
     "div",
     { class: "row", "data-weight": weight },
-    !(info && jingleText(info)) &&
+    !(info && isInsert(info)) &&
       button("Change weight", reweigh, { small: true, ariaLabel: `Change weight of ${name}` }),
     button("Remove", remove, { small: true, kind: "danger", ariaLabel: `Remove ${name}` }),
   );
@@ -94,10 +95,11 @@ export async function playlistsTab(view) {
       wide: true,
       cell: ({ name, info }) => [
         info && canManage(info) ? h("a", { href: playlistHref(name) }, name) : h("strong", {}, name),
-        info && h("div", { class: "muted small" }, `${playlistKind(info)} · ${plural(info.track_count, "track")}`),
+        info && playlistDetails(info, !isClock(info) && plural(info.track_count, "track")),
       ],
     },
-    { label: "Weight", numeric: true, cell: ({ weight, info }) => !(info && jingleText(info)) && weight },
+    { label: "Times", cell: ({ info }) => info && playlistTimes(info) },
+    { label: "Weight", numeric: true, cell: ({ weight, info }) => !(info && isInsert(info)) && weight },
   ];
   if (mayEdit) columns.push({ label: "Actions", actions: true, cell: row => rowActions(view, row) });
   const start = playlists.length > 0 ? "Add a playlist" : "Add music to the library and create a playlist";

@@ -1,13 +1,16 @@
-// The fields that choose a playlist's tracks.
+// The fields that choose what a playlist contains: tracks and folders, a selection of them, or the steps of a clock.
 
 import { api } from "../../lib/api.js";
 import { h } from "../../lib/dom.js";
-import { field, select, textarea } from "../../lib/form.js";
+import { field, select, showFields, textarea } from "../../lib/form.js";
 import { table } from "../../lib/table.js";
-import { button } from "../../lib/ui.js";
-import { pickTracks, trackLabel, trackName } from "../parts/tracks.js";
+import { button, fold } from "../../lib/ui.js";
+import { contentText, isClock, isInsert } from "../parts/playlist-summary.js";
+import { isUsable, pickTracks, trackLabel, trackName } from "../parts/tracks.js";
+import { stepsField } from "./clock-steps.js";
 
 const DELETED = { artist: "", title: "Deleted track", cover: "" };
+const SELECTION = ["genres", "artists", "years", "newer_than_s", "older_than_s"];
 
 /**
  * The details of a playlist's chosen tracks. They precede the tracks of its folders, which may be the whole library.
@@ -33,7 +36,7 @@ async function loadChosen(playlist, signal) {
  * @param {() => string} owner The mount that the playlist belongs to.
  * @param {AbortSignal} signal
  */
-export async function contentFields(playlist, owner, signal) {
+async function chosenFields(playlist, owner, signal) {
   const known = await loadChosen(playlist, signal);
   const ids = [...(playlist?.tracks ?? [])];
   /** @param {number} index */
@@ -86,38 +89,79 @@ export async function contentFields(playlist, owner, signal) {
   });
   const isWhole = !playlist || (ids.length === 0 && playlist.folders.includes(""));
   if (isWhole) folders.value = "";
+  return {
+    isWhole,
+    element: h(
+      "fieldset",
+      { class: "form" },
+      field("Folders", folders, {
+        hint: "One per line, such as Jazz/Live. Tracks that you add to a folder later play too.",
+      }),
+      chosen.element,
+      h("div", { class: "row" }, button("Add tracks", pick, { icon: "plus" })),
+    ),
+    read: () => ({
+      tracks: [...ids],
+      folders: folders.value
+        .split("\n")
+        .map(line => line.trim())
+        .filter(Boolean)
+        .map(line => line.replace(/^\/+|\/+$/g, "")),
+    }),
+  };
+}
+
+/**
+ * The selection's values are in `fields`, unless it is hidden. `readSettings` has the values that then apply.
+ * @param {Api.PlaylistInfo | undefined} playlist
+ * @param {HTMLSelectElement} ownerControl The choice of the mount that a new playlist belongs to.
+ * @param {import("../parts/settings-form.js").SettingsForm} fields
+ * @param {AbortSignal} signal
+ */
+export async function contentFields(playlist, ownerControl, fields, signal) {
+  const owner = () => playlist?.mount ?? ownerControl.value;
+  const [chosen, playlists] = await Promise.all([
+    chosenFields(playlist, owner, signal),
+    api.all("playlists", { signal }),
+  ]);
+  // A clock may list a break, but no other clock.
+  const others = playlists.filter(other => other.name !== playlist?.name && (!isClock(other) || isInsert(other)));
+  const steps = stepsField(playlist?.settings?.clock ?? [], () => others.filter(other => isUsable(other, owner())));
+  ownerControl.addEventListener("change", steps.offer);
+  const wasClock = Boolean(playlist && isClock(playlist));
   const scope = select(
     "scope",
     [
       ["all", "The whole library"],
       ["some", "Folders or chosen tracks"],
+      ["clock", "Other playlists in turn (a clock)"],
     ],
-    isWhole ? "all" : "some",
+    wasClock ? "clock" : chosen.isWhole ? "all" : "some",
   );
-  const some = h(
-    "div",
-    { class: "form", hidden: isWhole },
-    field("Folders", folders, {
-      hint: "One per line, such as Jazz/Live. Tracks that you add to a folder later play too.",
-    }),
-    chosen.element,
-    h("div", { class: "row" }, button("Add tracks", pick, { icon: "plus" })),
+  const hint =
+    "A track of the library or the folders must meet every rule that you fill in. Chosen tracks always play.";
+  const selection = h(
+    "fieldset",
+    {},
+    fold(
+      { title: "Select by genre, artist, year or age", open: !wasClock && Boolean(playlist && contentText(playlist)) },
+      h("p", { class: "hint" }, hint),
+      h("div", { class: "fields" }, fields.elements(...SELECTION)),
+    ),
   );
-  scope.addEventListener("change", () => {
-    some.hidden = scope.value === "all";
-  });
+  const show = () => {
+    showFields(chosen.element, scope.value === "some");
+    showFields(selection, scope.value !== "clock");
+    showFields(steps.element, scope.value === "clock");
+  };
+  scope.addEventListener("change", show);
+  show();
   return {
-    elements: [field("Play", scope), some],
-    read: () =>
-      scope.value === "all"
-        ? { tracks: [], folders: [""] }
-        : {
-            tracks: [...ids],
-            folders: folders.value
-              .split("\n")
-              .map(line => line.trim())
-              .filter(Boolean)
-              .map(line => line.replace(/^\/+|\/+$/g, "")),
-          },
+    elements: [field("Play", scope), chosen.element, steps.element, selection],
+    read: () => (scope.value === "some" ? chosen.read() : { tracks: [], folders: scope.value === "all" ? [""] : [] }),
+    readSettings: () => ({
+      ...Object.fromEntries(SELECTION.map(name => [name, null])),
+      clock: scope.value === "clock" ? steps.read() : [],
+    }),
   };
 }

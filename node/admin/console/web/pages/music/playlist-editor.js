@@ -2,68 +2,31 @@
 
 import { api, apiPath, errorText } from "../../lib/api.js";
 import { h } from "../../lib/dom.js";
-import { field, form, formValues, input, select, showFields } from "../../lib/form.js";
+import { field, form, formValues, input } from "../../lib/form.js";
 import { navigate } from "../../lib/page.js";
 import { toast } from "../../lib/toast.js";
 import { card, linkButton, notice, pageHeader } from "../../lib/ui.js";
 import { canManage } from "../parts/mount-playlists.js";
 import { SettingsForm, explainStale, givenValues } from "../parts/settings-form.js";
+import { RULES } from "./insert-rules.js";
 import { ownerChoice } from "./owner.js";
 import { contentFields } from "./playlist-content.js";
+import { roleFields } from "./playlist-role.js";
+import { timesFields } from "./playlist-times.js";
 
 const LIST_HREF = "#/music/playlists";
-
-/**
- * @param {SettingsForm} fields
- * @param {Partial<Api.PlaylistSettings>} settings
- */
-function jingleFields(fields, { jingle_every_songs: songs, jingle_at_minute: minute }) {
-  const choices = [
-    ["", "Songs"],
-    ["jingle_every_songs", "Jingles, after a number of songs"],
-    ["jingle_at_minute", "Jingles, once an hour"],
-  ];
-  const kind = select(
-    "jingle",
-    choices,
-    songs ? "jingle_every_songs" : typeof minute === "number" ? "jingle_at_minute" : "",
-  );
-  const groups = Object.entries({ jingle_every_songs: songs || 4, jingle_at_minute: minute ?? 0 }).map(
-    ([name, value]) => {
-      const { label, min, max } = fields.setting(name);
-      const hint = name === "jingle_at_minute" && "The jingle waits for the song to end.";
-      return h(
-        "fieldset",
-        { name },
-        field(label, input(name, { type: "number", min, max, required: true, value }), { hint }),
-      );
-    },
-  );
-  const show = () => groups.forEach(group => showFields(group, group.name === kind.value));
-  kind.addEventListener("change", show);
-  show();
-  return [
-    field("The tracks are", kind, { hint: "Jingles keep the song's title, and are not in royalty reports." }),
-    groups,
-  ];
-}
-
-/**
- * @param {SettingsForm} fields
- * @param {Partial<Api.PlaylistSettings>} settings
- */
-const settingFields = (fields, settings) => [
-  h("div", { class: "fields" }, jingleFields(fields, settings)),
-  h("div", { class: "fields" }, fields.elements("shuffle", "normalize")),
-  h("div", { class: "fields" }, fields.elements("crossfade_ms", "repeat_track_ms", "repeat_artist_ms")),
-  fields.others("jingle_every_songs", "jingle_at_minute"),
+/** The settings whose controls are not built from the API's table. */
+const OWN_CONTROLS = [
+  ...RULES.map(rule => rule.field),
+  ..."on_time requests exclusive slots first_date last_date restart clock".split(" "),
 ];
 
-/** @param {import("../../lib/form.js").Values} values */
-const readJingles = ({ jingle_every_songs: songs, jingle_at_minute: minute }) => ({
-  jingle_every_songs: songs ? Number(songs) : null,
-  jingle_at_minute: minute ? Number(minute) : null,
-});
+/** @param {SettingsForm} fields */
+const playbackFields = fields => [
+  h("div", { class: "fields" }, fields.elements("shuffle", "normalize")),
+  h("div", { class: "fields" }, fields.elements("crossfade_ms", "repeat_track_ms", "repeat_artist_ms")),
+  fields.others(...OWN_CONTROLS),
+];
 
 /**
  * @param {import("../../lib/page.js").Page} page
@@ -77,13 +40,17 @@ export async function playlistEditor({ params, query, signal }, mounts) {
   const owner = ownerChoice(mounts, query.get("mount"));
   if (!owner || (playlist && !canManage(playlist)))
     return [header, notice("info", "Your role cannot change this playlist.")];
-  const content = await contentFields(playlist, () => playlist?.mount ?? owner.control.value, signal);
   const settings = playlist?.settings ?? { shuffle: true };
   const fields = await SettingsForm.load("playlist", settings);
-  const read = () => ({
-    content: { ...content.read(), skip_unknown: true },
-    settings: { ...fields.read(), ...readJingles(formValues(element)) },
-  });
+  const content = await contentFields(playlist, owner.control, fields, signal);
+  const [role, times] = [roleFields(settings), timesFields(settings)];
+  const read = () => {
+    const values = formValues(element);
+    return {
+      content: { ...content.read(), skip_unknown: true },
+      settings: { ...content.readSettings(), ...fields.read(), ...role.read(values), ...times.read(values) },
+    };
+  };
   /**
    * @param {Api.PlaylistInfo} stored
    * @param {ReturnType<typeof read>} now
@@ -109,7 +76,9 @@ export async function playlistEditor({ params, query, signal }, mounts) {
     !playlist &&
       card(null, h("div", { class: "fields" }, field("Name", input("name", { required: true })), owner.element)),
     card("Tracks", content.elements),
-    card("Playback", settingFields(fields, settings)),
+    card("Songs or inserts", role.elements),
+    card("Times", times.elements),
+    card("Playback", playbackFields(fields)),
   );
   const loaded = read();
   return [header, element];

@@ -6,6 +6,7 @@ import { h } from "../../lib/dom.js";
 import { checkbox, field, input, select, showFields } from "../../lib/form.js";
 import { plural } from "../../lib/format.js";
 import { canManage } from "../parts/mount-playlists.js";
+import { isClock } from "../parts/playlist-summary.js";
 import { isUsable } from "../parts/tracks.js";
 import { ownerChoice } from "./owner.js";
 import { fillPlaylist } from "./playlist-filling.js";
@@ -17,7 +18,7 @@ import { tracksName } from "./track-actions.js";
  * @param {{isImport: boolean, mount?: string}} options An import suggests a new playlist, and may replace an old one.
  */
 export async function targetFields(mounts, { isImport, mount }) {
-  const playlists = (await api.all("playlists")).filter(canManage);
+  const playlists = (await api.all("playlists")).filter(playlist => canManage(playlist) && !isClock(playlist));
   const names = playlists.map(playlist => playlist.name);
   const choice = select("playlist", [["", "A new playlist"], ...names], isImport ? "" : names[0]);
   const nameInput = input("name", { required: true });

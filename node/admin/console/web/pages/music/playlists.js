@@ -9,7 +9,15 @@ import { mountHref } from "../../lib/page.js";
 import { table } from "../../lib/table.js";
 import { toast } from "../../lib/toast.js";
 import { button, card, emptyState, linkButton } from "../../lib/ui.js";
-import { canManage, playlistHref, playlistKind, setWeight, weightField } from "../parts/mount-playlists.js";
+import {
+  canManage,
+  playlistDetails,
+  playlistHref,
+  playlistTimes,
+  setWeight,
+  weightField,
+} from "../parts/mount-playlists.js";
+import { isClock } from "../parts/playlist-summary.js";
 import { isUsable } from "../parts/tracks.js";
 import { importPlaylist } from "./playlist-import.js";
 
@@ -93,9 +101,10 @@ export async function playlistsTab(page, mounts) {
         sort: playlist => playlist.name,
         cell: playlist => [
           h("strong", {}, playlist.name),
-          h("div", { class: "muted small" }, playlistKind(playlist), playlist.mount && ` · only for ${playlist.mount}`),
+          playlistDetails(playlist, playlist.mount && `only for ${playlist.mount}`),
         ],
       },
+      { label: "Times", cell: playlistTimes },
       {
         label: "Plays on",
         cell: playlist =>
@@ -107,13 +116,13 @@ export async function playlistsTab(page, mounts) {
         label: "Tracks",
         numeric: true,
         sort: playlist => playlist.track_count,
-        cell: playlist => formatNumber(playlist.track_count),
+        cell: playlist => !isClock(playlist) && formatNumber(playlist.track_count),
       },
       {
         label: "Length",
         numeric: true,
         sort: playlist => playlist.length_ms,
-        cell: playlist => formatDuration(playlist.length_ms),
+        cell: playlist => !isClock(playlist) && formatDuration(playlist.length_ms),
       },
       ...(mayCreate ? [actions] : []),
     ],

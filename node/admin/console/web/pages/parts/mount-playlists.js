@@ -1,8 +1,11 @@
-// Puts playlists on a mount, and takes them off.
+// Puts playlists on a mount, takes them off, and describes them in tables.
 
 import { api, mountPath } from "../../lib/api.js";
+import { h } from "../../lib/dom.js";
 import { field, input } from "../../lib/form.js";
+import { toLocalInput } from "../../lib/format.js";
 import { canEdit } from "../../lib/session.js";
+import { contentText, roleText, timesLines } from "./playlist-summary.js";
 
 /**
  * Whether the user may change a track or a playlist. What is shared needs the right to change all mounts.
@@ -42,19 +45,20 @@ export async function setWeight(mount, name, weight) {
 /** @param {number} value */
 export function weightField(value) {
   const hint =
-    "A playlist with the weight 3 plays three times as many songs as one with the weight 1. Jingles ignore it.";
+    "A playlist with the weight 3 plays three times as many songs as one with the weight 1. Inserts ignore it.";
   return field("Weight", input("weight", { type: "number", min: 1, max: 100, required: true, value }), { hint });
 }
 
 /**
- * When a playlist's jingles play; empty for a playlist of songs.
+ * The lines below a playlist's name in a table.
  * @param {Api.PlaylistInfo} playlist
+ * @param {string | false} more Follows its role.
  */
-export function jingleText({ settings }) {
-  const [songs, minute] = [settings?.jingle_every_songs, settings?.jingle_at_minute ?? null];
-  if (songs) return `Jingles, after every ${songs === 1 ? "song" : `${songs} songs`}`;
-  return minute === null ? "" : `Jingles, at minute ${minute} of each hour`;
-}
+export const playlistDetails = (playlist, more) =>
+  [[roleText(playlist), more].filter(Boolean).join(" · "), contentText(playlist)].map(
+    line => line && h("div", { class: "muted small" }, line),
+  );
 
 /** @param {Api.PlaylistInfo} playlist */
-export const playlistKind = playlist => jingleText(playlist) || (playlist.settings?.shuffle ? "Shuffled" : "In order");
+export const playlistTimes = playlist =>
+  timesLines(playlist, toLocalInput(Date.now()).slice(0, 10)).map(line => h("div", { class: "times" }, line));

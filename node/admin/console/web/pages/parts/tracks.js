@@ -154,6 +154,32 @@ export function trackTable({ columns, pageSize, empty, signal, onLoad, beside, a
 }
 
 /**
+ * A table of the library for a dialog, with a button for each track that the mount may play.
+ * @param {string} label The label of that button.
+ * @param {string} mount Empty for a shared playlist.
+ * @param {AbortSignal} signal
+ * @param {(track: Api.TrackInfo) => unknown} choose
+ */
+export function choiceTable(label, mount, signal, choose) {
+  return trackTable({
+    pageSize: 6,
+    signal,
+    empty: emptyState({ icon: "music", title: "The library is empty", action: linkButton("Add music", "#/music") }),
+    columns: [
+      TRACK_COLUMN,
+      {
+        label: "Actions",
+        actions: true,
+        cell: track =>
+          isUsable(track, mount)
+            ? button(label, () => choose(track), { small: true, ariaLabel: `${label} ${trackName(track)}` })
+            : h("span", { class: "muted small" }, `Only for ${track.mount}`),
+      },
+    ],
+  });
+}
+
+/**
  * Opens a dialog in which the user adds any number of tracks.
  * @param {string} title
  * @param {string} mount The mount that will play them; empty for a shared playlist.
@@ -172,22 +198,7 @@ export async function pickTracks(title, mount, signal, add) {
       setText(result, errorText(error));
     }
   };
-  const tracks = trackTable({
-    pageSize: 6,
-    signal,
-    empty: emptyState({ icon: "music", title: "The library is empty", action: linkButton("Add music", "#/music") }),
-    columns: [
-      TRACK_COLUMN,
-      {
-        label: "Actions",
-        actions: true,
-        cell: track =>
-          isUsable(track, mount)
-            ? button("Add", () => choose(track), { small: true, ariaLabel: `Add ${trackName(track)}` })
-            : h("span", { class: "muted small" }, `Only for ${track.mount}`),
-      },
-    ],
-  });
+  const tracks = choiceTable("Add", mount, signal, choose);
   await tracks.refresh();
   await showDialog(title, result, tracks.element);
 }

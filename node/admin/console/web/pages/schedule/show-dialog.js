@@ -1,6 +1,6 @@
 // The dialogs that create, edit and delete a show. Each resolves to the API's warnings, or to undefined if the user cancels.
 
-import { api, mountPath } from "../../lib/api.js";
+import { ApiError, api, apiPath, mountPath } from "../../lib/api.js";
 import { formDialog } from "../../lib/dialog.js";
 import { h } from "../../lib/dom.js";
 import { checkbox, checkboxList, field, formValues, input, select, showFields, textarea } from "../../lib/form.js";
@@ -11,6 +11,7 @@ import { button, fold } from "../../lib/ui.js";
 import { coverField } from "../parts/cover-field.js";
 import { DJ_PRIORITY, showDjPassword } from "../parts/new-dj.js";
 import { SettingsForm, givenValues, isUnset } from "../parts/settings-form.js";
+import { trackField } from "../parts/track-field.js";
 import { isUsable } from "../parts/tracks.js";
 import { publishingFields } from "./publishing.js";
 import { saveShow } from "./shows.js";
@@ -23,12 +24,16 @@ import { showTimeFields } from "./time-fields.js";
 const KINDS = [
   ["live", "DJs, live or with an uploaded file"],
   ["playlist", "A playlist"],
+  ["track", "A track of the library"],
   ["relay_urls", "Another station (relay)"],
   ["repeat_of", "A repeat of another show"],
 ];
 /** The settings whose controls are built here. */
 const OWN_CONTROLS =
-  "name cover djs slots runs from until playlist relay_urls relay_allow_private repeat_of category".split(" ");
+  "name cover djs slots runs from until playlist inserts track relay_urls relay_allow_private repeat_of category".split(
+    " ",
+  );
+const TRACK_HINT = "It plays once, from its start. A download on the Music page can keep it up to date.";
 const COVER_HINT = "Podcast directories need a square JPEG or PNG of 1,400 to 3,000 pixels.";
 
 /**
@@ -65,12 +70,23 @@ function djFields(mount, djs, chosen) {
   return list;
 }
 
+/** @param {string} id */
+async function storedTrack(id) {
+  try {
+    return await api.get(apiPath("tracks", id));
+  } catch (error) {
+    if (!(error instanceof ApiError && error.status === 404)) throw error;
+    return { id, artist: "", title: "Deleted track" };
+  }
+}
+
 /**
  * @param {Settings} settings
+ * @param {ReturnType<typeof trackField>} track
  * @param {string[]} playlists
  * @param {string[]} originals The shows that this one may repeat.
  */
-function contentFields(settings, playlists, originals) {
+function contentFields(settings, track, playlists, originals) {
   const kind = select(
     "kind",
     KINDS,
@@ -84,11 +100,16 @@ function contentFields(settings, playlists, originals) {
   const groups = {
     playlist: h(
       "fieldset",
-      {},
+      { class: "form" },
       field("Playlist", choice("playlist", playlists), {
         hint: playlists.length === 0 && "Create a playlist on the Music page first.",
       }),
+      checkbox("inserts", "Play the mount's inserts", {
+        checked: !settings.playlist || Boolean(settings.inserts),
+        hint: "Its jingles, spots and news continue during the show.",
+      }),
     ),
+    track: track.element,
     relay_urls: h(
       "fieldset",
       { class: "form" },
@@ -128,6 +149,8 @@ function contentFields(settings, playlists, originals) {
     /** @type {(values: Values) => Settings} */
     read: values => ({
       playlist: values.playlist ?? null,
+      ...(kind.value === "playlist" && { inserts: "inserts" in values }),
+      track: kind.value === "track" ? track.read() : null,
       repeat_of: values.repeat_of ?? null,
       relay_urls:
         values.relay_urls
@@ -152,8 +175,10 @@ export async function editShow({ mount, shows, djs }, show, preset) {
   const originals = shows
     .filter(other => other.id !== show?.id && !other.settings.repeat_of)
     .map(other => other.settings.name);
+  const chosen = settings.track ? await storedTrack(settings.track) : undefined;
   const content = contentFields(
     settings,
+    trackField(mount, { chosen, hint: TRACK_HINT }),
     playlists.filter(playlist => isUsable(playlist, mount)).map(playlist => playlist.name),
     originals,
   );

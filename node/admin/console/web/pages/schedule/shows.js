@@ -32,9 +32,10 @@ export const saveShow = ({ mount, id, etag }, changes) =>
   api.patch(mountPath(mount, "shows", id), changes, { etag }).catch(explainStale("this show"));
 
 /** @param {Show} show */
-export function contentText({ settings: { djs, playlist, relay_urls, repeat_of } }) {
+export function contentText({ settings: { djs, playlist, track, relay_urls, repeat_of } }) {
   const content = [
     playlist && `playlist ${playlist}`,
+    track && "a track of the library",
     relay_urls.length > 0 && `relay of ${relay_urls[0]}`,
     repeat_of && `repeat of ${repeat_of}`,
   ].find(Boolean);

@@ -1,4 +1,4 @@
-// The fields for the times of slots and shows.
+// The fields for the times of slots, shows and playlists.
 
 import { h } from "../../lib/dom.js";
 import { checkboxList, field, input, select, showFields } from "../../lib/form.js";
@@ -34,7 +34,7 @@ export function timeFields({ start, end }) {
     input("end", { type: "time", value: end.replace("24:00", "00:00"), required: true }),
   ];
   return {
-    element: h("div", { class: "schedule-pair" }, field("Start", controls[0]), field("End", controls[1])),
+    element: h("div", { class: "times-pair" }, field("Start", controls[0]), field("End", controls[1])),
     read: () => ({ start: controls[0].value, end: controls[1].value }),
   };
 }
@@ -65,7 +65,7 @@ export function groupFields(group) {
     timeFields(group),
   ];
   days.write(group.days.map(String));
-  days.element.classList.add("schedule-days");
+  days.element.classList.add("times-days");
   days.element.addEventListener("change", () =>
     days.element.querySelector("input")?.setCustomValidity(days.read().length > 0 ? "" : "Choose at least one day."),
   );
@@ -90,10 +90,10 @@ export function groupFields(group) {
  * One or more groups of weekly slots.
  * @param {SlotGroup[]} stored
  */
-function weeklyFields(stored) {
+export function weeklyFields(stored) {
   /** @type {Set<ReturnType<typeof groupFields>>} */
   const groups = new Set();
-  const list = h("div", { class: "form schedule-groups" });
+  const list = h("div", { class: "form times-groups" });
   /** @param {SlotGroup} group */
   const add = group => {
     const fields = groupFields(group);
@@ -103,7 +103,7 @@ function weeklyFields(stored) {
       more.focus();
     };
     fields.element.append(
-      h("div", { class: "schedule-remove" }, button("Remove these times", remove, { small: true, kind: "danger" })),
+      h("div", { class: "times-remove" }, button("Remove these times", remove, { small: true, kind: "danger" })),
     );
     groups.add(fields);
     return list.appendChild(fields.element);

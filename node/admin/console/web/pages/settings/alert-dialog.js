@@ -70,6 +70,7 @@ export const CONDITIONS = new Map([
   ["late-music", ["New music is late", "5 seconds"]],
   ["fallback", ["A fallback keeps playing", "5 minutes"]],
   ["missed-show", ["A DJ misses a show", "5 minutes"]],
+  ["stale-download", ["A downloaded track is too old", "30 seconds"]],
   ["node-down", ["A server is down", "2 minutes"]],
   ["no-majority", ["Too few servers to accept changes", "2 minutes"]],
   ["one-copy", ["Data has only one copy", "15 minutes"]],

@@ -57,10 +57,11 @@ export function incomplete(coverage) {
 /**
  * A toolbar, followed by the results for its selection.
  * @param {Context} context
- * @param {{mount: string, all?: string}} mounts The initial mount, and the label of the choice of all mounts.
+ * @param {{mount: string, all?: string, fields?: HTMLElement[]}} options The initial mount, the label of the choice of all
+ *   mounts, and the view's own filters.
  * @param {(selection: Selection) => Promise<import("../../lib/dom.js").Child>} load
  */
-export async function filtered({ mounts, query, remember, signal }, { mount, all }, load) {
+export async function filtered({ mounts, query, remember, signal }, { mount, all, fields }, load) {
   const today = toLocalInput(Date.now()).slice(0, 10);
   const period = select("period", PERIODS, query.get("period") ?? "1");
   const first = input("first", { type: "date", max: today, value: query.get("first") ?? addDays(today, -6) });
@@ -98,6 +99,7 @@ export async function filtered({ mounts, query, remember, signal }, { mount, all
     mountPicker(mounts, mount, name => remember({ mount: (mount = name) }), all),
     field("Period", period),
     days,
+    fields,
   );
   toolbar.addEventListener("change", () => {
     const isCustom = period.value === "custom";

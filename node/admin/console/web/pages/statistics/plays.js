@@ -18,7 +18,7 @@ async function load({ mount, fromMs, untilMs, signal }) {
   const list = table({
     label: "Plays",
     key: (/** @type {Api.PlayInfo} */ play) => `${play.start_ms} ${play.text}`,
-    search: play => `${play.text} ${play.album} ${play.dj}`,
+    search: play => `${play.text} ${play.album} ${play.dj} ${play.playlist}`,
     empty: emptyState({
       icon: "disc",
       title: "No titles in this period",
@@ -32,6 +32,7 @@ async function load({ mount, fromMs, untilMs, signal }) {
         sort: play => play.text,
       },
       { label: "Start", cell: play => formatDateTime(play.start_ms), sort: play => play.start_ms },
+      { label: "Playlist", cell: play => play.playlist, sort: play => play.playlist },
       { label: "DJ", cell: play => play.dj },
       { label: "Length", numeric: true, cell: play => formatDuration(play.length_ms), sort: play => play.length_ms },
       {

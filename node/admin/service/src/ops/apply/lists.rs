@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use autoradio_cluster::caller::Requester;
 use autoradio_machine::{
-    ALERTS_KEY, Alert, Catalog,
+    ALERTS_KEY, Alert, Catalog, Machine,
     library::{LibraryWrite, PLAYLISTS_MAX, Playlist, PlaylistName},
 };
 use autoradio_proto::{
@@ -14,8 +14,9 @@ use autoradio_proto::{
     },
     failure,
 };
+use autoradio_schedule::Clock;
 use autoradio_settings::{Resource, omitted};
-use autoradio_text::{plural, redact};
+use autoradio_text::{Message, plural, redact};
 use tonic::Status;
 
 use super::{
@@ -24,8 +25,7 @@ use super::{
 };
 use crate::{
     context::Context,
-    if_match::IfMatch,
-    library::{self, Visible, playlists},
+    library::{self, Visible, clocks, playlist_warnings, playlists},
     ops::{alerts, receivers::edit_list},
 };
 
@@ -43,6 +43,22 @@ impl PlaylistStep {
     /// Whether it can be written before the mounts, which may need it.
     pub(super) fn precedes_mounts(&self, catalog: &Catalog) -> bool {
         self.after.as_ref().is_some_and(|it| it.mount.as_ref().is_none_or(|mount| catalog.mounts.contains_key(mount)))
+    }
+
+    /// Orders the writes so that a clock is written after its steps, and deleted before them.
+    fn rank(&self) -> i8 {
+        let depth = |playlist: &Playlist| match (playlist.clock.is_empty(), playlist.is_insert()) {
+            (true, _) => 0,
+            (false, true) => 1,
+            (false, false) => 2,
+        };
+        self.after.as_ref().map_or_else(|| 5 - self.before.as_deref().map_or(0, depth), depth)
+    }
+
+    /// Checks that every node can store the playlist.
+    pub(super) fn check_level(&self, machine: &Machine) -> Result<(), Status> {
+        let supported = self.after.as_ref().map_or(Ok(()), |playlist| machine.require_level(playlist.level()));
+        supported.map_err(|refusal| playlist_subject(self.name.as_str()).rejected(Message::parse(&refusal.to_string())))
     }
 
     pub(super) async fn write(&self, context: &Context, caller: &Requester) -> Result<(), Status> {
@@ -90,6 +106,7 @@ pub(super) fn plan_playlists(
     catalog: &mut Catalog,
     wanted: &[WantedPlaylist],
     prune: bool,
+    clock: &Clock,
     report: &mut Report,
 ) -> Result<Vec<PlaylistStep>, Status> {
     check_unique(wanted.iter().map(|playlist| playlist_subject(&playlist.name)), str::to_owned)?;
@@ -104,9 +121,11 @@ pub(super) fn plan_playlists(
         if before.as_ref().is_some_and(|it| it.mount.as_ref().map_or("", |mount| mount.as_str()) != mount) {
             return Err(subject.rejected("a playlist cannot move to another mount; give the new one another name"));
         }
-        let content = content.unwrap_or(PlaylistContent { folders: vec![String::new()], ..PlaylistContent::default() });
+        let folders = Vec::from_iter(settings.clock.is_empty().then(String::new));
+        let content = content.unwrap_or(PlaylistContent { folders, ..PlaylistContent::default() });
         // The export of a playlist whose tracks are all deleted has an empty list.
         let is_still_empty = content == PlaylistContent::default()
+            && settings.clock.is_empty()
             && before.as_ref().is_some_and(|it| self::content(catalog, it) == (Vec::new(), Vec::new()));
         let content = (!is_still_empty).then_some(content);
         let (create, clear) = (before.is_none(), omitted(&settings));
@@ -114,7 +133,7 @@ pub(super) fn plan_playlists(
             PutPlaylistRequest { name: name.clone(), create, mount, content, settings: Some(settings), clear };
         let seed = getrandom::u32().map_err(|error| Status::internal(error.to_string()))?;
         let (after, warnings) =
-            playlists::wanted(&visible, &request, seed).map_err(|it| subject.rejected(failure::message(&it)))?;
+            playlists::wanted(&visible, &request, seed, clock).map_err(|it| subject.rejected(failure::message(&it)))?;
         let changes = playlist_difference(catalog, before.as_deref(), &after);
         if changes.is_empty() {
             report.unchanged += 1;
@@ -126,17 +145,28 @@ pub(super) fn plan_playlists(
     }
     let is_unlisted = |name: &PlaylistName| prune && wanted.iter().all(|it| it.name != name.as_str());
     for (name, playlist) in visible.catalog.library.playlists.iter().filter(|(name, _)| is_unlisted(name)) {
-        let subject = playlist_subject(name.as_str());
-        playlists::delete(&visible, name.as_str(), &IfMatch::default())
-            .map_err(|it| subject.rejected(failure::message(&it)))?;
-        steps.push(PlaylistStep {
-            name: name.clone(),
-            before: Some(playlist.clone()),
-            after: None,
-            change: subject.deleted(),
-        });
+        catalog.library.playlists.remove(name);
+        let change = playlist_subject(name.as_str()).deleted();
+        steps.push(PlaylistStep { name: name.clone(), before: Some(playlist.clone()), after: None, change });
     }
+    steps.sort_by_key(PlaylistStep::rank);
+    check_references(&Visible::all(catalog.clone()), &steps, clock, report)?;
     Ok(steps)
+}
+
+/// Checks the playlists against each other in their final state, so that a file may list them in any order.
+fn check_references(after: &Visible, steps: &[PlaylistStep], clock: &Clock, report: &mut Report) -> Result<(), Status> {
+    for PlaylistStep { name, after: playlist, .. } in steps {
+        let subject = playlist_subject(name.as_str());
+        let Some(playlist) = playlist else {
+            playlists::check_unused(&after.catalog, name).map_err(|it| subject.rejected(failure::message(&it)))?;
+            continue;
+        };
+        clocks::check_steps(after, name, playlist).map_err(|reason| subject.rejected(reason))?;
+        let warnings = playlist_warnings::warnings(&after.catalog.library, playlist, clock);
+        report.warnings.extend(warnings.iter().map(|warning| subject.about(warning)));
+    }
+    Ok(())
 }
 
 /// The position of the stored alert that `settings` describes best. Its channel and its URL must match.

@@ -1,7 +1,7 @@
 //! Plans the DJs and the shows of one mount.
 
 use autoradio_cluster::password;
-use autoradio_machine::{Dj, Mount, MountName, UniqueId, show::Show};
+use autoradio_machine::{Dj, Level, Mount, MountName, UniqueId, show::Show};
 use autoradio_placement::ClusterView;
 use autoradio_proto::admin::{DjSettings, MountChange, ShowSettings, WantedDj, WantedMount};
 use autoradio_schedule::{self as schedule, Clock, Schedule, warnings};
@@ -12,14 +12,20 @@ use super::{
     difference,
     report::{Report, Subject, check_unique},
 };
-use crate::{djs, settings::check_username, shows::check_no_audio};
+use crate::{
+    djs,
+    settings::check_username,
+    shows::{check_no_audio, with_track_id},
+};
 
 /// The things that are needed to plan a mount's parts.
 pub(super) struct Parts<'a> {
     pub(super) view: &'a ClusterView,
     pub(super) name: &'a MountName,
-    /// `None` if no mount of the request lists shows.
+    /// `None` if the request lists neither shows nor playlists.
     pub(super) clock: Option<&'a Clock>,
+    /// The cluster's feature level.
+    pub(super) level: Level,
     pub(super) prune: bool,
     pub(super) dry_run: bool,
 }
@@ -97,7 +103,9 @@ impl Parts<'_> {
             let at = mount.shows.iter().position(|show| fold(&show.name) == fold(settings.name()));
             let id = UniqueId(getrandom::u64().map_err(|error| Status::internal(error.to_string()))?);
             let before = at.map_or_else(|| Show { id, ..Show::default() }, |at| mount.shows[at].clone());
-            let show = schedule::apply(mount, &before, settings, &omitted(settings), clock);
+            let settings = with_track_id(&self.view.catalog, self.name, settings.clone());
+            let settings = settings.map_err(|reason| subject.rejected(reason))?;
+            let show = schedule::apply(mount, &before, &settings, &omitted(&settings), clock, self.level);
             let show = show.map_err(|reason| subject.rejected(reason))?;
             // Replies state the defaults in force, so a file may set them without changing anything.
             if at.is_some() && (show.read(), show.relay()) == (before.read(), before.relay()) {

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use autoradio_machine::{Alert, Catalog, Mount, MountName};
+use autoradio_machine::{Alert, Catalog, Level, Mount, MountName};
 use autoradio_placement::{ClusterView, aac_sibling, alias, fallback, relay_address, transcode};
 use autoradio_proto::{
     admin::{ApplyMountsRequest, MountChange, WantedMount},
@@ -15,6 +15,7 @@ use tonic::Status;
 
 use super::{
     difference::difference,
+    downloads::{self, DownloadStep},
     lists::{self, PlaylistStep},
     parts::Parts,
     report::Report,
@@ -36,6 +37,7 @@ pub(super) struct Step {
 pub(super) struct Plan {
     pub(super) mounts: Vec<Step>,
     pub(super) playlists: Vec<PlaylistStep>,
+    pub(super) downloads: Vec<DownloadStep>,
     /// The new list of alerts, and how it differs.
     pub(super) alerts: Option<(Vec<Alert>, Vec<MountChange>)>,
     pub(super) unchanged: usize,
@@ -53,7 +55,13 @@ pub(super) fn invalid_mount(name: &MountName, reason: impl Into<Message>) -> Sta
     failure::invalid(Message { reason, ..message })
 }
 
-pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Option<&Clock>) -> Result<Plan, Status> {
+/// Shows and playlists need `clock`. `level` is the cluster's feature level.
+pub(super) fn plan(
+    view: &ClusterView,
+    request: &ApplyMountsRequest,
+    clock: Option<&Clock>,
+    level: Level,
+) -> Result<Plan, Status> {
     let (mut after, mut mounts, mut listed, mut unchanged) = (view.clone(), Vec::new(), BTreeSet::new(), 0);
     let mut warnings = Vec::new();
     for wanted in &request.mounts {
@@ -67,7 +75,7 @@ pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Opti
             continue;
         }
         let mut mount = plan_mount(view, &name, wanted, &request.known_settings, &mut report)?;
-        let parts = Parts { view, name: &name, clock, prune: request.prune, dry_run: request.dry_run };
+        let parts = Parts { view, name: &name, clock, level, prune: request.prune, dry_run: request.dry_run };
         parts.plan(&mut mount, wanted, &mut report)?;
         unchanged += report.unchanged;
         warnings.append(&mut report.warnings);
@@ -80,8 +88,9 @@ pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Opti
     }
     // Do not prune the AAC copy of an HLS mount: no file lists it. The cluster deletes the copy when its mount turns
     // `hls-aac` off.
-    // A file with only playlists or alerts has no list of mounts.
-    let has_mounts = !listed.is_empty() || (request.playlists.is_none() && request.alerts.is_none());
+    // A file with only playlists, downloads or alerts has no list of mounts.
+    let has_lists = request.playlists.is_some() || request.downloads.is_some() || request.alerts.is_some();
+    let has_mounts = !listed.is_empty() || !has_lists;
     let is_pruned =
         |name, mount| request.prune && has_mounts && !listed.contains(name) && !aac_sibling::is_sibling(mount);
     for (name, _) in view.catalog.mounts.iter().filter(|(name, mount)| is_pruned(*name, mount)) {
@@ -90,8 +99,14 @@ pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Opti
         mounts.push(Step { name: name.clone(), mount: None, password: None, changes: vec![change] });
     }
     let mut report = Report::default();
-    let playlists = match &request.playlists {
-        Some(wanted) => lists::plan_playlists(&mut after.catalog, &wanted.items, request.prune, &mut report)?,
+    let playlists = match request.playlists.as_ref().zip(clock) {
+        Some((wanted, clock)) => {
+            lists::plan_playlists(&mut after.catalog, &wanted.items, request.prune, clock, &mut report)?
+        }
+        None => Vec::new(),
+    };
+    let downloads = match &request.downloads {
+        Some(wanted) => downloads::plan(&mut after.catalog, &wanted.items, request.prune, &mut report)?,
         None => Vec::new(),
     };
     unchanged += report.unchanged;
@@ -100,7 +115,7 @@ pub(super) fn plan(view: &ClusterView, request: &ApplyMountsRequest, clock: Opti
     let alerts = alerts.transpose()?.inspect(|(_, report)| unchanged += report.unchanged);
     let alerts = alerts.map(|(all, report)| (all, report.changes)).filter(|(_, changes)| !changes.is_empty());
     check_all(view, &after)?;
-    Ok(Plan { mounts, playlists, alerts, unchanged, warnings, after: after.catalog })
+    Ok(Plan { mounts, playlists, downloads, alerts, unchanged, warnings, after: after.catalog })
 }
 
 /// The mount with its own wanted settings.
@@ -192,7 +207,7 @@ mod tests {
     use crate::ops::apply::transactions;
 
     fn plan(view: &ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Step>, Status> {
-        super::plan(view, request, None).map(|plan| plan.mounts)
+        super::plan(view, request, None, Level::LATEST).map(|plan| plan.mounts)
     }
 
     fn request(sids: impl Iterator<Item = u32>) -> ApplyMountsRequest {

@@ -4,10 +4,10 @@ use autoradio_proto::admin::{MountChange, SettingChange};
 use autoradio_text::Message;
 use tonic::Status;
 
-/// One DJ, show, playlist or alert of a request.
+/// One DJ, show, playlist, download or alert of a request.
 #[derive(Clone, Copy)]
 pub(super) struct Subject<'a> {
-    /// The mount of a DJ or a show.
+    /// The mount of a DJ, a show or a download.
     pub(super) mount: &'a str,
     pub(super) kind: &'static str,
     pub(super) name: &'a str,

@@ -2,10 +2,13 @@
 
 use std::sync::Arc;
 
-use autoradio_machine::library::{Playlist, TrackId};
+use autoradio_machine::{
+    Level,
+    library::{Playlist, Track, TrackId},
+};
 use autoradio_proto::admin::{
-    PlaylistContent, WantedAlert, WantedAlerts, WantedDj, WantedDjs, WantedMount, WantedPlaylist, WantedPlaylists,
-    WantedShows,
+    PlaylistContent, WantedAlert, WantedAlerts, WantedDj, WantedDjs, WantedDownload, WantedDownloads, WantedMount,
+    WantedPlaylist, WantedPlaylists, WantedShows,
 };
 use autoradio_schedule::Clock;
 use jiff::tz::TimeZone;
@@ -50,9 +53,10 @@ fn station() -> ApplyMountsRequest {
 
 /// Applies the request to the view, and returns a line for each change.
 fn apply(view: &mut ClusterView, request: &ApplyMountsRequest) -> Result<Vec<String>, Status> {
-    let plan = plan(view, request, Some(&Clock { zone: TimeZone::UTC, now_ms: 1_799_190_000_000 }))?;
+    let plan = plan(view, request, Some(&Clock { zone: TimeZone::UTC, now_ms: 1_799_190_000_000 }), Level::LATEST)?;
     let mut changes: Vec<_> = plan.mounts.into_iter().flat_map(|step| step.changes).collect();
     changes.extend(plan.playlists.into_iter().map(|step| step.change));
+    changes.extend(plan.downloads.into_iter().map(|step| step.change));
     view.catalog = plan.after;
     if let Some((alerts, alert_changes)) = plan.alerts {
         view.catalog.alerts = Arc::from(alerts);
@@ -135,6 +139,83 @@ fn playlist_whose_tracks_are_deleted_does_not_get_the_whole_library() {
     assert_eq!(apply(&mut view, &exported).unwrap(), [""; 0]);
 }
 
+fn with_playlists(playlists: &[(&str, serde_json::Value)]) -> ApplyMountsRequest {
+    let items = playlists.iter().map(|(name, settings)| WantedPlaylist {
+        name: (*name).into(),
+        settings: from_value(settings.clone()).unwrap(),
+        ..WantedPlaylist::default()
+    });
+    ApplyMountsRequest {
+        playlists: Some(WantedPlaylists { items: items.collect() }),
+        prune: true,
+        ..Default::default()
+    }
+}
+
+#[test]
+fn clocks_are_written_after_their_steps_and_deleted_before_them() {
+    let all = [
+        ("hour", json!({"clock": ["hits", "break", "hits"], "slots": ["Mon-Fri 6-10"], "exclusive": true})),
+        ("break", json!({"clock": ["spots"], "insert_at_minutes": ["20", "50"], "last_date": "2027-03-31"})),
+        ("hits", json!({"genres": ["Pop"], "years": "1980s", "newer_than_s": 86_400, "requests": true})),
+        ("spots", json!({"insert_in_clocks": true})),
+    ];
+    let mut view = ClusterView::default();
+    let expected = ["hits", "spots", "break", "hour"].map(|name| format!("create playlist {name}"));
+    assert_eq!(apply(&mut view, &with_playlists(&all)).unwrap(), expected);
+    assert_eq!(apply(&mut view, &with_playlists(&all)).unwrap(), [""; 0]);
+    let exported = ApplyMountsRequest { prune: true, ..export(&view.catalog) };
+    assert_eq!(apply(&mut view, &exported).unwrap(), [""; 0]);
+    assert_eq!(apply(&mut ClusterView::default(), &exported).unwrap().len(), 4);
+    let error = apply(&mut view, &with_playlists(&all[..3])).unwrap_err();
+    assert!(error.message().contains("the clock break lists spots"), "{error}");
+    let expected = ["hour", "break", "hits", "spots"].map(|name| format!("delete playlist {name}"));
+    assert_eq!(apply(&mut view, &with_playlists(&[])).unwrap(), expected);
+}
+
+#[test]
+fn earlier_show_stays_without_inserts_and_a_track_is_exported_by_its_path() {
+    let (mut view, mut request) = (ClusterView::default(), station());
+    let track = Track { paths: vec!["News/latest.mp3".into()], ..Track::default() };
+    view.catalog.library.tracks.insert(TrackId(7), Arc::new(track));
+    let shows = &mut request.mounts[0].shows.as_mut().unwrap().items;
+    shows.push(from_value(json!({"name": "Bulletin", "slots": ["Sun 9:00-9:05"], "track": "latest.mp3"})).unwrap());
+    let clock = Clock { zone: TimeZone::UTC, now_ms: 1_799_190_000_000 };
+    view.catalog = plan(&view, &ApplyMountsRequest { alerts: None, ..request.clone() }, Some(&clock), Level::EIGHTH)
+        .unwrap()
+        .after;
+    request.alerts = None;
+    assert_eq!(apply(&mut view, &request).unwrap(), [""; 0]);
+    let exported = export(&view.catalog);
+    let shows = &exported.mounts[0].shows.as_ref().unwrap().items;
+    let show = |name: &str| shows.iter().find(|show| show.name() == name).unwrap();
+    assert_eq!((show("Jazz").inserts, show("Bulletin").track()), (Some(false), "News/latest.mp3"));
+    assert_eq!(apply(&mut view, &exported).unwrap(), [""; 0]);
+    view.catalog.library.tracks.clear();
+    let exported = export(&view.catalog);
+    assert_eq!(apply(&mut view, &exported).unwrap(), [""; 0]);
+}
+
+#[test]
+fn download_keeps_its_secret_through_an_export() {
+    let request = |settings| {
+        let items = vec![WantedDownload { mount: String::new(), settings: from_value(settings).unwrap() }];
+        ApplyMountsRequest { downloads: Some(WantedDownloads { items }), prune: true, ..Default::default() }
+    };
+    let (mut view, url) = (ClusterView::default(), "https://u:secret@news.example/a.mp3");
+    let first = request(json!({"path": "News/a.mp3", "url": url, "max_age_s": 7_200}));
+    assert_eq!(apply(&mut view, &first).unwrap(), ["create download News/a.mp3"]);
+    let exported = export(&view.catalog);
+    assert!(!format!("{exported:?}").contains("secret"));
+    assert_eq!(apply(&mut view, &exported).unwrap(), [""; 0]);
+    assert!(apply(&mut ClusterView::default(), &exported).is_err());
+    let second = request(json!({"path": "News/a.mp3", "url": url}));
+    assert_eq!(apply(&mut view, &second).unwrap(), ["change download News/a.mp3"]);
+    assert_eq!(apply(&mut view, &second).unwrap(), [""; 0]);
+    let other = request(json!({"path": "News/b.mp3", "url": url}));
+    assert_eq!(apply(&mut view, &other).unwrap(), ["delete download News/a.mp3", "create download News/b.mp3"]);
+}
+
 #[test]
 fn changes_have_the_warnings_of_the_single_commands() {
     let (mut view, mut request) = (ClusterView::default(), ApplyMountsRequest { prune: true, ..station() });
@@ -142,7 +223,8 @@ fn changes_have_the_warnings_of_the_single_commands() {
     request.mounts[0].shows = Some(WantedShows::default());
     request.playlists.as_mut().unwrap().items[0].content =
         Some(PlaylistContent { folders: vec!["Jaz".into()], ..PlaylistContent::default() });
-    let warnings = plan(&view, &request, Some(&Clock { zone: TimeZone::UTC, now_ms: 0 })).unwrap().warnings;
+    let warnings =
+        plan(&view, &request, Some(&Clock { zone: TimeZone::UTC, now_ms: 0 }), Level::LATEST).unwrap().warnings;
     let expected = [
         "/live.mp3: show \"Jazz\": anna has no show or slot any more, and may now send at any time",
         "playlist \"night\": the folder Jaz has no tracks for this playlist yet",

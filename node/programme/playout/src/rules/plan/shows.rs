@@ -1,6 +1,7 @@
-//! Fits a programme's entries to the shows of its agenda. All of this applies only while the programme has an anchor.
+//! Fits a programme's entries to the shows of its agenda, and to all else that starts on the second. This applies only
+//! while the programme has an anchor.
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 use autoradio_machine::library::PlaylistName;
 use autoradio_placement::seeded_hash::mix;
@@ -11,7 +12,6 @@ use crate::rules::{
     Entry,
     agenda::{Part, ShowFile},
     programme::{Content, Placement},
-    rotation::List,
 };
 
 /// The range of the fade with which a track makes way for a show.
@@ -22,20 +22,24 @@ const HANDOVER_PAUSE: Duration = Duration::from_millis(600);
 const TRACK_MIN_MS: u64 = 500;
 /// A file that is late by less than this starts at its beginning. A file with less than this left does not start.
 const FILE_MARGIN_MS: u64 = 2_000;
+/// A song still fades out for an insert or a pin that was due this recently, as when playout has just returned.
+const CATCH_UP_MS: u64 = 20_000;
+/// No insert starts that a show would cut within this time. It is within the agenda's [`LEAD`](crate::rules::LEAD).
+const SHOW_AHEAD_MS: u64 = 150_000;
 
 /// The audio that a show wants at some time.
 #[derive(Clone, Copy)]
 pub(super) enum Wanted<'a> {
     /// A file, and the milliseconds of it that have passed.
     File(&'a Part, &'a ShowFile, u64),
-    Playlist(&'a PlaylistName),
+    Playlist(&'a Part, &'a PlaylistName),
 }
 
 impl Wanted<'_> {
     fn content(self) -> Content {
         match self {
             Self::File(_, file, _) => Content::File(file.clip.id),
-            Self::Playlist(name) => Content::Playlist(name.clone()),
+            Self::Playlist(_, name) => Content::Playlist(name.clone()),
         }
     }
 }
@@ -55,15 +59,16 @@ pub(super) fn file_entry_id(file: &ShowFile) -> u64 {
 }
 
 impl<'a> Planner<'a> {
-    pub(super) fn show_list(&self, name: &PlaylistName) -> Option<&List<'a>> {
-        self.show_lists.iter().find(|list| list.name == name && !list.members.is_empty())
-    }
-
     /// `is_delayed` means that the show has waited for a track to finish.
     fn wanted(&self, time_ms: u64, is_delayed: bool) -> Option<Wanted<'a>> {
         let part = self.inputs.agenda.at(time_ms)?;
+        let begun = self.programme.entries.last().map_or(&self.programme.base, |last| &last.after).file;
         let can_play = |file: &&ShowFile| {
-            (self.inputs.can_play)(file.clip.id) && !self.edits.dropped.contains(&file_entry_id(file))
+            let entry_id = file_entry_id(file);
+            // New audio that arrives during the show does not continue the old.
+            let is_replaced =
+                begun.is_some_and(|(id, added_ms)| id == entry_id && added_ms != file.clip.track.added_ms);
+            (self.inputs.can_play)(file.clip.id) && !self.edits.dropped.contains(&entry_id) && !is_replaced
         };
         let file = part.file.as_ref().filter(can_play).and_then(|file| {
             let is_on_time = is_delayed || time_ms < part.period.start + FILE_MARGIN_MS;
@@ -71,7 +76,8 @@ impl<'a> Planner<'a> {
             let has_more = passed_ms + FILE_MARGIN_MS < file.clip.length_ms();
             has_more.then_some(Wanted::File(part, file, passed_ms))
         });
-        file.or_else(|| part.playlist.as_ref().filter(|name| self.show_list(name).is_some()).map(Wanted::Playlist))
+        let playlist = || part.playlist.as_ref().filter(|name| self.lists.show_music(name, time_ms).is_some());
+        file.or_else(|| Some(Wanted::Playlist(part, playlist()?)))
     }
 
     /// Whether an entry with this placement may play at a time.
@@ -97,20 +103,45 @@ impl<'a> Planner<'a> {
         let (agenda, planned_ms) = (self.inputs.agenda, self.planned_ms(entry)?);
         let (from_ms, end_ms) =
             (self.programme.time_ms(earliest)?.max(planned_ms), self.programme.time_ms(entry.end())?);
-        agenda.cues_from(from_ms).into_iter().take_while(|cue_ms| *cue_ms < end_ms).find(|cue_ms| {
+        let show_ms = agenda.cues_from(from_ms).into_iter().take_while(|cue_ms| *cue_ms < end_ms).find(|cue_ms| {
             match agenda.at(*cue_ms).filter(|part| part.finish_track && planned_ms < part.period.start) {
                 Some(Part { period, .. }) => {
-                    self.situation.now.is_none() || end_ms > period.end.min(period.start + FINISH_TRACK_MAX_MS)
+                    !self.situation.is_on_air || end_ms > period.end.min(period.start + FINISH_TRACK_MAX_MS)
                 }
                 None => {
                     !self.suits(&entry.placement, *cue_ms)
                         || (*cue_ms > from_ms && agenda.handovers_ms.contains(cue_ms))
                 }
             }
+        });
+        // A song that was chosen off air has had no chance to let an earlier time go first.
+        let first_ms = entry.placement.planned_ms.map_or(0, |planned_ms| planned_ms + 1);
+        let during = from_ms.saturating_sub(CATCH_UP_MS).max(first_ms)..end_ms;
+        show_ms.into_iter().chain(self.on_time_ms(entry, during)).min()
+    }
+
+    /// The time within `during` at which a song makes way for an insert or a pin.
+    fn on_time_ms(&self, entry: &Entry, during: Range<u64>) -> Option<u64> {
+        let may_air = |time_ms, is_pin| match self.wanted(time_ms, false) {
+            None => true,
+            Some(Wanted::Playlist(part, _)) => is_pin || part.has_inserts,
+            Some(Wanted::File(..)) => false,
+        };
+        let is_song = !entry.is_jingle && !entry.is_file();
+        is_song.then(|| entry.after.next_on_time_ms(&self.lists, &self.edits, during, may_air))?
+    }
+
+    /// The time at which a show's start or end will soon cut an entry at this place.
+    pub(super) fn next_show_ms(&self, opening: &Opening<'a>) -> Option<u64> {
+        let (agenda, from_ms) = (self.inputs.agenda, opening.placement.planned_ms?);
+        let mut cues = agenda.cues_from(from_ms).into_iter().skip(1).take_while(|ms| *ms < from_ms + SHOW_AHEAD_MS);
+        cues.find(|ms| {
+            let is_live = agenda.at(*ms).is_some_and(|part| part.is_live() && part.period.start == *ms);
+            is_live || agenda.handovers_ms.contains(ms) || !self.suits(&opening.placement, *ms)
         })
     }
 
-    /// Gives an entry its full length, or fades it out for the next show.
+    /// Gives an entry its full length, or fades it out for the next show, insert or pin.
     pub(super) fn fit(&self, entry: &mut Entry, fixed: u64) {
         if let Some(length) = entry.placement.full_length.take() {
             (entry.length, entry.fade_out) = (length, 0);
@@ -159,22 +190,22 @@ impl<'a> Planner<'a> {
     }
 
     /// The places at which the next entry can start, in order. The first is `from`, and the others follow silence.
-    pub(super) fn openings(&self, from: u64) -> Vec<Opening<'a>> {
-        let Some(from_ms) = self.programme.time_ms(from) else {
-            return vec![Opening { start: from, may_overlap: true, wanted: None, placement: Placement::default() }];
-        };
-        let cues = self.inputs.agenda.cues_from(from_ms).into_iter();
-        let mut openings: Vec<_> = cues.map(|cue_ms| self.opening((from, from_ms), cue_ms)).collect();
-        if let [first, second, ..] = &mut openings[..]
-            && second.placement.planned_ms < Some(from_ms + TRACK_MIN_MS)
-            && (second.placement.pause > 0
-                || second.placement.show_start_ms != first.placement.show_start_ms
-                || second.placement.content != first.placement.content)
+    pub(super) fn openings(&self, from: u64) -> impl Iterator<Item = Opening<'a>> {
+        let from_ms = self.programme.time_ms(from);
+        let cues = from_ms.into_iter().flat_map(|from_ms| self.inputs.agenda.cues_from(from_ms));
+        let mut later = cues.map(move |cue_ms| self.opening((from, from_ms.unwrap_or(cue_ms)), cue_ms));
+        let unanchored = Opening { start: from, may_overlap: true, wanted: None, placement: Placement::default() };
+        let (mut first, mut second) = (later.next().or(Some(unanchored)), later.next());
+        if let (Some(now), Some(next)) = (&first, &mut second)
+            && next.placement.planned_ms < from_ms.map(|from_ms| from_ms + TRACK_MIN_MS)
+            && (next.placement.pause > 0
+                || next.placement.show_start_ms != now.placement.show_start_ms
+                || next.placement.content != now.placement.content)
         {
-            second.placement.pause = second.start - from;
-            openings.remove(0);
+            next.placement.pause = next.start - from;
+            first = None;
         }
-        openings
+        first.into_iter().chain(second).chain(later)
     }
 
     fn opening(&self, (from, from_ms): (u64, u64), time_ms: u64) -> Opening<'a> {

@@ -51,7 +51,7 @@ fn clock_stops_at_once_when_a_dj_takes_over_and_the_new_music_replaces_the_old_w
     let mut station = station(vec![part(10..900)]);
     station.play(20, 10);
     let installed = station.programme.clone();
-    station.plan_with(|it| (it.now, it.is_interrupted) = (None, true));
+    station.plan_with(|it| (it.is_on_air, it.is_interrupted) = (false, true));
     let start_frames = Some(installed.format.frames(Duration::from_secs(20)));
     assert!(installed.anchor_ms.is_some());
     assert_eq!(successor(&station, &installed, 1, start_frames), Programme { anchor_ms: None, ..installed.clone() });
@@ -99,7 +99,7 @@ fn reserve_has_the_last_half_hour_of_songs_without_jingles_shows_and_removed_tra
     let mut station = station(vec![with_file(part(2_000..2_100), 100)]);
     station.add("songs", 9..40, 9, 100_000);
     station.add("ids", 70..71, 1, 9_000);
-    let mut station = station.with("ids", Playlist { jingle: Some(JingleRule::EverySongs(2)), ..Playlist::default() });
+    let mut station = station.with("ids", Playlist { insert: Some(InsertRule::EverySongs(2)), ..Playlist::default() });
     let mut stock = Stock { reserve: Reserve::default(), on_disk: BTreeSet::new() };
     for _ in 0..250 {
         station.play(10, 10);

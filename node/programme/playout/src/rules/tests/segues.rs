@@ -57,7 +57,7 @@ fn short_jingle_starts_at_the_segue_point_and_the_next_song_follows_it_at_once()
     let mut station = songs(&[5_000]);
     station.add("ids", 20..21, 1, 1_000);
     station.track(20).levels.segue_us = Some(START_US + 1_000_000);
-    let mut station = station.with("ids", Playlist { jingle: Some(JingleRule::EverySongs(1)), ..Playlist::default() });
+    let mut station = station.with("ids", Playlist { insert: Some(InsertRule::EverySongs(1)), ..Playlist::default() });
     assert_eq!(station.joints(), [[0, 16_000, 0, 1_000], [15_000, 1_000, 0, 0], [16_000, 19_000, 0, 1_000]]);
     station.play(2, 1);
     station.mount.playlist.pop();

@@ -54,7 +54,8 @@ pub fn featured_in(title: &str) -> Vec<String> {
 }
 
 /// The form in which two names are compared.
-pub(crate) fn fold(name: &str) -> String {
+#[must_use]
+pub fn fold(name: &str) -> String {
     without_article(&lower_case(name)).to_owned()
 }
 

@@ -1,0 +1,82 @@
+//! The consequences of a playlist's settings that a person may not expect. This module does no IO.
+
+use std::collections::BTreeSet;
+
+use autoradio_machine::library::{InsertRule, Library, Members, Playlist, Selection, Track};
+use autoradio_schedule::Clock;
+use autoradio_timetable::{airings, day_ms, due_periods};
+
+/// Every weekly slot occurs within this time, also if the clocks skip it once.
+const HORIZON_MS: u64 = 15 * 86_400_000;
+/// A smaller playlist is one of a station that is still being set up.
+const SONGS_MIN: usize = 10;
+
+/// The warnings about a new or changed playlist. `library` has the change.
+pub(crate) fn warnings(library: &Library, playlist: &Playlist, clock: &Clock) -> Vec<String> {
+    let mut warnings = Vec::from_iter(about_times(playlist, clock));
+    let has_selection = playlist.selection != Selection::default();
+    let without_chosen = Playlist { tracks: Vec::new(), ..playlist.clone() };
+    let is_usable = |track: &Track| track.is_usable_by(playlist.mount.as_ref());
+    // An empty folder has its own warning.
+    let has_candidates = || {
+        let is_in_folders = |track: &Track| playlist.folders.iter().any(|folder| track.path_in(folder).is_some());
+        library.tracks.values().any(|track| is_usable(track) && is_in_folders(track))
+    };
+    if has_selection && !library.has_members(&without_chosen, clock.now_ms) && has_candidates() {
+        warnings.push("no track matches its selection yet; check the spelling, and the tracks' tags".into());
+    }
+    if playlist.is_insert() && !has_selection && playlist.folders.iter().any(String::is_empty) {
+        warnings.push("it has the whole library, so any song can play as its insert; give it a folder".into());
+    }
+    let mut seen = BTreeSet::new();
+    for (name, step) in library.steps(playlist).filter(|(name, _)| seen.insert(*name)) {
+        if !library.has_members(step, clock.now_ms) {
+            warnings.push(format!("the step {name} has no tracks yet, and is passed over"));
+        }
+    }
+    warnings
+}
+
+/// Names the playlists that lose at least half of their songs, because a new or changed insert has them.
+pub(crate) fn about_lost_songs(before: &Library, after: &Library, insert: &Playlist, now_ms: u64) -> Vec<String> {
+    let [old, new] = [before, after].map(|library| Members::new(library, insert.mount.as_ref(), now_ms));
+    let is_affected =
+        |it: &Playlist| insert.is_insert() && !it.is_insert() && (it.mount.is_none() || it.mount == insert.mount);
+    let mut warnings = Vec::new();
+    for (name, playlist) in
+        after.playlists.iter().filter(|(name, it)| is_affected(it) && before.playlists.contains_key(*name))
+    {
+        let unsorted = Playlist { shuffle: true, ..Playlist::clone(playlist) };
+        let [had, has] = [&old, &new].map(|members| members.of(&unsorted, now_ms).len());
+        if had >= SONGS_MIN && has <= had / 2 {
+            warnings
+                .push(format!("its tracks no longer play as songs, so the playlist {name} keeps {has} of its {had}"));
+        }
+    }
+    warnings
+}
+
+fn about_times(playlist: &Playlist, Clock { zone, now_ms }: &Clock) -> Option<String> {
+    let is_timed = playlist.insert.as_ref().is_some_and(InsertRule::is_timed);
+    let plays = |playlist: &Playlist| {
+        let from_ms = playlist.first_date.map_or(0, |first| day_ms(zone, first).start).max(*now_ms);
+        let during = from_ms..from_ms + HORIZON_MS;
+        if is_timed {
+            !airings(playlist, zone, &during).is_empty()
+        } else {
+            !due_periods(playlist, zone, &during).is_empty()
+        }
+    };
+    if !playlist.has_times() || plays(playlist) {
+        return None;
+    }
+    Some(match playlist.last_date {
+        Some(last) if day_ms(zone, last).end <= *now_ms => {
+            format!("its last date, {last}, has passed, so it no longer plays")
+        }
+        Some(last) if plays(&Playlist { last_date: None, ..playlist.clone() }) => {
+            format!("it is not due again by its last date, {last}, so it will not play")
+        }
+        _ => "all its times lie outside its slots, so it never plays; a slot does not include its end".into(),
+    })
+}

@@ -1,0 +1,158 @@
+//! Follows a download's URL to its newest file, directly or through a feed.
+
+#[cfg(test)]
+mod tests;
+
+use std::{
+    io::{self, Read},
+    time::UNIX_EPOCH,
+};
+
+use autoradio_machine::library::DownloadState;
+use data_encoding::HEXLOWER;
+use flate2::read::MultiGzDecoder;
+use hyper::header;
+use ring::digest::{SHA256, digest};
+use tokio::task::spawn_blocking;
+use url::Url;
+
+use crate::{
+    DownloadError,
+    client::{Client, Response, SizeLimit, Validators},
+    rules::feed::{self, Newest},
+};
+
+/// Seven hours of MP3 at 320 kbit/s, or an hour and a half of WAV.
+pub(crate) const FILE_LIMIT: SizeLimit = SizeLimit { what: "file", bytes_max: 1_000_000_000 };
+/// A feed with 3,000 episodes and long notes has about 20 MB.
+const FEED_LIMIT: SizeLimit = SizeLimit { what: "feed", bytes_max: 32_000_000 };
+/// This many bytes tell a document from audio.
+const START_BYTES: usize = 1_024;
+/// A longer validator is not stored.
+const VALIDATOR_BYTES_MAX: usize = 256;
+/// `Last-Modified` counts whole seconds, so it would not show another change of a file that is this new.
+const RECENT_MS: u64 = 2_000;
+const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
+
+/// What the next check needs to recognize this version. The fields are those of [`DownloadState`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Version {
+    url_hash: String,
+    validators: Validators,
+    episode_hash: String,
+}
+
+impl Version {
+    pub(crate) fn of(state: &DownloadState) -> Self {
+        let validators = Validators { etag: state.etag.clone(), last_modified: state.last_modified.clone() };
+        Self { url_hash: state.url_hash.clone(), validators, episode_hash: state.episode_hash.clone() }
+    }
+
+    pub(crate) fn store_in(&self, state: &mut DownloadState) {
+        state.url_hash.clone_from(&self.url_hash);
+        state.etag.clone_from(&self.validators.etag);
+        state.last_modified.clone_from(&self.validators.last_modified);
+        state.episode_hash.clone_from(&self.episode_hash);
+    }
+}
+
+/// A file that has begun to arrive.
+pub(crate) struct ArrivingFile {
+    pub(crate) response: Response,
+    /// The part of the body that has been read.
+    pub(crate) start: Vec<u8>,
+    /// It is never in the future.
+    pub(crate) published_ms: u64,
+}
+
+/// The result of a request.
+pub(crate) struct Found {
+    pub(crate) version: Version,
+    /// `None` if the file is still the known one.
+    pub(crate) file: Option<ArrivingFile>,
+}
+
+fn short_hash(text: &str) -> String {
+    HEXLOWER.encode(&digest(&SHA256, text.as_bytes()).as_ref()[..16])
+}
+
+fn modified_ms(response: &Response) -> Option<u64> {
+    let time = httpdate::parse_http_date(response.header(header::LAST_MODIFIED)).ok()?;
+    time.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok().filter(|ms| *ms > 0)
+}
+
+/// A date in the future is left out, because it would hide every change until then.
+fn validators(response: &Response, now_ms: u64) -> Validators {
+    let text = |name| Some(response.header(name)).filter(|text| text.len() <= VALIDATOR_BYTES_MAX).unwrap_or_default();
+    let is_usable = modified_ms(response).is_some_and(|ms| ms + RECENT_MS <= now_ms);
+    let last_modified = if is_usable { text(header::LAST_MODIFIED) } else { "" };
+    Validators { etag: text(header::ETAG).into(), last_modified: last_modified.into() }
+}
+
+/// Reads enough of a body to tell its kind. Servers label both feeds and audio with any type.
+async fn read_start(response: &mut Response) -> Result<Vec<u8>, DownloadError> {
+    if response.is_live_stream() {
+        return Err(DownloadError::LiveStream);
+    }
+    let mut start = Vec::new();
+    while start.len() < START_BYTES && response.read(&mut start, FILE_LIMIT).await? {}
+    Ok(start)
+}
+
+/// Requests `url`, unless it still has the `known` version.
+pub(crate) async fn find(client: &Client, url: &str, known: &Version, now_ms: u64) -> Result<Found, DownloadError> {
+    let (url_hash, none) = (short_hash(url), Validators::default());
+    let url = Url::parse(url).map_err(|error| DownloadError::Url(error.to_string()))?;
+    let conditions = if known.url_hash == url_hash { &known.validators } else { &none };
+    let Some(mut response) = client.get(&url, &url, conditions).await? else {
+        return Ok(Found { version: known.clone(), file: None });
+    };
+    let mut version = Version { url_hash, validators: validators(&response, now_ms), episode_hash: String::new() };
+    let mut start = read_start(&mut response).await?;
+    // Object stores send a compressed feed as it is, whatever the request accepts.
+    if !feed::is_document(&start) && !start.starts_with(&GZIP_MAGIC) {
+        let published_ms = modified_ms(&response).map_or(now_ms, |ms| ms.min(now_ms));
+        return Ok(Found { version, file: Some(ArrivingFile { response, start, published_ms }) });
+    }
+    while response.read(&mut start, FEED_LIMIT).await? {}
+    let parsed = spawn_blocking(move || feed::newest(&decompressed(start)?, now_ms));
+    let Newest { episode, has_future_episode } = parsed.await.map_err(io::Error::other)??;
+    if has_future_episode {
+        // That episode becomes the newest although the feed stays the same.
+        version.validators = Validators::default();
+    }
+    version.episode_hash = short_hash(&episode.identity());
+    let is_known = version.episode_hash == known.episode_hash;
+    if is_known && episode.published_ms.is_some() {
+        return Ok(Found { version, file: None });
+    }
+    let open = async {
+        let file_url = response.url.join(&episode.url).map_err(|error| DownloadError::Url(error.to_string()))?;
+        let file_hash = short_hash(file_url.as_str());
+        let conditions = if is_known && known.url_hash == file_hash { &known.validators } else { &none };
+        let response = client.get(&file_url, &url, conditions).await?;
+        if episode.published_ms.is_none() {
+            // A bulletin's feed can stay the same for good, so only the file shows a change.
+            version.validators = response.as_ref().map_or_else(|| conditions.clone(), |it| validators(it, now_ms));
+            version.url_hash = file_hash;
+        }
+        let Some(mut response) = response else { return Ok(None) };
+        let start = read_start(&mut response).await?;
+        if feed::is_document(&start) {
+            return Err(DownloadError::NotAudio);
+        }
+        let published_ms = episode.published_ms.or_else(|| modified_ms(&response)).map_or(now_ms, |ms| ms.min(now_ms));
+        Ok(Some(ArrivingFile { response, start, published_ms }))
+    };
+    let file = open.await.map_err(|error| DownloadError::Episode(Box::new(error)))?;
+    Ok(Found { version, file })
+}
+
+fn decompressed(body: Vec<u8>) -> Result<Vec<u8>, DownloadError> {
+    if !body.starts_with(&GZIP_MAGIC) {
+        return Ok(body);
+    }
+    let (mut plain, mut decoder) = (Vec::new(), MultiGzDecoder::new(body.as_slice()).take(FEED_LIMIT.bytes_max + 1));
+    decoder.read_to_end(&mut plain).map_err(|_| DownloadError::DamagedFeed)?;
+    FEED_LIMIT.check(plain.len() as u64).map(|()| plain)
+}

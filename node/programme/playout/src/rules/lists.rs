@@ -1,0 +1,262 @@
+//! The playlists of a mount at each time: which are due, which tracks they have, and when inserts are ordered.
+
+use std::{
+    cell::{OnceCell, RefCell},
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    rc::Rc,
+};
+
+use autoradio_machine::{
+    Mount, MountName,
+    library::{InsertRule, Library, Members, NamedPlaylist, Playlist, PlaylistName, Track, TrackId},
+};
+use autoradio_timetable::{airings, due_periods, local_time};
+use jiff::tz::TimeZone;
+
+use super::{Inputs, repeats::memory_ms, shuffle::Shuffle};
+
+/// A fetched track is expected to be renewed before any later time, unless it is stale already. Every entry is planned
+/// again within this time before it plays.
+const RENEWAL_MS: u64 = 15 * 60_000;
+
+/// The time by which a plan of `now_ms` judges whether a track is stale at `time_ms`.
+pub(super) fn staleness_ms(now_ms: u64, time_ms: u64) -> u64 {
+    if time_ms <= now_ms + RENEWAL_MS { time_ms } else { now_ms }
+}
+
+/// Whether a playlist may play for lack of anything else. Jingles are better than silence, but spots would loop.
+pub(crate) fn can_fill(playlist: &Playlist) -> bool {
+    match playlist.insert {
+        None => true,
+        Some(InsertRule::EverySongs(_) | InsertRule::AtMinute(_)) => {
+            !playlist.has_times() && !playlist.on_time && playlist.clock.is_empty()
+        }
+        Some(_) => false,
+    }
+}
+
+fn own_playlists<'a>(library: &'a Library, name: &MountName, mount: &'a Mount) -> impl Iterator<Item = Share<'a>> {
+    mount.playlist.iter().filter_map(move |it| {
+        Some(Share { list: (&it.name, library.playlist_for(&it.name, name)?), weight: it.weight })
+    })
+}
+
+/// Whether the mount's first song can depend on the time at which it starts.
+pub(crate) fn depends_on_time(library: &Library, name: &MountName, mount: &Mount) -> bool {
+    let mut used = own_playlists(library, name, mount).flat_map(|share| library.with_steps(share.list));
+    used.any(|(_, it)| it.has_times() || it.restart || it.selection.depends_on_time()) || !library.downloads.is_empty()
+}
+
+/// The times at which playout that returns at `now_ms` still starts with what was ordered for that second. A source that
+/// ends on the hour is usually a little late.
+pub(super) fn times_on_return(now_ms: u64) -> Range<u64> {
+    now_ms.saturating_sub(60_000)..now_ms + 1_000
+}
+
+/// The inserts' and pins' times within [`times_on_return`].
+pub(crate) fn due_on_return(
+    library: &Library,
+    name: &MountName,
+    mount: &Mount,
+    zone: &TimeZone,
+    now_ms: u64,
+) -> Vec<u64> {
+    let during = times_on_return(now_ms);
+    let on_time = own_playlists(library, name, mount).map(|share| share.list.1).filter(|playlist| playlist.on_time);
+    let pins = library.queues.get(name).into_iter().flat_map(|edits| &edits.pins).map(|pin| pin.time_ms);
+    on_time.flat_map(|insert| airings(insert, zone, &during)).chain(pins.filter(|ms| during.contains(ms))).collect()
+}
+
+/// One of a mount's playlists.
+#[derive(Clone, Copy)]
+pub(super) struct Share<'a> {
+    pub list: NamedPlaylist<'a>,
+    pub weight: u32,
+}
+
+/// The tracks of a playlist that can play.
+pub(super) struct List<'a> {
+    pub playlist: &'a Playlist,
+    pub members: Vec<(TrackId, &'a Track)>,
+    pub shuffle: OnceCell<Shuffle>,
+    /// Whether it lacks a track because that is stale.
+    pub has_stale: bool,
+    /// The times at which the same tracks are selected, and those at which the same ones are stale.
+    same_ages: Range<u64>,
+    same_stale: Range<u64>,
+}
+
+/// How far the playlists' times are ignored, because the mount would otherwise have no song.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Leniency {
+    None,
+    Slots,
+    SlotsAndDates,
+}
+
+/// The playlists that supply the songs at some time.
+pub(super) struct Music<'a> {
+    pub shares: Vec<Share<'a>>,
+    pub leniency: Leniency,
+}
+
+/// All playlists that a mount or its shows use. Their tracks are searched only when they are needed.
+pub(super) struct Lists<'a> {
+    inputs: &'a Inputs<'a>,
+    now_ms: u64,
+    pub members: Members<'a>,
+    pub own: Vec<Share<'a>>,
+    /// The mount's and the shows' playlists, and their steps.
+    pub used: BTreeMap<&'a PlaylistName, &'a Playlist>,
+    /// How long the repeat rules of any of them need to remember a play.
+    pub memory_ms: u32,
+    periods: BTreeMap<&'a PlaylistName, Vec<Range<u64>>>,
+    /// The mount's timed inserts, with the times for which they are ordered.
+    pub airings: Vec<(NamedPlaylist<'a>, Vec<u64>)>,
+    tracks: RefCell<BTreeMap<&'a PlaylistName, Rc<List<'a>>>>,
+}
+
+impl<'a> Lists<'a> {
+    /// The times are known only within `during`.
+    pub(super) fn new(inputs: &'a Inputs<'a>, now_ms: u64, during: &Range<u64>) -> Self {
+        let Inputs { library, name, mount, agenda, zone, .. } = *inputs;
+        let own: Vec<_> = own_playlists(library, name, mount).collect();
+        let of_shows: BTreeSet<_> = agenda.parts.iter().filter_map(|part| part.playlist.as_ref()).collect();
+        let of_shows = of_shows.into_iter().filter_map(|list| Some((list, library.playlist_for(list, name)?)));
+        let listed = own.iter().map(|share| share.list).chain(of_shows);
+        let used: BTreeMap<_, _> =
+            listed.flat_map(|list| library.with_steps(list)).flat_map(|step| library.with_steps(step)).collect();
+        let requestable = library.request_playlists(name, mount, |_| true);
+        let for_requests = requestable.iter().map(|(_, playlist)| memory_ms(playlist, true));
+        let memory_ms = used.values().map(|it| memory_ms(it, it.shuffle)).chain(for_requests).max().unwrap_or(0);
+        let with_periods = used.iter().filter(|(_, playlist)| playlist.has_times() || playlist.restart);
+        let periods = with_periods.map(|(name, playlist)| (*name, due_periods(playlist, zone, during))).collect();
+        let timed = own.iter().filter(|share| share.list.1.insert.as_ref().is_some_and(InsertRule::is_timed));
+        let airings = timed.map(|share| (share.list, airings(share.list.1, zone, during))).collect();
+        let members = Members::new(library, Some(name), now_ms);
+        let lists =
+            Self { inputs, now_ms, members, own, used, memory_ms, periods, airings, tracks: RefCell::default() };
+        let mut of_songs = lists.own.iter().filter(|share| !share.list.1.is_insert()).peekable();
+        if of_songs.peek().is_none() || of_songs.any(|it| lists.has_songs(it.list, now_ms, Leniency::SlotsAndDates)) {
+            return lists;
+        }
+        // Inserts that the mount does not even play must not take all of its music.
+        let members = Members::among(library, lists.used.iter().map(|(name, playlist)| (*name, *playlist)), now_ms);
+        Self { members, tracks: RefCell::default(), ..lists }
+    }
+
+    pub(super) fn library(&self) -> &'a Library {
+        self.inputs.library
+    }
+
+    pub(super) fn get(&self, name: &PlaylistName) -> Option<NamedPlaylist<'a>> {
+        self.used.get_key_value(name).map(|(name, playlist)| (*name, *playlist))
+    }
+
+    /// A track that the mount can start at a time.
+    pub(super) fn track(&self, id: TrackId, time_ms: u64) -> Option<&'a Track> {
+        let track = self.inputs.library.track_for(id, Some(self.inputs.name))?;
+        ((self.inputs.can_play)(id) && !track.is_stale(staleness_ms(self.now_ms, time_ms))).then_some(track)
+    }
+
+    pub(super) fn tracks(&self, (name, playlist): NamedPlaylist<'a>, time_ms: u64) -> Rc<List<'a>> {
+        let stale_ms = staleness_ms(self.now_ms, time_ms);
+        let known = self.tracks.borrow().get(name).cloned();
+        if let Some(list) = known.filter(|it| it.same_ages.contains(&time_ms) && it.same_stale.contains(&stale_ms)) {
+            return list;
+        }
+        let mut members = self.members.of(playlist, time_ms);
+        let (past, future): (Vec<_>, Vec<_>) =
+            members.iter().filter_map(|(_, track)| track.expires_ms).partition(|ms| *ms <= stale_ms);
+        members.retain(|(id, track)| (self.inputs.can_play)(*id) && !track.is_stale(stale_ms));
+        let list = Rc::new(List {
+            playlist,
+            members,
+            shuffle: OnceCell::new(),
+            has_stale: !past.is_empty(),
+            same_ages: playlist.selection.unchanged_during(time_ms),
+            same_stale: past.into_iter().max().unwrap_or(0)..future.into_iter().min().unwrap_or(u64::MAX),
+        });
+        self.tracks.borrow_mut().insert(name, list.clone());
+        list
+    }
+
+    /// The start of the playlist's slot or day, if it has times or restarts.
+    pub(super) fn period_start_ms(&self, name: &PlaylistName, time_ms: u64) -> Option<u64> {
+        self.periods.get(name)?.iter().rfind(|period| period.contains(&time_ms)).map(|period| period.start)
+    }
+
+    pub(super) fn is_due(&self, (name, playlist): NamedPlaylist<'_>, time_ms: u64) -> bool {
+        !playlist.has_times() || self.period_start_ms(name, time_ms).is_some()
+    }
+
+    fn may_play(&self, list: NamedPlaylist<'_>, time_ms: u64, leniency: Leniency) -> bool {
+        match leniency {
+            Leniency::None => self.is_due(list, time_ms),
+            Leniency::Slots => {
+                let date = local_time(self.inputs.zone, time_ms).date();
+                list.1.first_date.is_none_or(|first| first <= date) && list.1.last_date.is_none_or(|last| date <= last)
+            }
+            Leniency::SlotsAndDates => true,
+        }
+    }
+
+    /// Whether a playlist that is no clock may play, and has a track.
+    pub(super) fn is_ready(&self, list: NamedPlaylist<'a>, time_ms: u64, leniency: Leniency) -> bool {
+        self.may_play(list, time_ms, leniency) && !self.tracks(list, time_ms).members.is_empty()
+    }
+
+    /// Whether a playlist has a track, or a clock has a song, whatever its own times are.
+    fn has_songs(&self, list: NamedPlaylist<'a>, time_ms: u64, leniency: Leniency) -> bool {
+        let mut steps = self.library().steps(list.1);
+        self.is_ready(list, time_ms, Leniency::SlotsAndDates)
+            || steps.any(|step| !step.1.is_insert() && self.is_ready(step, time_ms, leniency))
+    }
+
+    /// Whether an insert or a break has anything to play.
+    pub(super) fn can_air(&self, insert: NamedPlaylist<'a>, time_ms: u64) -> bool {
+        self.is_ready(insert, time_ms, Leniency::SlotsAndDates)
+            || self.library().steps(insert.1).any(|step| self.is_ready(step, time_ms, Leniency::None))
+    }
+
+    /// The mount's music. It has no shares only if nothing can play.
+    pub(super) fn music(&self, time_ms: u64) -> Music<'a> {
+        for leniency in [Leniency::None, Leniency::Slots, Leniency::SlotsAndDates] {
+            let mut shares = self.own.clone();
+            shares.retain(|Share { list, .. }| {
+                !list.1.is_insert()
+                    && self.may_play(*list, time_ms, leniency)
+                    && self.has_songs(*list, time_ms, leniency)
+            });
+            if leniency == Leniency::None && shares.iter().any(|share| share.list.1.exclusive) {
+                shares.retain(|share| share.list.1.exclusive);
+            }
+            if !shares.is_empty() {
+                return Music { shares, leniency };
+            }
+        }
+        let (mut shares, leniency) = (self.own.clone(), Leniency::SlotsAndDates);
+        shares.retain(|Share { list, .. }| can_fill(list.1) && self.is_ready(*list, time_ms, leniency));
+        Music { shares, leniency }
+    }
+
+    /// The music of a show. The show's times replace those of its playlist.
+    pub(super) fn show_music(&self, name: &PlaylistName, time_ms: u64) -> Option<Music<'a>> {
+        let list = self.inputs.library.playlist_for(name, self.inputs.name).and(self.get(name))?;
+        let mut levels = [Leniency::None, Leniency::Slots, Leniency::SlotsAndDates].into_iter();
+        let leniency = levels.find(|leniency| self.has_songs(list, time_ms, *leniency))?;
+        Some(Music { shares: vec![Share { list, weight: 1 }], leniency })
+    }
+
+    /// The playlists from which listeners may request at a time.
+    pub(super) fn requestable(&self, time_ms: u64) -> Vec<NamedPlaylist<'a>> {
+        let Inputs { library, name, mount, .. } = *self.inputs;
+        library.request_playlists(name, mount, |list| self.is_due(list, time_ms))
+    }
+
+    /// The playlist whose settings apply to a track that people have added: the first one that has songs.
+    pub(super) fn default_playlist(&self) -> Option<&'a Playlist> {
+        self.own.iter().map(|share| share.list.1).find(|playlist| !playlist.is_insert())
+    }
+}

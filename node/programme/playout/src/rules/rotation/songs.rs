@@ -1,0 +1,126 @@
+//! Chooses songs: those that people have added or requested, and those of the playlists and clocks that are due.
+
+use autoradio_machine::library::{ListenerRequest, NamedPlaylist};
+
+use super::{Circumstances, Pick, Rotation, inserts::Start, listener_request_entry_id, request_entry_id};
+use crate::rules::{
+    lists::{Leniency, Music},
+    programme::Origin,
+    repeats::{Play, Rules},
+};
+
+impl Rotation {
+    /// The next added track, if it is one that was moved in the queue, or one that was not.
+    pub(super) fn added<'a>(&mut self, circumstances: &Circumstances<'a, '_>, is_moved: bool) -> Option<Pick<'a>> {
+        let Circumstances { lists, edits, start_ms, takes_requests, .. } = *circumstances;
+        let waiting = edits.requests.iter().filter(|request| takes_requests && request.number > self.request);
+        let playable = waiting.filter_map(|request| Some((request, lists.track(request.track, start_ms)?)));
+        let (request, track) =
+            playable.min_by_key(|(request, _)| request.number).filter(|(it, _)| it.playlist.is_some() == is_moved)?;
+        self.request = request.number;
+        let list = request.playlist.as_ref().and_then(|name| lists.get(name));
+        if let Some((name, _)) = list {
+            self.cursor(name).take_early(request.track);
+        }
+        Some(Pick { list, ..Pick::new(Origin::Added, request_entry_id(request.number), request.track, track) })
+    }
+
+    /// A playlist's next song. A song that was moved in the queue or requested takes its place, so that inserts and the
+    /// steps of a clock keep theirs.
+    fn song<'a>(
+        &mut self,
+        list: NamedPlaylist<'a>,
+        circumstances: &Circumstances<'a, '_>,
+        songs: &[Play],
+        stretch: usize,
+    ) -> Option<Pick<'a>> {
+        self.added(circumstances, true)
+            .or_else(|| self.requested(circumstances, songs))
+            .or_else(|| self.take(list, circumstances, songs, stretch))
+    }
+
+    /// The oldest request of a listener that keeps the repeat rules of its playlist.
+    fn requested<'a>(&mut self, circumstances: &Circumstances<'a, '_>, plays: &[Play]) -> Option<Pick<'a>> {
+        let Circumstances { lists, edits, start_ms, takes_requests, .. } = *circumstances;
+        let is_waiting = |request: &&ListenerRequest| {
+            takes_requests
+                && !self.granted.contains(&request.time_ms)
+                && start_ms < request.time_ms + ListenerRequest::TIMEOUT_MS
+                && !lists.members.is_insert(request.track)
+        };
+        let (request, track, list) = edits.listener_requests.iter().filter(is_waiting).find_map(|request| {
+            let track = lists.track(request.track, start_ms)?;
+            let has_it = |list: &_| lists.tracks(*list, start_ms).members.iter().any(|(id, _)| *id == request.track);
+            let list = lists.requestable(start_ms).into_iter().find(has_it)?;
+            let broken = Rules { playlist: list.1, plays }.broken_by(request.track, track, true);
+            broken.is_empty().then_some((request, track, list))
+        })?;
+        self.granted.push(request.time_ms);
+        let entry_id = listener_request_entry_id(request.time_ms);
+        Some(Pick { list: Some(list), ..Pick::new(Origin::Request, entry_id, request.track, track) })
+    }
+
+    /// The next track of the show's playlist, or of the playlists that are due. Those take turns by their weights.
+    pub(super) fn rotate<'a>(&mut self, circumstances: &Circumstances<'a, '_>, songs: &[Play]) -> Option<Pick<'a>> {
+        let Circumstances { lists, start_ms, show, .. } = *circumstances;
+        let Music { shares, leniency } = match show.and_then(|show| show.playlist.as_ref()) {
+            Some(name) => lists.show_music(name, start_ms)?,
+            None => lists.music(start_ms),
+        };
+        for share in &shares {
+            self.cursor(share.list.0).credit += i64::from(share.weight);
+        }
+        let share = *shares.iter().min_by_key(|share| -self.cursor(share.list.0).credit)?;
+        let weights: u32 = shares.iter().map(|share| share.weight).sum();
+        self.cursor(share.list.0).credit -= i64::from(weights);
+        let (list, stretch) = (share.list, (weights / share.weight) as usize);
+        if !list.1.clock.is_empty() {
+            self.clock_step(list, leniency, circumstances, songs, stretch)
+        } else if list.1.is_insert() {
+            self.take(list, circumstances, &self.plays(lists.library(), false), stretch)
+        } else {
+            self.song(list, circumstances, songs, stretch)
+        }
+    }
+
+    /// Plays a clock's next step, and passes over those that have nothing to play. If an insert must wait, the next
+    /// step of songs fills in, and the clock keeps its place.
+    fn clock_step<'a>(
+        &mut self,
+        clock: NamedPlaylist<'a>,
+        leniency: Leniency,
+        circumstances: &Circumstances<'a, '_>,
+        songs: &[Play],
+        stretch: usize,
+    ) -> Option<Pick<'a>> {
+        let (Circumstances { lists, start_ms, .. }, names) = (*circumstances, &clock.1.clock);
+        let (first, mut is_waiting) = (self.playing_cursor(clock, circumstances).step, false);
+        for at in (first..first + names.len()).map(|at| at % names.len()) {
+            let Some(step) = lists.library().step(clock.1, &names[at]) else { continue };
+            let pick = if !step.1.is_insert() {
+                if !lists.is_ready(step, start_ms, leniency) {
+                    continue;
+                }
+                let song_steps = lists.library().steps(clock.1).filter(|(_, playlist)| !playlist.is_insert()).count();
+                let stretch = stretch * song_steps / names.iter().filter(|name| *name == step.0).count();
+                self.song(step, circumstances, songs, stretch)?
+            } else if is_waiting || !lists.is_due(step, start_ms) {
+                continue;
+            } else {
+                match self.start_if_it_fits(step, None, circumstances) {
+                    Start::Playing(pick) => pick,
+                    Start::Empty => continue,
+                    Start::Deferred => {
+                        is_waiting = true;
+                        continue;
+                    }
+                }
+            };
+            if !is_waiting {
+                self.cursor(clock.0).step = at + 1;
+            }
+            return Some(Pick { clock: pick.clock.or(Some(clock.0)), ..pick });
+        }
+        None
+    }
+}

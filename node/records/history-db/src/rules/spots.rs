@@ -1,0 +1,185 @@
+//! Merges the parts of an insert's airing, and decides why an airing was cut or missed.
+
+use std::{collections::BTreeMap, ops::Range};
+
+use super::{
+    calendar::DAY_MS,
+    timeline::{Entry, MAX_GAP_MS, MAX_SKEW_MS},
+};
+use crate::{
+    query::SpotState,
+    record::{Insert, Order, Source},
+};
+
+/// The records of an airing have reached the database after this time.
+const SETTLE_MS: i64 = 15_000;
+/// An airing is whole if it lacks at most this much. Two nodes date the same audio slightly differently.
+const TOLERANCE_MS: i64 = 1_500;
+/// A song that starts this soon after a due time may have been planned to start before it.
+const SONG_SLACK_MS: i64 = 10_000;
+/// No airing waits longer. Queries read this far beyond their range.
+const WAIT_MAX_MS: i64 = DAY_MS;
+const PLAYOUT: &str = "playout";
+const UNKNOWN: &str = "the reason is not known";
+
+/// The parts of one play of an insert.
+pub(crate) struct InsertAiring {
+    pub insert: Insert,
+    pub period: Range<i64>,
+    /// The time that the parts cover.
+    pub played_ms: i64,
+    /// The start of the first gap between the parts.
+    interrupted_ms: Option<i64>,
+}
+
+impl InsertAiring {
+    /// The mount's playlist and the time of the order that this airing fulfils.
+    pub(crate) fn order(&self) -> Option<(&str, i64)> {
+        let Insert { playlist, clock, due_ms, .. } = &self.insert;
+        let ordered = if clock.is_empty() { playlist } else { clock };
+        due_ms.map(|due_ms| (ordered.as_str(), due_ms))
+    }
+}
+
+/// The airings of one mount, in order of start time.
+#[derive(Default)]
+pub(crate) struct InsertAirings {
+    pub all: Vec<InsertAiring>,
+    /// The index of the latest airing with each id and track.
+    latest: BTreeMap<(u64, String), usize>,
+}
+
+impl InsertAirings {
+    /// Adds a part. Parts must arrive in order of start time.
+    pub(crate) fn push(&mut self, part: Entry<Insert>) {
+        let Entry { start_ms, end_ms, subject: insert, .. } = part;
+        if end_ms <= start_ms {
+            return;
+        }
+        let key = (insert.id, insert.track.clone());
+        let continues =
+            |it: &&mut InsertAiring| it.insert.due_ms == insert.due_ms && start_ms - it.period.end <= MAX_GAP_MS;
+        if let Some(airing) = self.latest.get(&key).and_then(|index| self.all.get_mut(*index)).filter(continues) {
+            if start_ms > airing.period.end {
+                airing.interrupted_ms.get_or_insert(airing.period.end);
+            }
+            airing.played_ms += (end_ms - start_ms.max(airing.period.end)).max(0);
+            airing.period.end = airing.period.end.max(end_ms);
+            // A node that takes over after a skip knows only the shortened length.
+            airing.insert.planned_ms = airing.insert.planned_ms.max(insert.planned_ms);
+        } else {
+            self.latest.insert(key, self.all.len());
+            let played_ms = end_ms - start_ms;
+            self.all.push(InsertAiring { insert, period: start_ms..end_ms, played_ms, interrupted_ms: None });
+        }
+    }
+}
+
+/// What else a mount had on air.
+pub(crate) struct Circumstances {
+    /// The parts of its source sessions, in order of start time.
+    pub sessions: Vec<(Range<i64>, Source)>,
+    /// The starts of its songs, in order.
+    pub songs_ms: Vec<i64>,
+    pub now_ms: i64,
+    /// Whether a time without a session proves that the mount was off air.
+    pub is_complete: bool,
+}
+
+fn name(source: &Source) -> String {
+    match source.kind.as_str() {
+        "dj" => format!("the DJ {}", source.dj),
+        "source" => "an encoder".into(),
+        "relay" => "a relay".into(),
+        "fallback" => "a fallback".into(),
+        _ => "another source".into(),
+    }
+}
+
+impl Circumstances {
+    /// The first source other than playout that was on air during a period.
+    fn other_source(&self, during: Range<i64>) -> Option<&Source> {
+        let earlier = self.sessions.iter().take_while(|(period, _)| period.start < during.end);
+        earlier.filter(|(period, _)| period.end > during.start).map(|(_, source)| source).find(|it| it.kind != PLAYOUT)
+    }
+
+    /// The time for which playout was on air without a break, if it was on air at `time_ms`.
+    fn playout_around(&self, time_ms: i64) -> Option<Range<i64>> {
+        let mut run: Option<Range<i64>> = None;
+        for (period, _) in self.sessions.iter().filter(|(_, source)| source.kind == PLAYOUT) {
+            match &mut run {
+                Some(run) if period.start <= run.end + TOLERANCE_MS => run.end = run.end.max(period.end),
+                _ if period.start > time_ms => break,
+                _ => run = Some(period.clone()),
+            }
+        }
+        run.filter(|run| run.contains(&time_ms))
+    }
+
+    fn off_air(&self, reason: &str) -> String {
+        if self.is_complete { reason.into() } else { format!("{reason}, or its records are missing") }
+    }
+
+    /// What ended playout's time on air at `end_ms`.
+    fn takeover(&self, end_ms: i64, suffix: &str) -> String {
+        match self.other_source(end_ms..end_ms + MAX_SKEW_MS) {
+            Some(source) => format!("{} went on air{suffix}", name(source)),
+            None => self.off_air(&format!("the mount went off air{suffix}")),
+        }
+    }
+
+    /// `None` while the rest of the airing can still come.
+    pub(crate) fn state(&self, airing: &InsertAiring) -> Option<SpotState> {
+        let Range { start: start_ms, end: end_ms } = airing.period;
+        if airing.played_ms + TOLERANCE_MS >= i64::from(airing.insert.planned_ms) {
+            return Some(SpotState::Aired);
+        }
+        if end_ms > self.now_ms - SETTLE_MS {
+            return None;
+        }
+        let reason = match (airing.interrupted_ms, self.playout_around(start_ms.midpoint(end_ms))) {
+            (Some(gap_ms), _) => self.takeover(gap_ms, ""),
+            (None, Some(run)) if run.end <= end_ms + TOLERANCE_MS => self.takeover(run.end, ""),
+            (None, Some(run)) if run.start >= start_ms - TOLERANCE_MS => "playout went on air during it".into(),
+            (None, Some(_)) => "it was skipped, or faded out for the schedule".into(),
+            (None, None) => UNKNOWN.into(),
+        };
+        Some(SpotState::Cut(reason))
+    }
+
+    /// Why an order has no airing. `None` while it can still come. `next_due_ms` is the next order of its playlist.
+    pub(crate) fn why_missed(&self, order: &Order, next_due_ms: Option<i64>) -> Option<String> {
+        let (due_ms, settled_ms) = (order.due_ms, self.now_ms - SETTLE_MS);
+        if due_ms > settled_ms {
+            return None;
+        }
+        let song_after = |time_ms: i64| self.songs_ms.get(self.songs_ms.partition_point(|ms| *ms <= time_ms)).copied();
+        let turns_ms = [song_after(due_ms + SONG_SLACK_MS), next_due_ms, Some(due_ms.saturating_add(WAIT_MAX_MS))];
+        let has_lost_its_turn = turns_ms.into_iter().flatten().any(|ms| ms <= settled_ms);
+        let (run, other) = (self.playout_around(due_ms), self.other_source(due_ms..due_ms + 1));
+        let was_on_air = |source: &Source| format!("{} was on air", name(source));
+        // A fallback is not the cause if playout had nothing to play.
+        if let Some(source) = other.filter(|source| run.is_none() && source.kind != "fallback") {
+            return Some(was_on_air(source));
+        }
+        if !order.obstacle.is_empty() {
+            return Some(order.obstacle.clone());
+        }
+        // Another node may still take playout over.
+        let is_over = |end_ms: i64| has_lost_its_turn || end_ms + MAX_GAP_MS <= settled_ms;
+        let Some(run) = run else {
+            return is_over(due_ms).then(|| other.map_or_else(|| self.off_air("the mount was off air"), was_on_air));
+        };
+        let track_end_ms = song_after(due_ms).unwrap_or(i64::MAX);
+        let reason = match next_due_ms {
+            Some(next_ms) if next_ms < track_end_ms.min(run.end) => {
+                "a long track was still playing at its next time".into()
+            }
+            _ if run.end <= track_end_ms.saturating_add(TOLERANCE_MS) && run.end <= settled_ms => {
+                self.takeover(run.end, " before its turn")
+            }
+            _ => UNKNOWN.into(),
+        };
+        is_over(run.end).then_some(reason)
+    }
+}

@@ -1,0 +1,76 @@
+//! Records each time for which a timed insert is ordered, when that time comes.
+//!
+//! It needs neither a majority nor playout. Every node follows the orders of all mounts, and two nodes record those of
+//! each mount. A query lists an order without an airing as missed.
+
+mod rules;
+
+use std::time::Duration;
+
+use autoradio_events::history::PartGuard;
+use autoradio_machine::{Level, MountName};
+use autoradio_placement::eligibility::is_alive;
+use autoradio_runtime::aligned;
+use autoradio_timetable::time_zone;
+use tokio::task::spawn_blocking;
+
+use self::rules::OrderBook;
+use crate::context::Context;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(super) fn start(ctx: &Context) {
+    ctx.supervisor.supervise("orders of inserts", ctx.clone(), |ctx, stop| {
+        Box::pin(async move {
+            let mut recorder = Recorder::default();
+            while stop.run_until_cancelled(aligned::sleep(POLL_INTERVAL)).await.is_some() {
+                if ctx.clock.is_settled() && ctx.raft.read(|machine| machine.require_level(Level::NINTH)).is_ok() {
+                    stop.run_until_cancelled(recorder.poll(ctx)).await;
+                }
+            }
+        })
+    });
+}
+
+#[derive(Default)]
+struct Recorder {
+    book: OrderBook,
+    /// Open from the first timed insert on. A query warns about the times at which no node had such a record.
+    watch: Option<PartGuard>,
+    lacks_zone: bool,
+}
+
+impl Recorder {
+    async fn poll(&mut self, ctx: &Context) {
+        let zone = match time_zone(&ctx.raft.settings().zone()).await {
+            Ok(zone) => zone,
+            Err(error) => {
+                self.watch = None;
+                if !std::mem::replace(&mut self.lacks_zone, true) {
+                    tracing::warn!(%error, "cannot record when inserts are due");
+                }
+                return;
+            }
+        };
+        self.lacks_zone = false;
+        let (history, catalog, view) = (&ctx.reporter.history, ctx.raft.catalog(), ctx.view.now());
+        self.book.advance(&catalog, &zone, ctx.clock.now_ms());
+        if let Some(mount) = self.book.first_mount().filter(|_| self.watch.is_none()) {
+            self.watch = Some(history.watch_orders(mount));
+        }
+        let others: Vec<_> = catalog.members.keys().copied().filter(|node| is_alive(&view, *node)).collect();
+        let due = self.book.take_due(&catalog, |mount: &MountName| rules::is_recorder(mount, view.me, &others));
+        if due.is_empty() {
+            return;
+        }
+        // Finding a playlist's tracks reads the whole library.
+        match spawn_blocking(move || rules::describe(&catalog, &zone, due)).await {
+            Ok(orders) => {
+                for (mount, order) in orders {
+                    history.order(&mount, order);
+                }
+            }
+            Err(error) => tracing::warn!(%error, "cannot record when inserts are due"),
+        }
+    }
+}

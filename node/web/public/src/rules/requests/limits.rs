@@ -1,0 +1,87 @@
+//! The limits on requests. They are judged from the replicated list, so they hold across nodes.
+
+use std::collections::BTreeMap;
+
+use autoradio_machine::library::{ListenerRequest, QueueEdits, TrackId};
+
+use super::Refusal;
+
+/// The shortest time between two requests from one address. It is AzuraCast's default.
+pub(crate) const INTERVAL_MS: u64 = 5 * 60_000;
+/// One address cannot fill the list.
+pub(crate) const WAITING_PER_LISTENER_MAX: usize = 3;
+/// Ten songs last about 40 minutes, so the last one still plays well before [`ListenerRequest::TIMEOUT_MS`].
+pub(crate) const WAITING_MAX: usize = 10;
+
+/// What a mount's playout has played.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Playback {
+    /// The track that is on air.
+    pub(crate) current: Option<TrackId>,
+    /// The times of the requests that have begun to play.
+    pub(crate) granted: Vec<u64>,
+    /// The time since each recent song began.
+    pub(crate) ages_ms: BTreeMap<TrackId, u64>,
+}
+
+/// A request that has not been accepted yet.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Candidate {
+    pub(crate) track: TrackId,
+    /// The shortest time between two plays of the track.
+    pub(crate) repeat_ms: u64,
+    /// As in [`ListenerRequest::listener`].
+    pub(crate) listener: u64,
+}
+
+impl Candidate {
+    /// Checks the limit that does not depend on what has played.
+    pub(crate) fn check_interval(&self, list: &[ListenerRequest], now_ms: u64) -> Result<(), Refusal> {
+        let last = list.iter().rfind(|request| request.listener == self.listener);
+        match last.map_or(0, |last| INTERVAL_MS.saturating_sub(now_ms.saturating_sub(last.time_ms))) {
+            0 => Ok(()),
+            wait_ms => Err(Refusal::TooSoon { wait_ms }),
+        }
+    }
+
+    /// Returns the list with this request, and without those that neither playout nor a limit still needs.
+    pub(crate) fn add_to(
+        &self,
+        list: &[ListenerRequest],
+        playback: &Playback,
+        now_ms: u64,
+    ) -> Result<Vec<ListenerRequest>, Refusal> {
+        self.check_interval(list, now_ms)?;
+        let age_ms = |request: &ListenerRequest| now_ms.saturating_sub(request.time_ms);
+        let is_waiting = |request: &ListenerRequest| {
+            age_ms(request) < ListenerRequest::TIMEOUT_MS && !playback.granted.contains(&request.time_ms)
+        };
+        let waiting: Vec<_> = list.iter().filter(|request| is_waiting(request)).collect();
+        if waiting.iter().any(|request| request.track == self.track) {
+            return Err(Refusal::AlreadyRequested);
+        }
+        self.check_repeat(playback)?;
+        if waiting.iter().filter(|request| request.listener == self.listener).count() >= WAITING_PER_LISTENER_MAX {
+            return Err(Refusal::TooManyOwn);
+        }
+        let mut kept: Vec<_> = list.iter().copied().filter(|it| is_waiting(it) || age_ms(it) < INTERVAL_MS).collect();
+        if waiting.len() >= WAITING_MAX || kept.len() >= QueueEdits::LENGTH_MAX {
+            return Err(Refusal::ListFull);
+        }
+        // The time identifies a request, and another node's clock may have been ahead.
+        let earlier = list.iter().map(|request| request.time_ms).chain(playback.granted.iter().copied());
+        let time_ms = earlier.map(|time_ms| time_ms.saturating_add(1)).fold(now_ms, u64::max);
+        kept.push(ListenerRequest { time_ms, track: self.track, listener: self.listener });
+        Ok(kept)
+    }
+
+    fn check_repeat(&self, playback: &Playback) -> Result<(), Refusal> {
+        if playback.current == Some(self.track) {
+            return Err(Refusal::PlayingNow);
+        }
+        match playback.ages_ms.get(&self.track).map_or(0, |age_ms| self.repeat_ms.saturating_sub(*age_ms)) {
+            0 => Ok(()),
+            wait_ms => Err(Refusal::PlayedRecently { wait_ms }),
+        }
+    }
+}

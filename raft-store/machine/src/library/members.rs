@@ -1,0 +1,170 @@
+//! Finds the tracks and the playlists that a playlist stands for.
+
+use std::{cell::OnceCell, collections::BTreeSet};
+
+use super::{Library, Playlist, PlaylistName, Selection, Track, TrackId, is_usable};
+use crate::{Mount, MountName};
+
+/// A playlist with its name.
+pub type NamedPlaylist<'a> = (&'a PlaylistName, &'a Playlist);
+
+/// Finds the tracks of playlists for one mount. It reads the playlists of inserts only once.
+pub struct Members<'a> {
+    library: &'a Library,
+    /// The playlists of inserts that count, and the steps of those that are breaks.
+    of_inserts: Vec<NamedPlaylist<'a>>,
+    now_ms: u64,
+    inserts: OnceCell<BTreeSet<TrackId>>,
+}
+
+impl<'a> Members<'a> {
+    /// The playlists of inserts that the mount could play count. Without a mount, those are the shared ones.
+    #[must_use]
+    pub fn new(library: &'a Library, mount: Option<&MountName>, now_ms: u64) -> Self {
+        let usable = library.playlists.iter().filter(|(_, it)| is_usable(it.mount.as_ref(), mount));
+        Self::among(library, usable.map(|(name, playlist)| (name, &**playlist)), now_ms)
+    }
+
+    /// Only the inserts among these playlists count.
+    #[must_use]
+    pub fn among(library: &'a Library, playlists: impl Iterator<Item = NamedPlaylist<'a>>, now_ms: u64) -> Self {
+        let inserts = playlists.filter(|(_, playlist)| playlist.is_insert());
+        let of_inserts = inserts.flat_map(|insert| library.with_steps(insert)).collect();
+        Self { library, of_inserts, now_ms, inserts: OnceCell::new() }
+    }
+
+    /// Whether a playlist of inserts, or a break, has the track, whatever its slots and dates are.
+    #[must_use]
+    pub fn is_insert(&self, id: TrackId) -> bool {
+        let find = || {
+            let mut found = BTreeSet::new();
+            for (_, playlist) in &self.of_inserts {
+                found.extend(&playlist.tracks);
+                // The whole library is what a playlist has by default. It does not make every song an insert.
+                if playlist.selection != Selection::default() || !has_whole_library(playlist) {
+                    found.extend(self.in_folders(playlist, self.now_ms).map(|(_, id, _)| id));
+                }
+            }
+            found
+        };
+        self.inserts.get_or_init(find).contains(&id)
+    }
+
+    /// Whether a playlist has inserts on purpose: it is a break's step, or it names nothing but inserts.
+    fn is_meant_for_inserts(&self, playlist: &Playlist, members: &[(TrackId, &Track)]) -> bool {
+        let has_same_content = |other: &Playlist| {
+            (&other.tracks, &other.folders, &other.selection)
+                == (&playlist.tracks, &playlist.folders, &playlist.selection)
+        };
+        let is_named = if playlist.selection == Selection::default() {
+            !has_whole_library(playlist)
+        } else {
+            self.of_inserts.iter().any(|(_, other)| !other.is_insert() && has_same_content(other))
+        };
+        playlist.is_insert() || (is_named && members.iter().all(|(id, _)| self.is_insert(*id)))
+    }
+
+    /// The selected tracks, each with the index of its folder and its path there.
+    fn in_folders(
+        &self,
+        playlist: &Playlist,
+        time_ms: u64,
+    ) -> impl Iterator<Item = ((usize, &'a str), TrackId, &'a Track)> {
+        let mut is_selected = playlist.selection.matcher(time_ms);
+        let tracks = self.library.tracks.iter().take_while(|_| !playlist.folders.is_empty());
+        tracks.filter_map(move |(id, track)| {
+            let place = playlist.folders.iter().enumerate().find_map(|(at, it)| Some((at, track.path_in(it)?)))?;
+            (track.is_usable_by(playlist.mount.as_ref()) && is_selected(track)).then_some((place, *id, &**track))
+        })
+    }
+
+    /// A playlist's tracks at a time: the chosen ones, and then those of its folders. Unless the playlist is shuffled,
+    /// each folder's tracks are ordered by path. A clock has none of its own.
+    #[must_use]
+    pub fn of(&self, playlist: &Playlist, time_ms: u64) -> Vec<(TrackId, &'a Track)> {
+        let track = |id: &TrackId| Some((*id, self.library.track_for(*id, playlist.mount.as_ref())?));
+        let mut found: Vec<_> = self.in_folders(playlist, time_ms).collect();
+        if !playlist.shuffle {
+            found.sort_by(|(a, ..), (b, ..)| a.0.cmp(&b.0).then_with(|| Track::compare_paths(a.1, b.1)));
+        }
+        let mut members: Vec<_> = playlist.tracks.iter().filter_map(track).collect();
+        // Somebody has put each of these in its place, so they are not drawn.
+        let placed = if playlist.shuffle { 0 } else { members.len() };
+        members.extend(found.into_iter().map(|(_, id, track)| (id, track)));
+        if !self.is_meant_for_inserts(playlist, &members) {
+            let drawn = members.split_off(placed);
+            // A fetched track is a bulletin or a show, which the whole library does not include.
+            let has_fetched = !has_whole_library(playlist) || !playlist.selection.genres.is_empty();
+            let is_song =
+                |(id, track): &(TrackId, &Track)| !self.is_insert(*id) && (has_fetched || track.expires_ms.is_none());
+            members.extend(drawn.into_iter().filter(is_song));
+        }
+        members
+    }
+}
+
+fn has_whole_library(playlist: &Playlist) -> bool {
+    playlist.folders.iter().any(String::is_empty)
+}
+
+impl Library {
+    /// The tracks of a playlist at a time, as [`Members::of`] finds them for its own mount. For a clock, these are the
+    /// tracks of its steps, each once.
+    #[must_use]
+    pub fn members<'a>(&'a self, playlist: &'a Playlist, time_ms: u64) -> Vec<(TrackId, &'a Track)> {
+        let members = Members::new(self, playlist.mount.as_ref(), time_ms);
+        let mut found = members.of(playlist, time_ms);
+        let mut seen = BTreeSet::new();
+        for (_, step) in self.steps(playlist).flat_map(|step| self.with_steps(step)) {
+            found.extend(members.of(step, time_ms).into_iter().filter(|(id, _)| seen.insert(*id)));
+        }
+        found
+    }
+
+    /// Whether the playlist or one of its steps selects any track. This is much faster than [`Self::members`].
+    #[must_use]
+    pub fn has_members(&self, playlist: &Playlist, time_ms: u64) -> bool {
+        let mount = playlist.mount.as_ref();
+        playlist.tracks.iter().any(|id| self.track_for(*id, mount).is_some())
+            || Members::among(self, std::iter::empty(), time_ms).in_folders(playlist, time_ms).next().is_some()
+            || self.steps(playlist).any(|(_, step)| self.has_members(step, time_ms))
+    }
+
+    /// The step with this name, if the clock may play it. A clock can list playlists and breaks, and a break can list
+    /// playlists, so there is never a loop.
+    #[must_use]
+    pub fn step(&self, clock: &Playlist, name: &PlaylistName) -> Option<NamedPlaylist<'_>> {
+        let (name, step) = self.playlists.get_key_value(name)?;
+        let is_allowed = step.clock.is_empty() || (step.is_insert() && !clock.is_insert());
+        (is_allowed && is_usable(step.mount.as_ref(), clock.mount.as_ref())).then_some((name, step))
+    }
+
+    /// The steps of a clock that it may play, in order.
+    pub fn steps<'a>(&'a self, clock: &Playlist) -> impl Iterator<Item = NamedPlaylist<'a>> {
+        clock.clock.iter().filter_map(|name| self.step(clock, name))
+    }
+
+    /// A playlist, and then its steps.
+    pub fn with_steps<'a>(&'a self, playlist: NamedPlaylist<'a>) -> impl Iterator<Item = NamedPlaylist<'a>> {
+        std::iter::once(playlist).chain(self.steps(playlist.1))
+    }
+
+    /// The playlists of songs from which a mount's listeners may request, while `is_due` holds for them and their clock.
+    #[must_use]
+    pub fn request_playlists<'a>(
+        &'a self,
+        name: &MountName,
+        mount: &'a Mount,
+        is_due: impl Fn(NamedPlaylist<'a>) -> bool,
+    ) -> Vec<NamedPlaylist<'a>> {
+        let own = mount.playlist.iter().filter_map(|it| Some((&it.name, self.playlist_for(&it.name, name)?)));
+        let mut found = Vec::new();
+        for (name, playlist) in own.filter(|own| !own.1.is_insert() && is_due(*own)) {
+            let songs = self.with_steps((name, playlist)).filter(|(_, it)| !it.is_insert() && it.clock.is_empty());
+            found.extend(songs.filter(|step| (playlist.requests || step.1.requests) && is_due(*step)));
+        }
+        found.sort_by_key(|(name, _)| *name);
+        found.dedup_by_key(|(name, _)| *name);
+        found
+    }
+}
