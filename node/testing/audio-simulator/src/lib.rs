@@ -13,6 +13,7 @@ mod programme;
 mod records;
 mod report;
 pub mod scenario;
+pub mod script;
 mod station;
 mod trace;
 mod week;
@@ -25,6 +26,7 @@ use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
 use crate::{
     machine::{Machines, links::Links},
     programme::Programme,
+    script::Script,
     world::World,
 };
 pub use crate::{
@@ -51,6 +53,8 @@ pub struct Options {
     pub playout: bool,
     /// Whether to play a compressed week of shows. The seed then decides its mounts and the network.
     pub shows: bool,
+    /// Whether to play a compressed week of dayparts, clocks and inserts. Only odd seeds have faults and edits.
+    pub programme: bool,
     /// Whether the mount has `--latency low`, and its origin dies again and again.
     pub low_latency: bool,
     /// Whether the origin of an audio mount has too little bandwidth, while another node sends video.
@@ -71,6 +75,7 @@ impl Options {
             log_level: "info".into(),
             playout: false,
             shows: false,
+            programme: false,
             low_latency: false,
             slow_link: false,
             vary_ms: None,
@@ -124,17 +129,25 @@ fn undisturbed_programme(plan: &Plan, options: &Options, rng: &mut fastrand::Rng
 /// # Errors
 /// The plan is invalid, or the simulation could not be set up. A failure of the product is a finding instead.
 pub fn simulate(plan: &Plan, options: &Options) -> anyhow::Result<Report> {
+    let script = options.programme.then(|| script::week::of_seed(plan.seed));
+    simulate_script(plan, script.as_ref(), options)
+}
+
+/// With a script, the plan gives only the nodes and their network.
+fn simulate_script(plan: &Plan, script: Option<&Script>, options: &Options) -> anyhow::Result<Report> {
     plan.validate()?;
+    anyhow::ensure!(script.is_none() || plan.mounts.is_empty(), "a plan for a script cannot have mounts");
     let mut rng = fastrand::Rng::with_seed(plan.seed);
     let (machine_rng, world_rng) = (rng.fork(), rng.fork());
     let folder = tempfile::tempdir()?;
     let mut world = World::new(plan, machines(plan, &folder, options, machine_rng)?, options, world_rng);
     let reference = plan.has_playout().then(|| undisturbed_programme(plan, options, &mut rng).map(Rc::new)).transpose();
-    if let Err(error) =
-        reference.and_then(
-            |reference| if options.shows { world.run_week(week::mounts(plan.seed)) } else { world.run(reference) },
-        )
-    {
+    let result = reference.and_then(|reference| match script {
+        Some(script) => world.run_script(script),
+        None if options.shows => world.run_week(week::mounts(plan.seed)),
+        None => world.run(reference),
+    });
+    if let Err(error) = result {
         let at_ms = world.machines.now_ms();
         let finding = Finding { at_ms, episode_start_ms: at_ms.saturating_sub(10_000), text: format!("{error:#}") };
         world.results.findings.insert(0, finding);

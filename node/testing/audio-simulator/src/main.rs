@@ -35,6 +35,9 @@ struct Arguments {
     /// Play a compressed week of shows, and check what listeners hear and the episodes
     #[arg(long, conflicts_with = "playout")]
     shows: bool,
+    /// Play a compressed week of dayparts, clocks and inserts. Odd seeds have faults, and even ones must equal the preview
+    #[arg(long, conflicts_with_all = ["playout", "shows", "low_latency", "slow_link", "vary"])]
+    programme: bool,
     /// Let the origin of a mount with low latency die on a LAN. Even seeds use radioctl send, and odd seeds playout
     #[arg(long, conflicts_with_all = ["playout", "shows"])]
     low_latency: bool,
@@ -73,8 +76,8 @@ fn run_seeds(arguments: &Arguments, options: &Options, totals: &Totals) -> anyho
                 .iter()
                 .for_each(|finding| println!("seed {seed} at {} ms: {}", finding.at_ms, finding.text));
         }
-        // The week of shows is the same for every seed, and is no part of the plan.
-        if !options.shows && (arguments.seeds == 1 || !report.findings.is_empty()) {
+        // A week is no part of the plan.
+        if !options.shows && !options.programme && (arguments.seeds == 1 || !report.findings.is_empty()) {
             println!("seed {seed} as a scenario:\n{plan}\n    .run();");
         }
         if differs {
@@ -93,6 +96,7 @@ fn main() -> anyhow::Result<ExitCode> {
     options.log_level = arguments.trace.clone().unwrap_or(options.log_level);
     (options.episodes, options.playout, options.shows) = (arguments.episodes, arguments.playout, arguments.shows);
     (options.low_latency, options.slow_link) = (arguments.low_latency, arguments.slow_link);
+    options.programme = arguments.programme;
     options.vary_ms = arguments.vary;
     let cpus = thread::available_parallelism()?.get().min(usize::try_from(arguments.seeds)?);
     thread::scope(|scope| {

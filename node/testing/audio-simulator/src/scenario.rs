@@ -12,7 +12,8 @@ use crate::{
     machine::links::Host,
     pin_to_cpu,
     plan::{Episode, Fault, TimedCommand},
-    simulate,
+    script::Script,
+    simulate_script,
 };
 pub use crate::{
     media::Format::{self, *},
@@ -46,6 +47,7 @@ pub fn mount(format: Format, source: SourcePlan) -> MountPlan {
         sources: Vec::new(),
         playout: None,
         plays_in_order: false,
+        has_segues: false,
         is_transcoded: false,
     };
     empty.standby(source)
@@ -155,6 +157,11 @@ impl MountPlan {
     pub fn in_order(self) -> Self {
         Self { plays_in_order: true, ..self }
     }
+
+    /// Gives each track a quiet ending, and joins the tracks with the default segues instead of crossfades.
+    pub fn segues(self) -> Self {
+        Self { has_segues: true, ..self }
+    }
 }
 
 impl Plan {
@@ -221,7 +228,22 @@ impl Plan {
     /// If the run has a finding, or cannot be set up.
     #[track_caller]
     pub fn run(&self) -> Report {
-        let report = test_options().and_then(|options| simulate(self, &options)).expect("the scenario can be set up");
+        self.run_in_test(None)
+    }
+
+    /// Like [`Self::run`], but plays a script. The plan must have no mounts and no episodes.
+    ///
+    /// # Panics
+    /// If the run has a finding, or cannot be set up.
+    #[track_caller]
+    pub fn run_script(&self, script: &Script) -> Report {
+        self.run_in_test(Some(script))
+    }
+
+    #[track_caller]
+    fn run_in_test(&self, script: Option<&Script>) -> Report {
+        let report = test_options().and_then(|options| simulate_script(self, script, &options));
+        let report = report.expect("the scenario can be set up");
         report.trace.iter().for_each(|(_, line)| println!("{line}"));
         assert!(report.findings.is_empty(), "{:?}", report.findings);
         report

@@ -4,9 +4,12 @@
 
 use std::ops::Range;
 
-use crate::station::recorder::{
-    Block,
-    Sound::{self, Silence, Source, Tone},
+use crate::{
+    script::Event,
+    station::recorder::{
+        Block, JOINT_BLOCKS_MAX,
+        Sound::{self, Silence, Source, Tone},
+    },
 };
 
 /// 2027-03-28 00:52 UTC.
@@ -14,8 +17,8 @@ pub(crate) const START_WALL_MS: u64 = 1_806_195_120_000;
 pub(crate) const TIME_ZONE: &str = "Europe/Berlin";
 pub(crate) const DATE: &str = "2027-03-28";
 
-/// Has playlists, and every kind of show.
-pub(crate) const RADIO: &str = "/radio.mp3";
+/// The mount that has playlists. In the week of shows, it has every kind of show.
+pub const RADIO: &str = "/radio.mp3";
 /// Has no playlists. The unscheduled encoder E sends to it.
 pub(crate) const AUTOMATED: &str = "/automated.mp3";
 /// Has no playlists, and relays [`PARTNER`] all the time.
@@ -33,8 +36,6 @@ pub(crate) fn mounts(seed: u64) -> &'static [&'static str] {
 
 /// A show starts within this time.
 const TOLERANCE_MS: u64 = 1_000;
-/// The longest run of blocks that may be something else: the joint of two tracks.
-const JOINT_BLOCKS_MAX: usize = 2;
 
 /// The audio files, each with its tones in Hz and their lengths in seconds. A folder is a playlist.
 pub(crate) const FILES: [(&str, &[(u32, u32)]); 6] = [
@@ -82,24 +83,9 @@ pub(crate) const ENCODERS: [(char, &str, bool, Range<u64>); 7] = [
     ('D', AUTOMATED, true, 100..135),
 ];
 
-/// Something that the simulation does.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Event {
-    Listen(&'static str),
-    StopListening(&'static str),
-    /// The status must mention this text.
-    Status(&'static str),
-    CutPowerOfPlayingNode,
-    /// Kills all nodes but the first.
-    LoseMajority,
-    StartDeadNodes,
-}
-
-impl Event {
-    /// The mount that the event concerns.
-    pub(crate) fn mount(self) -> &'static str {
-        if let Self::Listen(mount) | Self::StopListening(mount) = self { mount } else { RADIO }
-    }
+/// The mount that an event concerns.
+pub(crate) fn mount_of(event: Event) -> &'static str {
+    if let Event::Listen(mount) | Event::StopListening(mount) = event { mount } else { RADIO }
 }
 
 /// The events, by their second.

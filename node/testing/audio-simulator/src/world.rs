@@ -4,6 +4,7 @@ mod faults;
 mod hls;
 mod operator;
 mod playout;
+mod script;
 mod setup;
 mod week;
 
@@ -25,6 +26,7 @@ use crate::{
     records,
     report::Reception,
     station::{
+        feed_server::FeedServer,
         hls_player::HlsPlayer,
         listener::{Listener, Symptom},
         nodes::{self, Nodes, RADIOCTL},
@@ -68,6 +70,9 @@ pub(crate) struct World<'a> {
     hls_players: Vec<HlsPlayer>,
     visitors: Vec<Visitor>,
     webhook_receiver: WebhookReceiver,
+    feed_server: FeedServer,
+    /// The output of `radioctl programme`, if a script has fetched it.
+    preview: Option<Value>,
     /// For each mount, the frames of its first source that listeners who have left received.
     heard: Vec<BTreeSet<u64>>,
     /// The nodes that were asked to restart.
@@ -97,6 +102,8 @@ impl<'a> World<'a> {
             hls_players,
             visitors: plan.visits.iter().map(|visit| Visitor::new(visit, &plan.mounts[0].name, plan.nodes)).collect(),
             webhook_receiver: WebhookReceiver::default(),
+            feed_server: FeedServer::default(),
+            preview: None,
             heard,
             restarting,
             stopping,
@@ -329,6 +336,7 @@ impl<'a> World<'a> {
                 self.judge(&self.plan.visits[index].agent, &symptom, false);
             }
         }
+        self.feed_server.step(&mut self.machines);
         let bodies = self.webhook_receiver.step(&mut self.machines.tcp);
         self.results.webhooks.extend(bodies.into_iter().map(|body| (now_ms, body)));
     }

@@ -150,7 +150,7 @@ fn jump(earlier: &[Passage], next: &Passage, has_gap: bool, library: &Library) -
     })
 }
 
-/// Whether the second track begins exactly where the crossfade at the end of the first one does.
+/// Whether the second track begins exactly where the first one's crossfade or segue does.
 fn is_handover(last: &Passage, next: &Passage, library: &Library) -> bool {
     let due_ms = last.zero_ms() + library.handover_ms(last.track, next.track).cast_signed();
     next.zero_ms().abs_diff(due_ms) <= HANDOVER_TOLERANCE_MS
@@ -180,7 +180,7 @@ mod tests {
 
     /// The flaws after the audio in `replaced_ms` has been replaced.
     fn flaws_of(songs: &[u8], replaced_ms: Range<usize>, with: impl Fn(&[i16]) -> Vec<i16>) -> Vec<Flaw> {
-        let library = Library::new(5);
+        let library = Library::new(5, false);
         let mut samples = mix(&library, songs);
         let replaced = replaced_ms.start * SAMPLES_PER_MS..replaced_ms.end * SAMPLES_PER_MS;
         samples.splice(replaced.clone(), with(&samples[replaced]));
@@ -210,7 +210,7 @@ mod tests {
 
     #[test]
     fn jumps_across_a_crossfade_are_found() {
-        let at_ms = Library::new(5).handover_ms(1, 2) as usize;
+        let at_ms = Library::new(5, false).handover_ms(1, 2) as usize;
         let lost = flaws_of(&[1, 2], at_ms - 1_000..at_ms + 3_000, |_| Vec::new());
         assert!(matches!(lost[..], [Flaw::Cut { rest_ms: 2_850..=3_200, start_ms: 2_850..=3_200, .. }]), "{lost:?}");
         let repeated = flaws_of(&[1, 2], at_ms - 1_000..at_ms + 3_000, |part| part.repeat(2));

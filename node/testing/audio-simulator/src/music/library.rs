@@ -11,9 +11,14 @@ pub(crate) const SONGS: u8 = 6;
 pub(super) const JINGLE: u8 = 0;
 /// A low rate keeps the uploads short.
 pub(crate) const RATE_HZ: u32 = 8_000;
-/// The playlists' defaults.
+/// The crossfades of a library without segues.
 pub(crate) const CROSSFADE_MS: u64 = 2_000;
 const JINGLE_OVERLAP_MS: u64 = 20;
+/// With segues, each tone goes on for this long at a tenth of its level.
+const ENDING_MS: u64 = 1_000;
+/// The loudness of the last 400 ms is measured every 100 ms. It counts as loud until this long after the ending's start.
+const SEGUE_DELAY_MS: u64 = 300;
+const LOUDNESS_STEP_SAMPLES: u32 = RATE_HZ / 10;
 const SONG_S: Range<u32> = 8..25;
 /// The least time for which a song is the louder track.
 pub(crate) const SONG_MS_MIN: u64 = SONG_S.start as u64 * 1_000 - CROSSFADE_MS;
@@ -40,11 +45,18 @@ pub(super) struct Track {
 
 impl Track {
     /// Noise makes every encoded frame unique.
-    fn new(rng: &mut Rng, number: u8, seconds: Range<u32>) -> Self {
+    fn new(rng: &mut Rng, number: u8, seconds: Range<u32>, has_quiet_ending: bool) -> Self {
         let (phase, level) = (rng.f64(), f64::from(rng.u32(1_000..25_000)));
         let mut samples = vec![0; rng.usize(..RATE_HZ as usize)];
         let start = samples.len();
-        for at in 0..rng.u32(seconds.start * RATE_HZ..seconds.end * RATE_HZ) {
+        let (mut loud, mut quiet) = (rng.u32(seconds.start * RATE_HZ..seconds.end * RATE_HZ), 0);
+        if has_quiet_ending {
+            // The segue point is known exactly only if the ending starts with a step of the measurement.
+            loud -= (start as u32 + loud) % LOUDNESS_STEP_SAMPLES;
+            quiet = ENDING_MS as u32 * RATE_HZ / 1_000;
+        }
+        for at in 0..loud + quiet {
+            let level = if at < loud { level } else { level / 10.0 };
             let value = (TAU * (phase + tone::cycles(number, f64::from(at) / f64::from(RATE_HZ)))).sin();
             samples.push((level * (value + rng.f64() / 25.0 - 0.02)) as i16);
         }
@@ -65,14 +77,15 @@ pub(crate) struct Library {
     pub(super) tracks: Vec<Track>,
     /// The number of songs between two jingles.
     pub(crate) jingle_every: u8,
+    has_segues: bool,
 }
 
 impl Library {
-    pub(crate) fn new(seed: u32) -> Self {
+    pub(crate) fn new(seed: u32, has_segues: bool) -> Self {
         let rng = &mut Rng::with_seed(seed.into());
-        let mut tracks = Vec::from_iter((1..=SONGS).map(|song| Track::new(rng, song, SONG_S)));
-        tracks.insert(JINGLE.into(), Track::new(rng, JINGLE, 2..5));
-        Self { tracks, jingle_every: rng.u8(2..5) }
+        let mut tracks = Vec::from_iter((1..=SONGS).map(|song| Track::new(rng, song, SONG_S, has_segues)));
+        tracks.insert(JINGLE.into(), Track::new(rng, JINGLE, 2..5, has_segues));
+        Self { tracks, jingle_every: rng.u8(2..5), has_segues }
     }
 
     /// Each track's path and file.
@@ -90,6 +103,7 @@ impl Library {
 
     /// The position in `track` at which `next` begins.
     pub(super) fn handover_ms(&self, track: u8, next: u8) -> u64 {
-        self.length_ms(track) - if [track, next].contains(&JINGLE) { JINGLE_OVERLAP_MS } else { CROSSFADE_MS }
+        let crossfade_ms = if [track, next].contains(&JINGLE) { JINGLE_OVERLAP_MS } else { CROSSFADE_MS };
+        self.length_ms(track) - if self.has_segues { ENDING_MS - SEGUE_DELAY_MS } else { crossfade_ms }
     }
 }

@@ -49,7 +49,8 @@ impl Display for MountPlan {
         flag(f, "recorded", self.is_recorded)?;
         flag(f, "hls_players", self.has_hls_players)?;
         setting(f, "playout", self.playout)?;
-        flag(f, "in_order", self.plays_in_order)
+        flag(f, "in_order", self.plays_in_order)?;
+        flag(f, "segues", self.has_segues)
     }
 }
 
@@ -108,7 +109,7 @@ mod tests {
             cluster(3).seed(7).round_trip_ms(80).loss_per_mille(10).check_records()
                 .mount(mount(Opus(25), sender('A').on_nodes([2, 1]).dj_until_minute(3)).standby(encoder('B').without_titles())
                     .fallback(Fallback::File).fallback_after_s(10).burst_s(15).recorded().hls_players())
-                .mount(mount(Mp3(44100), encoder('C').in_format(Opus(10)).show_in_minutes(1..2)).low_latency().playout(5).in_order())
+                .mount(mount(Mp3(44100), encoder('C').in_format(Opus(10)).show_in_minutes(1..2)).low_latency().playout(5).in_order().segues())
                 .mount(mount(Mp3(48000), relayed('D')))
                 .mount(transcoded(Opus(10), 'E').hls_players())
                 .visits([Visit { agent: "VLC".into(), is_hls: true, node: 2, during_ms: 50000..60000 }])

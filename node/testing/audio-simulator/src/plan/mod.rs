@@ -74,6 +74,8 @@ pub struct MountPlan {
     pub(crate) playout: Option<u32>,
     /// Whether playout's songs follow their numbers, instead of being shuffled.
     pub(crate) plays_in_order: bool,
+    /// Whether playout joins its tracks with segues, instead of crossfades.
+    pub(crate) has_segues: bool,
     /// Whether this is a transcoding mount of the first one. Its source never connects, and only gives it a letter.
     pub(crate) is_transcoded: bool,
 }

@@ -32,7 +32,7 @@ impl Plan {
         // The run itself takes the first two forks of this RNG.
         let _ = (rng.fork(), rng.fork());
         let plan = match options.vary_ms {
-            _ if options.shows => Self::cluster(rng, 3),
+            _ if options.shows || options.programme => Self::cluster(rng, 3),
             _ if options.low_latency => Self::with_low_latency(rng, seed, options.episodes),
             _ if options.slow_link => Self::with_slow_link(rng, options.episodes),
             _ if options.playout => Self::with_playout(rng, seed, options.episodes),

@@ -116,6 +116,7 @@ mod tests {
             usual(),
             Options { playout: true, ..usual() },
             Options { shows: true, ..usual() },
+            Options { programme: true, ..usual() },
             Options { low_latency: true, ..usual() },
             Options { slow_link: true, ..usual() },
             Options { vary_ms: Some(100_000), ..usual() },

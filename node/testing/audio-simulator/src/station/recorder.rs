@@ -18,6 +18,8 @@ pub(crate) const FORMAT: Format = Format::Mp3(44_100);
 const FRAME_SAMPLES: usize = 1_152;
 /// About a tenth of a second.
 const BLOCK_FRAMES: usize = 4;
+/// The longest run of blocks that may be something else: the joint of two tracks.
+pub(crate) const JOINT_BLOCKS_MAX: usize = 2;
 /// A block with a lower peak is silent.
 const SILENT_PEAK: u16 = 30;
 
@@ -39,6 +41,12 @@ pub(crate) struct Block {
     pub(crate) peak: u16,
 }
 
+impl Block {
+    pub(crate) fn end_ms(&self) -> u64 {
+        self.at_ms + FORMAT.ms(BLOCK_FRAMES as u64)
+    }
+}
+
 /// One connection.
 pub(crate) struct Recorder {
     pub(crate) name: String,
@@ -49,8 +57,8 @@ pub(crate) struct Recorder {
     decoder: Box<dyn Decoder>,
     audio: Vec<u8>,
     pending: Vec<u8>,
-    /// The source's letter of each frame.
-    letters: Vec<Option<char>>,
+    /// The source's letter and the number of each frame.
+    marks: Vec<Option<(char, u64)>>,
     /// For each read, its time minus the length of the audio up to its end.
     starts_ms: Vec<u64>,
     /// When the player's buffer runs empty.
@@ -62,20 +70,8 @@ impl Recorder {
         let socket = machines.tcp.connect(FIRST_CLIENT, SocketAddrV4::new(ip(node), 80));
         machines.tcp.write(socket, format!("GET /_stream{mount} HTTP/1.0\r\nUser-Agent: player\r\n\r\n").into_bytes());
         let (name, decoder) = (format!("n{node}{mount}#{socket}"), FORMAT.decoder());
-        let (has_head, audio, pending, letters, starts_ms, dry_at_ms) = Default::default();
-        Self {
-            name,
-            node,
-            mount,
-            socket: Some(socket),
-            has_head,
-            decoder,
-            audio,
-            pending,
-            letters,
-            starts_ms,
-            dry_at_ms,
-        }
+        let (has_head, audio, pending, marks, starts_ms, dry_at_ms) = Default::default();
+        Self { name, node, mount, socket: Some(socket), has_head, decoder, audio, pending, marks, starts_ms, dry_at_ms }
     }
 
     pub(crate) fn is_connected(&self) -> bool {
@@ -110,15 +106,20 @@ impl Recorder {
         self.pending.extend(bytes);
         for decoded in self.decoder.decode(&mut self.pending) {
             let Decoded::Frame(mark, _) = decoded else { anyhow::bail!("it cannot decode the stream: {decoded:?}") };
-            self.letters.push(mark.map(|(letter, _)| letter));
+            self.marks.push(mark);
         }
         self.starts_ms.push(now_ms.saturating_sub(self.length_ms()));
         self.dry_at_ms = Some(self.dry_at_ms.unwrap_or(now_ms) + self.length_ms() - before_ms);
         Ok(())
     }
 
+    /// The numbers of the frames that came from a source.
+    pub(crate) fn numbers(&self) -> Vec<u64> {
+        self.marks.iter().flatten().map(|(_, number)| *number).collect()
+    }
+
     fn length_ms(&self) -> u64 {
-        FORMAT.ms(self.letters.len() as u64)
+        FORMAT.ms(self.marks.len() as u64)
     }
 
     /// Decodes the stream with ffmpeg. A node normally sends audio as soon as it is on air, which dates the stream.
@@ -135,14 +136,14 @@ impl Recorder {
             .output()?;
         ensure!(output.status.success(), "ffmpeg failed: {}", String::from_utf8_lossy(&output.stderr));
         let samples: Vec<i16> = output.stdout.as_chunks().0.iter().map(|bytes| i16::from_le_bytes(*bytes)).collect();
-        ensure!((samples.len() / FRAME_SAMPLES).abs_diff(self.letters.len()) <= BLOCK_FRAMES, "ffmpeg dropped frames");
-        let blocks = samples.chunks_exact(BLOCK_FRAMES * FRAME_SAMPLES).zip(self.letters.chunks(BLOCK_FRAMES));
-        let block = |(index, (samples, letters)): (usize, (&[i16], &[Option<char>]))| {
+        ensure!((samples.len() / FRAME_SAMPLES).abs_diff(self.marks.len()) <= BLOCK_FRAMES, "ffmpeg dropped frames");
+        let blocks = samples.chunks_exact(BLOCK_FRAMES * FRAME_SAMPLES).zip(self.marks.chunks(BLOCK_FRAMES));
+        let block = |(index, (samples, marks)): (usize, (&[i16], &[Option<_>]))| {
             let peak = samples.iter().map(|sample| sample.unsigned_abs()).max().unwrap_or(0);
             let crossings = samples.windows(2).filter(|two| (two[0] < 0) != (two[1] < 0)).count() as u64;
             let tone_hz = crossings * 500 / FORMAT.ms(BLOCK_FRAMES as u64);
-            let sound = match letters.iter().flatten().next() {
-                Some(letter) => Sound::Source(*letter),
+            let sound = match marks.iter().flatten().next() {
+                Some((letter, _)) => Sound::Source(*letter),
                 None if peak < SILENT_PEAK => Sound::Silence,
                 None => Sound::Tone((tone_hz + 50) / 100 * 100),
             };

@@ -16,22 +16,16 @@ use crate::{
 impl World<'_> {
     /// Uploads a library, and puts a playlist of songs and a jingle on air.
     pub(super) fn start_playout(&mut self, mount: &MountPlan, seed: u32) -> anyhow::Result<()> {
-        let (library, folder) = (Library::new(seed), self.machines.folder.clone());
+        let (library, folder) = (Library::new(seed, mount.has_segues), self.machines.folder.clone());
         ["songs", "jingles"].iter().try_for_each(|name| fs::create_dir(folder.join(name)))?;
         library.files().try_for_each(|(path, file)| fs::write(folder.join(path), file))?;
         self.radioctl(&["library", "add", "songs", "jingles"])?;
-        let shuffle = format!("--shuffle={}", !mount.plays_in_order);
-        self.radioctl(&[
-            "playlist",
-            "create",
-            "songs",
-            "--folder=songs",
-            &shuffle,
-            &format!("--seed={seed}"),
-            "--crossfade=2s",
-        ])?;
+        let (shuffle, seed) = (format!("--shuffle={}", !mount.plays_in_order), format!("--seed={seed}"));
+        let [song_joint, jingle_joint] =
+            if mount.has_segues { ["--segue=true"; 2] } else { ["--crossfade=2s", "--crossfade=20ms"] };
+        self.radioctl(&["playlist", "create", "songs", "--folder=songs", &shuffle, &seed, song_joint])?;
         let every = format!("--jingle-every={}", library.jingle_every);
-        self.radioctl(&["playlist", "create", "jingles", "--folder=jingles", &every, "--crossfade=20ms"])?;
+        self.radioctl(&["playlist", "create", "jingles", "--folder=jingles", &every, jingle_joint])?;
         self.library = Some(library);
         self.run_until(PLAYOUT_START_MS)?;
         self.radioctl(&["edit-mount", &mount.name, "--playlist=songs,jingles"]).map(drop)

@@ -1,4 +1,4 @@
-//! Plays the compressed week of shows, and checks its audio and its episodes.
+//! Plays the compressed week of shows, and checks its audio and its episodes. Scripts use the same start and events.
 
 use std::{f64::consts::TAU, fs};
 
@@ -10,12 +10,13 @@ use crate::{
     music::{RATE_HZ, wav},
     plan::{MountPlan, SourcePlan},
     scenario,
+    script::Event,
     station::{
         nodes::{self, Nodes},
         recorder::{FORMAT, Recorder},
         source::{self, Source, WRITE_INTERVAL_MS},
     },
-    week::{self, AFFILIATE, DATE, ENCODERS, EVENTS, Event, PARTNER, RADIO, SHOWS},
+    week::{self, AFFILIATE, DATE, ENCODERS, EVENTS, PARTNER, RADIO, SHOWS},
 };
 
 /// The time after the last show by which its episode must exist.
@@ -33,16 +34,29 @@ fn tones(parts: &[(u32, u32)]) -> Vec<u8> {
 }
 
 impl World<'_> {
-    pub(crate) fn run_week(&mut self, mounts: &[&str]) -> anyhow::Result<()> {
+    /// Starts the nodes at the week's time, and sets its time zone.
+    pub(super) fn start_week(&mut self) -> anyhow::Result<()> {
         self.machines.start_wall_ms = week::START_WALL_MS;
         for node in 1..=self.plan.nodes {
             self.nodes.start(&mut self.machines, node)?;
         }
         self.run_until(START_MS)?;
+        self.radioctl(&["cluster", "set", "timezone", week::TIME_ZONE]).map(drop)
+    }
+
+    /// `parts` has each tone in Hz, and its length in seconds.
+    pub(super) fn write_tones(&self, path: &str, parts: &[(u32, u32)]) -> std::io::Result<()> {
+        let path = self.machines.folder.join(path);
+        path.parent().map_or(Ok(()), fs::create_dir_all)?;
+        fs::write(path, tones(parts))
+    }
+
+    pub(crate) fn run_week(&mut self, mounts: &[&str]) -> anyhow::Result<()> {
+        self.start_week()?;
         self.create_stations(mounts)?;
         self.create_shows(mounts)?;
         let mut recorders = Vec::new();
-        for (second, event) in EVENTS.into_iter().filter(|(_, event)| mounts.contains(&event.mount())) {
+        for (second, event) in EVENTS.into_iter().filter(|(_, event)| mounts.contains(&week::mount_of(*event))) {
             self.listen_until(second * 1_000, &mut recorders)?;
             self.apply(event, &mut recorders)?;
         }
@@ -58,7 +72,6 @@ impl World<'_> {
 
     /// Creates the mounts and their encoders.
     fn create_stations(&mut self, mounts: &[&str]) -> anyhow::Result<()> {
-        self.radioctl(&["cluster", "set", "timezone", week::TIME_ZONE])?;
         for mount in mounts.iter().copied() {
             let created = self.radioctl_json(&["create-mount", mount])?;
             for (letter, _, is_dj, seconds) in ENCODERS.into_iter().filter(|encoder| encoder.1 == mount) {
@@ -79,9 +92,7 @@ impl World<'_> {
 
     fn create_shows(&mut self, mounts: &[&str]) -> anyhow::Result<()> {
         for (path, parts) in week::FILES {
-            let path = self.machines.folder.join(path);
-            path.parent().map_or(Ok(()), fs::create_dir_all)?;
-            fs::write(path, tones(parts))?;
+            self.write_tones(path, parts)?;
         }
         for name in ["music", "jazz", "night"] {
             self.radioctl(&["library", "add", name])?;
@@ -104,7 +115,7 @@ impl World<'_> {
         self.radioctl(&["edit-mount", AFFILIATE, &partner, "--allow-private"]).map(drop)
     }
 
-    fn listen_until(&mut self, until_ms: u64, recorders: &mut [Recorder]) -> anyhow::Result<()> {
+    pub(super) fn listen_until(&mut self, until_ms: u64, recorders: &mut [Recorder]) -> anyhow::Result<()> {
         while self.machines.now_ms() < until_ms {
             self.run_until((self.machines.now_ms() + 1).next_multiple_of(WRITE_INTERVAL_MS))?;
             let now_ms = self.machines.now_ms();
@@ -122,7 +133,7 @@ impl World<'_> {
         Ok(())
     }
 
-    fn apply(&mut self, event: Event, recorders: &mut Vec<Recorder>) -> anyhow::Result<()> {
+    pub(super) fn apply(&mut self, event: Event, recorders: &mut Vec<Recorder>) -> anyhow::Result<()> {
         self.machines.note("EVENT", format_args!("{event:?}"));
         let all = 1..=self.plan.nodes;
         match event {
@@ -143,6 +154,16 @@ impl World<'_> {
                     self.report(self.machines.now_ms(), format!("the status lacks {text}: {status}"));
                 }
             }
+            Event::Command(arguments) => drop(self.radioctl(arguments)?),
+            Event::Preview => self.preview = Some(self.radioctl_json(&["programme", RADIO])?),
+            Event::Request(track) => self.request_song(track)?,
+            Event::Publish(track) => {
+                let wav = tones(&[(track.tone_hz, track.seconds)]);
+                self.feed_server.publish(track.title(), wav, self.machines.now_ms());
+                self.feed_server.step(&mut self.machines);
+            }
+            Event::ServeShowFile { seconds, .. } => self.feed_server.serve_show_file(seconds),
+            Event::BreakFeed => self.feed_server.is_broken = true,
             Event::CutPowerOfPlayingNode => {
                 let node = self.playing_node(RADIO)?;
                 self.machines.tcp.cut_power(node);

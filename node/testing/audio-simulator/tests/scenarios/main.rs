@@ -13,6 +13,7 @@ mod records;
 mod relays;
 mod replay;
 mod shows;
+mod spots;
 mod stalls;
 mod transcoding;
 

@@ -154,3 +154,15 @@ fn skip_and_edits_of_the_queue_survive_the_death_of_the_playing_node() {
     let songs = Vec::from_iter(stayed.music.iter().map(|passage| passage.track).filter(|track| *track > 0));
     assert_eq!(songs, [1, 2, 6, 3]);
 }
+
+#[test]
+fn segues_stay_exact_when_the_playing_node_dies() {
+    let report = cluster(2)
+        .mount(mount(MP3, encoder('A')).playout(5).in_order().segues())
+        .episode([(PowerCut(1), 50_000..60_000)])
+        .at_origin()
+        .healed_by_ms(90_000)
+        .run();
+    report.assert_no_symptom().assert_lossless('A');
+    assert!(report.listeners.iter().any(|listener| listener.music.len() >= 3), "no listener heard two segues");
+}

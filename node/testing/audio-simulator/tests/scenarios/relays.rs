@@ -1,6 +1,9 @@
 //! A mount relays another station.
 
-use autoradio_audio_simulator::scenario::*;
+use autoradio_audio_simulator::{
+    scenario::*,
+    script::{Event, RADIO, SHOW_FILE_URL, Script, Track},
+};
 
 use crate::MP3;
 
@@ -19,4 +22,30 @@ fn relay_loses_and_repeats_no_frame_when_its_node_dies() {
 #[test]
 fn backlog_of_a_stalled_station_adds_no_delay() {
     cluster(1).mount(mount(MP3, relayed('A'))).episode([(Stall('A', true), 46_000..58_000)]).run();
+}
+
+#[test]
+fn file_of_a_show_continues_when_its_node_dies_and_then_the_music_returns() {
+    const TRACKS: &[Track] =
+        &[Track::new("music/Anna - Red.wav", 300, 22, "music"), Track::new("music/Ben - Blue.wav", 500, 25, "music")];
+    const SLOT: &str = "--slot=Sun 01:53-01:55";
+    const SHOW: &[&str] = &["show", "create", RADIO, "Talk", SLOT, "--relay", SHOW_FILE_URL, "--relay-allow-private"];
+    cluster(3).run_script(&Script {
+        tracks: TRACKS,
+        playlists: &[&["music", "--folder=music"]],
+        events: vec![
+            (0, Event::ServeShowFile { start_s: 60, seconds: 30 }),
+            (0, Event::Command(SHOW)),
+            (25, Event::Command(&["edit-mount", RADIO, "--playlist=music"])),
+            (38, Event::Listen(RADIO)),
+            (72, Event::CutPowerOfPlayingNode),
+            // A node that does not know of the file's claim must not play it again.
+            (95, Event::StartDeadNodes),
+            (120, Event::StopListening(RADIO)),
+        ],
+        orders: Vec::new(),
+        music: &[(0, &["music"]), (60, &[]), (90, &["music"])],
+        show_changes_s: &[60],
+        cycles: &[],
+    });
 }
