@@ -1,4 +1,4 @@
-"""The time that a large library takes to search, sort, browse and synchronize."""
+"""The time that a large library takes to search, sort, browse, synchronize and preview."""
 
 import hashlib
 import json
@@ -8,6 +8,7 @@ from argparse import Namespace
 from collections.abc import Iterator
 from pathlib import Path
 
+import preview
 from cluster import Cluster, run, temporary, wait_until
 from playout import SEARCHES, index_entries, make_snapshot
 from tables import goal, header, row
@@ -21,9 +22,11 @@ FIRST_SYNC_TIMEOUT_S = 900
 
 def write_collection(folder: Path, count: int) -> Iterator[tuple[str, object]]:
     """Writes a file for each entry of the index. An unchanged file is not read again, so its size does not matter."""
-    for track_id, track in index_entries(count):
-        paths, content = track["paths"], track_id.encode()
+    for number, (track_id, track) in enumerate(index_entries(count)):
+        paths, tags, content = track["paths"], track["tags"], track_id.encode()
         assert isinstance(paths, list)
+        assert isinstance(tags, dict)
+        tags |= preview.genre_and_year(number)
         file = folder / paths[0]
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_bytes(content)
@@ -67,9 +70,11 @@ def library(options: Namespace) -> None:
         times_ms = {what: request_ms(cluster, token, *request) for what, request in requests.items()}
         sync_s(cluster, options.tracks)
         slowest_sync_s = max(sync_s(cluster, options.tracks) for _ in range(SYNC_ROUNDS))
+        previews = preview.measure(cluster, options)
     header(f"with {options.tracks:,} tracks", "time")
     for what, milliseconds in times_ms.items():
         row(what, f"{milliseconds:.0f} ms")
     row("a sync without changes", f"{slowest_sync_s:.1f} s")
     goal(options, max(times_ms.values()) < REQUEST_MS_MAX, f"each request takes under {REQUEST_MS_MAX} ms")
     goal(options, slowest_sync_s < SYNC_S_MAX, f"a sync without changes takes under {SYNC_S_MAX} s")
+    preview.report(previews, options)

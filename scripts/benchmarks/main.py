@@ -26,6 +26,7 @@ import nowplaying
 import off_air
 import playout
 import prepare
+import preview
 import recording
 import sizing
 import tables
@@ -68,7 +69,8 @@ GOALS = {
     "playout": "per mount, at most 0.5 times Liquidsoap's CPU time and 0.25 times its mean memory; "
     "the library adds under 100 MB, and a search takes under 200 ms",
     "library": f"a search, a sorted page and a folder each take under {library.REQUEST_MS_MAX} ms, "
-    f"and a sync without changes under {library.SYNC_S_MAX} s",
+    f"and a sync without changes under {library.SYNC_S_MAX} s; a day's preview takes under {preview.PREVIEW_S_MAX} s, "
+    f"and adds under {preview.ADDED_GAP_MS_MAX} ms to a listener's longest gap",
     "backup": f"no audio is written again, and the node stays under {backup.MEMORY_MB_MAX} MB",
     "episodes": f"a download costs at most {episodes.CPU_RATIO_MAX} times nginx's CPU time and "
     f"{episodes.DOWNLOAD_KB_MAX} KB; a seek costs at most {episodes.SEEK_RATIO_MAX} times as much in the long episode",
@@ -203,8 +205,8 @@ def make_parser() -> argparse.ArgumentParser:
     option("--warm-up", type=float, default=30, help="seconds before each measurement")
     option("--tracks", type=int, default=50_000, help="of the part `library`")
 
-    summary = "searching, sorting, browsing and synchronizing a large library; three minutes"
-    option = benchmark(library.library, summary, 0, "etcd-server etcd-client")
+    summary = "searching, sorting, browsing, synchronizing and previewing a large library; twelve minutes"
+    option = benchmark(library.library, summary, playout.TRACK_S, "ffmpeg asc-music etcd-server etcd-client")
     option("--tracks", type=int, default=50_000, help="in the library")
 
     summary = "a nightly backup of a large library that has not changed; three minutes"

@@ -231,6 +231,14 @@ def search(cluster: Cluster, words: str) -> tuple[int, float]:
     return json.loads(page)["total"], max(times)
 
 
+def link_audio(cluster: Cluster, tracks: int) -> None:
+    """The tracks have no audio, so one file stands in for all of them in the node's cache."""
+    audio, cache = next(convert_music(cluster.folder / "music").iterdir()), cluster.folder / "data1/tracks/cache"
+    cache.mkdir(parents=True, exist_ok=True)
+    for track_id, track in index_entries(tracks):
+        (cache / f"{track_id}-{track['added_ms']}").symlink_to(audio)
+
+
 def measure_library(tracks: int) -> LibraryCost:
     with temporary(Cluster, 1) as cluster:
         snapshot = make_snapshot(cluster, index_entries(tracks))
@@ -247,11 +255,7 @@ def measure_library(tracks: int) -> LibraryCost:
             raise RuntimeError("the library lacks tracks")
         memory["the searches"] = settled_mb(cluster)
 
-        # The tracks have no audio, so one file stands in for all of them in the node's cache.
-        audio, cache = next(convert_music(cluster.folder / "music").iterdir()), cluster.folder / "data1/tracks/cache"
-        cache.mkdir(parents=True, exist_ok=True)
-        for track_id, track in index_entries(tracks):
-            (cache / f"{track_id}-{track['added_ms']}").symlink_to(audio)
+        link_audio(cluster, tracks)
         start = time.monotonic()
         cluster.create_mount(MOUNT, "--playlist", "all")
         wait_until("the playlist is on air", lambda: is_on_air(cluster, MOUNT))
