@@ -179,7 +179,17 @@ fn settings_of_the_other_resources_are_stored_read_back_and_cleared() {
     check_table::<Dj>(&[]);
     check_table::<autoradio_machine::library::Download>(&["path", "url"]);
     check_table::<Alert>(&["url"]);
-    check_table::<Show>(&["slot", "runs", "from", "until", "playlist", "relay", "relay-allow-private", "repeat-of"]);
+    check_table::<Show>(&[
+        "slot",
+        "runs",
+        "from",
+        "until",
+        "playlist",
+        "track",
+        "relay",
+        "relay-allow-private",
+        "repeat-of",
+    ]);
 }
 
 #[test]

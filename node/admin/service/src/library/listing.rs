@@ -99,7 +99,7 @@ pub(super) fn tracks(visible: &Visible, request: &ListTracksRequest, now_ms: u64
     let chosen = request.tracks.iter().map(|it| references.find(it)).collect::<Result<BTreeMap<_, _>, _>>()?;
     let mut found = match request.playlist.as_str() {
         "" => library.tracks.iter().map(|(id, track)| (*id, &**track)).collect(),
-        name => library.members(playlists::find(visible, name)?.1, now_ms),
+        name => playlists::selected(library, playlists::find(visible, name)?.1, true, now_ms),
     };
     let (folder, mut text) = (request.folder.trim_matches('/'), String::new());
     found.retain(|(id, track)| {

@@ -39,42 +39,37 @@ pub(super) fn find<'a>(visible: &'a Visible, name: &str) -> Result<(PlaylistName
     }
 }
 
-/// Describes playlists. It finds the mounts' playlists, and each owner's inserts, only once.
+/// The tracks that a playlist selects, or those of a clock's steps, each once. They include the inserts that playout
+/// does not draw as songs. `is_sorted` orders the folders' tracks as they play, which takes most of the time.
+pub(super) fn selected<'a>(
+    library: &'a Library,
+    playlist: &Playlist,
+    is_sorted: bool,
+    now_ms: u64,
+) -> Vec<(TrackId, &'a Track)> {
+    let members = Members::among(library, std::iter::empty(), now_ms);
+    let of = |part: &Playlist| members.of(&Playlist { shuffle: part.shuffle || !is_sorted, ..part.clone() }, now_ms);
+    let (mut all, mut seen) = (of(playlist), BTreeSet::new());
+    for (_, step) in library.steps(playlist).flat_map(|step| library.with_steps(step)) {
+        all.extend(of(step).into_iter().filter(|(id, _)| seen.insert(*id)));
+    }
+    all
+}
+
+/// Describes playlists. It finds the mounts' playlists only once.
 struct Describer<'a> {
     library: &'a Library,
     users: BTreeMap<&'a PlaylistName, BTreeSet<&'a MountName>>,
-    members: BTreeMap<Option<&'a MountName>, Members<'a>>,
     now_ms: u64,
 }
 
 impl<'a> Describer<'a> {
     fn new(catalog: &'a Catalog, now_ms: u64) -> Self {
-        Self { library: &catalog.library, users: clocks::users(catalog), members: BTreeMap::new(), now_ms }
+        Self { library: &catalog.library, users: clocks::users(catalog), now_ms }
     }
 
-    /// The tracks of [`Library::members`] in any order, because sorting takes most of its time.
-    fn tracks(&mut self, name: &PlaylistName, playlist: &'a Playlist) -> Vec<(TrackId, &'a Track)> {
-        let (library, owner) = (self.library, playlist.mount.as_ref());
-        let members = self.members.entry(owner).or_insert_with(|| Members::new(library, owner, self.now_ms));
-        let mut all = Vec::new();
-        for part in clocks::with_all_steps(library, [name]).into_values() {
-            let mut found = members.of(&Playlist { shuffle: true, ..part.clone() }, self.now_ms);
-            // A shuffled playlist leaves out the chosen inserts, which one in order plays.
-            if !part.shuffle && !found.iter().any(|(id, _)| members.is_insert(*id)) {
-                let chosen = part.tracks.iter().filter(|id| members.is_insert(**id));
-                found.extend(chosen.filter_map(|id| Some((*id, library.track_for(*id, part.mount.as_ref())?))));
-            }
-            all.append(&mut found);
-            if !playlist.clock.is_empty() {
-                all.sort_by_key(|(id, _)| *id);
-                all.dedup_by_key(|(id, _)| *id);
-            }
-        }
-        all
-    }
-
-    fn info(&mut self, name: &PlaylistName, playlist: &'a Playlist) -> PlaylistInfo {
-        let tracks = self.tracks(name, playlist);
+    fn info(&self, name: &PlaylistName, playlist: &Playlist) -> PlaylistInfo {
+        let tracks = selected(self.library, playlist, false, self.now_ms);
         PlaylistInfo {
             name: name.to_string(),
             mount: owner_text(playlist.mount.as_ref()),
@@ -90,7 +85,7 @@ impl<'a> Describer<'a> {
 }
 
 pub(super) fn list(visible: &Visible, now_ms: u64) -> ListPlaylistsReply {
-    let mut describer = Describer::new(&visible.catalog, now_ms);
+    let describer = Describer::new(&visible.catalog, now_ms);
     let shown = visible.catalog.library.playlists.iter().filter(|(_, it)| visible.shows(it.mount.as_ref()));
     ListPlaylistsReply { playlists: shown.map(|(name, playlist)| describer.info(name, playlist)).collect() }
 }

@@ -120,16 +120,17 @@ fn steps_are_checked_when_either_side_changes() {
 }
 
 #[test]
-fn listed_counts_are_those_of_the_tracks_that_play() {
+fn listed_counts_include_inserts_and_count_a_clocks_tracks_once() {
     let station = &mut station();
     saved(station, "ids", json!({"folders": ["IDs"], "jingle_every_songs": 2}));
     saved(station, "all", json!({}));
     saved(station, "ordered", json!({"tracks": ["1.mp3", "id.mp3"]}));
     saved(station, "shuffled", json!({"tracks": ["1.mp3", "id.mp3"], "shuffle": true}));
     saved(station, "hour", json!({"clock": ["all", "ids", "ordered"]}));
-    let library = &station.catalog.library;
-    for (listed, playlist) in list(station, 0).playlists.iter().zip(library.playlists.values()) {
-        assert_eq!(listed.track_count as usize, library.members(playlist, 0).len(), "{}", listed.name);
+    let counts = Vec::from_iter(list(station, 0).playlists.into_iter().map(|it| (it.name, it.track_count as usize)));
+    let all = station.catalog.library.tracks.len();
+    for (name, count) in [("all", all), ("hour", all), ("ids", 1), ("ordered", 2), ("shuffled", 2)] {
+        assert!(counts.contains(&(name.into(), count)), "{name}: {counts:?}");
     }
 }
 
