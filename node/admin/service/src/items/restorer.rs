@@ -104,6 +104,10 @@ fn is_as_saved(present: &Track, saved: &Track) -> bool {
     has_tags && (&present.mount, &present.paths, present.cues) == (&saved.mount, &saved.paths, saved.cues)
 }
 
+fn deleted_ms(catalog: &Catalog, id: Option<BinId>) -> Option<u64> {
+    Some(catalog.bin.entries.get(&id?)?.deleted_ms)
+}
+
 /// The result for a download that the cluster has, or whose track another download has.
 fn plan_download(catalog: &Catalog, id: UniqueId, saved: &Download) -> Option<Outcome> {
     let (_, present) = catalog.library.downloads.iter().find(|(other, it)| {
@@ -297,7 +301,7 @@ impl Restorer {
                         );
                         (State::Restored, "the audio that it replaces is now in the bin".into())
                     }
-                    None => match places.assign(track) {
+                    None => match places.assign(track, deleted_ms(catalog, item.bin_id)) {
                         Ok((track, note)) => {
                             write = write.track(*id, &track);
                             (State::Restored, note)
