@@ -47,7 +47,7 @@ impl Record {
                 vec![&mut t.text, &mut t.title, &mut t.artist, &mut t.album, &mut t.label, &mut t.isrc, playlist]
             }
             Detail::Insert(i) => vec![&mut i.playlist, &mut i.clock, &mut i.track, &mut i.title],
-            Detail::Order(o) => vec![&mut o.playlist, &mut o.obstacle],
+            Detail::Order(o) => vec![&mut o.playlist, &mut o.clock, &mut o.obstacle],
             Detail::Source(s) | Detail::Show(s, _) => vec![&mut s.dj, &mut s.kind, &mut s.agent],
             Detail::Episode { episode, .. } => vec![episode],
         };
@@ -111,8 +111,12 @@ pub struct Insert {
 pub struct Order {
     /// When it was due.
     pub due_ms: i64,
-    /// The mount's playlist of inserts, or its break.
+    /// The playlist of inserts, or the step of a break. A break without a step that is due stands for itself.
     pub playlist: String,
+    /// The break that lists the playlist. Empty if there is none.
+    pub clock: String,
+    /// The index of the step in the break, which may list a playlist several times.
+    pub step: u32,
     /// What in the configuration kept it from airing. Empty if nothing is known.
     pub obstacle: String,
 }

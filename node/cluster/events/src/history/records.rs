@@ -66,8 +66,12 @@ pub enum Subject {
 /// An airing for which a timed insert was ordered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
-    /// The mount's playlist of inserts, or its break.
+    /// The playlist of inserts, or the step of a break. A break without a step that is due stands for itself.
     pub playlist: String,
+    /// The break that lists the playlist. Empty if there is none.
+    pub clock: String,
+    /// The index of the step in the break, which may list a playlist several times.
+    pub step: u32,
     /// When it was due.
     pub due_ms: u64,
     /// What in the configuration kept it from airing. Empty if nothing is known.

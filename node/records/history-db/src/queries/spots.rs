@@ -1,7 +1,7 @@
 //! The airings of a mount's inserts with their audience, and the orders that have no airing.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     ops::{ControlFlow, Range},
 };
 
@@ -18,7 +18,7 @@ use crate::{
     rules::{
         airings::Airing,
         calendar::DAY_MS,
-        spots::{Circumstances, InsertAiring, InsertAirings},
+        spots::{Circumstances, InsertAiring, InsertAirings, Orders},
         timeline::{Entry, Play, Timeline},
     },
     tables::{days::Unrecorded, records::Kind, scan},
@@ -76,32 +76,26 @@ fn start_ms(airing: &InsertAiring) -> i64 {
 /// The rows of a window in order of time, without their listeners.
 fn read_window(db: &Connection, query: &SpotsQuery, mount: &str, window: &Selection) -> Result<(Vec<SpotRow>, Copies)> {
     let (scanned, period) = (widened(window), window.from_ms..window.until_ms);
-    let (mut airings, mut orders) = (InsertAirings::default(), BTreeMap::new());
+    let (mut airings, mut orders) = (InsertAirings::default(), Orders::default());
     scan::parts(db, &scanned, |part| {
         airings.push(part);
         Ok(ControlFlow::Continue(()))
     })?;
-    scan::parts(db, &scanned, |Entry { subject: order, .. }: Entry<Order>| {
-        let known: &mut Order = orders.entry((order.playlist.clone(), order.due_ms)).or_default();
-        if known.obstacle.is_empty() {
-            *known = order;
-        }
+    scan::parts(db, &scanned, |part: Entry<Order>| {
+        orders.push(part.subject);
         Ok(ControlFlow::Continue(()))
     })?;
     if airings.all.is_empty() && orders.is_empty() {
         return Ok((Vec::new(), Copies::new()));
     }
     let (circumstances, copies) = read_circumstances(db, query, mount, &scanned)?;
-    let fulfilled: BTreeSet<_> = airings.all.iter().filter_map(InsertAiring::order).collect();
     let mut rows = Vec::new();
-    let mut orders = orders.into_values().peekable();
-    while let Some(order) = orders.next() {
-        let next_due_ms = orders.peek().filter(|next| next.playlist == order.playlist).map(|next| next.due_ms);
-        let insert = Insert { playlist: order.playlist.clone(), due_ms: Some(order.due_ms), ..Insert::default() };
+    for (order, next_due_ms) in orders.unfulfilled(&airings.all) {
+        let (playlist, clock) = (order.playlist.clone(), order.clock.clone());
+        let insert = Insert { playlist, clock, due_ms: Some(order.due_ms), ..Insert::default() };
         if period.contains(&order.due_ms)
             && is_selected(query, &insert)
-            && !fulfilled.contains(&(order.playlist.as_str(), order.due_ms))
-            && let Some(reason) = circumstances.why_missed(&order, next_due_ms)
+            && let Some(reason) = circumstances.why_missed(order, next_due_ms)
         {
             let state = SpotState::Missed(reason);
             rows.push(SpotRow { start_ms: order.due_ms, length_ms: 0, state, insert, listeners: None });

@@ -32,15 +32,6 @@ pub(crate) struct InsertAiring {
     interrupted_ms: Option<i64>,
 }
 
-impl InsertAiring {
-    /// The mount's playlist and the time of the order that this airing fulfils.
-    pub(crate) fn order(&self) -> Option<(&str, i64)> {
-        let Insert { playlist, clock, due_ms, .. } = &self.insert;
-        let ordered = if clock.is_empty() { playlist } else { clock };
-        due_ms.map(|due_ms| (ordered.as_str(), due_ms))
-    }
-}
-
 /// The airings of one mount, in order of start time.
 #[derive(Default)]
 pub(crate) struct InsertAirings {
@@ -72,6 +63,48 @@ impl InsertAirings {
             let played_ms = end_ms - start_ms;
             self.all.push(InsertAiring { insert, period: start_ms..end_ms, played_ms, interrupted_ms: None });
         }
+    }
+}
+
+/// The orders of one mount. Several nodes record each.
+#[derive(Default)]
+pub(crate) struct Orders(BTreeMap<(String, String, u32, i64), Order>);
+
+impl Orders {
+    pub(crate) fn push(&mut self, order: Order) {
+        let known = self.0.entry((order.clock.clone(), order.playlist.clone(), order.step, order.due_ms)).or_default();
+        if known.obstacle.is_empty() {
+            *known = order;
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// The orders without an airing, each with the next time of its playlist or step.
+    pub(crate) fn unfulfilled(&self, airings: &[InsertAiring]) -> Vec<(&Order, Option<i64>)> {
+        let mut counts = BTreeMap::<_, usize>::new();
+        for Insert { clock, playlist, due_ms, .. } in airings.iter().map(|airing| &airing.insert) {
+            *counts.entry((clock, playlist, *due_ms)).or_default() += 1;
+        }
+        let next_times = self.0.values().skip(1).map(Some).chain([None]);
+        let next_due_ms = |order: &Order, next: Option<&Order>| {
+            let is_same =
+                |it: &&Order| (&it.clock, &it.playlist, it.step) == (&order.clock, &order.playlist, order.step);
+            next.filter(is_same).map(|next| next.due_ms)
+        };
+        let mut orders: Vec<_> =
+            self.0.values().zip(next_times).map(|(it, next)| (it, next_due_ms(it, next))).collect();
+        // If a break lists a playlist twice and it aired once, the step with an obstacle is the one that was missed.
+        orders.sort_by_key(|(order, _)| !order.obstacle.is_empty());
+        orders.retain(|(order, _)| {
+            let count = counts.entry((&order.clock, &order.playlist, Some(order.due_ms))).or_default();
+            let is_missed = *count == 0;
+            *count = count.saturating_sub(1);
+            is_missed
+        });
+        orders
     }
 }
 

@@ -47,7 +47,7 @@ pub(crate) fn put(db: &Connection, writer: WriterId, seq: u64, record: &Record) 
             numbers = [i.id as i64, 0];
             (Kind::Insert, vec![&numbers[0], &i.due_ms, &i.planned_ms, &i.playlist, &i.clock, &i.track, &i.title])
         }
-        Detail::Order(o) => (Kind::Order, vec![&o.due_ms, &Null, &o.playlist, &o.obstacle]),
+        Detail::Order(o) => (Kind::Order, vec![&o.due_ms, &o.step, &o.playlist, &o.obstacle, &o.clock]),
         Detail::Source(s) | Detail::Show(s, _) => (Kind::Source, vec![&s.dj, &s.kind, &s.agent]),
         Detail::Episode { listener, episode } => {
             numbers = [*listener as i64, 0];
@@ -95,9 +95,15 @@ pub(crate) fn insert(row: &Row<'_>, first: usize) -> Result<Insert> {
     })
 }
 
-/// Reads the columns `bytes` to `country`, which start at `first`.
+/// Reads the columns `bytes` to `transport`, which start at `first`.
 pub(crate) fn order(row: &Row<'_>, first: usize) -> Result<Order> {
-    Ok(Order { due_ms: row.get(first)?, playlist: row.get(first + 2)?, obstacle: row.get(first + 3)? })
+    Ok(Order {
+        due_ms: row.get(first)?,
+        step: row.get(first + 1)?,
+        playlist: row.get(first + 2)?,
+        obstacle: row.get(first + 3)?,
+        clock: row.get(first + 4)?,
+    })
 }
 
 /// Reads the column `listener`, in which a source keeps its DJ's id, and a play its own.

@@ -40,7 +40,7 @@ static STATEMENTS: LazyLock<[String; 8]> = LazyLock::new(|| {
         ("dj, source_kind, agent, listener", ""),
         ("listener, text", ""),
         ("listener, bytes, bytes_per_second, player, country, transport, text", ""),
-        ("bytes, bytes_per_second, player, country", ""),
+        ("bytes, bytes_per_second, player, country, transport", ""),
         (connection, is_robot.as_str()),
         (connection, "AND instr(transport, '-')"),
     ];

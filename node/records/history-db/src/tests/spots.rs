@@ -21,8 +21,14 @@ fn aired(start_s: i64, end_s: i64, insert: Insert) -> Record {
 }
 
 fn order(playlist: &str, due_s: i64, obstacle: &str) -> Record {
-    let order = Order { due_ms: at(due_s), playlist: playlist.into(), obstacle: obstacle.into() };
+    let order = Order { due_ms: at(due_s), playlist: playlist.into(), obstacle: obstacle.into(), ..Order::default() };
     record(at(due_s), 1, Detail::Order(order))
+}
+
+/// The order of a step of the playlist `break`.
+fn step_order(step: u32, playlist: &str, due_s: i64, obstacle: &str) -> Record {
+    let (playlist, clock, obstacle) = (playlist.into(), "break".into(), obstacle.into());
+    record(at(due_s), 1, Detail::Order(Order { due_ms: at(due_s), playlist, clock, step, obstacle }))
 }
 
 fn source(kind: &str, start_s: i64, end_s: i64) -> Record {
@@ -90,7 +96,8 @@ fn airing_that_several_nodes_recorded_across_a_failover_counts_once() {
 #[test]
 fn break_fulfils_its_order_and_each_of_its_short_inserts_is_listed() {
     let step = |id| Insert { clock: "break".into(), planned_ms: 1_000, ..spot(id, Some(100)) };
-    let node = Node::with([order("break", 100, ""), aired(100, 101, step(1)), aired(101, 102, step(2))]);
+    let orders = [step_order(0, "spots", 100, ""), step_order(1, "spots", 100, "")];
+    let node = Node::with(orders.into_iter().chain([aired(100, 101, step(1)), aired(101, 102, step(2))]));
     assert_eq!(outcomes(&node, 9_000), ["100 aired", "101 aired"]);
     let count = |playlist: Option<&str>, tracks: &[&str]| {
         let (playlist, tracks) = (playlist.map(Into::into), tracks.iter().map(ToString::to_string).collect());
@@ -101,6 +108,32 @@ fn break_fulfils_its_order_and_each_of_its_short_inserts_is_listed() {
         [2; 3]
     );
     assert_eq!([count(Some("news"), &[]), count(None, &["Butcher"])], [0; 2]);
+}
+
+#[test]
+fn spot_that_is_missed_within_a_break_is_listed() {
+    let step = |id, playlist: &str| Insert { clock: "break".into(), playlist: playlist.into(), ..spot(id, Some(100)) };
+    let node = Node::with([
+        source("playout", 0, 160),
+        step_order(0, "jingle", 100, "it was removed from the queue"),
+        step_order(1, "bakery", 100, ""),
+        step_order(2, "news", 100, "its track was stale"),
+        step_order(3, "jingle", 100, ""),
+        step_order(4, "garage", 100, ""),
+        aired(100, 130, step(1, "bakery")),
+        aired(130, 160, step(2, "jingle")),
+        source("dj", 160, 900),
+    ]);
+    let states = |playlist: &str| {
+        let rows = rows(&node, &SpotsQuery { playlist: Some(playlist.into()), ..query(900) });
+        Vec::from_iter(rows.into_iter().map(|row| row.state))
+    };
+    let missed = |reason: &str| SpotState::Missed(reason.into());
+    assert_eq!(states("bakery"), [SpotState::Aired]);
+    assert_eq!(states("news"), [missed("its track was stale")]);
+    assert_eq!(states("jingle"), [missed("it was removed from the queue"), SpotState::Aired]);
+    assert_eq!(states("garage"), [missed("the DJ ada went on air before its turn")]);
+    assert_eq!(states("break").len(), 5);
 }
 
 #[test]
@@ -197,7 +230,7 @@ fn airings_outlast_the_sessions_and_expire_with_the_plays() {
 #[test]
 fn records_of_spots_keep_their_format() {
     let step = Insert { clock: "break".into(), ..spot(u64::MAX, Some(100)) };
-    let node = Node::with([song(7, 0, 130), aired(100, 130, step.clone()), order("break", 200, "why")]);
+    let node = Node::with([song(7, 0, 130), aired(100, 130, step.clone()), step_order(3, "spots", 200, "why")]);
     let (path, batch) = ("fixtures/v1-spots.batch", node.reader.batch(1, 0, 10).unwrap().unwrap().encode().unwrap());
     if std::env::var_os("AUTORADIO_WRITE_FIXTURES").is_some() && !std::fs::exists(path).unwrap() {
         std::fs::write(path, batch).unwrap();

@@ -53,6 +53,8 @@ pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Rec
         Subject::Order(order) => Detail::Order(Order {
             due_ms: order.due_ms.cast_signed(),
             playlist: order.playlist,
+            clock: order.clock,
+            step: order.step,
             obstacle: order.obstacle,
         }),
         Subject::OrderWatch => Detail::Source(Source { kind: ORDER_WATCH_LOG.into(), ..Source::default() }),

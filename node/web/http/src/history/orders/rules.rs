@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use autoradio_events::history::Order;
 use autoradio_machine::{
     Catalog, MountName, NodeId,
-    library::{Library, PlaylistName},
+    library::{Library, Playlist, PlaylistName},
     show::Content,
 };
 use autoradio_placement::{
@@ -31,13 +31,37 @@ pub(super) struct Due {
     time_ms: u64,
     mount: MountName,
     playlist: PlaylistName,
+    /// The index and the name of a break's step. Each step that is due has an order of its own.
+    step: Option<(usize, PlaylistName)>,
 }
 
 impl Due {
-    fn is_removed(&self, library: &Library) -> bool {
-        let is_dropped = |dropped: &[u64]| dropped.contains(&airing_entry_id(&self.playlist, self.time_ms, 0));
-        library.queues.get(&self.mount).is_some_and(|edits| is_dropped(&edits.dropped))
+    fn step_index(&self) -> usize {
+        self.step.as_ref().map_or(0, |(index, _)| *index)
     }
+
+    /// The playlist that has the track.
+    fn supplier(&self) -> &PlaylistName {
+        self.step.as_ref().map_or(&self.playlist, |(_, name)| name)
+    }
+
+    fn is_removed(&self, library: &Library) -> bool {
+        let id = airing_entry_id(&self.playlist, self.time_ms, self.step_index());
+        library.queues.get(&self.mount).is_some_and(|edits| edits.dropped.contains(&id))
+    }
+}
+
+/// The steps of a break that are due. It has a single `None` if there is no such step, or if the playlist is no break.
+fn due_steps(
+    library: &Library,
+    insert: &Playlist,
+    zone: &TimeZone,
+    time_ms: u64,
+) -> Vec<Option<(usize, PlaylistName)>> {
+    let is_step_due = |name| library.step(insert, name).is_some_and(|(_, step)| is_due(step, zone, time_ms));
+    let steps = insert.clock.iter().enumerate().filter(|(_, name)| is_step_due(name));
+    let steps: Vec<_> = steps.map(|(index, name)| Some((index, name.clone()))).collect();
+    if steps.is_empty() { vec![None] } else { steps }
 }
 
 /// The orders around the current time.
@@ -48,8 +72,8 @@ pub(super) struct OrderBook {
     computed: Option<(i64, u64)>,
     /// The orders that are near, and the recent ones that this node has not recorded.
     orders: BTreeSet<Due>,
-    /// The last recorded order of each mount and playlist. Somebody may still remove it while it waits.
-    waiting: BTreeMap<(MountName, PlaylistName), Due>,
+    /// The last recorded order of each mount, playlist and step. It can still be removed while it waits.
+    waiting: BTreeMap<(MountName, PlaylistName, usize), Due>,
     first_mount: Option<MountName>,
 }
 
@@ -85,11 +109,10 @@ impl OrderBook {
                 }
                 self.first_mount.get_or_insert_with(|| mount.clone());
                 let times = times.entry(name).or_insert_with(|| airings(playlist, zone, &(from_ms..until_ms)));
-                found.extend(times.iter().map(|&time_ms| Due {
-                    time_ms,
-                    mount: mount.clone(),
-                    playlist: name.clone(),
-                }));
+                for &time_ms in times.iter() {
+                    let due = |step| Due { time_ms, mount: mount.clone(), playlist: name.clone(), step };
+                    found.extend(due_steps(&catalog.library, playlist, zone, time_ms).into_iter().map(due));
+                }
             }
         }
         found
@@ -107,7 +130,7 @@ impl OrderBook {
         for due in past.filter(|due| is_recorder(&due.mount)).cloned().collect::<Vec<_>>() {
             self.orders.remove(&due);
             if !due.is_removed(&catalog.library) {
-                self.waiting.insert((due.mount.clone(), due.playlist.clone()), due.clone());
+                self.waiting.insert((due.mount.clone(), due.playlist.clone(), due.step_index()), due.clone());
             }
             taken.push(due);
         }
@@ -129,13 +152,19 @@ pub(super) fn describe(catalog: &Catalog, zone: &TimeZone, orders: Vec<Due>) -> 
             Some("it was removed from the queue".into())
         } else {
             show_obstacle(catalog, zone, &due).or_else(|| {
-                let key = (due.playlist.clone(), due.time_ms);
-                of_tracks.entry(key).or_insert_with(|| track_obstacle(&catalog.library, zone, &due)).map(String::from)
+                let key = (due.supplier().clone(), due.time_ms);
+                of_tracks.entry(key).or_insert_with(|| track_obstacle(&catalog.library, &due)).map(String::from)
             })
         };
-        // The name is cleaned as in the title that marks the airing.
-        let playlist = Tags::clean_text(due.playlist.as_str());
-        (due.mount, Order { playlist, due_ms: due.time_ms, obstacle: obstacle.unwrap_or_default() })
+        // The names are cleaned as in the title that marks the airing.
+        let order = Order {
+            playlist: Tags::clean_text(due.supplier().as_str()),
+            clock: due.step.as_ref().map(|_| Tags::clean_text(due.playlist.as_str())).unwrap_or_default(),
+            step: u32::try_from(due.step_index()).unwrap_or(u32::MAX),
+            due_ms: due.time_ms,
+            obstacle: obstacle.unwrap_or_default(),
+        };
+        (due.mount, order)
     };
     orders.into_iter().map(describe).collect()
 }
@@ -151,13 +180,10 @@ fn show_obstacle(catalog: &Catalog, zone: &TimeZone, due: &Due) -> Option<String
     }
 }
 
-fn track_obstacle(library: &Library, zone: &TimeZone, due: &Due) -> Option<&'static str> {
-    let playlist = library.playlist_for(&due.playlist, &due.mount)?;
-    let mut parts = library.with_steps((&due.playlist, playlist)).filter(|(_, part)| part.clock.is_empty()).peekable();
-    let has_parts = parts.peek().is_some();
-    let parts: Vec<_> = parts.filter(|(_, part)| is_due(part, zone, due.time_ms)).collect();
-    let tracks: Vec<_> = parts.iter().flat_map(|(_, part)| library.members(part, due.time_ms)).collect();
-    if has_parts && parts.is_empty() {
+fn track_obstacle(library: &Library, due: &Due) -> Option<&'static str> {
+    let playlist = library.playlist_for(due.supplier(), &due.mount)?;
+    let tracks = library.members(playlist, due.time_ms);
+    if !playlist.clock.is_empty() {
         Some("none of its steps was within its slots and dates")
     } else if tracks.is_empty() {
         Some("its playlist had no track")
@@ -172,7 +198,7 @@ mod tests {
 
     use autoradio_machine::{
         Mount,
-        library::{InsertRule, Playlist, QueueEdits, Track, TrackId},
+        library::{InsertRule, QueueEdits, Track, TrackId},
     };
 
     use super::*;
@@ -247,24 +273,51 @@ mod tests {
         let mut library = station().library;
         library.tracks.insert(TrackId(1), Arc::new(Track { expires_ms: Some(TEN_MS), ..Track::default() }));
         let obstacle = |time_ms| {
-            track_obstacle(&library, &UTC, &Due { time_ms, mount: mount(), playlist: "news".parse().unwrap() })
+            track_obstacle(&library, &Due { time_ms, mount: mount(), playlist: "news".parse().unwrap(), step: None })
         };
         assert_eq!([TEN_MS - 1, TEN_MS].map(obstacle), [None, Some("its track was stale")]);
     }
 
+    /// The orders of a break at minute 0. Its step `ad` has a track, `empty` has none, and `ended` is past its dates.
+    fn orders_of_break(steps: &[&str], removed_step: usize) -> Vec<(String, u32, String)> {
+        let mut catalog = station();
+        let name = |name: &str| name.parse::<PlaylistName>().unwrap();
+        let clock = steps.iter().map(|step| name(step)).collect();
+        for (list, playlist) in [
+            ("ad", Playlist { tracks: vec![TrackId(1)], ..Playlist::default() }),
+            ("empty", Playlist::default()),
+            ("ended", Playlist { last_date: "2020-01-01".parse().ok(), ..Playlist::default() }),
+            ("news", Playlist { clock, insert: Some(InsertRule::AtMinute(0)), ..Playlist::default() }),
+        ] {
+            catalog.library.playlists.insert(name(list), Arc::new(playlist));
+        }
+        catalog.library.tracks.insert(TrackId(1), Arc::default());
+        let dropped = vec![airing_entry_id(&name("news"), TEN_MS, removed_step)];
+        catalog.library.queues.insert(mount(), Arc::new(QueueEdits { dropped, ..QueueEdits::default() }));
+        let mut book = OrderBook::default();
+        book.advance(&catalog, &UTC, TEN_MS - 500);
+        book.advance(&catalog, &UTC, TEN_MS + 500);
+        let orders = describe(&catalog, &UTC, book.take_due(&catalog, |_| true)).into_iter();
+        orders.map(|(_, it)| (format!("{}/{}", it.clock, it.playlist), it.step, it.obstacle)).collect()
+    }
+
+    #[test]
+    fn each_step_of_a_break_that_is_due_has_its_own_order() {
+        let expected = [
+            ("news/ad", 0, ""),
+            ("news/empty", 2, "its playlist had no track"),
+            ("news/ad", 3, "it was removed from the queue"),
+        ];
+        assert_eq!(
+            orders_of_break(&["ad", "ended", "empty", "ad"], 3),
+            expected.map(|(name, step, obstacle)| (name.into(), step, obstacle.into()))
+        );
+    }
+
     #[test]
     fn break_whose_steps_have_ended_has_that_reason() {
-        let mut library = station().library;
-        let ended = Playlist { last_date: "2020-01-01".parse().ok(), ..Playlist::default() };
-        let spots = Playlist {
-            clock: vec!["ad".parse().unwrap()],
-            insert: Some(InsertRule::AtMinute(0)),
-            ..Playlist::default()
-        };
-        library.playlists.insert("ad".parse().unwrap(), Arc::new(ended));
-        library.playlists.insert("spots".parse().unwrap(), Arc::new(spots));
-        let due = Due { time_ms: TEN_MS, mount: mount(), playlist: "spots".parse().unwrap() };
-        assert!(track_obstacle(&library, &UTC, &due).is_some_and(|reason| reason.contains("slots and dates")));
+        let reason = "none of its steps was within its slots and dates".into();
+        assert_eq!(orders_of_break(&["ended"], 9), [("/news".into(), 0, reason)]);
     }
 
     #[test]
