@@ -71,6 +71,14 @@ pub(crate) const SHOWS: [(&str, &str, &str, &str); 16] = [
 /// The show that falls into the hour that the clocks skip.
 pub(crate) const SKIPPED: &str = "Skipped";
 
+/// The second at which the track ends for which the show "Patient" waits.
+const PATIENT_START_S: u64 = 549;
+
+/// The time for which a show on [`RADIO`] is on air. An episode has nothing of the track for which its show has waited.
+pub(crate) fn aired_ms(show: &str) -> u64 {
+    if show == "Patient" { (600 - PATIENT_START_S) * 1_000 } else { 60_000 }
+}
+
 /// Each encoder's letter and mount, whether it is a DJ, and the seconds in which it is connected.
 pub(crate) const ENCODERS: [(char, &str, bool, Range<u64>); 7] = [
     ('Q', OTHER, false, 20..130),
@@ -122,7 +130,7 @@ fn expected(mount: &str) -> &'static [(u64, &'static [Sound])] {
             (420, &[Tone(600)]),
             (480, &[Tone(1_500)]),
             (520, &[Tone(1_700)]),
-            (549, &[Source('C')]),
+            (PATIENT_START_S, &[Source('C')]),
             (600, MUSIC),
         ],
         AUTOMATED => &[

@@ -22,7 +22,7 @@ use crate::{
 /// The time after the last show by which its episode must exist.
 const EPISODE_TIMEOUT_MS: u64 = 180_000;
 const EPISODE_POLL_MS: u64 = 5_000;
-/// Every show lasts a minute, and its episode may differ by this much.
+/// An episode may differ by this much from the time for which its show was on air.
 const EPISODE_TOLERANCE_MS: u64 = 1_500;
 
 fn tones(parts: &[(u32, u32)]) -> Vec<u8> {
@@ -204,7 +204,7 @@ impl World<'_> {
             let lengths_ms = Vec::from_iter(own.map(|episode| episode["length_ms"].as_u64().unwrap_or(0)));
             self.machines.note(name, format_args!("has episodes of {lengths_ms:?} ms"));
             let is_right = match lengths_ms[..] {
-                [length_ms] => name != week::SKIPPED && length_ms.abs_diff(60_000) <= EPISODE_TOLERANCE_MS,
+                [length_ms] => name != week::SKIPPED && length_ms.abs_diff(week::aired_ms(name)) <= EPISODE_TOLERANCE_MS,
                 _ => name == week::SKIPPED && lengths_ms.is_empty(),
             };
             if !is_right {

@@ -36,7 +36,8 @@ fn file_of_a_show_continues_when_its_node_dies_and_then_the_music_returns() {
         events: vec![
             (0, Event::ServeShowFile { start_s: 60, seconds: 30 }),
             (0, Event::Command(SHOW)),
-            (25, Event::Command(&["edit-mount", RADIO, "--playlist=music"])),
+            // No source returns after the file's end, so the music must not wait for one.
+            (25, Event::Command(&["edit-mount", RADIO, "--playlist=music", "--fallback-after=10s"])),
             (38, Event::Listen(RADIO)),
             (72, Event::CutPowerOfPlayingNode),
             // A node that does not know of the file's claim must not play it again.

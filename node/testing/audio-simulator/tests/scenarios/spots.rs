@@ -40,3 +40,26 @@ fn spot_airs_once_and_on_time_when_the_playing_node_dies_just_before_it() {
 fn spot_is_reported_whole_when_the_playing_node_dies_just_after_it() {
     run_with_power_cut_at(67);
 }
+
+/// The successor's playout clock differs from the one by which the dead node had planned.
+#[test]
+fn later_spots_stay_on_time_after_the_playing_node_has_died() {
+    cluster(3).run_script(&Script {
+        tracks: TRACKS,
+        playlists: &[
+            &["music", "--folder=music"],
+            &["spots", "--folder=spots", "--insert-at-times=01:53,01:53:35", "--on-time"],
+        ],
+        events: vec![
+            (25, Command(&["edit-mount", RADIO, "--playlist=music,spots"])),
+            (38, Listen(RADIO)),
+            (48, CutPowerOfPlayingNode),
+            (70, StartDeadNodes),
+            (108, StopListening(RADIO)),
+        ],
+        orders: vec![(60, &SPOT, Start::OnTime), (95, &SPOT, Start::OnTime)],
+        music: &[(0, &["music"])],
+        show_changes_s: &[],
+        cycles: &[],
+    });
+}
