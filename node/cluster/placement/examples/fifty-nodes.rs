@@ -32,6 +32,7 @@ fn log(n: u64, seq: u64) -> MountLoad {
     MountLoad {
         file: String::new(),
         has_waiting_source: false,
+        waiting_djs: std::collections::BTreeSet::new(),
         is_leftover: false,
         has_hls_players: false,
         song: autoradio_placement::song::Song::default(),

@@ -85,6 +85,11 @@ pub fn has_waiting_source(view: &ClusterView, mount: &MountName) -> bool {
     alive_loads(view).any(|(_, load)| load.mounts.get(mount).is_some_and(|log| log.has_waiting_source))
 }
 
+/// The DJs who wait for this mount at reachable nodes.
+pub fn waiting_djs<'a>(view: &'a ClusterView, mount: &'a MountName) -> impl Iterator<Item = &'a String> {
+    alive_loads(view).filter_map(|(_, load)| load.mounts.get(mount)).flat_map(|log| &log.waiting_djs)
+}
+
 /// Whether other mounts can use this claim's audio as their fallback. They can use any audio except a silence fallback.
 #[must_use]
 pub fn is_programme(claim: &Claim) -> bool {

@@ -63,6 +63,8 @@ struct MountChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     has_waiting_source: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    waiting_djs: Option<BTreeSet<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     is_leftover: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     has_hls_players: Option<bool>,
@@ -94,6 +96,7 @@ impl MountChange {
             title: if_changed(&before.title, &after.title),
             file: if_changed(&before.file, &after.file),
             has_waiting_source: if_changed(&before.has_waiting_source, &after.has_waiting_source),
+            waiting_djs: if_changed(&before.waiting_djs, &after.waiting_djs),
             is_leftover: if_changed(&before.is_leftover, &after.is_leftover),
             has_hls_players: if_changed(&before.has_hls_players, &after.has_hls_players),
             song: if_changed(&before.song, &after.song),
@@ -112,6 +115,7 @@ impl MountChange {
         set_if_some(&mut to.title, self.title);
         set_if_some(&mut to.file, self.file);
         set_if_some(&mut to.has_waiting_source, self.has_waiting_source);
+        set_if_some(&mut to.waiting_djs, self.waiting_djs);
         set_if_some(&mut to.is_leftover, self.is_leftover);
         set_if_some(&mut to.has_hls_players, self.has_hls_players);
         set_if_some(&mut to.song, self.song);
@@ -216,6 +220,7 @@ mod tests {
                 content_type,
                 title,
                 has_waiting_source: seq == 0,
+                waiting_djs: (seq == 0).then(|| "anna".into()).into_iter().collect(),
                 is_leftover: seq == 1,
                 has_hls_players: seq == 2,
                 song: Song { started_ms: epoch, ..Song::default() },

@@ -297,6 +297,9 @@ pub struct MountLoad {
     pub file: String,
     /// Whether a source is connected to this node and waits for the mount.
     pub has_waiting_source: bool,
+    /// The DJs among the waiting sources. Earlier releases never report them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub waiting_djs: BTreeSet<String>,
     /// Whether the node no longer needs the log, and is about to stop copying it. Other nodes do not choose such a node
     /// as their upstream for this mount.
     #[serde(skip_serializing_if = "std::ops::Not::not")]

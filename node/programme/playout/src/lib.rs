@@ -32,7 +32,7 @@ use autoradio_library::Library;
 use autoradio_machine::{Mount, MountName, NodeId, OriginKind};
 use autoradio_media::{EpochKind, Format, MountLog};
 use autoradio_placement::{
-    fallback::has_waiting_source,
+    fallback::{has_waiting_source, waiting_djs},
     music::{MusicShortfall, SHORTFALLS_MAX},
 };
 use autoradio_runtime::supervisor::Supervisor;
@@ -164,6 +164,14 @@ impl Playout {
     pub fn show_content(&self, mount: &MountName) -> Option<u64> {
         let show = self.deck(mount)?.with(|deck| deck.show_at(deck.progress.position).filter(|_| deck.has_audio()))?;
         show.is_content.then_some(show.start_ms)
+    }
+
+    /// Whether a DJ of the show that is on air at this time is connected, and waits for the mount.
+    #[must_use]
+    pub fn has_waiting_dj(&self, name: &MountName, mount: &Mount, time_ms: u64) -> bool {
+        let (view, zone) = (self.0.ctx.view.now(), self.zone());
+        let show = autoradio_timetable::on_air(mount, &zone, time_ms).map(|airtime| airtime.broadcast.show);
+        show.is_some_and(|show| waiting_djs(&view, name).any(|dj| show.has_dj(dj)))
     }
 
     /// Whether the playlists return in their own format, although the mount's last source had another one.

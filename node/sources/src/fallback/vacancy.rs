@@ -19,7 +19,7 @@ use autoradio_stream::logs::LiveMount;
 /// needs as long to start and to catch up.
 const NEW_SENDER_TIME: Duration = Duration::from_millis(1_500);
 
-/// For this long after its start, a show does not wait for the mount's last source to return.
+/// For this long after its start, a show's content waits for the show's DJ, but not for the mount's last source.
 const SHOW_START_MS: u64 = 3_000;
 
 /// Players with less audio than this cannot wait until a dead node's load report is late, and then for the takeover.
@@ -126,6 +126,10 @@ impl Vacancy {
         (name, mount): (&MountName, &Mount),
     ) -> Option<Self> {
         let show_start_ms = (!mount.shows.is_empty()).then(|| ctx.playout.show_content(name)).flatten();
+        let is_starting = |start_ms: u64| ctx.clock.now_ms() < start_ms + SHOW_START_MS;
+        // A claim for the show's file would delay the claim of its DJ, and listeners would hear a fragment of the file.
+        let show_start_ms =
+            show_start_ms.filter(|ms| !(is_starting(*ms) && ctx.playout.has_waiting_dj(name, mount, *ms)));
         if let Some((start_ms, claim)) = show_start_ms.zip(catalog.origins.get(name))
             && !claim.origin.is_stand_in()
             && claim.origin.rank() < Rank::of_show_content(start_ms)
@@ -185,11 +189,10 @@ impl Vacancy {
                 })?
             }
         };
-        let is_starting = show_start_ms.is_some_and(|ms| ctx.clock.now_ms() < ms + SHOW_START_MS);
         let awaits_dj = cause == Cause::Disconnected && !mount.playlist.is_empty();
         let after = mount.fallback_after_ms.map(|ms| Duration::from_millis(ms.into()));
         let after = after.or(awaits_dj.then(|| PAUSE_MAX.min(buffer.stall_limit())));
-        let after = if is_starting { Some(Duration::ZERO) } else { after };
+        let after = if show_start_ms.is_some_and(is_starting) { Some(Duration::ZERO) } else { after };
         let limit = cause.limit(after, buffer, deadline);
         // Another node's transcoder is about to continue the audio, so it gets the time that a stalled source would.
         let awaits_transcoder = is_transcoded && matches!(cause, Cause::Unreachable(_));

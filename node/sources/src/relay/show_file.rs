@@ -108,7 +108,7 @@ impl Puller<'_> {
     /// sample, or `None` if another node plays it.
     async fn prepare_file(&self, frames: &mut FileFrames) -> Option<u64> {
         // Playout fades out only for a source that waits.
-        let (ctx, times, _waiting) = (self.ctx(), self.show_times(), WaitingSource::new(&self.live));
+        let (ctx, times, _waiting) = (self.ctx(), self.show_times(), WaitingSource::new(&self.live, ""));
         let plays_elsewhere = |holder: Option<&Origin>| {
             self.claimed.is_none() && holder.is_some_and(|it| self.job.owns(it) && it.node != ctx.raft.node_id())
         };

@@ -479,6 +479,7 @@ impl LiveMount {
             title: title.map(|title| title.without_url()).unwrap_or_default(),
             file: self.slot.file(),
             has_waiting_source: self.slot.has_waiting_source(),
+            waiting_djs: self.slot.waiting_djs(),
             is_leftover: self.copying.is_leftover(),
             has_hls_players: self.feeds.has_window(),
             // `Public::add_songs` fills in the song later.

@@ -204,7 +204,9 @@ impl World<'_> {
             let lengths_ms = Vec::from_iter(own.map(|episode| episode["length_ms"].as_u64().unwrap_or(0)));
             self.machines.note(name, format_args!("has episodes of {lengths_ms:?} ms"));
             let is_right = match lengths_ms[..] {
-                [length_ms] => name != week::SKIPPED && length_ms.abs_diff(week::aired_ms(name)) <= EPISODE_TOLERANCE_MS,
+                [length_ms] => {
+                    name != week::SKIPPED && length_ms.abs_diff(week::aired_ms(name)) <= EPISODE_TOLERANCE_MS
+                }
                 _ => name == week::SKIPPED && lengths_ms.is_empty(),
             };
             if !is_right {

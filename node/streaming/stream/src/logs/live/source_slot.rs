@@ -1,10 +1,10 @@
 //! The sources of a mount that are connected to this node.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
@@ -95,7 +95,8 @@ pub struct SourceSlot {
     file: Mutex<String>,
     /// The latest title of each waiting source, by DJ. Bounded by the mount's number of DJs.
     pending_titles: Mutex<BTreeMap<String, Title>>,
-    waiting_sources: AtomicU32,
+    /// The DJ of each waiting source. The name is empty for a source that is no DJ.
+    waiting_sources: Mutex<Vec<String>>,
     chosen_epoch: AtomicU64,
     needs_merge: AtomicBool,
 }
@@ -167,7 +168,19 @@ impl SourceSlot {
 
     /// Whether a source is connected to this node and waiting to go on air on this mount.
     pub fn has_waiting_source(&self) -> bool {
-        self.waiting_sources.load(Ordering::Relaxed) > 0
+        !self.waiting_sources.lock().expect(UNPOISONED).is_empty()
+    }
+
+    /// The DJs among the waiting sources.
+    pub fn waiting_djs(&self) -> BTreeSet<String> {
+        self.waiting_sources.lock().expect(UNPOISONED).iter().filter(|dj| !dj.is_empty()).cloned().collect()
+    }
+
+    fn remove_waiting_source(&self, dj: &str) {
+        let mut waiting = self.waiting_sources.lock().expect(UNPOISONED);
+        if let Some(index) = waiting.iter().position(|it| it == dj) {
+            waiting.swap_remove(index);
+        }
     }
 
     /// Stores a waiting source's title until that source goes on air.
@@ -269,19 +282,22 @@ impl Drop for SourceHandle {
 
 /// Guard for a source that is connected to this node and waits for the mount.
 #[derive(Debug)]
-pub struct WaitingSource(Arc<LiveMount>);
+pub struct WaitingSource {
+    live: Arc<LiveMount>,
+    dj: String,
+}
 
 impl WaitingSource {
-    /// Counts a waiting source of the mount until the guard is dropped.
-    pub fn new(live: &Arc<LiveMount>) -> Self {
-        live.slot.waiting_sources.fetch_add(1, Ordering::Relaxed);
-        Self(live.clone())
+    /// Counts a waiting source of the mount until the guard is dropped. `dj` is empty for a source that is no DJ.
+    pub fn new(live: &Arc<LiveMount>, dj: &str) -> Self {
+        live.slot.waiting_sources.lock().expect(UNPOISONED).push(dj.to_owned());
+        Self { live: live.clone(), dj: dj.to_owned() }
     }
 }
 
 impl Drop for WaitingSource {
     fn drop(&mut self) {
-        self.0.slot.waiting_sources.fetch_sub(1, Ordering::Relaxed);
+        self.live.slot.remove_waiting_source(&self.dj);
     }
 }
 

@@ -242,7 +242,8 @@ impl Pump {
         }
         self.output.regulator().cover();
         // The successor needs time for its claim.
-        self.standby = Some(Standby::new(&self.live, self.now() + self.ctx().deadline(&self.live).timeout()));
+        let next_attempt = self.now() + self.ctx().deadline(&self.live).timeout();
+        self.standby = Some(Standby::new(&self.live, &self.origin.dj, next_attempt));
     }
 
     fn is_mount_flowing(&self) -> bool {

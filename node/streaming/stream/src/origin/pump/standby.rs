@@ -14,8 +14,8 @@ pub(super) struct Standby {
 }
 
 impl Standby {
-    pub(super) fn new(live: &Arc<LiveMount>, next_attempt: Duration) -> Self {
-        Self { _counted: WaitingSource::new(live), next_attempt }
+    pub(super) fn new(live: &Arc<LiveMount>, dj: &str, next_attempt: Duration) -> Self {
+        Self { _counted: WaitingSource::new(live, dj), next_attempt }
     }
 
     pub(super) fn is_due(&self, now: Duration) -> bool {
