@@ -44,9 +44,10 @@ pub(crate) const FILES: [(&str, &[(u32, u32)]); 6] = [
     ("jazz/1.wav", &[(600, 70)]),
     ("night/1.wav", &[(1_500, 40)]),
     ("night/2.wav", &[(1_700, 29)]),
-    (UPLOAD, &[(900, 25), (1_200, 15)]),
+    (UPLOAD, UPLOAD_TONES),
 ];
 pub(crate) const UPLOAD: &str = "upload.wav";
+const UPLOAD_TONES: &[(u32, u32)] = &[(900, 25), (1_200, 15)];
 const MUSIC: &[Sound] = &[Tone(300), Tone(400)];
 
 /// Each show's mount, name, times and options.
@@ -74,9 +75,14 @@ pub(crate) const SKIPPED: &str = "Skipped";
 /// The second at which the track ends for which the show "Patient" waits.
 const PATIENT_START_S: u64 = 549;
 
-/// The time for which a show on [`RADIO`] is on air. An episode has nothing of the track for which its show has waited.
+/// The time for which a show on [`RADIO`] is on air. An episode has none of the music before or after that.
 pub(crate) fn aired_ms(show: &str) -> u64 {
-    if show == "Patient" { (600 - PATIENT_START_S) * 1_000 } else { 60_000 }
+    let seconds = match show {
+        "Patient" => 600 - PATIENT_START_S,
+        "Uploaded" => UPLOAD_TONES.iter().map(|(_, seconds)| u64::from(*seconds)).sum(),
+        _ => 60,
+    };
+    seconds * 1_000
 }
 
 /// Each encoder's letter and mount, whether it is a DJ, and the seconds in which it is connected.
