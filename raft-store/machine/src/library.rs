@@ -6,6 +6,7 @@
 mod command;
 mod download;
 mod episode;
+mod folders;
 mod insert;
 mod levels;
 mod members;

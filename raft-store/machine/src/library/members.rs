@@ -2,7 +2,7 @@
 
 use std::{cell::OnceCell, collections::BTreeSet};
 
-use super::{Library, Playlist, PlaylistName, Selection, Track, TrackId, is_usable};
+use super::{Library, Playlist, PlaylistName, Selection, Track, TrackId, folders::Folders, is_usable};
 use crate::{Mount, MountName};
 
 /// A playlist with its name.
@@ -70,11 +70,12 @@ impl<'a> Members<'a> {
         playlist: &Playlist,
         time_ms: u64,
     ) -> impl Iterator<Item = ((usize, &'a str), TrackId, &'a Track)> {
-        let mut is_selected = playlist.selection.matcher(time_ms);
+        let (folders, mut is_selected) = (Folders::new(&playlist.folders), playlist.selection.matcher(time_ms));
         let tracks = self.library.tracks.iter().take_while(|_| !playlist.folders.is_empty());
         tracks.filter_map(move |(id, track)| {
-            let place = playlist.folders.iter().enumerate().find_map(|(at, it)| Some((at, track.path_in(it)?)))?;
-            (track.is_usable_by(playlist.mount.as_ref()) && is_selected(track)).then_some((place, *id, &**track))
+            let is_wanted = track.is_usable_by(playlist.mount.as_ref()) && is_selected(track);
+            let place = if is_wanted { folders.place(track) } else { None };
+            place.map(|place| (place, *id, &**track))
         })
     }
 
@@ -88,7 +89,7 @@ impl<'a> Members<'a> {
             found.sort_by(|(a, ..), (b, ..)| a.0.cmp(&b.0).then_with(|| Track::compare_paths(a.1, b.1)));
         }
         let mut members: Vec<_> = playlist.tracks.iter().filter_map(track).collect();
-        // Somebody has put each of these in its place, so they are not drawn.
+        // Each of these was put in its place, so they are not drawn.
         let placed = if playlist.shuffle { 0 } else { members.len() };
         members.extend(found.into_iter().map(|(_, id, track)| (id, track)));
         if !self.is_meant_for_inserts(playlist, &members) {
