@@ -18,6 +18,7 @@ const CLIENTS: &[&str] = &[
     "proto/shows.proto",
     "proto/episodes.proto",
     "proto/alerts.proto",
+    "proto/aliases.proto",
     "proto/station.proto",
     "proto/etcd/mvccpb.proto",
     "proto/etcd/authpb.proto",
@@ -44,6 +45,7 @@ const SETTINGS: &[&str] = &[
     "DownloadSettings",
     "DjSettings",
     "AddAlertRequest",
+    "AliasSettings",
     "EpisodeEdit",
 ];
 const DERIVE_SERDE: &str =
@@ -73,6 +75,7 @@ const RESPONSES: &[&str] = &[
     "AuditEntry",
     "HookInfo",
     "AlertInfo",
+    "AliasInfo",
     "DeliveryInfo",
     "IncidentInfo",
     "HistoryCoverage",
@@ -106,6 +109,9 @@ const RESPONSES: &[&str] = &[
     "SpotsReply",
     "SpotInfo",
     "SpotAiring",
+    "TimelineEntry",
+    "TimelineAlert",
+    "AirTime",
     "EpisodeInfo",
     "ChapterInfo",
     "UploadInfo",

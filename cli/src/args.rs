@@ -5,6 +5,7 @@ use std::{path::PathBuf, time::Duration};
 use clap::{Parser, Subcommand, ValueEnum};
 
 use crate::{
+    alias::AliasCommand,
     api_tokens::ApiTokenCommand,
     bans::BanCommand,
     bin::{BinCommand, Purge},
@@ -97,7 +98,7 @@ pub(crate) enum Output {
     Table,
     /// JSON for scripts
     Json,
-    /// CSV for spreadsheets (stats, history, spots and report only)
+    /// CSV for spreadsheets (stats, history, spots, timeline and report only)
     Csv,
 }
 
@@ -241,6 +242,9 @@ pub(crate) enum Command {
     /// Manage your own DNS records in the cluster's domain, such as those for mail and a website
     #[command(subcommand)]
     Dns(DnsCommand),
+    /// Keep old addresses working: links, ports, pages and feeds from a previous server
+    #[command(subcommand)]
+    Alias(AliasCommand),
     /// Ban listeners by address, network or user agent
     Ban {
         #[command(subcommand)]

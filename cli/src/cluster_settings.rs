@@ -59,6 +59,7 @@ Settings:
   library-cache     keep the tracks only in the archive, and cache this much of them on each node
   station-name      name of the station on the public page and in the console
   station-color     colour of the public page and the player, such as 4f3fd0
+  station-logo      logo on the public page: a URL, or file:NAME from put-file
   main-mount        mount that the public page lists first, and that the player plays by default
   insecure-logins   whether console logins and API tokens are accepted over plain HTTP
   public-metrics    whether /metrics and /status.json need no login";

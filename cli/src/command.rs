@@ -79,6 +79,7 @@ impl Session {
             Command::LinkSecret { command } => self.link_secret(command).await,
             Command::Ban { command } => self.ban(command).await,
             Command::Dns(command) => self.dns(command).await,
+            Command::Alias(command) => self.alias(command).await,
             Command::File(command) => self.file(command).await,
             Command::Route { command: RouteCommand::Explain { ip, mount } } => self.explain_route(*ip, mount).await,
             Command::ListMounts => self.list().await,
@@ -316,6 +317,7 @@ macro_rules! rpc_clients {
 rpc_clients!(
     admin_client::AdminClient,
     alerts_client::AlertsClient,
+    aliases_client::AliasesClient,
     bin_client::BinClient,
     downloads_client::DownloadsClient,
     episodes_client::EpisodesClient,

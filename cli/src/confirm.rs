@@ -72,7 +72,7 @@ fn question(command: &Command) -> Option<Question> {
         Command::Ops(OpsCommand::Apply { prune: true, dry_run: false, yes, .. }) => (
             "apply --prune".into(),
             "Delete all mounts that are not in the file, with their shows and episodes, and whatever its lists of DJs, shows, \
-             playlists, downloads and alerts omit (--dry-run lists them)?".into(),
+             playlists, downloads, alerts and aliases omit (--dry-run lists them)?".into(),
             yes,
         ),
         Command::ResetPassword { name, yes } => {
@@ -187,6 +187,7 @@ fn question(command: &Command) -> Option<Question> {
         | Command::Ban { .. }
         | Command::Cert(_)
         | Command::Dns(_)
+        | Command::Alias(_)
         | Command::Route { .. }
         | Command::Source { command: SourceCommand::Takeover { .. } }
         | Command::File(FileCommand::Put { .. } | FileCommand::List)

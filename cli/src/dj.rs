@@ -36,7 +36,7 @@ pub(crate) enum DjCommand {
         #[command(flatten)]
         settings: Options<DjSettings>,
     },
-    /// Change a DJ's weekly slots, priority or dates, without changing their password
+    /// Change a DJ's weekly slots, priority, dates or use of the library, without changing their password
     #[command(
         after_help = "Example: radioctl dj edit /live.ogg anna --slot \"Tue 20:00-22:00\" --slot \"Sat 22:00-02:00\""
     )]
@@ -54,6 +54,13 @@ pub(crate) enum DjCommand {
     List {
         /// The mount's path
         mount: String,
+    },
+    /// Print a link at which a DJ chooses their password; the current one works until then
+    Invite {
+        /// The mount's path
+        mount: String,
+        /// The DJ's name
+        name: String,
     },
     /// Generate a new password for a DJ (shown only once), and disconnect them
     ResetPassword {
@@ -167,6 +174,7 @@ impl Session {
                 let note = self.time_zone_note(&djs).await;
                 Ok(self.format_outcome(|| render::djs(mount, &djs, self.style) + &note, to_json))
             }
+            DjCommand::Invite { mount, name } => self.invite_dj(mount, name).await,
             DjCommand::ResetPassword { mount, name, .. } => {
                 let (mount, dj, password) = self.new_dj_password(mount, name).await?;
                 let to_json = || OneDj { dj: Dj::new(dj.clone(), Some(password.clone())) };

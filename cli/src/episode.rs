@@ -1,6 +1,7 @@
 //! The `episode` commands.
 
 mod audio;
+mod details;
 
 use std::{path::PathBuf, time::Duration};
 
@@ -11,6 +12,7 @@ use autoradio_proto::admin::{
 use clap::{Args, Subcommand};
 use serde_json::json;
 
+use self::details::Details;
 use crate::{
     command::{Connection, Outcome, Session},
     duration::parse_position_ms,
@@ -39,17 +41,32 @@ pub(crate) enum EpisodeCommand {
         #[arg(long)]
         untrimmed: bool,
     },
-    /// Change an episode's title or description
-    #[command(group = clap::ArgGroup::new("texts").required(true).multiple(true))]
+    /// Upload an episode that has no broadcast
+    Add {
+        #[command(flatten)]
+        show: ShowName,
+        /// The audio file. Its name is the default title
+        file: PathBuf,
+        #[command(flatten)]
+        details: Details,
+    },
+    /// Change an episode's title, description, number or cover
     Edit {
         #[command(flatten)]
         name: EpisodeName,
-        /// The title; "" selects the show's name and the date
-        #[arg(long, group = "texts", value_name = "TEXT")]
-        title: Option<String>,
-        /// The description
-        #[arg(long, group = "texts", value_name = "TEXT")]
-        description: Option<String>,
+        #[command(flatten)]
+        details: Details,
+        /// Remove its own cover
+        #[arg(long, conflicts_with = "cover")]
+        no_cover: bool,
+    },
+    /// Delete an uploaded episode for good
+    Delete {
+        #[command(flatten)]
+        name: EpisodeName,
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
     },
     /// Cut off an episode's start or end
     #[command(group = clap::ArgGroup::new("positions").required(true).multiple(true))]
@@ -104,7 +121,7 @@ pub(crate) struct Selection {
 pub(crate) struct EpisodeName {
     #[command(flatten)]
     show: ShowName,
-    /// The episode's id, its date such as 2027-01-05, or "latest"
+    /// The episode's id, its date such as 2027-01-05, "latest", or guid:GUID
     episode: String,
 }
 
@@ -142,10 +159,9 @@ impl Session {
             EpisodeCommand::List(selection) => self.list_episodes(selection).await,
             EpisodeCommand::Info(name) => self.find_episode("info", name).await.map(|it| self.one_episode(&it, &[])),
             EpisodeCommand::Get { name, untrimmed } => self.get_episode(name, *untrimmed).await,
-            EpisodeCommand::Edit { name, title, description } => {
-                let edit = EpisodeEdit { title: title.clone(), description: description.clone(), ..Default::default() };
-                self.edit_episode("edit", name, edit).await
-            }
+            EpisodeCommand::Add { show, file, details } => self.add_episode(show, file, details).await,
+            EpisodeCommand::Edit { name, details, no_cover } => self.describe_episode(name, details, *no_cover).await,
+            EpisodeCommand::Delete { name, yes } => self.delete_episode(name, *yes).await,
             EpisodeCommand::Trim { name, start, end, undo } => {
                 let [trim_start_ms, trim_end_ms] = [start, end].map(|ms| ms.or(undo.then_some(0)));
                 let session = Self { timeout: self.timeout.max(TRIM_TIMEOUT), ..self.clone() };
@@ -204,10 +220,19 @@ impl Session {
     }
 
     async fn edit_episode(&self, verb: &str, name: &EpisodeName, edit: EpisodeEdit) -> Result<Outcome, CliError> {
+        Ok(self.one_episode(&self.send_episode_edit(verb, name, edit).await?, &[]))
+    }
+
+    async fn send_episode_edit(
+        &self,
+        verb: &str,
+        name: &EpisodeName,
+        edit: EpisodeEdit,
+    ) -> Result<EpisodeInfo, CliError> {
         let (what, [mount, show, episode]) = (describe(verb, &name.parts()), name.parts());
         let request = EditEpisodeRequest { mount, show, episode, edit: Some(edit) };
         let call = async |mut client: Episodes| client.edit_episode(request).await;
-        Ok(self.one_episode(&self.call(&what, Effect::Changes, call).await?, &[]))
+        self.call(&what, Effect::Changes, call).await
     }
 
     fn one_episode(&self, episode: &EpisodeInfo, warnings: &[String]) -> Outcome {

@@ -113,6 +113,8 @@ fn answer(status: &Status) -> String {
         Code::DeadlineExceeded | Code::Cancelled if !message.contains("majority") => {
             format!("{message} (the change may have been applied, or the cluster may have no majority)")
         }
+        // The node's message also appears in the console, which has a checkbox instead.
+        _ if message.ends_with("allow private addresses") => format!("{message} with --allow-private"),
         _ => message,
     }
 }
@@ -182,6 +184,12 @@ mod tests {
         );
         assert!(refused(Status::deadline_exceeded("not done in 5 s")).contains("majority"));
         assert_eq!(refused(Status::not_found("no mount /a")), "create-mount /a failed: no mount /a");
+    }
+
+    #[test]
+    fn refused_private_address_names_the_option() {
+        let refusal = Status::invalid_argument("localhost is this machine; an owner can allow private addresses");
+        assert!(answer(&refusal).ends_with("allow private addresses with --allow-private"));
     }
 
     #[test]

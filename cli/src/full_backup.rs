@@ -36,9 +36,9 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(600);
 const S3: &str = "s3://";
 
 pub(crate) const RESTORE_HELP: &str = "\
-An ITEM is a name, a folder of tracks, or a kind: mounts, djs, shows, episodes, uploads, playlists, tracks, files, dns,
-settings, history or recordings. KIND:NAME limits a name to one kind, as in show:Jazz. A mount includes its DJs, shows
-and own music, and a show includes its episodes.";
+An ITEM is a name, a folder of tracks, or a kind: mounts, djs, shows, episodes, uploads, playlists, tracks, files, dns, \
+aliases, settings, history or recordings. KIND:NAME limits a name to one kind, as in show:Jazz. A mount includes its DJs, \
+shows, aliases and own music, and a show includes its episodes.";
 
 /// Subcommands of `backup`.
 #[derive(Debug, clap::Subcommand)]

@@ -1,9 +1,10 @@
-//! The commands `stats`, `history`, `spots` and `report`. Results go to standard output, and notices to standard error.
+//! The commands `stats`, `history`, `spots`, `timeline` and `report`. Results go to standard output, and notices to standard error.
 
 mod args;
 mod chart;
 mod spots;
 mod spreadsheet;
+mod timeline;
 mod views;
 
 use std::io::{self, Write};
@@ -16,11 +17,12 @@ pub(crate) use self::{
     args::{Grouping, HistoryCommand, TIMES},
     chart::chart,
     spots::{Airing, Spot, Spots},
+    timeline::{AirTime, Months, Timeline, TimelineEntry},
     views::{Coverage, Figures, Play, Plays, Report, SessionLengths, Stats},
 };
 use self::{
-    args::{HistoryArgs, ReportArgs, ReportKind, SpotsArgs, StatsArgs},
-    spreadsheet::{plays_csv, spots_csv, stats_csv},
+    args::{HistoryArgs, ReportArgs, ReportKind, SpotsArgs, StatsArgs, TimelineArgs},
+    spreadsheet::{months_csv, plays_csv, spots_csv, stats_csv, timeline_csv},
 };
 use crate::{
     args::Output,
@@ -45,6 +47,7 @@ impl Session {
             HistoryCommand::Stats(args) => self.stats(args).await,
             HistoryCommand::History(args) => self.plays(args).await,
             HistoryCommand::Spots(args) => self.spots(args).await,
+            HistoryCommand::Timeline(args) => self.timeline(args).await,
             HistoryCommand::Report(args) => self.report(args).await,
         }
     }
@@ -129,6 +132,22 @@ impl Session {
         let spots = Spots::new(&request, replies, &calendar);
         let text = || render::spots(&spots, [request.from_ms, request.until_ms], &calendar, self.style);
         self.show_history(&spots, &spots.coverage, text, || spots_csv(&spots, io::stdout()))
+    }
+
+    async fn timeline(&self, args: &TimelineArgs) -> Result<Outcome, CliError> {
+        let what = format!("timeline {}", args.history.mount);
+        let (mut client, calendar) = self.calendar(&what).await?;
+        let request = args.request(&calendar)?;
+        let replies = self.collect(&what, client.timeline(request.clone()), |_| Ok(())).await?;
+        if args.months {
+            let months = Months::new(&request, replies, &calendar);
+            let text = || render::months_on_air(&months, self.style);
+            return self.show_history(&months, &months.coverage, text, || months_csv(&months, io::stdout()));
+        }
+        let timeline = Timeline::new(&request, replies, &calendar);
+        let timeline = timeline.ok_or(CliError::Incomplete { what, lacks: "the total" })?;
+        let text = || render::timeline(&timeline, &calendar, self.style);
+        self.show_history(&timeline, &timeline.coverage, text, || timeline_csv(&timeline, io::stdout()))
     }
 
     fn show_history(

@@ -5,6 +5,7 @@
 //! exit codes are in `error::CliError`.
 
 mod api_tokens;
+mod alias;
 mod args;
 mod bans;
 mod bin;
@@ -127,7 +128,8 @@ fn check_environment() -> Result<(), String> {
 fn run(args: Args) -> Result<Exit, CliError> {
     check_environment().map_err(CliError::Usage)?;
     if args.output == Output::Csv && !matches!(args.command, Command::History(_)) {
-        return Err(CliError::Usage("only stats, history, spots and report support -o csv: use -o json".into()));
+        let message = "only stats, history, spots, timeline and report support -o csv: use -o json";
+        return Err(CliError::Usage(message.into()));
     }
     if let Command::Send(what) = &args.command {
         if args.server.is_some() || args.socket.is_some() {

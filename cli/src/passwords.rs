@@ -1,10 +1,10 @@
-//! `user invite`, `user set-password` and `dj reset-password`.
+//! `user invite`, `user set-password`, `dj invite` and `dj reset-password`.
 
 use std::path::Path;
 
 use autoradio_proto::admin::{
-    DjInfo, InviteUserRequest, MountInfo, ResetDjPasswordRequest, SetUserPasswordRequest,
-    passwords_client::PasswordsClient,
+    DjInfo, InviteDjRequest, InviteUserReply, InviteUserRequest, MountInfo, ResetDjPasswordRequest,
+    SetUserPasswordRequest, passwords_client::PasswordsClient,
 };
 use serde_json::json;
 
@@ -21,6 +21,18 @@ impl Session {
         let what = format!("user invite {}", request.name);
         let call = async |mut passwords: Passwords| passwords.invite_user(request).await;
         let reply = self.call(&what, Effect::Changes, call).await?;
+        self.print_invitation(what, reply)
+    }
+
+    pub(crate) async fn invite_dj(&self, mount: &str, name: &str) -> Result<Outcome, CliError> {
+        let what = format!("dj invite {mount} {name}");
+        let request = InviteDjRequest { mount: mount.into(), name: name.into() };
+        let call = async |mut passwords: Passwords| passwords.invite_dj(request).await;
+        let reply = self.call(&what, Effect::Changes, call).await?;
+        self.print_invitation(what, reply)
+    }
+
+    fn print_invitation(&self, what: String, reply: InviteUserReply) -> Result<Outcome, CliError> {
         let invitation = reply.invitation.ok_or(CliError::Incomplete { what, lacks: "the invitation" })?;
         self.explain(&render::invitation_notes(&invitation, &reply.advice, self.style))?;
         let advice = (!reply.advice.is_empty()).then_some(&reply.advice);

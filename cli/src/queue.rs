@@ -92,8 +92,8 @@ impl Session {
         Ok(self.format_outcome(to_text, || json::queue(&queue)))
     }
 
-    /// A queue without times of day needs no time zone, so a skip works also if the zone cannot be loaded.
-    async fn calendar_if(&self, is_needed: bool, what: &str) -> Result<Calendar, CliError> {
+    /// A command without times of day needs no time zone, so a skip works also if the zone cannot be loaded.
+    pub(crate) async fn calendar_if(&self, is_needed: bool, what: &str) -> Result<Calendar, CliError> {
         if is_needed { Ok(self.calendar(what).await?.1) } else { Ok(Calendar::utc()) }
     }
 }

@@ -24,7 +24,7 @@ type Shows = ShowsClient<Connection>;
 #[derive(Debug, Subcommand)]
 pub(crate) enum ShowCommand {
     /// Add a show to a mount's schedule
-    #[command(mut_arg("slot", |slots| slots.required(true)))]
+    #[command(mut_arg("slot", |slots| slots.required_unless_present_any(["podcast", "listen-again"])))]
     Create {
         /// The mount
         mount: String,

@@ -153,7 +153,7 @@ impl Session {
         match command {
             UserCommand::Add { name, role, prefix } => {
                 let prefix = prefix.clone().unwrap_or_default();
-                let request = AddUserRequest { name: name.clone(), role: role.clone(), prefix };
+                let request = AddUserRequest { name: name.clone(), role: role.clone(), prefix, ..Default::default() };
                 let call = async |mut people: People| people.add_user(request).await;
                 let what = format!("user add {name}");
                 let reply = self.call(&what, Effect::Changes, call).await?;

@@ -24,6 +24,9 @@ impl Destination for UploadShowAudioRequest {
     type Reply = UploadShowAudioReply;
 
     fn command(&self) -> String {
+        if self.new_episode.is_some() {
+            return format!("episode add {} {}", self.mount, self.show);
+        }
         let parts = [&self.mount, &self.show, &self.broadcast].map(String::clone);
         describe(if self.is_episode { "replace" } else { "upload" }, &parts)
     }
@@ -39,19 +42,19 @@ impl Destination for UploadShowAudioRequest {
 }
 
 impl Session {
-    pub(super) async fn upload_show_audio(
+    /// Sends a file for the purpose that the request names. Returns the final reply, and the warnings that it printed.
+    pub(super) async fn send_show_audio(
         &self,
-        [mount, show, broadcast]: [String; 3],
+        purpose: UploadShowAudioRequest,
         file: &Path,
-        is_episode: bool,
-    ) -> Result<Outcome, CliError> {
+    ) -> Result<(UploadShowAudioReply, Vec<String>), CliError> {
         let unreadable = |reason: String| CliError::Usage(format!("cannot read {}: {reason}", file.display()));
         let metadata = tokio::fs::metadata(file).await.map_err(|error| unreadable(error.to_string()))?;
         if !metadata.is_file() {
             return Err(unreadable("it is not a regular file".into()));
         }
         let name = file.file_name().unwrap_or_default().to_string_lossy().replace(char::is_control, " ");
-        let destination = UploadShowAudioRequest { mount, show, broadcast, is_episode, name, ..Default::default() };
+        let destination = UploadShowAudioRequest { name, ..purpose };
         let (what, bytes) = (destination.command(), metadata.len());
         let mut client = Episodes::on(self.connect(Instant::now() + self.timeout).await?);
         let (session, bar) =
@@ -72,8 +75,20 @@ impl Session {
             }
             TransferError::Node(error) => *error,
         })?;
-        let warnings = Vec::from_iter(Some(reply.warning).filter(|warning| !warning.is_empty()));
+        let warnings = Vec::from_iter(Some(reply.warning.clone()).filter(|warning| !warning.is_empty()));
         self.warn(&warnings)?;
+        Ok((reply, warnings))
+    }
+
+    pub(super) async fn upload_show_audio(
+        &self,
+        [mount, show, broadcast]: [String; 3],
+        file: &Path,
+        is_episode: bool,
+    ) -> Result<Outcome, CliError> {
+        let purpose = UploadShowAudioRequest { mount, show, broadcast, is_episode, ..Default::default() };
+        let what = purpose.command();
+        let (reply, warnings) = self.send_show_audio(purpose, file).await?;
         match (reply.episode, reply.upload) {
             (Some(episode), _) => Ok(self.one_episode(&episode, &warnings)),
             (_, Some(upload)) => Ok(self.format_outcome(

@@ -1,7 +1,8 @@
 //! The command-line options, and the requests that they describe. The doc comments on the clap types are the help text.
 
 use autoradio_proto::admin::{
-    PlaysRequest, RoyaltyReportRequest, SpotsRequest, StatsRequest, royalty_report_request, stats_request,
+    PlaysRequest, RoyaltyReportRequest, SpotsRequest, StatsRequest, TimelineRequest, royalty_report_request,
+    stats_request,
 };
 use clap::{Args, Subcommand, ValueEnum, builder::NonEmptyStringValueParser};
 use jiff::ToSpan;
@@ -30,6 +31,11 @@ pub(crate) enum HistoryCommand {
         Example: radioctl spots /live.mp3 --from yesterday --until today\n\
         Example: radioctl spots /live.mp3 --playlist bakery --from 2026-12 --until 2027-01 -o csv"))]
     Spots(SpotsArgs),
+    /// Show what a mount had on air, its outages with their causes, and the alerts and changes of that time
+    #[command(after_help = format!("{TIMES}\n\n\
+        Example: radioctl timeline /live.mp3 --from \"yesterday 20:00\"\n\
+        Example: radioctl timeline /live.mp3 --months"))]
+    Timeline(TimelineArgs),
     /// Write a month's royalty report to standard output, and list the plays that lack required fields
     #[command(after_help = "\
         Example: radioctl report soundexchange --month 2026-12 --service \"Radio X\" > report.txt\n\
@@ -148,6 +154,31 @@ impl SpotsArgs {
         let PlaysRequest { mount, from_ms, until_ms } = self.history.request(calendar)?;
         let (playlist, track) = (self.playlist.clone().unwrap_or_default(), self.track.clone().unwrap_or_default());
         Ok(SpotsRequest { mount, from_ms, until_ms, playlist, track })
+    }
+}
+
+/// The options of `timeline`.
+#[derive(Debug, Args)]
+pub(crate) struct TimelineArgs {
+    #[command(flatten)]
+    pub history: HistoryArgs,
+    /// Show each month's share of time on air instead, by default for 12 months
+    #[arg(long)]
+    pub months: bool,
+}
+
+impl TimelineArgs {
+    /// Builds the request.
+    pub(crate) fn request(&self, calendar: &Calendar) -> Result<TimelineRequest, TimeError> {
+        let HistoryArgs { mount, from, until } = &self.history;
+        let (from_ms, until_ms) = calendar.range(from.as_deref(), until.as_deref(), |last| {
+            if self.months {
+                last.first_of_month()?.checked_sub(11.months())?.start_of_day()
+            } else {
+                last.checked_sub(24.hours())
+            }
+        })?;
+        Ok(TimelineRequest { mount: mount.clone(), from_ms, until_ms, by_month: self.months })
     }
 }
 

@@ -7,6 +7,7 @@ use autoradio_text::sanitize;
 use super::{
     Grouping,
     spots::{Airing, Spots},
+    timeline::{AirTime, Months, Timeline, TimelineEntry},
     views::{Figures, Play, Plays, SessionLengths, Stats},
 };
 
@@ -71,6 +72,30 @@ pub(crate) fn spots_csv(spots: &Spots, out: impl io::Write) -> io::Result<()> {
         cells
     };
     write(out, header.split(' ').map(String::from).collect(), spots.airings.iter().map(row))
+}
+
+/// Writes one row per entry, without the alerts and the changes.
+pub(crate) fn timeline_csv(timeline: &Timeline, out: impl io::Write) -> io::Result<()> {
+    let header = "from until length_s kind name show playlists titles causes recording";
+    let row = |it: &TimelineEntry| {
+        let mut cells = vec![it.from.clone(), it.until.clone(), it.length_s.to_string(), text(Some(&it.kind))];
+        cells.extend([text(it.name.as_ref()), text(it.show.as_ref()), text(Some(&it.playlists.join("; ")))]);
+        cells.extend([it.titles.to_string(), text(Some(&it.causes.join("; "))), text(it.recording.as_ref())]);
+        cells
+    };
+    write(out, header.split(' ').map(String::from).collect(), timeline.entries.iter().map(row))
+}
+
+/// Writes one row per month.
+pub(crate) fn months_csv(months: &Months, out: impl io::Write) -> io::Result<()> {
+    let header = "month on_air_share outages on_air_s fallback_s outage_s idle_s unknown_s";
+    let row = |it: &AirTime| {
+        let share = it.on_air_share.map(|share| share.to_string()).unwrap_or_default();
+        let mut cells = vec![text(it.month.as_ref()), share, it.outages.to_string()];
+        cells.extend([it.on_air_s, it.fallback_s, it.outage_s, it.idle_s, it.unknown_s].map(|time| time.to_string()));
+        cells
+    };
+    write(out, header.split(' ').map(String::from).collect(), months.months.iter().map(row))
 }
 
 fn write(mut out: impl io::Write, header: Vec<String>, rows: impl Iterator<Item = Vec<String>>) -> io::Result<()> {

@@ -45,10 +45,11 @@ impl Session {
             restrict_to_old_settings(&mut request)?;
         }
         let has_parts = request.mounts.iter().any(|mount| mount.djs.is_some() || mount.shows.is_some());
-        if has_parts || request.playlists.is_some() || request.downloads.is_some() || request.alerts.is_some() {
+        let has_lists = request.playlists.is_some() || request.downloads.is_some() || request.alerts.is_some();
+        if has_parts || has_lists || request.aliases.is_some() {
             let probe = ApplyMountsRequest { dry_run: true, ..ApplyMountsRequest::default() };
             if !self.apply_mounts("apply", Ops::new(connection.clone()), probe).await?.applies_all_kinds {
-                let what = "the file has DJs, shows, playlists, downloads or alerts";
+                let what = "the file has DJs, shows, playlists, downloads, alerts or aliases";
                 return Err(CliError::Usage(format!("apply: {what}, but {}; nothing was changed", old_node::ADVICE)));
             }
         }

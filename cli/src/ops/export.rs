@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use autoradio_proto::admin::{
-    ApplyMountsRequest, ExportRequest, WantedAlert, WantedDownload, WantedMount, WantedPlaylist,
+    AliasSettings, ApplyMountsRequest, ExportRequest, WantedAlert, WantedDownload, WantedMount, WantedPlaylist,
 };
 use autoradio_settings::{Json, Kind, Setting, Settings};
 use toml::{Table, Value};
@@ -16,9 +16,13 @@ use crate::{
 
 impl Session {
     pub(super) async fn export(&self) -> Result<Outcome, CliError> {
-        let call = async |ops: Ops| ops.max_decoding_message_size(RESPONSE_BYTES_MAX).export(ExportRequest {}).await;
-        let file = to_table(&self.call("export", Effect::Reads, call).await?);
+        let file = self.exported().await?;
         Ok(self.format_outcome(|| file.to_string(), || &file))
+    }
+
+    pub(super) async fn exported(&self) -> Result<Table, CliError> {
+        let call = async |ops: Ops| ops.max_decoding_message_size(RESPONSE_BYTES_MAX).export(ExportRequest {}).await;
+        Ok(to_table(&self.call("export", Effect::Reads, call).await?))
     }
 }
 
@@ -29,7 +33,15 @@ fn to_table(all: &ApplyMountsRequest) -> Table {
     let alerts: Vec<Table> = all.alerts.iter().flat_map(|alerts| &alerts.items).map(alert_table).collect();
     file.extend([("playlists".into(), playlists.into()), ("alerts".into(), alerts.into())]);
     file.extend(all.downloads.as_ref().map(|downloads| ("downloads".into(), downloads_table(&downloads.items).into())));
+    let aliases = all.aliases.as_ref().map(|aliases| aliases.items.iter().map(alias_entry).collect::<Table>());
+    file.extend(aliases.map(|aliases| ("aliases".into(), aliases.into())));
     file
+}
+
+fn alias_entry(AliasSettings { address, mount, kind, show }: &AliasSettings) -> (String, Value) {
+    let given = [("mount", mount), ("kind", kind), ("show", show)].into_iter().filter(|(_, text)| !text.is_empty());
+    let table: Table = given.map(|(key, text)| (key.to_owned(), text.clone().into())).collect();
+    (address.clone(), table.into())
 }
 
 fn downloads_table(downloads: &[WantedDownload]) -> Table {
@@ -132,6 +144,10 @@ mod tests {
             ["/r".shows.Talk]
             description = "two\nlines"
             relay = ["http://a.test/1,2"]
+            [aliases."/public/r/feed"]
+            mount = "/r"
+            kind = "feed"
+            show = "Talk"
             [playlists.all]
             folder = ["/", "Jazz"]
             track = "a, b.mp3"

@@ -10,6 +10,7 @@ mod hook;
 mod import;
 mod mounts_file;
 mod old_node;
+mod report;
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
@@ -36,6 +37,9 @@ pub(crate) enum OpsCommand {
         /// DNS resolver used to check that the domain is delegated to the nodes [default: the node's resolver]
         #[arg(long, value_name = "ADDRESS")]
         resolver: Option<IpAddr>,
+        /// Write the checks, status, settings and log to one new file without secrets, for a bug report [default: autoradio-report-TIME.txt]
+        #[arg(long, value_name = "FILE")]
+        report: Option<Option<PathBuf>>,
     },
     /// Run as a Nagios or Icinga plugin; exits with 0 OK, 1 WARNING, 2 CRITICAL or 3 UNKNOWN
     Check {
@@ -61,16 +65,18 @@ pub(crate) enum OpsCommand {
     },
     /// Print the mounts, DJs, shows, playlists and alerts as a file for apply. It has no passwords or other secrets
     Export,
-    /// Import mounts, passwords, ports, listener rules and audio files from Icecast 2.4 or 2.5; existing mounts are not changed
+    /// Import a station from a backup of AzuraCast, or from the configuration of Icecast 2.4 or 2.5
     Import {
-        /// The Icecast configuration file, or - for standard input
+        /// AzuraCast's backup (ZIP, tar.gz, tzst or an unpacked folder); or icecast.xml, or - to read that from standard input
         file: PathBuf,
-        /// Also create this mount, even though the file does not list it (can be repeated)
+        /// Icecast: also create this mount, even though the file does not list it (can be repeated)
         #[arg(long, value_name = "MOUNT")]
         mount: Vec<String>,
-        /// Skip this mount (can be repeated)
+        /// Icecast: skip this mount (can be repeated)
         #[arg(long, value_name = "MOUNT")]
         except: Vec<String>,
+        #[command(flatten)]
+        azuracast: import::AzuraCastOptions,
         /// Show what would be imported without changing anything
         #[arg(long)]
         dry_run: bool,
@@ -98,12 +104,15 @@ impl Session {
     pub(crate) async fn run_ops(&self, command: &OpsCommand) -> Result<Outcome, CliError> {
         let long_session = Self { timeout: self.timeout.max(SLOW_COMMAND_TIMEOUT), ..self.clone() };
         match command {
-            OpsCommand::Doctor { resolver } => long_session.doctor(*resolver).await,
+            OpsCommand::Doctor { resolver, report: None } => long_session.doctor(*resolver).await,
+            OpsCommand::Doctor { resolver, report: Some(file) } => {
+                long_session.bug_report(file.as_deref(), *resolver).await
+            }
             OpsCommand::Check { mount } => self.check(mount).await,
             OpsCommand::Apply { file, dry_run, prune, .. } => long_session.apply(file, *prune, *dry_run).await,
             OpsCommand::Export => self.export().await,
-            OpsCommand::Import { file, mount, except, dry_run } => {
-                long_session.import(file, mount, except, *dry_run).await
+            OpsCommand::Import { file, mount, except, azuracast, dry_run } => {
+                long_session.import(file, mount, except, azuracast, *dry_run).await
             }
             OpsCommand::Events { only, mount } => self.events(only, mount.as_deref()).await,
             OpsCommand::Alert(command @ AlertCommand::Test { .. }) => long_session.alert(command).await,

@@ -2,9 +2,9 @@
 
 use autoradio_machine::library::Playlist;
 use autoradio_proto::admin::{
-    APPLY_MOUNTS_MAX, AlertSettings, ApplyMountsRequest, DownloadSettings, MountSettings, PlaylistContent,
-    ShowSettings, WantedAlert, WantedAlerts, WantedDj, WantedDjs, WantedDownload, WantedDownloads, WantedMount,
-    WantedPlaylist, WantedPlaylists, WantedShows,
+    APPLY_MOUNTS_MAX, AlertSettings, AliasSettings, ApplyMountsRequest, DownloadSettings, MountSettings,
+    PlaylistContent, ShowSettings, WantedAlert, WantedAlerts, WantedAliases, WantedDj, WantedDjs, WantedDownload,
+    WantedDownloads, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
 };
 use autoradio_settings::{Kind, Settings};
 use autoradio_text::file::{self, spelling};
@@ -18,8 +18,8 @@ use toml_parser::{Source, lexer::TokenKind};
 
 use crate::{library::parse_folder, options::Options};
 
-pub(super) const HELP: &str = r#"The keys are the options of create-mount, dj create, show create, playlist create, download add and alert add.
-A setting that is omitted is reset to its default. Passwords are not changed. radioctl export prints such a file.
+pub(super) const HELP: &str = r#"The keys are the options of create-mount, dj create, show create, playlist create, download add, alert add
+and alias add. A setting that is omitted is reset to its default. Passwords are not changed. radioctl export prints such a file.
 
   ["/live.ogg"]
   title = "Radio X"
@@ -41,6 +41,9 @@ A setting that is omitted is reset to its default. Passwords are not changed. ra
 
   [downloads."News/latest.mp3"]
   url = "https://news.example.org/bulletin.mp3"
+
+  [aliases.":8000/radio.mp3"]
+  mount = "/live.ogg"
 
   [[alerts]]
   channel = "ntfy"
@@ -100,6 +103,7 @@ fn parse_all(mut all: Table) -> Result<ApplyMountsRequest, Mistake> {
     let playlists = named_tables(&mut all, "playlists", parse_playlist)?.map(|items| WantedPlaylists { items });
     let downloads = parse_downloads(&mut all)?.map(|items| WantedDownloads { items });
     let alerts = all.remove("alerts").map(parse_alerts).transpose()?.map(|items| WantedAlerts { items });
+    let aliases = named_tables(&mut all, "aliases", parse_alias)?.map(|items| WantedAliases { items });
     let mounts = all.into_iter().map(|(name, value)| match value {
         Value::Table(table) if name.starts_with('/') => parse_mount(&name, table).map_err(|it| it.within(&name)),
         _ => Err(Mistake::new(
@@ -112,6 +116,7 @@ fn parse_all(mut all: Table) -> Result<ApplyMountsRequest, Mistake> {
         playlists,
         downloads,
         alerts,
+        aliases,
         ..Default::default()
     })
 }
@@ -185,7 +190,9 @@ fn parse_mount(name: &str, mut table: Table) -> Result<WantedMount, Mistake> {
         Some(_) => return Err(Mistake::new("transcode", "transcode must be a table with the keys source and codec")),
         None => None,
     };
-    let dj = |name: &str, table| Ok(WantedDj { name: name.into(), settings: Some(settings::<_, false>(&table)?) });
+    let dj = |name: &str, table| {
+        Ok(WantedDj { name: name.into(), settings: Some(settings::<_, false>(&table)?), ..WantedDj::default() })
+    };
     let show = |name: &str, table| Ok(ShowSettings { name: Some(name.into()), ..settings::<_, false>(&table)? });
     Ok(WantedMount {
         name: name.into(),
@@ -233,6 +240,16 @@ fn parse_download(path: &str, mut table: Table) -> Result<WantedDownload, Mistak
     let (mount, url) = (take("mount")?, take("url")?.ok_or_else(|| Mistake::new("", "a download needs a url"))?);
     let settings = DownloadSettings { path: Some(path.into()), url: Some(url), ..settings::<_, false>(&table)? };
     Ok(WantedDownload { mount: mount.unwrap_or_default(), settings: Some(settings) })
+}
+
+fn parse_alias(address: &str, mut table: Table) -> Result<AliasSettings, Mistake> {
+    let mut take = |key: &str| table.remove(key).map(|value| text(key, &value)).transpose();
+    let (mount, kind, show) = (take("mount")?, take("kind")?.unwrap_or_default(), take("show")?.unwrap_or_default());
+    if let Some(key) = table.keys().next() {
+        return Err(Mistake::new(key, format!("unknown setting {key}; valid settings are mount, kind, show")));
+    }
+    let mount = mount.ok_or_else(|| Mistake::new("", "an alias needs a mount"))?;
+    Ok(AliasSettings { address: address.into(), mount, kind, show })
 }
 
 fn parse_alerts(alerts: Value) -> Result<Vec<WantedAlert>, Mistake> {
@@ -330,6 +347,8 @@ mod tests {
             ("[playlists.a]\nshuffle = true\nshufle = true", "line 3: a: unknown setting shufle"),
             ("[[alerts]]\nchannel = 'json'\nurl = 'x'\n[[alerts]]\nchannel = 'json'", "line 4: alerts: an alert needs"),
             ("[downloads.'a.mp3']\nevery = '5m'", "line 1: a.mp3: a download needs a url"),
+            ("[aliases.'/old']\nmount = '/a'\nknid = 'hls'", "line 3: /old: unknown setting knid"),
+            ("[aliases.'/old']\nkind = 'hls'", "line 1: /old: an alias needs a mount"),
             ("[alerts]\nchannel = 'json'", "line 1: begin each alert"),
         ] {
             let error = read(file.as_bytes()).unwrap_err();

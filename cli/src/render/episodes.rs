@@ -25,7 +25,8 @@ fn utc(time_ms: u64) -> String {
 
 pub(crate) fn episodes(episodes: &[EpisodeInfo], style: OutputStyle) -> String {
     if episodes.is_empty() {
-        return "No episodes. A broadcast becomes one if its mount is recorded, or its show is published or repeated.\n".into();
+        return "No episodes. A broadcast becomes one if its mount is recorded, or its show is published or repeated.\n\
+                To upload one: radioctl episode add MOUNT SHOW FILE\n".into();
     }
     let columns = [
         ("MOUNT", Column::Text),
@@ -51,15 +52,23 @@ pub(crate) fn episodes(episodes: &[EpisodeInfo], style: OutputStyle) -> String {
 /// The output of `episode info`, and of each change.
 pub(crate) fn episode(it: &EpisodeInfo) -> String {
     let state = match it.state.as_str() {
+        "public" if it.source == "upload" => format!("public since {}", utc(it.start_ms)),
         "public" => format!("public until {}", utc(it.expires_ms)),
+        "scheduled" => format!("public from {}", utc(it.start_ms)),
         "private" => "private, because the show is not published".into(),
         other => other.into(),
     };
     let source = match it.source.as_str() {
         "fallback" => "what played instead, because the show's own audio was missing",
-        "replacement" => "an uploaded file",
+        "replacement" | "upload" => "an uploaded file",
         _ => "the broadcast",
     };
+    let stored = match it.kept_until_ms {
+        Some(ms) => format!("until {}", utc(ms)),
+        None if it.source == "upload" => "until it is deleted".into(),
+        None => "while a repeat needs it".into(),
+    };
+    let number = |number: Option<u32>| number.map(|it| it.to_string()).unwrap_or_default();
     let mut rows = vec![
         ("mount", it.mount.clone()),
         ("show", it.show_name.clone()),
@@ -68,10 +77,11 @@ pub(crate) fn episode(it: &EpisodeInfo) -> String {
         ("state", state),
         ("audio", format!("{}, {}, {}", clock(it.length_ms), size::show(it.bytes), it.content_type)),
         ("source", source.into()),
-        (
-            "stored",
-            it.kept_until_ms.map_or_else(|| "while a repeat needs it".into(), |ms| format!("until {}", utc(ms))),
-        ),
+        ("stored", stored),
+        ("season", number(it.season)),
+        ("number", number(it.number)),
+        ("cover", if it.has_cover { "its own" } else { "" }.into()),
+        ("guid", it.guid.clone()),
     ];
     if (it.trim_start_ms, it.trim_end_ms) != (0, it.untrimmed_length_ms) {
         let [start, end, whole] = [it.trim_start_ms, it.trim_end_ms, it.untrimmed_length_ms].map(clock);

@@ -10,10 +10,14 @@ use super::{
 use crate::sanitize;
 
 /// The changes that an import has made, or that a dry run would make.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ImportReport {
+    /// The program that the station moves from.
+    pub(crate) source: &'static str,
     pub(crate) dry_run: bool,
     pub(crate) reply: ApplyMountsReply,
+    /// Further work, one line each.
+    pub(crate) steps: Vec<String>,
     /// The name and the local path of each uploaded file.
     pub(crate) files: Vec<(String, String)>,
     /// The number of added listener accounts, by mount.
@@ -33,6 +37,7 @@ pub(crate) struct ImportReport {
 pub(crate) fn imported(report: &ImportReport, style: OutputStyle) -> String {
     let heading = |text: String| style.paint(Colour::Bold, &sanitize::line(&text)) + "\n";
     let mut out = mount_changes(&report.reply, style);
+    out.extend(report.steps.iter().cloned().map(heading));
     out.extend(report.files.iter().map(|(name, path)| heading(format!("upload {path} as file:{name}"))));
     out.extend(
         report
@@ -49,7 +54,7 @@ pub(crate) fn imported(report: &ImportReport, style: OutputStyle) -> String {
     }
     out += &notes_and_totals(&report.reply, &report.notes, report.dry_run, style);
     if !report.reply.failure.is_empty() {
-        return out + "Keep Icecast running until the import is complete.\n";
+        return format!("{out}Keep {} running until the import is complete.\n", report.source);
     }
     out += &format!("\n{}\n", style.wrap(&sanitize::line(&report.next_step), 0));
     if report.must_change.is_empty() {

@@ -2,6 +2,7 @@
 
 mod api_tokens;
 mod certificate;
+mod aliases;
 mod cluster_settings;
 mod dj;
 mod dns;
@@ -32,6 +33,7 @@ mod shows;
 mod spots;
 mod status;
 mod table;
+mod timeline;
 mod token;
 mod units;
 mod users;
@@ -41,6 +43,7 @@ pub(crate) mod example;
 
 pub(crate) use api_tokens::{api_tokens, console_link_notes, new_api_token};
 pub(crate) use certificate::certificate;
+pub(crate) use aliases::{alias, aliases};
 pub(crate) use cluster_settings::{setting, settings};
 pub(crate) use dj::{djs, new_dj};
 pub(crate) use dns::{added_dns_record, deleted_dns_records, dns_records};
@@ -67,6 +70,7 @@ pub(crate) use route::route;
 pub(crate) use shows::{broadcasts, show_details, shows};
 pub(crate) use spots::spots;
 pub(crate) use status::status;
+pub(crate) use timeline::{months_on_air, timeline};
 pub(crate) use token::tokens;
 pub(crate) use users::{added, audit, deleted_user, invitation_notes, password_reset, users};
 

@@ -17,14 +17,27 @@ type Result<T> = std::result::Result<T, Box<dyn Error>>;
 const SHELL: &str = "index.html";
 const PRELOADS_MARKER: &str = "<!-- module preloads -->\n";
 /// The path prefixes of the modules that the first page needs. Without preloads, each level of imports costs a round trip.
-const PRELOADED: [&str; 8] = [
-    "advice/",
+const PRELOADED: [&str; 21] = [
     "lib/",
     "shell/",
-    "pages/overview.js",
-    "pages/overview/",
+    "pages/episodes/position.js",
+    "pages/mounts/countdowns.js",
+    "pages/mounts/deck.js",
+    "pages/mounts/entries.js",
+    "pages/mounts/live-queue.js",
+    "pages/mounts/mount.js",
+    "pages/mounts/pins.js",
+    "pages/mounts/player.js",
+    "pages/mounts/queue.js",
+    "pages/mounts/studio-rules.js",
+    "pages/mounts/studio.js",
+    "pages/on-air.js",
+    "pages/on-air/",
+    "pages/parts/ffmpeg.js",
     "pages/parts/listener-chart.js",
     "pages/parts/mount-table.js",
+    "pages/parts/track-field.js",
+    "pages/parts/tracks.js",
     "pages/servers/wording.js",
 ];
 

@@ -56,6 +56,7 @@ pub fn router(ctx: Context) -> Router {
     let admin = ctx.admin();
     let web = autoradio_api::router(admin.clone())
         .merge(autoradio_console::assets())
+        .merge(autoradio_console::manual())
         .merge(ctx.public.router())
         .merge(console::with_panels(admin.clone()))
         .route_layer(middleware::from_fn(secure));

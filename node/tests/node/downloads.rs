@@ -74,7 +74,7 @@ async fn track_gets_each_new_file_and_keeps_it_if_the_next_is_bad() {
     let (context, (url, _server)) = (cluster.context(0), server(served).await);
     let settings = DownloadSettings { path: Some(PATH.into()), url: Some(url), ..DownloadSettings::default() };
     let refusal = put(context, "", settings.clone()).await.unwrap_err().message().to_owned();
-    assert!(refusal.contains("--allow-private") && !refusal.contains("secret"), "{refusal}");
+    assert!(refusal.contains("allow private addresses") && !refusal.contains("secret"), "{refusal}");
     let first = put(context, "", DownloadSettings { allow_private: Some(true), ..settings }).await.unwrap();
     assert!(first.state == "fresh" && !format!("{first:?}").contains("secret"), "{first:?}");
     assert_eq!(only_track(context).expires_ms, first.published_ms.map(|ms| ms + 86_400_000));

@@ -122,7 +122,7 @@ async fn records_outlive_their_node_and_refill_a_damaged_database() {
     let names = fs::read_dir(file.parent().unwrap()).unwrap().map(|entry| entry.unwrap().file_name());
     assert!(names.into_iter().any(|name| name.to_string_lossy().starts_with("history.db.damaged-")));
 
-    wait_for_warning(context, ["the records of n2 since", "the node is unreachable"]).await;
+    wait_for_warning(context, ["the records of n2 since", "the server is unreachable"]).await;
     eventually("an earlier range is complete", async || {
         let (found, coverage) = hours(context, 600_000).await;
         (found == 6_000 && coverage.warnings.is_empty()).then_some(())
@@ -146,7 +146,7 @@ async fn records_wait_for_a_failed_disk_and_a_backup_is_merged() {
     wait_for_reported_copy(failing, healthy).await;
     let (observer, mount) = (&failing.http.reporter.history, MountName::parse("/live.mp3").unwrap());
     drop(observer.play(&mount, observer.now_ms() - 1_000, Play { text: "Queued".into(), ..Play::default() }));
-    wait_for_warning(failing, ["the records of n1", "the node cannot store them"]).await;
+    wait_for_warning(failing, ["the records of n1", "the server cannot store them"]).await;
     assert!(has_problem(failing, "cannot store the listener history"));
 
     let backup = healthy_folder.with_file_name("backup.db");

@@ -1,6 +1,7 @@
 //! Tests the HTTP API below `/api/v1/`.
 
 mod audio_access;
+mod djs;
 mod editing;
 mod episodes;
 mod live;
@@ -8,6 +9,7 @@ mod music;
 mod programme;
 mod roles;
 mod shows;
+mod stations;
 mod volunteers;
 
 use std::net::SocketAddr;

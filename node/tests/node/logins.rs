@@ -32,7 +32,7 @@ async fn start(nodes: usize, level: Level) -> (Cluster, Channel) {
 }
 
 async fn add_user(channel: &Channel, name: &str, role: &str) -> String {
-    let request = AddUserRequest { name: name.into(), role: role.into(), prefix: String::new() };
+    let request = AddUserRequest { name: name.into(), role: role.into(), ..Default::default() };
     PeopleClient::new(channel.clone()).add_user(request).await.expect("the user is added").into_inner().password
 }
 

@@ -56,7 +56,8 @@ impl Station {
 
     /// Adds a user through the admin socket, logs in through the client port, and returns the token.
     pub(crate) async fn person(&self, name: &str, role: &str, prefix: &str) -> String {
-        let request = AddUserRequest { name: name.into(), role: role.into(), prefix: prefix.into() };
+        let request =
+            AddUserRequest { name: name.into(), role: role.into(), prefix: prefix.into(), ..Default::default() };
         let password = self.people().add_user(request).await.expect("the user is added").into_inner().password;
         self.log_in(name, password).await
     }
@@ -110,10 +111,11 @@ async fn owners_operators_and_viewers_have_their_roles_rights() {
     assert_eq!(code(port.status(StatusRequest {}).await), Code::Unauthenticated);
     assert_eq!(code(port.create_mount(create("/x")).await), Code::Unauthenticated);
     assert_eq!(code(port.status(with("made.up", StatusRequest {})).await), Code::Unauthenticated);
-    for token in [&owner, &operator, &viewer] {
+    for (token, wanted) in [(&owner, Code::Ok), (&operator, Code::PermissionDenied), (&viewer, Code::Ok)] {
         port.status(with(token, StatusRequest {})).await.unwrap();
-        port.list_mounts(with(token, ListMountsRequest {})).await.unwrap();
-        port.get_mount(with(token, GetMountRequest { name: "/live".into() })).await.unwrap();
+        let listed = port.list_mounts(with(token, ListMountsRequest {})).await.unwrap().into_inner().mounts;
+        assert_eq!(listed.len(), usize::from(wanted == Code::Ok));
+        assert_eq!(code(port.get_mount(with(token, GetMountRequest { name: "/live".into() })).await), wanted);
     }
     for (token, name, wanted) in [
         (&viewer, "/dj/a", Code::PermissionDenied),
@@ -158,7 +160,7 @@ async fn only_owners_manage_users_and_read_the_audit_log() {
     let mut port = AdminClient::new(station.by_port());
     let mut people = PeopleClient::new(station.by_port());
     for token in [&operator, &viewer] {
-        let add = AddUserRequest { name: "me".into(), role: "owner".into(), prefix: String::new() };
+        let add = AddUserRequest { name: "me".into(), role: "owner".into(), ..Default::default() };
         assert_eq!(code(people.add_user(with(token, add)).await), Code::PermissionDenied);
         assert_eq!(code(people.audit(with(token, AuditRequest { limit: 0 })).await), Code::PermissionDenied);
         assert_eq!(code(people.set_auth(with(token, SetAuthRequest { enabled: false })).await), Code::PermissionDenied);

@@ -21,6 +21,7 @@ use crate::{
 };
 
 mod access;
+mod aliases;
 mod cache;
 mod capacity;
 mod conversion;

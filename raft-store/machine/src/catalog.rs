@@ -5,6 +5,7 @@ use std::sync::Arc;
 use crate::{
     ACME_CHALLENGE_KEY, ALERTS_KEY, Accounts, Alert, Ban, Bans, Event, EventKind, HOOKS_KEY, Hook, KeyValue, LinkKey,
     ListenerAccount, Member, Mount, MountIdentity, MountName, NodeId, Origin, Revision, Settings, Transcoding,
+    alias::{self, Address, Aliases},
     bin::{Bin, BinId},
     dns, identity,
     library::{Library, LibraryKey},
@@ -55,6 +56,8 @@ pub struct Catalog {
     pub link_key: Option<LinkKey>,
     /// The station's own DNS records.
     pub dns_records: dns::Records,
+    /// The further addresses of mounts.
+    pub aliases: Aliases,
     /// The console sessions, login links and API tokens.
     pub logins: Logins,
     /// The tracks and playlists.
@@ -95,21 +98,12 @@ impl Catalog {
                 self.bin.apply(id, put.map(|kv| &kv.value[..]));
                 continue;
             }
+            if let Some(address) = Address::from_key(&event.kv.key) {
+                alias::apply(&mut self.aliases, address, put.map(|kv| &kv.value[..]));
+                continue;
+            }
             match kind {
-                KeyKind::Mount(name) => {
-                    let (mounts, created) = (&mut self.mounts, &mut self.created);
-                    match put.and_then(|kv| Some((Mount::from_json(&kv.value).ok()?, kv.create_revision))) {
-                        Some((mount, revision)) => {
-                            let started = self.identities.get(&name).map_or(0, |identity| identity.started);
-                            created.insert(name.clone(), revision.unsigned_abs().max(started));
-                            mounts.insert(name, Arc::new(mount));
-                        }
-                        None => {
-                            created.remove(&name);
-                            mounts.remove(&name);
-                        }
-                    }
-                }
+                KeyKind::Mount(name) => self.apply_mount_event(name, put),
                 KeyKind::Origin(name) => {
                     let origins = &mut self.origins;
                     match put.and_then(Claim::of) {
@@ -149,6 +143,20 @@ impl Catalog {
                     None => self.apply_listening_event(&event.kv.key, put.map(|kv| &kv.value[..])),
                 },
                 KeyKind::Foreign => {}
+            }
+        }
+    }
+
+    fn apply_mount_event(&mut self, name: MountName, put: Option<&KeyValue>) {
+        match put.and_then(|kv| Some((Mount::from_json(&kv.value).ok()?, kv.create_revision))) {
+            Some((mount, revision)) => {
+                let started = self.identities.get(&name).map_or(0, |identity| identity.started);
+                self.created.insert(name.clone(), revision.unsigned_abs().max(started));
+                self.mounts.insert(name, Arc::new(mount));
+            }
+            None => {
+                self.created.remove(&name);
+                self.mounts.remove(&name);
             }
         }
     }

@@ -29,11 +29,20 @@ pub struct Dj {
     /// The weekly slots in which the DJ may send, in the cluster's time zone. An empty list means no restriction.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub slots: Vec<Slot>,
+    /// Whether the DJ may play the mount's tracks and the shared ones from their page.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub library: bool,
 }
 
 impl Dj {
     /// The valid priorities of a DJ. The mount's own user has priority 0.
     pub const PRIORITIES: RangeInclusive<i32> = -100..=100;
+
+    /// Whether the DJ may use the library. They may prepare a show before their access starts, but not after it ends.
+    #[must_use]
+    pub fn may_use_library(&self, now_ms: u64) -> bool {
+        self.library && self.until_ms.is_none_or(|until_ms| now_ms < until_ms)
+    }
 
     /// Validates the account.
     pub fn check(&self) -> Result<(), InvalidValue> {
@@ -81,13 +90,21 @@ mod tests {
     use crate::{Level, Mount};
 
     #[test]
-    fn slots_are_stored_as_text_and_need_the_seventh_level() {
+    fn library_is_open_until_the_access_ends() {
+        let guest = Dj { library: true, from_ms: Some(10), until_ms: Some(20), ..Dj::default() };
+        assert_eq!([0, 19, 20].map(|now_ms| guest.may_use_library(now_ms)), [true, true, false]);
+        assert!(!Dj::default().may_use_library(0));
+    }
+
+    #[test]
+    fn each_stored_field_needs_its_level() {
         for (stored, level) in [
             (r#"{"password_hash":"x","priority":0,"from_ms":null,"until_ms":null}"#, Level::FIRST),
             (
                 r#"{"password_hash":"x","priority":0,"from_ms":null,"until_ms":null,"slots":["Mon 00:00-24:00","Fri 22:00-Sun 06:00","Sun 23:00-01:00"]}"#,
                 Level::SEVENTH,
             ),
+            (r#"{"password_hash":"x","priority":0,"from_ms":null,"until_ms":null,"library":true}"#, Level::NINTH),
         ] {
             let dj: Dj = serde_json::from_str(stored).unwrap();
             assert_eq!(serde_json::to_string(&dj).unwrap(), stored);

@@ -56,6 +56,7 @@ impl Level {
     /// records who made each grant, and keeps each person's entries in the audit log. Tracks get cues, separate covers
     /// and earlier versions in the bin, and mounts get `level_djs`. Playlists get slots, selections, clocks and
     /// further kinds of inserts, queues get pins and listeners' requests, and tracks can be fetched from URLs.
+    /// Mounts get aliases.
     pub const NINTH: Self = Self(9);
     /// The highest level that this version supports.
     pub const LATEST: Self = Self::NINTH;

@@ -9,6 +9,7 @@
 
 mod alarm;
 mod alert;
+pub mod alias;
 mod audio_access;
 mod audit;
 mod auth;
@@ -101,7 +102,7 @@ pub use listening::{
 };
 pub use machine::{LeaseInfo, Machine};
 pub use member::{MEMBERS_PREFIX, Member, PublicFace};
-pub use mount::{Latency, Mount};
+pub use mount::{Latency, Mount, Picture};
 pub use mount_rights::Right;
 pub use origin::{
     FALLBACK_PRIORITY, IdleTimeout, KindRules, ORIGINS_PREFIX, Origin, OriginKind, RELAY_PRIORITY, Rank, SenderTurn,

@@ -1,5 +1,5 @@
 //! Console sessions, one-time login links and API tokens. They need [`crate::Level::SEVENTH`]. Invitations need
-//! [`crate::Level::EIGHTH`].
+//! [`crate::Level::EIGHTH`], and those of DJs [`crate::Level::NINTH`].
 //!
 //! Each record is a key below `autoradio/cluster/logins/`, named by the hash of its secret. Only [`LoginCommand`]
 //! writes these keys. `apply` reads the records to authorize a caller, so their format is frozen.
@@ -87,7 +87,9 @@ impl Subject {
         }
     }
 
-    fn audit_name(&self) -> String {
+    /// The name under which the audit log records this person's changes.
+    #[must_use]
+    pub fn audit_name(&self) -> String {
         match self {
             Self::User(name) => name.clone(),
             Self::UserLink(name) | Self::OwnerLink(name) => format!("{name} (console link)"),
@@ -137,6 +139,25 @@ pub struct Invitation {
     pub expires_ms: u64,
 }
 
+/// Like [`Invitation`], for a DJ. It ends in the log entry that changes the DJ's password or deletes the DJ.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DjInvitation {
+    /// The DJ's mount.
+    pub mount: MountName,
+    /// The DJ's name.
+    pub name: String,
+    /// The time from which nodes reject the invitation, in milliseconds since 1970.
+    pub expires_ms: u64,
+}
+
+impl DjInvitation {
+    /// The invited DJ.
+    #[must_use]
+    pub fn subject(&self) -> Subject {
+        Subject::Dj { mount: self.mount.clone(), name: self.name.clone() }
+    }
+}
+
 /// An API token. Times are in milliseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiToken {
@@ -173,6 +194,8 @@ pub struct Logins {
     pub tokens: SharedMap<SecretHash, Arc<ApiToken>>,
     /// The unused invitations.
     pub invitations: SharedMap<SecretHash, Arc<Invitation>>,
+    /// The unused invitations of DJs.
+    pub dj_invitations: SharedMap<SecretHash, Arc<DjInvitation>>,
     /// Who made these and other grants. Read it through [`Logins::maker`].
     pub grants: SharedMap<SecretHash, Arc<GrantRecord>>,
 }
@@ -184,7 +207,8 @@ impl Logins {
         let links = self.links.iter().map(|(hash, link)| (hash, Some(link.expires_ms)));
         let tokens = self.tokens.iter().map(|(hash, token)| (hash, token.expires_ms));
         let invitations = self.invitations.iter().map(|(hash, invitation)| (hash, Some(invitation.expires_ms)));
-        let all = sessions.chain(links).chain(tokens).chain(invitations);
+        let of_djs = self.dj_invitations.iter().map(|(hash, invitation)| (hash, Some(invitation.expires_ms)));
+        let all = sessions.chain(links).chain(tokens).chain(invitations).chain(of_djs);
         all.filter(move |(_, expires_ms)| expires_ms.is_some_and(|end_ms| end_ms <= now_ms)).map(|(hash, _)| hash)
     }
 
@@ -207,6 +231,7 @@ impl Logins {
             Some((RecordKind::Link, hash)) => update(&mut self.links, hash, value),
             Some((RecordKind::Token, hash)) => update(&mut self.tokens, hash, value),
             Some((RecordKind::Invitation, hash)) => update(&mut self.invitations, hash, value),
+            Some((RecordKind::DjInvitation, hash)) => update(&mut self.dj_invitations, hash, value),
             Some((RecordKind::Grant, hash)) => update(&mut self.grants, hash, value),
             None => {}
         }
@@ -228,7 +253,10 @@ pub(crate) fn is_login_key(key: &[u8]) -> bool {
 
 /// Whether a key belongs to an API token, an invitation or the record of a grant, which a restored cluster keeps.
 pub(crate) fn survives_restore(key: &[u8]) -> bool {
-    matches!(RecordKind::parse_key(key), Some((RecordKind::Token | RecordKind::Invitation | RecordKind::Grant, _)))
+    matches!(
+        RecordKind::parse_key(key),
+        Some((RecordKind::Token | RecordKind::Invitation | RecordKind::DjInvitation | RecordKind::Grant, _))
+    )
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -237,11 +265,12 @@ pub(crate) enum RecordKind {
     Link,
     Token,
     Invitation,
+    DjInvitation,
     Grant,
 }
 
 impl RecordKind {
-    const ALL: [Self; 5] = [Self::Session, Self::Link, Self::Token, Self::Invitation, Self::Grant];
+    const ALL: [Self; 6] = [Self::Session, Self::Link, Self::Token, Self::Invitation, Self::DjInvitation, Self::Grant];
 
     fn folder(self) -> &'static str {
         match self {
@@ -249,6 +278,7 @@ impl RecordKind {
             Self::Link => "links",
             Self::Token => "tokens",
             Self::Invitation => "invitations",
+            Self::DjInvitation => "dj-invitations",
             Self::Grant => "grants",
         }
     }

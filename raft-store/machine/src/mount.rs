@@ -1,5 +1,6 @@
 //! A mount's configuration, stored as JSON under `autoradio/mounts/PATH`.
 
+mod appearance;
 mod fields;
 mod latency;
 
@@ -13,7 +14,7 @@ pub(crate) use self::fields::{
     check_cover, check_duration, check_hash, check_long_duration, check_text, uploaded_cover,
 };
 use self::fields::{check_shortcode, check_username};
-pub use self::latency::Latency;
+pub use self::{appearance::Picture, latency::Latency};
 use crate::{
     Dj, Fallback, FileName, Level, MountName, Relay, Takeover, Transcode,
     library::{PlayoutFormat, WeightedPlaylist},
@@ -54,7 +55,7 @@ const SEVENTH_LEVEL_FIELDS: [&str; 2] = ["cover", "convert_sources"];
 const EIGHTH_LEVEL_FIELDS: [&str; 6] =
     ["playlist", "playout_bitrate_kbit_per_s", "public_queue", "shows", "shortcode", "latency"];
 /// The fields that need [`Level::NINTH`].
-const NINTH_LEVEL_FIELDS: [&str; 2] = ["playout_format", "level_djs"];
+const NINTH_LEVEL_FIELDS: [&str; 4] = ["playout_format", "level_djs", "station_logo", "station_color"];
 /// More playlists need [`Level::NINTH`].
 const EIGHTH_LEVEL_PLAYLISTS_MAX: usize = 16;
 
@@ -182,6 +183,12 @@ pub struct Mount {
     /// The picture that is shown when a song has none: an http or https URL, or `file:NAME`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub cover: Option<String>,
+    /// The logo on the mount's own public page: an http or https URL, or `file:NAME`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub station_logo: Option<String>,
+    /// The colour of the mount's public page and player, as 3 or 6 hexadecimal digits.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub station_color: Option<String>,
     /// Whether a source in another format is converted to the mount's format.
     #[serde(default, skip_serializing_if = "is_default")]
     pub convert_sources: bool,
@@ -303,6 +310,7 @@ impl Mount {
         let has_slots = self.djs.values().any(|dj| !dj.slots.is_empty());
         if NINTH_LEVEL_FIELDS.iter().any(|field| fields.contains_key(*field))
             || self.shows.iter().any(Show::needs_ninth_level)
+            || self.djs.values().any(|dj| dj.library)
             || self.playlist.len() > EIGHTH_LEVEL_PLAYLISTS_MAX
         {
             Level::NINTH
@@ -400,6 +408,7 @@ impl Mount {
         check_text("genre", self.genre.as_deref())?;
         check_text("url", self.url.as_deref())?;
         check_cover(self.cover.as_deref())?;
+        self.check_appearance()?;
         if self.fallback.len() > Self::FALLBACKS_MAX {
             return Err(invalid!("a mount can have at most {} fallbacks", Self::FALLBACKS_MAX));
         }

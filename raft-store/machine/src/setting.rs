@@ -38,7 +38,7 @@ pub enum Setting {
     DnsNegativeTtl,
     /// How long listeners stay connected after their mount loses its source.
     Hold,
-    /// How listeners are spread over the nodes.
+    /// How listeners are spread over the servers.
     LbPolicy,
     /// Whether dead voters are replaced and the number of voters is kept odd.
     Autopilot,
@@ -50,7 +50,7 @@ pub enum Setting {
     Hsts,
     /// Whether a node without a majority rejects new sources.
     SourcesNeedMajority,
-    /// Further ports on which every node serves HTTP.
+    /// Further ports on which every server serves HTTP.
     ExtraHttpPorts,
     /// The URL of the YP directory that lists the public mounts.
     Directory,
@@ -92,7 +92,7 @@ pub enum Setting {
     BackupRegion,
     /// The access key id and secret key for the backup.
     BackupCredentials,
-    /// The port on which every node accepts RTMP and RTMPS sources.
+    /// The port on which every server accepts RTMP and RTMPS sources.
     RtmpPort,
     /// The size of each node's cache of tracks. Setting it moves the tracks to the archive.
     LibraryCache,
@@ -100,6 +100,8 @@ pub enum Setting {
     BinRetention,
     /// The earlier runs that a backup keeps.
     BackupKeep,
+    /// The logo on the public page, which is also the default of every cover.
+    StationLogo,
 }
 
 /// Why the name or the value of a cluster setting was rejected.
@@ -122,7 +124,7 @@ pub type Settings = BTreeMap<Setting, String>;
 
 impl Setting {
     /// Every setting, in display order.
-    pub const ALL: [Self; 37] = [
+    pub const ALL: [Self; 38] = [
         Self::Domain,
         Self::Nameservers,
         Self::DnsTtl,
@@ -160,6 +162,7 @@ impl Setting {
         Self::LibraryCache,
         Self::BinRetention,
         Self::BackupKeep,
+        Self::StationLogo,
     ];
 
     /// The lowest feature level at which the setting may be stored.
@@ -184,7 +187,7 @@ impl Setting {
             | Self::BackupCredentials
             | Self::RtmpPort
             | Self::LibraryCache => Level::EIGHTH,
-            Self::BinRetention | Self::BackupKeep => Level::NINTH,
+            Self::BinRetention | Self::BackupKeep | Self::StationLogo => Level::NINTH,
             _ => Level::FIRST,
         }
     }
@@ -225,6 +228,7 @@ impl Setting {
             Self::ArchiveCredentials => "archive-credentials",
             Self::StationName => "station-name",
             Self::StationColor => "station-color",
+            Self::StationLogo => "station-logo",
             Self::MainMount => "main-mount",
             Self::InsecureLogins => "insecure-logins",
             Self::PublicMetrics => "public-metrics",
@@ -243,23 +247,27 @@ impl Setting {
     #[must_use]
     pub const fn help(self) -> &'static str {
         match self {
-            Self::Domain => "Domain that the nodes serve in DNS and use in URLs. Without it, DNS is off",
-            Self::Nameservers => "Node names or fully qualified names for the zone's NS records",
-            Self::DnsTtl => "How long resolvers cache addresses, including those of dead nodes",
+            Self::Domain => "Domain that the servers publish in DNS and use in URLs. Without it, DNS is off",
+            Self::Nameservers => "Server names or fully qualified names for the zone's NS records",
+            Self::DnsTtl => "How long resolvers cache addresses, including those of dead servers",
             Self::DnsNsTtl => "How long resolvers cache NS records",
             Self::DnsNegativeTtl => "How long resolvers cache that a name does not exist",
             Self::Hold => "How long listeners stay connected without a source",
-            Self::LbPolicy => "How listeners are spread over the nodes",
-            Self::Autopilot => "Replace dead voters and keep the number of voters odd",
+            Self::LbPolicy => "How listeners are spread over the servers",
+            Self::Autopilot => "Choose the servers that confirm changes automatically, and replace dead ones",
             Self::AcmeEmail => "Contact address for the CA. Setting it accepts the CA's terms and orders certificates",
             Self::AcmeDirectory => "ACME directory of the CA that issues the HTTPS certificates",
             Self::Hsts => "How long browsers must use only HTTPS. 0 turns HSTS off",
-            Self::SourcesNeedMajority => "Reject new sources on a node that cannot reach a majority",
-            Self::ExtraHttpPorts => "Further ports on which every node serves HTTP, such as those of a former Icecast",
+            Self::SourcesNeedMajority => {
+                "Reject new sources on a server that reaches too few other servers to make changes"
+            }
+            Self::ExtraHttpPorts => {
+                "Further ports on which every server serves HTTP, such as those of a former Icecast"
+            }
             Self::Directory => "YP directory that lists the public mounts. Without it, no mount is announced",
-            Self::CountryDatabase => "Path, on each node, of the mmdb file that country rules and statistics use",
+            Self::CountryDatabase => "Path, on each server, of the mmdb file that country rules and statistics use",
             Self::AcmeEab => "Key id and HMAC key for a CA that requires external account binding",
-            Self::Timezone => "Time zone of weekly DJ slots, the console, statistics and reports",
+            Self::Timezone => "Time zone of the schedule, the console, statistics and reports",
             Self::History => "Record listener sessions, titles and source sessions",
             Self::HistoryRetention => "How long individual listener sessions are kept",
             Self::HistoryTotalsRetention => "How long daily listener totals are kept",
@@ -267,17 +275,16 @@ impl Setting {
             Self::ArchiveEndpoint => "URL of the archive's server. Without it, Amazon S3 is used",
             Self::ArchiveRegion => "Region of the archive's bucket",
             Self::ArchiveCredentials => "Access key id and secret key for the archive",
+            Self::StationLogo => "Logo on the public page. Players and podcasts show it where there is no cover",
             Self::StationColor => "Colour of the public page and the player",
             Self::StationName => "Name of the station on the public page and in the console",
             Self::MainMount => "Mount that the public page lists first, and that the player plays by default",
             Self::InsecureLogins => "Accept console logins and API tokens over plain HTTP from any address",
             Self::PublicMetrics => "Serve /metrics and /status.json without a login or an API token",
-            Self::Backup => "S3 bucket and prefix, or folder on a node, that receives a full backup every night",
-            Self::BackupEndpoint => {
-                "URL of the backup's server. Without it, archive-endpoint is used, or else Amazon S3"
-            }
-            Self::RtmpPort => "Port on which every node accepts RTMP and RTMPS encoders such as OBS, usually 1935",
-            Self::LibraryCache => "Keep the tracks only in the archive, and cache this much of them on each node",
+            Self::Backup => "S3 bucket and prefix, or folder on a server, that receives a full backup every night",
+            Self::BackupEndpoint => "URL of the backup's server. Without it, the archive's is used, or else Amazon S3",
+            Self::RtmpPort => "Port on which every server accepts RTMP and RTMPS encoders such as OBS, usually 1935",
+            Self::LibraryCache => "Keep the tracks only in the archive, and cache this much of them on each server",
             Self::BinRetention => "How long deleted tracks, playlists, shows, DJs and mounts stay in the bin",
             Self::BackupKeep => "How many runs a backup keeps: the last ones, and the last of each day, week and month",
             Self::BackupRegion => "Region of the backup's bucket. Without it, the archive's region is used",
@@ -319,6 +326,7 @@ impl Setting {
             Self::Backup => ("s3 URL or absolute path", format!("{ARCHIVE_BYTES_MAX} bytes")),
             Self::ArchiveEndpoint | Self::BackupEndpoint => ("http or https URL", format!("{WORD_BYTES_MAX} bytes")),
             Self::ArchiveRegion | Self::BackupRegion => ("name", format!("{NAME_BYTES_MAX} bytes")),
+            Self::StationLogo => ("http or https URL, or file:NAME", format!("{} bytes", relay::URL_BYTES_MAX)),
             Self::StationColor => ("colour, such as #4f3fd0", String::new()),
             Self::StationName => ("text", format!("{STATION_NAME_BYTES_MAX} bytes")),
             Self::MainMount => ("mount", String::new()),
@@ -405,6 +413,10 @@ impl Setting {
             Self::ArchiveEndpoint | Self::BackupEndpoint => parse::archive_endpoint(text),
             Self::ArchiveRegion | Self::BackupRegion => parse::region(text),
             Self::StationColor => parse::color(text),
+            Self::StationLogo => match crate::mount::check_cover(Some(text)) {
+                Ok(()) if crate::Picture::of(text).is_some() => Ok(text.to_owned()),
+                _ => Err("give an http or https URL without a login, or file:NAME".into()),
+            },
             Self::StationName => parse::station_name(text),
             Self::MainMount => Ok(MountName::parse(text)?.to_string()),
             Self::ArchiveCredentials | Self::BackupCredentials => parse::key_pair(text),

@@ -97,7 +97,13 @@ impl Show {
     }
 
     pub(crate) fn needs_ninth_level(&self) -> bool {
-        self.inserts || self.track().is_some() || self.publishing.needs_ninth_level()
+        self.inserts || self.track().is_some() || self.publishing.needs_ninth_level() || !self.has_times()
+    }
+
+    /// Whether it is broadcast. Otherwise it has only uploaded episodes.
+    #[must_use]
+    pub fn has_times(&self) -> bool {
+        !self.times.slots.is_empty()
     }
 
     /// The id of the show that this one repeats.
@@ -165,15 +171,16 @@ impl Mount {
         by_id.or_else(|| self.shows.iter().find(|show| show.name.to_lowercase() == name))
     }
 
-    /// Whether a show's episodes are published or repeated. The mount is then recorded even without `record_s`.
+    /// Whether a show's broadcasts are published or repeated. The mount is then recorded even without `record_s`.
     #[must_use]
     pub fn needs_episodes(&self, show: &Show) -> bool {
-        show.publishing.is_on() || self.shows.iter().any(|other| other.repeat_of() == Some(show.id))
+        show.has_times()
+            && (show.publishing.is_on() || self.shows.iter().any(|other| other.repeat_of() == Some(show.id)))
     }
 
-    /// The uploaded covers of the mount and its shows.
+    /// The uploaded pictures of the mount: its cover, its logo, and the covers of its shows.
     pub fn cover_files(&self) -> impl Iterator<Item = FileName> {
-        self.cover_file().into_iter().chain(self.shows.iter().filter_map(Show::cover_file))
+        self.cover_file().into_iter().chain(self.logo_file()).chain(self.shows.iter().filter_map(Show::cover_file))
     }
 
     pub(crate) fn check_shows(&self) -> Result<(), InvalidValue> {

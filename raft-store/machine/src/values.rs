@@ -11,6 +11,7 @@ use serde_json::Value;
 use crate::{
     ALERTS_KEY, Alert, Command, HOOKS_KEY, Hook, Level, Machine, Mount, MountIdentity, MountName, Op, PutRequest,
     Refusal, Setting, TxnRequest,
+    alias::{Address, Alias},
     bin::{BinEntry, BinId},
     dns, identity,
     library::LibraryKey,
@@ -54,6 +55,7 @@ impl Machine {
             _ => {}
         }
         self.check_dns_records(command)?;
+        self.check_aliases(command)?;
         self.check_new_names(command)?;
         command.each_put(&mut |put| match schema::kind(&put.key) {
             _ if put.ignore_value => Ok(()),
@@ -116,6 +118,9 @@ impl Machine {
 pub(crate) fn check(key: &[u8], value: &[u8]) -> Result<(), Refusal> {
     if let Some(name) = dns::name_in(key) {
         return dns::from_json(name, value).map(drop).map_err(|error| schema::invalid(key, error.to_string()));
+    }
+    if let Some(address) = Address::from_key(key) {
+        return Alias::from_json(&address, value).map(drop).map_err(|reason| schema::invalid(key, reason));
     }
     if let Some(kind) = LibraryKey::of(key) {
         return kind.check(value).map_err(|reason| schema::invalid(key, reason));

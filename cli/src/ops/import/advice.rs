@@ -70,7 +70,7 @@ const ADVICE: &[(&str, &str)] = &[
     ("webroot adminroot fileserve", "the nodes serve only their built-in pages and cannot serve static files"),
     (
         "alias resource",
-        "to keep a second path for a stream, run radioctl create-mount PATH --fallback MOUNT; for SHOUTcast's paths, \
+        "to keep a second path for a stream, run radioctl alias add PATH MOUNT; for SHOUTcast's paths, \
          run radioctl edit-mount MOUNT --sid 1",
     ),
     ("basedir chroot changeowner pidfile", "the service manager sets the user and the sandbox"),

@@ -20,11 +20,12 @@ fn plan(inner: &str) -> Plan {
 /// The clauses of every message in the import's source code, so that a new message is checked too.
 fn clauses() -> Vec<String> {
     let mut clauses = Vec::new();
-    for entry in fs::read_dir(root().join("src/ops/import")).unwrap() {
-        let path = entry.unwrap().path();
+    let folder = glob::Pattern::escape(root().to_str().unwrap());
+    for entry in glob::glob(&format!("{folder}/src/ops/import/**/*.rs")).unwrap() {
+        let path = entry.unwrap();
         let source = fs::read_to_string(&path).unwrap();
-        // These files parse XML, and quote its punctuation.
-        if ["tests.rs", "document.rs", "parser.rs"].iter().any(|it| path.to_str().unwrap().ends_with(it)) {
+        // These files parse XML or HTML, and quote its punctuation.
+        if ["tests.rs", "document.rs", "parser.rs", "text.rs"].iter().any(|it| path.to_str().unwrap().ends_with(it)) {
             continue;
         }
         let lines = source.lines().take_while(|line| *line != "mod tests {").map(str::trim);
@@ -32,7 +33,8 @@ fn clauses() -> Vec<String> {
             lines.filter(|line| !line.starts_with("//")).map(|line| line.trim_end_matches('\\')).collect();
         let code = code.replace("\\\"", "'");
         let texts = code.split('"').skip(1).step_by(2).filter(|text| text.contains(' '));
-        clauses.extend(texts.flat_map(|text| text.split([';', ',', '(', ')'])).map(str::to_owned));
+        let sentences = texts.flat_map(|text| text.split(". "));
+        clauses.extend(sentences.flat_map(|text| text.split([';', ',', '(', ')'])).map(str::to_owned));
     }
     clauses
 }
@@ -111,7 +113,7 @@ fn settings_with_an_equivalent_name_it() {
         ("<logging><loglevel>3</loglevel></logging>".into(), "--log-level"),
         ("<paths><ssl-certificate>a</ssl-certificate></paths>".into(), "--https-cert-file"),
         ("<paths><deny-agents>a</deny-agents></paths>".into(), "--user-agent"),
-        ("<paths><alias source='/b' dest='/a'/></paths>".into(), "--fallback"),
+        ("<paths><alias source='/b' dest='/a'/></paths>".into(), "alias add"),
         ("<mount><no-yp>1</no-yp></mount>".into(), "no imported mount uses"),
         (in_mount("<dump-file>a</dump-file>"), "--record"),
         (in_mount(on_leave), "--auth-remove-url"),
@@ -128,9 +130,9 @@ fn alias_leads_only_to_what_the_nodes_serve() {
         let plan = plan(&format!("<paths><alias source='{source}' dest='{destination}'/></paths>"));
         plan.aliases[0].required_change(&["/a.mp3"].into())
     };
-    for served in
-        ["/a.mp3", "/a.mp3.m3u", "/a.mp3.m3u8", "/", "/status.xsl", "/status-json.xsl?mount=/a.mp3", "/7.html"]
-    {
+    assert!(change("/old radio", "/a.mp3").ends_with("radioctl alias add '/old radio' /a.mp3"));
+    assert!(change("/", "/a.mp3").ends_with("must use /a.mp3 instead."));
+    for served in ["/a.mp3.m3u", "/a.mp3.m3u8", "/", "/status.xsl", "/status-json.xsl?mount=/a.mp3", "/7.html"] {
         assert!(change("/old", served).ends_with(&format!("must use {served} instead.")), "{served}");
     }
     for missing in ["/index.html", "/b.mp3", "/b.mp3.pls", "/a.mp3.vclt", "/own.xsl", "/robots.txt", "/static/a.css"] {

@@ -1,12 +1,14 @@
-//! Tells what happens to the links that used one of Icecast's aliases. No IO.
+//! Reports what the links to one of Icecast's aliases need. No IO.
 
 use std::collections::BTreeSet;
 
 use autoradio_icy::route::table::{Handler, find};
+use autoradio_machine::alias::Address;
+use autoradio_text::shell::quote;
 
 use super::xml::{Element, children};
 
-/// An alias that the nodes do not have.
+/// An alias in Icecast's configuration.
 #[derive(Debug)]
 pub(super) struct Alias {
     source: String,
@@ -39,6 +41,10 @@ impl Alias {
     pub(super) fn required_change(&self, mounts: &BTreeSet<&str>) -> String {
         let Self { source, destination, line } = self;
         let links = format!("Links to the alias {source} (line {line})");
+        let is_free = source.parse::<Address>().is_ok() && !is_served(source, mounts);
+        if is_free && mounts.contains(destination.as_str()) {
+            return format!("{links} work after: radioctl alias add {} {}", quote(source), quote(destination));
+        }
         if is_served(destination, mounts) {
             return format!("{links} must use {destination} instead.");
         }

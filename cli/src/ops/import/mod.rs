@@ -1,11 +1,13 @@
 //! `import`: converts an `icecast.xml` of Icecast 2.4 or 2.5, and reports everything that is not imported.
 //!
-//! The module `plan` turns the file into a plan, and the module `run` applies the plan to the cluster.
+//! The module `plan` turns the file into a plan, and the module `run` applies the plan to the cluster. A backup of
+//! AzuraCast goes to the module `azuracast`.
 
 mod advice;
 #[cfg(test)]
 mod advice_tests;
 mod alias;
+mod azuracast;
 mod config;
 mod disk;
 mod document;
@@ -26,7 +28,38 @@ mod tree;
 mod uploads;
 mod xml;
 
+use std::path::Path;
+
+pub(super) use self::azuracast::Options as AzuraCastOptions;
 use self::xml::Element;
+use crate::{
+    command::{Outcome, Session},
+    error::CliError,
+};
+
+impl Session {
+    /// `more` and `except` are mounts of Icecast.
+    pub(super) async fn import(
+        &self,
+        file: &Path,
+        more: &[String],
+        except: &[String],
+        azuracast: &AzuraCastOptions,
+        dry_run: bool,
+    ) -> Result<Outcome, CliError> {
+        let wrong = |reason: &str| Err(CliError::Usage(format!("{}: {reason}", file.display())));
+        if autoradio_azuracast::is_backup(file) {
+            if !more.is_empty() || !except.is_empty() {
+                return wrong("--mount and --except are for icecast.xml; select AzuraCast's stations with --station");
+            }
+            Box::pin(self.import_azuracast(file, azuracast, dry_run)).await
+        } else if *azuracast != AzuraCastOptions::default() {
+            wrong("these options need a backup of AzuraCast: give a readable ZIP, tar.gz or tzst file, or a folder")
+        } else {
+            self.import_icecast(file, more, except, dry_run).await
+        }
+    }
+}
 
 /// The messages that the import prints for the operator.
 #[derive(Debug, Default)]

@@ -40,7 +40,7 @@ use crate::{
 const COMMAND: &str = "import";
 
 impl Session {
-    pub(in crate::ops) async fn import(
+    pub(super) async fn import_icecast(
         &self,
         file: &Path,
         more: &[String],
@@ -50,7 +50,7 @@ impl Session {
         let (bytes, folder) = (input::read(file, apply::FILE_BYTES_MAX)?, file.parent().unwrap_or(Path::new("")));
         let plan = Plan::read(&bytes, folder, more, except).map_err(apply::invalid_file(file))?;
         let connection = self.connect(Instant::now() + self.timeout).await?;
-        let report = ImportReport { dry_run, ..ImportReport::default() };
+        let report = ImportReport { source: "Icecast", dry_run, ..ImportReport::default() };
         let mut import = Import {
             session: self,
             connection,

@@ -23,6 +23,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     Context, channel,
+    notes::Notes,
     rules::{Dispatch, Facts, Failure, Monitor},
     saved::Saved,
 };
@@ -38,6 +39,7 @@ struct Engine<'a> {
     ctx: &'a Context,
     client: HttpClient,
     monitor: Monitor,
+    notes: Notes,
     in_flight: FuturesUnordered<BoxFuture<'static, (Dispatch, Option<Failure>)>>,
     /// Each node's ledger as it was last merged.
     merged: BTreeMap<NodeId, Arc<Ledger>>,
@@ -94,16 +96,27 @@ impl<'a> Engine<'a> {
         monitor.memory = saved.memory.clone();
         // A run that panicked may have left some.
         ctx.reporter.ledger.report().sending_alerts.iter().for_each(|id| ctx.reporter.ledger.set_sending(*id, false));
-        Self { ctx, client, monitor, in_flight, merged, pruned: Instant::now(), zone, throttle }
+        Self {
+            ctx,
+            client,
+            monitor,
+            notes: Notes::default(),
+            in_flight,
+            merged,
+            pruned: Instant::now(),
+            zone,
+            throttle,
+        }
     }
 
     /// Polls once, and waits for the next poll or for the end of a delivery.
     async fn step(&mut self) {
         let view = self.ctx.view.now();
         self.merge(&view);
-        if !view.catalog.alerts.is_empty() && self.zone.0 != view.settings.zone() {
+        if self.zone.0 != view.settings.zone() {
             let zone = autoradio_timetable::time_zone(&view.settings.zone()).await;
-            let zone = zone.inspect_err(|error| tracing::warn!("alerts cannot notice missed shows: {error}")).ok();
+            let zone =
+                zone.inspect_err(|error| tracing::warn!("alerts and timelines cannot notice shows: {error}")).ok();
             self.zone = (view.settings.zone(), zone);
         }
         self.poll(&view);
@@ -144,6 +157,10 @@ impl<'a> Engine<'a> {
                 let error = channel::deliver(&client, greeting, &dispatch.alert, &dispatch.message).await;
                 (dispatch, error)
             }));
+        }
+        if raft.clock().is_settled() {
+            let history = &self.ctx.reporter.history;
+            self.notes.update(history, &self.monitor.observation, history.now_ms());
         }
     }
 

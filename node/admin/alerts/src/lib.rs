@@ -2,9 +2,11 @@
 //! their end.
 //!
 //! Read `rules.rs` first, which makes all decisions. `engine.rs` feeds it, and `channel.rs` delivers the messages.
+//! `notes.rs` writes the same observations to the history, for the mounts' timelines.
 
 mod channel;
 mod engine;
+mod notes;
 mod rules;
 mod saved;
 
@@ -28,7 +30,7 @@ pub struct Context {
     pub raft: RaftHandle,
     /// The current view of the cluster.
     pub view: ViewHandle,
-    /// Holds the ledger.
+    /// Holds the ledger, and takes the notes for the history.
     pub reporter: Arc<Reporter>,
 }
 

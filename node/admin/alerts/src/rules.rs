@@ -12,6 +12,7 @@ mod sender;
 #[cfg(test)]
 mod tests;
 mod timers;
+mod witness;
 
 use std::collections::BTreeMap;
 
@@ -25,7 +26,8 @@ pub use self::message::headline;
 pub(crate) use self::{
     findings::Facts,
     message::{Message, Phase, shortened},
-    mounts::Memory,
+    mounts::{Memory, SILENT_SOURCE},
+    witness::{MountState, Observation, OpenAlert},
 };
 use self::{
     findings::{Findings, Subject},
@@ -89,6 +91,8 @@ pub(crate) struct Failure {
 pub(crate) struct Monitor {
     /// The part of the state that must outlast a restart.
     pub(crate) memory: Memory,
+    /// The result of the last poll, for the mounts' timelines.
+    pub(crate) observation: Observation,
     timers: Timers,
     turns: BTreeMap<u64, Turn>,
     polled_ms: Option<u64>,
@@ -112,11 +116,17 @@ impl Monitor {
             self.turns.clear();
         }
         self.turns.retain(|id, _| alerts.iter().any(|alert| alert.id == *id));
-        let findings = if alerts.iter().any(|alert| alert.channel != Channel::Heartbeat) {
+        let is_witness = witness::is_witness(facts);
+        let mut findings = if is_witness || alerts.iter().any(|alert| alert.channel != Channel::Heartbeat) {
             Findings::observe(facts, &mut self.memory)
         } else {
             Findings::default()
         };
+        self.observation = Observation::default();
+        if is_witness {
+            self.observation.alerts = witness::open_alerts(facts, &findings, ledger);
+            self.observation.mounts = std::mem::take(&mut findings.mounts);
+        }
         let open = alerts.iter().flat_map(|alert| ledger.open_incidents(alert.id));
         let open = open.map(|(condition, subject, _)| (condition, subject.to_owned()));
         self.timers.advance(&findings, open, elapsed_ms, facts.now_ms);

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use autoradio_admin::DjSession;
 use autoradio_proto::admin::{BroadcastInfo, RecordedShow};
+use autoradio_text::Tags;
 use axum::{
     extract::State,
     http::{HeaderMap, StatusCode},
@@ -42,6 +43,8 @@ struct DjStatus {
     may_send: bool,
     /// Whether the DJ may connect now. This is true from an hour before a slot.
     may_connect: bool,
+    /// Whether the DJ may play from the library.
+    may_use_library: bool,
     /// The mount's listeners while the DJ is on air, and otherwise 0.
     listeners: u32,
     /// The mount's title while the DJ is on air, and otherwise empty.
@@ -76,11 +79,26 @@ struct DjPeriod {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct DjTitle {
-    /// The song title, usually `Artist - Title`. At most 1,024 bytes.
+    /// The song title, usually `Artist - Title`. At most 1,024 bytes. An empty title ends the play.
     title: String,
+    /// The details for the play log. Without them, the artist and the title are taken from `title`.
+    tags: Option<DjTags>,
+    /// A number that differs for each play of a track. Repeat it when you send the same title again.
+    play_id: Option<u64>,
 }
 
-fn session(api: &Api, login: &DjLogin) -> Result<DjSession, Problem> {
+/// Each tag is cut to 256 bytes. An ISRC that is not valid is left out.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+struct DjTags {
+    artist: String,
+    title: String,
+    album: String,
+    label: String,
+    isrc: String,
+}
+
+pub(crate) fn session(api: &Api, login: &DjLogin) -> Result<DjSession, Problem> {
     Ok(DjSession::new(&api.node, login.mount.clone(), login.name.clone(), login.address.ip())?)
 }
 
@@ -102,6 +120,7 @@ async fn status(State(api): State<Api>, login: DjLogin) -> Result<Json<DjStatus>
         on_air: state.info.on_air,
         may_send: state.may_send,
         may_connect: state.may_connect,
+        may_use_library: state.may_use_library,
         listeners: state.listeners,
         title: state.title,
         codec: state.codec,
@@ -120,7 +139,14 @@ async fn status(State(api): State<Api>, login: DjLogin) -> Result<Json<DjStatus>
 #[utoipa::path(put, path = "/dj/title", tag = "dj", operation_id = "set_own_dj_title", request_body = DjTitle,
     responses((status = 204, description = "The title is set, or waits for the DJ's source")))]
 async fn set_title(State(api): State<Api>, login: DjLogin, Json(body): Json<DjTitle>) -> Result<StatusCode, Problem> {
-    session(&api, &login)?.set_title(&body.title).await?;
+    let tags = body.tags.as_ref().map(|DjTags { artist, title, album, label, isrc }| Tags {
+        artist,
+        title,
+        album,
+        label,
+        isrc,
+    });
+    session(&api, &login)?.set_title(&body.title, tags, body.play_id).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 

@@ -47,12 +47,12 @@ fn items(request: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
     values.flat_map(|value| value.split(',')).map(str::trim)
 }
 
-fn is_cached(request: &HeaderMap, etag: &str) -> bool {
+pub(crate) fn is_cached(request: &HeaderMap, etag: &str) -> bool {
     let opaque = etag.trim_start_matches("W/");
     items(request, header::IF_NONE_MATCH).any(|tag| tag == "*" || tag.trim_start_matches("W/") == opaque)
 }
 
-fn accepts_gzip(request: &HeaderMap) -> bool {
+pub(crate) fn accepts_gzip(request: &HeaderMap) -> bool {
     items(request, header::ACCEPT_ENCODING).any(|item| {
         let (coding, weight) = item.split_once(';').unwrap_or((item, ""));
         let weight = weight.split_once('=').and_then(|(_, number)| number.trim().parse::<f32>().ok());

@@ -113,7 +113,7 @@ async fn note_lost_audio(context: &Context, before: &Catalog, items: &mut [Candi
     let missing = context.playout.library().missing(&needed).await.unwrap_or_default();
     let lacking = BTreeSet::from_iter(missing.iter().filter_map(entry_of));
     for item in items.iter_mut().filter(|item| lacking.contains(&item.bin_id)) {
-        item.notes.push(format!("no reachable node has all of its audio{}", Action::ListMissingAudio));
+        item.notes.push(format!("no reachable server has all of its audio{}", Action::ListMissingAudio));
     }
     Ok(())
 }

@@ -32,7 +32,7 @@ pub(crate) fn shown(setting: Setting, value: &str) -> String {
 fn known_time_zone(name: &str) -> Result<String, Status> {
     let zone = autoradio_timetable::local_zone(name).ok_or_else(|| {
         failure::invalid(format!(
-            "timezone {name:?} is not in this node's time zone database; timedatectl list-timezones lists the names"
+            "timezone {name:?} is not in this server's time zone database; timedatectl list-timezones lists the names"
         ))
     })?;
     Ok(zone.iana_name().unwrap_or(name).to_owned())
@@ -126,6 +126,10 @@ pub(super) async fn set(
         setting.parse(given).map_err(|reason| failure::invalid(format!("{name} {redacted:?}: {reason}")))?;
     if setting == Setting::Timezone && !value.is_empty() {
         value = known_time_zone(&value)?;
+    }
+    if setting == Setting::StationLogo {
+        let logo = autoradio_machine::Mount { station_logo: Some(value.clone()), ..Default::default() };
+        crate::files::check(&context.raft, &logo).map_err(failure::invalid)?;
     }
     if setting == Setting::Nameservers {
         crate::dns::check_nameservers(view_now(context), given, &value)?;

@@ -86,7 +86,7 @@ impl Call {
         let permitted = self.context.raft.read_as(&self.asker, |machine, who| machine.permit_library(who, mount)).await;
         permitted.map_err(|refusal| match from_refusal(&refusal) {
             denied if mount.is_none() && denied.code() == tonic::Code::PermissionDenied => Status::permission_denied(
-                "only an owner or an operator of all mounts may change shared downloads; name your mount with --mount",
+                "only an owner or an operator of all mounts may change shared downloads; choose one of your mounts",
             ),
             other => other,
         })

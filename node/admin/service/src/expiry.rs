@@ -113,7 +113,7 @@ pub(crate) async fn after_mounts(context: &Context, mut mounts: Vec<MountName>, 
     let expiring = recordings(context, mounts, time_ms, Instant::now() + COUNT_TIMEOUT).await;
     expiring
         .iter()
-        .map(|what| announce(what, time_ms, "--record"))
+        .map(|what| announce(what, time_ms, "the mount's retention"))
         .chain(after_episodes(context, before).await)
         .collect()
 }
@@ -127,7 +127,7 @@ pub(crate) async fn after_episodes(context: &Context, before: &Catalog) -> Optio
         1 => "the files of 1 episode or upload".into(),
         count => format!("the files of {count} episodes and uploads"),
     };
-    Some(announce(&what, time_ms, "the show's --expire"))
+    Some(announce(&what, time_ms, "the show's expiry"))
 }
 
 /// Describes the data that has expired under the current settings and the current clock.

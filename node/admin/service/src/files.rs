@@ -3,7 +3,7 @@
 use autoradio_cluster::{caller::Requester, raft::RaftHandle};
 use autoradio_machine::{
     COVER_BYTES_MAX, Command, DeleteRequest, FILE_BYTES_MAX, FILE_CHUNK_BYTES, FileName, Machine, Mount, MountName, Op,
-    StoredFile, TxnRequest, check_addressable, put_file_chunk,
+    Picture, StoredFile, TxnRequest, check_addressable, put_file_chunk,
 };
 use autoradio_media::sniff::{check_audio, image_type};
 use autoradio_proto::{
@@ -134,8 +134,16 @@ pub(super) async fn delete(raft: &RaftHandle, asker: &Requester, name: &str) -> 
         };
         return Err(failure::conflict(why));
     }
+    if raft.with_catalog(|catalog| catalog.logo(None) == Some(Picture::File(name.clone()))) {
+        let advice = Action::SetClusterSetting.with("station-logo");
+        return Err(failure::conflict(advise!(advice, "the file is the station's logo; choose another logo first")));
+    }
     if let Some((_, mount)) = raft.read(covers).into_iter().find(|(file, _)| *file == name) {
         let catalog = raft.catalog();
+        if catalog.mounts.get(&mount).is_some_and(|it| it.logo_file().as_ref() == Some(&name)) {
+            let advice = Action::EditMount.on(&mount).with("--clear station-logo");
+            return Err(failure::conflict(advise!(advice, "the file is the logo of {mount}; remove the logo first")));
+        }
         let mut shows = catalog.mounts.get(&mount).into_iter().flat_map(|mount| &mount.shows);
         let (user, advice) = match shows.find(|show| show.cover_file().as_ref() == Some(&name)) {
             Some(show) => (
@@ -163,7 +171,7 @@ pub(super) fn check(raft: &RaftHandle, mount: &Mount) -> Result<(), InvalidValue
         return Err(invalid!("{image} is an image; a fallback or an intro must be an audio file or a video file"));
     }
     match covers.iter().find(|name| !is_image(name)) {
-        Some(name) => Err(invalid!("{name} is not an image; a cover must be a PNG, JPEG or WebP file")),
+        Some(name) => Err(invalid!("{name} is not an image; a cover or a logo must be a PNG, JPEG or WebP file")),
         None => Ok(()),
     }
 }

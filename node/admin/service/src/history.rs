@@ -1,14 +1,17 @@
 //! The calls of the History service.
 //!
-//! Every call needs the viewer role, like the live listener counts in `radioctl status`. An operator is also a viewer,
-//! and a mount prefix limits only what the operator may change.
+//! Every call needs the viewer role, like the live listener counts in `radioctl status`. An operator of some mounts
+//! gets only the history of those.
+
+mod timeline;
 
 use autoradio_cluster::caller::Requester;
 use autoradio_history::Replies;
 use autoradio_machine::MountName;
 use autoradio_proto::admin::{
-    CalendarReply, CalendarRequest, PlaysReply, PlaysRequest, RecordingSpan, RoyaltyReportReply, RoyaltyReportRequest,
-    SpotAiring, SpotsReply, SpotsRequest, StatsReply, StatsRequest,
+    CalendarReply, CalendarRequest, HistoryCoverage, ListRecordingsReply, PlaysReply, PlaysRequest, RecordingSpan,
+    RoyaltyReportReply, RoyaltyReportRequest, SpotsReply, SpotsRequest, StatsReply, StatsRequest, TimelineReply,
+    TimelineRequest,
     history_server::{History, HistoryServer},
 };
 use futures_util::{StreamExt, TryStreamExt};
@@ -16,7 +19,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tonic::{Request, Response, Status};
 
 use crate::{
-    context::NodeHandle,
+    context::{Context, NodeHandle},
     service::{AdminService, parse},
 };
 
@@ -35,9 +38,27 @@ pub(crate) fn history(node: NodeHandle) -> HistoryServer<AdminService> {
     HistoryServer::new(AdminService::new(node))
 }
 
-/// The path and query with which the HTTP API downloads an airing. `spans` are in order of their starts.
-fn recording_link(mount: &MountName, spans: &[RecordingSpan], airing: &SpotAiring) -> Option<String> {
-    let (start_ms, end_ms) = (airing.time_ms, airing.time_ms.saturating_add(airing.length_ms));
+/// The recorded times of a mount, or `None` if it has no recordings. An `until_ms` of 0 means now.
+async fn recorded(context: &Context, mount: &MountName, from_ms: u64, until_ms: u64) -> Option<ListRecordingsReply> {
+    if !context.recordings.mounts().contains(mount) {
+        return None;
+    }
+    let until_ms = if until_ms == 0 { u64::MAX } else { until_ms.saturating_add(AIRING_MS_MAX) };
+    let catalog = context.raft.catalog();
+    let is_deleted = !catalog.mounts.contains_key(mount);
+    Some(context.recordings.list(mount, (from_ms, until_ms), &|it| is_deleted || catalog.owns(mount, it)).await)
+}
+
+fn add_warnings(coverage: Option<&mut HistoryCoverage>, recorded: &ListRecordingsReply) {
+    if let Some(coverage) = coverage {
+        coverage
+            .warnings
+            .extend(recorded.warnings.iter().map(|it| format!("links to recordings may be missing: {it}")));
+    }
+}
+
+/// The path and query with which the HTTP API downloads a period. `spans` are in order of their starts.
+fn recording_link(mount: &MountName, spans: &[RecordingSpan], start_ms: u64, end_ms: u64) -> Option<String> {
     let earlier = &spans[..spans.partition_point(|span| span.from_ms < end_ms)];
     let is_recorded = start_ms < end_ms && earlier.iter().rev().take(SPANS_SEARCHED).any(|it| it.until_ms > start_ms);
     is_recorded.then(|| {
@@ -54,49 +75,54 @@ impl History for AdminService {
     type PlaysStream = Replies<PlaysReply>;
     type ReportStream = Replies<RoyaltyReportReply>;
     type SpotsStream = Replies<SpotsReply>;
+    type TimelineStream = Replies<TimelineReply>;
 
     async fn calendar(&self, request: Request<CalendarRequest>) -> Result<Response<CalendarReply>, Status> {
         Ok(Response::new(self.for_viewer(&Requester::of(&request)).await?.history.calendar()))
     }
 
     async fn stats(&self, request: Request<StatsRequest>) -> Result<Response<Self::StatsStream>, Status> {
-        let context = self.for_viewer(&Requester::of(&request)).await?;
-        context.history.stats(request.into_inner()).await.map(Response::new)
+        let (context, visible) = self.for_listing(&Requester::of(&request)).await?;
+        let mount = visible.mount_of_query(&context.raft.catalog(), &request.get_ref().mount)?;
+        context.history.stats(StatsRequest { mount, ..request.into_inner() }).await.map(Response::new)
     }
 
     async fn plays(&self, request: Request<PlaysRequest>) -> Result<Response<Self::PlaysStream>, Status> {
-        let context = self.for_viewer(&Requester::of(&request)).await?;
-        context.history.plays(request.into_inner()).await.map(Response::new)
+        let (context, visible) = self.for_listing(&Requester::of(&request)).await?;
+        let mount = visible.mount_of_query(&context.raft.catalog(), &request.get_ref().mount)?;
+        context.history.plays(PlaysRequest { mount, ..request.into_inner() }).await.map(Response::new)
     }
 
     async fn report(&self, request: Request<RoyaltyReportRequest>) -> Result<Response<Self::ReportStream>, Status> {
-        let context = self.for_viewer(&Requester::of(&request)).await?;
-        context.history.report(request.into_inner()).await.map(Response::new)
+        let (context, visible) = self.for_listing(&Requester::of(&request)).await?;
+        let mount = visible.mount_of_query(&context.raft.catalog(), &request.get_ref().mount)?;
+        context.history.report(RoyaltyReportRequest { mount, ..request.into_inner() }).await.map(Response::new)
     }
 
     async fn spots(&self, request: Request<SpotsRequest>) -> Result<Response<Self::SpotsStream>, Status> {
-        let (context, request) = (self.for_viewer(&Requester::of(&request)).await?, request.into_inner());
+        let (context, visible) = self.for_listing(&Requester::of(&request)).await?;
+        let mount = visible.mount_of_query(&context.raft.catalog(), &request.get_ref().mount)?;
+        let request = SpotsRequest { mount, ..request.into_inner() };
         let replies = context.history.spots(request.clone()).await?;
         let mount: MountName = parse(&request.mount)?;
-        if !context.recordings.mounts().contains(&mount) {
+        let Some(recorded) = recorded(&context, &mount, request.from_ms, request.until_ms).await else {
             return Ok(Response::new(replies));
-        }
-        let until_ms = if request.until_ms == 0 { u64::MAX } else { request.until_ms.saturating_add(AIRING_MS_MAX) };
-        let catalog = context.raft.catalog();
-        let is_deleted = !catalog.mounts.contains_key(&mount);
-        let range_ms = (request.from_ms, until_ms);
-        let recorded = context.recordings.list(&mount, range_ms, &|it| is_deleted || catalog.owns(&mount, it)).await;
+        };
         let add_links = move |mut reply: SpotsReply| {
-            if let Some(coverage) = &mut reply.coverage {
-                let warnings = recorded.warnings.iter().map(|it| format!("links to recordings may be missing: {it}"));
-                coverage.warnings.extend(warnings);
-            }
+            add_warnings(reply.coverage.as_mut(), &recorded);
             for airing in &mut reply.airings {
-                airing.recording = recording_link(&mount, &recorded.spans, airing).unwrap_or_default();
+                let end_ms = airing.time_ms.saturating_add(airing.length_ms);
+                airing.recording = recording_link(&mount, &recorded.spans, airing.time_ms, end_ms).unwrap_or_default();
             }
             reply
         };
         Ok(Response::new(replies.map_ok(add_links).boxed()))
+    }
+
+    async fn timeline(&self, request: Request<TimelineRequest>) -> Result<Response<Self::TimelineStream>, Status> {
+        let (asker, mount) = (Requester::of(&request), parse(&request.get_ref().mount)?);
+        let context = self.for_viewer_of(&asker, &mount).await?;
+        timeline::read(&context, &asker, mount, request.into_inner()).await.map(Response::new)
     }
 }
 
@@ -112,9 +138,7 @@ mod tests {
             until_ms,
             ..RecordingSpan::default()
         });
-        let link = |time_ms, length_ms| {
-            recording_link(&mount, &spans, &SpotAiring { time_ms, length_ms, ..SpotAiring::default() })
-        };
+        let link = |time_ms: u64, length_ms: u64| recording_link(&mount, &spans, time_ms, time_ms + length_ms);
         let expected = "/api/v1/mounts/dj%2Flive.mp3/recordings/audio?from_ms=10000&until_ms=15000";
         assert_eq!(link(12_000, 1_000).as_deref(), Some(expected));
         assert_eq!([link(1_000, 1_000), link(20_000, 30_000), link(12_000, 0)], [None, None, None]);

@@ -4,6 +4,7 @@
 //! Read [`services`] and [`panels`] first. Each call gets its [`Context`] from a [`NodeHandle`]. The HTTP API calls
 //! [`AdminService`] in process.
 
+mod aliases;
 mod backup;
 mod bin;
 mod certificates;
@@ -41,6 +42,7 @@ mod shows;
 mod station;
 mod trust;
 mod users;
+mod visibility;
 mod zone_rules;
 
 pub use backup::run_nightly_backups;
@@ -60,6 +62,7 @@ pub use service::AdminService;
 pub use station::{DomainCheck, JoinCommand, ParentRecord, Removal, run_removals};
 pub use trust::trust_service;
 pub use users::PeopleService;
+pub use visibility::HomeStation;
 pub use zone_rules::share_zone_rules;
 
 use autoradio_proto::admin::{
@@ -80,6 +83,7 @@ pub fn services(node: &NodeHandle) -> Routes {
         .add_service(certificates::certificates_service(node.clone()))
         .add_service(PasswordsServer::new(admin()))
         .add_service(dns::dns_service(node.clone()))
+        .add_service(aliases::service(node.clone()))
         .add_service(history::history(node.clone()))
         .add_service(bin::service(node.clone()))
         .add_service(library::service(node.clone()))

@@ -8,15 +8,17 @@ use tonic::Status;
 use crate::{cluster_settings, djs, mounts, service::AdminService};
 
 impl AdminService {
-    /// Lists the DJs of all mounts, each with the name of its mount.
+    /// Lists the DJs of all mounts that the caller sees, each with the name of its mount.
     ///
     /// # Errors
     /// The caller may not view the cluster.
     pub async fn all_djs(&self, caller: &Requester) -> Result<Vec<(String, DjInfo)>, Status> {
-        let context = self.for_viewer(caller).await?;
+        let (context, visible) = self.for_listing(caller).await?;
         let catalog = mounts::latest(&context.raft).await;
         let mut all = Vec::new();
-        for (name, mount) in catalog.mounts.iter().filter(|(_, mount)| !mount.djs.is_empty()) {
+        for (name, mount) in
+            catalog.mounts.iter().filter(|(name, it)| !it.djs.is_empty() && visible.includes(name.as_str()))
+        {
             all.extend(djs::list(&context, name, mount).await.into_iter().map(|dj| (name.to_string(), dj)));
         }
         Ok(all)

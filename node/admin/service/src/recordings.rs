@@ -116,7 +116,8 @@ impl Recordings for AdminService {
     async fn list(&self, request: Request<ListRecordingsRequest>) -> Result<Response<ListRecordingsReply>, Status> {
         let (requester, ListRecordingsRequest { mount, from_ms, until_ms }) =
             (Requester::of(&request), request.into_inner());
-        let (context, mount) = (self.for_viewer(&requester).await?, parse(&mount)?);
+        let mount = parse(&mount)?;
+        let context = self.for_viewer_of(&requester, &mount).await?;
         let is_owner = context.raft.read_as(&requester, |machine, who| Ok(machine.is_owner(who))).await;
         let exists = context.raft.catalog().mounts.contains_key(&mount);
         let with_earlier = is_owner.map_err(|refusal| from_refusal(&refusal))? || !exists;

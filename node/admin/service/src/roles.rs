@@ -20,7 +20,7 @@ const OPERATOR: &str = "operator:";
 pub(super) enum Role {
     /// May do everything.
     Owner,
-    /// May manage the mounts below a prefix and view the cluster.
+    /// May manage the mounts below a prefix, and view those and the nodes.
     Operator(String),
     /// May only view the cluster.
     Viewer,
@@ -136,6 +136,12 @@ pub(super) fn summary<'a>(roles: impl IntoIterator<Item = &'a String>) -> (&'sta
     } else {
         (if roles.is_empty() { "none" } else { "custom" }, Vec::new())
     }
+}
+
+/// The prefixes of a user whose only roles are those of an operator of some mounts; otherwise `None`.
+pub(super) fn station_prefixes<'a>(roles: impl IntoIterator<Item = &'a String>) -> Option<Vec<String>> {
+    let prefix = |role: &String| role.strip_prefix(OPERATOR).filter(|prefix| *prefix != "/").map(str::to_owned);
+    roles.into_iter().map(prefix).collect::<Option<Vec<_>>>().filter(|prefixes| !prefixes.is_empty())
 }
 
 fn check_prefix(prefix: &str) -> Result<(), String> {

@@ -104,24 +104,27 @@ fn find_node(view: &ClusterView, node: &str) -> Result<NodeId, Status> {
 #[tonic::async_trait]
 impl Admin for AdminService {
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusReply>, Status> {
-        let context = self.for_viewer(&Requester::of(&request)).await?;
+        let (context, visible) = self.for_listing(&Requester::of(&request)).await?;
         let view = view_now(&context);
         let now_ms = context.clock.now_ms();
         let last_backup = LastBackup::read(&context.raft, false).map(|LastBackup { time_ms, place, node }| {
             BackupInfo { time_ms, age_s: now_ms.saturating_sub(time_ms) / 1_000, place, node }
         });
-        Ok(Response::new(StatusReply { last_backup, ..replies::status(&view, context.raft.cluster_id()) }))
+        let mut status = StatusReply { last_backup, ..replies::status(&view, context.raft.cluster_id()) };
+        visible.filter_status(&view.catalog, &mut status);
+        Ok(Response::new(status))
     }
 
     async fn list_mounts(&self, request: Request<ListMountsRequest>) -> Result<Response<ListMountsReply>, Status> {
-        let context = self.for_viewer(&Requester::of(&request)).await?;
-        let mounts = replies::mounts(&view_now(&context));
+        let (context, visible) = self.for_listing(&Requester::of(&request)).await?;
+        let mut mounts = replies::mounts(&view_now(&context));
+        mounts.retain(|mount| visible.includes(&mount.name));
         Ok(Response::new(ListMountsReply { mounts }))
     }
 
     async fn get_mount(&self, request: Request<GetMountRequest>) -> Result<Response<MountInfo>, Status> {
-        let context = self.for_viewer(&Requester::of(&request)).await?;
-        let name = parse(&request.into_inner().name)?;
+        let name = parse(&request.get_ref().name)?;
+        let context = self.for_viewer_of(&Requester::of(&request), &name).await?;
         let mount = mounts::find(&context.raft, &name).await?;
         Ok(Response::new(info(&context, &name, &mount)))
     }
@@ -174,7 +177,8 @@ impl Admin for AdminService {
             if settings.transcode.is_some() {
                 transcode::check(&context.raft.catalog(), &name, mount)?;
             }
-            if !settings.fallback.is_empty() || settings.intro.is_some() || settings.cover.is_some() {
+            let has_picture = settings.cover.is_some() || settings.station_logo.is_some();
+            if !settings.fallback.is_empty() || settings.intro.is_some() || has_picture {
                 files::check(&context.raft, mount)?;
             }
             if !settings.playlist.is_empty() || settings.transcode.is_some() {
@@ -254,8 +258,8 @@ impl Admin for AdminService {
     }
 
     async fn list_djs(&self, request: Request<ListDjsRequest>) -> Result<Response<ListDjsReply>, Status> {
-        let context = self.for_viewer(&Requester::of(&request)).await?;
-        let name = parse(&request.into_inner().mount)?;
+        let name = parse(&request.get_ref().mount)?;
+        let context = self.for_viewer_of(&Requester::of(&request), &name).await?;
         let mount = mounts::find(&context.raft, &name).await?;
         Ok(Response::new(ListDjsReply { djs: djs::list(&context, &name, &mount).await }))
     }
@@ -300,8 +304,10 @@ impl Admin for AdminService {
     }
 
     async fn list_files(&self, request: Request<ListFilesRequest>) -> Result<Response<ListFilesReply>, Status> {
-        let context = self.for_viewer(&Requester::of(&request)).await?;
-        Ok(Response::new(ListFilesReply { files: context.raft.read(files::list) }))
+        let (context, visible) = self.for_listing(&Requester::of(&request)).await?;
+        let mut files = context.raft.read(files::list);
+        visible.filter_files(&mut files);
+        Ok(Response::new(ListFilesReply { files }))
     }
 
     async fn delete_file(&self, request: Request<DeleteFileRequest>) -> Result<Response<DeleteFileReply>, Status> {
@@ -314,9 +320,9 @@ impl Admin for AdminService {
         &self,
         request: Request<ExplainRouteRequest>,
     ) -> Result<Response<ExplainRouteReply>, Status> {
-        let context = self.for_viewer(&Requester::of(&request)).await?;
-        let ExplainRouteRequest { ip, mount } = request.into_inner();
+        let (asker, ExplainRouteRequest { ip, mount }) = (Requester::of(&request), request.into_inner());
         let name = parse(&mount)?;
+        let context = self.for_viewer_of(&asker, &name).await?;
         let ip =
             ip.parse().map_err(|_| failure::invalid(format!("{ip:?} is not an IP address, such as 203.0.113.9")))?;
         mounts::get(&context.raft, &name).await?;

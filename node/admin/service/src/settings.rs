@@ -26,7 +26,7 @@ pub(super) fn check_source_port(view: &ClusterView, name: &MountName, mount: &Mo
     let before = view.catalog.mounts.get(name).and_then(|before| before.shoutcast_source_port());
     let Some(port) = mount.shoutcast_source_port().filter(|port| Some(*port) != before) else { return Ok(()) };
     if view.settings.extra_http_ports.contains(&port) {
-        return Err(invalid!("port {port} is one of the cluster's extra-http-ports; choose another --shoutcast-port"));
+        return Err(invalid!("port {port} is one of the extra HTTP ports; choose another SHOUTcast port"));
     }
     extra_ports::check_free(view, port)
 }

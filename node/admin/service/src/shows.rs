@@ -219,16 +219,19 @@ impl Shows for AdminService {
     }
 
     async fn list_shows(&self, request: Request<ListShowsRequest>) -> Result<Response<ListShowsReply>, Status> {
-        let context = self.for_viewer(&Requester::of(&request)).await?;
+        let (context, visible) = self.for_listing(&Requester::of(&request)).await?;
         let mount = request.into_inner().mount;
         let only = (!mount.is_empty()).then(|| parse(&mount)).transpose()?;
+        only.iter().try_for_each(|name| visible.check(name))?;
         let catalog = mounts::latest(&context.raft).await;
         if only.as_ref().is_some_and(|name| !catalog.mounts.contains_key(name)) {
             return Err(no_mount(&mount));
         }
         let Clock { zone, now_ms } = clock(&context).await?;
         let shows = compute(&context, move |view| {
-            let mounts = view.catalog.mounts.iter().filter(|(name, _)| only.as_ref().is_none_or(|only| only == *name));
+            let is_listed =
+                |name: &MountName| only.as_ref().map_or(visible.includes(name.as_str()), |only| only == name);
+            let mounts = view.catalog.mounts.iter().filter(|(name, _)| is_listed(name));
             mounts.flat_map(|(name, mount)| Schedule { view, name, mount, zone: &zone, now_ms }.shows()).collect()
         });
         let (mut shows, view): (Vec<_>, _) = (shows.await?, view_now(&context));
@@ -242,7 +245,7 @@ impl Shows for AdminService {
         &self,
         request: Request<ListBroadcastsRequest>,
     ) -> Result<Response<ListBroadcastsReply>, Status> {
-        let context = self.for_viewer(&Requester::of(&request)).await?;
+        let context = self.for_viewer_of(&Requester::of(&request), &parse(&request.get_ref().mount)?).await?;
         let ListBroadcastsRequest { mount, from, days } = request.into_inner();
         if days > DAYS_MAX {
             return Err(failure::invalid(format!("one listing can cover at most {DAYS_MAX} days")));

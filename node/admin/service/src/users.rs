@@ -3,7 +3,7 @@
 
 use autoradio_cluster::{caller::Requester, password};
 use autoradio_machine::{
-    Access, AuthCommand, AuthRefusal, Catalog, Command, Machine, ROOT, Refusal, User, login::LoginCommand,
+    Access, AuthCommand, AuthRefusal, Catalog, Command, Level, Machine, ROOT, Refusal, User, login::LoginCommand,
 };
 use autoradio_proto::{
     admin::{
@@ -13,7 +13,7 @@ use autoradio_proto::{
     },
     failure,
 };
-use autoradio_text::Action;
+use autoradio_text::{Action, InvalidValue, invalid};
 use tonic::{Request, Response, Status};
 
 use super::{
@@ -87,6 +87,15 @@ async fn change(context: &Context, asker: &Requester, command: AuthCommand) -> R
     context.raft.propose_as(asker, Command::Auth(command)).await.map(drop).map_err(|error| from_raft(&error))
 }
 
+/// Checks a password hash that another program has made. `level` is the cluster's feature level.
+pub(crate) fn check_given_hash(hash: &str, level: Level) -> Result<(), InvalidValue> {
+    // Earlier releases do not verify hashes as costly as PHP's, so the login would fail on some nodes.
+    if level < Level::NINTH {
+        return Err("an existing password hash can be stored only once all nodes are upgraded".into());
+    }
+    password::check_hash(hash).map_err(|reason| invalid!("the password hash {reason}"))
+}
+
 /// Adds a user with a generated password, and returns that password.
 pub(super) async fn add(
     context: &Context,
@@ -95,14 +104,25 @@ pub(super) async fn add(
     role: &str,
     prefix: &str,
 ) -> Result<String, Status> {
+    let (password, hash) = password::generate()?;
+    add_with_hash(context, asker, name, role, prefix, hash).await.map(|()| password)
+}
+
+async fn add_with_hash(
+    context: &Context,
+    asker: &Requester,
+    name: &str,
+    role: &str,
+    prefix: &str,
+    hash: String,
+) -> Result<(), Status> {
     check_name(name)?;
     let role = Role::parse(role, prefix).map_err(failure::invalid)?;
-    let (password, hash) = password::generate()?;
     for _ in 0..TRIES {
         let mut all = vec![AuthCommand::UserAdd { name: name.to_owned(), password_hash: Some(hash.clone()) }];
         all.extend(context.raft.read(|machine| role.grant_commands(machine, name)));
         match context.raft.propose_as(asker, Command::Auth(AuthCommand::All(all))).await {
-            Ok(_) => return Ok(password),
+            Ok(_) => return Ok(()),
             // Retry, because another client has just created or deleted the role.
             Err(error)
                 if matches!(
@@ -140,9 +160,15 @@ fn enable(machine: &Machine) -> AuthCommand {
 impl People for PeopleService {
     async fn add_user(&self, request: Request<AddUserRequest>) -> Result<Response<UserReply>, Status> {
         let asker = Requester::of(&request);
-        let AddUserRequest { name, role, prefix } = request.into_inner();
+        let AddUserRequest { name, role, prefix, password_hash } = request.into_inner();
         let context = self.for_owner(&asker).await?;
-        let password = add(&context, &asker, &name, &role, &prefix).await?;
+        let password = if password_hash.is_empty() {
+            add(&context, &asker, &name, &role, &prefix).await?
+        } else {
+            check_given_hash(&password_hash, context.raft.read(Machine::level)).map_err(failure::invalid)?;
+            add_with_hash(&context, &asker, &name, &role, &prefix, password_hash).await?;
+            String::new()
+        };
         Ok(Response::new(UserReply { user: user_now(&context, &name), password }))
     }
 

@@ -5,12 +5,14 @@
 
 mod allowance;
 mod ledger;
+mod note;
 mod observer;
 mod playhead;
 mod records;
 #[cfg(test)]
 mod tests;
 
+pub use note::{Note, NoteKind};
 pub use observer::{Identify, Observer, PartGuard};
 pub(crate) use playhead::Playhead;
 pub use records::{Batch, Client, Identity, Listening, Order, Part, Play, Source, SourceKind, Subject, Way};

@@ -74,10 +74,12 @@ pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), I
         return Ok(());
     }
     if mount.transcode.is_some() {
-        return Err("a transcoded mount cannot be transcoded again: set --hls-aac on its source mount".into());
+        return Err("a transcoded mount cannot be transcoded again: turn on AAC for HLS on its source mount".into());
     }
     if mount.relay.as_ref().is_some_and(|relay| relay.on_demand) {
-        return Err("an on-demand relay cannot be transcoded: omit --relay-on-demand or --hls-aac".into());
+        return Err(
+            "an on-demand relay cannot be transcoded: turn off either the relay on demand or AAC for HLS".into()
+        );
     }
     let sibling = sibling_name(name)?;
     match catalog.mounts.get(&sibling) {

@@ -1,5 +1,9 @@
-//! Alternative URLs of a mount: SHOUTcast-style links, and paths with extra slashes. A mount with the exact path takes
-//! precedence.
+//! The further addresses of a mount. A mount's own paths come first, then the aliases that owners have stored, and
+//! then the built-in ones: SHOUTcast-style links, and paths with extra slashes.
+
+mod stored;
+#[cfg(test)]
+mod stored_tests;
 
 use autoradio_icy::{
     head::RequestHead,
@@ -12,11 +16,37 @@ use autoradio_icy::{
 use autoradio_machine::{Catalog, Mount, MountName};
 use autoradio_text::{Action, InvalidValue, invalid};
 
+pub use self::stored::{Redirect, problem};
 use crate::visibility::is_hidden;
 
-/// Routes a request, given the catalog's mounts. If the path is an alias, `head.path` becomes the canonical path.
+/// The handling of a request.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Resolution {
+    /// This route serves it.
+    Route(Route),
+    /// The client is sent to an alias's target.
+    Redirect(Redirect),
+}
+
+/// Routes a request, given the catalog's mounts and aliases. If an alias is served in place, `head` then names the
+/// mount. `port` returns the port that the client used.
 #[must_use]
-pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
+pub fn resolve(catalog: &Catalog, head: &mut RequestHead, port: &dyn Fn(&RequestHead) -> u16) -> Resolution {
+    if !catalog.aliases.is_empty()
+        && let Some(redirect) = stored::apply(catalog, head, port)
+    {
+        return Resolution::Redirect(redirect);
+    }
+    Resolution::Route(resolve_built_in(catalog, head))
+}
+
+/// Removes extra slashes, and the `;` and file name that players of SHOUTcast streams append.
+fn tidy(path: &str) -> String {
+    let stem = path.split(';').next().unwrap_or_default();
+    format!("/{}", stem.split('/').filter(|segment| !segment.is_empty()).collect::<Vec<_>>().join("/"))
+}
+
+fn resolve_built_in(catalog: &Catalog, head: &mut RequestHead) -> Route {
     let route = |head: &RequestHead| route_among(head, &|mount| catalog.mounts.contains_key(mount));
     let direct = route(head);
     let mount_exists = match &direct {
@@ -36,12 +66,11 @@ pub fn resolve(catalog: &Catalog, head: &mut RequestHead) -> Route {
     {
         return Route::Hls(mount, resource);
     }
-    let stem = head.path.split(';').next().unwrap_or_default();
-    let segments: Vec<&str> = stem.split('/').filter(|segment| !segment.is_empty()).collect();
-    let path = format!("/{}", segments.join("/"));
+    let path = tidy(&head.path);
+    let segments: Vec<&str> = path.split('/').filter(|segment| !segment.is_empty()).collect();
     let chosen = || selected_mount(catalog, head).map(|mount| mount.to_string());
     let path = match segments[..] {
-        _ if MountName::parse(&path).is_ok_and(|mount| catalog.mounts.contains_key(&mount)) => Some(path),
+        _ if MountName::parse(&path).is_ok_and(|mount| catalog.mounts.contains_key(&mount)) => Some(path.clone()),
         _ if !is_read => None,
         _ if table::find(&head.method, &head.path) == Some(Handler::PanelPage) => return Route::Http,
         [] if head.path.contains(';') || head.wants_icy_metadata() => chosen(),
@@ -134,7 +163,7 @@ mod tests {
         let HeadResult::Head { mut head, .. } = parse_head(format!("GET {target} HTTP/1.1\r\n\r\n").as_bytes()) else {
             panic!("{target}")
         };
-        match resolve(&catalog, &mut head) {
+        match resolve_built_in(&catalog, &mut head) {
             Route::Listen { mount, .. } | Route::Playlist { mount, .. } | Route::Metadata { mount, .. } => {
                 catalog.mounts.contains_key(&mount).then(|| mount.to_string())
             }
@@ -150,7 +179,7 @@ mod tests {
             assert_eq!(resolved_mount(&[("/player.js", None)], link).as_deref(), Some("/player.js"), "{link}");
         }
         let HeadResult::Head { mut head, .. } = parse_head(b"GET /player.js HTTP/1.1\r\n\r\n") else { panic!() };
-        assert_eq!(resolve(&Catalog::default(), &mut head), Route::Http);
+        assert_eq!(resolve_built_in(&Catalog::default(), &mut head), Route::Http);
     }
 
     #[test]
@@ -183,7 +212,7 @@ mod tests {
             }
             let text = format!("{method} {target} HTTP/1.1\r\n\r\n");
             let HeadResult::Head { mut head, .. } = parse_head(text.as_bytes()) else { panic!("{text}") };
-            let route = resolve(&catalog, &mut head);
+            let route = resolve_built_in(&catalog, &mut head);
             let is_reached = match (entry.handler, &route) {
                 (Handler::Playlist(expected), Route::Playlist { kind, .. }) => expected == *kind,
                 (Handler::Alias, Route::Listen { mount, .. } | Route::Playlist { mount, .. }) => mount.as_str() == "/a",

@@ -112,13 +112,13 @@ impl Finding {
 #[must_use]
 pub fn check_authentication(is_enabled: bool) -> Finding {
     if is_enabled {
-        return Finding::ok("access", "Port 2379 needs a login.");
+        return Finding::ok("access", "Other programs need a login on port 2379.");
     }
     Finding::note(
         "access",
-        "Authentication is disabled, so anyone who can connect to port 2379 is an owner of the cluster. By default, \
-         that is every local account on every node.",
-        format!("Add a user for each program that uses port 2379, and then require a login{}.", Action::EnableAuth),
+        "Other programs need no login, so anyone who can connect to their port (2379) is an owner of the station. By \
+         default, that is every local account on every server.",
+        format!("Add a user for each program that uses this port, and then require a login{}.", Action::EnableAuth),
     )
 }
 
@@ -145,10 +145,15 @@ pub fn diagnose(
             "The cluster may lose data if a node fails, because some data has no second copy yet.",
             format!("The status shows the copies, and how long the repair will take{}.", Action::ShowStatus),
         ),
+        0 if view.catalog.members.len() == 1 => Finding::note(
+            "cluster",
+            "The station has one server, so it goes off air if that server fails.",
+            format!("A second server keeps it on air, and a third also allows changes meanwhile{}.", Action::AddNode),
+        ),
         0 => Finding::note(
             "cluster",
-            "The cluster loses its majority if a voter fails.",
-            format!("Keep three nodes running. Add a node with a join token{}.", Action::AddNode),
+            "If another server fails, too few are left to accept changes.",
+            format!("Keep three servers running, and add one if there are fewer{}.", Action::AddNode),
         ),
         some => Finding::ok(
             "cluster",

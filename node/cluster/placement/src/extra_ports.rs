@@ -1,9 +1,12 @@
 //! The ports that nodes open only while the configuration requires them: those in the settings `extra-http-ports`
-//! and `rtmp-port`, and the ports of SHOUTcast sources.
+//! and `rtmp-port`, and the ports of aliases and of SHOUTcast sources.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use autoradio_machine::{Member, Mount, MountName, SharedMap};
+use autoradio_machine::{
+    Member, Mount, MountName, SharedMap,
+    alias::{self, Aliases},
+};
 use autoradio_text::{InvalidValue, invalid};
 use url::Url;
 
@@ -35,6 +38,7 @@ pub enum Protocol {
 #[derive(Clone, Debug, Default)]
 pub struct WantedPorts {
     mounts: SharedMap<MountName, Arc<Mount>>,
+    aliases: Aliases,
     settings: Arc<ClusterSettings>,
     ports: BTreeMap<u16, Protocol>,
 }
@@ -42,8 +46,10 @@ pub struct WantedPorts {
 impl WantedPorts {
     /// The extra ports that the configuration in `view` requires.
     pub fn of(&mut self, view: &ClusterView) -> &BTreeMap<u16, Protocol> {
-        if !self.mounts.ptr_eq(&view.catalog.mounts) || self.settings != view.settings {
-            *self = Self { mounts: view.catalog.mounts.clone(), settings: view.settings.clone(), ports: wanted(view) };
+        let (mounts, aliases, settings) = (&view.catalog.mounts, &view.catalog.aliases, &view.settings);
+        if !self.mounts.ptr_eq(mounts) || !self.aliases.ptr_eq(aliases) || self.settings != *settings {
+            let ports = wanted(view);
+            *self = Self { mounts: mounts.clone(), aliases: aliases.clone(), settings: settings.clone(), ports };
         }
         &self.ports
     }
@@ -53,6 +59,7 @@ impl WantedPorts {
 /// included.
 fn wanted(view: &ClusterView) -> BTreeMap<u16, Protocol> {
     let http = view.settings.extra_http_ports.iter().copied().chain(title_ports(&view.catalog));
+    let http = http.chain(alias::ports(&view.catalog.aliases));
     // Add the source ports last, so that they replace HTTP ports with the same number. The SHOUTcast handler serves
     // HTTP requests too.
     let sources = source_ports(&view.catalog).into_iter().map(|port| (port, Protocol::Shoutcast));
@@ -63,12 +70,24 @@ fn wanted(view: &ClusterView) -> BTreeMap<u16, Protocol> {
 /// Checks that no node needs `port` for another service. The local Icecast's port counts as free, because the node
 /// stops Icecast when it needs that port.
 pub fn check_free(view: &ClusterView, port: u16) -> Result<(), InvalidValue> {
+    check_services(view, port, false)
+}
+
+/// Checks the port of an alias. It may be a port that serves HTTP already.
+///
+/// # Errors
+/// A node needs the port for something else.
+pub fn check_alias_port(view: &ClusterView, port: u16) -> Result<(), InvalidValue> {
+    check_services(view, port, true)
+}
+
+fn check_services(view: &ClusterView, port: u16, may_share_http: bool) -> Result<(), InvalidValue> {
     let has_port = |url: &String| Url::parse(url).is_ok_and(|url| url.port_or_known_default() == Some(port));
     let has_rtmp = |member: &Member| view.loads.get(&member.id).is_some_and(|it| it.load.rtmp_port == Some(port));
     let conflict = |member: &Arc<Member>| {
         let https_url = view.loads.get(&member.id).map(|report| &report.load.https.url);
         let services = [
-            (member.public.http_port == port, "HTTP"),
+            (member.public.http_port == port && !may_share_http, "HTTP"),
             (port == HTTPS_PORT || https_url.is_some_and(has_port), "HTTPS"),
             (has_rtmp(member) || view.settings.rtmp_port == Some(port), "RTMP"),
             (port == DNS_PORT, "DNS"),
@@ -99,6 +118,9 @@ pub fn check_http_port(view: &ClusterView, port: u16) -> Result<(), InvalidValue
 pub fn check_rtmp_port(view: &ClusterView, port: u16) -> Result<(), InvalidValue> {
     match wanted(view).get(&port) {
         Some(Protocol::Rtmp) => Ok(()),
+        Some(_) if alias::ports(&view.catalog.aliases).contains(&port) => {
+            Err(invalid!("port {port} is used by an alias; choose another port"))
+        }
         Some(_) => Err(invalid!("port {port} is used by extra-http-ports or a SHOUTcast source; choose another port")),
         None if view.loads.values().any(|report| report.load.rtmp_port == Some(port)) => Ok(()),
         None => check_free(view, port),
@@ -137,6 +159,19 @@ mod tests {
         it.mount("/a").shoutcast = true;
         let expected = [(8_000, Protocol::Http), (8_001, Protocol::Shoutcast), (8_080, Protocol::Http)];
         assert_eq!(*wanted.of(&it.view), expected.into());
+    }
+
+    #[test]
+    fn alias_opens_its_port_unless_another_service_has_it() {
+        let (mut it, mut wanted) = (Example::nodes(1), WantedPorts::default());
+        assert!(wanted.of(&it.view).is_empty());
+        let target = alias::Alias { mount: MountName::parse("/a").unwrap(), kind: alias::Kind::Stream, show: None };
+        for address in ["/old", ":8005/"] {
+            it.view.catalog.aliases.insert(address.parse().unwrap(), target.clone().into());
+        }
+        assert_eq!(*wanted.of(&it.view), [(8_005, Protocol::Http)].into());
+        assert!(check_rtmp_port(&it.view, 8_005).unwrap_err().to_string().contains("an alias"));
+        assert_eq!([80, 443, 2_380].map(|port| check_alias_port(&it.view, port).is_ok()), [true, false, false]);
     }
 
     #[test]

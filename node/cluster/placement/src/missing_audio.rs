@@ -42,7 +42,7 @@ impl fmt::Display for MissingAudio {
 pub(crate) fn problem(view: &ClusterView) -> Option<String> {
     let missing = MissingAudio::of(view).filter(MissingAudio::is_any)?;
     Some(format!(
-        "No reachable node has the audio of {missing}. List them to get them back{}.",
+        "No reachable server has the audio of {missing}. List them to get them back{}.",
         Action::ListMissingAudio
     ))
 }

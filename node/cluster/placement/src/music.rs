@@ -17,6 +17,9 @@ const KEEPERS: usize = 3;
 /// The most mounts whose shortfall a node reports, because the load report goes to every node each second.
 pub const SHORTFALLS_MAX: usize = 20;
 
+/// The beginning of a keeper's warning about a mount whose playlists are empty.
+pub const NO_TRACKS: &str = "its playlists have no tracks";
+
 /// A keeper's report that it could not keep a mount's music going.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -84,6 +87,21 @@ pub fn lateness(view: &ClusterView, mount: &MountName) -> Option<String> {
     alive_loads(view).find_map(|(node, load)| {
         let MusicShortfall { cause, lateness } = load.music.get(mount)?;
         Some(format!("{} ({}: {})", lateness.as_ref()?.outlook(), node_label(view, node), cause.as_ref()?))
+    })
+}
+
+/// The text of a keeper's warning about a mount.
+#[must_use]
+pub fn warning(mount: &MountName, cause: &str) -> String {
+    format!("music of {mount}: {cause}")
+}
+
+/// The reason that a keeper gives for not playing the mount's playlists, if any does.
+pub(crate) fn obstacle<'a>(view: &'a ClusterView, mount: &MountName) -> Option<&'a str> {
+    let beginning = warning(mount, "");
+    alive_loads(view).find_map(|(_, load)| {
+        let shortfall = load.music.get(mount).and_then(|shortfall| shortfall.cause.as_deref());
+        shortfall.or_else(|| load.mount_warnings.iter().find_map(|(_, text)| text.strip_prefix(&beginning)))
     })
 }
 

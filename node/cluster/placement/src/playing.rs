@@ -93,7 +93,8 @@ pub fn playing(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, moun
         .filter(|_| lacks_programme || kind == Kind::Playout)
         .and_then(|_| relay_failure(view, name));
     let rejection = || view.refused(name).filter(|_| lacks_programme);
-    let late_music = || music::lateness(view, name).filter(|_| lacks_programme);
+    let obstacle = || music::obstacle(view, name).filter(|it| origin.is_none() && !it.starts_with(music::NO_TRACKS));
+    let late_music = || music::lateness(view, name).or_else(|| obstacle().map(Into::into)).filter(|_| lacks_programme);
     let waiting = logs.of_mount(name).iter().filter(|(_, log)| log.has_waiting_source);
     let waiting_sources = sorted_labels(view, waiting.map(|(id, _)| *id));
     let reason = match (kind, origin) {
@@ -218,11 +219,15 @@ fn input_kind(view: &ClusterView, logs: &LogHolders<'_>, mount: &Mount) -> Optio
 }
 
 fn why_no_frames(view: &ClusterView, origin: &Origin, holder: Kind) -> String {
-    let holder = if holder == Kind::Dj { "DJ".into() } else { holder.to_string() };
+    let holder = match holder {
+        Kind::Dj => "DJ".into(),
+        Kind::Playout => "playlist".into(),
+        other => other.to_string(),
+    };
     if is_alive(view, origin.node) {
         format!("the {holder} sends no audio")
     } else {
-        format!("the {holder}'s node is unreachable")
+        format!("the {holder}'s server is unreachable")
     }
 }
 
@@ -240,7 +245,16 @@ fn why_unclaimed(view: &ClusterView, logs: &LogHolders<'_>, name: &MountName, mo
     match (mount.playlist.is_empty(), mount.fallback.is_empty()) {
         (true, true) => why.into(),
         (true, false) => format!("{why}, and no replacement audio has started"),
-        (false, _) => format!("{why}, and the playlists are not ready"),
+        (false, _) => format!("{why}, and {}", why_no_music(view, name)),
+    }
+}
+
+/// The cause and the remedy. A keeper's own words may contain paths, so they are only in [`Playing::detail`].
+fn why_no_music(view: &ClusterView, name: &MountName) -> &'static str {
+    match music::obstacle(view, name) {
+        Some(cause) if cause.starts_with(music::NO_TRACKS) => "the playlists have no tracks; add music to them",
+        Some(_) => "the playlists cannot play; the mount's details give the cause",
+        None => "the playlists are starting, or none is due now; if this lasts, check their times",
     }
 }
 

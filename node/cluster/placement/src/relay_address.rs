@@ -8,8 +8,9 @@ use url::{Host, Url};
 
 use crate::host::url_host;
 
-/// Appended to the error for a forbidden address.
-const HINT: &str = "to let a relay connect to it, use --allow-private for a mount, or --relay-allow-private for a show";
+/// Appended to the error for a forbidden address. It ends with the label of the console's checkbox, and radioctl adds
+/// the option.
+const HINT: &str = "to connect to it anyway, an owner can allow private addresses";
 
 /// The non-public IPv4 ranges as address, prefix length and description (RFC 6890 and its updates).
 const NOT_PUBLIC_V4: [(Ipv4Addr, u32, &str); 15] = [
@@ -43,7 +44,7 @@ const NOT_PUBLIC_V6: [(Ipv6Addr, u32, &str); 4] = [
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
     /// The URL, given without its secrets, cannot be parsed.
-    #[error("{0:?} is not a valid stream URL: {1}")]
+    #[error("{0:?} is not a valid URL: {1}")]
     InvalidUrl(String, url::ParseError),
     /// The URL, given without its secrets, names no server.
     #[error("{0:?} has no host")]
@@ -52,22 +53,14 @@ pub enum AddressError {
     #[error("{0} is not a public address ({1}); {HINT}")]
     NotPublic(IpAddr, &'static str),
     /// The address belongs to the node with this name.
-    #[error("{0} is the address of {1}, a node of this cluster; {HINT}")]
+    #[error("{0} is the address of {1}, one of the station's servers; {HINT}")]
     MemberAddress(IpAddr, String),
     /// The host name belongs to the node with this name.
-    #[error("{0} is {1}, a node of this cluster; {HINT}")]
+    #[error("{0} is {1}, one of the station's servers; {HINT}")]
     MemberName(String, String),
     /// The host name is `localhost`.
     #[error("localhost is this machine; {HINT}")]
     Localhost,
-}
-
-impl AddressError {
-    /// The message with the hint for a download, which follows the same rule as a relay.
-    #[must_use]
-    pub fn for_download(&self) -> String {
-        self.to_string().replace(HINT, "to let the download connect to it, an owner can set --allow-private")
-    }
 }
 
 /// Checks the host of a URL, and the address that a relay is about to connect to.
@@ -242,7 +235,7 @@ mod tests {
         };
         assert_eq!(check("http://1.1.1.1:8000/a", false), Ok(()));
         for bad in ["http://10.1.2.3/a", "http://[::1]/a", "http://0x7f.1/a", "http://LOCALHOST./a", "http://host2/a"] {
-            assert!(check(bad, false).unwrap_err().to_string().contains("--allow-private"), "{bad}");
+            assert!(check(bad, false).unwrap_err().to_string().ends_with("allow private addresses"), "{bad}");
             assert_eq!(check(bad, true), Ok(()), "{bad}");
         }
     }

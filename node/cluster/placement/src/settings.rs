@@ -223,6 +223,7 @@ pub const fn default_of(setting: Setting) -> &'static str {
         | Setting::BackupCredentials
         | Setting::StationName
         | Setting::StationColor
+        | Setting::StationLogo
         | Setting::MainMount => "",
         Setting::ArchiveRegion => "us-east-1",
         Setting::BackupKeep => "last=7,daily=7,weekly=4,monthly=6",

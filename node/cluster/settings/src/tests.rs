@@ -25,6 +25,7 @@ fn example(setting: &Setting) -> Value {
         "URL" | "URL|file:NAME" => "http://radio.example/a",
         "file:NAME" => "file:jingle.mp3",
         "CODE" => "DE",
+        "COLOR" => "#4f3fd0",
         "FORMAT" => "aac 48000 Hz mono",
         "SLOT" => "Tue 20:00-22:00",
         "NAME" => "Music",

@@ -212,6 +212,12 @@ pub fn redirect(location: &str, date: &str, with_body: bool) -> Response {
     finish(out, PLAIN_TEXT, &body, with_body)
 }
 
+/// Like [`redirect`], but with 301, after which a client may store the new URL.
+#[must_use]
+pub fn permanent_redirect(location: &str, date: &str, with_body: bool) -> Response {
+    Response { status: 301, phrase: "Moved Permanently", ..redirect(location, date, with_body) }
+}
+
 /// Redirects a source with 307, which preserves the request method (RFC 9110 §15.4.8).
 #[must_use]
 pub fn redirect_source(location: &str, date: &str) -> Response {

@@ -116,6 +116,13 @@ pub enum Route {
     Http,
     /// An API request, or a file of the console or the public page. The daemon's router serves it, with keep-alive.
     Web,
+    /// An alias sends the client to another URL.
+    Redirect {
+        /// The URL, which has no host.
+        location: String,
+        /// Whether the client may store the URL in place of the old one.
+        is_permanent: bool,
+    },
     /// The request is rejected.
     Bad {
         /// The HTTP status.
@@ -230,7 +237,9 @@ fn strip_stream(path: &str) -> (&str, bool) {
     }
 }
 
-fn split_playlist(path: &str) -> (&str, Option<PlaylistKind>) {
+/// Splits off the suffix of an M3U, PLS or XSPF playlist.
+#[must_use]
+pub fn split_playlist(path: &str) -> (&str, Option<PlaylistKind>) {
     for (suffix, kind) in table::playlist_suffixes() {
         if let Some(stem) = path.strip_suffix(suffix) {
             return (stem, Some(kind));

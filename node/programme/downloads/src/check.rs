@@ -135,7 +135,7 @@ impl Check<'_> {
         let (raft, allow_private) = (context.raft.clone(), download.allow_private);
         let client = Client::new(move |host, ip| {
             let checked = if allow_private { Ok(()) } else { check_destination(&raft.catalog(), host, ip) };
-            checked.map_err(|error| error.for_download().into())
+            checked.map_err(|error| error.to_string().into())
         });
         let has_track = catalog.library.fetched_track(download).is_some();
         let known =

@@ -63,8 +63,8 @@ pub enum DownloadError {
     /// This node or the cluster cannot store the file.
     #[error("cannot store the file: {0}")]
     Library(#[source] LibraryError),
-    /// The download was edited or deleted, or the node is stopping.
-    #[error("the check was stopped, because the download has changed or the node is stopping")]
+    /// The download was edited or deleted, or the server is stopping.
+    #[error("the check was stopped, because the download has changed or the server is stopping")]
     Stopped,
 }
 

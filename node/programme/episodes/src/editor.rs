@@ -17,6 +17,8 @@ use jiff::civil::DateTime;
 
 use crate::{convert::convert, index};
 
+mod uploaded;
+
 /// Trimming leaves at least this much.
 const TRIMMED_MS_MIN: u64 = 1_000;
 /// An upload whose length differs from its broadcast's by less than this gets no warning.
@@ -37,6 +39,14 @@ pub struct Edit {
     pub trim_start_ms: Option<u64>,
     /// The end within the untrimmed audio. 0 stands for its end.
     pub trim_end_ms: Option<u64>,
+    /// The publication time of an uploaded episode.
+    pub publish_ms: Option<u64>,
+    /// The season's number. 0 removes it.
+    pub season: Option<u32>,
+    /// The episode's number. 0 removes it.
+    pub number: Option<u32>,
+    /// Empty selects the default.
+    pub guid: Option<String>,
 }
 
 impl Edit {
@@ -60,14 +70,22 @@ impl Edit {
     }
 
     /// Applies everything but the trim.
-    fn describe(&self, old: &Episode, now_ms: u64) -> Result<Episode, InvalidValue> {
+    pub(crate) fn describe(&self, old: &Episode, now_ms: u64) -> Result<Episode, InvalidValue> {
         let text = |new: &Option<String>, old: &String| new.as_ref().unwrap_or(old).trim().replace("\r\n", "\n");
         let is_withdrawn = self.is_withdrawn.unwrap_or(old.is_withdrawn);
         if self.is_by_dj && old.is_withdrawn_by_operator && !is_withdrawn {
             return Err("an operator has withdrawn this episode; ask them to restore it".into());
         }
+        if !old.is_uploaded() && self.publish_ms.is_some_and(|ms| ms != old.aired_ms.start) {
+            return Err(invalid!("the episode of a broadcast has the time of that broadcast").in_field("publish_ms"));
+        }
         let is_operator_withdrawing = !self.is_by_dj && self.is_withdrawn == Some(true);
+        let number = |new: Option<u32>, old| new.map_or(old, |number| (number != 0).then_some(number));
         let episode = Episode {
+            aired_ms: self.publish_ms.filter(|_| old.is_uploaded()).map_or(old.aired_ms.clone(), |ms| ms..ms),
+            season: number(self.season, old.season),
+            number: number(self.number, old.number),
+            guid: text(&self.guid, &old.guid),
             is_withdrawn_by_operator: is_withdrawn && (old.is_withdrawn_by_operator || is_operator_withdrawing),
             title: text(&self.title, &old.title),
             description: text(&self.description, &old.description),
@@ -123,7 +141,7 @@ pub struct Editor {
     pub mount: MountName,
     /// The show.
     pub show: Show,
-    /// The broadcast's regular start.
+    /// The broadcast's regular start. For a new uploaded episode, it is the local time of its publication.
     pub regular_start: DateTime,
 }
 
@@ -175,6 +193,7 @@ impl Editor {
             let build = |catalog: &Catalog, write: LibraryWrite, now_ms: u64| {
                 let (key, old) = self.episode(catalog).ok_or_else(gone)?;
                 let mut new = edit.describe(old, now_ms)?;
+                self.check_guid(catalog, &key, &new)?;
                 if trim != before.trim {
                     if old.untrimmed != before.untrimmed {
                         return Err(invalid!("the audio was replaced meanwhile; trim it again"));

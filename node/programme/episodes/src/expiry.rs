@@ -14,7 +14,7 @@ use crate::{
 };
 
 const INTERVAL: Duration = Duration::from_secs(30);
-/// Each entry has up to two clips, and all must fit into one command.
+/// An episode has up to three clips and an upload has one. All must fit into one command.
 const ENTRIES_PER_WRITE: usize = LibraryWrite::ENTRIES_MAX / 6;
 
 pub(crate) async fn run(library: &Library) {

@@ -14,7 +14,7 @@ pub enum LibraryError {
     #[error(transparent)]
     Invalid(#[from] InvalidValue),
     /// This node lacks disk space.
-    #[error("this node has no room for the file; free some space, or upload to another node")]
+    #[error("this server has no room for the file; free some space, or upload to another server")]
     NoRoom,
     /// The person has reached a limit of their own.
     #[error("{0}")]
@@ -23,10 +23,10 @@ pub enum LibraryError {
     #[error("the upload or edit was stopped, because {0}")]
     Stopped(&'static str),
     /// This node has too many complete uploads to measure.
-    #[error("this node is busy with other uploads; try again in a moment")]
+    #[error("this server is busy with other uploads; try again in a moment")]
     Busy,
     /// No holder has a part of a track.
-    #[error("no reachable node or archive has its audio{0}; start the missing nodes, or add the file again")]
+    #[error("no reachable server or archive has its audio{0}; start the missing servers, or add the file again")]
     Missing(String),
     /// ffmpeg cannot run at all.
     #[error(transparent)]

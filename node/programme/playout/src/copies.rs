@@ -44,7 +44,7 @@ impl Copies {
         let (mut files, deadline) = (Vec::new(), Instant::now() + timeout);
         for &Clip { audio, bytes, .. } in &mix.clips {
             let Ok(opened) = timeout_at(deadline, self.transfer(library, audio, bytes)).await else {
-                return Err(PlayoutError::Track(audio.track, "it is still being copied to this node".into()));
+                return Err(PlayoutError::Track(audio.track, "it is still being copied to this server".into()));
             };
             self.0.with(|transfers| transfers.remove(&audio));
             files.push(opened.map_err(|failure| match failure {

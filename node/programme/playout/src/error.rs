@@ -15,10 +15,10 @@ pub(crate) enum PlayoutError {
     Encoder(#[from] FfmpegError),
     #[error("ffmpeg produced frames that do not fit the stream; use ffmpeg 5.1 or later")]
     Frames,
-    #[error("ffmpeg hung, and was stopped; check this node's CPU load")]
+    #[error("ffmpeg hung, and was stopped; check this server's CPU load")]
     Stuck,
     #[error("{0}; check the disk of the data folder")]
     Disk(#[from] io::Error),
-    #[error("another node failed: {0}")]
+    #[error("another server failed: {0}")]
     Peer(String),
 }

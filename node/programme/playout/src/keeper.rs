@@ -6,7 +6,7 @@ use autoradio_files::{Locked, Notice};
 use autoradio_machine::{Mount, MountName, NodeId, library::Library};
 use autoradio_placement::{
     eligibility::is_alive,
-    music::{Lateness, MusicShortfall, keepers},
+    music::{self, Lateness, MusicShortfall, keepers},
 };
 use autoradio_runtime::aligned;
 use autoradio_stream::{logs::LiveMount, problems::Scope};
@@ -77,7 +77,7 @@ pub(crate) async fn run(playout: &Playout, name: &MountName, deck: &Locked<Deck>
     let work = async {
         loop {
             let has_more = keeper.round().await;
-            let problem = keeper.problem().map(|why| (Scope::Mount(name.clone()), format!("playout on {name}: {why}")));
+            let problem = keeper.problem().map(|why| (Scope::Mount(name.clone()), music::warning(name, &why)));
             notice.set_scoped(&ctx.problems, problem);
             keeper.report_shortfall();
             if !has_more {
@@ -200,7 +200,7 @@ impl Keeper<'_> {
     /// The mount's warning in the status.
     fn problem(&self) -> Option<String> {
         let Preparer { tracks, show_problem, is_empty, .. } = &self.preparer;
-        let no_tracks = is_empty.then(|| format!("its playlists have no tracks; add some{}", Action::AddTracks));
+        let no_tracks = is_empty.then(|| format!("{}; add some{}", music::NO_TRACKS, Action::AddTracks));
         tracks
             .message()
             .or(show_problem.as_deref())

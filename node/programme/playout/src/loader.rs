@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, io, sync::Arc, time::Duration};
 
 use autoradio_files::{Locked, Notice};
 use autoradio_machine::MountName;
+use autoradio_placement::music;
 use autoradio_runtime::aligned;
 use autoradio_stream::problems::Scope;
 
@@ -53,7 +54,7 @@ impl Loader<'_> {
         let (mut saved, mut notice) = (None, Notice::default());
         loop {
             let failure = self.round(&mut saved).await.err();
-            let text = |error| format!("playout on {}: {error}; check the disk of the data folder", self.name);
+            let text = |error| music::warning(self.name, &format!("{error}; check the disk of the data folder"));
             notice.set_scoped(&self.ctx.problems, failure.map(|error| (Scope::Mount(self.name.clone()), text(error))));
             aligned::sleep(INTERVAL).await;
         }

@@ -27,7 +27,7 @@ impl Playout {
     pub fn programme<'a>(&'a self, name: &'a MountName, date: Date) -> BoxFuture<'a, io::Result<ProgrammeReply>> {
         Box::pin(async move {
             let permit = timeout(QUEUE_TIMEOUT, self.0.previews.clone().acquire_owned()).await;
-            let busy = |_| io::Error::new(io::ErrorKind::TimedOut, "the node is planning other days; try again");
+            let busy = |_| io::Error::new(io::ErrorKind::TimedOut, "the server is planning other days; try again");
             let permit = permit.map_err(busy)?.map_err(io::Error::other)?;
             let (Report { edition, progress, .. }, catalog) = (self.best_report(name).await, self.0.ctx.raft.catalog());
             let (zone, timezone) = (self.zone(), self.0.ctx.raft.settings().zone().name.to_string());

@@ -31,6 +31,8 @@ pub enum File {
     Cover,
     /// The chapters of the episode with this id.
     Chapters(String),
+    /// The own cover of the episode with this id.
+    EpisodeCover(String),
     /// One version of an episode's audio.
     Audio {
         /// The episode's id.
@@ -49,6 +51,7 @@ impl Address {
         let file = match name.split_once('.')? {
             _ if name == FEED => File::Feed,
             (stem, "jpg" | "png" | "webp") if stem.split('-').next() == Some(COVER) => File::Cover,
+            (stem, "jpg" | "png") => File::EpisodeCover(stem.rsplit_once('-')?.0.to_owned()),
             (episode, "json") => File::Chapters(episode.to_owned()),
             (stem, "mp3" | "m4a") => {
                 let (episode, version) = stem.rsplit_once('-')?;
@@ -87,6 +90,14 @@ pub(crate) fn versioned_cover_path(mount: &MountName, show: &Show, suffix: &str,
 #[must_use]
 pub fn audio_path(mount: &MountName, show: &Show, PublicEpisode { id, episode, .. }: &PublicEpisode) -> String {
     path(mount, show, &format!("{id}-{}.{}", episode.clip().id, episode.format.extension()))
+}
+
+/// The path of an episode's own cover. It changes with the picture.
+#[must_use]
+pub fn episode_cover_path(mount: &MountName, show: &Show, public: &PublicEpisode) -> Option<String> {
+    let cover = public.episode.cover.as_ref()?;
+    let extension = if cover.track.path().ends_with(".png") { "png" } else { "jpg" };
+    Some(path(mount, show, &format!("{}-{}.{extension}", public.id, cover.id)))
 }
 
 /// The path of an episode's chapters.

@@ -1,8 +1,8 @@
 //! Writes a show's feed in RSS 2.0, with Apple's tags and those of Podcasting 2.0.
 
-use autoradio_icy::xml::escaped;
+use autoradio_icy::{target::percent_encode, xml::escaped};
 use autoradio_machine::{
-    Catalog, ContentId, FileName, MountName,
+    Catalog, ContentId, MountName, Picture,
     library::{Episode, PublicEpisode},
     show::Show,
 };
@@ -14,7 +14,7 @@ use jiff::{Timestamp, fmt::rfc2822::DateTimePrinter};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA256, digest};
 use serde_json::json;
 
-use crate::address::{audio_path, chapters_path, feed_path, versioned_cover_path};
+use crate::address::{audio_path, chapters_path, episode_cover_path, feed_path, versioned_cover_path};
 
 /// The media type of a feed.
 pub const FEED_TYPE: &str = "application/rss+xml; charset=utf-8";
@@ -31,13 +31,7 @@ const START: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<rss version=\"
 const GUID_NAMESPACE: u128 = 0xead4c236_bf58_58c6_a2c6_a6b28d128cb6;
 
 /// The cover in a feed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Artwork<'a> {
-    /// An http or https URL.
-    Remote(&'a str),
-    /// An uploaded file.
-    File(FileName),
-}
+pub type Artwork<'a> = Picture<'a>;
 
 /// A show's podcast at one time.
 #[derive(Clone, Copy)]
@@ -53,17 +47,21 @@ pub struct Feed<'a> {
 }
 
 impl<'a> Feed<'a> {
-    /// The show's cover, or else the mount's. A URL with a login is not published.
+    /// The show's cover, or else the mount's, or else the logo. A URL with a login is not published.
     #[must_use]
     pub fn artwork(&self) -> Option<Artwork<'a>> {
-        let of = |file: Option<FileName>, url: Option<&'a str>| {
-            let has_login = |url: &str| url.split('/').nth(2).is_some_and(|host| host.contains('@'));
-            file.map(Artwork::File).or(url.filter(|url| !has_login(url)).map(Artwork::Remote))
-        };
-        of(self.show.cover_file(), self.show.cover.as_deref()).or_else(|| {
-            let mount = self.catalog.mounts.get(self.mount)?;
-            of(mount.cover_file(), mount.cover.as_deref())
-        })
+        let of_mount = self.catalog.mounts.get(self.mount).and_then(|mount| mount.cover.as_deref());
+        let cover = [self.show.cover.as_deref(), of_mount].into_iter().flatten().find_map(Picture::of);
+        cover.or_else(|| self.catalog.logo(Some(self.mount)))
+    }
+
+    /// The public page that has the show.
+    fn home(&self, base: &str) -> String {
+        if self.catalog.has_own_appearance(self.mount) && !self.is_unlisted() {
+            format!("{base}/?station={}", percent_encode(self.mount.as_str(), b"/-._~"))
+        } else {
+            format!("{base}/")
+        }
     }
 
     /// A name that a source announces is not used, because it changes with each DJ.
@@ -91,7 +89,7 @@ impl<'a> Feed<'a> {
     pub fn to_xml(&self, base: &str, query: &str, cover: Option<(ContentId, &str)>) -> Option<String> {
         let (Self { catalog, mount, show, .. }, mut xml) = (*self, Xml(START.to_owned()));
         let url = |path: &str| format!("{base}{path}{}{query}", if query.is_empty() { "" } else { "?" });
-        let (path, home) = (feed_path(mount, show)?, format!("{base}/"));
+        let (path, home) = (feed_path(mount, show)?, self.home(base));
         xml.text("title", &show.name);
         xml.text("link", stream_info::configured(catalog, mount, "url").unwrap_or(&home));
         xml.empty("atom:link", &[("href", &url(&path)), ("rel", "self"), ("type", "application/rss+xml")]);
@@ -140,11 +138,17 @@ impl<'a> Feed<'a> {
         let inherits = episode.description.is_empty() && show.description.len() <= REPEATED_BYTES_MAX;
         let description = if inherits { &show.description } else { &episode.description };
         xml.text("description", &as_description(description));
-        xml.0 += &format!("<guid isPermaLink=\"false\">{}-{}</guid>\n", show.id, escaped(&public.id));
+        xml.0 += &format!("<guid isPermaLink=\"false\">{}</guid>\n", escaped(&episode.guid_in(show.id, &public.id)));
         xml.text("pubDate", &rfc2822(episode.aired_ms.start).unwrap_or_default());
         let (audio, bytes) = (url(&audio_path(mount, show, public)), clip.track.bytes.to_string());
         xml.empty("enclosure", &[("url", &audio), ("length", &bytes), ("type", episode.format.content_type())]);
         xml.text("itunes:duration", &((clip.length_ms() + 500) / 1_000).to_string());
+        for (tag, number) in [("itunes:season", episode.season), ("itunes:episode", episode.number)] {
+            xml.text(tag, &number.map(|number| number.to_string()).unwrap_or_default());
+        }
+        if let Some(cover) = episode_cover_path(mount, show, public) {
+            xml.empty("itunes:image", &[("href", &url(&cover))]);
+        }
         if !episode.untrimmed_chapters.is_empty() {
             let chapters = url(&chapters_path(mount, show, public));
             xml.empty("podcast:chapters", &[("url", &chapters), ("type", CHAPTERS_TYPE)]);

@@ -9,6 +9,6 @@ mod problems;
 #[cfg(test)]
 mod tests;
 
-pub use address::{Address, File, audio_path, chapters_path, cover_path, feed_path};
+pub use address::{Address, File, audio_path, chapters_path, cover_path, episode_cover_path, feed_path};
 pub use feed::{Artwork, CHAPTERS_TYPE, FEED_TYPE, Feed, chapters, version_of};
 pub use image::Image;

@@ -22,7 +22,7 @@ impl Feed<'_> {
             (publishing.category.is_none(), "The feed has no category. Set one, such as Music."),
             (self.author().is_none(), "The feed has no author. Set one, or give the mount a name."),
             (publishing.email.is_none(), "The feed has no email address, which Spotify needs. It becomes public."),
-            (self.episodes().is_empty(), "The feed has no episode. Submit it after the next broadcast."),
+            (self.episodes().is_empty(), "The feed has no episode. Upload one, or wait for the next broadcast."),
             (is_hidden(catalog, mount), "The mount is hidden, so the feed asks directories not to list it."),
             (
                 is_protected(catalog, mount),

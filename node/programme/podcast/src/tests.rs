@@ -108,7 +108,7 @@ fn feed_needs_its_own_switch_and_drops_expired_episodes() {
     let later = Feed { now_ms: AIRED_MS + 15 * 86_400_000, ..station.feed() };
     let xml = later.to_xml("", "", None).unwrap();
     assert!(!xml.contains("<item>") && !xml.contains("itunes:block") && !xml.contains("itunes:image"), "{xml}");
-    assert_eq!(later.problems(Some(VALID)), ["The feed has no episode. Submit it after the next broadcast."]);
+    assert_eq!(later.problems(Some(VALID)), ["The feed has no episode. Upload one, or wait for the next broadcast."]);
     (station.show.publishing.podcast, station.show.publishing.listen_again) = (false, true);
     assert_eq!(station.feed().to_xml("", "", None), None);
 }
@@ -176,4 +176,44 @@ fn image_headers_are_read_and_truncated_ones_are_not() {
         assert!((0..data.len()).all(|length| Image::parse(&data[..length]).is_none()));
     }
     assert_eq!(Image::parse(b"RIFF\0\0\0\0WEBPVP8 "), None);
+}
+
+#[test]
+fn uploaded_episode_keeps_its_guid_and_has_its_numbers_and_cover() {
+    let mut station = Station::new(Mount::default());
+    let mut cover = Clip { id: TrackId(5), ..Clip::default() };
+    cover.track.paths = vec!["cover.png".into()];
+    let episode = Episode {
+        aired_ms: 86_400_000..86_400_000,
+        upload_id: Some(UniqueId(1)),
+        guid: "https://old.test/?p=1&t=<2>".into(),
+        season: Some(3),
+        number: Some(12),
+        cover: Some(cover),
+        ..Episode::default()
+    };
+    let published = "1970-01-02T00:00".parse().unwrap();
+    let key = station.catalog.key_for_upload(&station.mount, station.show.id, published).unwrap();
+    station.catalog.library.episodes.insert(key, Arc::new(episode));
+    let xml = station.feed().to_xml("https://radio.test", "", None).unwrap();
+    let item = xml.rsplit("<item>").next().unwrap();
+    for expected in [
+        "<guid isPermaLink=\"false\">https://old.test/?p=1&amp;t=&lt;2&gt;</guid>",
+        "<pubDate>Fri, 02 Jan 1970 00:00:00 GMT</pubDate>",
+        "<itunes:season>3</itunes:season>\n<itunes:episode>12</itunes:episode>",
+        "/19700102-000001-0000000000000005.png\"/>",
+    ] {
+        assert!(item.contains(expected), "{expected} in {item}");
+    }
+    let address = Address::parse("/api/shows/a/0000000000000007/19700102-000001-0000000000000005.png").unwrap();
+    assert_eq!(address.file, File::EpisodeCover("19700102-000001".into()));
+}
+
+#[test]
+fn show_without_a_cover_has_its_station_logo_and_page() {
+    let mut station = Station::new(Mount { station_logo: Some("https://a.test/logo.png".into()), ..Mount::default() });
+    station.show.cover = None;
+    assert_eq!(station.feed().artwork(), Some(Artwork::Remote("https://a.test/logo.png")));
+    let xml = station.feed().to_xml("https://radio.test", "", None).unwrap();
+    assert!(xml.contains("<link>https://radio.test/?station=/dj/caf%C3%A9.mp3</link>"), "{xml}");
 }

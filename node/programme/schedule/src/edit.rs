@@ -46,7 +46,7 @@ pub fn next_broadcast<'a>(show: &'a Show, zone: &TimeZone, now_ms: u64) -> Optio
     within(15).or_else(|| within(366))
 }
 
-/// The show with the given settings. `before` has no slots if it is new. A track must be given by its id.
+/// The show with the given settings. `before` has no name if it is new. A track must be given by its id.
 /// `level` is the cluster's feature level.
 pub fn apply(
     mount: &Mount,
@@ -67,14 +67,24 @@ pub fn apply(
         (Some(_), None) if before.playlist().is_none() => level >= Level::NINTH,
         (Some(_), _) => show.inserts,
     };
-    set_times(&mut show, settings, clock)?;
+    if show.has_times() || !settings.slots.is_empty() {
+        set_times(&mut show, settings, clock)?;
+    } else if before.name.is_empty() {
+        // A forgotten time is the more likely cause, unless the show can publish uploaded episodes.
+        if !show.publishing.is_on() {
+            return Err("a show needs a time, such as \"Tue 20:00-22:00\" or \"2027-01-05 20:00-22:00\"; only a \
+                        podcast of uploaded episodes needs none"
+                .into());
+        }
+        show.times.from = settings.from.as_deref().map_or(Ok(clock.today()), |text| clock.date(text))?;
+    }
     let key = |times: &Times| (times.slots.clone(), times.runs, times.from, times.until);
     if key(&show.times) != key(&before.times) {
         show.times.set_ms = clock.now_ms;
         forget_changes(&mut show, clock);
     }
-    if before.times.slots.is_empty() && next_broadcast(&show, &clock.zone, clock.now_ms).is_none() {
-        return Err("the show would have no broadcast from now on; check its slots and dates".into());
+    if !before.has_times() && show.has_times() && next_broadcast(&show, &clock.zone, clock.now_ms).is_none() {
+        return Err("the show would have no broadcast from now on; check its times and dates".into());
     }
     Ok(show)
 }
@@ -117,7 +127,7 @@ fn set_times(show: &mut Show, given: &ShowSettings, clock: &Clock) -> Result<(),
             continue;
         };
         if given.slots.len() > 1 || runs.is_some_and(|it| it != Recurrence::Once) || from.is_some_and(|it| it != date) {
-            return Err("a slot with a date is the show's only broadcast; to repeat the show, give a slot such as \
+            return Err("a time with a date is the show's only broadcast; to repeat the show, give a time such as \
                         \"Tue 20:00-22:00\" and a first date"
                 .into());
         }
@@ -126,9 +136,6 @@ fn set_times(show: &mut Show, given: &ShowSettings, clock: &Clock) -> Result<(),
     slots.sort_unstable();
     slots.dedup();
     let (is_new, has_new_slots) = (times.slots.is_empty(), !slots.is_empty() && slots != times.slots);
-    if is_new && slots.is_empty() {
-        return Err("a show needs a slot, such as \"Tue 20:00-22:00\" or \"2027-01-05 20:00-22:00\"".into());
-    }
     let has_new_weeks = runs.is_some_and(|runs| runs != times.runs);
     times.runs = runs.unwrap_or(times.runs);
     if has_new_slots {

@@ -51,7 +51,7 @@ fn new_show_starts_with_its_current_or_next_slot() {
 #[test]
 fn invalid_settings_are_rejected_with_a_reason() {
     for (settings, reason) in [
-        (json!({}), "needs a slot"),
+        (json!({}), "needs a time"),
         (json!({"slots": ["2027-01-04 20-22"]}), "no broadcast"),
         (json!({"slots": ["Tue 20-22"], "until": "2027-01-11"}), "no broadcast"),
         (json!({"slots": ["2027-03-02 20-22"], "runs": "weekly"}), "only broadcast"),
@@ -144,7 +144,7 @@ fn warnings_name_the_winner_of_each_overlap() {
     let expected = [
         "anna may now send only during this show",
         r#""Gala" and "Jazz" overlap, first on Wed 2027-01-13 20:00-21:30; "Gala" wins, because it runs less often"#,
-        r#""Gala" and a slot of bob overlap, first on Wed 2027-01-13 21:00-21:30; bob wins while they send"#,
+        r#""Gala" and a time of bob overlap, first on Wed 2027-01-13 21:00-21:30; bob wins while they send"#,
     ];
     assert_eq!(warnings::after_change(&schedule, None, Some(&gala)), expected);
     let listed = schedule.broadcasts(&(now_ms..now_ms + 9 * 86_400_000), |_| true);

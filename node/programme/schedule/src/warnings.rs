@@ -17,7 +17,7 @@ const OVERLAPS_MAX: usize = 10;
 pub fn after_change(schedule: &Schedule<'_>, before: Option<&Show>, after: Option<&Show>) -> Vec<String> {
     let mut warnings = about_djs(schedule.mount, before, after);
     let Some(show) = after else { return warnings };
-    let has_new_times = before.is_none_or(|before| before.times != show.times);
+    let has_new_times = show.has_times() && before.is_none_or(|before| before.times != show.times);
     if has_new_times {
         let mut overlaps = with_shows(schedule, show);
         overlaps.extend(with_slots(schedule, show));
@@ -38,7 +38,7 @@ pub fn after_change(schedule: &Schedule<'_>, before: Option<&Show>, after: Optio
         warnings.extend(about_track(schedule, show));
     }
     let has_content = |show: &Show| !show.djs.is_empty() || show.content.is_some();
-    if !has_content(show) && before.is_none_or(has_content) {
+    if show.has_times() && !has_content(show) && before.is_none_or(has_content) {
         warnings.push(
             "the show has no DJ, playlist, track, relay or repeat, so it changes what plays only if a file is uploaded \
              for a broadcast"
@@ -76,7 +76,7 @@ pub fn about_djs(mount: &Mount, before: Option<&Show>, after: Option<&Show>) -> 
     let djs = mount.djs.iter().filter(|(name, dj)| dj.slots.is_empty() && !has_other_times(name));
     let describe = |name: &String| match [before, after].map(|show| show.is_some_and(|show| show.has_dj(name))) {
         [false, true] => Some(format!("{name} may now send only during this show")),
-        [true, false] => Some(format!("{name} has no show or slot any more, and may now send at any time")),
+        [true, false] => Some(format!("{name} has no show or time any more, and may now send at any time")),
         _ => None,
     };
     djs.filter_map(|(name, _)| describe(name)).collect()
@@ -119,7 +119,7 @@ fn with_slots(schedule: &Schedule<'_>, show: &Show) -> Vec<String> {
             Some(std::cmp::Ordering::Less) | None => format!("{name} wins while they send"),
         };
         let time = time_text(schedule, own.start.max(slot.start), own.end.min(slot.end));
-        Some(format!("{:?} and a slot of {name} overlap, first on {time}; {result}", show.name))
+        Some(format!("{:?} and a time of {name} overlap, first on {time}; {result}", show.name))
     };
     mount.djs.keys().filter_map(describe).collect()
 }

@@ -4,6 +4,7 @@
 //! and produces batches. Both block on the disk, so the caller runs them on threads of their own.
 //! `docs/architecture/history-database.md` describes the design.
 
+mod day_log;
 mod encoding;
 mod error;
 mod queries;
@@ -18,6 +19,7 @@ mod tables;
 mod tests;
 mod upkeep;
 
+pub use day_log::*;
 pub use encoding::is_intact;
 pub use error::{Error, Result};
 pub use query::*;

@@ -9,9 +9,10 @@ use jiff::tz::TimeZone;
 use rusqlite::{Connection, InterruptHandle};
 
 use crate::{
+    day_log::{AirTime, DayLog, TimelineQuery},
     encoding,
     error::{Error, Result},
-    queries::{episodes, export, plays, reports, rollup, spots, stats},
+    queries::{day_log, episodes, export, plays, reports, rollup, spots, stats},
     query::{
         By, Coverage, EpisodePlays, PlayRow, ReportRequest, ReportSummary, Selection, SourceRow, SpotRow, SpotsQuery,
         Stats,
@@ -151,6 +152,16 @@ impl Reader {
     /// Returns the source sessions that touch the selection, oldest first.
     pub fn sources(&self, selection: &Selection) -> Result<Vec<SourceRow>> {
         self.snapshot(|db| plays::sources(db, selection))
+    }
+
+    /// Returns what a mount had on air, with the alerts of that time.
+    pub fn timeline(&self, query: &TimelineQuery) -> Result<DayLog> {
+        self.snapshot(|db| day_log::timeline(db, query))
+    }
+
+    /// Returns a mount's time on air for each local month, oldest first, with keys such as `2026-12`.
+    pub fn months_on_air(&self, query: &TimelineQuery, zone: &TimeZone) -> Result<Vec<(String, AirTime)>> {
+        self.snapshot(|db| day_log::months(db, query, zone))
     }
 
     /// Writes a royalty report.

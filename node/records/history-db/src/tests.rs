@@ -11,6 +11,7 @@ mod reports;
 mod retention;
 mod sessions;
 mod spots;
+mod timeline;
 mod zones;
 
 use std::path::PathBuf;

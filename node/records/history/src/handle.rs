@@ -8,7 +8,7 @@ use autoradio_placement::history::HistoryLoad;
 use autoradio_proto::{
     admin::{
         CalendarReply, PlaysReply, PlaysRequest, RoyaltyReportReply, RoyaltyReportRequest, SpotsReply, SpotsRequest,
-        StatsReply, StatsRequest,
+        StatsReply, StatsRequest, TimelineReply, TimelineRequest,
     },
     peer::{
         HistoryQuery, HistoryReply, HistoryRequest, SourceSessionsReply, SourceSessionsRequest, history_query::Kind,
@@ -118,6 +118,11 @@ impl History {
     /// The airings of a mount's inserts, also the missed ones. The caller adds the links to recordings.
     pub async fn spots(&self, request: SpotsRequest) -> Result<Replies<SpotsReply>, Status> {
         self.query(Kind::Spots, request.encode_to_vec()).await
+    }
+
+    /// A mount's timeline, or its months on air. The caller adds the changes and the links to recordings.
+    pub async fn timeline(&self, request: TimelineRequest) -> Result<Replies<TimelineReply>, Status> {
+        self.query(Kind::Timeline, request.encode_to_vec()).await
     }
 
     /// A royalty report.

@@ -31,7 +31,7 @@ pub enum RecordingError {
         reason: String,
     },
     /// The node's limit on downloads is reached.
-    #[error("this node is already sending {0} recordings; wait for one to finish, or use another node")]
+    #[error("this server is already sending {0} recordings; wait for one to finish, or use another server")]
     Busy(usize),
 }
 

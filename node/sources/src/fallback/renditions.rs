@@ -102,7 +102,7 @@ impl Attempts {
             self.problem = self.wanted.problem(result);
         } else if self.task.is_none() && self.due <= Instant::now() {
             if !ctx.raft.has_majority() {
-                let why = "cannot store the transcoded file while no majority is reachable; start the missing nodes";
+                let why = "cannot store the transcoded file while too few servers are reachable; start the others";
                 self.problem = self.wanted.problem(Err(why.to_owned()));
                 return;
             }

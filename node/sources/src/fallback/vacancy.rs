@@ -55,7 +55,7 @@ impl Cause {
             Self::Disconnected | Self::Interrupted => "the source disconnected",
             Self::Stalled | Self::Forked(_) => "the source stalled",
             Self::DeadAir => "the source is silent",
-            Self::Unreachable(_) => "the source's node is unreachable",
+            Self::Unreachable(_) => "the source's server is unreachable",
             Self::ShowBegan => "a show has begun",
             Self::FileEnded => "the show's file has ended",
             Self::FallbackEnded(_) => return None,

@@ -119,9 +119,8 @@ impl Reconciler {
             return tracing::warn!(source = %job.source, %why, "liquidsoap keeps exiting; starting a separate process for each output");
         }
         for mount in job.outputs.into_keys() {
-            let problem = ctx
-                .problems
-                .raise(Scope::Mount(mount.clone()), &format!("cannot transcode {mount} on this node: {why}"));
+            let problem =
+                ctx.problems.raise(Scope::Mount(mount.clone()), &format!("cannot transcode {mount} here: {why}"));
             self.failed.insert(mount, (Instant::now() + retry_after, problem));
         }
     }

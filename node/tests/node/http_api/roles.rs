@@ -14,6 +14,8 @@ enum Needs {
     Nothing,
     Login,
     Viewer,
+    /// No route needs this. It marks an operator of other mounts, who does not see those below `/dj/`.
+    OtherStation,
     Operator,
     /// An operator of the mount that a track, a playlist or a download belongs to. It does not exist for other viewers.
     Music,
@@ -63,6 +65,7 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("POST mounts/{mount}/djs", Operator, 201, r#"{"name": "{name}"}"#),
     ("PATCH mounts/{mount}/djs/{name}", Operator, 200, r#"{"slots": ["Tue 20:00-22:00"]}"#),
     ("POST mounts/{mount}/djs/{name}/password", Operator, 200, ""),
+    ("POST mounts/{mount}/djs/{name}/invitation", Operator, 201, ""),
     ("DELETE mounts/{mount}/djs/{name}", Operator, 204, ""),
     ("GET mounts/{mount}/djs/{name}", Viewer, 404, ""),
     ("GET shows", Viewer, 200, ""),
@@ -75,6 +78,11 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET mounts/{mount}/shows/{name}/episodes/{episode}", Viewer, 404, ""),
     ("PATCH mounts/{mount}/shows/{name}/episodes/{episode}", Operator, 404, "{}"),
     ("GET mounts/{mount}/shows/{name}/episodes/{episode}/audio", Operator, 404, ""),
+    ("POST mounts/{mount}/shows/{name}/episodes?name=a&bytes=9&key=a&number=100000", Operator, 400, ""),
+    ("DELETE mounts/{mount}/shows/{name}/episodes/{episode}", Operator, 404, ""),
+    ("GET mounts/{mount}/shows/{name}/episodes/{episode}/cover", Operator, 404, ""),
+    ("PUT mounts/{mount}/shows/{name}/episodes/{episode}/cover", Operator, 404, "picture"),
+    ("DELETE mounts/{mount}/shows/{name}/episodes/{episode}/cover", Operator, 404, ""),
     ("POST mounts/{mount}/shows/{name}/episodes/{episode}/audio?name=a&bytes=9&key=a", Operator, 409, ""),
     ("GET uploads", Viewer, 200, ""),
     ("POST mounts/{mount}/shows/{name}/broadcasts/{date}/upload?name=a&bytes=9&key=a", Operator, 409, ""),
@@ -91,6 +99,10 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET mounts/{mount}/accounts", Operator, 200, ""),
     ("POST mounts/{mount}/accounts", Operator, 201, r#"{"name": "{name}"}"#),
     ("DELETE mounts/{mount}/accounts/{name}", Operator, 204, ""),
+    ("GET aliases", Owner, 200, ""),
+    ("POST aliases", Owner, 201, r#"{"address": "/old/{name}", "mount": "/dj/live"}"#),
+    ("PUT aliases?address=/old/{name}", Owner, 200, r#"{"mount": "/dj/live", "kind": "page"}"#),
+    ("DELETE aliases?address=/old/{name}", Owner, 204, ""),
     ("GET bans", Owner, 200, ""),
     ("POST bans", Owner, 201, r#"{"user_agent": "{name}"}"#),
     ("DELETE bans?user_agent={name}", Owner, 204, ""),
@@ -99,7 +111,8 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("DELETE files/{name}", Owner, 204, ""),
     ("GET tracks", Viewer, 200, ""),
     ("POST tracks?mount=/dj/live&path=new.mp3&bytes=9&key={name}", Operator, 200, ""),
-    ("POST tracks?path=new.mp3&bytes=9&key={name}", Owner, 200, ""),
+    // Without a mount, an owner's track is shared, and an operator's belongs to their only station.
+    ("POST tracks?path=new.mp3&bytes=9&key={name}", Operator, 200, ""),
     ("GET tracks/{track}", Music, 200, ""),
     ("GET tracks/{track}/audio", Music, 200, ""),
     ("PATCH tracks/{track}", Music, 200, r#"{"artist": "{name}"}"#),
@@ -162,6 +175,8 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET audit", Owner, 200, ""),
     ("GET stats", Viewer, 200, ""),
     ("GET mounts/{mount}/plays", Viewer, 200, ""),
+    ("GET mounts/{mount}/timeline", Viewer, 200, ""),
+    ("GET mounts/{mount}/timeline/months", Viewer, 200, ""),
     ("GET mounts/{mount}/spots", Viewer, 200, ""),
     ("GET mounts/{mount}/spots/csv", Viewer, 200, ""),
     ("GET reports/{kind}?month=2025-01", Viewer, 200, ""),
@@ -172,6 +187,8 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
     ("GET events?types=status", Viewer, 200, ""),
     ("GET dj", Dj, 200, ""),
     ("PUT dj/title", Dj, 204, r#"{"title": "A song"}"#),
+    ("GET dj/tracks", Dj, 403, ""),
+    ("GET dj/tracks/{track}/audio", Dj, 403, ""),
     ("GET dj/episodes", Dj, 200, ""),
     ("GET dj/shows/{name}/episodes/{episode}", Dj, 403, ""),
     ("PATCH dj/shows/{name}/episodes/{episode}", Dj, 403, "{}"),
@@ -193,7 +210,7 @@ const ROUTES: &[(&str, Needs, u16, &str)] = &[
 /// Each role with its prefix, and the rights that it has on the mounts below `/dj/`.
 const ROLES: [(&str, &str, &[Needs]); 4] = [
     ("viewer", "", &[Nothing, Login, Viewer]),
-    ("operator", "/news/", &[Nothing, Login, Viewer]),
+    ("operator", "/news/", &[Nothing, Login, Viewer, Needs::OtherStation]),
     ("operator", "/dj/", &[Nothing, Login, Viewer, Operator, Music]),
     ("owner", "", &[Nothing, Login, Viewer, Operator, Music, Owner]),
 ];
@@ -278,6 +295,13 @@ async fn try_all_routes(caller: &Caller, is_auth_enabled: bool) {
     for &(route, needs, success, body) in ROUTES {
         let expected = match caller.rights.contains(&needs) {
             true if caller.is_token && route == "DELETE session" => 400,
+            true if caller.rights.contains(&Needs::OtherStation) && route.contains("{mount}") => 403,
+            // These count all mounts, and this operator has none to choose.
+            true if caller.rights.contains(&Needs::OtherStation)
+                && (route.starts_with("GET stats") || route.starts_with("GET reports")) =>
+            {
+                400
+            }
             true => success,
             false if caller.client.bearer.is_none() => 401,
             false if needs == Music && caller.rights.contains(&Viewer) => 404,

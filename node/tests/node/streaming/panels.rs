@@ -57,7 +57,8 @@ async fn password_grants_access_only_to_its_own_mounts() {
     }
     let mut people = PeopleClient::connect(context.config.client_urls[0].clone()).await.unwrap();
     let mut add = async |name: &str, role: &str, prefix: &str| {
-        let request = AddUserRequest { name: name.into(), role: role.into(), prefix: prefix.into() };
+        let request =
+            AddUserRequest { name: name.into(), role: role.into(), prefix: prefix.into(), ..Default::default() };
         let password = people.add_user(request).await.unwrap().into_inner().password;
         MountLogin { login: basic_authorization(name, password) }
     };

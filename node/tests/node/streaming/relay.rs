@@ -148,7 +148,7 @@ async fn on_demand_relay_starts_for_the_first_listener() {
         ..Default::default()
     };
     let refused = admin(context).await.create_mount(refused).await.unwrap_err();
-    assert!(refused.message().contains("--allow-private"), "{refused}");
+    assert!(refused.message().contains("allow private addresses"), "{refused}");
     cluster.shutdown().await;
 }
 

@@ -53,7 +53,7 @@ async fn set(context: &Context, name: &str, value: &str) {
 pub(super) async fn add_owner(context: &Context, name: &str) -> Value {
     set(context, "station-name", "Test FM").await;
     let mut people = PeopleClient::connect(context.config.client_urls[0].clone()).await.expect("the port is open");
-    let request = AddUserRequest { name: name.into(), role: "owner".into(), prefix: String::new() };
+    let request = AddUserRequest { name: name.into(), role: "owner".into(), ..Default::default() };
     let password = people.add_user(request).await.expect("the user is added").into_inner().password;
     json!({ "username": name, "password": password })
 }

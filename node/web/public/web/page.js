@@ -67,7 +67,7 @@ function replaceBrokenCover(image) {
  * @param {ChildNode} fresh
  */
 function update(shown, fresh) {
-  // The listener decides which days are unfolded.
+  // The listener decides which days and details are unfolded.
   if (shown instanceof HTMLDetailsElement && fresh instanceof HTMLDetailsElement) fresh.open = shown.open;
   // The search for requests stays until the listener chooses another station.
   if (shown instanceof HTMLElement && shown.matches(".requests")) {
@@ -106,6 +106,8 @@ async function load(url) {
     if (response.status === 404 && !shown.querySelector(".notice")) player()?.stop();
     prepare(page);
     update(shown, fresh);
+    const [colors, freshColors] = [document, page].map(it => it.getElementById("colors"));
+    if (colors && freshColors && !colors.isEqualNode(freshColors)) colors.replaceWith(freshColors);
     clearStatus(UNREACHABLE);
     return page.title;
   } catch {
@@ -120,7 +122,7 @@ async function load(url) {
 /** Returns the URL with the player's mount, so that a new main mount does not interrupt the listener. @param {URL} url */
 function withCurrentMount(url) {
   const mount = player()?.getAttribute("mount");
-  if (mount && !url.searchParams.has("mount")) url.searchParams.set("mount", mount);
+  if (mount && !url.searchParams.has("mount") && !url.searchParams.has("station")) url.searchParams.set("mount", mount);
   return url;
 }
 

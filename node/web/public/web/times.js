@@ -1,5 +1,8 @@
 // Shows times in the listener's time zone. The server renders them in the station's.
 
+/** An older time needs its year, and not its clock. */
+const RECENT_MS = 180 * 86_400_000;
+
 /** The browser's own formats apply, unless the URL chooses the language. */
 const locales = () => (new URLSearchParams(location.search).has("lang") ? [document.documentElement.lang] : []);
 
@@ -41,9 +44,11 @@ export function localizeTimes(page) {
     hour: "numeric",
     minute: "2-digit",
   });
+  const date = formatter({ dateStyle: "medium" });
   for (const time of page.querySelectorAll("time")) {
     const at = new Date(time.dateTime);
-    time.textContent = (time.classList.contains("clock") || isSameDay(at, new Date()) ? clock : dayAndClock).format(at);
+    const withDay = Date.now() - at.getTime() > RECENT_MS ? date : dayAndClock;
+    time.textContent = (time.classList.contains("clock") || isSameDay(at, new Date()) ? clock : withDay).format(at);
   }
   for (const zone of page.querySelectorAll(".zone"))
     zone.textContent = clock.resolvedOptions().timeZone.replaceAll("_", " ");

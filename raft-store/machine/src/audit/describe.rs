@@ -7,6 +7,7 @@ use crate::{
     Alarm, AttributedCommand, AuthCommand, Command, Event, EventKind, KeyValue, Level, Machine, Permission,
     PermissionKind, Reassignment, Setting, TrustCommand,
     alarm::is_internal_key,
+    alias::Address,
     auth::Auth,
     bin::BinId,
     dns, identity,
@@ -157,7 +158,10 @@ fn key_change(level: Level, event: &Event) -> Change {
             Some(ListeningKey::LinkKey) => {
                 return Change { action: format!("link secret {}", verb(event)), ..Change::default() };
             }
-            None => ("key", plain()),
+            None => match Address::from_key(key).filter(|_| level >= Level::NINTH) {
+                Some(address) => ("alias", address.to_string()),
+                None => ("key", plain()),
+            },
         },
         Ok(KeyKind::Setting(Some(setting))) if setting.is_secret() => {
             return Change { action: "setting changed".into(), target: setting.to_string(), ..Change::default() };

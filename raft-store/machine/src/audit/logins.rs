@@ -3,7 +3,7 @@
 use super::Change;
 use crate::{
     Event, EventKind,
-    login::{ApiToken, Invitation, LoginCommand, RecordKind},
+    login::{ApiToken, DjInvitation, Invitation, LoginCommand, RecordKind},
 };
 
 /// Whether the audit log records an event. It omits sessions, which would soon evict all other entries, and the
@@ -11,7 +11,7 @@ use crate::{
 pub(super) fn is_audited(event: &Event) -> bool {
     match RecordKind::parse_key(&event.kv.key) {
         Some((RecordKind::Session | RecordKind::Grant, _)) => false,
-        Some((RecordKind::Link | RecordKind::Invitation, _)) => event.kind == EventKind::Put,
+        Some((RecordKind::Link | RecordKind::Invitation | RecordKind::DjInvitation, _)) => event.kind == EventKind::Put,
         Some((RecordKind::Token, _)) | None => true,
     }
 }
@@ -28,6 +28,10 @@ pub(super) fn change(event: &Event) -> Option<Change> {
     if kind == RecordKind::Invitation {
         let Invitation { user, .. } = serde_json::from_slice(&event.kv.value).ok()?;
         return Some(Change { action: "user invited".into(), target: user, ..Change::default() });
+    }
+    if kind == RecordKind::DjInvitation {
+        let DjInvitation { mount, name, .. } = serde_json::from_slice(&event.kv.value).ok()?;
+        return Some(Change { action: "DJ invited".into(), target: format!("{mount} {name}"), ..Change::default() });
     }
     if kind != RecordKind::Token {
         return Some(Change { action: "console link created".into(), ..Change::default() });

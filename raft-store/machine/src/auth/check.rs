@@ -62,6 +62,14 @@ impl Machine {
         Ok(Some(Cow::Borrowed(user)).filter(|user| !user.is_root()))
     }
 
+    /// The caller's roles, or `None` if the caller may do everything.
+    ///
+    /// # Errors
+    /// [`AuthRefusal`], if the caller is not logged in.
+    pub fn roles_of(&self, who: &CallerIdentity) -> Result<Option<Vec<String>>, Refusal> {
+        Ok(self.restricted_user(who)?.map(|user| user.roles.iter().cloned().collect()))
+    }
+
     /// Like [`Machine::restricted_user`], for a session or an API token. A token acts as a user with one role.
     fn restricted_login(&self, hash: &SecretHash) -> Result<Option<Cow<'_, User>>, Refusal> {
         let logins = &self.catalog.logins;
@@ -81,10 +89,17 @@ impl Machine {
 
     fn check_range(&self, who: &CallerIdentity, key: &[u8], end: &[u8], write: bool) -> Result<(), Refusal> {
         let Some(user) = self.restricted_user(who)? else { return Ok(()) };
-        let allowed = self.auth.allowed(&user, write, self.protection());
-        let is_covered =
-            self.protection().spans(Span { start: key, end }).all(|span| cover(&allowed, span.start, span.end));
-        if is_covered { Ok(()) } else { Err(denied(AuthRefusal::Denied)) }
+        if self.roles_cover(&user, key, end, write) { Ok(()) } else { Err(denied(AuthRefusal::Denied)) }
+    }
+
+    fn roles_cover(&self, user: &User, key: &[u8], end: &[u8], write: bool) -> bool {
+        let allowed = self.auth.allowed(user, write, self.protection());
+        self.protection().spans(Span { start: key, end }).all(|span| cover(&allowed, span.start, span.end))
+    }
+
+    /// Whether a user's roles let them write a key, whether or not auth is enabled.
+    pub(crate) fn may_write(&self, user: &User, key: &[u8]) -> bool {
+        user.is_root() || self.roles_cover(user, key, b"", true)
     }
 
     fn check_root(&self, who: &CallerIdentity) -> Result<(), Refusal> {
@@ -206,6 +221,9 @@ impl Machine {
                 write.mount.iter().try_for_each(|mount| self.permit_put(who, &mount.put))
             }
             Command::Login(LoginCommand::ChoosePassword { user, .. }) => self.permit(who, Access::User(user)),
+            Command::Login(LoginCommand::InviteDj { invitation, .. }) => {
+                self.check_range(who, &invitation.mount.key(), b"", true)
+            }
             // All other commands, including future ones, require root.
             _ => self.check_root(who),
         }

@@ -151,7 +151,7 @@ mod tests {
             ("T 20-22", "a day of the week"),
             ("Tue", "a start and an end"),
             ("Tue 20:00", "a start and an end"),
-            ("Tue 20:00-22:00 UTC", "cluster's time zone"),
+            ("Tue 20:00-22:00 UTC", "station's time zone"),
             ("Tue 20:00-25:00", "00:00 to 24:00"),
             ("Tue 20:60-22:00", "00:00 to 24:00"),
             ("Tue 20:5-22:00", "00:00 to 24:00"),

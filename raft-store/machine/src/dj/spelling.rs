@@ -14,7 +14,7 @@ const TEXT_CHARS_MAX: usize = 120;
 
 /// A text that is not a weekly slot.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{text:?} is not a slot: {problem}. Example: \"Tue 20:00-22:00\"")]
+#[error("{text:?} is not a weekly time: {problem}. Example: \"Tue 20:00-22:00\"")]
 pub struct SlotError {
     text: String,
     problem: Problem,
@@ -36,9 +36,9 @@ enum Problem {
     StartsAtEndOfDay,
     #[error("the start and the end are the same; a whole day is 00:00-24:00")]
     Empty,
-    #[error("a slot that names its last day can start on only one day")]
+    #[error("a time that names its last day can start on only one day")]
     SeveralStartDays,
-    #[error("nothing may follow the end time; slots are always in the cluster's time zone")]
+    #[error("nothing may follow the end time; times are always in the station's time zone")]
     TrailingText,
 }
 

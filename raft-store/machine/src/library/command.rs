@@ -183,6 +183,7 @@ impl Machine {
             self.require_level(match kind {
                 LibraryKey::Playlist(_) => parse::<Playlist>(value).map_or(Level::EIGHTH, |it| it.level()),
                 LibraryKey::Queue(_) => parse::<QueueEdits>(value).map_or(Level::EIGHTH, |it| it.level()),
+                LibraryKey::Episode(_) => parse::<Episode>(value).map_or(Level::EIGHTH, |it| it.level()),
                 LibraryKey::Download(_) => Level::NINTH,
                 _ => Level::EIGHTH,
             })?;

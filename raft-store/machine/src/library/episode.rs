@@ -14,17 +14,25 @@ use jiff::civil::DateTime;
 use serde::{Deserialize, Serialize};
 
 use super::{AudioId, Library, Track, TrackId};
-use crate::{Catalog, MountName, SharedMap, UniqueId, mount::is_default, show::Show};
+use crate::{Catalog, Level, MountName, SharedMap, UniqueId, mount::is_default, show::Show};
+
+mod uploaded;
 
 /// The form of a regular start in keys and URLs.
 const START_FORMAT: &str = "%Y%m%d-%H%M";
+/// The same for an uploaded episode. Broadcasts start on the minute, so its seconds keep it apart from all of them.
+const UPLOADED_FORMAT: &str = "%Y%m%d-%H%M%S";
+
+fn episode_id(start: DateTime) -> String {
+    start.strftime(if start.second() == 0 { START_FORMAT } else { UPLOADED_FORMAT }).to_string()
+}
 
 /// Identifies a broadcast. A mount or a show that takes the name of a deleted one has other keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BroadcastKey {
     /// The show's id.
     pub show: UniqueId,
-    /// The regular start in local time.
+    /// The regular start in local time. An uploaded episode has a time near its first publication time.
     pub regular_start: DateTime,
     /// The mount's id.
     pub mount: UniqueId,
@@ -34,7 +42,7 @@ impl BroadcastKey {
     /// The episode's id within its show, such as `20270105-2000`. It never changes, and is safe in a URL.
     #[must_use]
     pub fn episode_id(&self) -> String {
-        self.regular_start.strftime(START_FORMAT).to_string()
+        episode_id(self.regular_start)
     }
 
     /// The range that holds all keys of a show and a mount. It also holds keys of the same show under other mounts.
@@ -46,9 +54,9 @@ impl BroadcastKey {
 
     /// The regular start that an episode's id stands for.
     #[must_use]
-    pub fn start_of(episode_id: &str) -> Option<DateTime> {
-        let start = DateTime::strptime(START_FORMAT, episode_id).ok()?;
-        (start.strftime(START_FORMAT).to_string() == episode_id).then_some(start)
+    pub fn start_of(id: &str) -> Option<DateTime> {
+        let start = [START_FORMAT, UPLOADED_FORMAT].iter().find_map(|format| DateTime::strptime(format, id).ok())?;
+        (episode_id(start) == id).then_some(start)
     }
 }
 
@@ -154,12 +162,14 @@ pub enum EpisodeSource {
     Fallback,
     /// An uploaded file.
     Replacement,
+    /// The file with which an episode without a broadcast was added.
+    Upload,
 }
 
-/// The audio and the description of one broadcast.
+/// The audio and the description of one broadcast, or of a file that was uploaded instead.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Episode {
-    /// The time of the broadcast, in milliseconds since 1970.
+    /// The time of the broadcast, in milliseconds since 1970. Both ends are an uploaded episode's publication time.
     pub aired_ms: Range<u64>,
     /// When the episode was built, or last restored. A repeat that began earlier does not switch to it.
     pub available_ms: u64,
@@ -187,6 +197,21 @@ pub struct Episode {
     /// Set if the episode has been trimmed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub trim: Option<Trim>,
+    /// Set if the episode has no broadcast. It identifies the upload, so that repeating that adds nothing.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub upload_id: Option<UniqueId>,
+    /// The guid that it had at an earlier host. Empty selects the default: see [`Episode::guid_in`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub guid: String,
+    /// The number of its season.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub season: Option<u32>,
+    /// Its number.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub number: Option<u32>,
+    /// A JPEG or PNG file, which is stored like audio. Its name has the extension `jpg` or `png`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub cover: Option<Clip>,
 }
 
 impl Episode {
@@ -201,9 +226,16 @@ impl Episode {
         self.trim.as_ref().map_or(&self.untrimmed, |trim| &trim.clip)
     }
 
-    /// All the stored audio.
+    /// All the stored files: the audio and the cover.
     pub fn clips(&self) -> impl Iterator<Item = &Clip> {
-        [&self.untrimmed].into_iter().chain(self.trim.as_ref().map(|trim| &trim.clip))
+        [&self.untrimmed].into_iter().chain(self.trim.as_ref().map(|trim| &trim.clip)).chain(&self.cover)
+    }
+
+    /// The lowest feature level at which every node understands this episode.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        let has_details = !self.guid.is_empty() || self.season.or(self.number).is_some() || self.cover.is_some();
+        if self.is_uploaded() || has_details { Level::NINTH } else { Level::EIGHTH }
     }
 
     /// The chapters of [`Self::clip`].
@@ -227,16 +259,16 @@ impl Episode {
         format!("{}, {}", show.name, key.regular_start.strftime(format))
     }
 
-    /// The end of the time in which the episode may be public.
+    /// The end of the time in which the episode may be public. An uploaded episode has no end.
     #[must_use]
     pub fn expires_ms(&self, show: &Show) -> u64 {
-        self.aired_ms.end.saturating_add(show.publishing.expire_ms())
+        if self.is_uploaded() { u64::MAX } else { self.aired_ms.end.saturating_add(show.publishing.expire_ms()) }
     }
 
     /// Whether the show publishes the episode now. The mount's access rules apply in addition.
     #[must_use]
     pub fn is_public(&self, show: &Show, now_ms: u64) -> bool {
-        show.publishing.is_on() && !self.is_withdrawn && now_ms < self.expires_ms(show)
+        show.publishing.is_on() && !self.is_withdrawn && !self.is_scheduled(now_ms) && now_ms < self.expires_ms(show)
     }
 
     /// Checks all limits.
@@ -253,6 +285,7 @@ impl Episode {
         if self.untrimmed_chapters.len() > Self::CHAPTERS_MAX {
             return Err(invalid!("an episode can have at most {} chapters", Self::CHAPTERS_MAX));
         }
+        self.check_details()?;
         self.clips().try_for_each(|clip| clip.track.check())
     }
 }
@@ -321,7 +354,7 @@ impl Catalog {
     }
 
     /// The episode of the show `original` that a repeat plays: the latest that was available at the repeat's start.
-    /// If there was none, it is the first that became available.
+    /// If there was none, it is the first that became available. An episode never plays before its publication.
     #[must_use]
     pub fn repeated(
         &self,
@@ -329,7 +362,8 @@ impl Catalog {
         original: UniqueId,
         start_ms: u64,
     ) -> Option<(BroadcastKey, &Arc<Episode>)> {
-        let usable = self.episodes(mount, original).into_iter().filter(|(_, episode)| !episode.is_withdrawn);
+        let all = self.episodes(mount, original).into_iter();
+        let usable = all.filter(|(_, episode)| !episode.is_withdrawn && !episode.is_scheduled(start_ms));
         usable.min_by_key(|(_, episode)| episode.available_ms.max(start_ms))
     }
 
@@ -343,6 +377,18 @@ impl Catalog {
     #[must_use]
     pub fn public_episode(&self, mount: &MountName, show: &Show, id: &str, now_ms: u64) -> Option<PublicEpisode> {
         public(show, self.episode(mount, show.id, BroadcastKey::start_of(id)?)?, now_ms)
+    }
+
+    /// The episode with this guid, if the show publishes it now.
+    #[must_use]
+    pub fn public_episode_with_guid(
+        &self,
+        mount: &MountName,
+        show: &Show,
+        guid: &str,
+        now_ms: u64,
+    ) -> Option<PublicEpisode> {
+        public(show, self.episode_with_guid(mount, show.id, guid)?, now_ms)
     }
 }
 

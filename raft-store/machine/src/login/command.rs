@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ApiToken, Invitation, Link, RecordKind, SecretHash, Session, Subject, revocation};
+use super::{ApiToken, DjInvitation, Invitation, Link, RecordKind, SecretHash, Session, Subject, revocation};
 use crate::{AuthRefusal, Level, LogIndex, Machine, Refusal, Response, quota::VERSION_BYTES, values};
 
 /// Maximum number of sessions, which take a few megabytes. A further login ends the oldest session.
@@ -76,6 +76,13 @@ pub enum LoginCommand {
         /// The user's current password, or the link of their invitation.
         proof: Proof,
     },
+    /// Store an invitation in place of the DJ's earlier one. Needs write access to the mount.
+    InviteDj {
+        /// The hash of the invitation's secret.
+        hash: SecretHash,
+        /// The new invitation.
+        invitation: DjInvitation,
+    },
 }
 
 impl LoginCommand {
@@ -86,6 +93,7 @@ impl LoginCommand {
                 Level::SEVENTH
             }
             Self::Invite { .. } | Self::ChoosePassword { .. } => Level::EIGHTH,
+            Self::InviteDj { .. } => Level::NINTH,
         }
     }
 
@@ -127,6 +135,7 @@ impl Machine {
                 }
             }
             LoginCommand::Invite { hash, invitation } => self.invite(hash, invitation)?,
+            LoginCommand::InviteDj { hash, invitation } => self.invite_dj(hash, invitation)?,
             LoginCommand::ChoosePassword { user, password_hash, proof } => {
                 self.choose_password(index, user, password_hash, proof)?;
             }
@@ -149,7 +158,9 @@ impl Machine {
         if is_valid { Ok(()) } else { Err(AuthRefusal::Failed) }
     }
 
-    pub(super) fn password_hash_of(&self, subject: &Subject) -> Option<String> {
+    /// The stored hash of a user's or a DJ's password.
+    #[must_use]
+    pub fn password_hash_of(&self, subject: &Subject) -> Option<String> {
         match subject {
             Subject::User(name) => self.auth_user(name)?.password_hash.clone(),
             Subject::Dj { mount, name } => {

@@ -128,7 +128,9 @@ impl Machine {
         let is_own = |user: &String| maker.is_some_and(|it| it.token.is_none() && it.user.as_ref() == Some(user));
         let mut may_have_lost_owner = false;
         match command.inner() {
-            Command::Login(LoginCommand::Invite { hash, .. }) => self.record(Grant::Invitation(hash.clone()), maker),
+            Command::Login(LoginCommand::Invite { hash, .. } | LoginCommand::InviteDj { hash, .. }) => {
+                self.record(Grant::Invitation(hash.clone()), maker);
+            }
             Command::Login(LoginCommand::CreateLink { hash, .. }) => self.record(Grant::Link(hash.clone()), maker),
             Command::Login(LoginCommand::CreateToken { hash, .. }) => self.record(Grant::ApiToken(hash.clone()), maker),
             Command::Trust(TrustCommand::TokenCreate { id, .. }) => self.record(Grant::JoinToken(*id), maker),
@@ -194,23 +196,37 @@ impl Machine {
             }
         }
         for (grant, is_new) in is_new_by_grant {
-            self.record(grant, maker.filter(|_| is_new));
+            // Whoever made a DJ's invitation may have used it themselves.
+            let inviter = maker.and_then(|maker| self.inviter_of(&grant, maker));
+            self.record(grant, inviter.as_ref().or(maker).filter(|_| is_new));
         }
         if has_deleted_mount {
             self.forget_ended_grants();
         }
     }
 
+    /// The maker of a DJ's open invitation, if that DJ is the one who sets the password.
+    fn inviter_of(&self, grant: &Grant, maker: &Maker) -> Option<Maker> {
+        let (Grant::Dj(mount, name), logins) = (grant, &self.catalog.logins) else { return None };
+        let (hash, invitation) = logins.dj_invitations.iter().find(|(_, it)| it.mount == *mount && it.name == *name)?;
+        let is_own_choice = maker.name == invitation.subject().audit_name();
+        logins.maker(&Grant::Invitation(hash.clone())).filter(|_| is_own_choice).cloned()
+    }
+
     /// A grant without a record may be that of any owner, so it ends whenever one may have gone.
     fn end_one_time_grants(&mut self, locked_out: &[&String], may_have_lost_owner: bool, at_ms: u64) {
         let logins = &self.catalog.logins;
-        let has_ended = |grant: &Grant| match logins.maker(grant) {
+        let has_lost = |grant: &Grant, has_right: &dyn Fn(&User) -> bool| match logins.maker(grant) {
             None => may_have_lost_owner,
             Some(Maker { user: Some(user), .. }) if locked_out.contains(&user) => true,
             Some(Maker { token: Some(token), .. }) => !self.has_record(RecordKind::Token, token),
-            Some(Maker { user: Some(user), .. }) => !self.auth_user(user).is_some_and(User::is_root),
+            Some(Maker { user: Some(user), .. }) => !self.auth_user(user).is_some_and(has_right),
             Some(_) => false,
         };
+        let has_ended = |grant: &Grant| has_lost(grant, &User::is_root);
+        let of_djs = logins.dj_invitations.iter().filter(|(hash, invitation)| {
+            has_lost(&Grant::Invitation((*hash).clone()), &|user| self.may_write(user, &invitation.mount.key()))
+        });
         let invitations = logins.invitations.keys().filter(|hash| has_ended(&Grant::Invitation((*hash).clone())));
         // A link without a record names its user itself.
         let links = logins.links.keys().filter(|hash| {
@@ -218,7 +234,7 @@ impl Machine {
             logins.maker(&grant).is_some() && has_ended(&grant)
         });
         let keys = invitations.map(|it| RecordKind::Invitation.key(it)).chain(links.map(|it| RecordKind::Link.key(it)));
-        let keys = Vec::from_iter(keys);
+        let keys = Vec::from_iter(keys.chain(of_djs.map(|(hash, _)| RecordKind::DjInvitation.key(hash))));
         let open =
             self.trust.tokens.iter().filter(|(_, token)| token.state == TokenState::Open && at_ms < token.ends_ms);
         let join_tokens = Vec::from_iter(open.map(|(id, _)| *id).filter(|id| has_ended(&Grant::JoinToken(*id))));
@@ -238,7 +254,9 @@ impl Machine {
 
     fn forget_ended_grants(&mut self) {
         let exists = |grant: &Grant| match grant {
-            Grant::Invitation(hash) => self.has_record(RecordKind::Invitation, hash),
+            Grant::Invitation(hash) => {
+                self.has_record(RecordKind::Invitation, hash) || self.has_record(RecordKind::DjInvitation, hash)
+            }
             Grant::Link(hash) => self.has_record(RecordKind::Link, hash),
             Grant::ApiToken(hash) => self.has_record(RecordKind::Token, hash),
             Grant::JoinToken(id) => self.trust.tokens.contains_key(id),

@@ -1,6 +1,6 @@
 //! Invitations, and passwords that users choose themselves.
 
-use super::{Invitation, Proof, RecordKind, SecretHash, Subject};
+use super::{DjInvitation, Invitation, Proof, RecordKind, SecretHash, Subject};
 use crate::{AuthCommand, AuthRefusal, LogIndex, Machine, values};
 
 impl Machine {
@@ -10,6 +10,20 @@ impl Machine {
         self.end_invitation(&invitation.user);
         self.store.put(&RecordKind::Invitation.key(hash), values::json(invitation), 0);
         Ok(())
+    }
+
+    pub(super) fn invite_dj(&mut self, hash: &SecretHash, invitation: &DjInvitation) -> Result<(), AuthRefusal> {
+        let invited = invitation.subject();
+        self.password_hash_of(&invited).ok_or(AuthRefusal::UserNotFound)?;
+        self.end_dj_invitations(|subject| *subject == invited);
+        self.store.put(&RecordKind::DjInvitation.key(hash), values::json(invitation), 0);
+        Ok(())
+    }
+
+    pub(super) fn end_dj_invitations(&mut self, is_ended: impl Fn(&Subject) -> bool) {
+        for (hash, _) in self.catalog.logins.dj_invitations.iter().filter(|(_, it)| is_ended(&it.subject())) {
+            self.store.delete(&RecordKind::DjInvitation.key(hash));
+        }
     }
 
     pub(super) fn choose_password(

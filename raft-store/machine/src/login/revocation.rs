@@ -43,10 +43,10 @@ impl Machine {
         }
     }
 
-    /// If `key` is a mount's key, ends the sessions of the DJs who lose their password when the key gets `value`. Call
-    /// this before the key is written. `None` stands for the deletion of the key.
+    /// If `key` is a mount's key, ends the sessions and invitations of the DJs who lose their password when the key
+    /// gets `value`. Call this before the key is written. `None` stands for the deletion of the key.
     pub(crate) fn end_dj_sessions(&mut self, key: &[u8], value: Option<&Bytes>) {
-        if self.catalog.logins.sessions.is_empty() {
+        if self.catalog.logins.sessions.is_empty() && self.catalog.logins.dj_invitations.is_empty() {
             return;
         }
         let (Ok(KeyKind::Mount(changed)), Some(stored)) = (schema::kind(key), self.store.get(key)) else { return };
@@ -54,9 +54,12 @@ impl Machine {
         let mut lost = dj_password_hashes(stored.value);
         lost.retain(|name, hash| kept.get(name) != Some(&*hash));
         if !lost.is_empty() {
-            self.end_sessions(
-                |subject| matches!(subject, Subject::Dj { mount, name } if *mount == changed && lost.contains_key(name)),
-            );
+            let is_ended = |subject: &Subject| match subject {
+                Subject::Dj { mount, name } => *mount == changed && lost.contains_key(name),
+                _ => false,
+            };
+            self.end_sessions(is_ended);
+            self.end_dj_invitations(is_ended);
         }
     }
 

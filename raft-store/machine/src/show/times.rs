@@ -11,7 +11,7 @@ use crate::{Slot, mount::is_default};
 /// The times of a show, in the cluster's time zone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Times {
-    /// The weekdays and times. There is at least one.
+    /// The weekdays and times. A show without any has only uploaded episodes.
     pub slots: Vec<Slot>,
     /// The weeks in which the slots apply.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -36,8 +36,8 @@ impl Times {
     pub const YEARS: RangeInclusive<i16> = 2000..=2200;
 
     pub(super) fn check(&self) -> Result<(), InvalidValue> {
-        if !(1..=Slot::PER_DJ_MAX).contains(&self.slots.len()) {
-            return Err(invalid!("it needs 1 to {} slots, such as \"Tue 20:00-22:00\"", Slot::PER_DJ_MAX));
+        if self.slots.len() > Slot::PER_DJ_MAX {
+            return Err(invalid!("it can have at most {} times", Slot::PER_DJ_MAX));
         }
         if self.changes.len() > Self::CHANGES_MAX {
             return Err(invalid!("at most {} broadcasts can be cancelled or moved", Self::CHANGES_MAX));

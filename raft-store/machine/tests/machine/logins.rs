@@ -1,5 +1,6 @@
 //! Console sessions, login links and API tokens.
 
+mod djs;
 mod grants;
 
 use autoradio_machine::{login::*, *};

@@ -6,7 +6,7 @@ use autoradio_machine::{Alert, Condition, Level, MountName};
 use autoradio_placement::ClusterView;
 use jiff::tz::TimeZone;
 
-use super::{Memory, downloads, mounts, nodes};
+use super::{Memory, MountState, downloads, mounts, nodes};
 
 /// A condition, and the key of the mount, show, download or node that it concerns. The key is empty for the whole cluster.
 pub(super) type Subject = (Condition, String);
@@ -53,9 +53,13 @@ pub(super) enum State {
     Clear,
 }
 
-/// The conditions that are not clear.
+/// The result of an observation.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Findings(BTreeMap<Subject, State>);
+pub(super) struct Findings {
+    /// The conditions that are not clear.
+    conditions: BTreeMap<Subject, State>,
+    pub(super) mounts: BTreeMap<MountName, MountState>,
+}
 
 impl Findings {
     pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory) -> Self {
@@ -68,17 +72,17 @@ impl Findings {
 
     pub(super) fn set(&mut self, condition: Condition, key: &str, state: State) {
         if !matches!(state, State::Clear) {
-            self.0.insert((condition, key.to_owned()), state);
+            self.conditions.insert((condition, key.to_owned()), state);
         }
     }
 
     pub(super) fn state(&self, subject: &Subject) -> &State {
-        self.0.get(subject).unwrap_or(&State::Clear)
+        self.conditions.get(subject).unwrap_or(&State::Clear)
     }
 
     /// The conditions that hold, the most urgent first.
     pub(super) fn holding(&self) -> impl Iterator<Item = (&Subject, &Finding)> {
-        self.0
+        self.conditions
             .iter()
             .filter_map(|(subject, state)| if let State::Holds(it) = state { Some((subject, it)) } else { None })
     }

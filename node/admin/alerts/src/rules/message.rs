@@ -110,8 +110,8 @@ pub fn headline(condition: Condition, name: &str) -> String {
         Condition::Fallback => format!("The fallback is playing on {name}"),
         Condition::MissedShow => format!("No DJ has come to {name}"),
         Condition::StaleDownload => format!("{name} has no fresh file for its air time"),
-        Condition::NodeDown => format!("Node {name} is down"),
-        Condition::NoMajority => "The cluster has no majority".into(),
+        Condition::NodeDown => format!("Server {name} is down"),
+        Condition::NoMajority => "Too few servers are up to accept changes".into(),
         Condition::OneCopy => "Some data has no second copy".into(),
         Condition::MissingAudio => "Some music or episodes are missing".into(),
         Condition::Disk => format!("The disk of {name} is filling up"),
@@ -128,8 +128,8 @@ fn recovery(condition: Condition, name: &str) -> String {
         Condition::Fallback => format!("{name} no longer needs its fallback"),
         Condition::MissedShow => format!("no DJ is awaited for {name} any more"),
         Condition::StaleDownload => format!("no file is awaited for {name} any more"),
-        Condition::NodeDown => format!("node {name} is back"),
-        Condition::NoMajority => "the cluster has a majority again".into(),
+        Condition::NodeDown => format!("server {name} is back"),
+        Condition::NoMajority => "changes are accepted again".into(),
         Condition::OneCopy => "all data has enough copies again".into(),
         Condition::MissingAudio => "no music or episode is missing any more".into(),
         Condition::Disk => format!("the disk of {name} is no longer short of space"),
@@ -145,7 +145,7 @@ fn advice(view: &ClusterView, condition: Condition, key: &str) -> String {
         Condition::DeadAir if mount.is_some_and(|mount| !mount.playlist.is_empty()) => {
             "Check the encoder if one is connected. Otherwise, the status shows why the playlists do not play."
         }
-        Condition::LateMusic => "Check that the nodes have ffmpeg, free CPU time and free memory.",
+        Condition::LateMusic => "Check that the servers have ffmpeg, free CPU time and free memory.",
         Condition::DeadAir => {
             "Check the encoder, its audio input and its network. Playlists or a fallback file would fill such gaps."
         }
@@ -155,23 +155,23 @@ fn advice(view: &ClusterView, condition: Condition, key: &str) -> String {
             "The track is skipped unless a new file arrives. Check its URL or ask its publisher, upload a file in its place, or allow a higher age."
         }
         Condition::NodeDown => {
-            "Its own listeners had to reconnect to another node. Start the machine or fix its network, or remove the node if it is gone for good."
+            "Its own listeners had to reconnect to another server. Start the machine or fix its network, or remove the server if it is gone for good."
         }
         Condition::NoMajority => {
-            return format!("{} Start the missing nodes, or fix the network between them.", without_majority(view));
+            return format!("{} Start the missing servers, or fix the network between them.", without_majority(view));
         }
         Condition::OneCopy => {
-            "Another failure would lose this data. Start any node that is down, and check that the others have disk space."
+            "Another failure would lose this data. Start any server that is down, and check that the others have disk space."
         }
         Condition::MissingAudio => {
-            "Start any node that is down. Otherwise restore a backup, or upload the files again. The Music page lists them."
+            "Start any server that is down. Otherwise restore a backup, or upload the files again. The Music page lists them."
         }
         Condition::Disk => {
             "Recording, uploads and changes stop when it is full. Free some space, or shorten the retention of recordings."
         }
-        Condition::Backup => "Check the backup's place and its credentials. The cluster keeps retrying.",
+        Condition::Backup => "Check the backup's place and its credentials. The backup is retried automatically.",
         Condition::Archive => {
-            "Check the archive's address and its credentials. The data stays on the nodes until then."
+            "Check the archive's address and its credentials. The data stays on the servers until then."
         }
         Condition::Certificate => {
             "HTTPS stops working without a valid certificate. Check the domain's DNS records and port 80, or renew the certificate files."

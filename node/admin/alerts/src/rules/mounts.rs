@@ -2,9 +2,12 @@
 
 use std::{collections::BTreeMap, iter::successors};
 
+use autoradio_events::history::NoteKind;
 use autoradio_machine::{Condition, Fallback, Mount, MountName};
 use autoradio_placement::{
     ClusterView,
+    eligibility::is_alive,
+    label::node_label,
     log_holders::LogHolders,
     music,
     playing::{Kind, Playing, playing},
@@ -12,8 +15,13 @@ use autoradio_placement::{
 use autoradio_timetable::{Airtime, DjTimes, on_air};
 use serde::{Deserialize, Serialize};
 
-use super::findings::{Facts, Finding, Findings, State};
+use super::{
+    MountState,
+    findings::{Facts, Finding, Findings, State},
+};
 
+/// The cause of a silence that has reached the mount's `silence-after`.
+pub(crate) const SILENT_SOURCE: &str = "the source is connected, but sends only silence";
 const HOUR_MS: u64 = 3_600_000;
 /// A mount that has played only in shows and slots for this long is expected to be off air between them.
 const SCHEDULED_AFTER_HOURS: u64 = 24;
@@ -108,6 +116,7 @@ pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory, findings: &mut Fin
             observed.sound != Sound::Programme && !view.has_silent_source(name) && (is_input_off() || is_idle());
         let (dead_air, fallback) =
             if is_excused { (State::Unknown, State::Unknown) } else { observed.audio(view, memory) };
+        findings.mounts.insert(name.clone(), observed.state(view, matches!(dead_air, State::Holds(_))));
         findings.set(Condition::DeadAir, name.as_str(), dead_air);
         findings.set(Condition::Fallback, name.as_str(), fallback);
         if let Some(cause) = music::lateness(view, name).filter(|_| facts.level >= Condition::LateMusic.level()) {
@@ -115,6 +124,26 @@ pub(super) fn observe(facts: &Facts<'_>, memory: &mut Memory, findings: &mut Fin
             findings.set(Condition::LateMusic, name.as_str(), State::Holds(finding));
         }
         observed.missed_show(facts, memory, findings);
+    }
+    inherit_outages(view, &mut findings.mounts);
+}
+
+/// Gives each transcoded mount the outage of its input. Alerts report that only for the input.
+fn inherit_outages(view: &ClusterView, states: &mut BTreeMap<MountName, MountState>) {
+    let input_of = |name: &MountName| Some(&view.catalog.mounts.get(name)?.transcode.as_ref()?.source);
+    for name in view.catalog.mounts.keys() {
+        let is_out = |input: &&MountName| {
+            states.get(*input).is_some_and(|it| matches!(it.kind, NoteKind::Outage | NoteKind::SilentSource))
+        };
+        let input = successors(input_of(name), |input| input_of(input)).take(CHAIN_MAX).find(is_out);
+        let has_stand_in = view.catalog.origins.get(name).is_some_and(|claim| claim.origin.is_stand_in());
+        let Some((input, state)) = input.zip(states.get_mut(name)) else { continue };
+        state.kind = match state.kind {
+            NoteKind::Idle => NoteKind::Outage,
+            NoteKind::OnAir if !has_stand_in => NoteKind::SilentSource,
+            _ => continue,
+        };
+        state.cause = format!("its input {input} has an outage");
     }
 }
 
@@ -136,6 +165,36 @@ impl Observed<'_> {
         if is_playing || has_played {
             let hour = if is_scheduled { &mut aired.scheduled_hour } else { &mut aired.unscheduled_hour };
             *hour = facts.now_ms / HOUR_MS;
+        }
+    }
+
+    /// The state for the mount's timeline.
+    fn state(&self, view: &ClusterView, is_dead_air: bool) -> MountState {
+        let origin = view.catalog.origins.get(self.name).map(|claim| &claim.origin);
+        let has_silent_source = view.has_silent_source(self.name);
+        let is_covered = origin.is_some_and(|it| it.covers_dead_air()) && !self.playing.waiting_sources.is_empty();
+        let kind = match self.sound {
+            Sound::Programme | Sound::Fallback => NoteKind::OnAir,
+            Sound::Silence if has_silent_source => NoteKind::SilentSource,
+            Sound::Silence | Sound::Nothing if is_dead_air => NoteKind::Outage,
+            Sound::Silence | Sound::Nothing => NoteKind::Idle,
+        };
+        let cause = match origin.filter(|origin| self.sound == Sound::Nothing && !is_alive(view, origin.node)) {
+            Some(origin) => {
+                format!("the server {}, which had the source, is unreachable", node_label(view, origin.node))
+            }
+            None if kind == NoteKind::SilentSource || is_covered => SILENT_SOURCE.into(),
+            None if self.sound == Sound::Programme && !self.playing.has_failing_relay() => String::new(),
+            // The station's staff read this, and know neither word.
+            None => self.playing.reason.replace("node", "server").replace("playout", "playlist"),
+        };
+        let is_silent = kind == NoteKind::SilentSource || is_covered;
+        MountState {
+            kind,
+            cause,
+            detail: self.playing.detail.clone(),
+            show: self.airtime.as_ref().map(|airtime| airtime.broadcast.show.name.clone()).unwrap_or_default(),
+            silent_for_ms: self.mount.silence_after_ms.filter(|_| is_silent).map(u64::from),
         }
     }
 

@@ -100,7 +100,7 @@ fn disk(name: String, disk: DiskLoad) -> State {
 fn missing_audio(view: &ClusterView) -> State {
     match MissingAudio::of(view) {
         Some(missing) if missing.is_any() => {
-            holds(String::new(), format!("no reachable node has the audio of {missing}"))
+            holds(String::new(), format!("no reachable server has the audio of {missing}"))
         }
         count => clear_if(count.is_some()),
     }
@@ -113,8 +113,8 @@ fn copies(view: &ClusterView) -> State {
     }
     let data = data_copies(view);
     let lacking = data.iter().filter(|kind| kind.wanted > 1).filter_map(|kind| match kind.copies? {
-        0 => Some(format!("a part of the {} is on no reachable node", kind.name)),
-        1 => Some(format!("a part of the {} is on only one node", kind.name)),
+        0 => Some(format!("a part of the {} is on no reachable server", kind.name)),
+        1 => Some(format!("a part of the {} is on only one server", kind.name)),
         _ => None,
     });
     match lacking.collect::<Vec<_>>().join(", and ") {

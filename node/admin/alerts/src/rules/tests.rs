@@ -2,6 +2,7 @@
 
 mod conditions;
 mod senders;
+mod witnesses;
 
 use std::{collections::BTreeSet, sync::Arc};
 

@@ -56,7 +56,10 @@ struct Session {
     is_self_signed: bool,
     /// The cluster's time zone.
     timezone: String,
+    /// For an operator of some mounts, it is the name of their own station, if that has one.
     station_name: String,
+    /// The mount that new music belongs to by default. Null unless some mounts have their own operators.
+    default_mount: Option<String>,
 }
 
 /// Either `username` and `password`, or `invitation` and the chosen `password`, or `link`, or `ticket`.
@@ -184,7 +187,8 @@ async fn log_in(
 
 /// Change your own password
 ///
-/// Ends all sessions of the user, and starts a new one. Wrong passwords are throttled with status 429.
+/// Ends all sessions of the user or the DJ, and starts a new one. A DJ who is on air is disconnected. Wrong passwords
+/// are throttled with status 429.
 #[utoipa::path(put, path = "/session/password", tag = "session", request_body = PasswordChange,
     responses((status = 200, description = "The new session", body = Session)))]
 async fn change_password(
@@ -269,7 +273,7 @@ async fn log_out(State(api): State<Api>, parts: Parts) -> Result<Response, Probl
 }
 
 fn describe(context: &Context, client: &Client, login: &Login) -> Result<Json<Session>, Problem> {
-    let view = context.view.now();
+    let (view, home) = (context.view.now(), autoradio_admin::HomeStation::of(&context.raft, &login.requester));
     Ok(Json(Session {
         kind: login.kind.as_str(),
         name: login.name.clone(),
@@ -282,7 +286,8 @@ fn describe(context: &Context, client: &Client, login: &Login) -> Result<Json<Se
         nodes: node_urls(context, client),
         is_self_signed: client.is_secure && !client.is_proxied && context.https.certificate.self_signed().is_some(),
         timezone: view.settings.timezone.clone(),
-        station_name: view.settings.station_name.clone(),
+        station_name: home.name.unwrap_or_else(|| view.settings.station_name.clone()),
+        default_mount: home.mount.as_ref().map(ToString::to_string),
     }))
 }
 

@@ -38,9 +38,9 @@ impl Status {
     pub(super) fn stopped(reason: Option<&EndReason>, is_kicked: bool) -> Self {
         match reason {
             _ if is_kicked => Self::ended("an operator disconnected you", false),
-            None => Self::ended("the node is restarting", true),
+            None => Self::ended("the server is restarting", true),
             Some(EndReason::Revoked) => Self::ended("your DJ account was changed", false),
-            Some(EndReason::SlotEnded) => Self::ended("your slot has ended", false),
+            Some(EndReason::SlotEnded) => Self::ended("your time has ended", false),
             Some(reason @ (EndReason::Deleted | EndReason::Overtaken)) => Self::ended(reason.to_string(), false),
             Some(EndReason::Unplayable(why)) => Self::ended(why.to_string(), true),
             Some(reason) => Self::ended(reason.to_string(), true),

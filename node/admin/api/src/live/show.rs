@@ -134,7 +134,7 @@ async fn receive(incoming: &mut Incoming, mut to_pump: DuplexStream) -> Status {
         match received {
             Some(Ok(Message::Binary(audio))) => {
                 if let Err(error) = to_pump.write_all(&audio).await {
-                    return Status::ended(format!("the node stopped reading the audio: {error}"), true);
+                    return Status::ended(format!("the server stopped reading the audio: {error}"), true);
                 }
             }
             Some(Ok(Message::Text(_))) => return Status::ended("send audio in binary messages, not text", false),

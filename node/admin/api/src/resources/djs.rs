@@ -1,8 +1,8 @@
 //! The DJs of a mount, and their weekly slots.
 
 use autoradio_proto::admin::{
-    CreateDjRequest, DeleteDjRequest, DjInfo, DjSettings, EditDjRequest, ListDjsRequest, ResetDjPasswordRequest,
-    admin_server::Admin, passwords_server::Passwords,
+    CreateDjRequest, DeleteDjRequest, DjInfo, DjSettings, EditDjRequest, InviteDjRequest, InviteUserReply,
+    ListDjsRequest, ResetDjPasswordRequest, admin_server::Admin, passwords_server::Passwords,
 };
 use autoradio_settings::ETag;
 use axum::{extract::State, http::StatusCode};
@@ -26,6 +26,7 @@ pub(super) fn routes() -> OpenApiRouter<Api> {
         .routes(routes!(list_djs, create_dj))
         .routes(routes!(get_mount_dj, edit_dj, delete_dj))
         .routes(routes!(reset_dj_password))
+        .routes(routes!(invite_dj))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -185,6 +186,23 @@ async fn reset_dj_password(
     let request = ResetDjPasswordRequest { mount: mount.name(), name: dj.name };
     let reply = api.admin.reset_dj_password(login.request(request)).await?.into_inner();
     Ok(Json(DjWithPassword { dj: Dj::new(mount.name(), reply.dj.unwrap_or_default()), password: reply.password }))
+}
+
+/// Invite a DJ
+///
+/// The DJ chooses their password at the link. It works once, within 7 days, and replaces their earlier link.
+#[utoipa::path(
+    post, path = "/mounts/{mount}/djs/{name}/invitation", tag = "djs", params(MountPath, NamePath),
+    responses((status = 201, description = "The invitation and its link", body = InviteUserReply))
+)]
+async fn invite_dj(
+    State(api): State<Api>,
+    Writer(login): Writer,
+    Path(mount): Path<MountPath>,
+    Path(dj): Path<NamePath>,
+) -> Result<Created<InviteUserReply>, Problem> {
+    let request = InviteDjRequest { mount: mount.name(), name: dj.name };
+    Ok(created(api.admin.invite_dj(login.request(request)).await?.into_inner()))
 }
 
 /// Delete a DJ

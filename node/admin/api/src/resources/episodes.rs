@@ -29,18 +29,19 @@ use crate::{
 
 mod dj;
 mod staff;
+mod uploaded;
 
 /// The HTTP server closes a connection without an explanation after 60 s without progress.
 const EDIT_TIMEOUT: Duration = Duration::from_secs(55);
 
 pub(super) fn routes() -> OpenApiRouter<Api> {
-    staff::routes().merge(dj::routes())
+    staff::routes().merge(uploaded::routes()).merge(dj::routes())
 }
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
 struct EpisodePath {
-    /// The episode's id, its date, or `latest`.
+    /// The episode's id, its date, `latest`, or `guid:GUID`.
     #[param(example = "20270105-2000")]
     episode: String,
 }
@@ -161,6 +162,16 @@ impl Calls {
     async fn upload(
         self,
         (broadcast, is_episode): (String, bool),
+        chunk: Chunk,
+        body: Request,
+    ) -> Result<Json<UploadShowAudioReply>, Problem> {
+        self.send_chunk(UploadShowAudioRequest { broadcast, is_episode, ..Default::default() }, chunk, body).await
+    }
+
+    /// `purpose` says what the file is for.
+    async fn send_chunk(
+        self,
+        purpose: UploadShowAudioRequest,
         Chunk { name, bytes, key, offset }: Chunk,
         body: Request,
     ) -> Result<Json<UploadShowAudioReply>, Problem> {
@@ -169,13 +180,12 @@ impl Calls {
         let request = self.request(|mount, show| UploadShowAudioRequest {
             mount,
             show,
-            broadcast,
-            is_episode,
             name,
             bytes,
             key,
             offset,
             data,
+            ..purpose
         });
         Ok(Json(self.api.admin.upload_show_audio(request).await?.into_inner()))
     }
@@ -214,7 +224,11 @@ impl Calls {
             bytes: file.total_bytes,
             version: &file.version,
             name,
-            content_type: media_type(name),
+            content_type: match name.as_str() {
+                "cover.jpg" if audio == "cover" => "image/jpeg",
+                "cover.png" if audio == "cover" => "image/png",
+                name => media_type(name),
+            },
             is_attachment: false,
         };
         let read_data = move |offset| {

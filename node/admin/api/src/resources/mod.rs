@@ -2,12 +2,14 @@
 
 mod accounts;
 mod alerts;
+mod aliases;
 mod api_tokens;
 mod backups;
 mod bans;
 mod bin;
 mod change;
 mod cluster;
+mod dj_tracks;
 mod djs;
 mod domain;
 mod downloads;
@@ -33,6 +35,7 @@ mod settings;
 mod shows;
 mod sources;
 mod spots;
+mod timeline;
 mod track_audio;
 mod track_edits;
 mod tracks;
@@ -46,11 +49,13 @@ pub(crate) fn routes() -> OpenApiRouter<Api> {
     let all = [
         accounts::routes(),
         alerts::routes(),
+        aliases::routes(),
         api_tokens::routes(),
         backups::routes(),
         bans::routes(),
         bin::routes(),
         cluster::routes(),
+        dj_tracks::routes(),
         djs::routes(),
         domain::routes(),
         downloads::routes(),
@@ -75,6 +80,7 @@ pub(crate) fn routes() -> OpenApiRouter<Api> {
         shows::routes(),
         sources::routes(),
         spots::routes(),
+        timeline::routes(),
         track_audio::routes(),
         tracks::routes(),
         track_edits::routes(),

@@ -79,7 +79,8 @@ async fn create_user(
     Writer(login): Writer,
     Json(new): Json<NewUser>,
 ) -> Result<Created<UserWithPassword>, Problem> {
-    let request = AddUserRequest { name: new.name, role: new.role, prefix: new.prefix.unwrap_or_default() };
+    let request =
+        AddUserRequest { name: new.name, role: new.role, prefix: new.prefix.unwrap_or_default(), ..Default::default() };
     Ok(created(service(&api).add_user(login.request(request)).await?.into_inner().into()))
 }
 

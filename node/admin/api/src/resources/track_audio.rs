@@ -3,6 +3,7 @@
 use std::{io, ops::Range};
 
 use autoradio_admin::ReadTrack;
+use autoradio_proto::admin::TrackInfo;
 use axum::{body::Body, extract::State, http::HeaderMap, response::Response};
 use bytes::Bytes;
 use futures_util::{Stream, stream};
@@ -40,16 +41,8 @@ async fn download_track(
 ) -> Result<Response, Problem> {
     // A path could name another track by the time of the next read. The id and the time of the upload name the content.
     let track = find(&api, &login, track).await?;
-    let name = track.paths.first().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
-    let version = format!("{}-{}", track.id, track.added_ms);
-    let head =
-        FileHead { bytes: track.bytes, version: &version, name, content_type: media_type(name), is_attachment: false };
-    // The first read precedes the response, so that a missing permission or missing audio gets its own status.
-    let offset = head.range(Some(&headers)).filter(|range| !range.is_empty()).map_or(0, |range| range.start);
-    let (id, added_ms) = (track.id.clone(), track.added_ms);
-    let read = move |offset| {
-        let (api, is_logged_in) = (api.clone(), login.is_current());
-        let request = login.request(ReadTrack { track: id.clone(), added_ms, offset });
+    let read = move |request| {
+        let (api, is_logged_in, request) = (api.clone(), login.is_current(), login.request(request));
         async move {
             if !is_logged_in {
                 return Err(Status::unauthenticated("the login has ended"));
@@ -57,8 +50,26 @@ async fn download_track(
             Ok(api.admin.read_track(request).await?.data)
         }
     };
-    let first = read(offset).await?;
-    Ok(head.respond(Some(&headers), |range| Body::from_stream(parts(range, first, read))))
+    track_file(&track, &headers, read).await
+}
+
+/// Responds with a track's file, or with the range of it that the headers request.
+pub(super) async fn track_file<F: Future<Output = Result<Bytes, Status>> + Send + 'static>(
+    track: &TrackInfo,
+    headers: &HeaderMap,
+    read: impl Fn(ReadTrack) -> F + Send + 'static,
+) -> Result<Response, Problem> {
+    let name = track.paths.first().and_then(|path| path.rsplit('/').next()).unwrap_or_default();
+    let version = format!("{}-{}", track.id, track.added_ms);
+    let head =
+        FileHead { bytes: track.bytes, version: &version, name, content_type: media_type(name), is_attachment: false };
+    // The first read precedes the response, so that a missing permission or missing audio gets its own status.
+    let offset = head.range(Some(headers)).filter(|range| !range.is_empty()).map_or(0, |range| range.start);
+    let (id, added_ms) = (track.id.clone(), track.added_ms);
+    let read = move |offset| read(ReadTrack { track: id.clone(), added_ms, offset });
+    let first = read(offset);
+    let first = first.await?;
+    Ok(head.respond(Some(headers), |range| Body::from_stream(parts(range, first, read))))
 }
 
 /// Reads one part at a time, starting with `first`. The stream breaks off when `read` fails.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use autoradio_proto::admin::{
     DeleteTracksRequest, DeleteUnfinishedRequest, EditTrackRequest, ListMissingReply, ListMissingRequest,
-    ListTracksRequest, ListUnfinishedRequest, TRACK_CHUNK_BYTES, TrackEdit, TrackInfo, UnfinishedList,
+    ListTracksReply, ListTracksRequest, ListUnfinishedRequest, TRACK_CHUNK_BYTES, TrackEdit, TrackInfo, UnfinishedList,
     UploadTrackReply, UploadTrackRequest, library_server::Library,
 };
 use axum::{
@@ -57,13 +57,20 @@ struct TrackFilter {
 }
 
 #[derive(Serialize, ToSchema)]
-struct TrackPage {
+pub(super) struct TrackPage {
     #[serde(flatten)]
     page: Page<TrackInfo>,
     /// The size of the tracks on all pages.
     total_bytes: u64,
     /// The playing time of the tracks on all pages.
     total_length_ms: u64,
+}
+
+impl TrackPage {
+    pub(super) fn new(reply: ListTracksReply, offset: u32) -> Self {
+        let page = Page::of_window(reply.tracks, offset, reply.total);
+        Self { page, total_bytes: reply.total_bytes, total_length_ms: reply.total_length_ms }
+    }
 }
 
 /// List or search the tracks
@@ -85,8 +92,7 @@ async fn list_tracks(
     let request =
         ListTracksRequest { search, folder, playlist, mount: filter.mount, tracks: Vec::new(), offset, limit, sort };
     let reply = api.admin.list_tracks(login.request(request)).await?.into_inner();
-    let page = Page::of_window(reply.tracks, offset, reply.total);
-    Ok(Json(TrackPage { page, total_bytes: reply.total_bytes, total_length_ms: reply.total_length_ms }))
+    Ok(Json(TrackPage::new(reply, offset)))
 }
 
 #[derive(Deserialize, IntoParams)]

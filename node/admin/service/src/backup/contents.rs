@@ -128,6 +128,10 @@ pub(super) fn all(saved: &Machine, target: Option<&Target>) -> Vec<Candidate> {
     all.extend(saved.files().into_iter().map(file));
     let names = catalog.dns_records.keys().map(ToString::to_string);
     all.extend(names.filter_map(|name| key_item(saved, Kind::Dns, &name, format!("{}{name}", dns::PREFIX).into())));
+    all.extend(catalog.aliases.iter().filter_map(|(address, alias)| {
+        let item = key_item(saved, Kind::Alias, &address.to_string(), address.key())?;
+        Some(Candidate { mount: Some(alias.mount.clone()), ..item })
+    }));
     all.extend(access(saved, target));
     // A new cluster gets the run's bin as it is.
     if target.is_some() {

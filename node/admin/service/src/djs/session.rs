@@ -5,17 +5,19 @@ use std::{net::IpAddr, ops::Range};
 use autoradio_machine::MountName;
 use autoradio_placement::log_holders::LogHolders;
 use autoradio_proto::{
-    admin::{BroadcastInfo, DjInfo, RecordedShow},
+    admin::{BroadcastInfo, DjInfo, ListTracksReply, ListTracksRequest, RecordedShow, TrackInfo},
     failure,
 };
 use autoradio_schedule::Schedule;
 use autoradio_stream::ingest::{Credentials, IngestError};
-use autoradio_text::Title;
+use autoradio_text::{Tags, Title};
 use autoradio_timetable::{Access, DjTimes};
+use bytes::Bytes;
 use tonic::Status;
 
 use crate::{
     context::{Context, NodeHandle},
+    library::{ReadTrack, dj::DjLibrary},
     recordings::{
         self, Show,
         download::{self, Downloader, RecordingDownload},
@@ -39,6 +41,8 @@ pub struct DjState {
     pub may_send: bool,
     /// Whether the DJ may connect now, if only to wait for their slot.
     pub may_connect: bool,
+    /// Whether the DJ may play from the library.
+    pub may_use_library: bool,
     /// The mount's listeners while the DJ is on air, and otherwise 0.
     pub listeners: u32,
     /// The mount's title while the DJ is on air, and otherwise empty.
@@ -59,6 +63,7 @@ pub struct DjState {
 }
 
 /// Acts for a DJ whose session the caller has verified. Every call works without a majority.
+#[derive(Clone)]
 pub struct DjSession {
     context: Context,
     mount: MountName,
@@ -97,6 +102,7 @@ impl DjSession {
             now_ms,
             may_send: matches!(access, Access::Open { .. }),
             may_connect: access != Access::Closed,
+            may_use_library: times.dj.may_use_library(now_ms),
             listeners: if is_on_air { playing.listeners } else { 0 },
             title: if is_on_air { playing.title } else { String::new() },
             codec: playing.codec,
@@ -108,21 +114,58 @@ impl DjSession {
         })
     }
 
-    /// Sets the title of the DJ's own source. It never replaces the title of another source.
+    /// Sets the title of the DJ's own source. It never replaces the title of another source. `tags` are for the play
+    /// log, and `play_id` tells two plays of one track apart.
     ///
     /// # Errors
     /// The title is too long, or the DJ may not connect now.
-    pub async fn set_title(&self, text: &str) -> Result<(), Status> {
+    pub async fn set_title(&self, text: &str, tags: Option<Tags<'_>>, play_id: Option<u64>) -> Result<(), Status> {
         if text.len() > Title::MAX_BYTES {
             return Err(failure::invalid(format!("a title can have at most {} bytes", Title::MAX_BYTES)));
         }
-        let (credentials, title) = (Credentials::Session { dj: self.name.clone() }, Title::new(text, ""));
+        let mut title = Title::new(text, "");
+        if let Some(tags) = tags {
+            title = title.with_exact_tags(tags);
+        }
+        if let Some(id) = play_id {
+            title = title.with_play_id(id);
+        }
+        let credentials = Credentials::Session { dj: self.name.clone() };
         match self.context.http.ingest.update_title(&self.mount, &credentials, self.from, Some(title)).await {
             Ok(_) => Ok(()),
             Err(IngestError::UnknownMount | IngestError::Unauthorized) => Err(deleted()),
             Err(IngestError::OutsideSlot(slot)) => Err(Status::permission_denied(slot.to_string())),
             Err(error) => Err(Status::unavailable(error.to_string())),
         }
+    }
+
+    fn library(&self) -> Result<DjLibrary, Status> {
+        DjLibrary::open(&self.context, &self.mount, &self.name)
+    }
+
+    /// Lists the tracks that the DJ may play.
+    ///
+    /// # Errors
+    /// The DJ may not use the library, or the request is invalid.
+    pub async fn tracks(&self, request: ListTracksRequest) -> Result<ListTracksReply, Status> {
+        self.library()?.list(request, self.context.clock.now_ms()).await
+    }
+
+    /// Describes the track with this id.
+    ///
+    /// # Errors
+    /// The DJ may not play it.
+    pub fn track(&self, id: &str) -> Result<TrackInfo, Status> {
+        self.library()?.describe(id)
+    }
+
+    /// Reads a part of a track's file.
+    ///
+    /// # Errors
+    /// The DJ may not play the track, or its audio cannot be read.
+    pub async fn read_track(&self, request: ReadTrack) -> Result<Bytes, Status> {
+        let library = self.library()?;
+        Box::pin(library.read(&self.context, &request)).await
     }
 
     /// Lists the DJ's own shows of which audio is stored, newest first.

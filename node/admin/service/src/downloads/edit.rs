@@ -27,7 +27,7 @@ pub(crate) fn wanted(
         after.state.error.clear();
         if !after.allow_private {
             let checked = check_url(catalog, &after.url_at(date(2000, 1, 1).into()));
-            checked.map_err(|error| failure::invalid(InvalidValue::from(error.for_download()).in_field("url")))?;
+            checked.map_err(|error| failure::invalid(InvalidValue::from(error.to_string()).in_field("url")))?;
         }
     }
     if before.is_none_or(|before| !unicode::is_same(&before.path, &after.path)) {

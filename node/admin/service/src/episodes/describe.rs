@@ -16,13 +16,15 @@ pub(super) fn episode(target: Target<'_>, (key, episode): (BroadcastKey, &Episod
     let state = match episode.is_public(show, scope.now_ms) {
         true => "public",
         false if episode.is_withdrawn => "withdrawn",
+        false if show.publishing.is_on() && episode.is_scheduled(scope.now_ms) => "scheduled",
         false if show.publishing.is_on() => "expired",
         false => "private",
     };
     let source = match episode.source {
         EpisodeSource::Broadcast => "broadcast",
         EpisodeSource::Fallback => "fallback",
-        EpisodeSource::Replacement => "replacement",
+        EpisodeSource::Replacement if !episode.is_uploaded() => "replacement",
+        EpisodeSource::Replacement | EpisodeSource::Upload => "upload",
     };
     let kept_ms = episode.trim.as_ref().map_or(0..clip.length_ms(), |trim| trim.range_ms.clone());
     EpisodeInfo {
@@ -44,7 +46,11 @@ pub(super) fn episode(target: Target<'_>, (key, episode): (BroadcastKey, &Episod
         untrimmed_length_ms: episode.untrimmed.length_ms(),
         trim_start_ms: kept_ms.start,
         trim_end_ms: kept_ms.end,
-        expires_ms: episode.expires_ms(show),
+        expires_ms: if episode.is_uploaded() { 0 } else { episode.expires_ms(show) },
+        guid: episode.guid_in(show.id, &key.episode_id()),
+        season: episode.season,
+        number: episode.number,
+        has_cover: episode.cover.is_some(),
         kept_until_ms: kept_until_ms(&scope.catalog, (name, mount, show), (&key, episode), scope.now_ms),
         chapters: episode
             .chapters()

@@ -2,15 +2,16 @@
 
 mod describe;
 mod target;
+mod uploaded;
 
 use autoradio_episodes::{Edit, Editor};
 use autoradio_library::{LibraryError, Receiver, Upload, UploadState, retention::keep_ms};
 use autoradio_machine::{Dj, library::Track};
 use autoradio_proto::{
     admin::{
-        DeleteUploadRequest, EditEpisodeRequest, EpisodeEdit, EpisodeInfo, ListEpisodesReply, ListEpisodesRequest,
-        ListUploadsReply, ListUploadsRequest, ReadShowAudioReply, ReadShowAudioRequest, UploadInfo,
-        UploadShowAudioReply, UploadShowAudioRequest,
+        DeleteEpisodeRequest, DeleteUploadRequest, EditEpisodeRequest, EpisodeEdit, EpisodeInfo, ListEpisodesReply,
+        ListEpisodesRequest, ListUploadsReply, ListUploadsRequest, ReadShowAudioReply, ReadShowAudioRequest,
+        SetEpisodeCoverRequest, UploadInfo, UploadShowAudioReply, UploadShowAudioRequest,
         episodes_server::{Episodes, EpisodesServer},
     },
     failure,
@@ -43,11 +44,11 @@ async fn editor(target: Target<'_>, regular_start: DateTime, what: &str) -> Resu
 /// Checks that a file may become the audio of an episode, and returns the step that makes it so.
 fn episode_receiver(target: Target<'_>, editor: Editor) -> Result<Receiver, Status> {
     let (Target { scope, name, mount, show }, start) = (target, editor.regular_start);
-    let aired_ms = match scope.catalog.episode(name, show.id, start) {
-        Some((_, episode)) => episode.aired_ms.clone(),
-        None => target.broadcast(start)?.period,
+    let (aired_ms, is_uploaded) = match scope.catalog.episode(name, show.id, start) {
+        Some((_, episode)) => (episode.aired_ms.clone(), episode.is_uploaded()),
+        None => (target.broadcast(start)?.period, false),
     };
-    if aired_ms.end > scope.now_ms {
+    if aired_ms.end > scope.now_ms && !is_uploaded {
         let reason = "the broadcast has not ended; to put a file on air, upload it for the broadcast instead";
         return Err(failure::conflict(reason));
     }
@@ -87,11 +88,42 @@ impl Target<'_> {
     }
 }
 
-async fn upload(mut scope: Scope, request: UploadShowAudioRequest) -> Result<UploadShowAudioReply, Status> {
-    let UploadShowAudioRequest { mount, show, broadcast, is_episode, name, bytes, key, offset, data } = request;
+/// The state of an upload after one of its calls.
+enum Progress {
+    Unfinished(Box<UploadShowAudioReply>),
+    /// The receiver has taken the file. The text is its warning, or empty.
+    Taken(String),
+}
+
+async fn progress(
+    scope: &Scope,
+    request: &UploadShowAudioRequest,
+    file: Upload,
+    receiver: Receiver,
+) -> Result<Progress, Status> {
+    let state =
+        scope.context.playout.library().upload(file, request.offset, request.data.clone(), Some(receiver)).await;
+    let unfinished = |state: &str, offset| {
+        Ok(Progress::Unfinished(Box::new(UploadShowAudioReply { state: state.into(), offset, ..Default::default() })))
+    };
+    match state.as_ref().map_err(AsRef::as_ref) {
+        Ok(UploadState::Receiving(offset)) => unfinished("receiving", *offset),
+        Ok(UploadState::Measuring) => unfinished("measuring", request.bytes),
+        Ok(UploadState::Taken(warning)) => Ok(Progress::Taken(warning.clone())),
+        Ok(_) => Err(Status::aborted("another upload has the same name and key; try again")),
+        Err(LibraryError::Invalid(why)) => Err(failure::invalid(format!("cannot use {:?}: {why}", request.name))),
+        Err(error) => Err(from_library(error)),
+    }
+}
+
+async fn upload(mut scope: Scope, mut request: UploadShowAudioRequest) -> Result<UploadShowAudioReply, Status> {
+    let UploadShowAudioRequest { mount, show, broadcast, is_episode, name, bytes, key, .. } = request.clone();
     if name.len() > NAME_BYTES_MAX || name.contains('/') || Track::check_path(&name).is_err() {
         let rule = format!("1 to {NAME_BYTES_MAX} bytes, without slashes or control characters");
         return Err(failure::invalid(format!("the file's name must have {rule}")));
+    }
+    if let Some(details) = request.new_episode.take() {
+        return Box::pin(uploaded::add(scope, request, details)).await;
     }
     let target = scope.permitted(&mount, &show).await?;
     let start = target.regular_start(&broadcast, &if is_episode { target.episode_starts() } else { Vec::new() })?;
@@ -106,34 +138,43 @@ async fn upload(mut scope: Scope, request: UploadShowAudioRequest) -> Result<Upl
     };
     let receiver =
         if is_episode { episode_receiver(target, editor) } else { broadcast_receiver(target, editor, name.clone()) };
-    let state = scope.context.playout.library().upload(file, offset, data, Some(receiver?)).await;
-    let reply = |state: &str, offset| UploadShowAudioReply { state: state.into(), offset, ..Default::default() };
-    let warning = match state.as_ref().map_err(AsRef::as_ref) {
-        Ok(UploadState::Receiving(offset)) => return Ok(reply("receiving", *offset)),
-        Ok(UploadState::Measuring) => return Ok(reply("measuring", bytes)),
-        Ok(UploadState::Taken(warning)) => warning.clone(),
-        Ok(_) => return Err(Status::aborted("another upload has the same name and key; try again")),
-        Err(LibraryError::Invalid(why)) => return Err(failure::invalid(format!("cannot use {name:?}: {why}"))),
-        Err(error) => return Err(from_library(error)),
+    let warning = match progress(&scope, &request, file, receiver?).await? {
+        Progress::Unfinished(reply) => return Ok(*reply),
+        Progress::Taken(warning) => warning,
     };
     scope.refresh();
     let target = scope.find(&mount, &show)?;
     let episode = is_episode.then(|| target.episode(start).map(|it| describe::episode(target, it))).transpose()?;
     let upload = (!is_episode).then(|| target.upload(start).map(|it| describe::upload(target, it))).transpose()?;
-    Ok(UploadShowAudioReply { warning, episode, upload, ..reply("added", bytes) })
+    Ok(UploadShowAudioReply { state: "added".into(), offset: bytes, warning, episode, upload })
 }
 
-async fn edit(mut scope: Scope, request: EditEpisodeRequest) -> Result<EpisodeInfo, Status> {
-    let target = scope.permitted(&request.mount, &request.show).await?;
-    let (show, start) = (target.show.id.to_string(), target.regular_start(&request.episode, &target.episode_starts())?);
+fn to_edit(target: Target<'_>, edit: EpisodeEdit) -> Edit {
+    let EpisodeEdit { title, description, withdrawn, trim_start_ms, trim_end_ms, publish_ms, season, number, guid } =
+        edit;
+    let (is_withdrawn, is_by_dj) = (withdrawn, target.dj().is_some());
+    Edit { title, description, is_withdrawn, is_by_dj, trim_start_ms, trim_end_ms, publish_ms, season, number, guid }
+}
+
+/// The editor of an episode that exists.
+async fn episode_editor(target: Target<'_>, episode: &str, what: &str) -> Result<Editor, Status> {
+    let start = target.regular_start(episode, &target.episode_starts())?;
     target.episode(start)?;
-    let EpisodeEdit { title, description, withdrawn, trim_start_ms, trim_end_ms } = request.edit.unwrap_or_default();
-    let is_by_dj = target.dj().is_some();
-    let edit = Edit { title, description, is_withdrawn: withdrawn, is_by_dj, trim_start_ms, trim_end_ms };
-    editor(target, start, "trim").await?.edit(&edit).await.map_err(|error| from_library(&error))?;
+    editor(target, start, what).await
+}
+
+/// Describes the episode that `editor` has changed.
+fn changed(mut scope: Scope, editor: &Editor) -> Result<EpisodeInfo, Status> {
     scope.refresh();
-    let target = scope.find(&request.mount, &show)?;
-    Ok(describe::episode(target, target.episode(start)?))
+    let target = scope.find(editor.mount.as_str(), &editor.show.id.to_string())?;
+    Ok(describe::episode(target, target.episode(editor.regular_start)?))
+}
+
+async fn edit(scope: Scope, request: EditEpisodeRequest) -> Result<EpisodeInfo, Status> {
+    let target = scope.permitted(&request.mount, &request.show).await?;
+    let editor = episode_editor(target, &request.episode, "trim").await?;
+    editor.edit(&to_edit(target, request.edit.unwrap_or_default())).await.map_err(|error| from_library(&error))?;
+    changed(scope, &editor)
 }
 
 async fn read(scope: Scope, request: ReadShowAudioRequest) -> Result<ReadShowAudioReply, Status> {
@@ -143,7 +184,10 @@ async fn read(scope: Scope, request: ReadShowAudioRequest) -> Result<ReadShowAud
         "" | "episode" => episode()?.1.clip(),
         "untrimmed" => &episode()?.1.untrimmed,
         "upload" => target.upload(target.regular_start(&request.broadcast, &target.upload_starts())?)?.1,
-        _ => return Err(failure::invalid("audio must be episode, untrimmed or upload")),
+        "cover" => {
+            episode()?.1.cover.as_ref().ok_or_else(|| failure::not_found("the episode has no cover of its own"))?
+        }
+        _ => return Err(failure::invalid("audio must be episode, untrimmed, upload or cover")),
     };
     let data = scope.context.playout.library().read(clip.id, &clip.track, request.offset).await;
     Ok(ReadShowAudioReply {
@@ -186,6 +230,26 @@ impl Episodes for AdminService {
 
     async fn edit_episode(&self, request: Request<EditEpisodeRequest>) -> Result<Response<EpisodeInfo>, Status> {
         edit(Scope::new(self, Caller::of(&request)).await?, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn set_episode_cover(
+        &self,
+        request: Request<SetEpisodeCoverRequest>,
+    ) -> Result<Response<EpisodeInfo>, Status> {
+        let (scope, request) = (Scope::new(self, Caller::of(&request)).await?, request.into_inner());
+        let target = scope.permitted(&request.mount, &request.show).await?;
+        let editor = episode_editor(target, &request.episode, "cover").await?;
+        editor.set_cover(request.picture).await.map_err(|error| from_library(&error))?;
+        changed(scope, &editor).map(Response::new)
+    }
+
+    async fn delete_episode(&self, request: Request<DeleteEpisodeRequest>) -> Result<Response<EpisodeInfo>, Status> {
+        let (scope, request) = (Scope::new(self, Caller::of(&request)).await?, request.into_inner());
+        let target = scope.permitted(&request.mount, &request.show).await?;
+        let editor = episode_editor(target, &request.episode, "deletion").await?;
+        let deleted = describe::episode(target, target.episode(editor.regular_start)?);
+        editor.delete().await.map_err(|error| from_library(&error))?;
+        Ok(Response::new(deleted))
     }
 
     async fn upload_show_audio(

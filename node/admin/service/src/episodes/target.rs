@@ -23,6 +23,7 @@ use crate::{
     mounts,
     service::{AdminService, parse},
     shows,
+    visibility::VisibleMounts,
 };
 
 /// How far ahead the broadcast `next` is searched.
@@ -56,6 +57,7 @@ pub(super) struct Scope {
     pub zone: TimeZone,
     pub now_ms: u64,
     caller: Caller,
+    mounts: VisibleMounts,
 }
 
 /// A show that the caller may see.
@@ -70,12 +72,12 @@ pub(super) struct Target<'a> {
 impl Scope {
     /// Fails unless the caller is a DJ, or may view the cluster.
     pub(super) async fn new(service: &AdminService, caller: Caller) -> Result<Self, Status> {
-        let context = match &caller {
-            Caller::Account(asker) => service.for_viewer(asker).await?,
-            Caller::Dj(_) => service.context()?,
+        let (context, visible) = match &caller {
+            Caller::Account(asker) => service.for_listing(asker).await?,
+            Caller::Dj(_) => (service.context()?, VisibleMounts::default()),
         };
         let (catalog, zone) = (mounts::latest(&context.raft).await, shows::time_zone(&context.raft).await?);
-        Ok(Self { now_ms: context.clock.now_ms(), context, catalog, zone, caller })
+        Ok(Self { now_ms: context.clock.now_ms(), context, catalog, zone, caller, mounts: visible })
     }
 
     /// Reads the state again after a change.
@@ -98,13 +100,15 @@ impl Scope {
     /// A DJ sees only their own shows.
     fn sees(&self, name: &MountName, show: &Show) -> bool {
         match &self.caller {
-            Caller::Account(_) => true,
+            Caller::Account(_) => self.mounts.includes(name.as_str()),
             Caller::Dj(dj) => dj.mount == *name && show.has_dj(&dj.name),
         }
     }
 
     pub(super) fn find(&self, mount: &str, show: &str) -> Result<Target<'_>, Status> {
-        let (name, mount) = self.catalog.mounts.get_key_value(&parse(mount)?).ok_or_else(|| no_mount(mount))?;
+        let name = parse(mount)?;
+        self.mounts.check(&name)?;
+        let (name, mount) = self.catalog.mounts.get_key_value(&name).ok_or_else(|| no_mount(mount))?;
         let found = shows::find(name, mount, show);
         if matches!(self.caller, Caller::Dj(_)) && !found.as_ref().is_ok_and(|show| self.sees(name, show)) {
             return Err(Status::permission_denied("a DJ can manage only their own shows"));
@@ -121,6 +125,7 @@ impl Scope {
             return Ok(vec![self.find(mount, show)?]);
         }
         let only = (!mount.is_empty()).then(|| parse(mount)).transpose()?;
+        only.iter().try_for_each(|name| self.mounts.check(name))?;
         if only.as_ref().is_some_and(|name| !self.catalog.mounts.contains_key(name)) {
             return Err(no_mount(mount));
         }
@@ -169,7 +174,10 @@ impl<'a> Target<'a> {
         let (mount, show) = (self.name.to_string(), self.show.id.to_string());
         let permission: Permission = Arc::new(move || {
             let (catalog, now_ms) = (context.raft.catalog(), context.clock.now_ms());
-            let scope = Scope { context: context.clone(), catalog, zone: zone.clone(), now_ms, caller: caller.clone() };
+            // `permitted` needs the right to change the mount, which includes seeing it.
+            let mounts = VisibleMounts::default();
+            let scope =
+                Scope { context: context.clone(), catalog, zone: zone.clone(), now_ms, caller: caller.clone(), mounts };
             let (mount, show) = (mount.clone(), show.clone());
             Box::pin(async move { scope.permitted(&mount, &show).await.is_ok() })
         });
@@ -195,6 +203,9 @@ impl<'a> Target<'a> {
         } else if text.eq_ignore_ascii_case("next") {
             let coming = broadcasts(self.show, zone, &(*now_ms..now_ms + YEAR_MS));
             return coming.first().map(|it| it.regular_start).ok_or_else(|| none("broadcast within a year"));
+        } else if let Some(guid) = text.strip_prefix("guid:") {
+            let found = self.scope.catalog.episode_with_guid(self.name, self.show.id, guid);
+            return found.map(|(key, _)| key.regular_start).ok_or_else(|| none("episode with this guid"));
         } else if let Some(start) = BroadcastKey::start_of(text) {
             return Ok(start);
         }
@@ -202,6 +213,9 @@ impl<'a> Target<'a> {
         let is_named = |start: &&DateTime| spellings.iter().any(|format| start.strftime(format).to_string() == text);
         if let [start] = stored.iter().filter(is_named).collect::<Vec<_>>()[..] {
             return Ok(*start);
+        }
+        if !self.show.has_times() {
+            return Err(none("single episode of that name; give the episode's id"));
         }
         let found = find_broadcast(self.show, zone, text, local_time(zone, *now_ms).date());
         found.map(|broadcast| broadcast.regular_start).map_err(failure::invalid)

@@ -26,6 +26,7 @@ pub(crate) enum Kind {
     Playlist,
     Download,
     File,
+    Alias,
     Dns,
     Setting,
     User,
@@ -37,7 +38,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    pub(crate) const NAMES: [(Self, &'static str); 16] = [
+    pub(crate) const NAMES: [(Self, &'static str); 17] = [
         (Self::Mount, "mount"),
         (Self::Dj, "dj"),
         (Self::Show, "show"),
@@ -46,6 +47,7 @@ impl Kind {
         (Self::Playlist, "playlist"),
         (Self::Download, "download"),
         (Self::File, "file"),
+        (Self::Alias, "alias"),
         (Self::Dns, "dns"),
         (Self::Setting, "setting"),
         (Self::User, "user"),

@@ -115,7 +115,7 @@ fn plan_download(catalog: &Catalog, id: UniqueId, saved: &Download) -> Option<Ou
         **other == id || has_track || (&it.mount, &it.path) == (&saved.mount, &saved.path)
     })?;
     let is_equal = **present == Download { state: present.state.clone(), ..saved.clone() };
-    Some(existing(is_equal, "the cluster has this download, with other settings"))
+    Some(existing(is_equal, "the station has this download, with other settings"))
 }
 
 fn text_bytes(item: &Candidate) -> usize {
@@ -197,7 +197,7 @@ impl Restorer {
     }
 
     fn run(&mut self, items: &mut [Candidate], saved: Option<&Machine>) -> Result<(), Status> {
-        for item in pending(items, &[Kind::Setting, Kind::Dns]) {
+        for item in pending(items, &[Kind::Setting, Kind::Dns, Kind::Alias]) {
             self.step(&mut [item], Self::plan_key)?;
         }
         for (item, saved) in pending(items, &[Kind::File]).into_iter().zip(saved.into_iter().cycle()) {
@@ -234,7 +234,7 @@ impl Restorer {
         let Content::Key(key, value) = items[0].content.clone() else { return (None, Vec::new()) };
         let request = RangeRequest { key: key.clone(), ..RangeRequest::default() };
         if let Some(stored) = self.read(|machine| machine.range(&request).ok()?.kvs.pop()) {
-            return (None, vec![existing(stored.value == value, "the cluster has another value")]);
+            return (None, vec![existing(stored.value == value, "the station has another value")]);
         }
         let compare = vec![mounts::unchanged_since(key.clone(), 0)];
         let success = vec![Op::Put(PutRequest { key, value, ..PutRequest::default() })];
@@ -483,7 +483,7 @@ fn plan_broadcasts(catalog: &Catalog, items: &[&mut Candidate], now_ms: u64) -> 
             (Content::Episode(_, episode), Some(owner)) => match library.episodes.get(key) {
                 Some(present) => existing(present == episode, "the show has this episode in another form"),
                 None if kept_until_ms(catalog, owner, (key, episode), now_ms).is_some_and(|ms| ms <= now_ms) => {
-                    (State::Skipped, "it has expired; raise the show's --expire first".into())
+                    (State::Skipped, "it has expired; first let the show's episodes expire later".into())
                 }
                 None => {
                     write = write.episode(*key, None, Some(episode), 0);

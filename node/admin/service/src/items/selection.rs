@@ -22,7 +22,7 @@ fn kind_named(word: &str) -> Option<Kind> {
     let word = word.to_ascii_lowercase();
     Kind::NAMES
         .into_iter()
-        .find(|(_, name)| word == *name || word.strip_suffix('s') == Some(name))
+        .find(|(_, name)| word == *name || matches!(word.strip_prefix(*name), Some("s" | "es")))
         .map(|(kind, _)| kind)
 }
 

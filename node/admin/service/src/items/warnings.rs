@@ -38,7 +38,7 @@ pub(super) fn lacking(catalog: &Catalog, item: &Item, has_file: impl Fn(&FileNam
     };
     let mut seen = BTreeSet::new();
     lacking.retain(|it| seen.insert(it.clone()));
-    (!lacking.is_empty()).then(|| format!("it refers to what the cluster lacks: {}", lacking.join(", ")))
+    (!lacking.is_empty()).then(|| format!("it refers to what the station lacks: {}", lacking.join(", ")))
 }
 
 /// The notes for a restored mount that other mounts may no longer play as their fallback.

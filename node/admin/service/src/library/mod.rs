@@ -2,6 +2,7 @@
 
 pub(crate) mod clocks;
 mod copies;
+pub(crate) mod dj;
 mod editing;
 mod edits;
 mod listing;
@@ -98,7 +99,7 @@ async fn permit(raft: &RaftHandle, asker: &Requester, owner: Option<&MountName>)
     let permitted = raft.read_as(asker, |machine, who| machine.permit_library(who, owner)).await;
     permitted.map_err(|refusal| match from_refusal(&refusal) {
         denied if owner.is_none() && denied.code() == tonic::Code::PermissionDenied => Status::permission_denied(
-            "only an owner or an operator of all mounts may change shared music; name your mount with --mount",
+            "only an owner or an operator of all mounts may change shared music; choose one of your mounts",
         ),
         other => other,
     })
@@ -191,7 +192,11 @@ impl AdminService {
 #[tonic::async_trait]
 impl Library for AdminService {
     async fn upload_track(&self, request: Request<UploadTrackRequest>) -> Result<Response<UploadTrackReply>, Status> {
-        let (context, asker, request) = self.library_call(request).await?;
+        let (asker, mut request) = (Requester::of(&request), request.into_inner());
+        let (context, mounts) = self.for_listing(&asker).await?;
+        if request.mount.is_empty() {
+            request.mount = owner_text(mounts.only_station(&context.raft.catalog()).as_ref());
+        }
         tracks::upload(&context, &asker, request).await.map(Response::new)
     }
 
@@ -285,9 +290,14 @@ impl Library for AdminService {
         &self,
         request: Request<ListPlaylistsRequest>,
     ) -> Result<Response<ListPlaylistsReply>, Status> {
-        let (Context { raft, clock, .. }, asker, _) = self.library_call(request).await?;
+        let asker = Requester::of(&request);
+        let (Context { raft, clock, .. }, players) = self.for_listing(&asker).await?;
         let (visible, now_ms) = (Visible::of(&raft, &asker, mounts::latest(&raft).await).await?, clock.now_ms());
-        visible.search(move |visible| Ok(playlists::list(visible, now_ms))).await.map(Response::new)
+        let mut reply = visible.search(move |visible| Ok(playlists::list(visible, now_ms))).await?;
+        for playlist in &mut reply.playlists {
+            playlist.mounts.retain(|mount| players.includes(mount));
+        }
+        Ok(Response::new(reply))
     }
 
     async fn delete_playlist(
@@ -304,8 +314,9 @@ impl Library for AdminService {
     }
 
     async fn get_queue(&self, request: Request<GetQueueRequest>) -> Result<Response<QueueReply>, Status> {
-        let (context, _, request) = self.library_call(request).await?;
-        Ok(Response::new(queue::get(&context, &parse(&request.mount)?).await?.reply))
+        let mount = parse(&request.get_ref().mount)?;
+        let context = self.for_viewer_of(&Requester::of(&request), &mount).await?;
+        Ok(Response::new(queue::get(&context, &mount).await?.reply))
     }
 
     async fn edit_queue(&self, request: Request<EditQueueRequest>) -> Result<Response<QueueReply>, Status> {
@@ -314,7 +325,7 @@ impl Library for AdminService {
     }
 
     async fn get_programme(&self, request: Request<GetProgrammeRequest>) -> Result<Response<ProgrammeReply>, Status> {
-        let (context, _, request) = self.library_call(request).await?;
-        programme::get(&context, &request).await.map(Response::new)
+        let context = self.for_viewer_of(&Requester::of(&request), &parse(&request.get_ref().mount)?).await?;
+        programme::get(&context, request.get_ref()).await.map(Response::new)
     }
 }

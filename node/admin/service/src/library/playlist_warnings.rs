@@ -77,6 +77,6 @@ fn about_times(playlist: &Playlist, Clock { zone, now_ms }: &Clock) -> Option<St
         Some(last) if plays(&Playlist { last_date: None, ..playlist.clone() }) => {
             format!("it is not due again by its last date, {last}, so it will not play")
         }
-        _ => "all its times lie outside its slots, so it never plays; a slot does not include its end".into(),
+        _ => "it is not due at any of its times, so it never plays; a period does not include its end".into(),
     })
 }

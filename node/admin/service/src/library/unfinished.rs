@@ -31,7 +31,7 @@ pub(super) async fn delete(context: &Context, ids: Vec<String>) -> Result<Unfini
     match (&deleted.items[..], &deleted.unreachable_nodes[..]) {
         ([], []) => Err(failure::not_found(advise!(Action::ListUnfinishedUploads, "no such unfinished upload"))),
         ([], nodes) => Err(Status::unavailable(format!(
-            "no reachable node has such an unfinished upload; try again when these respond: {}",
+            "no reachable server has such an unfinished upload; try again when these respond: {}",
             nodes.join(", ")
         ))),
         _ => Ok(deleted),

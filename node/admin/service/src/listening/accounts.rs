@@ -41,7 +41,7 @@ pub(crate) async fn add(
     let mut catalog = catalog_with(raft, mount).await?;
     if let Some(copy) = catalog.mounts.get(mount).filter(|it| is_sibling(it)).and_then(|it| it.transcode.as_ref()) {
         return Err(failure::conflict(format!(
-            "{mount} is an AAC copy created by --hls-aac, so it shares the accounts of {0}; add the account to {0} instead",
+            "{mount} is the AAC copy for HLS, so it shares the accounts of {0}; add the account to {0} instead",
             copy.source
         )));
     }

@@ -62,7 +62,7 @@ pub(crate) async fn create(
     let query = autoradio_access::link::LinkKey::new(key.as_str())
         .sign(&autoradio_access::link::subject(mount, &ids), expires_s);
     let url = replies::urls(&view_now(context), mount).into_iter().next();
-    let url = url.ok_or_else(|| Status::unavailable("no node has opened its HTTP port yet; try again"))?;
+    let url = url.ok_or_else(|| Status::unavailable("no server has opened its HTTP port yet; try again"))?;
     let private = ruling.iter().any(|(_, settings)| settings.private);
     Ok(CreateLinkReply { expires_ms: expires_s * 1_000, private, ..signed_urls(&url, mount, query) })
 }

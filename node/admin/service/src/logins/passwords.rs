@@ -1,14 +1,14 @@
-//! Passwords that users choose: through an invitation, or in place of their current one.
+//! Passwords that users and DJs choose: through an invitation, or in place of their current one.
 
 use std::net::IpAddr;
 
 use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
 use autoradio_machine::{
-    AuthRefusal, Command, Refusal,
-    login::{LoginCommand, Proof, SecretHash, Subject},
+    AuthRefusal, Command, Dj, MountName, Refusal,
+    login::{LoginCommand, Logins, Proof, SecretHash, Subject},
 };
 use autoradio_proto::failure;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::{
     authenticate::find,
@@ -17,7 +17,7 @@ use super::{
     secret::{Secret, SecretKind},
     sessions,
 };
-use crate::error::from_raft;
+use crate::{error::from_raft, mounts};
 
 /// The shortest password that a user may choose, in characters. Logins have no second factor.
 const PASSWORD_CHARS_MIN: usize = 12;
@@ -56,24 +56,65 @@ pub(super) async fn choose(
     }
 }
 
-/// Stores the password of a user who has proved their identity, and starts a session in place of those that this ends.
+/// Like [`choose`], for a DJ. Their password is part of their mount.
+async fn choose_as_dj(
+    raft: &RaftHandle,
+    caller: &Requester,
+    mount: &MountName,
+    name: &str,
+    password: &str,
+    proof: &Proof,
+) -> Result<Option<String>, Status> {
+    check_choice(name, password)?;
+    let hash = password::hash(password.to_owned()).await?;
+    // The write fails if the mount has changed since it was read, and a new password ends the invitation. So only one
+    // of two requests with the same proof succeeds.
+    let is_proved = |dj: &Dj| match proof {
+        Proof::Password(checked) => SecretHash::of(&dj.password_hash) == *checked,
+        Proof::Link(link) => raft.catalog().logins.dj_invitations.contains_key(link),
+    };
+    let changed = mounts::try_change(raft, caller, mount, |mount| {
+        let dj = mount.djs.get_mut(name).filter(|dj| is_proved(dj));
+        dj.ok_or_else(|| Status::unauthenticated("the proof is outdated"))?.password_hash.clone_from(&hash);
+        Ok(())
+    });
+    match changed.await {
+        Ok(_) => Ok(Some(hash)),
+        Err(status) if status.code() == Code::Unauthenticated => Ok(None),
+        Err(status) => Err(status),
+    }
+}
+
+/// Stores the password of a user or a DJ who has proved their identity, and starts a session in place of those that
+/// this ends.
 async fn choose_and_log_in(
     raft: &RaftHandle,
-    user: &str,
+    subject: Subject,
     password: &str,
     proof: Proof,
     from: IpAddr,
 ) -> Result<Option<Login>, Status> {
-    let caller = Requester::trusted(user, from.to_string());
-    let Some(hash) = choose(raft, &caller, user, password, proof).await? else { return Ok(None) };
-    sessions::start(raft, Subject::User(user.to_owned()), Proof::Password(SecretHash::of(&hash)), from).await
+    let caller = Requester::trusted(subject.audit_name(), from.to_string());
+    let chosen = match &subject {
+        Subject::User(user) => choose(raft, &caller, user, password, proof).await?,
+        Subject::Dj { mount, name } => Box::pin(choose_as_dj(raft, &caller, mount, name, password, &proof)).await?,
+        Subject::UserLink(_) | Subject::OwnerLink(_) => None,
+    };
+    let Some(hash) = chosen else { return Ok(None) };
+    sessions::start(raft, subject, Proof::Password(SecretHash::of(&hash)), from).await
 }
 
 pub(super) fn changed_meanwhile() -> Status {
-    Status::aborted("another request has just changed this password, or deleted the user")
+    Status::aborted("another request has just changed this password, or deleted the account")
 }
 
-/// Sets an invited user's password, uses up the invitation, and logs the user in.
+/// The invited user or DJ, and the time at which their invitation expires.
+fn invited(logins: &Logins, hash: &SecretHash) -> Option<(Subject, u64)> {
+    let user = logins.invitations.get(hash).map(|it| (Subject::User(it.user.clone()), it.expires_ms));
+    user.or_else(|| logins.dj_invitations.get(hash).map(|it| (it.subject(), it.expires_ms)))
+}
+
+/// Sets the password of an invited user or DJ, uses up the invitation, and logs them in.
 ///
 /// # Errors
 /// `Unauthenticated`; `InvalidArgument` for a weak password, which leaves the invitation open; `Unavailable` without a
@@ -82,15 +123,15 @@ pub async fn accept_invitation(raft: &RaftHandle, secret: &str, password: &str, 
     let invalid =
         || Status::unauthenticated("the invitation has expired or was already used; ask an owner for a new one");
     let hash = Secret::parse(SecretKind::Invitation, secret).ok_or_else(invalid)?.hash();
-    let invitation = find(raft, |machine| machine.logins().invitations.get(&hash).cloned()).await?;
-    let invitation = invitation.filter(|invitation| now_ms(raft) < invitation.expires_ms).ok_or_else(invalid)?;
-    choose_and_log_in(raft, &invitation.user, password, Proof::Link(hash), from).await?.ok_or_else(invalid)
+    let found = find(raft, |machine| invited(machine.logins(), &hash)).await?;
+    let (subject, _) = found.filter(|(_, expires_ms)| now_ms(raft) < *expires_ms).ok_or_else(invalid)?;
+    choose_and_log_in(raft, subject, password, Proof::Link(hash), from).await?.ok_or_else(invalid)
 }
 
-/// Changes the password of a user who is logged in, and returns their new session.
+/// Changes the password of a user or a DJ who is logged in, and returns their new session.
 ///
 /// # Errors
-/// `PermissionDenied` if `current` is wrong; `InvalidArgument` for a weak password, or a login that is not a user's;
+/// `PermissionDenied` if `current` is wrong; `InvalidArgument` for a weak password, or a login with a link or a token;
 /// `Unavailable` without a majority.
 pub async fn change_password(
     raft: &RaftHandle,
@@ -99,18 +140,19 @@ pub async fn change_password(
     password: &str,
     from: IpAddr,
 ) -> Result<Login, Status> {
-    if login.kind != LoginKind::User {
-        return Err(failure::invalid("only a user who logged in with their password can change it"));
-    }
+    let subject = match (login.kind, &login.mount) {
+        (LoginKind::User, _) => Subject::User(login.name.clone()),
+        (LoginKind::Dj, Some(mount)) => Subject::Dj { mount: mount.clone(), name: login.name.clone() },
+        _ => return Err(failure::invalid("only a user or a DJ who logged in with their password can change it")),
+    };
     prepare_to_issue(raft).await?;
-    let hash =
-        raft.read(|machine| machine.auth_user(&login.name)?.password_hash.clone()).ok_or_else(changed_meanwhile)?;
+    let hash = raft.read(|machine| machine.password_hash_of(&subject)).ok_or_else(changed_meanwhile)?;
     let is_right = password::check(&hash, current, Some(from)).await;
     if !is_right.map_err(|busy| Status::resource_exhausted(busy.to_string()))? {
         return Err(Status::permission_denied("the current password is wrong"));
     }
     let proof = Proof::Password(SecretHash::of(&hash));
-    choose_and_log_in(raft, &login.name, password, proof, from).await?.ok_or_else(changed_meanwhile)
+    choose_and_log_in(raft, subject, password, proof, from).await?.ok_or_else(changed_meanwhile)
 }
 
 #[cfg(test)]

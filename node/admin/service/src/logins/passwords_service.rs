@@ -1,16 +1,17 @@
-//! The `Passwords` service: `radioctl user invite`, `user set-password` and `dj reset-password`.
+//! The `Passwords` service: `radioctl user invite`, `user set-password`, `dj invite` and `dj reset-password`.
 
 use std::time::Duration;
 
-use autoradio_cluster::{caller::Requester, password};
+use autoradio_cluster::{caller::Requester, password, raft::RaftHandle};
 use autoradio_machine::{
     Access, AuthRefusal, Command, Level, Machine, Refusal,
-    login::{Grant, Invitation, LoginCommand, Proof, SecretHash},
+    login::{DjInvitation, Grant, Invitation, LoginCommand, Proof, SecretHash},
 };
 use autoradio_proto::{
     admin::{
-        DjReply, InvitationInfo, InviteUserReply, InviteUserRequest, ListInvitationsReply, ListInvitationsRequest,
-        ResetDjPasswordRequest, SetUserPasswordReply, SetUserPasswordRequest, passwords_server::Passwords,
+        DjReply, InvitationInfo, InviteDjRequest, InviteUserReply, InviteUserRequest, ListInvitationsReply,
+        ListInvitationsRequest, ResetDjPasswordRequest, SetUserPasswordReply, SetUserPasswordRequest,
+        passwords_server::Passwords,
     },
     failure,
 };
@@ -39,6 +40,24 @@ fn password_hash(machine: &Machine, name: &str) -> Result<String, Status> {
     user.password_hash.clone().ok_or_else(|| users::has_no_password(name))
 }
 
+/// Stores the invitation that `command` builds from a secret's hash and an expiry time, and returns its link.
+async fn invite(
+    raft: &RaftHandle,
+    caller: &Requester,
+    ConsoleUrl { base, advice }: ConsoleUrl,
+    name: &str,
+    command: impl FnOnce(SecretHash, u64) -> LoginCommand,
+) -> Result<InviteUserReply, Status> {
+    let secret = Secret::generate(SecretKind::Invitation)?;
+    let expires_ms = end_ms(now_ms(raft), INVITATION_LIFETIME);
+    let command = Command::Login(command(secret.hash(), expires_ms));
+    raft.propose_as(caller, command).await.map_err(|error| from_raft(&error))?;
+    let user: String = url::form_urlencoded::byte_serialize(name.as_bytes()).collect();
+    let url = format!("{base}/admin/#invitation={}&user={user}", secret.as_str());
+    let created_by = maker_name(&raft.catalog(), &Grant::Invitation(secret.hash()));
+    Ok(InviteUserReply { invitation: Some(InvitationInfo { name: name.into(), expires_ms, created_by }), url, advice })
+}
+
 #[tonic::async_trait]
 impl Passwords for AdminService {
     async fn invite_user(&self, request: Request<InviteUserRequest>) -> Result<Response<InviteUserReply>, Status> {
@@ -47,26 +66,33 @@ impl Passwords for AdminService {
         mounts::current(&context.raft).await?;
         let supported = context.raft.read(|machine| machine.require_level(Level::EIGHTH));
         supported.map_err(|refusal| failure::conflict(refusal.to_string()))?;
-        let ConsoleUrl { base, advice } = console_url::choose(&context).await?;
+        let console = console_url::choose(&context).await?;
         if role.is_empty() && prefix.is_empty() {
             context.raft.read(|machine| password_hash(machine, &name))?;
         } else {
             // Nobody learns the generated password, so the link is the only way in.
             users::add(&context, &caller, &name, &role, &prefix).await?;
         }
-        let secret = Secret::generate(SecretKind::Invitation)?;
-        let expires_ms = end_ms(now_ms(&context.raft), INVITATION_LIFETIME);
-        let invitation = Invitation { user: name.clone(), expires_ms };
-        let command = Command::Login(LoginCommand::Invite { hash: secret.hash(), invitation });
-        context.raft.propose_as(&caller, command).await.map_err(|error| from_raft(&error))?;
-        let user: String = url::form_urlencoded::byte_serialize(name.as_bytes()).collect();
-        let url = format!("{base}/admin/#invitation={}&user={user}", secret.as_str());
-        let created_by = maker_name(&context.raft.catalog(), &Grant::Invitation(secret.hash()));
-        Ok(Response::new(InviteUserReply {
-            invitation: Some(InvitationInfo { name, expires_ms, created_by }),
-            url,
-            advice,
-        }))
+        let command =
+            |hash, expires_ms| LoginCommand::Invite { hash, invitation: Invitation { user: name.clone(), expires_ms } };
+        invite(&context.raft, &caller, console, &name, command).await.map(Response::new)
+    }
+
+    async fn invite_dj(&self, request: Request<InviteDjRequest>) -> Result<Response<InviteUserReply>, Status> {
+        let (caller, InviteDjRequest { mount, name }) = (Requester::of(&request), request.into_inner());
+        let mount = service::parse(&mount)?;
+        let context = self.for_mount(&caller, &mount).await?;
+        if !mounts::get(&context.raft, &mount).await?.0.djs.contains_key(&name) {
+            return Err(djs::no_dj(&mount, &name));
+        }
+        let supported = context.raft.read(|machine| machine.require_level(Level::NINTH));
+        supported.map_err(|refusal| failure::conflict(refusal.to_string()))?;
+        let console = console_url::choose(&context).await?;
+        let command = |hash, expires_ms| LoginCommand::InviteDj {
+            hash,
+            invitation: DjInvitation { mount, name: name.clone(), expires_ms },
+        };
+        invite(&context.raft, &caller, console, &name, command).await.map(Response::new)
     }
 
     async fn list_invitations(

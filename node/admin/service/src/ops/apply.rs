@@ -1,5 +1,6 @@
-//! The `ApplyMounts` RPC, which brings mounts, DJs, shows, playlists, downloads and alerts to a desired state.
+//! The `ApplyMounts` RPC, which brings mounts, DJs, shows, playlists, downloads, alerts and aliases to a desired state.
 
+mod aliases;
 mod difference;
 mod downloads;
 mod lists;
@@ -12,7 +13,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 use autoradio_cluster::{caller::Requester, password};
-use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Machine, Op, TxnRequest};
+use autoradio_machine::{Catalog, CompareResult, CompareTarget, DeleteRequest, Level, Machine, Op, TxnRequest};
 use autoradio_placement::ClusterView;
 use autoradio_proto::{
     admin::{APPLY_MOUNTS_MAX, ApplyMountsReply, ApplyMountsRequest, MountChange},
@@ -23,7 +24,7 @@ use tokio::task::spawn_blocking;
 use tonic::Status;
 
 use self::plan::{Plan, Step, invalid_mount, plan};
-use crate::{context::Context, files, mounts, shows};
+use crate::{context::Context, error::from_refusal, files, mounts, shows};
 
 /// The most changes in one transaction. A transaction may have 128 comparisons, and each change needs two.
 const BATCH_CHANGES_MAX: usize = 64;
@@ -84,6 +85,9 @@ fn check_against_store(context: &Context, before: &Catalog, plan: &Plan) -> Resu
         }
     }
     context.raft.read(|machine| {
+        if !plan.aliases.is_empty() {
+            machine.require_level(Level::NINTH).map_err(|refusal| from_refusal(&refusal))?;
+        }
         plan.playlists.iter().try_for_each(|step| step.check_level(machine))?;
         plan.downloads.iter().try_for_each(|step| step.check_level(machine))
     })
@@ -122,6 +126,12 @@ async fn write_all(
             step.write(context, caller).await?;
         }
         done.push(step.change.clone());
+    }
+    for batch in crate::aliases::batches(&plan.aliases) {
+        if !dry_run {
+            crate::aliases::write(context, caller, catalog.revision, batch).await?;
+        }
+        done.extend(batch.iter().map(|step| aliases::change(&plan.after, step)));
     }
     if let Some((alerts, changes)) = &plan.alerts {
         if !dry_run {

@@ -9,17 +9,17 @@ use autoradio_proto::{
     admin::EventInfo,
     peer::{AnnouncedEvent, AnnouncementsRequest},
 };
-use autoradio_runtime::backoff::Backoff;
+use autoradio_runtime::{backoff::Backoff, watched::WatchExt};
 use futures_util::StreamExt;
 use tokio::{
-    sync::{Semaphore, mpsc},
+    sync::{Semaphore, mpsc, watch},
     time::{sleep, timeout},
 };
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
-use crate::{context::Context, error::from_refusal, roles};
+use crate::{context::Context, visibility::VisibleMounts};
 
 /// Limits concurrent subscribers, because each subscriber opens an event stream from every node.
 static SUBSCRIBERS: Semaphore = Semaphore::const_new(16);
@@ -52,22 +52,23 @@ pub(super) fn follow(context: Context, asker: Requester) -> Result<EventStream, 
 }
 
 async fn follow_members(context: &Context, asker: &Requester, sink: &Sink) -> Status {
-    let mut nodes = BTreeMap::new();
+    let (mut nodes, visible) = (BTreeMap::new(), watch::Sender::default());
     loop {
-        if let Err(refusal) = context.raft.read_as(asker, roles::permit_view).await {
-            return from_refusal(&refusal);
+        match VisibleMounts::of(&context.raft, asker).await {
+            Ok(mounts) => drop(visible.send_replace(mounts)),
+            Err(refused) => return refused,
         }
         let members = context.raft.catalog().members;
         nodes.retain(|node, _| members.contains_key(node));
         for &node in members.keys() {
-            let follow = || context.tasks.spawn(follow_node(context.clone(), node, sink.clone()));
+            let follow = || context.tasks.spawn(follow_node(context.clone(), node, visible.subscribe(), sink.clone()));
             nodes.entry(node).or_insert_with(|| AbortOnDropHandle::new(follow()));
         }
         sleep(POLL_INTERVAL).await;
     }
 }
 
-async fn follow_node(context: Context, node: NodeId, sink: Sink) {
+async fn follow_node(context: Context, node: NodeId, visible: watch::Receiver<VisibleMounts>, sink: Sink) {
     let notice = |text: &str| {
         let notice = format!("{}: {text}", node_label(&context.view.now(), node));
         sink.try_send(Ok(EventInfo { json: String::new(), notice })).is_ok()
@@ -84,7 +85,8 @@ async fn follow_node(context: Context, node: NodeId, sink: Sink) {
                 if dropped > 0 && notice(&format!("dropped {dropped} events for a slow reader")) {
                     dropped = 0;
                 }
-                if !json.is_empty() && sink.try_send(Ok(EventInfo { json, notice: String::new() })).is_err() {
+                let is_wanted = !json.is_empty() && visible.with_value(|mounts| mounts.includes_event(&json));
+                if is_wanted && sink.try_send(Ok(EventInfo { json, notice: String::new() })).is_err() {
                     dropped += 1;
                 }
             }

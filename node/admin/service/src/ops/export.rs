@@ -8,16 +8,19 @@ use autoradio_machine::{
 };
 use autoradio_placement::aac_sibling::is_sibling;
 use autoradio_proto::admin::{
-    ApplyMountsRequest, PlaylistContent, ShowSettings, WantedAlert, WantedAlerts, WantedDj, WantedDjs, WantedDownload,
-    WantedDownloads, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
+    ApplyMountsRequest, PlaylistContent, ShowSettings, WantedAlert, WantedAlerts, WantedAliases, WantedDj, WantedDjs,
+    WantedDownload, WantedDownloads, WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
 };
 use autoradio_settings::Resource;
+
+use crate::aliases;
 
 pub(super) fn export(catalog: &Catalog) -> ApplyMountsRequest {
     let names = TrackNames::new(catalog);
     let alert = |alert: &Alert| WantedAlert { id: Some(alert.id), settings: Some(alert.read()) };
     let playlists = catalog.library.playlists.iter().map(|(name, it)| playlist(&names, name, it));
     let downloads = catalog.library.downloads.values().map(|it| download(it));
+    let aliases = catalog.aliases.iter().map(|(address, it)| aliases::plan::settings(catalog, address, it));
     // The cluster creates and deletes the AAC copy of an HLS mount by itself.
     let mounts = catalog.mounts.iter().filter(|(_, mount)| !is_sibling(mount));
     ApplyMountsRequest {
@@ -25,6 +28,7 @@ pub(super) fn export(catalog: &Catalog) -> ApplyMountsRequest {
         playlists: Some(WantedPlaylists { items: playlists.collect() }),
         downloads: Some(WantedDownloads { items: downloads.collect() }),
         alerts: Some(WantedAlerts { items: catalog.alerts.iter().map(alert).collect() }),
+        aliases: Some(WantedAliases { items: aliases.collect() }),
         ..ApplyMountsRequest::default()
     }
 }
@@ -58,7 +62,11 @@ fn download(download: &Download) -> WantedDownload {
 }
 
 fn mount(names: &TrackNames<'_>, name: &MountName, mount: &Mount) -> WantedMount {
-    let djs = mount.djs.iter().map(|(name, dj)| WantedDj { name: name.clone(), settings: Some(dj.read()) });
+    let djs = mount.djs.iter().map(|(name, dj)| WantedDj {
+        name: name.clone(),
+        settings: Some(dj.read()),
+        password_hash: String::new(),
+    });
     let shows = mount.shows.iter().map(|show| {
         let track = show.track().map(|id| names.of(id).unwrap_or_else(|| id.to_string()));
         ShowSettings { track, ..autoradio_schedule::settings(mount, show) }

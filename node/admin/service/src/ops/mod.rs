@@ -8,12 +8,14 @@ mod early_check;
 mod events;
 mod export;
 mod hooks;
+mod import_record;
 mod receivers;
 
 use autoradio_cluster::caller::Requester;
 use autoradio_proto::admin::{
     ApplyMountsReply, ApplyMountsRequest, DeleteHookRequest, DoctorReply, DoctorRequest, EventsRequest, ExportRequest,
-    HookInfo, ListHooksReply, ListHooksRequest, TestHookRequest, ops_server::Ops,
+    HookInfo, ListDjDigestsReply, ListDjDigestsRequest, ListHooksReply, ListHooksRequest, ReadImportRecordReply,
+    ReadImportRecordRequest, TestHookRequest, WriteImportRecordReply, WriteImportRecordRequest, ops_server::Ops,
 };
 use tonic::{Request, Response, Status};
 
@@ -64,5 +66,29 @@ impl Ops for AdminService {
     async fn apply_mounts(&self, request: Request<ApplyMountsRequest>) -> Result<Response<ApplyMountsReply>, Status> {
         let asker = Requester::of(&request);
         apply::run(&self.for_owner(&asker).await?, &asker, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn read_import_record(
+        &self,
+        request: Request<ReadImportRecordRequest>,
+    ) -> Result<Response<ReadImportRecordReply>, Status> {
+        let context = self.for_owner(&Requester::of(&request)).await?;
+        import_record::read(&context.raft, request.get_ref()).await.map(Response::new)
+    }
+
+    async fn write_import_record(
+        &self,
+        request: Request<WriteImportRecordRequest>,
+    ) -> Result<Response<WriteImportRecordReply>, Status> {
+        let context = self.for_owner(&Requester::of(&request)).await?;
+        import_record::write(&context.raft, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn list_dj_digests(
+        &self,
+        request: Request<ListDjDigestsRequest>,
+    ) -> Result<Response<ListDjDigestsReply>, Status> {
+        let catalog = crate::mounts::current(&self.for_owner(&Requester::of(&request)).await?.raft).await?;
+        Ok(Response::new(import_record::dj_digests(&catalog)))
     }
 }

@@ -19,11 +19,11 @@ use subtle::ConstantTimeEq;
 
 /// The argon2id cost parameters that OWASP recommends: 19 MiB of memory, 2 passes and 1 lane.
 const COST: (u32, u32, u32) = (19 * 1_024, 2, 1);
-/// The limits on a hash's memory and on its work (memory multiplied by passes), in KiB. They match RFC 9106's
-/// recommendation for memory-constrained systems, and a hash at these limits takes about 0.1 s. The limits are needed
+/// The limits on a hash's memory and on its work (memory multiplied by passes), in KiB. They match PHP's defaults,
+/// with which AzuraCast hashes its passwords, and a hash at these limits takes about 0.15 s. The limits are needed
 /// because any user who may edit a mount can also set its password hash.
 const MEMORY_KIB_MAX: u32 = 64 * 1_024;
-const WORK_KIB_MAX: u64 = 3 * 64 * 1_024;
+const WORK_KIB_MAX: u64 = 4 * 64 * 1_024;
 
 /// The highest accepted bcrypt cost. Verifying such a hash takes about 0.1 s. etcd's default cost is 10.
 const BCRYPT_COST_MAX: u32 = 11;
@@ -188,10 +188,10 @@ mod tests {
     fn a_hash_that_costs_too_much_is_refused_before_it_is_checked() {
         let (salt, key) = ("A".repeat(22), "A".repeat(43));
         let argon2 = |cost: &str| format!("$argon2id$v=19${cost}${salt}${key}");
-        for good in ["m=19456,t=2,p=1", "m=65536,t=3,p=4", "m=4096,t=3,p=1", "m=47104,t=1,p=1"] {
+        for good in ["m=19456,t=2,p=1", "m=65536,t=3,p=4", "m=65536,t=4,p=1", "m=4096,t=3,p=1", "m=47104,t=1,p=1"] {
             assert!(ParsedHash::parse(&argon2(good)).is_ok(), "{good}");
         }
-        for bad in ["m=65537,t=1,p=1", "m=65536,t=4,p=1", "m=8,t=4294967295,p=1", "m=4294967295,t=1,p=1"] {
+        for bad in ["m=65537,t=1,p=1", "m=65536,t=5,p=1", "m=8,t=4294967295,p=1", "m=4294967295,t=1,p=1"] {
             assert!(ParsedHash::parse(&argon2(bad)).unwrap_err().to_string().contains("costs too much"), "{bad}");
         }
         assert!(

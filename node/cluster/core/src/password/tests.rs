@@ -86,6 +86,18 @@ async fn first_match_caches_mismatches_only_after_a_match_and_bounds_slow_hashes
     assert_eq!(first_match(&attempts, None).await, Ok(Some(SLOW_ATTEMPTS_MAX + 1)));
 }
 
+/// An encoder repeats its login with every title.
+#[tokio::test]
+async fn hash_with_phps_cost_is_computed_only_for_the_first_login() {
+    let hash = "$argon2id$v=19$m=65536,t=4,p=1$c2l4dGVlbiBieXRlIHNsdA$VP4YSxImUExbJuMXiBLVzcT2xKUhnZOEee48THJv6wk";
+    let attempts = [(hash, "anna:tulip,lantern"), (hash, "tulip,lantern")];
+    assert_eq!(first_match(&attempts, None).await, Ok(Some(1)));
+    // A hash runs on another thread, so a check that needs one cannot finish in its first poll.
+    let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+    let again = std::pin::pin!(first_match(&attempts, None)).poll(&mut context);
+    assert_eq!(again, std::task::Poll::Ready(Ok(Some(1))));
+}
+
 #[tokio::test]
 async fn source_logs_in_while_the_queue_of_listeners_is_full() {
     const BCRYPT: &str = "$2y$10$S4qcH5d5hCzO1VhfqclxqOGzfV9HTe1KPQ5qqTUkA.o6K5e5AjzoK";

@@ -84,12 +84,13 @@ mod tests {
 
     /// Finite response streams. They hold memory or a permit until they end, so a client that stops reading must be
     /// disconnected. They may last for any time while the client keeps up.
-    const MUST_BE_READ: [&str; 9] = [
+    const MUST_BE_READ: [&str; 10] = [
         "/etcdserverpb.Maintenance/Snapshot",
         "/autoradio.admin.v1.History/Stats",
         "/autoradio.admin.v1.History/Plays",
         "/autoradio.admin.v1.History/Report",
         "/autoradio.admin.v1.History/Spots",
+        "/autoradio.admin.v1.History/Timeline",
         "/autoradio.admin.v1.Recordings/Get",
         "/autoradio.keep.v1.Keep/LeaveWithProgress",
         "/autoradio.keep.v1.Keep/RecoverWithProgress",

@@ -26,7 +26,7 @@ pub(super) enum Details {
     Play(Box<Play>),
     Source(Box<Source>),
     Episode(Box<(Client, String)>),
-    /// An insert, an order or the watch for orders.
+    /// An insert, an order, the watch for orders, or a note.
     Spot(Box<Subject>),
 }
 

@@ -16,7 +16,7 @@ use autoradio_text::InsertPlay;
 use jiff::Timestamp;
 
 use super::{
-    Batch, Client, Identity, Listening, Order, Part, Play, Source, Subject, Way,
+    Batch, Client, Identity, Listening, Note, Order, Part, Play, Source, Subject, Way,
     ledger::{Details, Entry, Ledger},
 };
 
@@ -183,6 +183,11 @@ impl Observer {
     /// Records that this node watches for orders from now on. `mount` is any mount that has some.
     pub fn watch_orders(&self, mount: &MountName) -> PartGuard {
         self.open(mount, self.now_ms(), Details::Spot(Box::new(Subject::OrderWatch)))
+    }
+
+    /// Records a fact for the timeline that has held since `start_ms`.
+    pub fn note(&self, mount: &MountName, start_ms: u64, note: Note) -> PartGuard {
+        self.open(mount, start_ms, Details::Spot(Box::new(Subject::Note(note))))
     }
 
     /// Records that a listener has requested an episode.

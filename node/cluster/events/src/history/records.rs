@@ -5,6 +5,8 @@ use std::{borrow::Cow, net::IpAddr, sync::Arc};
 use autoradio_machine::MountName;
 use autoradio_text::InsertPlay;
 
+use super::Note;
+
 /// The changes in one run since the previous batch. Each batch is also the run's heartbeat.
 ///
 /// A *run* is a period in which one process reported without a gap. A part that has no end lasted until the `alive_ms`
@@ -61,6 +63,8 @@ pub enum Subject {
     Order(Order),
     /// The node was ready to record the orders of all mounts. The part's mount is not stored.
     OrderWatch,
+    /// The node observed a mount's state or an alert's incident.
+    Note(Note),
 }
 
 /// An airing for which a timed insert was ordered.

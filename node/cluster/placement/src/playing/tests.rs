@@ -29,6 +29,22 @@ fn of(it: &Example) -> Playing {
 }
 
 #[test]
+fn idle_playlists_give_a_cause_and_a_remedy() {
+    let warned = |cause: Option<&str>| {
+        let mut it = Example::nodes(2);
+        it.mount("/a").playlist = vec!["night".parse().unwrap()];
+        it.load(2).mount_warnings = Vec::from_iter(cause.map(|cause| (name("/a"), music::warning(&name("/a"), cause))));
+        let Playing { reason, detail, .. } = of(&it);
+        (reason.replace("no source is connected, and ", ""), detail)
+    };
+    assert_eq!(warned(Some(music::NO_TRACKS)), ("the playlists have no tracks; add music to them".into(), None));
+    assert!(warned(None).0.ends_with("check their times"));
+    let (reason, detail) = warned(Some("Jazz/1.mp3 is damaged"));
+    assert!(reason.starts_with("the playlists cannot play") && !reason.contains("Jazz"), "{reason}");
+    assert_eq!(detail.as_deref(), Some("Jazz/1.mp3 is damaged"));
+}
+
+#[test]
 fn each_state_has_a_kind_and_a_reason() {
     let states: [fn(&mut Example); 13] = [
         |_| {},
@@ -72,7 +88,7 @@ fn each_state_has_a_kind_and_a_reason() {
     fallback "file:night" Some(60) true: no source is sending
     transcoder "/b" Some(60) false: the mount is transcoded from /b
     nothing "" None true: the source sends no audio
-    nothing "" None true: the source's node is unreachable
+    nothing "" None true: the source's server is unreachable
     nothing "" None false: no source is connected
     nothing "" None false: the on-demand relay has no listeners
     nothing "" None false: the transcoder's input has no audio

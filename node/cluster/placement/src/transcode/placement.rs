@@ -171,7 +171,7 @@ pub fn check(catalog: &Catalog, name: &MountName, mount: &Mount) -> Result<(), I
     for _ in 0..CHAIN_MAX {
         let Some(Transcode { source, .. }) = transcode else { return Ok(()) };
         if source == *name {
-            return Err(invalid!("{name} would be transcoded from itself; pass another mount to --source"));
+            return Err(invalid!("{name} would be transcoded from itself; choose another mount as its source"));
         }
         let Some(source_mount) = catalog.mounts.get(&source) else {
             return Err(invalid!("there is no mount {source} to transcode {name} from; create it first"));

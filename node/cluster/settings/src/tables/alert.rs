@@ -44,7 +44,7 @@ settings_table! {
         conditions: Setting::new("on", "Kinds of trouble", Choices(CONDITIONS), "Report only these conditions").default("all"),
         mounts: Setting::new(
             "mount",
-            "Streams",
+            "Mounts",
             Items("MOUNT", Alert::MOUNTS_MAX),
             "Report dead air, late music, fallbacks, missed shows and stale downloads only for this mount",
         )
@@ -55,7 +55,7 @@ settings_table! {
             LongDuration(Alert::PERIOD_S),
             "How long a condition must last before it is reported",
         )
-        .default("30s for dead air, 2m for nodes, and 5m or 15m for the others")
+        .default("30s for dead air, 2m for servers, and 5m or 15m for the others")
         .parser(parse_s),
         every_s: Setting::new("every", "Interval", LongDuration(Alert::PERIOD_S), "The interval of a heartbeat")
             .default("1m")

@@ -5,7 +5,7 @@ use autoradio_proto::admin::DjSettings;
 use autoradio_text::InvalidValue;
 
 use crate::{
-    Kind::{Integer, Items, Time},
+    Kind::{Integer, Items, Switch, Time},
     Resource, Setting,
     resource::settings_table,
     stored::{Stored, Style},
@@ -17,10 +17,10 @@ settings_table! {
     fields {
         slots: Setting::new(
             "slot",
-            "Weekly slots",
+            "Times",
             Items("SLOT", Slot::PER_DJ_MAX),
-            "A weekly slot in the cluster's time zone, such as \"Tue 20:00-22:00\" or \"Mon-Fri 7-9am\". Without slots \
-             or shows, the DJ may send at any time",
+            "A weekly time in the station's time zone, such as \"Tue 20:00-22:00\" or \"Mon-Fri 7-9am\". Without times \
+             or shows, the DJ may go on air whenever they like",
         )
         .parser(|text| Slot::parse_all(&[text.to_owned()]).map(|_| text.into()).map_err(reason)),
         priority: Setting::new(
@@ -33,6 +33,12 @@ settings_table! {
         .default("0"),
         from_ms: Setting::new("from", "Valid from", Time, "When the DJ's access starts"),
         until_ms: Setting::new("until", "Valid until", Time, "When the DJ's access ends. A connected DJ is then disconnected"),
+        library: Setting::new(
+            "library",
+            "May play from the library",
+            Switch,
+            "Let the DJ play and download the mount's tracks and the shared ones on their page",
+        ),
     }
     other { password_hash }
 }

@@ -46,13 +46,13 @@ settings_table! {
             Duration(Mount::HOLD_MS),
             "How long listeners stay connected while the mount has no source",
         )
-        .default("the cluster's hold")
+        .default("the station's hold time")
             .shown_when_unset("default"),
         max_listeners: Setting::new(
             "max-listeners",
             "Maximum listeners",
             Count(1..=u32::MAX),
-            "Maximum number of listeners in the cluster",
+            "Maximum number of listeners on all servers together",
         )
         .default("no limit")
             .shown_when_unset("no limit"),
@@ -60,37 +60,37 @@ settings_table! {
             "public",
             "List in the directory",
             Switch,
-            "List the mount in the stream directory (see the cluster setting `directory`)",
+            "List the mount in the radio directory that the station's settings name",
         ).shown_when_unset("no"),
         title: Setting::new(
             "title",
-            "Stream name",
+            "Name",
             Text("TEXT"),
-            "Name of the stream. Overrides the encoder's",
+            "Name that listeners see. Overrides the encoder's",
         ).limits(TEXT_LIMITS),
         description: Setting::new(
             "description",
             "Description",
             Text("TEXT"),
-            "Description of the stream. Overrides the encoder's",
+            "Description that listeners see. Overrides the encoder's",
         ).limits(TEXT_LIMITS),
         genre: Setting::new(
             "genre",
             "Genre",
             Text("TEXT"),
-            "Genre of the stream. Overrides the encoder's",
+            "Genre that listeners see. Overrides the encoder's",
         ).limits(TEXT_LIMITS),
         url: Setting::new(
             "url",
             "Website",
             Text("URL"),
-            "Website of the stream. Overrides the URL that the encoder sends",
+            "Website that listeners see. Overrides the URL that the encoder sends",
         ).limits(TEXT_LIMITS),
         charset: Setting::new(
             "charset",
             "Charset",
             Text("NAME"),
-            "Charset, such as windows-1251, to assume for song titles that are not UTF-8 and declare no charset",
+            "Charset, such as windows-1251, to assume for titles that are not UTF-8 and declare no charset",
         )
         .default("guessed")
         .limits("a charset that browsers support"),
@@ -105,7 +105,7 @@ settings_table! {
             "chain",
             "Chained Ogg",
             OptionalBool,
-            "Whether to send Ogg as a chained stream with song titles (true) or as one continuous stream (false)",
+            "Whether to send Ogg as a chained stream with titles (true) or as one continuous stream (false)",
         )
         .default("chained, but continuous for browsers"),
         sid: Setting::new(
@@ -114,34 +114,34 @@ settings_table! {
             Number(1..=u32::MAX),
             "Stream id in SHOUTcast URLs. The mount with id 1 also plays at the path \"/;\"",
         )
-        .limits("unique in the cluster"),
+        .limits("unique among the mounts"),
         playlist: Setting::new(
             "playlist",
             "Playlist",
             List("NAME[:WEIGHT]", Mount::PLAYLISTS_MAX),
             "Playlists to play while the mount has no other source. A playlist with the weight 3 plays three times as \
-             many songs as one without a weight. Needs ffmpeg",
+             many tracks as one without a weight. Needs ffmpeg",
         ),
         playout_bitrate_kbit_per_s: Setting::new(
             "playout-bitrate",
-            "Playout bit rate",
+            "Bit rate of the playlists",
             Number(Mount::PLAYOUT_KBIT_PER_S),
-            "Bit rate of the playlists in kbit/s",
+            "Bit rate in kbit/s at which the playlists play",
         )
         .default("128"),
         playout_format: Setting::new(
             "playout-format",
-            "Playout format",
+            "Format of the playlists",
             Text("FORMAT"),
-            "Format of the playlists, such as mp3 or aac,48000,mono",
+            "Format in which the playlists play, such as mp3 or aac,48000,mono",
         )
         .default("the format in which they first played")
             .limits("mp3, aac or opus, and optionally a sample rate and mono or stereo"),
         public_queue: Setting::new(
             "public-queue",
-            "Publish the next song",
+            "Publish the next track",
             Switch,
-            "Show the next song of the playlists in the now-playing API",
+            "Show the next track of the playlists in the now-playing API",
         ),
         shortcode: Setting::new(
             "shortcode",
@@ -150,7 +150,7 @@ settings_table! {
             "Name of the station in the now-playing API, for apps and widgets that were set up for AzuraCast",
         )
         .default("derived from the mount's path")
-            .limits("100 ASCII letters, digits, _, - and .; unique in the cluster"),
+            .limits("100 ASCII letters, digits, _, - and .; unique among the mounts"),
         fallback: Setting::new(
             "fallback",
             "Fallback",
@@ -263,13 +263,13 @@ settings_table! {
             "allow-countries",
             "Allow countries",
             List("CODE", Mount::COUNTRIES_MAX),
-            "Admit only listeners from these countries, such as DE,AT. Needs the cluster setting country-database",
+            "Admit only listeners from these countries, such as DE,AT. Needs a country database",
         ),
         deny_countries: Setting::new(
             "deny-countries",
             "Deny countries",
             List("CODE", Mount::COUNTRIES_MAX),
-            "Reject listeners from these countries. Needs the cluster setting country-database",
+            "Reject listeners from these countries. Needs a country database",
         ),
         max_listen_time_ms: Setting::new(
             "max-listen-time",
@@ -294,9 +294,20 @@ settings_table! {
             "cover",
             "Cover",
             Text("URL|file:NAME"),
-            "Picture for the public page and for songs without a cover. Upload a file with put-file",
+            "Picture for the public page and for tracks without a cover. Upload a file with put-file",
         )
         .limits("an http or https URL of at most 1024 bytes, or a PNG, JPEG or WebP file"),
+        station_logo: Setting::new(
+            "station-logo",
+            "Logo",
+            Text("URL|file:NAME"),
+            "Logo on the mount's own public page. Players and podcasts show it where there is no cover",
+        )
+        .default("the station's logo")
+        .limits("an http or https URL of at most 1024 bytes, or a PNG, JPEG or WebP file"),
+        station_color: Setting::new("station-color", "Colour", Text("COLOR"), "Colour of the mount's public page and player")
+            .default("the station's colour")
+            .limits("3 or 6 hexadecimal digits, such as 4f3fd0"),
         convert_sources: Setting::new(
             "convert-sources",
             "Convert sources",
@@ -315,7 +326,7 @@ settings_table! {
             "transcode",
             "Transcode",
             Section(TRANSCODE),
-            "Produce the stream by transcoding another mount",
+            "Produce the audio by transcoding another mount",
         ),
     }
     other { username, password_hash, takeover, djs, shows, kicked_epoch, logins_from }
@@ -416,7 +427,7 @@ const RELAY: &[Setting] = &[
         "allow-private",
         "Allow private addresses",
         Flag,
-        "Allow the relay to connect to private addresses and to nodes of this cluster",
+        "Allow the relay to connect to private addresses and to the station's own servers",
     )
     .field("allow_private")
     .template("private addresses allowed"),

@@ -69,7 +69,7 @@ settings_table! {
             "us-limits",
             "US limits",
             Switch,
-            "When shuffling, play at most 4 songs of an artist and 3 of an album in 3 hours, as the US licence requires",
+            "When shuffling, play at most 4 tracks per artist and 3 per album in 3 hours, as the US licence requires",
         ),
         slots: Setting::new(
             "slot",
@@ -84,13 +84,13 @@ settings_table! {
             "exclusive",
             "Pause the other playlists",
             Switch,
-            "While it is due, the mount's playlists of songs that lack this setting do not play",
+            "While it is due, the mount's playlists of music that lack this setting do not play",
         ),
         restart: Setting::new(
             "restart",
             "Start from the top",
             Switch,
-            "Start with the first track or step in each slot or show, instead of continuing",
+            "Start with the first track or step each time it becomes due, and in each show, instead of continuing",
         ),
         clock: Setting::new(
             "clock",
@@ -102,9 +102,9 @@ settings_table! {
             "on-time",
             "Start on the second",
             Switch,
-            "Fade the song out for a timed insert, instead of waiting for its end",
+            "Fade the track out for a timed insert, instead of waiting for its end",
         ),
-        requests: Setting::new("requests", "Listeners' requests", Switch, "Let listeners search and request its songs"),
+        requests: Setting::new("requests", "Listeners' requests", Switch, "Let listeners request its tracks"),
     }
     combined {
         segue: Option<bool> = Setting::new(
@@ -117,9 +117,9 @@ settings_table! {
         .excludes(&["crossfade"]),
         jingle_every_songs: Option<u32> = Setting::new(
             "jingle-every",
-            "Songs between jingles",
+            "Tracks between jingles",
             Number(0..=*InsertRule::SONGS.end()),
-            "Make the tracks jingles, and play one after this many songs. 0 makes them songs again",
+            "Make the tracks jingles, and play one after this many other tracks. 0 makes them music again",
         )
         .alias("insert-every-songs")
         .excludes(&["jingle-at"]),
@@ -127,14 +127,14 @@ settings_table! {
             "jingle-at",
             "Minute of the hour",
             Number(0..=59),
-            "Make the tracks jingles, and play one after the song that is on air at this minute of each hour",
+            "Make the tracks jingles, and play one after the track that is on air at this minute of each hour",
         )
         .parser(|text| parse_minute(text).map(Into::into)),
         insert_every_ms: Option<u32> = Setting::new(
             "insert-every",
             "Time between inserts",
             Duration(InsertRule::INTERVAL_MS),
-            "Make the tracks inserts, and play one at this interval from the start of each slot, or from midnight",
+            "Make the tracks inserts, and play one at this interval from the start of its times, or from midnight",
         )
         .parser(parse_interval),
         insert_at_minutes: Vec<String> = Setting::new(

@@ -29,9 +29,9 @@ settings_table! {
         djs: Setting::new("dj", "DJs", Items("NAME", Show::DJS_MAX), "A DJ who sends the show"),
         finish_track: Setting::new(
             "finish-track",
-            "Let the last song finish",
+            "Let the last track finish",
             Switch,
-            "Let playout finish its track before the show starts, instead of fading it out",
+            "Let the playlist's track end before the show starts, instead of fading it out",
         ),
         inserts: Setting::new("inserts", "Inserts", OptionalBool, "Play the mount's jingles, spots and news during the show's playlist")
             .default("true for a show that gets a playlist")
@@ -100,7 +100,7 @@ settings_table! {
         )
         .default("14d")
         .parser(parse_expiry),
-        author: Setting::new("author", "Author", Text("TEXT"), "The feed's author").default("the stream's name"),
+        author: Setting::new("author", "Author", Text("TEXT"), "The feed's author").default("the mount's name"),
         language: Setting::new("language", "Language", Text("CODE"), "The feed's language, such as en, de or pt-br"),
         category: Setting::new(
             "category",

@@ -247,6 +247,7 @@ pub const ROUTES: &[RouteEntry] = {
         ),
         public(Subtree("/api/cover/{mount}"), Web, "The cover image of a public mount."),
         public(Subtree("/api/covers/{file}"), Web, "The cover of a track in the library."),
+        public(Exact("/api/logo"), Web, "The station's logo, or with `?mount=` that of a public mount."),
         public(
             Subtree("/api/shows/{mount}/{show}/{file}"),
             Handler::Show,
@@ -255,6 +256,7 @@ pub const ROUTES: &[RouteEntry] = {
         ),
         public(Subtree("/static/public/{file}"), Web, "The scripts, styles and images of the public page."),
         public(Subtree("/static/console/{file}"), Web, "The scripts, styles and images of the web console."),
+        public(Subtree("/static/manual/{file}"), Web, "This manual as a book with search, if it is installed."),
         public(Exact("/admin"), Console, "Redirects to `/admin/`."),
         public(
             Exact(CONSOLE_PATH),

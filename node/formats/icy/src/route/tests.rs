@@ -29,6 +29,7 @@ fn route_of(text: &str) -> String {
         Route::ShoutcastTitle(password) => format!("shoutcast title {password}"),
         Route::Options => "options".into(),
         Route::Poke => "poke".into(),
+        Route::Redirect { location, .. } => format!("redirect {location}"),
         Route::IcecastLogin => "icecast-login".into(),
         Route::Http => "http".into(),
         Route::Web => "web".into(),

@@ -234,3 +234,32 @@ fn trim_keeps_the_other_end_and_stays_within_the_audio() {
         assert_eq!(range(start, end), None, "{start:?} {end:?}");
     }
 }
+
+#[test]
+fn uploaded_episode_stays_until_its_show_is_gone() {
+    let mut catalog = station(None, &[show(1, "Tue 20:00-21:00")]);
+    let episode = Edit { publish_ms: Some(0), ..Edit::default() }.new_episode(UniqueId(9), ms("05T10:00")).unwrap();
+    catalog.library.episodes.insert(key(1, "05T10:00:01"), Arc::new(episode));
+    let count =
+        |catalog: &Catalog| expired(catalog, &collections(catalog)[0], &TimeZone::UTC, ms("30T10:00")).episodes.len();
+    assert_eq!(count(&catalog), 0);
+    catalog.mounts = station(None, &[]).mounts;
+    assert_eq!(count(&catalog), 1);
+}
+
+#[test]
+fn only_an_uploaded_episode_can_get_another_time() {
+    let edit = Edit { publish_ms: Some(7), season: Some(0), number: Some(4), ..Edit::default() };
+    let uploaded = Edit { season: Some(2), ..Edit::default() }.new_episode(UniqueId(9), 1).unwrap();
+    let changed = edit.describe(&uploaded, 2).unwrap();
+    assert_eq!((changed.aired_ms, changed.season, changed.number), (7..7, None, Some(4)));
+    assert!(edit.describe(&Episode { upload_id: None, ..uploaded }, 2).is_err());
+    for wrong in [
+        Edit { publish_ms: Some(u64::MAX), ..Edit::default() },
+        Edit { number: Some(100_000), ..Edit::default() },
+        Edit { guid: Some("a\nb".into()), ..Edit::default() },
+        Edit { trim_end_ms: Some(5), ..Edit::default() },
+    ] {
+        assert!(wrong.new_episode(UniqueId(9), 1).is_err(), "{wrong:?}");
+    }
+}

@@ -94,7 +94,7 @@ pub(crate) fn admit(
         }
         let Some((index, _)) = own.pop_if(|(_, it)| it.age >= IDLE) else {
             return Err(LibraryError::Limit(format!(
-                "you have {} unfinished uploads on this node, which leave no room for another; let them finish, or \
+                "you have {} unfinished uploads on this server, which leave no room for another; let them finish, or \
                  stop them and try again in {} minutes",
                 own.len(),
                 IDLE.as_secs() / 60

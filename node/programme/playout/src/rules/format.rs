@@ -167,7 +167,7 @@ impl fmt::Display for OutputFormat {
 pub(crate) fn mismatch(mount: &MountName, own: OutputFormat, source: OutputFormat) -> String {
     format!(
         "its source sends {source}, but its playlists play {own}, so some players must reconnect at each change; set \
-         its playout-format to '{source}', or convert its sources{}",
+         the playlists' format to '{source}', or convert its sources{}",
         Action::EditMount.on(mount).with("--convert-sources")
     )
 }

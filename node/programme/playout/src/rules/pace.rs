@@ -68,14 +68,16 @@ impl Stage {
         match self {
             _ if age < STALL => None,
             Self::Copying if spare.is_zero() => {
-                Some("a track is still being copied to this node; check the network and the archive")
+                Some("a track is still being copied to this server; check the network and the archive")
             }
-            Self::Queued if spare.is_zero() => Some("ffmpeg is busy with other mounts; check this node's CPU load"),
-            Self::Encoding { idle, .. } if idle >= STALL => Some("ffmpeg does not respond; check this node's CPU load"),
+            Self::Queued if spare.is_zero() => Some("ffmpeg is busy with other mounts; check this server's CPU load"),
+            Self::Encoding { idle, .. } if idle >= STALL => {
+                Some("ffmpeg does not respond; check this server's CPU load")
+            }
             Self::Encoding { elapsed, done, .. }
                 if elapsed >= STALL && elapsed.as_secs_f64() * (1.0 - done) > spare.as_secs_f64() * done =>
             {
-                Some("ffmpeg is too slow; check this node's CPU load")
+                Some("ffmpeg is too slow; check this server's CPU load")
             }
             _ => None,
         }

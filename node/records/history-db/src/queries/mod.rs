@@ -1,6 +1,7 @@
 //! Queries that combine the tables with the merge rules. Each expects to run inside one transaction.
 
 mod audiences;
+pub(crate) mod day_log;
 pub(crate) mod episodes;
 pub(crate) mod export;
 mod listening;

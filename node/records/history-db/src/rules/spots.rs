@@ -173,7 +173,7 @@ impl Circumstances {
         let reason = match (airing.interrupted_ms, self.playout_around(start_ms.midpoint(end_ms))) {
             (Some(gap_ms), _) => self.takeover(gap_ms, ""),
             (None, Some(run)) if run.end <= end_ms + TOLERANCE_MS => self.takeover(run.end, ""),
-            (None, Some(run)) if run.start >= start_ms - TOLERANCE_MS => "playout went on air during it".into(),
+            (None, Some(run)) if run.start >= start_ms - TOLERANCE_MS => "the playlists went on air during it".into(),
             (None, Some(_)) => "it was skipped, or faded out for the schedule".into(),
             (None, None) => UNKNOWN.into(),
         };

@@ -190,7 +190,7 @@ fn cut_airing_has_its_reason() {
     let expected = [
         "100 cut: it was skipped, or faded out for the schedule",
         "200 cut: an encoder went on air",
-        "300 cut: playout went on air during it",
+        "300 cut: the playlists went on air during it",
     ];
     assert_eq!(outcomes(&node, 400), expected);
 }

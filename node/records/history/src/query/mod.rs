@@ -8,6 +8,7 @@ mod results;
 mod route;
 mod sink;
 mod spots;
+mod timeline;
 
 use std::time::Duration;
 

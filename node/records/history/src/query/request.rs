@@ -4,13 +4,16 @@ use autoradio_history_db::{self as db, By, MAX_TIME_MS, ReportKind, ReportReques
 use autoradio_machine::MountName;
 use autoradio_proto::{
     admin::{
-        PlaysRequest, RoyaltyReportRequest, SpotsRequest, StatsRequest, royalty_report_request, stats_request::Grouping,
+        PlaysRequest, RoyaltyReportRequest, SpotsRequest, StatsRequest, TimelineRequest, royalty_report_request,
+        stats_request::Grouping,
     },
     peer::{HistoryQuery, SourceSessionsRequest, history_query::Kind},
 };
 use autoradio_text::Tags;
 use jiff::{civil::Date, tz::TimeZone};
 use prost::Message;
+
+use super::timeline;
 
 /// A valid query.
 #[derive(Debug, PartialEq, Eq)]
@@ -21,6 +24,7 @@ pub(super) enum Query {
     Report(ReportRequest),
     Sources(Selection),
     Spots(SpotsQuery),
+    Timeline(timeline::Request),
 }
 
 fn invalid(reason: impl Into<String>) -> db::Error {
@@ -86,6 +90,11 @@ impl Query {
                     tracks: (!track.is_empty()).then_some(track).into_iter().collect(),
                 }))
             }
+            Kind::Timeline => {
+                let TimelineRequest { mount, from_ms, until_ms, by_month } = decode(query)?;
+                let selection = of_mount(&mount, from_ms, until_ms)?;
+                Ok(Self::Timeline(timeline::Request { selection, now_ms, by_month }))
+            }
             Kind::Report => report(decode(query)?, now_ms, zone, domain).map(Self::Report),
             Kind::Unknown => Err(unknown("kind of history query")),
         }
@@ -99,6 +108,7 @@ impl Query {
             | Self::Sources(selection) => selection,
             Self::Report(request) => &request.selection,
             Self::Spots(query) => &query.selection,
+            Self::Timeline(request) => &request.selection,
         }
     }
 }

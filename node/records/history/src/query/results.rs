@@ -18,7 +18,7 @@ use autoradio_proto::{
 };
 use jiff::tz::TimeZone;
 
-use super::{episodes, request::Query, sink::Sink, spots};
+use super::{episodes, request::Query, sink::Sink, spots, timeline};
 use crate::{
     rules::coverage,
     storage::{LOSS_LOG, SWITCHED_OFF},
@@ -61,6 +61,7 @@ pub(super) fn run(
         Query::Plays(selection) => plays(reader, selection, found, sink),
         Query::Report(request) => report(reader, request, found, zone, sink),
         Query::Sources(selection) => sources(reader, selection, found.warnings, sink),
+        Query::Timeline(request) => timeline::send(reader, request, found, (zone, catalog), sink),
         Query::Spots(query) => {
             let query = SpotsQuery { is_complete: has_all_records, ..query.clone() };
             spots::send(reader, query, found, (zone, catalog), sink)

@@ -49,10 +49,10 @@ pub(crate) fn of_copy(copy: &CopyState, until_ms: i64, zone: &TimeZone) -> Vec<S
         _ => warnings.push(format!("no complete copy of the history is reachable; {node} may have only a part")),
     }
     if copy.has_lost_database {
-        warnings.push(format!("the history database of {node} was damaged, and no other node has a copy"));
+        warnings.push(format!("the history database of {node} was damaged, and no other server has a copy"));
     }
     if !copy.is_recording {
-        warnings.push("the history is switched off; set the cluster setting history to true".into());
+        warnings.push("the history is switched off; turn the history on in the settings".into());
     }
     for MissingNode { name, absence, known_until_ms } in &copy.missing {
         // An unfinished fetch can lack records of any age, because it takes the newest first.
@@ -60,10 +60,10 @@ pub(crate) fn of_copy(copy: &CopyState, until_ms: i64, zone: &TimeZone) -> Vec<S
             continue;
         }
         let reason = match absence {
-            Absence::Unreachable => "the node is unreachable",
+            Absence::Unreachable => "the server is unreachable",
             Absence::NotFetched => "they could not be fetched in time",
-            Absence::NotStoring => "the node cannot store them, and the status gives the reason",
-            Absence::EarlierRelease => "the node runs a release without history",
+            Absence::NotStoring => "the server cannot store them, and the status gives the reason",
+            Absence::EarlierRelease => "the server runs a release without history",
         };
         let known_until_ms = known_until_ms.filter(|known| *known < until_ms);
         let since = known_until_ms.map_or_else(String::new, |known| format!(" since {}", time(known, zone)));
@@ -83,10 +83,12 @@ pub(crate) fn switched_off(from_ms: i64, until_ms: i64, zone: &TimeZone) -> Stri
     format!("the history was switched off between {} and {}", time(from_ms, zone), time(until_ms, zone))
 }
 
-/// The warning for a period in which no node recorded the times of timed inserts, as when all nodes were down.
+/// The warning for a period in which no server recorded the times of timed inserts, as when all nodes were down.
 pub(crate) fn unwatched(from_ms: i64, until_ms: i64, zone: &TimeZone) -> String {
     let (from, until) = (time(from_ms, zone), time(until_ms, zone));
-    format!("no node recorded what was due between {from} and {until}, so airings that were missed then are not listed")
+    format!(
+        "no server recorded what was due between {from} and {until}, so airings that were missed then are not listed"
+    )
 }
 
 /// The warning for a report that omits more than 1 % of all performances, because their country is unknown. Every
@@ -95,7 +97,7 @@ pub(crate) fn unlocated(omitted: u64, all: u64) -> Option<String> {
     (omitted > all / 100).then(|| {
         format!(
             "{omitted} of {all} performances are omitted, because the listener's country is unknown; \
-            check the cluster setting country-database, or omit --country"
+            choose a country database in the settings, or report all countries"
         )
     })
 }
@@ -120,7 +122,7 @@ mod tests {
         assert_eq!(of_copy(&copy, 60_000, &TimeZone::UTC), [""; 0]);
         assert_eq!(
             of_copy(&copy, 60_001, &TimeZone::UTC),
-            ["the records of b since 1970-01-01 00:01:00 UTC are missing, because the node is unreachable"]
+            ["the records of b since 1970-01-01 00:01:00 UTC are missing, because the server is unreachable"]
         );
     }
 
@@ -137,7 +139,7 @@ mod tests {
             of_copy(&copy(HistoryRole::Filling, vec![node]), 1, &TimeZone::UTC),
             [
                 "the copy of the history on a is still being filled",
-                "the records of b are missing, because the node runs a release without history"
+                "the records of b are missing, because the server runs a release without history"
             ]
         );
     }

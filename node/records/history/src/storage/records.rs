@@ -1,7 +1,7 @@
 //! Converts this node's observations to database records.
 
 use autoradio_events::history::{Part, Subject};
-use autoradio_history_db::{Connection, Detail, Insert, Order, Record, Source, Track};
+use autoradio_history_db::{Connection, Detail, Insert, Order, Record, Source, Track, notes_log};
 
 /// Periods in which a node dropped records are stored as source sessions under this name, so that they are copied like
 /// all other records. No mount can have the name, because it does not start with a slash.
@@ -15,7 +15,11 @@ const FIRST_SWITCHED_OFF_ID: u64 = 1 << 61;
 pub(crate) const ORDER_WATCH_LOG: &str = "orders";
 
 pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Record {
-    let mount = if subject == Subject::OrderWatch { ORDER_WATCH_LOG.into() } else { mount.to_string() };
+    let mount = match &subject {
+        Subject::OrderWatch => ORDER_WATCH_LOG.into(),
+        Subject::Note(note) => notes_log(if note.is_for_all_mounts { "" } else { mount.as_str() }),
+        _ => mount.to_string(),
+    };
     let detail = match subject {
         Subject::Listening(listening) => Detail::Connection(Connection {
             listener: listening.identity.listener,
@@ -58,6 +62,9 @@ pub(super) fn of(Part { number, mount, start_ms, end_ms, subject }: Part) -> Rec
             obstacle: order.obstacle,
         }),
         Subject::OrderWatch => Detail::Source(Source { kind: ORDER_WATCH_LOG.into(), ..Source::default() }),
+        Subject::Note(note) => {
+            Detail::Source(Source { dj: note.show, kind: note.kind.as_str().into(), agent: note.text })
+        }
         Subject::Source(source) => {
             let stored = Source { dj: source.dj, kind: source.kind.as_str().into(), agent: source.agent };
             match source.dj_id {

@@ -55,7 +55,7 @@ pub(super) async fn locate(
             _ => shared.list(holder, mount, days_around(from_ms, until_ms)).await.map_err(|it| it.to_string()),
         };
         found.map_err(|reason| match holder {
-            Holder::Node(node) => format!("the copies on node {} are not included: {reason}", node_name(view, node)),
+            Holder::Node(node) => format!("the copies on {} are not included: {reason}", node_name(view, node)),
             Holder::Archive => format!("the recordings in the archive are not included: {reason}"),
         })
     };

@@ -36,7 +36,7 @@ impl PendingSetting {
     pub(super) fn problem(&self, mount: &MountName, what: &str) -> (Scope, String) {
         let time = approximately(self.delay);
         let text = format!(
-            "{mount}: --record was shortened, so older {what} will be deleted in {time}; raise it to keep them"
+            "{mount}: its retention was shortened, so older {what} will be deleted in {time}; raise it to keep them"
         );
         (Scope::Mount(mount.clone()), text)
     }

@@ -102,7 +102,7 @@ async fn correct_times(shared: &Shared, misdated: Misdated) -> Result<(), DataEr
 }
 
 fn space_problem(shared: &Shared, summary: &Summary<FileInfo>, room_bytes: u64) -> Option<String> {
-    const FIX: &str = "free disk space, shorten --record, or set an archive";
+    const FIX: &str = "free disk space, keep recordings for less time, or set an archive";
     let (catalog, health) = (shared.ctx.raft.catalog(), shared.health.with(|health| *health));
     let recorded = shared.logs.recorded();
     if health.is_full {

@@ -1,6 +1,7 @@
 //! System tests with real encoders, players and node failures. `scripts/test` runs them as root.
 
 mod alerts;
+mod azuracast;
 mod chaos;
 mod clients;
 mod cluster;
@@ -34,6 +35,7 @@ mod secrets;
 mod sender;
 mod snapshots;
 mod spots;
+mod timeline;
 mod testbed;
 mod transcoding;
 mod transcoding_continuity;

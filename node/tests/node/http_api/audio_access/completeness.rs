@@ -27,18 +27,26 @@ const WITHOUT_AUDIO: &[&str] = &[
     "/api/schedule.json",
     "/api/cover/{mount}",
     "/api/covers/{file}",
+    "/api/logo",
     "/static/public/{file}",
     "/static/console/{file}",
+    "/static/manual/{file}",
     "GET events",
+    "GET mounts/{mount}/shows/{name}/episodes/{episode}/cover",
     "GET reports/{kind}",
     "GET mounts/{mount}/spots/csv",
     // This serves an uploaded file, not a mount's stream. `roles.rs` tests who may read it.
     "GET tracks/{track}/audio",
+    // The same file for a DJ. `djs.rs` tests who may read it.
+    "GET dj/tracks/{track}/audio",
     // A DJ sends audio here.
     "GET dj/live",
     "History/Report",
     // Its bytes are the rules of the time zone.
     "History/Calendar",
+    // Their bytes are fingerprints of settings and of password hashes.
+    "Ops/ReadImportRecord",
+    "Ops/ListDjDigests",
 ];
 
 /// The match is exhaustive, so that a new handler does not compile until it is classified.

@@ -90,7 +90,7 @@ async fn open_http2(
             return reject_head(&mut stream, target, status, reason).await.map(|()| ConnectionOutcome::Closed);
         }
     };
-    let route = dispatch::route(&state, &mut head, |charset| http2_head::request(&parts, Some(charset)).ok());
+    let route = dispatch::route(&state, &peer, &mut head, |charset| http2_head::request(&parts, Some(charset)).ok());
     let request = Request::new(state.context(), (stream, &peer, permit), head, BytesMut::new());
     if let Route::Hls(mount, resource) = route {
         return Box::pin(hls::serve(&state, request, mount, resource))
@@ -170,10 +170,7 @@ async fn read_requests(
                 break;
             }
         };
-        let route = dispatch::route(&state, &mut head, |charset| match parse_head_with_charset(&read, Some(charset)) {
-            HeadResult::Head { head, .. } => Some(head),
-            HeadResult::Incomplete | HeadResult::Bad { .. } => None,
-        });
+        let route = dispatch::route(&state, &peer, &mut head, |charset| head_in_charset(&read, charset));
         let mut request = Request::new(ctx, (stream, &peer, permit), head, read.split_off(body_offset));
         if let Route::Hls(mount, resource) = route {
             return Box::pin(hls::serve(&state, request, mount, resource))
@@ -197,6 +194,13 @@ async fn read_requests(
         (stream, permit, read) = (request.stream, request.permit, request.rest);
     }
     Ok(ConnectionOutcome::Closed)
+}
+
+fn head_in_charset(read: &[u8], charset: &str) -> Option<RequestHead> {
+    match parse_head_with_charset(read, Some(charset)) {
+        HeadResult::Head { head, .. } => Some(head),
+        HeadResult::Incomplete | HeadResult::Bad { .. } => None,
+    }
 }
 
 async fn respond_and_close(request: Request, response: &Response) -> Result<ConnectionOutcome, ConnectionError> {

@@ -1,18 +1,20 @@
 //! Calls the handler of a request's [`Route`].
 
-use std::sync::Arc;
+use std::{net::SocketAddr, sync::Arc};
 
 use autoradio_icy::{
+    forwarded::Client,
     head::RequestHead,
-    response_heads::{RefusalReason, options, poke},
+    response_heads::{RefusalReason, options, permanent_redirect, poke, redirect},
     route::Route,
 };
-use autoradio_placement::alias;
+use autoradio_machine::Catalog;
+use autoradio_placement::alias::{Resolution, resolve};
 use autoradio_runtime::date;
 use bytes::BytesMut;
 
 use super::{
-    ConnectionError, auth, icecast_login, icecast_redirect, metadata, numbered_stream,
+    ConnectionError, alias, auth, icecast_login, icecast_redirect, metadata, numbered_stream,
     pages::{self, PageRequest, PageResponse, Prepared},
     plain_stream, playlist,
     request::{HandlerFuture, Request},
@@ -25,18 +27,27 @@ use super::{
 /// Routes a request. If the mount of a source or of a title update has a charset, `decode_in` decodes the head again.
 pub(crate) fn route(
     state: &ServerState,
+    peer: &Client,
     head: &mut RequestHead,
     decode_in: impl FnOnce(&str) -> Option<RequestHead>,
 ) -> Route {
-    let raft = &state.context().raft;
-    let route = raft.with_catalog(|catalog| alias::resolve(catalog, head));
+    let (ctx, raft) = (state.context(), &state.context().raft);
+    let port = |head: &RequestHead| {
+        let http_port = ctx.config.http_listen.first().map_or(0, SocketAddr::port);
+        alias::port(&peer.clone().with_head(head, &ctx.config.trusted_proxies), http_port)
+    };
+    let route_in = |catalog: &Catalog, head: &mut RequestHead| match resolve(catalog, head, &port) {
+        Resolution::Route(route) => route,
+        Resolution::Redirect(redirect) => alias::route(catalog, &redirect, head, ctx.clock.now_ms()),
+    };
+    let route = raft.with_catalog(|catalog| route_in(catalog, head));
     if let Route::Source { mount, .. } | Route::Metadata { mount, .. } = &route
         && let catalog = raft.catalog()
         && let Some(charset) = catalog.mounts.get(mount).and_then(|mount| mount.charset.as_deref())
         && let Some(decoded) = decode_in(charset)
     {
         *head = decoded;
-        return alias::resolve(&catalog, head);
+        return route_in(&catalog, head);
     }
     route
 }
@@ -98,6 +109,11 @@ pub(crate) fn start_handler(
         }
         Route::Options => Box::pin(async move { request.respond(&options(&date::now())).await }),
         Route::Poke => Box::pin(async move { request.respond(&poke(&date::now())).await }),
+        Route::Redirect { location, is_permanent } => {
+            let build = if is_permanent { permanent_redirect } else { redirect };
+            let response = build(&location, &date::now(), request.head.method != "HEAD");
+            Box::pin(async move { request.respond(&response).await })
+        }
         Route::Bad { status, reason } => {
             if matches!(request.head.method.as_str(), "PUT" | "SOURCE") {
                 // Report a fixed reason. The reason sent to the client quotes the path, which may contain a password.

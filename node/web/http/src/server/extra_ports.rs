@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use autoradio_machine::Revision;
+use autoradio_machine::{Revision, alias};
 use autoradio_placement::extra_ports::{Protocol, WantedPorts};
 use autoradio_runtime::watched::WatchReceiverExt;
 use autoradio_runtime::{connection_limits::ConnectionLimiter, inherited, port_owner};
@@ -155,6 +155,7 @@ async fn bind_with_retries(ctx: &Context, interface: Interface, protocol: Protoc
                 Protocol::Http if ctx.view.now().settings.extra_http_ports.contains(&address.port()) => {
                     "extra-http-ports"
                 }
+                Protocol::Http if alias::ports(&ctx.view.now().catalog.aliases).contains(&address.port()) => "aliases",
                 Protocol::Http => "title updates from SHOUTcast sources",
             };
             let reason = port_owner::explain(address, error).await;

@@ -12,6 +12,7 @@
 
 mod accept;
 mod accept_batching;
+mod alias;
 mod auth;
 mod carry_over;
 mod connection;

@@ -54,7 +54,7 @@ pub(crate) async fn serve(
     let count = with_timeout(STEP_TIMEOUT, "receiving the password", socket.peek(&mut first)).await??;
     let stream = Transport::Plain(Socket::Registered(socket));
     if shoutcast::is_http(&first[..count]) {
-        connection::serve(state, stream, Box::new(Client::at(from)), permit).await;
+        connection::serve(state, stream, Box::new(Client { extra_port: Some(port), ..Client::at(from) }), permit).await;
         return Ok(());
     }
     let ctx = state.context();

@@ -10,7 +10,10 @@ use std::{io, time::Duration};
 
 use autoradio_access::{Applicant, Pass};
 use autoradio_icy::response_heads::RefusalReason;
-use autoradio_machine::{Catalog, library::PublicEpisode};
+use autoradio_machine::{
+    Catalog,
+    library::{Clip, PublicEpisode},
+};
 use autoradio_media::sniff::image_type;
 use autoradio_podcast::{self as podcast, Address, CHAPTERS_TYPE, FEED_TYPE, Feed, File};
 use tokio::{io::AsyncWriteExt, sync::Semaphore, task::spawn_blocking};
@@ -28,6 +31,8 @@ use crate::{byte_range::Selection, context::Context, show_cover};
 /// Feeds are built one at a time and outside the runtime's threads, so that polling apps cannot delay the streams.
 static FEED_BUILDS: Semaphore = Semaphore::const_new(1);
 const FEED_TIMEOUT: Duration = Duration::from_secs(30);
+/// An episode's cover may have to come from another node or the archive.
+const COVER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A request that the mount's access rules have admitted.
 struct Admitted<'a> {
@@ -67,6 +72,10 @@ pub(crate) async fn serve(state: ServerState, request: Request) -> Result<(), Co
             Some(PublicEpisode { episode, .. }) => {
                 admitted.send_document(request, CHAPTERS_TYPE, with_version(podcast::chapters(&episode))).await
             }
+            None => request.refuse(&not_found()).await,
+        },
+        File::EpisodeCover(id) => match episode_of(&feed, id).and_then(|it| it.episode.cover.clone()) {
+            Some(cover) => admitted.send_episode_cover(request, &cover).await,
             None => request.refuse(&not_found()).await,
         },
         File::Audio { episode, version } => match episode_of(&feed, episode) {
@@ -116,15 +125,16 @@ impl Admitted<'_> {
         &self,
         mut request: Request,
         content_type: &'static str,
-        (version, text): (String, String),
+        (version, text): (String, impl AsRef<[u8]>),
     ) -> Result<(), ConnectionError> {
+        let text = text.as_ref();
         let head = self.head(&request, content_type, &version, text.len() as u64);
         let (response, selection) = head.response_to(&request.head);
         if selection != Selection::Whole || request.head.method == "HEAD" {
             return request.respond(&response).await;
         }
         send::start(&mut request, &response).await?;
-        send::unless_stalled(request.stream.write_all(text.as_bytes())).await?;
+        send::unless_stalled(request.stream.write_all(text)).await?;
         request.visit.record_sent(text.len() as u64);
         let may_send_more = request.may_send_more();
         write_last(&mut request.stream, &[], &[], may_send_more).await
@@ -151,6 +161,29 @@ impl Admitted<'_> {
             Some(xml) => self.send_document(request, FEED_TYPE, xml).await,
             None => request.refuse(&not_found()).await,
         }
+    }
+
+    /// The picture is in memory while it is sent, so it counts as a download.
+    async fn send_episode_cover(&self, request: Request, cover: &Clip) -> Result<(), ConnectionError> {
+        let _permit = match self.state.downloads().admit(request.from.ip()).await {
+            Ok(permit) => permit,
+            Err(reason) => return request.refuse(&reason).await,
+        };
+        let read = async {
+            let mut picture = Vec::new();
+            loop {
+                match self.state.context().library.read(cover.id, &cover.track, picture.len() as u64).await? {
+                    part if part.is_empty() => return Ok::<_, autoradio_library::LibraryError>(picture),
+                    part => picture.extend_from_slice(&part),
+                }
+            }
+        };
+        let picture = match with_timeout(COVER_TIMEOUT, "reading the cover", read).await? {
+            Ok(picture) => picture,
+            Err(error) => return request.refuse(&send::unreadable(&error)).await,
+        };
+        let Some(content_type) = image_type(&picture) else { return request.refuse(&not_found()).await };
+        self.send_document(request, content_type, (cover.id.to_string(), picture)).await
     }
 
     /// Sends one chunk at a time, so that a slow client holds little memory.

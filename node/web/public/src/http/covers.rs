@@ -1,10 +1,12 @@
-//! Serves `/api/cover/{mount}` and `/api/covers/{file}`.
+//! Serves `/api/cover/{mount}`, `/api/covers/{file}` and `/api/logo`.
 
 use std::{io, sync::Arc};
 
-use autoradio_machine::{COVER_BYTES_MAX, StoredFile};
+use autoradio_icy::head::RequestHead;
+use autoradio_machine::{COVER_BYTES_MAX, FileName, Picture, StoredFile};
 use autoradio_media::sniff::image_type;
 use axum::{
+    Extension,
     extract::{Path, State},
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
@@ -21,14 +23,35 @@ const CACHE_CONTROL: &str = "public, max-age=60";
 pub(super) async fn serve(State(site): State<Arc<Site>>, Path(mount): Path<String>, headers: HeaderMap) -> Response {
     let snapshot = site.snapshot();
     let Some((_, mount)) = snapshot.stations.with_mount(&mount) else { return unknown_mount() };
-    let name = match Cover::of_mount(&snapshot.view.catalog, mount) {
-        Cover::File(_, name) => name,
-        other => return redirect(other.url("")),
+    match Cover::of_mount(&snapshot.view.catalog, mount) {
+        Cover::File(_, name) => serve_file(&site, name, &headers).await,
+        other => redirect(other.url("")),
+    }
+}
+
+/// The logo of the mount in the parameter `mount`, or else of the whole site.
+pub(super) async fn serve_logo(
+    State(site): State<Arc<Site>>,
+    Extension(head): Extension<RequestHead>,
+    headers: HeaderMap,
+) -> Response {
+    let snapshot = site.snapshot();
+    let mount = match head.parameter("mount").map(|name| snapshot.stations.with_mount(name)) {
+        Some(None) => return unknown_mount(),
+        found => found.flatten().map(|(_, mount)| mount),
     };
+    let catalog = &snapshot.view.catalog;
+    match catalog.logo(mount) {
+        Some(Picture::File(name)) => serve_file(&site, name, &headers).await,
+        _ => redirect(Cover::logo(catalog, mount).unwrap_or(Cover::Default).url("")),
+    }
+}
+
+async fn serve_file(site: &Site, name: FileName, headers: &HeaderMap) -> Response {
     // The file is checked again here, because an etcd client can name any file.
     let file = site.context.raft.read(|machine| machine.file(&name)).filter(|file| file.bytes <= COVER_BYTES_MAX);
     let Some(file) = file else { return redirect(DEFAULT_PATH.into()) };
-    let content = match content(&site, file).await {
+    let content = match content(site, file).await {
         Ok(content) => content,
         Err(reason) => {
             tracing::debug!(file = %name, %reason, "cannot read a cover");

@@ -54,6 +54,7 @@ pub(crate) fn router(site: Arc<Site>) -> Router {
         .route("/api/schedule.json", get(schedule::for_player))
         .route("/api/cover/{*mount}", get(covers::serve))
         .route("/api/covers/{file}", get(covers::serve_track))
+        .route("/api/logo", get(covers::serve_logo))
         .route("/static/public/{file}", get(page::asset))
         .route_layer(map_response(allow_any_origin))
         .with_state(site)

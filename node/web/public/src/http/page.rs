@@ -10,8 +10,8 @@ use jiff::tz::TimeZone;
 
 use super::{Site, base_url, site::Snapshot};
 use crate::rules::{
-    broadcast::name_of, color::Color, directory::Directory, listen_again::ListenAgain, page::Page, query::Query,
-    schedule::week::Week,
+    broadcast::name_of, color::Color, cover::Cover, directory::Directory, listen_again::ListenAgain, page::Page,
+    query::Query, schedule::week::Week,
 };
 
 /// The player connects to other nodes, and covers may be on any server.
@@ -32,10 +32,14 @@ fn render(snapshot: &Snapshot, base: &str, query: &Query) -> String {
     let (stations, catalog, settings) = (&snapshot.stations, &snapshot.view.catalog, &snapshot.view.settings);
     let requested = query.mount.as_ref().and_then(|mount| stations.with_mount(mount));
     let selected = requested.or_else(|| stations.main());
-    let name = match stations.all() {
-        _ if !settings.station_name.is_empty() => settings.station_name.clone(),
-        [only] => name_of(catalog, &only.source),
-        _ => DEFAULT_NAME.to_owned(),
+    let own = requested.map(|(station, _)| station).filter(|_| query.is_own_page);
+    let query = &Query { is_own_page: own.is_some(), ..query.clone() };
+    let listed = own.map_or(stations.all(), std::slice::from_ref);
+    let only = if let [only] = listed { Some(&only.source) } else { None };
+    let name = match only {
+        _ if own.is_none() && !settings.station_name.is_empty() => settings.station_name.clone(),
+        Some(only) => name_of(catalog, only),
+        None => DEFAULT_NAME.to_owned(),
     };
     let selection = (query, selected.map(|(station, _)| station.id));
     let broadcast = selected.map(|(station, _)| snapshot.broadcast(station));
@@ -46,7 +50,8 @@ fn render(snapshot: &Snapshot, base: &str, query: &Query) -> String {
     Page {
         base,
         timezone: snapshot.zone().unwrap_or(TimeZone::UTC),
-        color: snapshot.color(),
+        color: snapshot.color(selected.map(|(_, mount)| mount)),
+        logo: Cover::logo(catalog, only),
         name,
         query,
         words,
@@ -54,7 +59,7 @@ fn render(snapshot: &Snapshot, base: &str, query: &Query) -> String {
         week: week.filter(Week::has_shows),
         listen_again: source.and_then(|source| ListenAgain::of(catalog, source, query, now_ms)),
         is_missing: query.mount.is_some() && requested.is_none(),
-        directory: Directory::of(catalog, stations.all(), selection, |station| snapshot.broadcast(station)),
+        directory: Directory::of(catalog, listed, selection, |station| snapshot.broadcast(station)),
     }
     .render()
 }

@@ -51,7 +51,7 @@ pub(super) async fn frame(
             now_ms: snapshot.now_ms,
             words: language.words(),
         });
-        embed::schedule_page(week.as_ref(), &base, language, snapshot.color())
+        embed::schedule_page(week.as_ref(), &base, language, snapshot.color(station.map(|station| &station.source)))
     });
     let status = if station.is_some() { StatusCode::OK } else { StatusCode::NOT_FOUND };
     let headers = [(header::CONTENT_SECURITY_POLICY, FRAME_POLICY), (header::VARY, "Accept-Language")];
@@ -76,7 +76,8 @@ pub(super) async fn for_player(State(site): State<Arc<Site>>, Extension(head): E
     let requested = snapshot.stations.requested(&head);
     let schedule = requested.and_then(|(station, _)| snapshot.schedule(station));
     let name = requested.map(|(_, mount)| name_of(&snapshot.view.catalog, mount));
-    Json(PlayerShows::of(name, schedule.as_deref(), snapshot.color(), site.context.now_ms())).into_response()
+    let color = snapshot.color(requested.map(|(_, mount)| mount));
+    Json(PlayerShows::of(name, schedule.as_deref(), color, site.context.now_ms())).into_response()
 }
 
 pub(super) async fn azuracast(

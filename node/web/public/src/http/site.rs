@@ -7,6 +7,7 @@ use std::{
 };
 
 use autoradio_http::pages::PageCache;
+use autoradio_machine::MountName;
 use autoradio_placement::ClusterView;
 use autoradio_placement::song::Song;
 use bytes::Bytes;
@@ -153,8 +154,10 @@ impl Snapshot {
         })
     }
 
-    pub(super) fn color(&self) -> Option<Color> {
-        Color::parse(&self.view.settings.station_color)
+    /// The colour of a mount, or else that of the whole site.
+    pub(super) fn color(&self, mount: Option<&MountName>) -> Option<Color> {
+        let own = mount.and_then(|mount| self.view.catalog.own_color(mount));
+        Color::parse(own.as_ref().unwrap_or(&self.view.settings.station_color))
     }
 
     pub(super) fn rendering(&self) -> Rendering<'_> {

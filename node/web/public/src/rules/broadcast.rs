@@ -40,6 +40,7 @@ pub(crate) struct Stream<'a> {
     /// Whether a listener who connects now receives audio.
     pub(crate) is_online: bool,
     has_hls: bool,
+    has_own_page: bool,
 }
 
 impl<'a> Stream<'a> {
@@ -75,6 +76,7 @@ impl<'a> Stream<'a> {
             listeners: logs.listeners(mount),
             is_online: on_air.is_some() || starts_on_demand,
             has_hls,
+            has_own_page: catalog.has_own_appearance(mount),
         }
     }
 
@@ -87,9 +89,10 @@ impl<'a> Stream<'a> {
         self.has_hls.then(|| self.url(base, HLS_PLAYLIST))
     }
 
-    /// The URL of the public page with this mount selected.
+    /// The URL of the mount's own page if it has its own logo or colour, or else of the shared page with it selected.
     pub(crate) fn page_url(&self, base: &str) -> String {
-        format!("{base}/?mount={}", query_value(self.mount.as_str()))
+        let parameter = if self.has_own_page { "station" } else { "mount" };
+        format!("{base}/?{parameter}={}", query_value(self.mount.as_str()))
     }
 }
 

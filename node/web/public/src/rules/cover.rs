@@ -1,9 +1,11 @@
 //! Chooses the picture for a song or a mount.
 
 use autoradio_icy::target::percent_encode;
-use autoradio_machine::{Catalog, FileName, MountName, library::TrackId, show::Show};
+use autoradio_machine::{Catalog, FileName, MountName, Picture, library::TrackId, show::Show};
 use autoradio_text::Title;
 use url::Url;
+
+use super::broadcast::query_value;
 
 /// The path of the picture for mounts without a cover.
 pub(crate) const DEFAULT_PATH: &str = "/static/public/cover.png";
@@ -17,19 +19,30 @@ pub(crate) enum Cover {
     Remote(String),
     /// An uploaded file, and the listed mount whose setting names it.
     File(MountName, FileName),
-    /// The path of a track's or a show's cover.
+    /// The path of a logo, or of a track's or a show's cover.
     Path(String),
     Default,
 }
 
 impl Cover {
-    /// The mount's `cover` setting. A transcoded mount without one has the cover of its input.
+    /// The mount's `cover` setting, or else its logo. A transcoded mount without one has the cover of its input.
     pub(crate) fn of_mount(catalog: &Catalog, name: &MountName) -> Self {
         let configured = catalog.ruling_mounts(name).into_iter().find_map(|(name, mount)| match mount.cover_file() {
             Some(file) => Some(Self::File(name.clone(), file)),
             None => web_url(mount.cover.as_deref()?).map(|url| Self::Remote(url.into())),
         });
-        configured.unwrap_or(Self::Default)
+        configured.or_else(|| Self::logo(catalog, Some(name))).unwrap_or(Self::Default)
+    }
+
+    /// The logo of a mount, or of the whole site.
+    pub(crate) fn logo(catalog: &Catalog, mount: Option<&MountName>) -> Option<Self> {
+        match (catalog.logo(mount)?, mount.filter(|_| catalog.logo(mount) != catalog.logo(None))) {
+            (Picture::Remote(url), _) => web_url(url).map(|url| Self::Remote(url.into())),
+            (Picture::File(_), None) => Some(Self::Path("/api/logo".into())),
+            (Picture::File(_), Some(mount)) => {
+                Some(Self::Path(format!("/api/logo?mount={}", query_value(mount.as_str()))))
+            }
+        }
     }
 
     /// The own cover of a show of `mount`.

@@ -53,6 +53,7 @@ pub(crate) struct Words {
     pub(crate) live_with: String,
     pub(crate) on_air: String,
     pub(crate) off_air: String,
+    pub(crate) technical: String,
     pub(crate) listen_in_app: String,
     pub(crate) watch_in_app: String,
     pub(crate) app_hint: String,

@@ -98,9 +98,10 @@ impl<'a> ListenAgain<'a> {
         let (mount, episode) = (self.source.mount, &public.episode);
         let minutes = ((episode.clip().length_ms() + 30_000) / 60_000).max(1);
         let has_chapters = !episode.untrimmed_chapters.is_empty();
+        let own_cover = autoradio_podcast::episode_cover_path(mount, show, public).map(Cover::Path);
         html! {
             li {
-                (self.cover(show))
+                @if let Some(cover) = &own_cover { (picture(cover, "thumb")) } @else { (self.cover(show)) }
                 div.text {
                     p.title dir="auto" { (public.title) }
                     p.muted {

@@ -25,8 +25,9 @@ pub(super) fn shared_head(title: &str, color: Option<Color>) -> Markup {
         meta name="color-scheme" content="light dark";
         title { (title) }
         link rel="stylesheet" href="/static/public/page.css";
+        // The script changes this link when the listener chooses another station.
+        link id="colors" rel="stylesheet" href=[color.map(Color::style_sheet_path)];
         @if let Some(color) = color {
-            link rel="stylesheet" href=(color.style_sheet_path());
             meta name="theme-color" content=(color);
         }
         script src="/static/public/page.js" type="module" {}

@@ -23,7 +23,8 @@ pub(crate) struct Page<'a> {
     pub(crate) base: &'a str,
     pub(crate) timezone: TimeZone,
     pub(crate) color: Option<Color>,
-    /// The name of the whole site.
+    pub(crate) logo: Option<Cover>,
+    /// The name of the whole site, or of the station on its own page.
     pub(crate) name: String,
     pub(crate) query: &'a Query,
     pub(crate) words: &'a Words,
@@ -40,6 +41,7 @@ pub(crate) struct Page<'a> {
 impl Page<'_> {
     pub(crate) fn render(&self) -> String {
         let (words, language) = (self.words, self.query.language);
+        let home = self.selected.filter(|_| self.query.is_own_page).map(|(it, _)| it.station.default_mount.as_str());
         let page = html! {
             (DOCTYPE)
             html lang=(language.code()) {
@@ -47,7 +49,12 @@ impl Page<'_> {
                 body {
                     div id="page" {
                         header {
-                            h1 { a href=(self.query.only(None).url()) { (self.name) } }
+                            h1 {
+                                a href=(self.query.only(home).url()) {
+                                    @if let Some(logo) = &self.logo { (picture(logo, "logo")) }
+                                    bdi { (self.name) }
+                                }
+                            }
                             @if self.directory.is_shown() { a.chip href="#streams" { (words.all_streams) } }
                         }
                         main {
@@ -92,7 +99,7 @@ impl Page<'_> {
             meta property="og:description" content=(description);
             meta property="og:image" content=(cover.url(self.base));
             meta name="twitter:card" content="summary";
-            link rel="icon" href=(cover.url(""));
+            link rel="icon" href=(self.logo.as_ref().unwrap_or(cover).url(""));
         }
     }
 
@@ -102,9 +109,10 @@ impl Page<'_> {
             div { @if broadcast.takes_requests { (panel::render(broadcast.station, self.words)) } }
             div { @if let Some(week) = &self.week { (week.render(&self.words.schedule, self.base)) } }
             div { @if let Some(episodes) = &self.listen_again { (episodes.render(self.query, &self.timezone)) } }
-            div.columns {
-                (self.recent_songs(broadcast))
-                div.stack {
+            (self.recent_songs(broadcast))
+            details.technical {
+                summary { (self.words.technical) }
+                div.columns {
                     (self.app_links(broadcast, stream))
                     (embed::codes(stream, self.week.is_some(), self.base, self.words))
                 }
@@ -114,7 +122,7 @@ impl Page<'_> {
 
     fn recent_songs(&self, broadcast: &Broadcast<'_>) -> Markup {
         html! {
-            section.panel aria-labelledby="recent" {
+            section.panel.recent aria-labelledby="recent" {
                 h2 id="recent" { (self.words.recent) }
                 @if broadcast.history.is_empty() {
                     p.muted { (self.words.recent_empty) }

@@ -13,6 +13,8 @@ pub(super) const PARAMETER_CHARS_MAX: usize = 256;
 pub(crate) struct Query {
     /// `mount`: the mount to show at the top.
     pub(crate) mount: Option<String>,
+    /// Whether `station` named the mount. The page then shows no other station.
+    pub(crate) is_own_page: bool,
     /// `q`: words that a listed station must contain.
     pub(crate) search: String,
     /// `page`: the page of stations, counted from 1.
@@ -30,8 +32,10 @@ impl Query {
     pub(crate) fn of(head: &RequestHead) -> Self {
         let text = |name| head.parameter(name).map(|text| first_chars(text.trim(), PARAMETER_CHARS_MAX).to_owned());
         let page = |name| text(name).and_then(|page| page.parse().ok()).unwrap_or(1);
+        let [mount, station] = ["mount", "station"].map(|name| text(name).filter(|mount| !mount.is_empty()));
         Self {
-            mount: text("mount").filter(|mount| !mount.is_empty()),
+            is_own_page: station.is_some(),
+            mount: station.or(mount),
             search: text("q").unwrap_or_default(),
             page: page("page"),
             show: text("show").and_then(|id| id.parse().ok()),
@@ -45,6 +49,7 @@ impl Query {
     pub(super) fn only(&self, mount: Option<&str>) -> Self {
         Self {
             mount: mount.map(Into::into),
+            is_own_page: self.is_own_page,
             language: self.language,
             has_language: self.has_language,
             ..Self::default()
@@ -53,8 +58,9 @@ impl Query {
 
     /// The relative URL of the page.
     pub(super) fn url(&self) -> String {
+        let name = if self.is_own_page { "station" } else { "mount" };
         let parameters = [
-            self.mount.as_ref().map(|mount| format!("mount={}", query_value(mount))),
+            self.mount.as_ref().map(|mount| format!("{name}={}", query_value(mount))),
             (!self.search.is_empty()).then(|| format!("q={}", query_value(&self.search))),
             (self.page > 1).then(|| format!("page={}", self.page)),
             self.show.map(|id| format!("show={id}")),

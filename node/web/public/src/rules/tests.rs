@@ -292,3 +292,17 @@ fn song_that_plays_twice_is_listed_twice_and_an_insert_adds_nothing() {
     let times: Vec<_> = list.plays(None).iter().map(|play| (play.song.started_ms, play.duration_ms)).collect();
     assert_eq!(times, [(9_000, 0), (1_000, 8_000)]);
 }
+
+#[test]
+fn station_with_its_own_logo_has_it_as_its_art_and_links_to_its_own_page() {
+    let mut cluster = cluster(&["/jazz.mp3"]);
+    let links = |cluster: &Example| {
+        let json = now_playing(cluster, &SongList::default());
+        json!([json["now_playing"]["song"]["art"], json["station"]["public_player_url"]])
+    };
+    cluster.view.catalog.settings = Arc::new([(autoradio_machine::Setting::StationLogo, "file:all.png".into())].into());
+    assert_eq!(links(&cluster), json!(["https://radio.test/api/logo", "https://radio.test/?mount=/jazz.mp3"]));
+    cluster.mount("/jazz.mp3").station_logo = Some("file:jazz.png".into());
+    let expected = ["https://radio.test/api/logo?mount=/jazz.mp3", "https://radio.test/?station=/jazz.mp3"];
+    assert_eq!(links(&cluster), json!(expected));
+}

@@ -156,7 +156,7 @@ fn drained_node_may_be_down_and_a_removed_node_is_not_back() {
     cluster.halted.insert(3);
     assert_eq!(cluster.run(60), NONE);
     cluster.example.member(3).drained = false;
-    assert_eq!(cluster.run(60), ["Node host3 is down"]);
+    assert_eq!(cluster.run(60), ["Server host3 is down"]);
     cluster.example.view.catalog.members.remove(&3);
     assert_eq!(cluster.run(60), ["Resolved: host3 has been removed"]);
 }

@@ -42,10 +42,11 @@ fn survivor_of_two_nodes_reports_without_a_majority() {
     for dead in [1, 2] {
         let mut cluster = Simulation::new(2);
         cluster.halted.insert(dead);
-        let down = BTreeSet::from([format!("Node host{dead} is down"), "The cluster has no majority".into()]);
+        let down =
+            BTreeSet::from([format!("Server host{dead} is down"), "Too few servers are up to accept changes".into()]);
         assert_eq!(BTreeSet::from_iter(cluster.run(15)), down);
         cluster.restart(dead);
-        let back = [format!("Resolved: node host{dead} is back"), "Resolved: the cluster has a majority again".into()];
+        let back = [format!("Resolved: server host{dead} is back"), "Resolved: changes are accepted again".into()];
         assert_eq!(cluster.run(60), back);
         assert_eq!(cluster.received.len(), 4);
     }
@@ -91,12 +92,12 @@ fn both_sides_of_a_partition_report_and_each_recovery_arrives_once() {
         cluster.disconnect();
         let mut titles = cluster.run(30);
         titles.sort();
-        assert_eq!(titles, [DEAD_AIR, DEAD_AIR, "The cluster has no majority"]);
+        assert_eq!(titles, [DEAD_AIR, DEAD_AIR, "Too few servers are up to accept changes"]);
         cluster.cut_off.clear();
         cluster.connect("/a");
         let mut titles = cluster.run(60);
         titles.sort();
-        assert_eq!(titles, [DEAD_AIR_ENDED, "Resolved: the cluster has a majority again"]);
+        assert_eq!(titles, ["Resolved: changes are accepted again", DEAD_AIR_ENDED]);
     }
 }
 
@@ -105,13 +106,13 @@ fn node_that_is_cut_off_again_does_not_report_its_own_recovery() {
     let mut cluster = Simulation::new(3);
     cluster.alert().conditions = vec![Condition::NodeDown];
     cluster.halted.insert(1);
-    assert_eq!(cluster.run(20), ["Node host1 is down"]);
+    assert_eq!(cluster.run(20), ["Server host1 is down"]);
     cluster.restart(1);
     cluster.run(2);
     cluster.cut_off.insert(1);
-    assert_eq!(cluster.run(60), ["Node host2 is down", "Node host3 is down"]);
+    assert_eq!(cluster.run(60), ["Server host2 is down", "Server host3 is down"]);
     cluster.cut_off.clear();
-    assert!(cluster.run(60).contains(&"Resolved: node host1 is back".into()));
+    assert!(cluster.run(60).contains(&"Resolved: server host1 is back".into()));
 }
 
 #[test]
@@ -120,9 +121,9 @@ fn paused_sender_repeats_nothing_and_accuses_nobody() {
     cluster.disconnect();
     cluster.run(9);
     cluster.halted.insert(1);
-    assert_eq!(cluster.run(60), [DEAD_AIR, "Node host1 is down"]);
+    assert_eq!(cluster.run(60), [DEAD_AIR, "Server host1 is down"]);
     cluster.halted.clear();
-    assert_eq!(cluster.run(60), ["Resolved: node host1 is back"]);
+    assert_eq!(cluster.run(60), ["Resolved: server host1 is back"]);
 }
 
 #[test]

@@ -150,7 +150,7 @@ fn playlist_that_would_not_play_as_meant_gets_a_warning() {
         (json!({"slots": ["Sun 10:00-12:00"], "last_date": "tomorrow"}), "not due again"),
         (
             json!({"folders": ["IDs"], "slots": ["daily 06:00-10:00"], "insert_at_times": ["10:00"]}),
-            "outside its slots",
+            "not due at any of its times",
         ),
         (json!({"jingle_every_songs": 3}), "whole library"),
         (json!({"slots": ["Tue 22:00-02:00"], "last_date": "yesterday"}), ""),

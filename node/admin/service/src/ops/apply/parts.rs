@@ -3,7 +3,7 @@
 use autoradio_cluster::password;
 use autoradio_machine::{Dj, Level, Mount, MountName, UniqueId, show::Show};
 use autoradio_placement::ClusterView;
-use autoradio_proto::admin::{DjSettings, MountChange, ShowSettings, WantedDj, WantedMount};
+use autoradio_proto::admin::{DjSettings, MountChange, SettingChange, ShowSettings, WantedDj, WantedMount};
 use autoradio_schedule::{self as schedule, Clock, Schedule, warnings};
 use autoradio_settings::{Resource, omitted};
 use tonic::Status;
@@ -16,6 +16,7 @@ use crate::{
     djs,
     settings::check_username,
     shows::{check_no_audio, with_track_id},
+    users::check_given_hash,
 };
 
 /// The things that are needed to plan a mount's parts.
@@ -47,7 +48,7 @@ impl Parts<'_> {
 
     fn plan_djs(&self, mount: &mut Mount, wanted: &[WantedDj], report: &mut Report) -> Result<(), Status> {
         check_unique(wanted.iter().map(|dj| self.subject("dj", &dj.name)), str::to_owned)?;
-        for WantedDj { name, settings } in wanted {
+        for WantedDj { name, settings, password_hash } in wanted {
             let (subject, settings) = (self.subject("dj", name), settings.clone().unwrap_or_default());
             check_username(name).map_err(|reason| subject.rejected(reason))?;
             if *name == mount.username {
@@ -55,6 +56,10 @@ impl Parts<'_> {
             }
             let before = mount.djs.get(name).cloned();
             let (password, base) = match before.clone() {
+                dj if !password_hash.is_empty() => {
+                    check_given_hash(password_hash, self.level).map_err(|reason| subject.rejected(reason))?;
+                    (String::new(), Dj { password_hash: password_hash.clone(), ..dj.unwrap_or_default() })
+                }
                 Some(dj) => (String::new(), dj),
                 None => password::generate()
                     .map(|(password, password_hash)| (password, Dj { password_hash, ..Dj::default() }))?,
@@ -65,7 +70,11 @@ impl Parts<'_> {
                 continue;
             }
             let old = before.as_ref().map_or_else(DjSettings::default, Dj::read);
-            let change = subject.saved(before.is_some(), difference::of_settings(&old, &dj.read()));
+            let mut changes = difference::of_settings(&old, &dj.read());
+            if before.as_ref().is_some_and(|before| before.password_hash != dj.password_hash) {
+                changes.push(SettingChange { name: "password".into(), old: String::new(), new: "(changed)".into() });
+            }
+            let change = subject.saved(before.is_some(), changes);
             report
                 .changes
                 .push(MountChange { password: if self.dry_run { String::new() } else { password }, ..change });

@@ -14,6 +14,7 @@ use autoradio_text::{InvalidValue, Message};
 use tonic::Status;
 
 use super::{
+    aliases,
     difference::difference,
     downloads::{self, DownloadStep},
     lists::{self, PlaylistStep},
@@ -38,11 +39,12 @@ pub(super) struct Plan {
     pub(super) mounts: Vec<Step>,
     pub(super) playlists: Vec<PlaylistStep>,
     pub(super) downloads: Vec<DownloadStep>,
+    pub(super) aliases: Vec<crate::aliases::plan::Step>,
     /// The new list of alerts, and how it differs.
     pub(super) alerts: Option<(Vec<Alert>, Vec<MountChange>)>,
     pub(super) unchanged: usize,
     pub(super) warnings: Vec<String>,
-    /// The configuration afterwards, apart from passwords and alerts.
+    /// The configuration afterwards, apart from passwords, alerts and aliases.
     pub(super) after: Catalog,
 }
 
@@ -88,9 +90,7 @@ pub(super) fn plan(
     }
     // Do not prune the AAC copy of an HLS mount: no file lists it. The cluster deletes the copy when its mount turns
     // `hls-aac` off.
-    // A file with only playlists, downloads or alerts has no list of mounts.
-    let has_lists = request.playlists.is_some() || request.downloads.is_some() || request.alerts.is_some();
-    let has_mounts = !listed.is_empty() || !has_lists;
+    let has_mounts = !listed.is_empty() || !has_other_lists(request);
     let is_pruned =
         |name, mount| request.prune && has_mounts && !listed.contains(name) && !aac_sibling::is_sibling(mount);
     for (name, _) in view.catalog.mounts.iter().filter(|(name, mount)| is_pruned(*name, mount)) {
@@ -109,13 +109,20 @@ pub(super) fn plan(
         Some(wanted) => downloads::plan(&mut after.catalog, &wanted.items, request.prune, &mut report)?,
         None => Vec::new(),
     };
+    let aliases = request.aliases.as_ref().map(|wanted| aliases::plan(&after, request, &wanted.items, &mut report));
+    let aliases = aliases.transpose()?.unwrap_or_default();
     unchanged += report.unchanged;
     warnings.append(&mut report.warnings);
     let alerts = request.alerts.as_ref().map(|wanted| lists::plan_alerts(&after.catalog, &wanted.items, request.prune));
     let alerts = alerts.transpose()?.inspect(|(_, report)| unchanged += report.unchanged);
     let alerts = alerts.map(|(all, report)| (all, report.changes)).filter(|(_, changes)| !changes.is_empty());
     check_all(view, &after)?;
-    Ok(Plan { mounts, playlists, downloads, alerts, unchanged, warnings, after: after.catalog })
+    Ok(Plan { mounts, playlists, downloads, aliases, alerts, unchanged, warnings, after: after.catalog })
+}
+
+/// A file with only such lists has no list of mounts.
+fn has_other_lists(request: &ApplyMountsRequest) -> bool {
+    request.playlists.is_some() || request.downloads.is_some() || request.alerts.is_some() || request.aliases.is_some()
 }
 
 /// The mount with its own wanted settings.

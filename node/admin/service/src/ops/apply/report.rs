@@ -4,7 +4,7 @@ use autoradio_proto::admin::{MountChange, SettingChange};
 use autoradio_text::Message;
 use tonic::Status;
 
-/// One DJ, show, playlist, download or alert of a request.
+/// One DJ, show, playlist, download, alert or alias of a request.
 #[derive(Clone, Copy)]
 pub(super) struct Subject<'a> {
     /// The mount of a DJ, a show or a download.

@@ -7,8 +7,8 @@ use autoradio_machine::{
     library::{Playlist, Track, TrackId},
 };
 use autoradio_proto::admin::{
-    PlaylistContent, WantedAlert, WantedAlerts, WantedDj, WantedDjs, WantedDownload, WantedDownloads, WantedMount,
-    WantedPlaylist, WantedPlaylists, WantedShows,
+    PlaylistContent, WantedAlert, WantedAlerts, WantedAliases, WantedDj, WantedDjs, WantedDownload, WantedDownloads,
+    WantedMount, WantedPlaylist, WantedPlaylists, WantedShows,
 };
 use autoradio_schedule::Clock;
 use jiff::tz::TimeZone;
@@ -27,7 +27,11 @@ fn station() -> ApplyMountsRequest {
         name: "/live.mp3".into(),
         settings: from_value(json!({"playlist": ["night"]})).unwrap(),
         djs: Some(WantedDjs {
-            items: vec![WantedDj { name: "anna".into(), settings: from_value(json!({"priority": 5})).unwrap() }],
+            items: vec![WantedDj {
+                name: "anna".into(),
+                settings: from_value(json!({"priority": 5})).unwrap(),
+                ..WantedDj::default()
+            }],
         }),
         shows: Some(WantedShows { items: from_value(shows).unwrap() }),
         ..WantedMount::default()
@@ -57,7 +61,14 @@ fn apply(view: &mut ClusterView, request: &ApplyMountsRequest) -> Result<Vec<Str
     let mut changes: Vec<_> = plan.mounts.into_iter().flat_map(|step| step.changes).collect();
     changes.extend(plan.playlists.into_iter().map(|step| step.change));
     changes.extend(plan.downloads.into_iter().map(|step| step.change));
+    changes.extend(plan.aliases.iter().map(|step| aliases::change(&plan.after, step)));
     view.catalog = plan.after;
+    for step in plan.aliases {
+        match step.after {
+            Some(alias) => view.catalog.aliases.insert(step.address, alias.into()),
+            None => view.catalog.aliases.remove(&step.address),
+        };
+    }
     if let Some((alerts, alert_changes)) = plan.alerts {
         view.catalog.alerts = Arc::from(alerts);
         changes.extend(alert_changes);
@@ -226,8 +237,41 @@ fn changes_have_the_warnings_of_the_single_commands() {
     let warnings =
         plan(&view, &request, Some(&Clock { zone: TimeZone::UTC, now_ms: 0 }), Level::LATEST).unwrap().warnings;
     let expected = [
-        "/live.mp3: show \"Jazz\": anna has no show or slot any more, and may now send at any time",
+        "/live.mp3: show \"Jazz\": anna has no show or time any more, and may now send at any time",
         "playlist \"night\": the folder Jaz has no tracks for this playlist yet",
     ];
     assert_eq!(warnings, expected);
+}
+
+#[test]
+fn aliases_may_name_a_new_show_and_are_pruned_without_the_mounts() {
+    let list = |items| Some(WantedAliases { items: from_value(items).unwrap() });
+    let stream = json!({"address": ":8005/", "mount": "/live.mp3"});
+    let feed = json!({"address": "/feed", "mount": "/live.mp3", "kind": "feed", "show": "jazz"});
+    let mut view = ClusterView::default();
+    let changes = apply(&mut view, &ApplyMountsRequest { aliases: list(json!([stream, feed])), ..station() }).unwrap();
+    assert!(changes.contains(&"create alias /feed".to_owned()), "{changes:?}");
+    let exported = ApplyMountsRequest { aliases: export(&view.catalog).aliases, prune: true, ..Default::default() };
+    assert_eq!(apply(&mut view, &exported).unwrap(), [""; 0]);
+    let fewer = ApplyMountsRequest { aliases: list(json!([stream])), ..exported };
+    assert_eq!(apply(&mut view, &fewer).unwrap(), ["delete alias /feed"]);
+    let typo = ApplyMountsRequest { aliases: list(json!([{"address": "/x", "mount": "/lve.mp3"}])), ..fewer };
+    assert!(apply(&mut view, &typo).unwrap_err().message().contains("there is no mount /lve.mp3"));
+}
+
+#[test]
+fn dj_takes_an_existing_hash_and_keeps_it_when_none_is_given() {
+    let hash = |passes: u32| format!("$argon2id$v=19$m=65536,t={passes},p=1${}${}", "A".repeat(22), "A".repeat(43));
+    let mut view = ClusterView::default();
+    let mut stored_after = |given: &str| {
+        let mut request = station();
+        request.mounts[0].djs.as_mut().unwrap().items[0].password_hash = given.into();
+        apply(&mut view, &request).map_err(|status| status.message().to_owned())?;
+        Ok::<_, String>(view.catalog.mounts.values().next().unwrap().djs["anna"].password_hash.clone())
+    };
+    assert_eq!(stored_after(&hash(4)), Ok(hash(4)));
+    assert_eq!(stored_after(""), Ok(hash(4)));
+    assert_eq!(stored_after(&hash(3)), Ok(hash(3)));
+    assert!(stored_after(&hash(5)).unwrap_err().contains("costs too much"));
+    assert!(stored_after("plain text").unwrap_err().contains("is not a password hash"));
 }

@@ -69,7 +69,7 @@ impl<'a> Planner<'a> {
                 day.start,
                 "gap",
                 None,
-                "no playlist has songs, so playout is off air outside the shows".into(),
+                "no playlist has music, so the mount is off air outside the shows".into(),
             );
         }
         for name in self.inputs.mount.playlist.iter().map(|it| &it.name) {
@@ -106,7 +106,7 @@ impl<'a> Planner<'a> {
             let whole_day = day.end.saturating_sub(24 * 3_600_000)..day.end;
             let is_due = due_periods(playlist, self.inputs.zone, day).iter().any(|it| it.end <= day.end);
             if is_due && !times.iter().any(|ms| whole_day.contains(ms)) {
-                let message = format!("{name} does not air, because none of its times is within its slots on this day");
+                let message = format!("{name} does not air, because it is not due at any of its times on this day");
                 problems.add(day.start, "missed", Some(name), message);
             }
             for due_ms in times.iter().filter(|ms| day.contains(*ms) && !served.contains(&(Some(*name), **ms))) {

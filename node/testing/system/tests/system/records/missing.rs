@@ -22,7 +22,7 @@ fn audio_that_no_node_has_is_named_until_it_is_back() {
     add_track(&cluster, 1, "Old", 3);
 
     let is_reported =
-        || cluster.status(1)["problems"].to_string().contains("No reachable node has the audio of 2 tracks");
+        || cluster.status(1)["problems"].to_string().contains("No reachable server has the audio of 2 tracks");
     wait_for("the status reports the loss", is_reported);
     let listed = fail(&cluster, 1, "library missing");
     assert!(listed.contains("Old/2.wav") && listed.contains(&format!("restore --from {good}")), "{listed}");

@@ -184,7 +184,7 @@ fn track_obstacle(library: &Library, due: &Due) -> Option<&'static str> {
     let playlist = library.playlist_for(due.supplier(), &due.mount)?;
     let tracks = library.members(playlist, due.time_ms);
     if !playlist.clock.is_empty() {
-        Some("none of its steps was within its slots and dates")
+        Some("none of its steps was due at that time")
     } else if tracks.is_empty() {
         Some("its playlist had no track")
     } else {
@@ -316,7 +316,7 @@ mod tests {
 
     #[test]
     fn break_whose_steps_have_ended_has_that_reason() {
-        let reason = "none of its steps was within its slots and dates".into();
+        let reason = "none of its steps was due at that time".into();
         assert_eq!(orders_of_break(&["ended"], 9), [("/news".into(), 0, reason)]);
     }
 

@@ -1,0 +1,128 @@
+//! Keeps a record open in the history for each state and incident that this node observes as a witness.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use autoradio_events::history::{Note, NoteKind, Observer, PartGuard};
+use autoradio_machine::MountName;
+
+use crate::rules::{MountState, Observation, OpenAlert, SILENT_SOURCE};
+
+/// After a longer time between two polls, this process was paused and has observed nothing meanwhile.
+const PAUSE_MS: u64 = 5_000;
+
+/// The open records.
+#[derive(Default)]
+pub(crate) struct Notes {
+    mounts: BTreeMap<MountName, (MountState, PartGuard)>,
+    alerts: BTreeMap<OpenAlert, PartGuard>,
+    polled_ms: u64,
+}
+
+fn is_same(known: &MountState, state: &MountState) -> bool {
+    (known.kind, &known.cause, &known.show, known.silent_for_ms.is_some())
+        == (state.kind, &state.cause, &state.show, state.silent_for_ms.is_some())
+}
+
+fn note_of(state: &MountState) -> Note {
+    let text = state.detail.as_ref().map_or_else(|| state.cause.clone(), |it| format!("{} ({it})", state.cause));
+    Note { kind: state.kind, text, show: state.show.clone(), is_for_all_mounts: false }
+}
+
+impl Notes {
+    /// `now_ms` is the time on the history's clock.
+    pub(crate) fn update(&mut self, history: &Observer, observation: &Observation, now_ms: u64) {
+        let polled_ms = std::mem::replace(&mut self.polled_ms, now_ms);
+        if now_ms.saturating_sub(polled_ms) > PAUSE_MS {
+            let records = self.mounts.values_mut().map(|(_, record)| record).chain(self.alerts.values_mut());
+            records.for_each(|record| record.set_end(polled_ms));
+            // This poll's view and ledger are still those from before the pause.
+            let was_paused = !self.mounts.is_empty();
+            self.mounts.clear();
+            self.alerts.clear();
+            if was_paused {
+                return;
+            }
+        }
+        self.mounts.retain(|mount, _| observation.mounts.contains_key(mount));
+        for (mount, state) in &observation.mounts {
+            self.update_mount(history, mount, state, now_ms);
+        }
+        let open: BTreeSet<_> = observation.alerts.iter().collect();
+        self.alerts.retain(|alert, _| open.contains(alert));
+        for alert in open {
+            let mount = alert.mount.as_ref().or_else(|| observation.mounts.keys().next());
+            if let Some(mount) = mount.filter(|_| !self.alerts.contains_key(alert)) {
+                let (kind, text, is_for_all_mounts) = (alert.kind, alert.title.clone(), alert.mount.is_none());
+                let note = Note { kind, text, show: String::new(), is_for_all_mounts };
+                self.alerts.insert(alert.clone(), history.note(mount, alert.since_ms.min(now_ms), note));
+            }
+        }
+    }
+
+    fn update_mount(&mut self, history: &Observer, mount: &MountName, state: &MountState, now_ms: u64) {
+        if let Some((known, record)) = self.mounts.get_mut(mount) {
+            if is_same(known, state) {
+                return;
+            }
+            record.set_end(now_ms);
+            // Listeners heard the silence before it was detected.
+            if let Some(silent_for_ms) = state.silent_for_ms.filter(|_| known.silent_for_ms.is_none()) {
+                let note = Note { kind: NoteKind::SilentSource, text: SILENT_SOURCE.into(), ..note_of(state) };
+                history.note(mount, now_ms.saturating_sub(silent_for_ms), note).set_end(now_ms);
+            }
+        }
+        self.mounts.insert(mount.clone(), (state.clone(), history.note(mount, now_ms, note_of(state))));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use autoradio_events::history::Subject;
+
+    use super::*;
+
+    fn state(kind: NoteKind, detail: &str, silent_for_ms: Option<u64>) -> MountState {
+        MountState { kind, cause: "why".into(), detail: Some(detail.into()), show: String::new(), silent_for_ms }
+    }
+
+    /// Returns the kind, the start and the end of each record.
+    fn record(polls: &[(u64, MountState)]) -> Vec<(NoteKind, u64, Option<u64>)> {
+        let (history, mut notes) = (Observer::default(), Notes::default());
+        history.start(0);
+        for (now_ms, state) in polls {
+            let mounts = [(MountName::parse("/a").unwrap(), state.clone())].into();
+            notes.update(&history, &Observation { mounts, alerts: Vec::new() }, *now_ms);
+        }
+        let parts = history.drain().unwrap().parts.into_iter();
+        let mut found: Vec<_> = parts
+            .map(|part| match part.subject {
+                Subject::Note(note) => (note.kind, part.start_ms, part.end_ms),
+                other => panic!("{other:?}"),
+            })
+            .collect();
+        found.sort_by_key(|(_, start_ms, _)| *start_ms);
+        found
+    }
+
+    #[test]
+    fn notes_join_without_a_gap_and_a_new_error_text_begins_none() {
+        let polls = [
+            (10_000, state(NoteKind::OnAir, "", None)),
+            (10_500, state(NoteKind::Outage, "refused", None)),
+            (11_000, state(NoteKind::Outage, "timed out", None)),
+        ];
+        assert_eq!(record(&polls), [(NoteKind::OnAir, 10_000, Some(10_500)), (NoteKind::Outage, 10_500, None)]);
+    }
+
+    #[test]
+    fn paused_node_notes_nothing_about_its_pause() {
+        let polls = [10_000, 10_500, 70_000, 70_500].map(|now_ms| (now_ms, state(NoteKind::OnAir, "", None)));
+        assert_eq!(record(&polls), [(NoteKind::OnAir, 10_000, Some(10_500)), (NoteKind::OnAir, 70_500, None)]);
+    }
+
+    #[test]
+    fn silence_is_dated_back_to_its_start() {
+        let polls = [(50_000, state(NoteKind::OnAir, "", None)), (50_500, state(NoteKind::OnAir, "", Some(10_000)))];
+        assert_eq!(record(&polls)[0], (NoteKind::SilentSource, 40_500, Some(50_500)));
+    }
+}

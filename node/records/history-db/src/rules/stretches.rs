@@ -1,0 +1,221 @@
+//! Combines a mount's source sessions with the witnesses' notes into stretches that cover a period without gaps.
+
+use std::ops::Range;
+
+use crate::{
+    day_log::{AirTime, AlertRow, MAX_ENTRY_NAMES, OnAir, Stretch},
+    record::Source,
+};
+
+/// A gap of up to this length is a hand-over between sources, if the witnesses saw no outage. Buffers cover it.
+const HAND_OVER_MS_MAX: i64 = 2_000;
+/// Witnesses notice a loss of audio within this time after the last record of its source.
+const NOTICED_WITHIN_MS: i64 = 10_000;
+/// A witness's note can outlast its state by this time.
+const NOTE_LAG_MS: i64 = 3_000;
+/// The number of latest parts that a new part is compared with.
+const RECENT: usize = 8;
+const UNOBSERVED: &str = "no server was running, or none kept records";
+const RECORDS_MISSING: &str = "the records of the server that had the source are missing";
+const SILENT_FALLBACK: &str = "the fallback is silence";
+
+/// A source session or a note. A note has its kind in `kind`, its text in `agent`, and its show in `dj`.
+pub(crate) type Part = (Range<i64>, Source);
+
+/// Adds a part, or extends an equal one that another node has recorded. Parts must arrive in order of start time.
+pub(crate) fn add_part(parts: &mut Vec<Part>, (period, source): Part) {
+    let mut recent = parts.iter_mut().rev().take(RECENT);
+    match recent.find(|(known, other)| known.end >= period.start && *other == source) {
+        Some((known, _)) => known.end = known.end.max(period.end),
+        None => parts.push((period, source)),
+    }
+}
+
+/// A mount's state in a note. If witnesses disagree, the greater state wins: one that sees audio has the better view.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Noted {
+    Idle,
+    Outage,
+    OnAir,
+    SilentSource,
+}
+
+fn noted(note: &Source) -> Option<Noted> {
+    match note.kind.as_str() {
+        "idle" => Some(Noted::Idle),
+        "outage" => Some(Noted::Outage),
+        "on-air" => Some(Noted::OnAir),
+        "silent-source" => Some(Noted::SilentSource),
+        _ => None,
+    }
+}
+
+fn audio_of(source: &Source) -> (OnAir, &str) {
+    match source.kind.as_str() {
+        "playout" => (OnAir::Playlist, ""),
+        "dj" => (OnAir::Dj, &source.dj),
+        "relay" => (OnAir::Relay, ""),
+        "transcoder" => (OnAir::Transcoder, &source.agent),
+        "fallback" if source.agent == "silence" => (OnAir::Silence, ""),
+        "fallback" => (OnAir::Fallback, &source.agent),
+        _ => (OnAir::Encoder, ""),
+    }
+}
+
+fn is_live(on_air: OnAir) -> bool {
+    matches!(on_air, OnAir::Dj | OnAir::Encoder | OnAir::Relay | OnAir::Transcoder)
+}
+
+/// Walks through parts in order of time.
+struct Cursor<'a> {
+    later: &'a [Part],
+    current: Vec<&'a Part>,
+}
+
+impl<'a> Cursor<'a> {
+    /// The parts that contain a time, oldest first. The times must not decrease.
+    fn at(&mut self, time_ms: i64) -> impl Iterator<Item = &'a Source> {
+        let (begun, later) = self.later.split_at(self.later.partition_point(|(period, _)| period.start <= time_ms));
+        self.later = later;
+        self.current.extend(begun);
+        self.current.retain(|(period, _)| period.end > time_ms);
+        self.current.iter().copied().map(|(_, source)| source)
+    }
+}
+
+/// Describes a period in which no record begins or ends.
+fn describe(period: Range<i64>, source: Option<&Source>, note: Option<&Source>) -> Stretch {
+    let (state, text) = (note.and_then(noted), note.map_or("", |note| note.agent.as_str()));
+    let is_lasting = period.end - period.start > NOTE_LAG_MS;
+    let (on_air, name, cause) = match (source.map(audio_of), state) {
+        (Some((on_air, _)), Some(Noted::SilentSource)) if is_live(on_air) => (OnAir::Silence, "", text),
+        (Some((OnAir::Silence, _)) | None, Some(Noted::Idle)) => (OnAir::Idle, "", text),
+        (Some((OnAir::Silence, _)), None) => (OnAir::Silence, "", SILENT_FALLBACK),
+        (Some((OnAir::Silence, _)), _) | (None, Some(Noted::SilentSource)) => (OnAir::Silence, "", text),
+        (Some((OnAir::Fallback, name)), Some(Noted::OnAir)) => (OnAir::Fallback, name, text),
+        (Some((OnAir::Playlist, _)), Some(Noted::OnAir)) if is_lasting => (OnAir::Playlist, "", text),
+        (Some((on_air, name)), _) => (on_air, name, ""),
+        (None, Some(Noted::Outage)) => (OnAir::OffAir, "", text),
+        (None, Some(Noted::OnAir)) => (OnAir::Unknown, "", RECORDS_MISSING),
+        (None, None) => (OnAir::Unknown, "", UNOBSERVED),
+    };
+    Stretch {
+        period,
+        on_air,
+        name: name.to_owned(),
+        show: note.map(|note| note.dj.clone()).unwrap_or_default(),
+        causes: (!cause.is_empty()).then(|| cause.to_owned()).into_iter().collect(),
+        playlists: Vec::new(),
+        titles: 0,
+        began_earlier: false,
+        continues: false,
+    }
+}
+
+pub(super) fn add_name(names: &mut Vec<String>, name: &str) {
+    if !name.is_empty() && names.len() < MAX_ENTRY_NAMES && names.iter().all(|known| known != name) {
+        names.push(name.to_owned());
+    }
+}
+
+fn is_unexplained(stretch: &Stretch) -> bool {
+    stretch.on_air == OnAir::Unknown && stretch.causes.iter().all(|cause| cause == RECORDS_MISSING)
+}
+
+fn length_ms(stretch: &Stretch) -> i64 {
+    stretch.period.end - stretch.period.start
+}
+
+/// Appends a stretch, or joins it to the last one. An outage stays one stretch across shows and changes of its cause.
+fn append(all: &mut Vec<Stretch>, next: Stretch) {
+    let is_continued = |last: &&mut Stretch| {
+        (last.on_air.is_outage() && next.on_air.is_outage())
+            || ((last.on_air, &last.name) == (next.on_air, &next.name)
+                && (last.show == next.show || !last.on_air.has_audio())
+                && is_unexplained(last) == is_unexplained(&next))
+    };
+    let Some(last) = all.last_mut().filter(is_continued) else { return all.push(next) };
+    if length_ms(&next) > length_ms(last) {
+        last.on_air = next.on_air;
+    }
+    if last.show.is_empty() {
+        last.show = next.show;
+    }
+    last.period.end = next.period.end;
+    next.causes.iter().for_each(|cause| add_name(&mut last.causes, cause));
+}
+
+/// Assigns the moments in which a source had stopped, but the witnesses had not noticed that yet.
+fn settle_gaps(stretches: Vec<Stretch>) -> Vec<Stretch> {
+    let (mut all, mut rest) = (Vec::<Stretch>::new(), stretches.into_iter().peekable());
+    while let Some(stretch) = rest.next() {
+        if is_unexplained(&stretch) {
+            let is_noticed = |next: &&mut Stretch| next.on_air.is_outage() || next.on_air == OnAir::Idle;
+            if let Some(next) = rest.peek_mut().filter(is_noticed).filter(|_| length_ms(&stretch) <= NOTICED_WITHIN_MS)
+            {
+                next.period.start = stretch.period.start;
+                continue;
+            }
+            if let Some(last) = all.last_mut().filter(|_| length_ms(&stretch) <= HAND_OVER_MS_MAX) {
+                last.period.end = stretch.period.end;
+                continue;
+            }
+        }
+        append(&mut all, stretch);
+    }
+    all
+}
+
+/// Divides a period into stretches. Both lists are in order of start time.
+pub(crate) fn stretches(period: &Range<i64>, sources: &[Part], notes: &[Part]) -> Vec<Stretch> {
+    let edges = sources.iter().chain(notes).flat_map(|(part, _)| [part.start, part.end]).chain([period.start]);
+    let mut edges: Vec<_> = edges.filter(|edge| period.contains(edge)).chain([period.end]).collect();
+    edges.sort_unstable();
+    edges.dedup();
+    let [mut sources, mut notes] = [sources, notes].map(|later| Cursor { later, current: Vec::new() });
+    let mut all = Vec::new();
+    for (&start_ms, &end_ms) in edges.iter().zip(edges.iter().skip(1)) {
+        // Sessions overlap in a partition, where the side without the live source plays a stand-in.
+        let rank = |on_air: OnAir| (is_live(on_air), on_air == OnAir::Playlist, on_air.has_audio());
+        let source = sources.at(start_ms).max_by_key(|source| rank(audio_of(source).0));
+        let note = notes.at(start_ms).filter(|note| noted(note).is_some()).max_by_key(|note| noted(note));
+        append(&mut all, describe(start_ms..end_ms, source, note));
+    }
+    settle_gaps(all)
+}
+
+/// Adds up the parts of the stretches that lie within a period.
+pub(crate) fn air_time(period: Range<i64>, stretches: &[Stretch]) -> AirTime {
+    let mut total = AirTime::default();
+    for stretch in stretches {
+        let length_ms = (stretch.period.end.min(period.end) - stretch.period.start.max(period.start)).max(0);
+        match stretch.on_air {
+            OnAir::Silence | OnAir::OffAir => total.outage_ms += length_ms,
+            OnAir::Idle => total.idle_ms += length_ms,
+            OnAir::Unknown => total.unknown_ms += length_ms,
+            _ => total.on_air_ms += length_ms,
+        }
+        total.fallback_ms += if stretch.on_air == OnAir::Fallback { length_ms } else { 0 };
+        total.outages += u32::from(stretch.on_air.is_outage() && length_ms > 0);
+    }
+    AirTime { period, ..total }
+}
+
+/// The incidents among the notes, oldest first. Each witness and each receiver has its own note of an incident.
+pub(crate) fn alerts<'a>(notes: impl Iterator<Item = &'a Part>) -> Vec<AlertRow> {
+    let mut notes: Vec<_> = notes.filter(|(_, it)| matches!(it.kind.as_str(), "alert" | "undelivered-alert")).collect();
+    notes.sort_by_key(|(period, note)| (&note.agent, period.start));
+    let mut rows = Vec::<AlertRow>::new();
+    for (period, note) in notes {
+        let is_delivered = note.kind == "alert";
+        match rows.last_mut().filter(|row| row.title == note.agent && row.period.end >= period.start) {
+            Some(row) => {
+                row.period.end = row.period.end.max(period.end);
+                row.is_delivered |= is_delivered;
+            }
+            None => rows.push(AlertRow { period: period.clone(), title: note.agent.clone(), is_delivered }),
+        }
+    }
+    rows.sort_by_key(|row| row.period.start);
+    rows
+}
