@@ -19,9 +19,9 @@ NETWORKS = {
     "loopback": None,
     "20 Mbit/s, 30 ms": {"latency": 30, "downloadThroughput": 2_500_000, "uploadThroughput": 625_000},
 }
-# Resolves after the first frame that shows the mounts, the nodes and the chart.
+# Resolves after the first frame that shows the studio, the mounts and the chart.
 RENDERED = """window.rendered = new Promise(resolve => {
-    const parts = ["[aria-label=Mounts] tbody tr", "[aria-label=Nodes] tbody tr", ".chart-line"];
+    const parts = [".deck-title", "[aria-label=Mounts] tbody tr", ".chart-line"];
     new MutationObserver(() => {
         if (!parts.every(part => document.querySelector(part))) return;
         requestAnimationFrame(() => setTimeout(() => resolve(performance.now())));
@@ -43,7 +43,7 @@ class OverviewBenchmark(support.BrowserTest):
             self.cluster.radioctl("apply", "--file", "-", stdin="".join(tables))
 
     def load(self, cookies, network):
-        """Returns the bytes received, with 300 per header, and the milliseconds until the overview is rendered."""
+        """Returns the bytes received, with 300 per header, and the milliseconds until the first page is rendered."""
         page = self.new_page(storage_state=cookies)
         if network:
             devtools = page.context.new_cdp_session(page)

@@ -28,6 +28,8 @@ TIMEOUT_S = 40
 REMOTE_ADDRESS = "192.0.2.1"
 DESKTOP = {"width": 1280, "height": 800}
 PHONE = {"width": 390, "height": 844}
+CHROMIUM_FLAGS = ["--use-fake-device-for-media-stream", "--use-fake-ui-for-media-stream", "--no-proxy-server"]
+CHROMIUM_FLAGS += ["--autoplay-policy=no-user-gesture-required", "--disable-gpu"]
 JSON = {"Content-Type": "application/json"}
 # Text that runs a script, or adds an element, if a page treats it as HTML.
 MARKUP = '<img src=x onerror="window.injected=1"><b>&amp;'
@@ -122,9 +124,7 @@ class BrowserTest(ClusterTest):
         super().setUpClass()
         playwright = sync_playwright().start()
         cls.addClassCleanup(playwright.stop)
-        flags = ["--use-fake-device-for-media-stream", "--use-fake-ui-for-media-stream", "--no-proxy-server"]
-        flags += ["--autoplay-policy=no-user-gesture-required", "--disable-gpu"]
-        cls.browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=flags)
+        cls.browser = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=CHROMIUM_FLAGS)
         cls.addClassCleanup(cls.browser.close)
 
     def new_page(self, viewport=DESKTOP, **options):
@@ -157,6 +157,16 @@ class BrowserTest(ClusterTest):
         serious = [it for it in violations if it["impact"] in ("serious", "critical")]
         found = [(it["id"], node["html"], node["failureSummary"]) for it in serious for node in it["nodes"]]
         self.assertFalse(found, page.url)
+
+    def check_layout(self, page, name):
+        """Checks a dark phone and a light desktop. AUTORADIO_SCREENSHOTS names a folder for pictures."""
+        for device, viewport, scheme in (("phone", PHONE, "dark"), ("desktop", DESKTOP, "light")):
+            page.set_viewport_size(viewport)
+            page.emulate_media(color_scheme=scheme)
+            self.assertLessEqual(page.evaluate("document.documentElement.scrollWidth"), viewport["width"], name)
+            if folder := os.environ.get("AUTORADIO_SCREENSHOTS"):
+                page.screenshot(path=Path(folder, f"{name}-{device}.png"), full_page=True)
+            self.assert_accessible(page)
 
 
 def serve_from_source(route):

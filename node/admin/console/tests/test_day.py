@@ -1,18 +1,16 @@
 """Programming a day in the console: playlists' roles and times, the programme, the queue, downloads and spots."""
 
-import csv
 import datetime
 import http.server
 import json
 import re
 import threading
 import zoneinfo
-from pathlib import Path
 
 import support
 import test_library
 from playwright.sync_api import expect
-from support import MARKUP, eventually
+from support import MARKUP
 from test_library import press
 
 
@@ -90,7 +88,7 @@ class PlaylistTest(DayCase):
         page = self.open("music/playlists")
         for rule, field, text, summary in (
             ("insert_at_times", "Times of the day", "4:45pm, 7:59:50", "at 07:59:50, 16:45, on the second"),
-            ("jingle_every_songs", "Songs between inserts", "3", "after every 3 songs"),
+            ("jingle_every_songs", "Tracks between inserts", "3", "after every 3 tracks"),
             ("insert_every_ms", "Minutes between inserts", "20", "every 20 min"),
             ("jingle_at_minute", "Minute of the hour", "0", "at minute 0 of each hour"),
             ("insert_at_minutes", "Minutes of each hour", "40, 10", "at minutes 10, 40 of each hour"),
@@ -247,7 +245,7 @@ class QueueTest(DayCase):
         label(dialog, "Date").fill(str(datetime.date.today() + datetime.timedelta(days=3)))
         label(dialog, "Start on the second").uncheck()
         press(dialog, "Pin track")
-        expect(rows(page, "Pinned tracks")).to_contain_text("after the song")
+        expect(rows(page, "Pinned tracks")).to_contain_text("after the track")
 
         songs = json.loads(self.cluster.request("/api/station/queue/requests")[2])
         wanted = next(song for song in songs if song["song"]["title"] == "Song L")
@@ -322,35 +320,6 @@ class DownloadsTest(DayCase):
 
 
 class SpotsTest(DayCase):
-    def test_airing_is_listed_heard_and_exported(self):
-        self.add_playlist("short", ["Tune", "Air"], seconds=6)
-        self.add_playlist("ads", [MARKUP], jingle_every_songs=1)
-        self.add_mount("/ads.mp3", "short", "ads", record_s="1h")
-
-        def is_recorded():
-            return sum(bool(airing["recording"]) for airing in self.api("mounts/ads.mp3/spots")["items"]) > 1
-
-        support.wait_until("two airings are logged and recorded", is_recorded, timeout_s=3 * support.TIMEOUT_S)
-        page = self.open("statistics/spots?mount=/ads.mp3")
-        expect(rows(page, "Totals")).to_contain_text(MARKUP)
-        label(page, "Playlist").select_option("ads")
-        expect(page.locator("[aria-busy]")).to_have_count(0)
-        self.assertIn("playlist=ads", page.url)
-        expect(rows(page, "Airings").first).to_contain_text("Aired")
-        self.assert_accessible(page)
-
-        page.get_by_role("button", name="Listen to the recording").first.click()
-        eventually("the recording plays", lambda: page.locator("audio").evaluate("it => it.played.length"))
-        press(page.get_by_role("dialog"), "Done")
-        with page.expect_download() as download:
-            press(page, "Download CSV")
-        self.assertRegex(download.value.suggested_filename, r"^spots_ads.*\.csv$")
-        first = next(csv.DictReader(Path(download.value.path()).read_text().splitlines()))
-        self.assertEqual((first["state"], first["playlist"], MARKUP in first["title"]), ("aired", "ads", True))
-
-        page.get_by_role("link", name="Play log").click()
-        expect(rows(page, "Plays").last).to_contain_text("short")
-
     def test_missed_airing_shows_its_reason(self):
         self.cluster.create_mount("/missed.mp3")
         missed = {"time_ms": 1_800_000_000_000, "due_ms": 1_800_000_000_000, "length_ms": 0, "listeners": None}

@@ -74,12 +74,12 @@ class DjTest(support.BrowserTest):
         support.eventually("the microphone is audible", lambda: peak(stream.read(SECOND_BYTES)) > AUDIBLE)
 
         # Only audio that comes after silence can be from the new connection.
-        page.get_by_role("button", name="Mute").click()
-        expect(page.locator(".dj-status")).to_contain_text("your microphone is muted")
+        page.get_by_role("button", name="Talk").click()
+        expect(page.locator(".dj-status")).to_contain_text("Talk is off")
         support.eventually("the mount is silent", lambda: peak(stream.read(SECOND_BYTES)) < AUDIBLE / 10)
         with page.expect_websocket(lambda socket: self.cluster.address(1) not in socket.url):
             self.cluster.kill(1)
-        page.get_by_role("button", name="Unmute").click()
+        page.get_by_role("button", name="Talk").click()
         expect(page.locator(".dj-status")).to_contain_text("From this browser")
         support.eventually("the same listener hears the DJ again", lambda: peak(stream.read(SECOND_BYTES)) > AUDIBLE)
 

@@ -60,7 +60,7 @@ class LibraryCase(support.BrowserTest):
 
     def open(self, route, **options):
         page = self.owner_page(**options)
-        expect(page.get_by_role("heading", name="Overview")).to_be_visible()
+        expect(page.get_by_role("heading", name="On air", exact=True)).to_be_visible()
         page.goto(f"{self.cluster.url()}/admin/#/{route}")
         return page
 
@@ -153,7 +153,10 @@ class BrowsingTest(LibraryCase):
         self.assertEqual(self.api("playlists/hits")["tracks"], [ids[0], ids[3], ids[1], ids[2]])
 
         act("Move", 2)
-        dialog.get_by_label("Folder").fill("Pop/Old")
+        folder = dialog.get_by_label("Folder", exact=True)
+        press(dialog, "All music")
+        expect(folder).to_have_value("")
+        folder.fill("Pop/Old")
         press(dialog, "Move")
         expect(page.get_by_role("button", name="Old 2")).to_be_visible()
         self.assertEqual(self.track(ids[0])["paths"], ["Pop/Old/1.flac"])
@@ -313,11 +316,11 @@ class UploadTest(LibraryCase):
         page.route(lambda url: "offset=1048576" in url, lambda route: held.append(route), times=1)
         choose(page, "Choose files", named(name, support.noise_wav(seconds)))
         expect(page.get_by_text("1 MB of")).to_be_visible()
-        page.get_by_role("link", name="Overview").click()
+        page.get_by_role("link", name="On air", exact=True).click()
         expect(page.get_by_text("Uploading music.")).to_be_visible()
         self.assert_accessible(page)
         page.context.clear_cookies()
-        expect(page.get_by_text("Your session has ended")).to_be_visible()
+        expect(page.get_by_text("Log in again to continue your upload.")).to_be_visible()
         with page.expect_response(lambda response: "offset=1048576" in response.url):
             held[0].continue_()
         page.on("request", lambda request: "offset=" in request.url and later.append(request.url))

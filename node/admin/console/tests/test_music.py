@@ -56,7 +56,10 @@ class MusicTest(support.BrowserTest):
         page.get_by_role("link", name="New playlist").click()
         page.get_by_label("Name").fill("<b>night")
         page.get_by_label("Play", exact=True).select_option("some")
-        page.get_by_label("Folders", exact=True).fill(album.name)
+        press(page, "Add a folder")
+        press(dialog, f"{album.name} 3")
+        self.assert_accessible(page)
+        press(dialog, "Add folder")
         page.get_by_label("Shuffle", exact=True).uncheck()
         self.assert_accessible(page)
         press(page, "Create playlist")
@@ -67,7 +70,7 @@ class MusicTest(support.BrowserTest):
 
         playing = page.get_by_role("table", name="Queue").get_by_role("row").filter(has_text="Playing")
         expect(playing).to_contain_text("First")
-        expect(page.get_by_text("On air", exact=True)).to_be_visible()
+        expect(page.get_by_role("main").get_by_text("On air", exact=True)).to_be_visible()
         press(page, "Add track")
         press(dialog, "Add Band - Three")
         expect(dialog.get_by_role("status")).to_have_text("Added Band - Three.")
@@ -76,7 +79,7 @@ class MusicTest(support.BrowserTest):
         press(page, "Skip Band - First")
         expect(playing).to_contain_text("Three")
         self.assert_accessible(page)
-        page.get_by_role("link", name="Overview").click()
+        page.get_by_role("link", name="Mounts", exact=True).click()
         expect(page.get_by_role("row").filter(has_text="Band - Three")).to_contain_text("Playlists")
 
 

@@ -141,7 +141,8 @@ class People(support.BrowserTest):
     def test_token_works_until_it_is_revoked_and_is_audited(self):
         page = self.open("people/tokens")
         page.get_by_role("button", name="Create token").click()
-        submit(page, "Create token", {"Name": support.MARKUP, "Mount prefix": "/dj/"}, {"Role": "operator"})
+        choices = {"Role": "operator", "Manages": ""}
+        submit(page, "Create token", {"Name": support.MARKUP, "Start of the path": "/dj/"}, choices)
         headers = {"Authorization": f"Bearer {take_secret(page, 'Token')}"}
         self.assertEqual(self.cluster.request("/api/v1/status", headers=headers)[0], 200)
         [token] = self.cluster.radioctl_json("api-token", "list")["tokens"]
@@ -162,13 +163,13 @@ class People(support.BrowserTest):
         submit(page, "Save", {"Station name": support.MARKUP})
         expect(page.get_by_role("dialog")).to_contain_text("Radio Other")
         submit(page, "Save")
-        expect(page.get_by_role("listitem").filter(has_text="station-name")).to_contain_text(support.MARKUP)
+        expect(page.get_by_role("listitem").filter(has_text="Station name")).to_contain_text(support.MARKUP)
         self.assert_accessible(page)
 
         page.get_by_role("link", name="Webhooks").click()
         page.get_by_role("button", name="Add webhook").click()
         submit(page, "Add webhook", {"URL": "http://127.0.0.2:9/hook?key=secret"}, {"Event": "node-down"})
         expect(page.get_by_role("cell", name="http://127.0.0.2:9/hook", exact=True)).to_be_visible()
-        page.get_by_role("button", name="Delete the node-down webhook").click()
+        page.get_by_role("button", name="Delete the webhook “A server becomes unreachable”").click()
         submit(page, "Delete webhook")
         expect(page.get_by_text("No webhooks yet")).to_be_visible()

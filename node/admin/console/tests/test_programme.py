@@ -38,13 +38,13 @@ class ProgrammeTest(support.BrowserTest):
         page = self.open("schedule?mount=/week.mp3")
         dialog = page.get_by_role("dialog")
 
-        page.get_by_role("button", name="Add DJ slot").click()
+        page.get_by_role("button", name="Add DJ times").click()
         dialog.get_by_role("checkbox", checked=True).click()
         dialog.get_by_label("Sunday").check()
         dialog.get_by_label("Start").fill("23:00")
         dialog.get_by_label("End").fill("01:00")
-        dialog.get_by_role("button", name="Add slot").click()
-        expect(page.get_by_role("list", name="Monday")).to_have_text(f"{name} 00:00–01:00 DJ slot")
+        dialog.get_by_role("button", name="Add times").click()
+        expect(page.get_by_role("list", name="Monday")).to_have_text(f"{name} 00:00–01:00 DJ time")
         self.assertEqual(self.slots("/week.mp3"), {name: ["Tue 20:00-22:00", "Sun 23:00-01:00"]})
         self.assert_accessible(page)
 
@@ -57,7 +57,7 @@ class ProgrammeTest(support.BrowserTest):
         expect(page.get_by_role("list", name="Tuesday")).to_contain_text("20:00–24:00")
 
         page.get_by_role("list", name="Monday").get_by_role("button").click()
-        dialog.get_by_label("Remove this slot").check()
+        dialog.get_by_label("Remove this time").check()
         dialog.get_by_role("button", name="Save").click()
         expect(page.get_by_role("list", name="Sunday")).to_be_empty()
         self.assertEqual(self.slots("/week.mp3"), {name: ["Tue 20:00-24:00"]})

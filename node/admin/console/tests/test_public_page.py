@@ -16,6 +16,11 @@ ATTACH_METER = """(player) => {
   context.createMediaElementSource(player.audio).connect(analyser).connect(context.destination);
   window.isAudible = () => (analyser.getFloatTimeDomainData(samples), Math.max(...samples) > 0.02);
 }"""
+TEXT_LEFT = """(element) => {
+  const range = document.createRange();
+  range.selectNodeContents(element);
+  return range.getBoundingClientRect().left;
+}"""
 # Collects the WebSocket's messages, and finally its close code, in `received`.
 SUBSCRIBE = """(station) => {
   const socket = new WebSocket(`ws://${location.host}/api/live/nowplaying/websocket`), list = [];
@@ -76,6 +81,11 @@ class PublicPageTest(support.BrowserTest):
         expect(page.locator("b")).to_have_count(0)
         self.assertTrue(page.evaluate("document.documentElement.scrollWidth <= innerWidth"))
 
+        set_title(cluster, password, "فيروز - Three")
+        self.wait_for_text(page, ".now .artist", "فيروز")
+        starts = [page.locator(f".now .{line}").evaluate(TEXT_LEFT) for line in ("title", "artist")]
+        self.assertAlmostEqual(*starts, delta=2, msg="a right-to-left artist stays below the title")
+
         page.locator("autoradio-player").evaluate(ATTACH_METER)
         page.get_by_role("button", name="Play", exact=True).press("Enter")
         self.assert_accessible(page)
@@ -86,6 +96,8 @@ class PublicPageTest(support.BrowserTest):
         page.get_by_role("link", name="Talk").press("Enter")
         expect(page.get_by_role("heading", name="Talk", level=2)).to_be_focused()
         expect(page.locator(".hero > .cover")).to_have_attribute("src", "/static/public/cover.png")
+        expect(page.locator("code:visible")).to_have_count(0)
+        page.get_by_text("Apps, addresses and embed codes").press("Enter")
         expect(page.get_by_role("region", name="Embed the player")).to_contain_text("/player.html?mount=/talk.mp3")
         page.go_back()
         expect(page.locator("autoradio-player")).to_have_attribute("mount", "/live.mp3")
@@ -176,6 +188,7 @@ class ScheduleTest(support.BrowserTest):
             page.emulate_media(color_scheme=scheme)
             self.assert_accessible(page)
 
+        page.locator(".technical summary").click()
         codes = "".join(page.locator("code", has_text="<iframe").all_inner_texts())
         page.route("**/website", lambda route: route.fulfill(content_type="text/html", body=codes))
         page.goto(cluster.url() + "/website")

@@ -5,7 +5,6 @@ import re
 import socket
 import ssl
 import subprocess
-from pathlib import Path
 
 import support
 from cluster import temporary
@@ -49,28 +48,27 @@ class Setup(support.BrowserTest):
         return cluster
 
     def inspect(self, name: str) -> None:
-        """Checks the page at both widths. AUTORADIO_SCREENSHOTS names a folder for pictures of it."""
-        for device, viewport in (("phone", support.PHONE), ("desktop", support.DESKTOP)):
-            self.page.set_viewport_size(viewport)
-            self.assertLessEqual(self.page.evaluate("document.documentElement.scrollWidth"), viewport["width"], name)
-            if folder := os.environ.get("AUTORADIO_SCREENSHOTS"):
-                self.page.screenshot(path=Path(folder, f"{name}-{device}.png"), full_page=True)
-        self.assert_accessible(self.page)
+        self.check_layout(self.page, name)
         self.assertNotRegex(self.page.locator("main").inner_text(), "radioctl")
 
     def step(self, label: str) -> None:
-        follow(self.page.get_by_role("navigation", name="Main"), "Overview")
+        follow(self.page.get_by_role("navigation", name="Main"), "On air")
         follow(self.page.get_by_role("region", name="Set up your station"), label)
 
     def test_from_the_first_login_to_a_complete_station(self) -> None:
         page = self.page = self.owner_page(ignore_https_errors=True)
-        expect(page.get_by_text("0 of 7 steps are done")).to_be_visible()
+        expect(page.get_by_text("0 of 8 steps are done")).to_be_visible()
         self.inspect("checklist")
         press(page, "Create account")
         submit(page, "Create account", {"User name": "olga", "New password": "a" * 12, "Repeat the password": "a" * 12})
         expect(page.get_by_role("dialog")).to_contain_text("too easy to guess")
         submit(page, "Create account", {"New password": PASSWORD, "Repeat the password": PASSWORD})
-        expect(page.get_by_text("1 of 7 steps are done")).to_be_visible()
+        expect(page.get_by_text("1 of 8 steps are done")).to_be_visible()
+        press(page, "Set name and time zone")
+        self.inspect("station-dialog")
+        submit(page, "Save", {"Station name": "Harbour Radio"}, {"Time zone": "Europe/Lisbon"})
+        expect(page.get_by_text("2 of 8 steps are done")).to_be_visible()
+        expect(page.get_by_role("banner")).to_contain_text(re.compile("Harbour Radio.*Times in Europe/Lisbon"))
 
         self.put_music_on_air()
         self.add_show()
@@ -79,10 +77,10 @@ class Setup(support.BrowserTest):
         self.add_alert()
         self.add_server()
         self.back_up()
-        follow(page, "Overview")
-        expect(page.get_by_role("heading", name="Nodes")).to_be_visible()
+        follow(page, "On air")
+        expect(page.get_by_text("All 2 servers are running")).to_be_visible()
         expect(page.get_by_role("region", name="Set up your station")).to_be_hidden()
-        self.inspect("overview")
+        self.inspect("on-air")
         self.remove_server()
 
     def put_music_on_air(self) -> None:
@@ -103,8 +101,8 @@ class Setup(support.BrowserTest):
         press(page, "Create playlist")
         press(page, "Put on mount: all")
         press(page.get_by_role("dialog"), "Put on mount")
-        follow(page, "Overview")
-        expect(page.get_by_text("3 of 7 steps are done")).to_be_visible()
+        follow(page, "On air")
+        expect(page.get_by_text("4 of 8 steps are done")).to_be_visible()
 
     def add_show(self) -> None:
         page = self.page
@@ -190,8 +188,8 @@ class Setup(support.BrowserTest):
     def remove_server(self) -> None:
         page, row = self.page, self.page.get_by_role("row").filter(has_text="host2")
         follow(page, "Servers")
-        press(page, "Drain: host2")
-        submit(page, "Drain")
+        press(page, "Take out of service: host2")
+        submit(page, "Take out of service")
         expect(row).to_contain_text("No listeners left")
         press(page, "Remove: host2")
         submit(page, "Remove server")

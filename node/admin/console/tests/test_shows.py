@@ -8,6 +8,14 @@ import support
 from playwright.sync_api import Locator, Page, expect
 from support import MARKUP, eventually
 
+# The entries that cover another one, or whose box is too low for their text.
+UNREADABLE = """entries => {
+    const boxes = entries.map(entry => entry.getBoundingClientRect());
+    const overlap = (a, b) => a !== b && a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+    const isCut = entry => entry.scrollHeight > entry.clientHeight + 1 || entry.clientHeight < 23;
+    return entries.filter((it, at) => isCut(it) || boxes.some(box => overlap(boxes[at], box))).map(it => it.title);
+}"""
+
 
 def press(scope: Page | Locator, name: str) -> None:
     scope.get_by_role("button", name=name, exact=True).click()
@@ -114,6 +122,52 @@ class ShowsTest(support.BrowserTest):
         expect(page.get_by_role("group", name="Feed of")).to_contain_text("/feed.xml")
         expect(page.get_by_role("region", name="Publishing")).to_contain_text("64")
         self.assert_accessible(page)
+
+    def test_calendar_with_100_shows_covers_and_cuts_none(self) -> None:
+        self.cluster.create_mount("/full.mp3")
+        monday = (later := date_in(14)) - datetime.timedelta(later.weekday())
+        days = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"]
+        times = [f"Tue 08:{minute:02}-08:{minute + 5:02}" for minute in range(0, 30, 5)]
+        times += [f"{day} {hour}:00-{hour}:30" for day in days for hour in range(10, 16)]
+        times += [f"{day} {hour}:30-{hour + 1}:00" for day in days for hour in range(10, 16)]
+        times += [f"{day} 23:55-24:00" for day in days] + ["Fri 18:00-22:00", "Fri 19:00-19:05", "Sat 18:00-19:00"]
+        headers = self.cluster.log_in() | support.JSON
+        for number, time in enumerate(times):
+            name = f"Show {number}" if number < 97 else f"Evening news {number}"
+            show = json.dumps({"name": name, "slots": [time]}).encode()
+            status, _, reply = self.cluster.request("/api/v1/mounts/full.mp3/shows", 1, "POST", headers, show)
+            self.assertLess(status, 300, reply)
+        page = self.open(f"schedule?mount=/full.mp3&week={monday}")
+        entries, dialog = page.locator(".schedule-entry"), page.get_by_role("dialog")
+        expect(entries).to_have_count(100)
+        for viewport in (support.PHONE, support.DESKTOP):
+            page.set_viewport_size(viewport)
+            self.assertEqual(entries.evaluate_all(UNREADABLE), [])
+        self.check_layout(page, "calendar")
+        press(page, "Show 3 08:15–08:20, Tuesday")
+        expect(dialog.get_by_role("heading")).to_have_text("Show 3")
+        press(dialog, "Close")
+
+        # The hours above have stretched, and a click on free time must still mean the hour beside it.
+        page.get_by_label("Days to show").select_option(label="Sunday")
+        expect(entries).to_have_count(13)
+        label = page.locator(".schedule-hours").get_by_text("17:00")
+        label.scroll_into_view_if_needed()
+        box = label.bounding_box()
+        page.mouse.click(box["x"] + 300, box["y"] + 10)
+        expect(dialog.get_by_label("Start", exact=True).first).to_have_value("17:00")
+        expect(dialog.get_by_label("Sunday")).to_be_checked()
+
+    def test_editing_a_podcast_gives_it_no_times(self) -> None:
+        self.cluster.create_mount("/pod.mp3")
+        self.call("mounts/pod.mp3/shows", "POST", json.dumps({"name": "Stories", "podcast": True}).encode())
+        page = self.open("schedule?mount=/pod.mp3")
+        expect(page.get_by_role("table", name="Shows")).to_contain_text("No times")
+        press(page, "Edit Stories")
+        page.get_by_role("dialog").get_by_label("Name", exact=True).fill("Tales")
+        press(page.get_by_role("dialog"), "Save")
+        expect(page.get_by_role("table", name="Shows")).to_contain_text("Tales")
+        self.assertEqual(self.settings("/pod.mp3")["Tales"]["slots"], [])
 
     def test_dj_uploads_in_advance_and_edits_an_episode_that_the_owner_publishes(self) -> None:
         self.cluster.create_mount("/talk.mp3")

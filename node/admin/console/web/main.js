@@ -1,6 +1,7 @@
 // Starts the console, and switches between the login page and the pages behind it.
 
 import { ApiError, api, errorText } from "./lib/api.js";
+import { backgroundWork } from "./lib/background.js";
 import { connectionEvents, endSession, watchConnection } from "./lib/connection.js";
 import { fill } from "./lib/dom.js";
 import { isDj, isLoggedIn, session, sessionEvents, setSession } from "./lib/session.js";
@@ -96,7 +97,8 @@ async function start() {
 
 sessionEvents.addEventListener("change", () => {
   if (isLoggedIn() && (!loggedIn || session().csrf_token !== shownLogin)) showConsole();
-  else if (!isLoggedIn() && loggedIn) showLogin(loginPage("Your session has ended. Log in again."));
+  else if (!isLoggedIn() && loggedIn)
+    showLogin(loginPage(`Your session has ended. Log in again${backgroundWork() ? " to continue your upload" : ""}.`));
 });
 connectionEvents.addEventListener("change", moveIfIdle);
 // A link that is pasted into a tab with the console changes only the fragment, and does not load the page.

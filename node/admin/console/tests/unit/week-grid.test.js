@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { hourAt, linesOf, timeScale } from "../../web/pages/schedule/scale.js";
 import { clockOf, inLanes, periodBlocks, slotBlocks, weekdayOf } from "../../web/pages/schedule/slots.js";
 
 const MONDAY = "2023-10-23";
@@ -63,4 +64,34 @@ test("overlapping shows stand side by side, and do not narrow later ones", () =>
 test("a chain of overlaps reuses lanes and has one width", () => {
   const chain = lanes("08:00-10:00", "09:00-14:00", "10:00-12:00", "11:00-13:00");
   assert.deepEqual(chain, ["1 of 3", "2 of 3", "1 of 3", "3 of 3"]);
+});
+
+/** @param {string[]} slots */
+function scaled(...slots) {
+  const blocks = slots.flatMap(slotBlocks).map(block => ({ ...block, lines: linesOf({ ...block, lanes: 1 }, false) }));
+  const scale = timeScale(blocks);
+  return { scale, heights: blocks.map(({ start, end }) => Number((scale[end] - scale[start]).toFixed(3))) };
+}
+
+test("long shows leave all hours equally high", () => {
+  const { scale, heights } = scaled("Mon 06:00-09:00", "Tue 20:00-22:00");
+  assert.deepEqual(heights, [5.25, 3.5]);
+  assert.equal(Math.round(scale[1440]), 42);
+});
+
+test("each short show gets room for its text, and other hours keep their height", () => {
+  const { scale, heights } = scaled("Mon 08:00-08:05", "Mon 08:05-08:10", "Mon 10:00-10:30", "Sun 23:59-24:00");
+  assert.deepEqual(heights, [1.625, 1.625, 2.5, 1.625]);
+  assert.equal((scale[13 * 60] - scale[12 * 60]).toFixed(3), "1.750");
+});
+
+test("a daily bulletin stretches the week once", () => {
+  const once = scaled("Mon 08:00-08:05").scale[1440];
+  assert.equal(scaled("Mon 08:00-08:05", "Tue 08:00-08:05", "Wed 08:00-08:05").scale[1440].toFixed(3), once.toFixed(3));
+});
+
+test("a click finds its hour on a stretched scale", () => {
+  const { scale } = scaled("Mon 08:00-08:05", "Mon 08:05-08:10");
+  const hours = [0, 8 * 60 + 7, 9 * 60 + 1, 1440].map(minute => hourAt(scale, scale[minute] / scale[1440]));
+  assert.deepEqual(hours, [0, 8, 9, 23]);
 });

@@ -19,6 +19,8 @@ const TRANSFER_TIMEOUT_MS = 30 * 60_000;
 const PAGE_ITEMS = 1000;
 /** The browser needs the object URL only until the download has started. */
 const OBJECT_URL_LIFETIME_MS = 60_000;
+const TOO_FEW_SERVERS =
+  "Nothing was changed, because too few servers are reachable. Start the missing servers or fix their network, and try again.";
 
 /**
  * The paths that support a method. `{}` stands for a parameter, as in the result of `apiPath`.
@@ -122,11 +124,16 @@ function url(path, query = {}) {
   return result.href;
 }
 
-/** @param {Response} response */
-async function toError(response) {
+/**
+ * @param {Response} response
+ * @param {string} path
+ */
+async function toError(response, path) {
   const isJson = response.headers.get("Content-Type")?.includes("json");
   /** @type {Partial<Api.Problem>} */
   const problem = isJson ? JSON.parse(await response.text()) : {};
+  // A logout's response also explains what happened to the session.
+  if (problem.code === "no_majority" && path !== "session") return new ApiError(response.status, TOO_FEW_SERVERS);
   const fallback = `The server responded with status ${response.status}. Try again in a moment.`;
   return new ApiError(response.status, problem.reason || problem.detail || problem.title || fallback, problem);
 }
@@ -166,7 +173,7 @@ async function exchange(method, path, options, read) {
   for (let mayRetry = method === "GET"; ; mayRetry = false) {
     try {
       const response = await send(method, path, options);
-      if (!response.ok) throw await toError(response);
+      if (!response.ok) throw await toError(response, path);
       return await read(response);
     } catch (error) {
       options.signal?.throwIfAborted();

@@ -102,7 +102,7 @@ class TimeChart {
   #scales = { x: () => 0, y: () => 0 };
   /** @type {number | undefined} */
   #selectedMs;
-  #picture = svg("svg", { role: "img" });
+  #picture = svg("svg", { role: "img", "aria-label": "No values yet" });
   #cursor = svg("g");
   #tooltip = h("div", { class: "chart-tooltip", hidden: true });
   #spoken = h("div", { class: "visually-hidden", "aria-live": "polite" });

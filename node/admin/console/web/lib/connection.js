@@ -43,8 +43,11 @@ export function credentialsFor(node) {
   return { credentials: "same-origin", headers: csrf_token ? { "X-CSRF-Token": csrf_token } : {} };
 }
 
-/** @param {string} node */
-function useNode(node) {
+/**
+ * Switches to a node that is known to respond.
+ * @param {string} node
+ */
+export function useNode(node) {
   if (node === base) return;
   base = node;
   abortRequests();
@@ -116,7 +119,7 @@ async function probeNodeInUse() {
     return await probe(base, timeout);
   } catch (error) {
     if (!timeout.aborted || transfers === 0) throw error;
-    return probe(base, AbortSignal.timeout(CHECK_DURING_TRANSFER_TIMEOUT_MS));
+    return probe(base, AbortSignal.any([inUse.signal, AbortSignal.timeout(CHECK_DURING_TRANSFER_TIMEOUT_MS)]));
   }
 }
 

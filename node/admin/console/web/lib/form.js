@@ -4,6 +4,7 @@ import { errorView } from "./advice.js";
 import { ApiError, errorText, isAbort } from "./api.js";
 import { fill, h, uniqueId } from "./dom.js";
 import { notice, whileBusy } from "./ui.js";
+import { withLabel } from "./words.js";
 
 /** @typedef {import("./dom.js").Child} Child */
 /** @typedef {import("./dom.js").Attributes} Attributes */
@@ -163,6 +164,7 @@ function markFields(element, mistakes) {
 
 /**
  * The control of the field that the node has rejected. It is named like that field, or has the name in `data-field`.
+ * The error's message gets the control's label.
  * @param {HTMLFormElement} element
  * @param {unknown} error
  * @returns {Mistake[]}
@@ -170,10 +172,14 @@ function markFields(element, mistakes) {
 function rejectedField(element, error) {
   if (!(error instanceof ApiError && error.field)) return [];
   const name = CSS.escape(error.field);
+  /** @type {HTMLInputElement | null} */
   const control = element.querySelector(
     `[name="${name}"]:enabled, [data-field="${name}"] :is(input, select, textarea):enabled`,
   );
-  return control ? [{ control, message: errorText(error) }] : [];
+  if (!control) return [];
+  const label = control.labels?.[0]?.textContent;
+  if (label) withLabel(error, [error.field, control.name], label);
+  return [{ control, message: errorText(error) }];
 }
 
 /** @param {unknown} error */
@@ -245,9 +251,10 @@ export function form({ submit, onSubmit, actions, danger, guard = true }, ...chi
       markUnsaved(false);
     }).catch(error => {
       if (isAbort(error)) return;
+      const mistakes = error instanceof InvalidFields ? error.mistakes : rejectedField(element, error);
       fill(errors, errorNotice(error));
       errors.scrollIntoView({ block: "nearest" });
-      markFields(element, error instanceof InvalidFields ? error.mistakes : rejectedField(element, error));
+      markFields(element, mistakes);
     });
   });
   return element;

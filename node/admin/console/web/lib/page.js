@@ -6,7 +6,7 @@
  * @property {string[]} params The decoded path segments after the route's name.
  * @property {URLSearchParams} query
  * @property {AbortSignal} signal Aborts when the user leaves the page.
- * @property {(intervalMs: number, refresh: () => unknown) => void} every Repeats while the page is visible.
+ * @property {(intervalMs: number, refresh: () => unknown, until?: AbortSignal) => void} every Repeats while the page is visible.
  * @property {() => Promise<void>} reload Renders the page again.
  * @property {(changes: Record<string, string | null | undefined>) => void} setQuery Changes only the address.
  * @property {(reason: () => string) => void} hold While the function returns text, leaving needs a confirmation.
@@ -27,6 +27,18 @@ export function mountHref(mount, tab) {
 export function urlPath(name) {
   return name.split("/").map(encodeURIComponent).join("/");
 }
+
+/**
+ * A part of a page that can end before the page does.
+ * @param {Page} page
+ * @param {AbortSignal} until
+ * @returns {Page}
+ */
+export const partOf = (page, until) => ({
+  ...page,
+  signal: AbortSignal.any([page.signal, until]),
+  every: (intervalMs, refresh) => page.every(intervalMs, refresh, until),
+});
 
 /** @param {string} hash */
 export function navigate(hash) {

@@ -14,6 +14,7 @@ const ANONYMOUS = {
   is_self_signed: false,
   timezone: "UTC",
   station_name: "",
+  default_mount: null,
 };
 let current = ANONYMOUS;
 
@@ -34,6 +35,8 @@ export const isLoggedIn = () => current !== ANONYMOUS;
 export const isDj = () => current.kind === "dj";
 export const isOwner = () => current.role === "owner";
 export const canCreateMounts = () => isOwner() || current.role === "operator";
+/** An operator of some mounts sees only those, and gets no totals of all mounts. */
+export const seesAllMounts = () => current.role !== "operator" || current.prefixes.includes("/");
 
 /** @param {string} mount */
 export function canEdit(mount) {

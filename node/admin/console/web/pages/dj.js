@@ -1,21 +1,25 @@
-// The only page of a DJ: their state, the controls to go on air, their slots, shows, episodes and recordings.
+// The only page of a DJ: their state, the controls to go on air, their times, shows, episodes and recordings.
 
-import { api, errorText } from "../lib/api.js";
-import { failOver } from "../lib/connection.js";
+import { ApiError, api } from "../lib/api.js";
 import { showDialog } from "../lib/dialog.js";
 import { h, patch } from "../lib/dom.js";
 import { field, form, input } from "../lib/form.js";
 import { formatNumber } from "../lib/format.js";
 import { announce, toast } from "../lib/toast.js";
-import { button, card, pageHeader, stat } from "../lib/ui.js";
-import { Broadcast } from "./dj/broadcast.js";
+import { button, card, notice, pageHeader, stat } from "../lib/ui.js";
+import { Broadcast, recordingFormat } from "./dj/broadcast.js";
 import { recordings } from "./dj/recordings.js";
 import { ownShows } from "./dj/shows.js";
-import { nextSlotStat, slotList } from "./dj/slots.js";
-import { studio } from "./dj/studio.js";
+import { slotList, timeStat } from "./dj/slots.js";
+import { Studio } from "./dj/studio.js";
+import { timeLeftMs } from "./dj/time-left.js";
+import { Titles } from "./dj/titles.js";
 import { encoderSettings } from "./parts/encoder-settings.js";
 
 const REFRESH_MS = 2000;
+const HIDDEN_REFRESH_MS = 15_000;
+const BAD_REQUEST = 400;
+const CANNOT_RECORD = "This browser cannot record Opus audio. Update it, or use an encoder.";
 
 /**
  * The DJ's state and its explanation. The browser's own connection knows it sooner than the polled status.
@@ -29,39 +33,37 @@ function describeState(status, { state, silence }) {
   if (state === "connecting") return ["Connecting", "Listeners do not hear you yet"];
   if (state === "reconnecting") return ["Reconnecting", "Listeners do not hear you now"];
   if (state === "waiting")
-    return ["Waiting", status.may_send ? "Until the mount is free for you" : "You go on air when your slot starts"];
+    return ["Waiting", status.may_send ? "Until the mount is free for you" : "You go on air when your time starts"];
   if (status.on_air) return ["On air", "From an encoder or another browser"];
   if (status.may_send) return ["Off air", "You can go on air now"];
-  return ["Off air", status.may_connect ? "You can connect now, and wait for your slot" : "Outside your slots"];
+  return ["Off air", status.may_connect ? "You can connect now, and wait for your time" : "Outside your times"];
 }
 
 /**
- * @param {Broadcast} broadcast
+ * During an upgrade, the broadcast may move to a server that accepts no tags yet.
+ * @param {import("./dj/titles.js").Title} body
+ */
+const putTitle = body =>
+  api.put("dj/title", body).catch(error => {
+    if (!(error instanceof ApiError && error.status === BAD_REQUEST && body.tags)) throw error;
+    return api.put("dj/title", { title: body.title });
+  });
+
+/**
+ * @param {Titles} titles
  * @param {() => Promise<void>} refresh
  */
-function titleForm(broadcast, refresh) {
-  let lastTitle = "";
-  let wasInterrupted = false;
-  // A title that was set just before a node died may not have reached the other nodes.
-  broadcast.addEventListener("change", () => {
-    if (broadcast.state === "on_air" && wasInterrupted && lastTitle) {
-      failOver()
-        .then(() => api.put("dj/title", { title: lastTitle }))
-        .catch(error => toast(`The title could not be set again. ${errorText(error)}`, "warn"));
-    }
-    wasInterrupted = broadcast.state === "reconnecting";
-  });
+function titleForm(titles, refresh) {
   /** @param {import("../lib/form.js").Values} values */
   const onSubmit = async ({ title }) => {
-    await api.put("dj/title", { title });
-    lastTitle = title;
+    await titles.type(title);
     toast("Title set.");
     await refresh();
   };
   return form(
     { submit: "Set title", onSubmit, guard: false },
-    field("Title", input("title", { required: true, placeholder: "Artist - Song", autocapitalize: "words" }), {
-      hint: "Listeners see it in their players while you are on air.",
+    field("Title", input("title", { required: true, placeholder: "Artist - Title", autocapitalize: "words" }), {
+      hint: "The tracks of your list set the title by themselves. Type one for anything else.",
     }),
   );
 }
@@ -76,16 +78,36 @@ function showEncoderSettings({ mount, name, codec, listen_urls, rtmp_urls, node_
   );
 }
 
+/**
+ * Other refreshes pause in a hidden tab, but the station may change the DJ's times during the show.
+ * @param {Studio} studio
+ * @param {Broadcast} broadcast
+ * @param {() => Promise<void>} refresh
+ */
+function refreshWhileHidden(studio, broadcast, refresh) {
+  let dueMs = 0;
+  studio.addEventListener("draw", () => {
+    if (!document.hidden || broadcast.state === "off" || performance.now() < dueMs) return;
+    dueMs = performance.now() + HIDDEN_REFRESH_MS;
+    // The broadcast reports a lost connection, and the next refresh tries again.
+    Promise.allSettled([refresh()]);
+  });
+}
+
 /** @param {import("../lib/page.js").Page} page */
 export default async function render(page) {
   /** @type {Api.DjStatus} */
   let status = await api.get("dj", { signal: page.signal });
-  const broadcast = new Broadcast();
+  // The DJ's own clock may be wrong.
+  let statusAtMs = Date.now();
+  const nowMs = () => status.now_ms + Date.now() - statusAtMs;
+  const [broadcast, titles] = [new Broadcast(), new Titles(putTitle)];
+  const access = () => ({ mayUseLibrary: status.may_use_library, leftMs: timeLeftMs(status.next_slots, nowMs()) });
   const [figures, playing, slots] = [h("div", { class: "stats dj-status" }), h("div"), h("div", { class: "stack" })];
   const [recorded, shows] = [recordings(page), ownShows(page, refresh)];
   let shownState = "";
 
-  function update() {
+  function showFigures() {
     const [state, explanation] = describeState(status, broadcast);
     figures.toggleAttribute("data-live", state === "On air");
     patch(
@@ -96,26 +118,31 @@ export default async function render(page) {
         status.on_air ? formatNumber(status.listeners) : "–",
         status.on_air ? "Listening now" : "Shown while you are on air",
       ),
-      nextSlotStat(status),
+      timeStat(status, nowMs()),
     );
+    if (shownState && state !== shownState) announce(`${state}. ${explanation}.`);
+    shownState = state;
+  }
+  function update() {
+    showFigures();
     patch(
       playing,
       status.title && h("p", {}, h("span", { class: "muted" }, "Now playing: "), h("strong", {}, status.title)),
     );
     patch(slots, slotList(status));
     shows.update(status);
-    if (shownState && state !== shownState) announce(`${state}. ${explanation}.`);
-    shownState = state;
   }
   async function refresh() {
     const wasOnAir = status.on_air;
     status = await api.get("dj", { signal: page.signal });
+    statusAtMs = Date.now();
     update();
     if (wasOnAir && !status.on_air) await recorded.refresh();
   }
 
   update();
   broadcast.addEventListener("change", () => {
+    titles.setState(broadcast.state);
     // The polled status still shows the broadcast that has just ended.
     if (broadcast.state === "off" && shownState === "On air") {
       status = { ...status, on_air: false, title: "" };
@@ -123,7 +150,11 @@ export default async function render(page) {
     }
     update();
   });
+  const studio = recordingFormat() ? new Studio(page, broadcast, titles, access) : undefined;
+  studio?.addEventListener("draw", showFigures);
+  studio?.draw();
   page.every(REFRESH_MS, refresh);
+  if (studio) refreshWhileHidden(studio, broadcast, refresh);
   page.root.append(
     pageHeader(status.name, {
       description: `DJ on ${status.stream_name || status.mount}`,
@@ -133,12 +164,13 @@ export default async function render(page) {
     h(
       "div",
       { class: "dj-layout" },
-      studio(page, broadcast),
+      h("div", { class: "stack" }, studio?.main ?? card("Studio", notice("info", CANNOT_RECORD))),
       h(
         "div",
         { class: "stack" },
-        card("Song title", playing, titleForm(broadcast, refresh)),
-        card("Your slots", slots),
+        studio?.side,
+        card("What listeners see", playing, titleForm(titles, refresh)),
+        card("Your times", slots),
       ),
     ),
     ...shows.elements,

@@ -32,7 +32,7 @@ function chooseDomain(current) {
       input("domain", { value: current, required: true, placeholder: "radio.example.org", spellcheck: "false" }),
       { hint },
     ),
-    current && notice("warn", `Stream addresses with ${current} will stop working.`),
+    current && notice("warn", `Listening addresses with ${current} will stop working.`),
   );
 }
 

@@ -10,10 +10,11 @@ import { navigate } from "../lib/page.js";
 import { canEdit } from "../lib/session.js";
 import { awaitStatus } from "../lib/status.js";
 import { toast } from "../lib/toast.js";
-import { button, card, copyField, emptyState, linkButton, notice, pageHeader } from "../lib/ui.js";
+import { button, card, copyField, emptyState, fold, linkButton, notice, pageHeader } from "../lib/ui.js";
+import { uploadEpisode } from "./episodes/details.js";
 import { EPISODES_PAGE, episodeTable } from "./episodes/list.js";
 import { publicOrigin } from "./parts/public-origin.js";
-import { SettingsForm } from "./parts/settings-form.js";
+import { SettingsForm, givenValues } from "./parts/settings-form.js";
 import { publishingFields, publishingText } from "./schedule/publishing.js";
 import { loadShows, saveShow } from "./schedule/shows.js";
 
@@ -21,25 +22,40 @@ import { loadShows, saveShow } from "./schedule/shows.js";
 
 const REFRESH_MS = 10_000;
 const DAY_S = 86_400;
-const EMPTY_TEXT = "Each broadcast of a published or repeated show becomes an episode soon after it ends.";
+const EMPTY_TEXT =
+  "Each broadcast of a published or repeated show becomes an episode soon after it ends. You can also upload episodes.";
 
-/** @param {Show} show */
-async function editPublishing(show) {
-  const fields = await SettingsForm.load("show", show.settings);
-  const { elements, read: readOwn } = publishingFields(fields, show.settings);
+/**
+ * Edits how a show is published, or creates a podcast that has no broadcasts. Resolves to whether it was saved.
+ * @param {string} mount
+ * @param {Show} [show]
+ */
+async function editPublishing(mount, show) {
+  const settings = show?.settings ?? { podcast: true, listen_again: true };
+  const fields = await SettingsForm.load("show", settings);
+  const hasTimes = Boolean(show?.settings.slots.length);
+  const about = hasTimes ? [] : fields.elements("name", "description", "cover");
+  const { elements, read: readOwn } = publishingFields(fields, settings, hasTimes);
+  const moving = fold({ title: "Moving from or to another host" }, fields.elements("guid", "moved_to"));
   /** @param {import("../lib/form.js").Values} values */
   const read = values => ({ ...fields.read(), ...readOwn(values) });
   /** @param {import("../lib/form.js").Values} values */
-  const onSubmit = values => saveShow(show, fields.changes(before, read(values)));
-  const dialog = formDialog({ title: `Publish ${show.settings.name}`, submit: "Save", onSubmit }, elements);
+  const onSubmit = values =>
+    show
+      ? saveShow(show, fields.changes(before, read(values)))
+      : api.post(mountPath(mount, "shows"), givenValues(read(values)));
+  const [title, submit] = show ? [`Publish ${show.settings.name}`, "Save"] : ["New podcast", "Create podcast"];
+  const dialog = formDialog({ title, submit, onSubmit }, about, elements, moving);
   const before = read(formValues(/** @type {HTMLFormElement} */ (elements[0].closest("form"))));
   const reply = await dialog;
-  if (reply?.warnings.length)
+  // A new podcast's only warning is about the licence, which the dialog has shown.
+  if (show && reply?.warnings.length)
     await showDialog(
       "Saved, with a warning",
       reply.warnings.map(text => notice("warn", errorText(text))),
     );
-  else if (reply) toast(`Saved ${show.settings.name}.`);
+  else if (reply) toast(`Saved ${reply.show?.settings?.name}.`);
+  return Boolean(reply);
 }
 
 /**
@@ -50,7 +66,8 @@ async function editPublishing(show) {
 function publishingRow({ id, settings, feed_path, feed_problems }, mount, edit) {
   const expireS = settings.expire_s ?? 0;
   const period = expireS % DAY_S === 0 ? plural(expireS / DAY_S, "day") : formatDuration(1000 * expireS);
-  const expiry = (settings.listen_again || settings.podcast) && `, for ${period} after each broadcast`;
+  const hasTimes = settings.slots.length > 0;
+  const expiry = hasTimes && (settings.listen_again || settings.podcast) && `, for ${period} after each broadcast`;
   const scheduleHref = `#/schedule?${new URLSearchParams({ mount: mount.name })}`;
   return h(
     "li",
@@ -68,13 +85,14 @@ function publishingRow({ id, settings, feed_path, feed_problems }, mount, edit) 
         "warn",
         h("strong", {}, "Podcast directories would reject this feed."),
         feed_problems.map(text => h("p", {}, errorText(text))),
-        h(
-          "p",
-          {},
-          "The show's description and cover are on the ",
-          h("a", { href: scheduleHref }, "Schedule page"),
-          ".",
-        ),
+        hasTimes &&
+          h(
+            "p",
+            {},
+            "The show's description and cover are on the ",
+            h("a", { href: scheduleHref }, "Schedule page"),
+            ".",
+          ),
       ),
   );
 }
@@ -88,9 +106,22 @@ export default async function render(page) {
     awaitStatus(signal),
   ]);
   const name = query.get("mount") ?? first.items[0]?.mount ?? mounts[0]?.name;
-  const header = pageHeader("Episodes", { description: "Past broadcasts, for listening again and as podcasts." });
-  if (!name) return page.root.append(header, noMounts("Episodes come from the shows of a mount."));
+  const description = "Past broadcasts and uploads, for listening again and as podcasts.";
+  if (!name)
+    return page.root.append(
+      pageHeader("Episodes", { description }),
+      noMounts("Episodes come from the shows of a mount."),
+    );
   let shows = await loadShows(name, signal);
+  const actions = canEdit(name) && [
+    button("New podcast", async () => (await editPublishing(name)) && page.reload(), { icon: "plus" }),
+    shows.length > 0 &&
+      button("Upload episode", () => uploadEpisode(shows, chosen.value).then(refresh), {
+        kind: "primary",
+        icon: "upload",
+      }),
+  ];
+  const header = pageHeader("Episodes", { description, actions });
   const toolbar = h(
     "div",
     { class: "toolbar" },
@@ -117,11 +148,11 @@ export default async function render(page) {
   /** @param {string} id */
   const edit = async id => {
     const show = shows.find(it => it.id === id);
-    if (show) await editPublishing(show).then(refresh);
+    if (show) await editPublishing(name, show).then(refresh);
   };
   async function refresh() {
     shows = await loadShows(name, signal);
-    // Somebody may have deleted the chosen show.
+    // The chosen show may have been deleted.
     if (!shows.some(show => show.id === chosen.value)) chosen.value = "";
     const show = chosen.value;
     const items = await api.all("episodes", {

@@ -37,7 +37,7 @@ export default async function render(page) {
   };
   /** @param {string} name */
   const remove = async name => {
-    const text = "The file is removed from every node. This cannot be undone.";
+    const text = "The file is removed from every server. This cannot be undone.";
     if (
       !(await confirmDialog({
         title: `Delete ${name}?`,
@@ -72,15 +72,15 @@ export default async function render(page) {
       icon: "file",
       title: "No files yet",
       text: isOwner()
-        ? "Upload a recording, then add it on a mount's Fallback tab. It plays whenever the mount has no source."
-        : "An owner can upload a recording that plays whenever a mount has no source.",
+        ? "Upload an audio file, then add it on a mount's Fallback tab. It plays whenever the mount has no source."
+        : "An owner can upload an audio file that plays whenever a mount has no source.",
     }),
   });
   await refresh();
   page.every(REFRESH_MS, refresh);
   page.root.append(
     pageHeader("Files", {
-      description: "Fallbacks, intros and covers. Every node stores a copy.",
+      description: "Fallbacks, intros and pictures. The tracks for playlists are on the Music page.",
       actions: isOwner() && button("Upload file", upload, { kind: "primary", icon: "upload" }),
     }),
     card(null, files.element),

@@ -1,7 +1,7 @@
 // The list of mounts at #/mounts, and one mount at #/mounts/NAME/TAB.
 
 import { messageView } from "../lib/advice.js";
-import { ApiError, api, mountPath } from "../lib/api.js";
+import { ApiError, api } from "../lib/api.js";
 import { h, patch, setText } from "../lib/dom.js";
 import { mountHref } from "../lib/page.js";
 import { canEdit } from "../lib/session.js";
@@ -10,7 +10,7 @@ import { djsTab } from "./mounts/djs.js";
 import { encoderTab } from "./mounts/encoder.js";
 import { fallbackTab } from "./mounts/fallback.js";
 import { listenersTab } from "./mounts/listeners.js";
-import { needsEncoder, streamName } from "./mounts/mount.js";
+import { loadView, needsEncoder, streamName } from "./mounts/mount.js";
 import { nowTab } from "./mounts/now.js";
 import { playlistsTab } from "./mounts/playlists.js";
 import { programmeTab } from "./mounts/programme.js";
@@ -22,7 +22,7 @@ import { MOUNTS_REFRESH_MS, mountTable, newMountButton, stateBadge } from "./par
 /** @typedef {import("./mounts/mount.js").Mount} Mount */
 /** @typedef {import("./mounts/mount.js").MountView} MountView */
 
-/** @type {{name: string, label: string, render: (view: MountView) => Promise<Node[]>, isShown?: (mount: Mount) => boolean}[]} */
+/** @type {{name: string, label: string, render: (view: MountView) => Promise<(Node | null)[]>, isShown?: (mount: Mount) => boolean}[]} */
 const TABS = [
   { name: "", label: "Now playing", render: nowTab },
   { name: "listeners", label: "Listeners", render: listenersTab, isShown: mount => canEdit(mount.name) },
@@ -42,38 +42,12 @@ async function renderList(page) {
   await refresh();
   page.every(MOUNTS_REFRESH_MS, refresh);
   page.root.append(
-    pageHeader("Mounts", { description: "Each mount is one stream.", actions: newMountButton() }),
+    pageHeader("Mounts", {
+      description: "Each mount is one address that listeners tune in to.",
+      actions: newMountButton(),
+    }),
     card(null, mounts.element),
   );
-}
-
-/**
- * @param {Page} page
- * @param {string} name
- */
-async function loadView(page, name) {
-  /** @type {((mount: Mount) => void)[]} */
-  const listeners = [];
-  // The API describes each nested message as nullable, but a node always sends a mount's state and settings.
-  const read = () =>
-    /** @type {Promise<{data: Mount, etag: string | null}>} */ (api.read(mountPath(name), { signal: page.signal }));
-  const { data, etag } = await read();
-  /** @type {MountView} */
-  const view = {
-    page,
-    etag,
-    mount: data,
-    async refresh() {
-      ({ data: view.mount, etag: view.etag } = await read());
-      for (const listener of listeners) listener(view.mount);
-    },
-    watch(listener) {
-      listeners.push(listener);
-      listener(view.mount);
-    },
-  };
-  page.every(MOUNTS_REFRESH_MS, view.refresh);
-  return view;
 }
 
 /**
@@ -121,7 +95,7 @@ async function renderMount(page, name) {
       "Mount",
       shown.map(tab => ({ label: tab.label, href: mountHref(name, tab.name), current: tab === current })),
     ),
-    ...(await current.render(view)),
+    ...(await current.render(view)).filter(part => part !== null),
   );
 }
 

@@ -7,6 +7,7 @@ import { pageHeader, tabs } from "../lib/ui.js";
 import { downloadsTab } from "./music/downloads.js";
 import { libraryTab } from "./music/library.js";
 import { missingTab } from "./music/missing.js";
+import { loadDefaultOwner } from "./music/owner.js";
 import { playlistEditor } from "./music/playlist-editor.js";
 import { playlistsTab } from "./music/playlists.js";
 import { trackPage } from "./music/track.js";
@@ -22,7 +23,8 @@ const TABS = [
 
 /** @param {import("../lib/page.js").Page} page */
 export default async function render(page) {
-  const mounts = (await api.all("mounts", { signal: page.signal })).map(mount => mount.name).filter(canEdit);
+  const [visible] = await Promise.all([api.all("mounts", { signal: page.signal }), loadDefaultOwner(page.signal)]);
+  const mounts = visible.map(mount => mount.name).filter(canEdit);
   if (page.params[0] === "playlist") return page.root.append(...(await playlistEditor(page, mounts)));
   if (page.params[0] === "track" && page.params[1]) return page.root.append(...(await trackPage(page, mounts)));
   const offered = TABS.filter(tab => !tab.needsOwner || isOwner());

@@ -76,7 +76,7 @@ function sourceFields(path, mounts) {
       ),
       isOwner() &&
         checkbox("allow_private", "Allow private addresses", {
-          hint: "Needed for a server in the nodes' own network.",
+          hint: "Needed for a server in the station's own network.",
         }),
     ),
     transcode: h(
@@ -125,19 +125,21 @@ export default async function render(page) {
   const mounts = await api.all("mounts", { signal: page.signal });
   const prefixes = isOwner() ? [] : session().prefixes.filter(prefix => prefix !== "/");
   const hint = [
-    "The end of the stream's URL. Its extension should name the format, such as .mp3, .aac or .ogg. ",
+    "The end of the address that listeners open. Its extension should name the format, such as .mp3, .aac or .ogg. ",
     prefixes.length > 0 && `Your mounts start with ${prefixes.join(" or ")}`,
   ];
   const path = input("path", { required: true, placeholder: "/live.mp3", value: prefixes[0], spellcheck: "false" });
   page.root.classList.add("narrow");
   page.root.append(
-    pageHeader("New mount", { description: "A mount is one stream. You can change everything but its path later." }),
+    pageHeader("New mount", {
+      description: "A mount is one address that listeners tune in to. You can change everything but its path later.",
+    }),
     card(
       null,
       form(
         { submit: "Create mount", onSubmit: create, actions: linkButton("Cancel", "#/mounts") },
         field("Path", path, { hint }),
-        field("Stream name (optional)", input("title", { autocapitalize: "words" }), {
+        field("Name (optional)", input("title", { autocapitalize: "words" }), {
           hint: "Players and the public page show this name.",
         }),
         sourceFields(path, mounts),

@@ -52,7 +52,7 @@ export default async function render(page) {
   if (!mount)
     return page.root.append(
       pageHeader("Recordings"),
-      noMounts("The cluster can record everything that a mount plays."),
+      noMounts("The station can record everything that a mount plays."),
     );
 
   const date = input("date", { type: "date", value: page.query.get("date") });

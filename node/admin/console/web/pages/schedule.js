@@ -1,4 +1,4 @@
-// The shows and the DJs' slots of a mount.
+// The shows and the DJs' times of a mount.
 
 import { api } from "../lib/api.js";
 import { fill, h } from "../lib/dom.js";

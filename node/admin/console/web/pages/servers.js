@@ -26,7 +26,7 @@ export default async function render(page) {
     current: tab === shown,
   }));
   page.root.append(
-    pageHeader("Servers", { description: "The machines that run the station. Each of them is a node of the cluster." }),
+    pageHeader("Servers", { description: "The machines that run the station." }),
     tabs("Servers", links),
     ...(await shown.content(page)),
   );

@@ -23,7 +23,7 @@ export default async function render(page) {
     current: it === (ownerTab ?? section),
   }));
   const description = isOwner()
-    ? "Changes apply to all nodes at once, without a restart."
+    ? "Changes apply to all servers at once, without a restart."
     : "Only owners can change these settings.";
   page.root.append(
     pageHeader("Settings", { description }),

@@ -34,7 +34,7 @@ export default async function render(page) {
   };
   remember({});
   page.root.append(
-    pageHeader("Statistics", { description: `Figures cover all nodes. Times are in ${timeZone()}.` }),
+    pageHeader("Statistics", { description: `Times are in ${timeZone()}.` }),
     navigation,
     h("div", { class: "stack" }, await current.create({ mounts, query, remember, signal: page.signal })),
   );

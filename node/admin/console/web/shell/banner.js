@@ -4,6 +4,7 @@ import { errorText } from "../lib/api.js";
 import { backgroundEvents, backgroundWork } from "../lib/background.js";
 import { connectionEvents, isHomeNode, isReachable, nodeBase, otherNodes } from "../lib/connection.js";
 import { h, patch } from "../lib/dom.js";
+import { manualLink } from "../lib/manual.js";
 import { clusterStatus, onStatus, statusFailure } from "../lib/status.js";
 import { notice } from "../lib/ui.js";
 
@@ -30,7 +31,7 @@ function connectionNotice() {
       .map(origin => new URL("/admin/", origin));
     return notice(
       "bad",
-      h("strong", {}, "The console cannot reach the cluster. "),
+      h("strong", {}, "The console cannot reach any server. "),
       "This page shows the last known state, and reconnects by itself. Check your network connection",
       others.map((url, index) => [index === 0 ? ", or log in at " : ", ", h("a", { href: url.href }, url.host)]),
       ".",
@@ -55,10 +56,11 @@ function majorityNotice() {
   const unreachable = status.nodes.filter(node => node.state === "silent").map(node => node.name);
   return notice(
     "warn",
-    h("strong", {}, "Changes must wait: the cluster has no majority. "),
-    `A change needs ${needed} of the ${status.voters} nodes that confirm changes. `,
+    h("strong", {}, "Changes must wait: too few servers are running. "),
+    `A change needs ${needed} of the ${status.voters} servers that save changes. `,
     unreachable.length > 0 && `Start or reconnect ${unreachable.join(", ")}. `,
-    "Streams stay on air, and you can still read every page.",
+    "The station stays on air, and you can still read every page. ",
+    manualLink("operating/failover.md#without-a-majority", "Read what still works"),
   );
 }
 

@@ -22,7 +22,7 @@ export function takeSecret() {
 
 /** @param {boolean} hasMoved */
 export function announceMove(hasMoved) {
-  if (hasMoved) toast(`The previous node stopped responding, so the console moved to ${location.host}.`, "info");
+  if (hasMoved) toast(`The previous server stopped responding, so the console moved to ${location.host}.`, "info");
 }
 
 /** Opens the current route in the console of the node in use. */

@@ -3,6 +3,7 @@
 import { fill, h, setText } from "../lib/dom.js";
 import { timeZone } from "../lib/format.js";
 import { icon } from "../lib/icons.js";
+import { MANUAL_PATH } from "../lib/manual.js";
 import { isDj, session, sessionEvents } from "../lib/session.js";
 import { button } from "../lib/ui.js";
 import { changePassword } from "./passwords.js";
@@ -26,7 +27,15 @@ function menuItems() {
     if (!menu) return null;
     const heading = menu.group !== previousGroup && h("p", { class: "nav-group" }, menu.group);
     previousGroup = menu.group;
-    return [heading, h("a", { href: `#/${name}`, class: "nav-item", "data-route": name }, icon(menu.icon), menu.label)];
+    // The hint describes the link, and is no part of its name.
+    const hint = menu.hint && h("span", { id: `nav-hint-${name}`, class: "nav-hint", "aria-hidden": true }, menu.hint);
+    const attributes = {
+      href: `#/${name}`,
+      class: "nav-item",
+      "data-route": name,
+      "aria-describedby": hint ? hint.id : null,
+    };
+    return [heading, h("a", attributes, icon(menu.icon), h("span", {}, menu.label, hint))];
   });
 }
 
@@ -77,9 +86,10 @@ export function layout({ banner, logOut, signal }) {
         "div",
         { class: "sidebar-footer" },
         h("a", { href: "/", target: "_blank", class: "nav-item" }, icon("link"), "Public page"),
+        h("a", { href: `${MANUAL_PATH}index.html`, target: "_blank", class: "nav-item" }, icon("help"), "Manual"),
         themeButton(),
-        session().kind === "user" && passwordButton,
         logOutButton,
+        ["user", "dj"].includes(session().kind) && passwordButton,
         h("p", { class: "user" }, user, role, zone),
       ),
     ),

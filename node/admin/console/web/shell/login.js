@@ -40,7 +40,7 @@ export function loginPage(message) {
     h(
       "p",
       { class: "muted small" },
-      "DJs log in with the name and password of their encoder. If you have no account or forgot your password, ask an owner for an invitation.",
+      "DJs log in here too. If you have no account or forgot your password, ask an owner for an invitation.",
     ),
     h(
       "p",

@@ -4,13 +4,14 @@ import { errorView } from "../lib/advice.js";
 import { failOver } from "../lib/connection.js";
 import { closeDialogs } from "../lib/dialog.js";
 import { fill, h } from "../lib/dom.js";
+import { helpLink } from "../lib/manual.js";
 import { repeat } from "../lib/page.js";
 import { session } from "../lib/session.js";
 import { button, card, emptyState, linkButton, pageHeader } from "../lib/ui.js";
 import { reportRefresh } from "./banner.js";
 import { move, shouldMove } from "./handover.js";
 import { addHold, confirmLeaving, holdReason } from "./holds.js";
-import { parseRoute } from "./routes.js";
+import { helpSection, parseRoute } from "./routes.js";
 
 /** @typedef {import("../lib/page.js").Page} Page */
 /** @typedef {import("./routes.js").Route} Route */
@@ -38,12 +39,13 @@ function loadStylesheet(href) {
  * @param {Route} route
  * @returns {Promise<(page: Page) => unknown>}
  */
-async function loadPage({ module, hasStylesheet }) {
-  const base = new URL(`../pages/${module}`, import.meta.url).href;
+async function loadPage({ name, stylesheets: styles = [] }) {
+  /** @param {string} file */
+  const urlOf = file => new URL(`../pages/${file}`, import.meta.url).href;
   const timeout = new Promise((_, reject) => setTimeout(reject, LOAD_TIMEOUT_MS));
   try {
     const [loaded] = await Promise.race([
-      Promise.all([import(`${base}.js`), hasStylesheet && loadStylesheet(`${base}.css`)]),
+      Promise.all([import(urlOf(`${name}.js`)), ...styles.map(style => loadStylesheet(urlOf(`${style}.css`)))]),
       timeout,
     ]);
     return loaded.default;
@@ -58,7 +60,7 @@ async function loadPage({ module, hasStylesheet }) {
  * @param {import("../lib/dom.js").Child} text
  * @param {import("../lib/dom.js").Child} [action]
  */
-function messagePage(title, text, action = linkButton("Go to the overview", "#/")) {
+function messagePage(title, text, action = linkButton("Go to the first page", "#/")) {
   return [pageHeader(title), card(null, emptyState({ icon: "alert", title: text, action }))];
 }
 
@@ -150,7 +152,8 @@ class Router {
       params,
       query,
       signal,
-      every: (intervalMs, refresh) => every(intervalMs, signal, refresh),
+      every: (intervalMs, refresh, until) =>
+        every(intervalMs, until ? AbortSignal.any([signal, until]) : signal, refresh),
       reload: async () => {
         if (!signal.aborted) await this.show({ isNew: false });
       },
@@ -161,6 +164,7 @@ class Router {
     if (signal.aborted) return;
     attach();
     content.inert = false;
+    if (route) root.querySelector(".page-header")?.append(helpLink(helpSection(route, params)));
     const heading = root.querySelector("h1");
     const tab = root.querySelector(".tabs [aria-current]");
     document.title = [tab?.textContent, heading?.textContent, session().station_name || "autoradio"]

@@ -1,106 +1,166 @@
-// The console's pages. The route `#/NAME/…` loads pages/MODULE.js on demand.
+// The console's pages. The route `#/NAME/…` loads pages/NAME.js on demand.
 
 import { canCreateMounts, isDj, isOwner } from "../lib/session.js";
 
 /**
  * @typedef {object} Route
  * @property {string} name
- * @property {string} module
+ * @property {string} [formerName] The name in earlier releases, for bookmarks.
  * @property {() => boolean} isAllowed
- * @property {boolean} [hasStylesheet] Whether pages/MODULE.css exists.
- * @property {{label: string, icon: string, group: string}} [menu]
+ * @property {string} help The page's section of the manual.
+ * @property {Record<string, string>} [tabHelp] The sections of its tabs, by the tab's name in the address.
+ * @property {number} [tabAt] The number of path segments between the route's name and the tab's name.
+ * @property {string[]} [stylesheets] Their paths below pages/, without the extension.
+ * @property {{label: string, icon: string, group: string, hint?: string}} [menu]
  * @property {string} [parent] The route that the menu marks instead of this one.
  */
 
 const isStaff = () => !isDj();
+const [STATION, TO_PLAY, AIRED, ADMINISTRATION] = ["Station", "Audio to play", "What has aired", "Administration"];
 
 /** The first route that a user may open is their home page. @type {Route[]} */
 export const ROUTES = [
   {
-    name: "overview",
-    module: "overview",
+    name: "on-air",
+    formerName: "overview",
     isAllowed: isStaff,
-    hasStylesheet: true,
-    menu: { label: "Overview", icon: "overview", group: "Station" },
-  },
-  {
-    name: "mounts",
-    module: "mounts",
-    isAllowed: isStaff,
-    hasStylesheet: true,
-    menu: { label: "Mounts", icon: "radio", group: "Station" },
-  },
-  { name: "new-mount", module: "new-mount", isAllowed: canCreateMounts, parent: "mounts" },
-  {
-    name: "music",
-    module: "music",
-    isAllowed: isStaff,
-    hasStylesheet: true,
-    menu: { label: "Music", icon: "music", group: "Station" },
+    help: "operating/console.md#on-air",
+    stylesheets: ["on-air", "mounts/studio"],
+    menu: { label: "On air", icon: "mic", group: STATION },
   },
   {
     name: "schedule",
-    module: "schedule",
     isAllowed: isStaff,
-    hasStylesheet: true,
-    menu: { label: "Schedule", icon: "calendar", group: "Station" },
+    help: "streaming/shows.md",
+    stylesheets: ["schedule"],
+    menu: { label: "Schedule", icon: "calendar", group: STATION },
   },
   {
-    name: "episodes",
-    module: "episodes",
+    name: "mounts",
     isAllowed: isStaff,
-    menu: { label: "Episodes", icon: "headphones", group: "Station" },
+    help: "operating/console.md#mounts",
+    tabAt: 1,
+    tabHelp: {
+      listeners: "streaming/access.md",
+      encoder: "streaming/encoders.md",
+      djs: "streaming/djs.md",
+      playlists: "streaming/playlists.md",
+      programme: "streaming/programming.md#see-the-day-in-advance",
+      fallback: "streaming/fallbacks.md",
+      share: "streaming/listeners.md#which-url-to-publish",
+      settings: "reference/settings.md",
+    },
+    stylesheets: ["mounts", "mounts/studio"],
+    menu: { label: "Mounts", icon: "radio", group: STATION },
+  },
+  { name: "new-mount", isAllowed: canCreateMounts, help: "operating/console.md#start-a-stream", parent: "mounts" },
+  {
+    name: "music",
+    isAllowed: isStaff,
+    help: "streaming/library.md",
+    tabHelp: {
+      track: "operating/console.md#adjust-a-segue",
+      playlists: "streaming/playlists.md",
+      playlist: "operating/console.md#programme-the-day",
+      downloads: "streaming/downloads.md",
+      missing: "operating/undo.md#missing-audio",
+      unfinished: "streaming/library.md#add-music",
+    },
+    stylesheets: ["music"],
+    menu: { label: "Music", icon: "music", group: TO_PLAY, hint: "Tracks and playlists" },
   },
   {
-    name: "statistics",
-    module: "statistics",
+    name: "files",
     isAllowed: isStaff,
-    hasStylesheet: true,
-    menu: { label: "Statistics", icon: "chart", group: "Station" },
+    help: "streaming/fallbacks.md#play-a-file",
+    menu: { label: "Files", icon: "file", group: TO_PLAY, hint: "Fallbacks, intros, covers" },
+  },
+  {
+    name: "timeline",
+    isAllowed: isStaff,
+    help: "operating/timeline.md",
+    stylesheets: ["timeline"],
+    menu: { label: "Timeline", icon: "clock", group: AIRED },
   },
   {
     name: "recordings",
-    module: "recordings",
     isAllowed: isStaff,
-    hasStylesheet: true,
-    menu: { label: "Recordings", icon: "disc", group: "Station" },
+    help: "streaming/recording.md",
+    stylesheets: ["recordings"],
+    menu: { label: "Recordings", icon: "disc", group: AIRED, hint: "Every hour, for staff" },
   },
-  { name: "files", module: "files", isAllowed: isStaff, menu: { label: "Files", icon: "file", group: "Station" } },
-  { name: "bin", module: "bin", isAllowed: canCreateMounts, menu: { label: "Bin", icon: "trash", group: "Station" } },
   {
-    name: "servers",
-    module: "servers",
+    name: "episodes",
     isAllowed: isStaff,
-    hasStylesheet: true,
-    menu: { label: "Servers", icon: "server", group: "Administration" },
-  },
-  { name: "bans", module: "bans", isAllowed: isOwner, menu: { label: "Bans", icon: "ban", group: "Administration" } },
-  {
-    name: "domain",
-    module: "domain",
-    isAllowed: isOwner,
-    hasStylesheet: true,
-    menu: { label: "Domain", icon: "link", group: "Administration" },
+    help: "streaming/podcasts.md",
+    menu: { label: "Episodes", icon: "headphones", group: AIRED, hint: "Past shows, for listeners" },
   },
   {
-    name: "people",
-    module: "people",
-    isAllowed: isOwner,
-    hasStylesheet: true,
-    menu: { label: "People", icon: "users", group: "Administration" },
+    name: "statistics",
+    isAllowed: isStaff,
+    help: "operating/statistics.md#listener-statistics",
+    tabHelp: {
+      plays: "operating/statistics.md#the-play-log",
+      spots: "operating/spots.md",
+      reports: "operating/royalty-reports.md",
+    },
+    stylesheets: ["statistics"],
+    menu: { label: "Statistics", icon: "chart", group: AIRED },
   },
   {
     name: "settings",
-    module: "settings",
     isAllowed: isStaff,
-    hasStylesheet: true,
-    menu: { label: "Settings", icon: "settings", group: "Administration" },
+    help: "operating/configuration.md#cluster-settings",
+    tabHelp: { alerts: "operating/alerts.md", hooks: "operating/monitoring.md#events-and-webhooks" },
+    stylesheets: ["settings"],
+    menu: { label: "Settings", icon: "settings", group: ADMINISTRATION },
+  },
+  {
+    name: "people",
+    isAllowed: isOwner,
+    help: "security.md#users-and-roles",
+    tabHelp: { tokens: "security.md#api-tokens", audit: "security.md#the-audit-log" },
+    stylesheets: ["people"],
+    menu: { label: "People", icon: "users", group: ADMINISTRATION },
+  },
+  {
+    name: "servers",
+    isAllowed: isStaff,
+    help: "operating/nodes.md",
+    tabHelp: { checks: "operating/troubleshooting.md#run-the-diagnostics", backups: "operating/backup.md" },
+    stylesheets: ["servers"],
+    menu: { label: "Servers", icon: "server", group: ADMINISTRATION },
+  },
+  {
+    name: "domain",
+    isAllowed: isOwner,
+    help: "operating/dns.md",
+    stylesheets: ["domain"],
+    menu: { label: "Domain", icon: "globe", group: ADMINISTRATION },
+  },
+  {
+    name: "aliases",
+    isAllowed: isOwner,
+    help: "operating/aliases.md",
+    menu: { label: "Aliases", icon: "alias", group: ADMINISTRATION },
+  },
+  {
+    name: "bans",
+    isAllowed: isOwner,
+    help: "streaming/access.md#bans",
+    menu: { label: "Bans", icon: "ban", group: ADMINISTRATION },
+  },
+  {
+    name: "bin",
+    isAllowed: canCreateMounts,
+    help: "operating/undo.md",
+    menu: { label: "Bin", icon: "trash", group: ADMINISTRATION },
   },
   {
     name: "dj",
-    module: "dj",
     isAllowed: isDj,
-    hasStylesheet: true,
+    help: "streaming/for-djs.md",
+    stylesheets: ["dj"],
     menu: { label: "My show", icon: "mic", group: "DJ" },
   },
 ];
@@ -122,6 +182,15 @@ function decode(segment) {
 export function parseRoute(hash) {
   const [path, ...query] = hash.replace(/^#\/?/, "").split("?");
   const [name, ...params] = path.split("/").filter(Boolean).map(decode);
-  const route = ROUTES.find(candidate => (name && !isDj() ? candidate.name === name : candidate.isAllowed()));
+  const route = ROUTES.find(it => (name && !isDj() ? [it.name, it.formerName].includes(name) : it.isAllowed()));
   return { route, params, query: new URLSearchParams(query.join("?")) };
+}
+
+/**
+ * The section of the manual for the tab that the address names.
+ * @param {Route} route
+ * @param {string[]} params
+ */
+export function helpSection({ help, tabHelp = {}, tabAt = 0 }, params) {
+  return Object.hasOwn(tabHelp, params[tabAt]) ? tabHelp[params[tabAt]] : help;
 }

@@ -1,6 +1,6 @@
-// Sends a microphone's audio to the mount, and moves to another node when the node in use dies or hangs.
+// Sends the mixer's audio to the mount, and moves to another node when the node in use dies or hangs.
 
-import { failOver, nodeBase } from "../../lib/connection.js";
+import { failOver, nodeBase, useNode } from "../../lib/connection.js";
 import { session } from "../../lib/session.js";
 
 /** @typedef {"off" | "connecting" | "waiting" | "on_air" | "reconnecting"} State */
@@ -40,7 +40,7 @@ export class Broadcast extends EventTarget {
   #failures = 0;
   #otherNodesTried = 0;
 
-  /** Why the input has no sound, such as "your microphone is muted", or "". */
+  /** Why the input has no sound, such as "no track is playing", or "". */
   get silence() {
     return this.#silence;
   }
@@ -144,7 +144,11 @@ export class Broadcast extends EventTarget {
           const message = JSON.parse(data);
           if (message.state === "ended") return resolve(message);
           expectMessage(MESSAGE_TIMEOUT_MS);
-          if (++messages === 1) recorder.start(CHUNK_MS);
+          if (++messages === 1) {
+            recorder.start(CHUNK_MS);
+            // Titles and downloads follow at once. During a download, the console needs long to give up a hung node.
+            if (this.#hasStarted) useNode(node);
+          }
           // Do not show the short wait in which the first audio is converted.
           if (message.state === "waiting" && messages < ESTABLISHED_MESSAGES) return;
           [this.#hasStarted, this.#failures] = [true, 0];

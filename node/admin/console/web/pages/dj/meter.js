@@ -7,7 +7,7 @@ const FLOOR_DB = -60;
 const FALL_DB_PER_STEP = 1.2;
 /** The advice describes the loudest moment of this period, so that it does not change with every word. */
 const ADVICE_STEPS = 3000 / INTERVAL_MS;
-const SILENT_DB = -50;
+export const SILENT_DB = -50;
 const SCALE_DB = [-60, -48, -36, -24, -12, 0];
 
 /** @param {number} peakDb */
@@ -20,20 +20,25 @@ function adviceFor(peakDb) {
 
 /**
  * @param {() => number | string} read Returns the peak in dBFS, or the reason why there is none.
- * @param {(isSilent: boolean) => void} report Called at each step, with whether the last seconds had no sound.
  * @param {AbortSignal} signal
  */
-export function levelMeter(read, report, signal) {
+export function levelMeter(read, signal) {
   const cover = h("span");
   const bar = h(
     "div",
-    { class: "dj-meter", role: "meter", "aria-label": "Input level", "aria-valuemin": FLOOR_DB, "aria-valuemax": 0 },
+    {
+      class: "dj-meter",
+      role: "meter",
+      "aria-label": "Microphone level",
+      "aria-valuemin": FLOOR_DB,
+      "aria-valuemax": 0,
+    },
     cover,
   );
   const advice = h("p", { class: "muted small" });
   /** @type {number[]} */
   let recent = [];
-  let [shownDb, quietSteps] = [FLOOR_DB, 0];
+  let shownDb = FLOOR_DB;
   const step = () => {
     const reading = read();
     const peakDb = typeof reading === "number" ? Math.min(0, Math.max(FLOOR_DB, reading)) : FLOOR_DB;
@@ -44,8 +49,6 @@ export function levelMeter(read, report, signal) {
     bar.setAttribute("aria-valuenow", String(loudestDb));
     bar.setAttribute("aria-valuetext", `${loudestDb} dB`);
     setText(advice, typeof reading === "number" ? adviceFor(loudestDb) : reading);
-    quietSteps = typeof reading === "number" && peakDb <= SILENT_DB ? quietSteps + 1 : 0;
-    report(quietSteps >= ADVICE_STEPS);
   };
   step();
   const timer = setInterval(step, INTERVAL_MS);

@@ -1,9 +1,8 @@
-// The DJ's audio input. Its output stream stays the same when the device changes, so a change does not end a show.
+// The DJ's audio input. It feeds the mixer, so a change of the device does not end a show.
+
+import { newAnalyser, peakDb } from "./mixer.js";
 
 /** @typedef {{deviceId: string, stereo: boolean, voiceFilters: boolean}} InputSettings */
-
-/** About 85 ms, which is longer than the meter's interval, so that the meter misses no peak. */
-const ANALYSED_SAMPLES = 4096;
 
 /** @type {Record<string, string>} */
 const ERRORS = {
@@ -13,39 +12,29 @@ const ERRORS = {
   NotReadableError: "The microphone cannot be opened. Close other programs that use it, and try again.",
 };
 
-/** Fires `change` when an input is opened, muted, interrupted or lost. */
+/** Fires `change` when an input is opened, interrupted or lost. */
 export class Microphone extends EventTarget {
-  #context = new AudioContext();
-  #gain = new GainNode(this.#context, { channelCountMode: "explicit" });
-  #analyser = new AnalyserNode(this.#context, { fftSize: ANALYSED_SAMPLES });
-  #output = new MediaStreamAudioDestinationNode(this.#context);
-  #samples = new Float32Array(ANALYSED_SAMPLES);
+  #mixer;
+  /** Mixes the channels down, unless the input is stereo. */
+  #input;
+  #analyser;
   /** @type {MediaStreamAudioSourceNode | undefined} */
   #source;
   /** Counts requests for a device, so that only the newest takes effect. */
   #requests = 0;
-  #closed = new AbortController();
 
-  constructor() {
+  /** @param {import("./mixer.js").Mixer} mixer */
+  constructor(mixer) {
     super();
-    this.#gain.connect(this.#analyser).connect(this.#output);
-    const options = { signal: this.#closed.signal };
-    // After a call or a locked screen, a browser may leave the audio suspended. Some resume it only during a tap.
-    const resume = () => {
-      if (this.#context.state !== "running" && this.isOpen) this.#context.resume().catch(() => {});
-    };
-    for (const event of ["click", "keydown", "visibilitychange"]) document.addEventListener(event, resume, options);
-    this.#context.addEventListener("statechange", resume, options);
-    this.#context.addEventListener("statechange", () => this.dispatchEvent(new Event("change")), options);
+    this.#mixer = mixer;
+    this.#input = new GainNode(mixer.context, { channelCountMode: "explicit" });
+    this.#analyser = newAnalyser(mixer.context);
+    this.#input.connect(this.#analyser).connect(mixer.voice);
   }
 
-  /** Whether the browser or the system has paused an open input, so that nothing is sent. */
+  /** Whether the system has paused an open input. */
   get isInterrupted() {
-    return this.isOpen && (this.#context.state !== "running" || Boolean(this.#track?.muted));
-  }
-
-  get stream() {
-    return this.#output.stream;
+    return this.isOpen && Boolean(this.#track?.muted);
   }
 
   get #track() {
@@ -65,23 +54,16 @@ export class Microphone extends EventTarget {
     return this.#track?.getSettings().deviceId ?? "";
   }
 
-  get isMuted() {
-    return this.#gain.gain.value === 0;
-  }
-
-  set isMuted(isMuted) {
-    this.#gain.gain.value = isMuted ? 0 : 1;
-    this.dispatchEvent(new Event("change"));
-  }
-
   /**
    * Opens a device, and then closes the previous one. An empty `deviceId` is the system's default.
    * @param {InputSettings} settings
    */
   async open({ deviceId, stereo, voiceFilters }) {
+    if (!navigator.mediaDevices)
+      throw new Error("Browsers allow the microphone only over HTTPS. Open this page with https://.");
     const request = ++this.#requests;
     // Browsers allow this only during the click, so it must come before the permission prompt.
-    this.#context.resume();
+    this.#mixer.wake();
     // A device that is already open would keep its filters.
     if (deviceId === this.deviceId) this.#release();
     const audio = {
@@ -96,9 +78,9 @@ export class Microphone extends EventTarget {
     });
     if (request !== this.#requests) return mediaStream.getTracks().forEach(track => track.stop());
     this.#release();
-    this.#gain.channelCount = stereo ? 2 : 1;
-    this.#source = new MediaStreamAudioSourceNode(this.#context, { mediaStream });
-    this.#source.connect(this.#gain);
+    this.#input.channelCount = stereo ? 2 : 1;
+    this.#source = new MediaStreamAudioSourceNode(this.#mixer.context, { mediaStream });
+    this.#source.connect(this.#input);
     for (const event of ["ended", "mute", "unmute"])
       this.#track?.addEventListener(event, () => this.dispatchEvent(new Event("change")));
     this.dispatchEvent(new Event("change"));
@@ -106,8 +88,7 @@ export class Microphone extends EventTarget {
 
   /** The recent peak level in dBFS; -Infinity for silence. */
   peakDb() {
-    this.#analyser.getFloatTimeDomainData(this.#samples);
-    return 20 * Math.log10(this.#samples.reduce((peak, sample) => Math.max(peak, Math.abs(sample)), 0));
+    return peakDb(this.#analyser);
   }
 
   #release() {
@@ -117,9 +98,7 @@ export class Microphone extends EventTarget {
 
   close() {
     this.#requests += 1;
-    this.#closed.abort();
     this.#release();
-    this.#context.close();
   }
 }
 

@@ -3,10 +3,12 @@
 import { h } from "../../lib/dom.js";
 import { formatDate, formatDateTime, formatDuration, formatTime } from "../../lib/format.js";
 import { badge, stat } from "../../lib/ui.js";
+import { clockText, timeLeftMs } from "./time-left.js";
 
 const SHOWN_MAX = 5;
 const MINUTE_MS = 60_000;
-const DAY_MS = 24 * 60 * MINUTE_MS;
+const HOUR_MS = 60 * MINUTE_MS;
+const DAY_MS = 24 * HOUR_MS;
 
 /** @param {number} durationMs */
 const inMinutes = durationMs => formatDuration(Math.ceil(durationMs / MINUTE_MS) * MINUTE_MS);
@@ -18,12 +20,20 @@ function describe({ from_ms, until_ms }) {
   return `${formatDate(from_ms)}, ${formatTime(from_ms)} to ${until_ms - from_ms < DAY_MS ? formatTime(until_ms) : formatDateTime(until_ms)}`;
 }
 
-/** @param {Api.DjStatus} status */
-export function nextSlotStat({ next_slots: [next], now_ms, may_send }) {
-  if (next && next.from_ms > now_ms)
-    return stat("Next slot in", inMinutes(next.from_ms - now_ms), formatDateTime(next.from_ms));
-  if (next?.until_ms) return stat("Slot ends in", inMinutes(next.until_ms - now_ms), formatDateTime(next.until_ms));
-  return stat("Next slot", may_send ? "Any time" : "None");
+/**
+ * @param {Api.DjStatus} status
+ * @param {number} nowMs
+ */
+export function timeStat({ next_slots, may_send }, nowMs) {
+  const leftMs = timeLeftMs(next_slots, nowMs);
+  if (leftMs < Infinity) {
+    const [left, end] = leftMs < DAY_MS ? [clockText, formatTime] : [inMinutes, formatDateTime];
+    return stat("Time left", left(leftMs), `Until ${end(nowMs + leftMs)}`);
+  }
+  const next = next_slots.find(period => period.from_ms > nowMs);
+  if (!next) return stat("Your time", may_send ? "Any time" : "None");
+  const waitMs = next.from_ms - nowMs;
+  return stat("You start in", (waitMs < HOUR_MS ? clockText : inMinutes)(waitMs), formatDateTime(next.from_ms));
 }
 
 /** @param {Api.DjStatus} status */
@@ -33,8 +43,8 @@ export function slotList({ next_slots, now_ms, may_send, timezone }) {
       "p",
       { class: "muted" },
       may_send
-        ? "You have no fixed slots, and can go on air at any time."
-        : "You have no more slots. Ask the station for one.",
+        ? "You have no fixed times, and can go on air whenever you like."
+        : "You have no more times. Ask the station for one.",
     );
   }
   return [

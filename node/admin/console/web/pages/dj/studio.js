@@ -1,48 +1,30 @@
-// The card with which a DJ goes on air from the browser.
+// The cards with which a DJ makes a show in the browser.
 
 import { errorText } from "../../lib/api.js";
-import { fill, h, patch, setText } from "../../lib/dom.js";
-import { checkbox, field, formValues, select } from "../../lib/form.js";
+import { h, patch } from "../../lib/dom.js";
 import { icon } from "../../lib/icons.js";
-import { toast } from "../../lib/toast.js";
-import { button, card, notice } from "../../lib/ui.js";
-import { recordingFormat } from "./broadcast.js";
-import { levelMeter } from "./meter.js";
-import { Microphone, listInputs } from "./microphone.js";
+import { button, card, notice, showError } from "../../lib/ui.js";
+import { trackName } from "../parts/tracks.js";
+import { inputs } from "./inputs.js";
+import { handleKeys, withKey } from "./keys.js";
+import { trackList } from "./list.js";
+import { SILENT_DB } from "./meter.js";
+import { Microphone } from "./microphone.js";
+import { Mixer } from "./mixer.js";
+import { player } from "./player.js";
+import { RunningOrder } from "./running-order.js";
+import { clockText, endWarning } from "./time-left.js";
+import { titleOf } from "./titles.js";
 
 /** @typedef {import("./broadcast.js").Broadcast} Broadcast */
+/** @typedef {import("./titles.js").Titles} Titles */
+/** @typedef {{mayUseLibrary: boolean, leftMs: number}} Access */
 
-const TITLE = "Broadcast from this browser";
-
-/** Why this browser cannot go on air, or "". */
-function obstacle() {
-  if (!navigator.mediaDevices)
-    return "Browsers allow the microphone only over HTTPS. Open this page with https://, or use an encoder.";
-  return recordingFormat() ? "" : "This browser cannot record Opus audio. Update it, or use an encoder.";
-}
-
-/**
- * @param {Broadcast} broadcast
- * @param {Microphone | undefined} microphone
- */
-function warnings({ state, problem, isCongested, silence }, microphone) {
-  const reason = errorText(problem);
-  return [
-    problem && state === "off" && notice("bad", h("strong", {}, "You are not on air. "), reason),
-    state === "reconnecting" && notice("warn", h("strong", {}, "Reconnecting. "), `${reason} Keep this page open.`),
-    state === "waiting" &&
-      silence &&
-      notice(
-        "warn",
-        h("strong", {}, "You are sending silence. "),
-        "Other audio keeps playing until there is sound from you.",
-      ),
-    isCongested &&
-      notice("warn", "Your internet connection is too slow, so listeners may hear gaps. Stop other uploads."),
-    microphone?.isLost && notice("bad", "The microphone was disconnected. Connect it again, or choose another."),
-    microphone?.isInterrupted && notice("bad", "A call or another app has paused your audio. Tap here to continue."),
-  ];
-}
+const DRAW_INTERVAL_MS = 250;
+/** Longer than a pause between two sentences. */
+const SILENCE_MS = 3000;
+/** Enough time to add another track. */
+const LAST_TRACK_WARNING_MS = 30_000;
 
 /**
  * Keeps a phone's screen on during a show, because a locked phone stops recording.
@@ -62,100 +44,172 @@ function keepScreenOn(broadcast, signal) {
   document.addEventListener("visibilitychange", update, { signal });
 }
 
-/** @param {HTMLSelectElement} devices */
-function inputForm(devices) {
-  return h(
-    "form",
-    { class: "dj-input" },
-    field("Microphone", devices),
-    checkbox("stereo", "Stereo", { hint: "For a mixer or music. Leave it off for a single microphone." }),
-    checkbox("voice_filters", "Reduce echo and noise", { hint: "Helps a laptop's microphone, but distorts music." }),
+/** Fires `draw` several times a second, also in a hidden tab. */
+export class Studio extends EventTarget {
+  #order = new RunningOrder();
+  #alerts = h("div", { class: "notices", role: "alert" });
+  #switch = button("", () => this.#toggleBroadcast());
+  #talk = withKey(
+    "T",
+    button("Talk", () => this.#setTalking(!this.#mixer.isTalking), { icon: "mic" }),
   );
-}
+  #broadcast;
+  #titles;
+  #access;
+  #mixer;
+  #microphone;
+  #inputs;
+  #player;
+  #list;
+  /** What the DJ last chose. It takes effect once the microphone is open. */
+  #wantsToTalk = false;
+  #soundAtMs = 0;
+  #drawnAtMs = 0;
+  #warning = "";
+  #pageTitle = "";
 
-/**
- * @param {import("../../lib/page.js").Page} page
- * @param {Broadcast} broadcast
- */
-export function studio({ signal, hold }, broadcast) {
-  if (obstacle()) return card(TITLE, notice("info", obstacle()));
-  /** Created at the first click, because browsers start audio only then. @type {Microphone | undefined} */
-  let microphone;
-  const devices = select("device", [["", "Default microphone"]]);
-  const settings = inputForm(devices);
-  const alerts = h("div", { class: "notices", role: "alert" });
+  /**
+   * @param {import("../../lib/page.js").Page} page
+   * @param {Broadcast} broadcast
+   * @param {Titles} titles
+   * @param {() => Access} access
+   */
+  constructor({ root, signal, hold }, broadcast, titles, access) {
+    super();
+    const [order, mixer] = [this.#order, new Mixer(signal)];
+    this.#broadcast = broadcast;
+    this.#titles = titles;
+    this.#access = access;
+    this.#mixer = mixer;
+    this.#microphone = new Microphone(mixer);
+    this.#inputs = inputs(mixer, this.#microphone, signal);
+    this.#player = player(order, mixer, this.#talk);
+    this.#list = trackList(order, mixer, signal);
+    this.#talk.classList.add("dj-talk");
+    // The notices come last, so that they never move a button from under the pointer.
+    this.main = [
+      card({ title: "Studio", actions: this.#switch }, this.#player.element, this.#alerts),
+      this.#list.element,
+    ];
+    this.side = this.#inputs.element;
 
-  const showDevices = async () => {
-    const inputs = await listInputs();
-    if (inputs.length === 0) return;
-    fill(devices, [...select("device", inputs).options]);
-    devices.selectedIndex = Math.max(
-      0,
-      inputs.findIndex(([id]) => id === microphone?.deviceId),
-    );
-  };
-  const open = async () => {
-    if (!microphone) (microphone = new Microphone()).addEventListener("change", update);
-    const values = formValues(settings);
-    await microphone.open({
-      deviceId: values.device,
-      stereo: "stereo" in values,
-      voiceFilters: "voice_filters" in values,
+    mixer.addEventListener("tick", () => this.#tick());
+    order.addEventListener("change", () => titles.follow(titleOf(order)));
+    this.#microphone.addEventListener("change", () => this.#microphone.isLost && this.#setTalking(false));
+    for (const part of [order, mixer, this.#microphone, broadcast, titles])
+      part.addEventListener("change", () => this.draw(), { signal });
+    const stopTalking = () => this.#setTalking(false);
+    handleKeys(root, { isEnabled: this.#inputs.hasShortcuts, talk: this.#talk, stopTalking }, signal);
+    keepScreenOn(broadcast, signal);
+    hold(() => {
+      if (broadcast.state !== "off") return "Your broadcast will end.";
+      return order.current || order.upcoming.length > 0 ? "Your list of tracks will be lost." : "";
     });
-    await showDevices();
-    return microphone;
-  };
-  const reopen = () => microphone && open().catch(error => toast(errorText(error), "bad"));
-  const toggle = button("", async () => {
-    if (broadcast.state !== "off") return broadcast.stop();
-    const { stream } = microphone?.isOpen ? microphone : await open();
-    if (signal.aborted) return;
-    broadcast.run(stream).catch(error => {
+    // The mixer's ticks start only after the first click.
+    const timer = setInterval(() => this.#drawIfDue(), DRAW_INTERVAL_MS);
+    signal.addEventListener("abort", () => {
+      clearInterval(timer);
       broadcast.stop();
-      toast(errorText(error), "bad");
+      order.close();
+      this.#microphone.close();
     });
-  });
-  const test = button("", () => (microphone?.isOpen ? (microphone.isMuted = !microphone.isMuted) : open()));
-
-  function update() {
-    const isOff = broadcast.state === "off";
-    toggle.className = `button dj-switch ${isOff ? "primary" : "danger solid"}`;
-    patch(toggle, icon(isOff ? "mic" : "stop"), isOff ? "Go on air" : "End broadcast");
-    setText(test, !microphone?.isOpen ? "Test microphone" : microphone.isMuted ? "Unmute" : "Mute");
-    patch(alerts, warnings(broadcast, microphone));
-    // After a failover, the console would otherwise load another node's page, and the DJ would not see the reason.
-    alerts.toggleAttribute("data-in-use", Boolean(broadcast.problem));
   }
-  const readLevel = () => {
-    if (!microphone?.isOpen) return "Test your microphone before you go on air. Nobody hears the test.";
-    // The meter would otherwise repeat the last level before the interruption.
-    if (microphone.isInterrupted) return "The microphone is paused, so nothing is sent.";
-    return microphone.isMuted ? "The microphone is muted." : microphone.peakDb();
-  };
-  /** @param {boolean} isSilent */
-  const reportSilence = isSilent => {
-    broadcast.silence = microphone?.isMuted
-      ? "your microphone is muted"
-      : isSilent
-        ? "your microphone picks up no sound"
-        : "";
-  };
 
-  update();
-  settings.addEventListener("change", reopen);
-  broadcast.addEventListener("change", update);
-  navigator.mediaDevices.addEventListener("devicechange", showDevices, { signal });
-  keepScreenOn(broadcast, signal);
-  hold(() => (broadcast.state === "off" ? "" : "Your broadcast will end."));
-  signal.addEventListener("abort", () => {
-    broadcast.stop();
-    microphone?.close();
-  });
-  return card(
-    { title: TITLE, description: "Wear headphones, and keep this page open during your show." },
-    alerts,
-    levelMeter(readLevel, reportSilence, signal),
-    h("div", { class: "row dj-controls" }, toggle, test),
-    settings,
-  );
+  draw() {
+    const [{ state, problem }, { mayUseLibrary, leftMs }] = [this.#broadcast, this.#access()];
+    this.#drawnAtMs = performance.now();
+    this.#switch.className = `button dj-switch ${state === "off" ? "primary" : "danger solid"}`;
+    patch(this.#switch, icon(state === "off" ? "radio" : "stop"), state === "off" ? "Go on air" : "End broadcast");
+    this.#talk.setAttribute("aria-pressed", String(this.#mixer.isTalking));
+    this.#warnOfEnd(state === "off" ? Infinity : leftMs);
+    patch(this.#alerts, this.#notices());
+    // After a failover, the console would otherwise load another node's page, and the DJ would not see the reason.
+    this.#alerts.toggleAttribute("data-in-use", Boolean(problem));
+    this.#player.update();
+    this.#list.update(mayUseLibrary, leftMs);
+    this.dispatchEvent(new Event("draw"));
+  }
+
+  #drawIfDue() {
+    if (performance.now() - this.#drawnAtMs >= DRAW_INTERVAL_MS) this.draw();
+  }
+
+  #tick() {
+    this.#order.tick();
+    if (this.#mixer.peakDb() > SILENT_DB) this.#soundAtMs = performance.now();
+    const isSilent = performance.now() - this.#soundAtMs >= SILENCE_MS;
+    const reason = this.#mixer.isTalking ? "your microphone picks up no sound" : "no music plays and Talk is off";
+    this.#broadcast.silence = isSilent ? reason : "";
+    this.#drawIfDue();
+  }
+
+  /**
+   * The tone and the tab's title reach a DJ who is looking at another tab.
+   * @param {number} leftMs
+   */
+  #warnOfEnd(leftMs) {
+    const warning = endWarning(leftMs);
+    if (warning && !this.#warning) this.#pageTitle = document.title;
+    if (warning && warning !== this.#warning) this.#mixer.beep();
+    if (warning || this.#warning) document.title = warning ? `${clockText(leftMs)} left on air` : this.#pageTitle;
+    this.#warning = warning;
+  }
+
+  #notices() {
+    const [{ state, problem, isCongested, silence }, order] = [this.#broadcast, this.#order];
+    const [reason, isConnected] = [errorText(problem), state === "waiting" || state === "on_air"];
+    const isEnding = order.isPlaying && !order.hasNext && order.trackLeftMs < LAST_TRACK_WARNING_MS;
+    return [
+      problem && state === "off" && notice("bad", h("strong", {}, "You are not on air. "), reason),
+      state === "reconnecting" && notice("warn", h("strong", {}, "Reconnecting. "), `${reason} Keep this page open.`),
+      this.#warning && notice("warn", h("strong", {}, this.#warning), " You then go off air."),
+      isConnected &&
+        silence &&
+        notice(
+          "warn",
+          h("strong", {}, "You are sending silence. "),
+          this.#mixer.isTalking ? "Check your microphone." : "Press Play or Talk.",
+          state === "waiting" && " Other audio keeps playing until there is sound from you.",
+        ),
+      isConnected && isEnding && notice("info", "This is the last track of your list."),
+      order.broken && notice("warn", `${trackName(order.broken.entry.tags)} stopped: ${order.broken.deck.problem}.`),
+      Boolean(this.#titles.problem) &&
+        notice("warn", `The title has not arrived yet. ${errorText(this.#titles.problem)}`),
+      isCongested &&
+        notice("warn", "Your internet connection is too slow, so listeners may hear gaps. Stop other uploads."),
+      this.#microphone.isLost && notice("bad", "The microphone was disconnected. Connect it again, or choose another."),
+      (this.#mixer.isInterrupted || this.#microphone.isInterrupted) &&
+        notice("bad", "A call or another app has paused your audio. Tap here to continue."),
+    ];
+  }
+
+  /** @param {boolean} wantsToTalk */
+  async #setTalking(wantsToTalk) {
+    this.#wantsToTalk = wantsToTalk;
+    if (wantsToTalk && !this.#microphone.isOpen) await this.#inputs.open();
+    this.#mixer.setTalking(this.#wantsToTalk && this.#microphone.isOpen);
+  }
+
+  async #toggleBroadcast() {
+    const [broadcast, order] = [this.#broadcast, this.#order];
+    if (broadcast.state !== "off") return broadcast.stop();
+    this.#mixer.wake();
+    // Without music, the show is the microphone.
+    if (!order.current && !order.hasNext) await this.#setTalking(true);
+    if (this.#mixer.context.state === "closed") return;
+    this.#soundAtMs = performance.now();
+    broadcast.silence = "";
+    this.#runBroadcast();
+  }
+
+  async #runBroadcast() {
+    await this.#broadcast.run(this.#mixer.stream).catch(error => {
+      this.#broadcast.stop();
+      showError(error);
+    });
+    // The DJ may have gone on air again meanwhile.
+    if (this.#broadcast.state !== "off") return;
+    this.#order.pause();
+    await this.#setTalking(false);
+  }
 }

@@ -49,21 +49,35 @@ export function audioPlayer(path, { label, autoplay, untrimmed, range }) {
 }
 
 /**
- * Closing the dialog stops the upload.
+ * @typedef {(chunk: Blob, options: {query: {name: string, bytes: number, key: string, offset: number}, signal: AbortSignal}) => Promise<Api.UploadShowAudioReply>} PostChunk
+ * @typedef {(values: import("../../lib/form.js").Values, send: (post: PostChunk) => Promise<Api.UploadShowAudioReply>) => Promise<Api.UploadShowAudioReply>} Submit
+ */
+
+/**
  * @param {AudioPath} path
  * @param {{title: string, text: string, done: string}} words
  */
-export async function uploadAudio(path, { title, text, done }) {
+export const uploadAudio = (path, words) =>
+  uploadDialog(words, (_, send) => send((chunk, options) => api.post(path, chunk, options)));
+
+/**
+ * Closing the dialog stops the upload.
+ * @param {{title: string, text: string, done: string}} words
+ * @param {Submit} submit Calls `send` to upload the chosen file.
+ * @param {import("../../lib/dom.js").Child} [fields] They follow the file's field.
+ */
+export async function uploadDialog({ title, text, done }, submit, fields) {
   const closed = new AbortController();
   const chooser = input("file", { type: "file", required: true, accept: MEDIA_TYPES });
   const [bar, state] = [h("progress", { hidden: true, "aria-label": "Upload" }), h("div", { class: "muted small" })];
-  const onSubmit = async () => {
+  /** @param {PostChunk} post */
+  const send = async post => {
     const [file] = chooser.files ?? [];
     Object.assign(bar, { hidden: false, max: file.size, value: 0 });
     try {
       return await sendInChunks(
         { file, path: file.name },
-        (chunk, query) => api.post(path, chunk, { query: { ...query, name: file.name }, signal: closed.signal }),
+        (chunk, query) => post(chunk, { query: { ...query, name: file.name }, signal: closed.signal }),
         (progress, sentBytes = bar.value) => {
           setText(state, progress);
           bar.value = sentBytes;
@@ -76,11 +90,12 @@ export async function uploadAudio(path, { title, text, done }) {
   };
   const status = h("div", {}, bar, state);
   const dialog = formDialog(
-    { title, submit: "Upload", onSubmit },
+    { title, submit: "Upload", onSubmit: values => submit(values, send) },
     h("p", {}, text),
     field("File", chooser, {
       hint: "MP3, AAC, M4A, Ogg, FLAC, WAV or AIFF. If the upload is interrupted, choose the same file again, and it resumes.",
     }),
+    fields,
     status,
   );
   status.closest("dialog")?.addEventListener("close", () => closed.abort());

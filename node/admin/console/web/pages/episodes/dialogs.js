@@ -3,13 +3,13 @@
 import { api } from "../../lib/api.js";
 import { confirmDialog, formDialog, showDialog } from "../../lib/dialog.js";
 import { h } from "../../lib/dom.js";
-import { field, input, textarea } from "../../lib/form.js";
+import { field, input } from "../../lib/form.js";
 import { toast } from "../../lib/toast.js";
 import { button } from "../../lib/ui.js";
 import { audioPath, audioPlayer, episodePath, uploadAudio } from "./audio.js";
 import { parsePosition, positionText } from "./position.js";
 
-/** A trim stores new audio, which takes about 10 s per hour. The node responds after 55 s at the latest. */
+/** A trim stores new audio, which takes about 10 s per hour. The server responds after 55 s at the latest. */
 const TRIM_TIMEOUT_MS = 70_000;
 
 /** @param {Api.EpisodeInfo} episode */
@@ -36,24 +36,6 @@ export async function playEpisode(episode) {
     chapters.length > 0 && h("ol", { class: "chapters", "aria-label": "Chapters" }, chapters),
   );
   close();
-}
-
-/** @param {Api.EpisodeInfo} episode */
-export async function editEpisode(episode) {
-  /** An unchanged default title must keep following the show's name. @param {import("../../lib/form.js").Values} values */
-  const onSubmit = ({ title, description }) =>
-    api.patch(episodePath(episode), { title: title === episode.title ? undefined : title, description });
-  const saved = await formDialog(
-    { title: "Edit the episode", submit: "Save", onSubmit },
-    field("Title", input("title", { value: episode.title, autocapitalize: "sentences" }), {
-      hint: "Leave it empty for the show's name and the date.",
-    }),
-    field(
-      "Description (optional)",
-      textarea("description", { value: episode.description, rows: 4, autocapitalize: "sentences" }),
-    ),
-  );
-  if (saved) toast("Saved the episode.");
 }
 
 /** @param {Api.EpisodeInfo} episode */

@@ -2,9 +2,11 @@
 
 import { h } from "../../lib/dom.js";
 import { formatDate, formatDateTime, formatDuration } from "../../lib/format.js";
+import { isDj } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { badge, button, emptyState } from "../../lib/ui.js";
-import { editEpisode, playEpisode, replaceAudio, restore, trimEpisode, withdraw } from "./dialogs.js";
+import { deleteEpisode, editEpisode } from "./details.js";
+import { playEpisode, replaceAudio, restore, trimEpisode, withdraw } from "./dialogs.js";
 
 /** The largest page of episodes that the API returns. */
 export const EPISODES_PAGE = 100;
@@ -14,6 +16,7 @@ const STATES = {
   private: ["Not published", "neutral"],
   withdrawn: ["Withdrawn", "warn"],
   expired: ["Expired", "neutral"],
+  scheduled: ["Scheduled", "neutral"],
 };
 /** @type {Record<string, string>} */
 const SOURCES = { fallback: "No DJ came, so this is what played instead", replacement: "The audio was replaced" };
@@ -29,7 +32,9 @@ function stateCell({ state, expires_ms, kept_until_ms }) {
   const [words, untilMs] = state === "public" ? ["Until", expires_ms] : ["Kept until", kept_until_ms];
   return [
     badge(label, tone),
+    // An uploaded episode has neither time.
     untilMs !== null &&
+      untilMs > 0 &&
       detail([`${words} `, h("span", { class: "nowrap", title: formatDateTime(untilMs) }, formatDate(untilMs))]),
   ];
 }
@@ -57,6 +62,7 @@ export function episodeTable({ mayEdit, refresh, emptyText }) {
       action("Trim", trimEpisode),
       action("Replace audio", replaceAudio),
       episode.state === "withdrawn" ? action("Restore", restore) : action("Withdraw", withdraw),
+      episode.source === "upload" && !isDj() && action("Delete", deleteEpisode),
     );
   }
   /** @type {import("../../lib/table.js").Column<Api.EpisodeInfo>[]} */
@@ -64,9 +70,13 @@ export function episodeTable({ mayEdit, refresh, emptyText }) {
     {
       label: "Episode",
       wide: true,
-      cell: ({ title, show_name, start_ms, source }) => [
+      cell: ({ title, show_name, start_ms, source, season, number }) => [
         h("strong", {}, title),
-        detail(`${show_name} · ${formatDateTime(start_ms)}`),
+        detail(
+          [show_name, season && `Season ${season}`, number && `Episode ${number}`, formatDateTime(start_ms)]
+            .filter(Boolean)
+            .join(" · "),
+        ),
         detail(SOURCES[source]),
       ],
     },

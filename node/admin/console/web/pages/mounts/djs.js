@@ -8,9 +8,11 @@ import { formatDateTime, formatDuration, timeZone } from "../../lib/format.js";
 import { canEdit } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { toast } from "../../lib/toast.js";
-import { badge, button, card, emptyState, linkButton } from "../../lib/ui.js";
-import { DJ_PRIORITY, showDjPassword } from "../parts/new-dj.js";
+import { badge, button, card, emptyState, fold, linkButton } from "../../lib/ui.js";
+import { priorityText } from "../../lib/words.js";
+import { DJ_PRIORITY, showDjPassword, welcomeDj } from "../parts/new-dj.js";
 import { SettingsForm, explainStale, givenValues } from "../parts/settings-form.js";
+import { showLink } from "../people/invitations.js";
 
 /** @typedef {import("./mount.js").Mount} Mount */
 /** @typedef {import("../../lib/form.js").Values} Values */
@@ -19,9 +21,10 @@ const REFRESH_MS = 5000;
 
 /** @param {SettingsForm} fields */
 const djFields = fields => [
-  fields.elements("slots", "priority"),
+  fields.elements("slots", "library"),
   h("div", { class: "pair" }, fields.elements("from_ms", "until_ms")),
   h("p", { class: "hint" }, `Times are in ${timeZone()}.`),
+  fold({ title: "If several sources connect at once" }, fields.elements("priority")),
   fields.others(),
 ];
 
@@ -36,7 +39,7 @@ async function add(mount) {
     field("Name", input("name", { required: true })),
     djFields(fields),
   );
-  if (reply) await showDjPassword(mount, reply);
+  if (reply) await welcomeDj(mount, reply);
 }
 
 /**
@@ -50,7 +53,7 @@ async function resetPassword(mount, name) {
     h(
       "p",
       {},
-      "The old password stops working. The DJ is logged out, and disconnected if they are on air. Their slots, shows and recordings stay.",
+      "The old password stops working. The DJ is logged out, and disconnected if they are on air. Their times, shows and recordings stay.",
     ),
   );
   if (reply) await showDjPassword(mount, reply);
@@ -136,6 +139,10 @@ export async function djsTab(view) {
             ariaLabel: `Put on air: ${name}`,
           }),
         button("Edit", () => edit(mount, name).then(refresh), { small: true, ariaLabel: `Edit ${name}` }),
+        button("Invite", () => api.post(mountPath(mount, "djs", name, "invitation")).then(showLink), {
+          small: true,
+          ariaLabel: `Invite ${name}`,
+        }),
         button("Reset password", () => resetPassword(view.mount, name), {
           small: true,
           ariaLabel: `Reset password of ${name}`,
@@ -158,14 +165,15 @@ export async function djsTab(view) {
         sort: dj => dj.name,
         cell: dj => [h("strong", {}, dj.name), " ", dj.on_air && badge("On air", "ok")],
       },
-      { label: "May send", wide: true, cell: times },
-      { label: "Priority", numeric: true, sort: dj => dj.priority, cell: dj => dj.priority },
+      { label: "Times", wide: true, cell: times },
+      { label: "Library", cell: dj => (dj.settings?.library ? "Yes" : "No") },
+      { label: "Priority", sort: dj => dj.priority, cell: dj => priorityText(dj.priority) },
       ...(canEdit(mount) ? [actions] : []),
     ],
     empty: emptyState({
       icon: "mic",
       title: "No DJs yet",
-      text: `${canEdit(mount) ? "Add" : "An operator can add"} a DJ to give them their own password and weekly slots.`,
+      text: `${canEdit(mount) ? "Add" : "An operator can add"} a DJ to give them their own password and times.`,
     }),
   });
   await refresh();
@@ -174,7 +182,7 @@ export async function djsTab(view) {
     card(
       {
         title: "DJs",
-        description: "Each DJ has a password for their encoder and for the console.",
+        description: "An invitation lets a DJ choose their password, for their own page and their encoder.",
         actions: [
           linkButton("Schedule", `#/schedule?${new URLSearchParams({ mount })}`, { icon: "calendar" }),
           canEdit(mount) && button("Add DJ", () => add(view.mount).then(refresh), { kind: "primary", icon: "plus" }),

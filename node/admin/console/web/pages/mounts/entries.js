@@ -18,9 +18,9 @@ const PIN_LEAD_MS = 5 * MINUTE_MS;
 
 /** The name and the colour of each reason for which an entry plays. @type {Record<string, [string, import("../../lib/ui.js").Tone]>} */
 const KINDS = {
-  rotation: ["Song", "neutral"],
+  rotation: ["Track", "neutral"],
   insert: ["Insert", "info"],
-  added: ["Added by hand", "info"],
+  added: ["Placed by hand", "info"],
   request: ["Request", "info"],
   pin: ["Pinned", "info"],
   file: ["Show", "info"],
@@ -28,7 +28,7 @@ const KINDS = {
 };
 
 /** @param {{kind: string}} entry */
-export const kindOf = ({ kind }) => KINDS[kind] ?? [kind || "Song", "neutral"];
+export const kindOf = ({ kind }) => KINDS[kind] ?? [kind || "Track", "neutral"];
 
 /**
  * The songs that people can reorder. Other entries keep their rules and times.
@@ -42,7 +42,7 @@ export const movableEntries = upcoming => upcoming.filter(({ kind }) => kind ===
  * the song cannot move in that direction.
  * @param {{id: string, kind: string}[]} upcoming
  * @param {string} id
- * @param {number} distance -1 or 1.
+ * @param {number} distance Negative to play it earlier.
  */
 export function planMove(upcoming, id, distance) {
   const songs = movableEntries(upcoming);

@@ -40,7 +40,7 @@ async function connectedCard({ page, mount: { name } }) {
   const nobody = emptyState({
     icon: "headphones",
     title: "Nobody is listening",
-    text: "Share the stream's link, or put the player on your website.",
+    text: "Share the mount's link, or put the player on your website.",
     action: linkButton("Share this mount", mountHref(name, "share")),
   });
   const refresh = async () => {
@@ -65,7 +65,7 @@ async function connectedCard({ page, mount: { name } }) {
     columns: [
       { label: "Address", sort: listener => listener.ip, cell: listener => h("code", {}, listener.ip) },
       { label: "Player", wide: true, sort: listener => listener.user_agent, cell: listener => listener.user_agent },
-      { label: "Node", cell: listener => listener.node },
+      { label: "Server", cell: listener => listener.node },
       {
         label: "Connected",
         numeric: true,

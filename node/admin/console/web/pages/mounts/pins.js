@@ -44,7 +44,7 @@ export function pinTrack(mount, wantedMs) {
     ),
     checkbox("on_time", "Start on the second", {
       checked: true,
-      hint: "The song fades out. Otherwise the track waits for the song to end.",
+      hint: "The playing track fades out. Otherwise this one waits for its end.",
     }),
   );
 }

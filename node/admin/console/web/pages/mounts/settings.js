@@ -28,12 +28,12 @@ const USERNAME = {
 /** These settings have tabs of their own. */
 const ON_OTHER_TABS = ["playlist", "fallback"];
 /** The settings that most stations need. */
-const BASIC = ["title", "description", "genre", "url", "cover", "record", "hidden", "private"];
+const BASIC = "title description genre url cover station-logo station-color record hidden private".split(" ");
 /** The folded sections. A setting that none of them names appears under "Advanced". */
 const SECTIONS = Object.entries({
   "Intro and directory": ["intro", "public"],
   Source: ["username", "source-timeout", "charset", "convert-sources", "level-djs", "shoutcast", "shoutcast-port"],
-  Playout: ["playout-format", "playout-bitrate", "public-queue"],
+  Playlists: ["playout-format", "playout-bitrate", "public-queue"],
   "Silence and outages": ["fallback-after", "silence-after", "hold"],
   Delay: ["latency", "burst"],
   HLS: ["rewind", "variants", "hls-aac"],
@@ -64,7 +64,7 @@ const isSame = (first, second) => JSON.stringify(first) === JSON.stringify(secon
  * @param {any} value
  */
 function describe(setting, value) {
-  if (setting.kind === "group") return `the ${setting.name} settings changed`;
+  if (setting.kind === "group") return `the settings of “${setting.label}” changed`;
   const text = setting.kind === "switch" ? (value ? "on" : "off") : valueText(setting, value).replaceAll("\n", ", ");
   return `${setting.label} is now ${text ? `“${text}”` : "not set"}`;
 }
@@ -323,6 +323,6 @@ export async function settingsTab(view) {
   const actions = button("Delete mount", () => deleteMount(view.mount, element), { kind: "danger", icon: "trash" });
   return [
     element,
-    card({ title: "Delete this mount", description: "Its stream ends at once, for every listener.", actions }),
+    card({ title: "Delete this mount", description: "It goes off air at once, for every listener.", actions }),
   ];
 }

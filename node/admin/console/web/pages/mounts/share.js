@@ -48,7 +48,7 @@ function cards(mount, query) {
   return [
     card(
       { title: "Links", description: "For apps, smart speakers and directories." },
-      copyField("Stream", link("")),
+      copyField("Listening address", link("")),
       copyField("Playlist (M3U)", link(".m3u")),
       copyField("HLS", link(".m3u8")),
       copyField("Player page", playerUrl),
@@ -56,7 +56,7 @@ function cards(mount, query) {
     card(
       {
         title: "Embed the player",
-        description: "Paste one of these into your website. The player switches nodes by itself.",
+        description: "Paste one of these into your website. The player switches servers by itself.",
       },
       copyField("Embed code", script, { multiline: true }),
       copyField("For sites that allow no scripts", frame(playerUrl, mount.settings.title || "Radio", size), {
@@ -67,10 +67,23 @@ function cards(mount, query) {
 }
 
 /** @param {Mount} mount */
+const isUnlisted = ({ settings }) =>
+  settings.hidden || settings.private || settings.require_account || settings.auth_url;
+
+/** @param {Mount} mount */
+function pageCard(mount) {
+  if (isUnlisted(mount)) return null;
+  const url = `${publicOrigin(mount)}/?station=${urlPath(mount.name)}`;
+  const actions = h("a", { href: url, target: "_blank", class: "small" }, "Open the page");
+  const description = "It shows only this mount, with the name, logo and colour from the Settings tab.";
+  return card({ title: "Own public page", description, actions }, copyField("Address of the page", url));
+}
+
+/** @param {Mount} mount */
 function scheduleCard(mount) {
-  const { hidden, private: isPrivate, require_account, auth_url, title, transcode } = mount.settings;
+  const { title, transcode } = mount.settings;
   if (transcode) return null;
-  if (hidden || isPrivate || require_account || auth_url)
+  if (isUnlisted(mount))
     return card(
       "Schedule",
       h(
@@ -102,7 +115,7 @@ function membersCard({ mount, page }) {
       await page.reload();
   };
   return card(
-    { title: "Links for members", description: "For a stream that not everybody should hear." },
+    { title: "Links for members", description: "For a mount that is not for the general public." },
     h(
       "p",
       {},
@@ -118,7 +131,10 @@ export async function shareTab(view) {
   const { mount, page } = view;
   await awaitStatus(page.signal);
   if (!mount.settings.private)
-    return [h("div", { class: "columns level" }, cards(mount, ""), scheduleCard(mount), membersCard(view))];
+    return [
+      pageCard(mount),
+      h("div", { class: "columns level" }, cards(mount, ""), scheduleCard(mount), membersCard(view)),
+    ];
   if (!canEdit(mount.name)) return [notice("info", "This mount is private. Ask an operator for a signed link.")];
   const [expiry, links] = [h("div", { "aria-live": "polite" }), h("div", { class: "columns level" })];
   /** @param {import("../../lib/form.js").Values} values */

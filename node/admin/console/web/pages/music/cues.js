@@ -11,7 +11,7 @@ export const CUES = [
   ["end_ms", "End"],
 ];
 const LENGTH_MIN_MS = 250;
-const OVERLAP_MAX_MS = 15_000;
+export const OVERLAP_MAX_MS = 15_000;
 /** The node compares microseconds, so a measured time may be this much later than it appears here. */
 const ROUNDING_MS = 1;
 /** How long each track plays alone in the preview of a segue. */

@@ -11,6 +11,7 @@ import { badge, button, card, emptyState } from "../../lib/ui.js";
 import { canManage } from "../parts/mount-playlists.js";
 import { SettingsForm, explainStale, givenValues } from "../parts/settings-form.js";
 import { ageLines, scheduleText, stateOf } from "./download-state.js";
+import { folderFold } from "./folder-field.js";
 import { ownerChoice } from "./owner.js";
 
 const REFRESH_MS = 10_000;
@@ -42,6 +43,7 @@ async function editDownload(download, mounts) {
   const elements = [
     field("URL", url, { hint: URL_HINT }),
     field("Path in the library", path, { hint: PATH_HINT }),
+    folderFold(path),
     !download && ownerChoice(mounts, null)?.element,
     h("div", { class: "pair" }, fields.elements("every_s", "at")),
     fields.elements("max_age_s"),

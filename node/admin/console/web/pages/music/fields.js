@@ -1,6 +1,5 @@
 // The fields that a track's page shares with the dialogs for several tracks.
 
-import { h, uniqueId } from "../../lib/dom.js";
 import { field, input } from "../../lib/form.js";
 import { commonText } from "./tags.js";
 
@@ -36,21 +35,4 @@ export function gainField(tracks) {
     max: GAIN_MAX_DB,
   });
   return { control, element: field("Gain in dB", control, { hint: "Added after the loudness is evened out." }) };
-}
-
-/**
- * @param {string} label
- * @param {string} name
- * @param {{value: string, known: string[], hint: string}} options `known` are suggested.
- */
-export function folderField(label, name, { value, known, hint }) {
-  const id = uniqueId();
-  return [
-    field(label, input(name, { value, list: id, spellcheck: "false" }), { hint }),
-    h(
-      "datalist",
-      { id },
-      known.map(path => h("option", { value: path })),
-    ),
-  ];
 }

@@ -21,17 +21,12 @@ export class FolderTree {
   #onChoose;
 
   /**
-   * @param {AbortSignal} signal
+   * @param {AbortSignal | undefined} signal
    * @param {(folder: string) => Promise<void>} onChoose
    */
   constructor(signal, onChoose) {
     this.#signal = signal;
     this.#onChoose = onChoose;
-  }
-
-  /** The paths of the folders that are loaded. */
-  get paths() {
-    return [...this.#open.values()].flatMap(reply => reply.folders.map(folder => folder.path));
   }
 
   /**
@@ -103,7 +98,8 @@ export class FolderTree {
       shown.map(folder => this.#item(folder)),
       shown.length < reply.folders.length
         ? h("li", {}, button(`Show ${rest} more`, showAll, { small: true, kind: "quiet" }))
-        : shown.length < reply.total && h("li", { class: "muted small" }, `Search to find the other ${rest} folders.`),
+        : shown.length < reply.total &&
+            h("li", { class: "muted small" }, `${rest} more folders are not listed. Search for one, or type its path.`),
     );
   }
 

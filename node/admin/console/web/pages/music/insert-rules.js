@@ -28,9 +28,9 @@ const HAS_AN_ITEM = String.raw`.*[^,;\s].*`;
 export const RULES = [
   {
     field: "jingle_every_songs",
-    choice: "Inserts, after a number of songs",
+    choice: "Inserts, after a number of tracks",
     isTimed: false,
-    input: { label: "Songs between inserts", initial: "4", attributes: { type: "number", min: 1, max: 1000 } },
+    input: { label: "Tracks between inserts", initial: "4", attributes: { type: "number", min: 1, max: 1000 } },
     ...NUMBER,
   },
   {

@@ -116,12 +116,12 @@ export async function libraryTab(page, mounts) {
     await Promise.all([tracks.show({ folder }), tree.show(folder)]);
   };
   const move = async () => {
-    await open((await moveFolder(view.folder, tree.paths, mounts)) ?? view.folder);
+    await open((await moveFolder(view.folder, mounts)) ?? view.folder);
     await tree.refresh();
   };
   const tree = new FolderTree(signal, open);
   const drop = owner && dropCard(page, owner, () => refresh().catch(showError));
-  const selection = owner ? new SelectionBar({ mounts, folders: () => tree.paths, refresh, signal }) : undefined;
+  const selection = owner ? new SelectionBar({ mounts, refresh, signal }) : undefined;
   const heading = h("h2");
   const moveButton = button("Move or rename folder", move, { small: true, icon: "edit" });
   const tracks = trackTable({

@@ -2,12 +2,13 @@
 
 import { api } from "../../lib/api.js";
 import { h } from "../../lib/dom.js";
-import { field, select, showFields, textarea } from "../../lib/form.js";
+import { field, select, showFields } from "../../lib/form.js";
 import { table } from "../../lib/table.js";
 import { button, fold } from "../../lib/ui.js";
 import { contentText, isClock, isInsert } from "../parts/playlist-summary.js";
 import { isUsable, pickTracks, trackLabel, trackName } from "../parts/tracks.js";
 import { stepsField } from "./clock-steps.js";
+import { pickFolder } from "./folder-field.js";
 
 const DELETED = { artist: "", title: "Deleted track", cover: "" };
 const SELECTION = ["genres", "artists", "years", "newer_than_s", "older_than_s"];
@@ -29,6 +30,45 @@ async function loadChosen(playlist, signal) {
     cursor = page.next_cursor;
   }
   return known;
+}
+
+/**
+ * @param {string[]} stored
+ * @param {() => string} owner
+ */
+function foldersField(stored, owner) {
+  let folders = stored;
+  /** @param {string} folder */
+  const name = folder => folder || "All music";
+  /** @param {string[]} changed */
+  const change = changed => {
+    list.update((folders = changed));
+    list.element.dispatchEvent(new Event("input", { bubbles: true }));
+  };
+  const list = table({
+    label: "Chosen folders",
+    pageSize: 20,
+    key: (/** @type {string} */ folder) => folder,
+    columns: [
+      { label: "Chosen folders", wide: true, cell: name },
+      {
+        label: "Actions",
+        actions: true,
+        cell: folder =>
+          button("Remove", () => change(folders.filter(other => other !== folder)), {
+            small: true,
+            kind: "danger",
+            ariaLabel: `Remove the folder ${name(folder)}`,
+          }),
+      },
+    ],
+  });
+  list.update(folders);
+  const add = async () => {
+    const folder = await pickFolder(owner());
+    if (folder !== undefined && !folders.includes(folder)) change([...folders, folder]);
+  };
+  return { element: list.element, addButton: button("Add a folder", add, { icon: "plus" }), read: () => folders };
 }
 
 /**
@@ -81,33 +121,19 @@ async function chosenFields(playlist, owner, signal) {
       known.set(track.id, track);
       splice(ids.length, 0, track.id);
     });
-  // In this field, a slash stands for the whole library.
-  const folders = textarea("folders", {
-    value: playlist?.folders.map(folder => folder || "/").join("\n"),
-    placeholder: "Jazz",
-    spellcheck: "false",
-  });
   const isWhole = !playlist || (ids.length === 0 && playlist.folders.includes(""));
-  if (isWhole) folders.value = "";
+  const folders = foldersField(isWhole ? [] : playlist.folders, owner);
   return {
     isWhole,
     element: h(
       "fieldset",
       { class: "form" },
-      field("Folders", folders, {
-        hint: "One per line, such as Jazz/Live. Tracks that you add to a folder later play too.",
-      }),
+      folders.element,
       chosen.element,
-      h("div", { class: "row" }, button("Add tracks", pick, { icon: "plus" })),
+      h("div", { class: "row" }, folders.addButton, button("Add tracks", pick, { icon: "plus" })),
+      h("p", { class: "hint" }, "Tracks that you add to a folder later play too."),
     ),
-    read: () => ({
-      tracks: [...ids],
-      folders: folders.value
-        .split("\n")
-        .map(line => line.trim())
-        .filter(Boolean)
-        .map(line => line.replace(/^\/+|\/+$/g, "")),
-    }),
+    read: () => ({ tracks: [...ids], folders: folders.read() }),
   };
 }
 

@@ -76,7 +76,7 @@ export async function playlistEditor({ params, query, signal }, mounts) {
     !playlist &&
       card(null, h("div", { class: "fields" }, field("Name", input("name", { required: true })), owner.element)),
     card("Tracks", content.elements),
-    card("Songs or inserts", role.elements),
+    card("Music or inserts", role.elements),
     card("Times", times.elements),
     card("Playback", playbackFields(fields)),
   );

@@ -42,10 +42,10 @@ export async function importPlaylist(mounts) {
     const [file, target] = [chooser.files?.[0] ?? new Blob(), fields.read(values)];
     if (file.size > LIST_BYTES_MAX) throw new Error("The file is larger than 8 MiB. Choose an M3U or PLS file.");
     const { files, streams } = await readList(new Uint8Array(await file.arrayBuffer()), isInLibrary);
-    const aboutStreams = "A playlist cannot play streams; give the mount a relay instead.";
+    const aboutStreams = "A playlist cannot play web addresses; give the mount a relay instead.";
     if (files.length === 0) throw new Error(`The file lists no audio files. ${streams > 0 ? aboutStreams : ""}`);
     const { added, warnings } = await fillPlaylist(target, files);
-    if (streams > 0) warnings.push(`Left out ${plural(streams, "stream")}. ${aboutStreams}`);
+    if (streams > 0) warnings.push(`Left out ${plural(streams, "link")}. ${aboutStreams}`);
     return { text: `Imported ${plural(added, "track")} into ${target.name}.`, warnings };
   };
   const hint = "Its entries are matched with the tracks in the library. The music itself is not uploaded.";

@@ -7,7 +7,7 @@ import { RULES, ruleSettings, storedRule } from "./insert-rules.js";
 /** @param {Partial<Api.PlaylistSettings>} settings */
 export function roleFields(settings) {
   const stored = storedRule(settings);
-  const choice = select("rule", [["", "Songs"], ...RULES.map(rule => [rule.field, rule.choice])], stored?.rule.field);
+  const choice = select("rule", [["", "Music"], ...RULES.map(rule => [rule.field, rule.choice])], stored?.rule.field);
   const groups = RULES.flatMap(({ field: name, input: about }) => {
     if (!about) return [];
     const value = stored?.rule.field === name ? stored.text : about.initial;
@@ -19,7 +19,7 @@ export function roleFields(settings) {
     {},
     checkbox("on_time", "Start on the second", {
       checked: Boolean(settings.on_time),
-      hint: "The song fades out. Otherwise the insert waits for the song to end.",
+      hint: "The track on air fades out. Otherwise the insert waits for its end.",
     }),
   );
   const songs = h(
@@ -27,7 +27,7 @@ export function roleFields(settings) {
     { class: "fields" },
     checkbox("requests", "Take listeners' requests", {
       checked: Boolean(settings.requests),
-      hint: "Listeners can search these songs on the public page, and request one.",
+      hint: "Listeners can search these tracks on the public page, and request one.",
     }),
     checkbox("exclusive", "Pause the other playlists", {
       checked: Boolean(settings.exclusive),
@@ -41,7 +41,8 @@ export function roleFields(settings) {
   };
   choice.addEventListener("change", show);
   show();
-  const hint = "Inserts are jingles, spots or news. They keep the song's title, and are not in royalty reports.";
+  const hint =
+    "Inserts are jingles, spots or news. They keep the previous track's title, and are not in royalty reports.";
   return {
     elements: [h("div", { class: "fields" }, field("The tracks are", choice, { hint }), groups), timed, songs],
     /** @param {import("../../lib/form.js").Values} values */

@@ -7,8 +7,8 @@ import { trackName } from "../parts/tracks.js";
 /** @typedef {import("./cues.js").Excerpt} Excerpt */
 
 /** A browser decodes a file only as a whole. At these limits, it needs about 1 GB for a moment. */
-const FILE_BYTES_MAX = 150_000_000;
-const FILE_LENGTH_MAX_MS = 20 * 60_000;
+export const FILE_BYTES_MAX = 150_000_000;
+export const FILE_LENGTH_MAX_MS = 20 * 60_000;
 /** Lower than a CD's, to save memory. */
 const RATE_HZ = 32_000;
 /** Lets all excerpts be scheduled before the first begins. */

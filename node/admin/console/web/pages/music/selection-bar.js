@@ -13,7 +13,6 @@ import { coverTracks, deleteTracks, editTracks, giveTracks, moveTracks } from ".
 /**
  * @typedef {object} Context
  * @property {string[]} mounts The mounts that the user may change.
- * @property {() => string[]} folders The folders to suggest.
  * @property {() => Promise<void>} refresh
  * @property {AbortSignal} signal
  */
@@ -32,14 +31,14 @@ export class SelectionBar {
 
   /** @param {Context} context */
   constructor(context) {
-    const { mounts, folders } = context;
+    const { mounts } = context;
     this.#context = context;
     this.#buttons = h(
       "div",
       { class: "row" },
       this.#action("Edit", editTracks),
       this.#action("Add to playlist", tracks => addToPlaylist(tracks, mounts)),
-      this.#action("Move", tracks => moveTracks(tracks, folders())),
+      this.#action("Move", moveTracks),
       this.#action("Give to mount", tracks => giveTracks(tracks, mounts)),
       this.#action("Set cover", coverTracks),
       this.#action("Delete", deleteTracks, "danger"),

@@ -10,7 +10,8 @@ import { notice } from "../../lib/ui.js";
 import { canManage } from "../parts/mount-playlists.js";
 import { trackLabel, trackName } from "../parts/tracks.js";
 import { coverPicture } from "./cover.js";
-import { folderField, gainField, tagField } from "./fields.js";
+import { gainField, tagField } from "./fields.js";
+import { folderField } from "./folder-field.js";
 import { ownerChoices } from "./owner.js";
 import { cleanFolder, parentOf } from "./paths.js";
 import { report } from "./report.js";
@@ -146,11 +147,8 @@ export async function editTracks(selected) {
   );
 }
 
-/**
- * @param {Api.TrackInfo[]} selected
- * @param {string[]} known The folders to suggest.
- */
-export async function moveTracks(selected, known) {
+/** @param {Api.TrackInfo[]} selected */
+export async function moveTracks(selected) {
   const { tracks, name, note } = changeable(selected);
   /** @param {Values} values */
   const onSubmit = values => {
@@ -158,12 +156,12 @@ export async function moveTracks(selected, known) {
     return applyEdit(tracks, { folder }, `Moved ${name} to ${folder || "the top of the library"}.`);
   };
   const hint =
-    "An existing or a new folder, such as Jazz/Live. Leave it empty for the top of the library. Playlists of the old folder no longer play the tracks.";
+    "Pick a folder from the list, or type a new one such as Jazz/Live. Leave it empty for the top of the library. Playlists of the old folder no longer play the tracks.";
   return report(
     await formDialog(
       { title: `Move ${name}`, submit: "Move", onSubmit },
       note,
-      folderField("Folder", "folder", { value: parentOf(tracks[0].paths[0]), known, hint }),
+      folderField("Folder", "folder", { value: parentOf(tracks[0].paths[0]), hint }),
     ),
   );
 }
@@ -219,10 +217,9 @@ export async function deleteTracks(selected) {
 /**
  * Resolves to the folder's new path, or to undefined if the user cancels.
  * @param {string} folder
- * @param {string[]} known The folders to suggest.
  * @param {string[]} mounts The mounts that the user may change.
  */
-export async function moveFolder(folder, known, mounts) {
+export async function moveFolder(folder, mounts) {
   /** @param {Values} values */
   const onSubmit = async values => {
     const to = cleanFolder(values.to);
@@ -235,10 +232,10 @@ export async function moveFolder(folder, known, mounts) {
     const { tracks, warnings } = await api.post("track-folders/move", body, { timeoutMs: MOVE_TIMEOUT_MS });
     return { to, text: `${to === folder ? "Changed" : "Moved"} ${plural(tracks, "track")}.`, warnings };
   };
-  const hint = "The whole path, such as Jazz/Live. Playlists that play the folder follow it.";
+  const hint = "Change its name, or pick the folder to move it into. Playlists that play the folder follow it.";
   const result = await formDialog(
     { title: `Move or rename ${folder}`, submit: "Save", onSubmit },
-    folderField("New path", "to", { value: folder, known, hint }),
+    folderField("New path", "to", { value: folder, hint, keepsName: true }),
     field("Belongs to", select("mount", [[KEEP_OWNER, "No change"], ...ownerChoices(mounts)])),
   );
   await report(result);

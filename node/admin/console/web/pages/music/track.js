@@ -13,11 +13,12 @@ import { isUsable, trackCover, trackName } from "../parts/tracks.js";
 import { coverPicture } from "./cover.js";
 import { cueCard } from "./cue-editor.js";
 import { tagField } from "./fields.js";
+import { folderFold } from "./folder-field.js";
 import { ownerChoices } from "./owner.js";
 import { folderHref, parentOf } from "./paths.js";
 import { addToPlaylist } from "./playlist-target.js";
 import { TAGS, tagEdit } from "./tags.js";
-import { deleteTracks, enqueue, listen } from "./track-actions.js";
+import { deleteTracks, enqueue, giveTracks, listen } from "./track-actions.js";
 
 /** @typedef {(track: Api.TrackInfo) => void} OnSaved */
 
@@ -42,6 +43,7 @@ function tagsCard(track, onSaved) {
     toast("Saved the tags.");
   };
   const hint = `Its folder decides which playlists have the track.${track.paths.length > 1 ? ` A new path replaces all ${track.paths.length} paths.` : ""}`;
+  const path = input("path", { value: track.paths[0], required: true, spellcheck: "false" });
   return card(
     { title: "Tags", description: "Your changes stay when the file is replaced." },
     form(
@@ -51,7 +53,8 @@ function tagsCard(track, onSaved) {
         { class: "pair" },
         TAGS.map(tag => tagField([track], tag)),
       ),
-      field("Path", input("path", { value: track.paths[0], required: true, spellcheck: "false" }), { hint }),
+      field("Path", path, { hint }),
+      folderFold(path),
     ),
   );
 }
@@ -115,6 +118,9 @@ export async function trackPage({ params, root, signal }, mounts) {
     for (const element of root.querySelectorAll("form")) element.reset();
     navigate(folderHref(parentOf(track.paths[0])));
   };
+  const give = async () => {
+    if (await giveTracks([track], mounts)) show(await api.get(apiPath("tracks", track.id), { signal }));
+  };
   const back = h("a");
   const header = pageHeader(trackName(track), {
     description: back,
@@ -122,6 +128,7 @@ export async function trackPage({ params, root, signal }, mounts) {
       canCreateMounts() && button("Listen", () => listen(track)),
       players.length > 0 && button("Queue", () => enqueue(track, players)),
       ownerChoices(mounts).length > 0 && button("Add to playlist", () => addToPlaylist([track], mounts)),
+      canManage(track) && ownerChoices(mounts).length > 1 && button("Give to mount", give),
       canManage(track) && button("Delete", remove, { kind: "danger" }),
     ],
   });

@@ -1,4 +1,4 @@
-// The field that chooses a cover: a stored picture, a new upload, or a web address.
+// The field that chooses a cover or a logo: a stored picture, a new upload, or a web address.
 
 import { api, errorText } from "../../lib/api.js";
 import { fill, h, setText } from "../../lib/dom.js";
@@ -16,7 +16,7 @@ const COVER_BYTES_MAX = 2 << 20;
  * @param {File} file
  */
 async function upload(file) {
-  if (!isPicture(file.name)) throw new Error("A cover must be a PNG, JPEG or WebP file.");
+  if (!isPicture(file.name)) throw new Error("The picture must be a PNG, JPEG or WebP file.");
   if (file.size > COVER_BYTES_MAX)
     throw new Error("The picture is larger than 2 MiB. Save it as a JPEG, or make it smaller.");
   const taken = (await api.all("files")).map(stored => stored.name);
@@ -31,20 +31,27 @@ async function upload(file) {
  * The value is `file:NAME`, a URL, or null.
  * @param {Api.FileInfo[]} files
  * @param {string} hint
+ * @param {{isLogo?: boolean, onChange?: (value: string | null) => void}} [options]
  */
-export function coverField(files, hint) {
+export function coverField(files, hint, { isLogo, onChange } = {}) {
+  const words = isLogo
+    ? { label: "Logo", name: "station_logo", noun: "logo" }
+    : { label: "Cover", name: "cover", noun: "picture" };
   const names = files.map(file => file.name).filter(isPicture);
-  const choice = select("cover", []);
-  const address = input("cover_address", {
+  const choice = select(words.name, []);
+  const address = input(`${words.name}_address`, {
     inputmode: "url",
     placeholder: "https://example.org/cover.jpg",
-    "aria-label": "Web address of the picture",
+    "aria-label": `Web address of the ${words.noun}`,
   });
   const chooser = h("input", { type: "file", accept: ".png,.jpg,.jpeg,.webp", hidden: true });
   const result = h("span", { class: "small", role: "status" });
+  const read = () => (choice.value === ADDRESS ? address.value.trim() : choice.value) || null;
   const showAddress = () => {
     address.hidden = choice.value !== ADDRESS;
+    onChange?.(read());
   };
+  address.addEventListener("input", showAddress);
   /** @param {string | null | undefined} value */
   function write(value) {
     const name = value?.startsWith("file:") ? value.slice("file:".length) : "";
@@ -72,18 +79,18 @@ export function coverField(files, hint) {
     chooser.value = "";
   });
   write(null);
-  const element = field("Cover", choice, { hint: isOwner() ? hint : `${hint} An owner can upload more pictures.` });
+  const element = field(words.label, choice, { hint: isOwner() ? hint : `${hint} An owner can upload more pictures.` });
   choice.after(
     address,
     isOwner()
       ? h(
           "div",
           { class: "row" },
-          button("Upload a picture", () => chooser.click(), { small: true, icon: "upload" }),
+          button(`Upload a ${words.noun}`, () => chooser.click(), { small: true, icon: "upload" }),
           result,
           chooser,
         )
       : "",
   );
-  return { element, write, read: () => (choice.value === ADDRESS ? address.value.trim() : choice.value) || null };
+  return { element, write, read };
 }

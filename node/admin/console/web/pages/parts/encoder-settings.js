@@ -33,7 +33,7 @@ function obsSettings({ mount, user, password }) {
   if (!server) {
     return notice(
       "warn",
-      "OBS sends by RTMP, which is turned off. An owner can set the RTMP port to 1935 under Settings, Cluster.",
+      "OBS sends by RTMP, which is turned off. An owner can set the RTMP port to 1935 under Settings, Advanced.",
     );
   }
   return programSettings(
@@ -63,7 +63,7 @@ const PROGRAMS = {
     h(
       "p",
       {},
-      `Replace ${hasVideo(mount) ? "show.mp4 with your video" : "show.flac with your audio"}, and run this in a shell. The loop reconnects if a node dies.`,
+      `Replace ${hasVideo(mount) ? "show.mp4 with your video" : "show.flac with your audio"}, and run this in a shell. The loop reconnects if a server dies.`,
     ),
     copyField("ffmpeg command", ffmpegCommand(mount, user, password), { multiline: true }),
   ],
@@ -85,7 +85,7 @@ export function encoderSettings(mount, user, password) {
   const [server, ...others] = servers(mount);
   if (!server)
     return {
-      element: notice("warn", "No node serves HTTP, so encoders cannot connect. Set --http-listen on a node."),
+      element: notice("warn", "Encoders cannot connect, because HTTP is turned off on every server."),
       setPassword() {},
     };
   const panel = h("div", { class: "stack" });
@@ -116,9 +116,9 @@ export function encoderSettings(mount, user, password) {
   }
   draw(chosen);
   const hint = mount.node_url
-    ? `Until ${server.host} is delegated to the nodes, use a node's address instead, such as ${new URL(mount.node_url).hostname}.`
+    ? `Until ${server.host} is delegated to the servers, use a server's address instead, such as ${new URL(mount.node_url).hostname}.`
     : others.length > 0 &&
-      "Any node accepts the encoder. Give the cluster a domain, so that the encoder finds another node if this one dies.";
+      "Any server accepts the encoder. Give the station a domain, so that the encoder finds another server if this one dies.";
   return {
     element: h(
       "div",

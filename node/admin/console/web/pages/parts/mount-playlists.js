@@ -45,7 +45,7 @@ export async function setWeight(mount, name, weight) {
 /** @param {number} value */
 export function weightField(value) {
   const hint =
-    "A playlist with the weight 3 plays three times as many songs as one with the weight 1. Inserts ignore it.";
+    "A playlist with the weight 3 plays three times as many tracks as one with the weight 1. Inserts ignore it.";
   return field("Weight", input("weight", { type: "number", min: 1, max: 100, required: true, value }), { hint });
 }
 

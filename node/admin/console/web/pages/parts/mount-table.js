@@ -99,8 +99,8 @@ export function mountTable(pageSize) {
       icon: "radio",
       title: "No mounts yet",
       text: canCreateMounts()
-        ? "A mount is one stream, such as /live.mp3. Create one to get the settings for your encoder."
-        : "A mount is one stream, such as /live.mp3. Ask an owner or an operator to create one.",
+        ? "A mount is one address that listeners tune in to, such as /live.mp3. Create one to get the settings for your encoder."
+        : "A mount is one address that listeners tune in to, such as /live.mp3. Ask an owner or an operator to create one.",
       action: canCreateMounts() && linkButton("Create the first mount", "#/new-mount", { kind: "primary" }),
     }),
   });

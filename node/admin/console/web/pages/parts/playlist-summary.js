@@ -21,7 +21,7 @@ function listText(items) {
 function ruleText(settings) {
   const { jingle_every_songs: songs, jingle_at_minute: minute, insert_every_ms: everyMs } = settings;
   const minutes = typeof minute === "number" ? [String(minute)] : (settings.insert_at_minutes ?? []);
-  if (songs) return `after every ${songs === 1 ? "song" : `${songs} songs`}`;
+  if (songs) return `after every ${songs === 1 ? "track" : `${songs} tracks`}`;
   if (everyMs) return `every ${formatDuration(everyMs)}`;
   if (minutes.length > 0) return `at ${minutes.length > 1 ? "minutes" : "minute"} ${listText(minutes)} of each hour`;
   if (settings.insert_at_times?.length) return `at ${listText(settings.insert_at_times)}`;

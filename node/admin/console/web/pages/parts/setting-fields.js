@@ -4,6 +4,7 @@ import { h } from "../../lib/dom.js";
 import { InvalidFields, checkbox, checkboxList, field, input, select, textarea } from "../../lib/form.js";
 import { mountChoice } from "../../lib/mount-picker.js";
 import { isOwner } from "../../lib/session.js";
+import { colorField } from "./color-field.js";
 import { coverField } from "./cover-field.js";
 import { isPicture } from "./upload.js";
 import { numberProblem, parseValue, valueText } from "./setting-values.js";
@@ -21,9 +22,9 @@ import { numberProblem, parseValue, valueText } from "./setting-values.js";
 
 /** Replaces the API's help where that is written for radioctl. @type {Record<string, string>} */
 const HELP = {
-  cover: "Picture for the public page and for songs without a cover",
+  cover: "Picture for the public page and for tracks without a cover",
   intro: "Audio that each new listener hears first, for at most 60 s. Upload it on the Files page",
-  hidden: "Anybody who knows its URL can still listen",
+  hidden: "Listeners who know its URL can still listen",
   private: "Listeners need a signed link that expires. The Share tab creates such links",
   "require-account": "Require a listener account to listen. The Listeners tab manages the accounts",
 };
@@ -45,7 +46,8 @@ function controlFor({ name, kind, choices = [] }, { files, mounts }) {
       ["true", "Yes"],
       ["false", "No"],
     ]);
-  if (kind === "choice") return select(name, [["", "Not set"], ...choices]);
+  if (kind === "choice")
+    return select(name, [["", "Not set"], ...choices.map(choice => [choice, choice.replaceAll("_", " ")])]);
   if (kind === "paragraph") return textarea(name, { rows: 4, autocapitalize: "sentences" });
   if (kind === "time") return input(name, { type: "datetime-local" });
   if (kind === "list" || kind === "items") return textarea(name, { rows: 2, spellcheck: "false" });
@@ -68,7 +70,7 @@ function hintFor(setting) {
     setting.default && `Default: ${setting.default}`,
     isOwnerOnly(setting) && "Only an owner may set it",
   ];
-  return `${sentences.filter(Boolean).join(". ").replaceAll("`", "")}.${kind === "number" && limits ? ` Limits: ${limits}.` : ""}`;
+  return `${sentences.filter(Boolean).join(". ").replaceAll("`", "")}.${kind === "number" && limits ? ` Allowed: ${limits}.` : ""}`;
 }
 
 /** @param {Setting} setting */
@@ -135,6 +137,8 @@ export function editorFor(setting, lists) {
   if (setting.kind === "group") return groupEditor(setting.members ?? [], lists);
   const [{ label }, hint] = [setting, hintFor(setting)];
   if (setting.name === "cover") return coverField(lists.files, hint);
+  if (setting.name === "station-logo") return coverField(lists.files, hint, { isLogo: true });
+  if (setting.name === "station-color") return colorField(hint);
   if (setting.name === "variants") {
     const list = checkboxList(label, lists.mounts.map(mountChoice), { hint, none: "There is no other mount." });
     return { ...list, read: () => (list.read().length > 0 ? list.read() : null) };

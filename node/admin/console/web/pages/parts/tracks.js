@@ -58,6 +58,7 @@ export const TRACK_COLUMN = { label: "Track", wide: true, cell: track => trackLa
  * @property {number} pageSize
  * @property {import("../../lib/dom.js").Child} empty
  * @property {AbortSignal} signal
+ * @property {"tracks" | "dj/tracks"} [path] The route that lists the tracks.
  * @property {View} [view] The first view.
  * @property {(view: View, page: Api.TrackPage) => void} [onLoad] Called before the rows are drawn.
  * @property {HTMLElement} [beside] Shown beside the search field.
@@ -122,7 +123,10 @@ export function trackTable({ columns, pageSize, empty, signal, onLoad, beside, a
   /** @returns {Promise<void>} */
   async function refresh() {
     const request = ++requests;
-    const page = await api.get("tracks", { query: { ...view, limit: pageSize, cursor: cursors.at(-1) }, signal });
+    const page = await api.get(options.path ?? "tracks", {
+      query: { ...view, limit: pageSize, cursor: cursors.at(-1) },
+      signal,
+    });
     if (request !== requests) return;
     if (page.items.length === 0 && cursors.length > 1) return turn(cursors.slice(0, -1));
     nextCursor = page.next_cursor;

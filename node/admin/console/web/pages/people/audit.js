@@ -5,15 +5,7 @@ import { h } from "../../lib/dom.js";
 import { formatDateTime } from "../../lib/format.js";
 import { table } from "../../lib/table.js";
 import { button, card, emptyState } from "../../lib/ui.js";
-
-/** The log describes these changes only as stored keys. Webhooks and alerts have URLs that may be secret. */
-const STORED_KEYS = [
-  { prefix: "autoradio/cluster/hooks", text: "Webhooks changed" },
-  { prefix: "autoradio/cluster/alerts", text: "Alerts changed" },
-  { prefix: "autoradio/jobs/operations/backup", text: "Backup started" },
-  { prefix: "autoradio/jobs/operations/restore", text: "Copy of restored audio started" },
-  { prefix: "autoradio/jobs/operations/removal/", text: "Removal of a server started" },
-];
+import { changeText, describeChange } from "../parts/changes.js";
 
 /**
  * @param {string} label
@@ -25,11 +17,9 @@ function value(label, text) {
 
 /** @param {Api.AuditEntry} entry */
 function change(entry) {
-  const stored = STORED_KEYS.find(({ prefix }) => entry.target.startsWith(prefix));
-  if (stored) return h("strong", {}, stored.text);
-  const action = entry.action.charAt(0).toUpperCase() + entry.action.slice(1);
-  const summary = [h("strong", {}, action), entry.target && ` ${entry.target}`];
-  if (!entry.old && !entry.new) return summary;
+  const { what, subject, hasValues } = describeChange(entry);
+  const summary = [h("strong", {}, what), subject && ` ${subject}`];
+  if (!hasValues || (!entry.old && !entry.new)) return summary;
   return h(
     "details",
     { class: "people-change" },
@@ -57,7 +47,7 @@ export async function auditTab({ signal }) {
     columns,
     key: entry => entry.seq,
     pageSize: 25,
-    search: entry => [entry.who, entry.from, entry.action, entry.target, entry.old, entry.new].join(" "),
+    search: entry => [entry.who, entry.from, changeText(entry), entry.target, entry.old, entry.new].join(" "),
     empty: emptyState({
       icon: "clock",
       title: "No changes yet",
@@ -68,7 +58,8 @@ export async function auditTab({ signal }) {
   const refresh = async () => entries.update(await api.all("audit", { signal }));
   await refresh();
   entries.element.classList.add("people-audit");
-  const description = "Up to 1,000 changes of each person, from the console, the API, radioctl and etcdctl.";
+  const description =
+    "Up to 1,000 changes of each person, whether they were made in the console or by another program.";
   return [
     card(
       { title: "Audit log", description, actions: button("Refresh", refresh, { icon: "refresh" }) },

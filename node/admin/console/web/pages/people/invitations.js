@@ -21,12 +21,11 @@ export function nameField(autocomplete = "off") {
 }
 
 /** @param {Api.InviteUserReply} reply */
-function showLink({ invitation, url, advice }) {
+export function invitationLink({ invitation, url, advice }) {
   // The nodes do not know the address of a proxy or a tunnel, so the link keeps the console's address unless it gains HTTPS.
   const link =
     location.protocol === "http:" && url.startsWith("https:") ? url : `${location.origin}/admin/${new URL(url).hash}`;
-  return showDialog(
-    `Invitation for ${invitation?.name}`,
+  return [
     h(
       "p",
       {},
@@ -39,8 +38,11 @@ function showLink({ invitation, url, advice }) {
         "warn",
         "The station has no HTTPS yet, so the link works only for people who reach the console as you do now.",
       ),
-  );
+  ];
 }
+
+/** @param {Api.InviteUserReply} reply */
+export const showLink = reply => showDialog(`Invitation for ${reply.invitation?.name}`, invitationLink(reply));
 
 /** @param {() => Promise<void>} refresh */
 export async function inviteUser(refresh) {

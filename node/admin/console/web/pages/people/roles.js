@@ -1,14 +1,16 @@
 // The roles of users and API tokens: choosing one and showing one.
 
+import { api } from "../../lib/api.js";
 import { h, setText } from "../../lib/dom.js";
-import { field, input, select } from "../../lib/form.js";
-import { badge } from "../../lib/ui.js";
+import { field, input, select, showFields } from "../../lib/form.js";
+import { mountChoice } from "../../lib/mount-picker.js";
+import { badge, showError } from "../../lib/ui.js";
 
 /** @type {Map<string, {label: string, hint: string, tone: import("../../lib/ui.js").Tone}>} */
 const ROLES = new Map([
   [
     "viewer",
-    { label: "Viewer", hint: "Can see mounts, nodes and statistics, but cannot change anything.", tone: "neutral" },
+    { label: "Viewer", hint: "Can see mounts, servers and statistics, but cannot change anything.", tone: "neutral" },
   ],
   [
     "operator",
@@ -21,6 +23,16 @@ const ROLES = new Map([
   ["owner", { label: "Owner", hint: "Can do everything, including managing users and settings.", tone: "info" }],
 ]);
 
+/**
+ * Each mount, and each folder that contains mounts, as a prefix with its label.
+ * @param {Api.MountRow[]} mounts
+ */
+function prefixChoices(mounts) {
+  const folders = new Set(mounts.map(({ name }) => name.slice(0, name.lastIndexOf("/") + 1)));
+  folders.delete("/");
+  return [...[...folders].map(folder => [folder, `All mounts in ${folder}`]), ...mounts.map(mountChoice)];
+}
+
 /** The fields `role` and `prefix`. Only operators have a prefix. */
 export function roleFields() {
   const role = select(
@@ -30,18 +42,30 @@ export function roleFields() {
   );
   const roleHint = h("span");
   const prefix = input("prefix", { value: "/", required: true, spellcheck: "false" });
-  const prefixField = field("Mount prefix", prefix, {
-    hint: "The operator manages the mounts whose path starts with this, such as /dj/. Use / for all mounts.",
+  const prefixField = field("Start of the path", prefix, {
+    hint: "The operator manages the mounts whose path starts with this, such as /dj/, also future ones.",
   });
+  const scope = select("", [
+    ["/", "All mounts"],
+    ["", "Mounts whose path starts with…"],
+  ]);
+  const operator = h("fieldset", { class: "form" }, field("Manages", scope), prefixField);
+  /** @param {Api.MountRow[]} mounts */
+  const offer = mounts =>
+    scope.options[0].after(...prefixChoices(mounts).map(([value, label]) => h("option", { value }, label)));
+  api.all("mounts").then(offer, showError);
   const update = () => {
     setText(roleHint, ROLES.get(role.value)?.hint ?? "");
-    // A disabled field is neither validated nor submitted.
-    prefix.disabled = role.value !== "operator";
-    prefixField.hidden = prefix.disabled;
+    showFields(operator, role.value === "operator");
+    prefixField.hidden = scope.value !== "";
   };
   role.addEventListener("change", update);
+  scope.addEventListener("change", () => {
+    prefix.value = scope.value;
+    update();
+  });
   update();
-  return [field("Role", role, { hint: roleHint }), prefixField];
+  return [field("Role", role, { hint: roleHint }), operator];
 }
 
 /**

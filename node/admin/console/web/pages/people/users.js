@@ -1,4 +1,4 @@
-// The users, and whether port 2379 requires a login.
+// The users, and whether other programs need a login.
 
 import { api, apiPath } from "../../lib/api.js";
 import { formDialog, showDialog } from "../../lib/dialog.js";
@@ -122,11 +122,11 @@ async function deleteUser(name, refresh) {
  */
 async function setAuth(enabled, refresh) {
   const text = enabled
-    ? "etcdctl, radioctl --server and other programs that use port 2379 will need a user name and password. The admin socket is not affected."
-    : "Anyone who can reach port 2379 will have full access to the cluster.";
+    ? "Programs that manage the station over the network will need a user name and password. The console, encoders and listeners are not affected."
+    : "Anyone who can connect to the port for these programs will have full control of the station.";
   const submit = enabled ? "Require a login" : "Allow access without a login";
   const options = {
-    title: `${submit} on port 2379?`,
+    title: `${submit} for other programs?`,
     submit,
     danger: !enabled,
     onSubmit: () => api.put("auth", { enabled }),
@@ -220,7 +220,9 @@ export async function usersTab({ signal, every }) {
       h(
         "span",
         {},
-        enabled ? "The roles above also apply on this port." : "Anyone who can reach this port has full access.",
+        enabled
+          ? "The roles above also apply to these programs."
+          : "Anyone who can connect to that port has full control.",
       ),
       button(enabled ? "Turn off" : "Require a login", () => setAuth(!enabled, refresh), { small: true }),
     );
@@ -235,16 +237,16 @@ export async function usersTab({ signal, every }) {
     card(
       {
         title: "Users",
-        description: "DJs need no user. They log in with the name and password that they stream with.",
+        description: "DJs need no user. They log in with the name and password of their encoder.",
         actions: add,
       },
       users.element,
     ),
     card(
       {
-        title: "Port 2379",
+        title: "Access for other programs",
         description:
-          "etcdctl and radioctl --server use this port. The console and the HTTP API always require a login.",
+          "Tools such as etcdctl can manage the station without the console, on port 2379. Most stations use none, and can require a login. The console always requires one.",
       },
       auth,
     ),

@@ -5,7 +5,7 @@ import { formDialog } from "../../lib/dialog.js";
 import { h } from "../../lib/dom.js";
 import { checkbox, field, input, select } from "../../lib/form.js";
 import { toast } from "../../lib/toast.js";
-import { DJ_PRIORITY, showDjPassword } from "../parts/new-dj.js";
+import { DJ_PRIORITY, welcomeDj } from "../parts/new-dj.js";
 import { DAYS, formatSlot, parseSlot } from "./slots.js";
 import { groupFields, newGroup, timeFields, zoneHint } from "./time-fields.js";
 
@@ -37,7 +37,7 @@ function djFields(djs, selected) {
   const firstSlot = h(
     "p",
     { class: "hint" },
-    "This DJ can send at any time so far. With a slot, they can send only in their slots.",
+    "This DJ can send at any time so far. With times, they can send only at those times.",
   );
   const showFields = () => {
     nameField.hidden = name.disabled = choice.value !== "";
@@ -67,16 +67,20 @@ export async function addSlot(mount, djs, { day, hour, dj }) {
     };
   }
   const result = await formDialog(
-    { title: "Add slot", submit: "Add slot", onSubmit },
-    h("p", { class: "muted" }, "A slot lets a DJ go on air. Unlike a show, it has no public name and no episodes."),
+    { title: "Add DJ times", submit: "Add times", onSubmit },
+    h(
+      "p",
+      { class: "muted" },
+      "The DJ may go on air at these times. Unlike a show, they have no public name and no episodes.",
+    ),
     djFields(djs, dj),
     times.element,
     zoneHint(),
   );
   if (typeof result === "object") {
-    await showDjPassword(result.mountInfo, result);
+    await welcomeDj(result.mountInfo, result);
   } else if (result) {
-    toast("Slot added.");
+    toast("Added the times.");
   }
   return Boolean(result);
 }
@@ -92,19 +96,19 @@ export async function editSlot(dj, text) {
   async function onSubmit({ day, start, end, endDay, remove }) {
     await changeSlots(dj.mount, dj.name, stored => {
       if (!stored.includes(text) || (remove && stored.length === 1 && !isLast)) {
-        throw new Error("Someone else has changed this DJ's slots. Close this dialog, and check the schedule.");
+        throw new Error("Another person has changed this DJ's times. Close this dialog, and check the schedule.");
       }
       const others = stored.filter(other => other !== text);
       return remove
         ? others
         : [...others, formatSlot({ day: Number(day), start, end, endDay: endDay ? Number(endDay) : null })];
     });
-    return remove ? "Slot removed." : "Slot saved.";
+    return remove ? "Removed the time." : "Saved the time.";
   }
   const hint =
     isLast &&
     dj.shows.length === 0 &&
-    `This is the only slot of ${dj.name}. Without it, they can send at any time. To prevent that, delete the DJ.`;
+    `This is the only time of ${dj.name}. Without it, they can send at any time. To prevent that, delete the DJ.`;
   const times = h(
     "fieldset",
     { class: "form" },
@@ -113,11 +117,11 @@ export async function editSlot(dj, text) {
     timeFields(slot).element,
     zoneHint(),
   );
-  const remove = checkbox("remove", "Remove this slot", { hint });
+  const remove = checkbox("remove", "Remove this time", { hint });
   remove.addEventListener("change", () => {
     times.disabled = remove.matches(":has(:checked)");
   });
-  const message = await formDialog({ title: `Slot of ${dj.name}`, submit: "Save", onSubmit }, times, remove);
+  const message = await formDialog({ title: `Time of ${dj.name}`, submit: "Save", onSubmit }, times, remove);
   if (message) toast(message);
   return Boolean(message);
 }

@@ -41,9 +41,10 @@ export function publishingText({ listen_again, podcast }) {
 /**
  * @param {import("../parts/settings-form.js").SettingsForm} fields
  * @param {Settings} settings
+ * @param {boolean} [hasTimes] Only the episodes of broadcasts expire.
  * @returns {{elements: HTMLElement[], read: (values: import("../../lib/form.js").Values) => Settings}}
  */
-export function publishingFields(fields, settings) {
+export function publishingFields(fields, settings, hasTimes = true) {
   const [again, podcast] = fields.elements("listen_again", "podcast");
   const expiry = h("fieldset", {}, fields.elements("expire_s"));
   // radioctl and the API also accept Apple's other subcategories.
@@ -57,7 +58,7 @@ export function publishingFields(fields, settings) {
   );
   const update = () => {
     showFields(feed, podcast.matches(":has(:checked)"));
-    showFields(expiry, !feed.hidden || again.matches(":has(:checked)"));
+    showFields(expiry, hasTimes && (!feed.hidden || again.matches(":has(:checked)")));
   };
   for (const box of [again, podcast]) box.addEventListener("change", update);
   update();

@@ -9,7 +9,7 @@ import { isOwner } from "../../lib/session.js";
 import { toast } from "../../lib/toast.js";
 import { button, fold } from "../../lib/ui.js";
 import { coverField } from "../parts/cover-field.js";
-import { DJ_PRIORITY, showDjPassword } from "../parts/new-dj.js";
+import { DJ_PRIORITY, welcomeDj } from "../parts/new-dj.js";
 import { SettingsForm, givenValues, isUnset } from "../parts/settings-form.js";
 import { trackField } from "../parts/track-field.js";
 import { isUsable } from "../parts/tracks.js";
@@ -42,7 +42,7 @@ const COVER_HINT = "Podcast directories need a square JPEG or PNG of 1,400 to 3,
  * @param {string[]} chosen
  */
 function djFields(mount, djs, chosen) {
-  const hint = "They may go on air during the show. A DJ who has a show can send only in their shows and slots.";
+  const hint = "They may go on air during the show. A DJ who has a show can send only during their shows and times.";
   const list = checkboxList(
     "DJs",
     djs.map(({ name }) => [name, name]),
@@ -64,7 +64,7 @@ function djFields(mount, djs, chosen) {
     );
     if (!reply) return;
     list.write([...list.read(), reply.dj.name]);
-    await showDjPassword(info, reply);
+    await welcomeDj(info, reply);
   };
   list.element.append(h("div", {}, button("Add a DJ", add, { small: true, icon: "plus" })));
   return list;
@@ -127,7 +127,7 @@ function contentFields(settings, track, playlists, originals) {
       isOwner() &&
         checkbox("relay_allow_private", "Allow private addresses", {
           checked: Boolean(settings.relay_allow_private),
-          hint: "Needed for a server in the nodes' own network.",
+          hint: "Needed for a server in the station's own network.",
         }),
     ),
     repeat_of: h(
@@ -183,7 +183,10 @@ export async function editShow({ mount, shows, djs }, show, preset) {
     originals,
   );
   const [times, people] = [showTimeFields(settings, preset), djFields(mount, djs, settings.djs ?? [])];
-  const [cover, publishing] = [coverField(files, COVER_HINT), publishingFields(fields, settings)];
+  const [cover, publishing] = [
+    coverField(files, COVER_HINT),
+    publishingFields(fields, settings, show?.settings.slots.length !== 0),
+  ];
   cover.write(settings.cover);
   /** @type {(values: Values) => Settings} */
   const read = values => ({

@@ -49,6 +49,7 @@ export function contentText({ settings: { djs, playlist, track, relay_urls, repe
  * @param {Show} show
  */
 export function timesText({ settings: { slots, runs, from, until } }) {
+  if (slots.length === 0) return { times: ["No times"], weeks: "Only a podcast" };
   const date = (/** @type {string} */ text) => formatDate(fromLocalInput(text));
   const weeks = [
     RUNS.find(([value]) => value === runs)?.[1] ?? runs,

@@ -4,6 +4,7 @@ import { h } from "../../lib/dom.js";
 import { formatDate, formatDateTime, formatDay, formatTime, fromLocalInput } from "../../lib/format.js";
 import { table } from "../../lib/table.js";
 import { badge, button, linkButton } from "../../lib/ui.js";
+import { priorityText } from "../../lib/words.js";
 import { publishingText } from "./publishing.js";
 import { contentText, timesText } from "./shows.js";
 
@@ -114,14 +115,14 @@ export function djTable(add) {
     { label: "DJ", cell: dj => [h("strong", {}, dj.name), " ", dj.on_air && badge("On air", "ok")] },
     { label: "May send", wide: true, cell: slotList },
     { label: "Dates", cell: dates },
-    { label: "Priority", numeric: true, cell: dj => dj.priority },
+    { label: "Priority", cell: dj => priorityText(dj.priority) },
   ];
   if (add)
     columns.push({
       label: "",
       actions: true,
       cell: ({ name }) =>
-        button("Add", () => add(name), { small: true, icon: "plus", ariaLabel: `Add a slot for ${name}` }),
+        button("Add", () => add(name), { small: true, icon: "plus", ariaLabel: `Add times for ${name}` }),
     });
   return table({ label: "DJs", columns, key: dj => dj.name, search: dj => dj.name });
 }

@@ -13,6 +13,8 @@ import { DAYS, clockOf, groupSlots, slotsOf, weekdayOf } from "./slots.js";
 const NEW_SLOT_HOURS = 2;
 /** A show that runs once, but that a single date cannot describe. Only the API and radioctl create such a show. */
 const ONCE_IN_A_WEEK = ["once-in-a-week", "Once, in the week from its first date"];
+/** A show that has only uploaded episodes. The Episodes page creates such a show. */
+const NEVER = ["never", "Never: it is only a podcast"];
 
 /**
  * @param {number} day
@@ -124,10 +126,11 @@ export function weeklyFields(stored) {
  * @param {Settings} settings
  * @param {{date: string, hour: number}} preset For a new show.
  */
-export function showTimeFields({ slots = [], runs = "weekly", from, until }, preset) {
+export function showTimeFields({ name, slots = [], runs = "weekly", from, until }, preset) {
   const groups = slots.length > 0 ? groupSlots(slots) : [newGroup(weekdayOf(preset.date), preset.hour)];
   const needsWeek = runs === "once" && (slots.length > 1 || groups[0].laterDays !== null);
-  const choice = select("runs", needsWeek ? [...RUNS, ONCE_IN_A_WEEK] : RUNS, needsWeek ? ONCE_IN_A_WEEK[0] : runs);
+  const extra = name && slots.length === 0 ? NEVER : needsWeek && ONCE_IN_A_WEEK;
+  const choice = select("runs", extra ? [...RUNS, extra] : RUNS, extra ? extra[0] : runs);
   const date = runs === "once" && from ? addDays(from, (groups[0].days[0] - weekdayOf(from) + 7) % 7) : preset.date;
   const [weekly, dated] = [weeklyFields(groups), datedFields(date, groups[0])];
   const [first, last] = [input("from", { type: "date", value: from }), input("until", { type: "date", value: until })];
@@ -139,7 +142,7 @@ export function showTimeFields({ slots = [], runs = "weekly", from, until }, pre
   );
   const update = () => {
     showFields(dated.element, choice.value === "once");
-    for (const group of [weekly.element, dates]) showFields(group, choice.value !== "once");
+    for (const group of [weekly.element, dates]) showFields(group, !["once", NEVER[0]].includes(choice.value));
   };
   choice.addEventListener("change", update);
   update();
@@ -147,14 +150,15 @@ export function showTimeFields({ slots = [], runs = "weekly", from, until }, pre
     dates,
     elements: [field("Runs", choice), weekly.element, dated.element, zoneHint()],
     /** @returns {Settings} */
-    read: () =>
-      choice.value === "once"
-        ? { runs: "once", slots: [dated.read()] }
-        : {
-            runs: choice.value.replace(ONCE_IN_A_WEEK[0], "once"),
-            slots: weekly.read(),
-            from: first.value || null,
-            until: last.value || null,
-          },
+    read: () => {
+      if (choice.value === NEVER[0]) return { slots: [] };
+      if (choice.value === "once") return { runs: "once", slots: [dated.read()] };
+      return {
+        runs: choice.value.replace(ONCE_IN_A_WEEK[0], "once"),
+        slots: weekly.read(),
+        from: first.value || null,
+        until: last.value || null,
+      };
+    },
   };
 }

@@ -2,6 +2,7 @@
 
 import { api, errorText, mountPath } from "../../lib/api.js";
 import { fill, h, patch, setText } from "../../lib/dom.js";
+import { select } from "../../lib/form.js";
 import { addDays, formatDate, formatDateTime, formatDay, fromLocalInput, toLocalInput } from "../../lib/format.js";
 import { canEdit } from "../../lib/session.js";
 import { button, card, emptyState, notice, showError } from "../../lib/ui.js";
@@ -10,7 +11,7 @@ import { addSlot, editSlot } from "./dialogs.js";
 import { weekGrid } from "./grid.js";
 import { deleteShow, editShow } from "./show-dialog.js";
 import { loadShows, overlapText } from "./shows.js";
-import { periodBlocks, slotBlocks, weekdayOf } from "./slots.js";
+import { DAYS, periodBlocks, slotBlocks, weekdayOf } from "./slots.js";
 import { djTable, showTable } from "./tables.js";
 
 /** @typedef {import("./shows.js").Show} Show */
@@ -59,6 +60,7 @@ export class MountSchedule {
   #djList;
   #cards;
   #title = h("span", { "aria-live": "polite" });
+  #day = select("day", [["", "Whole week"], ...DAYS.map((name, day) => [String(day), name])]);
   #overlaps = h("div");
   #warnings = h("div", { role: "status" });
 
@@ -73,7 +75,7 @@ export class MountSchedule {
     this.#monday = mondayOf(week.length === 10 && fromLocalInput(week) > 0 ? week : today());
     const mayEdit = (this.#mayEdit = canEdit(mount));
     const newShow = () => button("New show", () => this.#edit(null), { kind: "primary", icon: "plus" });
-    this.actions = mayEdit && [button("Add DJ slot", () => this.#addSlot(), { icon: "plus" }), newShow()];
+    this.actions = mayEdit && [button("Add DJ times", () => this.#addSlot(), { icon: "plus" }), newShow()];
     this.#grid = weekGrid(mayEdit ? (date, hour) => this.#edit(null, { date, hour }).catch(showError) : null);
     const showActions = {
       edit: (/** @type {string} */ id) => this.#edit(this.#show(id)),
@@ -83,7 +85,11 @@ export class MountSchedule {
       this.#open(this.#show(id).changes.find(it => it.regular_start === start)),
     );
     this.#djList = djTable(mayEdit ? name => this.#addSlot(name) : null);
+    this.#day.ariaLabel = "Days to show";
+    this.#day.className = "schedule-days";
+    this.#day.addEventListener("change", () => this.refresh().catch(showError));
     const weeks = [
+      this.#day,
       button("", () => this.#turn(addDays(this.#monday, -7)), {
         icon: "left",
         small: true,
@@ -107,7 +113,7 @@ export class MountSchedule {
       djs: card(
         {
           title: "DJs",
-          description: "A DJ may connect up to an hour early, and goes on air when their show or slot starts.",
+          description: "A DJ may connect up to an hour early, and goes on air when their show or their time starts.",
         },
         this.#djList.element,
       ),
@@ -134,7 +140,7 @@ export class MountSchedule {
       `${formatDay(fromLocalInput(from))} to ${formatDate(fromLocalInput(addDays(from, 6))).slice("Sun ".length)}`,
     );
     patch(this.#overlaps, overlapNotice(broadcasts));
-    this.#grid.update(from, this.#entries(broadcasts));
+    this.#grid.update(from, this.#entries(broadcasts), this.#day.value ? Number(this.#day.value) : null);
     this.#showList.update(shows);
     this.#djList.update(djs);
   }
@@ -159,8 +165,8 @@ export class MountSchedule {
         dj.slots.map(slot => ({
           key: `${dj.name} ${slot}`,
           name: dj.name,
-          kind: "slot",
-          note: "DJ slot",
+          kind: "dj",
+          note: "DJ time",
           colour: ids.length + index,
           blocks: slotBlocks(slot),
           open: this.#mayEdit ? () => this.#apply(editSlot(dj, slot)) : null,
@@ -179,7 +185,7 @@ export class MountSchedule {
   /** @param {string} id */
   #show(id) {
     const show = this.shows.find(it => it.id === id);
-    if (!show) throw new Error("Somebody else has deleted this show.");
+    if (!show) throw new Error("Another person has deleted this show.");
     return show;
   }
 

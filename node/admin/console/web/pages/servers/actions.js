@@ -57,11 +57,11 @@ export async function addServer() {
 export async function drain({ id, name }) {
   const onSubmit = () => api.patch(apiPath("nodes", id), { drained: true });
   await formDialog(
-    { title: `Drain ${name}?`, submit: "Drain", onSubmit },
+    { title: `Take ${name} out of service?`, submit: "Take out of service", onSubmit },
     h(
       "p",
       {},
-      "New listeners and encoders will go to the other servers, as long as one of them is healthy. Those who are connected stay until they leave.",
+      "Do this before you restart or repair the server. New listeners and encoders will go to the other servers, as long as one of them is healthy. Existing connections stay.",
     ),
   );
 }

@@ -5,6 +5,7 @@ import { api, isAbort } from "../../lib/api.js";
 import { fill, h } from "../../lib/dom.js";
 import { formatTime, plural } from "../../lib/format.js";
 import { button, card, notice } from "../../lib/ui.js";
+import { capitalized } from "../../lib/words.js";
 
 /** The lookup of the domain may take 20 s. */
 export const CHECK_TIMEOUT_MS = 30_000;
@@ -14,7 +15,7 @@ export function findingNotice({ topic, severity, text, cure, fix }) {
   const tone = severity === "ok" ? "ok" : severity === "note" ? "info" : "warn";
   return notice(
     tone,
-    h("p", {}, h("strong", {}, `${topic.charAt(0).toUpperCase()}${topic.slice(1)}: `), text),
+    h("p", {}, h("strong", {}, `${topic === "cluster" ? "Servers" : capitalized(topic)}: `), text),
     cure && fix.advice
       ? h("p", { class: "small" }, messageView(fix))
       : cure.split("\n").map(line => line && h("p", { class: "small" }, line)),
@@ -58,7 +59,6 @@ export function checksTab({ signal }) {
     { icon: "refresh" },
   );
   run.click();
-  const description =
-    "Each server checks its clock, its disk, its limits and the other servers' ports. A voter is a server that confirms changes.";
+  const description = "Each server checks its clock, its disk, its limits and the other servers' ports.";
   return [card({ title: "Checks", description, actions: run }, content)];
 }

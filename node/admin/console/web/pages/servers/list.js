@@ -1,5 +1,6 @@
 // The list of servers, and the copies of the data that they hold.
 
+import { messageView } from "../../lib/advice.js";
 import { api, errorText } from "../../lib/api.js";
 import { h, patch } from "../../lib/dom.js";
 import { formatDuration, formatNumber, plural } from "../../lib/format.js";
@@ -9,6 +10,7 @@ import { table } from "../../lib/table.js";
 import { toast } from "../../lib/toast.js";
 import { badge, button, card, facts, notice } from "../../lib/ui.js";
 import { addServer, drain, putInService, removeServer } from "./actions.js";
+import { loadCell } from "./load.js";
 import { copiesText, dataName, faultTolerance, isUnreachable, progressOf, roleText, stateBadge } from "./wording.js";
 
 /** @typedef {Api.Node & {removal: Api.OperationState | undefined, isOnly: boolean}} Row */
@@ -26,7 +28,7 @@ function stateCell(node) {
   if (removal) return [badge("Leaving", "warn"), progressOf(removal, `Removal of ${name}`)];
   if (node.drained)
     return [
-      badge("Drained", "info"),
+      badge("Out of service", "info"),
       detail(listeners ? `${plural(listeners, "listener")} still connected` : "No listeners left"),
     ];
   return [
@@ -57,7 +59,7 @@ function actionsCell(node, refresh) {
     { class: "row", "data-state": node.state },
     node.drained
       ? control(isLeaving ? "Cancel removal" : "Put in service", putInService)
-      : !node.isOnly && control("Drain", drain),
+      : !node.isOnly && control("Take out of service", drain),
     !node.isOnly && !isLeaving && control("Remove", removeServer, "danger"),
   );
 }
@@ -75,6 +77,7 @@ function serverTable(refresh) {
       ],
     },
     { label: "State", cell: stateCell },
+    { label: "Load", cell: loadCell },
     { label: "Job", cell: roleText },
     {
       label: "Version",
@@ -108,6 +111,7 @@ function notices(status) {
   const versions = new Set(status.nodes.map(node => node.version).filter(Boolean));
   return [
     notice(tone, h("strong", {}, `${value}. `), `${hint}.`),
+    status.problem_messages.map(problem => notice(status.quorum ? "warn" : "bad", messageView(problem))),
     versions.size > 1 &&
       notice("warn", "The servers run different versions. Some new features wait until all of them are upgraded."),
   ];
@@ -120,14 +124,14 @@ function explanation() {
     h(
       "p",
       {},
-      "Up to five servers confirm each change, and more than half of them must be reachable. Some messages call them ",
+      "Up to five servers save each change, such as a new playlist. More than half of them must be reachable. Technical messages call a server a node, and these servers ",
       h("em", {}, "voters"),
       ".",
     ),
     h(
       "p",
       {},
-      "The others only stream, and step in when a voter stays away. Some messages call them ",
+      "Further servers only serve listeners, until one of the five stays away. Technical messages call them ",
       h("em", {}, "learners"),
       ".",
     ),

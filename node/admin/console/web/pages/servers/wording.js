@@ -3,11 +3,12 @@
 import { h } from "../../lib/dom.js";
 import { formatBytes, formatDuration, plural } from "../../lib/format.js";
 import { badge } from "../../lib/ui.js";
+import { capitalized } from "../../lib/words.js";
 
 const ROLES = new Map([
-  ["leader", "Coordinates changes"],
-  ["voter", "Confirms changes"],
-  ["learner", "Streams only"],
+  ["leader", "Serves listeners, saves changes"],
+  ["voter", "Serves listeners, saves changes"],
+  ["learner", "Serves listeners"],
   ["joining", "Joining"],
 ]);
 
@@ -20,7 +21,7 @@ export const roleText = node => ROLES.get(node.role) ?? node.role;
 /** @param {Api.NodeInfo} node */
 export function stateBadge(node) {
   if (isUnreachable(node)) return badge("Unreachable", "bad");
-  return node.state === "drained" ? badge("Drained", "info") : badge("Up", "ok");
+  return node.state === "drained" ? badge("Out of service", "info") : badge("Up", "ok");
 }
 
 /**
@@ -29,22 +30,32 @@ export function stateBadge(node) {
  * @returns {{tone: "ok" | "warn" | "bad", value: string, hint: string}}
  */
 export function faultTolerance({ quorum, can_lose, voters, voters_spare, data }) {
-  if (!quorum) return { tone: "bad", value: "No majority", hint: "Changes must wait" };
+  if (!quorum)
+    return {
+      tone: "bad",
+      value: "Too few servers",
+      hint: "Changes must wait until more than half of them are reachable",
+    };
   if (can_lose > 0)
-    return { tone: "ok", value: `Can lose ${plural(can_lose, "node")}`, hint: "Streams and changes would continue" };
+    return {
+      tone: "ok",
+      value: `Can lose ${plural(can_lose, "server")}`,
+      hint: "The station would stay on air, and accept changes",
+    };
   if (voters_spare > 0) {
     const lacksCopy = data.some(({ copies }) => (copies ?? 0) < 2);
     const hint = lacksCopy ? "Some data has no second copy yet" : "No second server is ready to encode the music";
-    return { tone: "warn", value: "No spare node", hint };
+    return { tone: "warn", value: "No spare server", hint };
   }
-  const hint = ["Add two more servers to survive a failure", "Streams would continue, but changes need a third server"][
-    voters - 1
-  ];
-  return { tone: "warn", value: "No spare node", hint: hint ?? "Bring back the missing servers" };
+  const hint = [
+    "Add two more servers to survive a failure",
+    "The station would stay on air, but changes need a third server",
+  ][voters - 1];
+  return { tone: "warn", value: "No spare server", hint: hint ?? "Bring back the missing servers" };
 }
 
 /** @param {Api.DataInfo} data */
-export const dataName = ({ name }) => name.charAt(0).toUpperCase() + name.slice(1);
+export const dataName = ({ name }) => capitalized(name);
 
 /** @param {Api.DataInfo} data */
 export function copiesText({ copies, wanted_copies, lacking_bytes, repair_s }) {
@@ -65,7 +76,7 @@ export const backupText = backup =>
  * @param {string} label
  */
 export function progressOf({ step, percent }, label) {
-  const text = step ? step.charAt(0).toUpperCase() + step.slice(1) : "Starting";
+  const text = step ? capitalized(step) : "Starting";
   return [
     h("div", { class: "small" }, percent === null ? text : `${text}: ${percent} %`),
     h("progress", { class: "servers-progress", max: 100, value: percent, "aria-label": label }),

@@ -3,7 +3,7 @@
 import { api, apiPath } from "../../lib/api.js";
 import { formDialog } from "../../lib/dialog.js";
 import { fill, h } from "../../lib/dom.js";
-import { InvalidFields, checkboxList, field, input, select, showFields } from "../../lib/form.js";
+import { InvalidFields, checkbox, checkboxList, field, input, select, showFields } from "../../lib/form.js";
 import { mountChoice } from "../../lib/mount-picker.js";
 import { fold } from "../../lib/ui.js";
 import { SettingsForm, explainStale, givenValues } from "../parts/settings-form.js";
@@ -59,7 +59,7 @@ export const CHANNELS = new Map([
     {
       label: "Heartbeat to an outside monitor",
       example: "https://monitor.example.org/ping/…",
-      hint: "The cluster requests this address regularly. The monitor tells you when the requests stop.",
+      hint: "The station requests this address regularly. The monitor tells you when the requests stop.",
     },
   ],
 ]);
@@ -87,6 +87,17 @@ const ENCRYPTIONS = [
   ["none", "None (port 25)"],
 ];
 
+function mailServerFields() {
+  return [
+    field("Mail server", input("server", { required: true, placeholder: "smtp.example.org" }), {
+      hint: "Your mail provider's SMTP server. For an unusual port, write smtp.example.org:2525.",
+    }),
+    field("Encryption", select("encryption", ENCRYPTIONS)),
+    field("User name", input("user")),
+    field("Password", input("password", { type: "password", autocomplete: "new-password" })),
+  ];
+}
+
 /** @param {string} channel */
 function addressFields(channel) {
   if (channel === "mail") {
@@ -96,12 +107,7 @@ function addressFields(channel) {
         input("to", { type: "email", multiple: true, required: true, placeholder: "you@example.org" }),
         { hint: "Separate several addresses with commas." },
       ),
-      field("Mail server", input("server", { required: true, placeholder: "smtp.example.org" }), {
-        hint: "Your mail provider's SMTP server. For an unusual port, write smtp.example.org:2525.",
-      }),
-      field("Encryption", select("encryption", ENCRYPTIONS)),
-      field("User name", input("user")),
-      field("Password", input("password", { type: "password", autocomplete: "new-password" })),
+      ...mailServerFields(),
       field("Sender", input("from", { type: "email" }), {
         hint: "Optional. Without it, the user name or the first recipient is the sender.",
       }),
@@ -156,8 +162,8 @@ async function filterFields(stored) {
   conditions.element.classList.add("settings-conditions");
   conditions.write(stored.conditions);
   const mounts = checkboxList(fields.setting("mounts").label, allMounts.map(mountChoice), {
-    hint: "Choose none to cover all streams, also future ones.",
-    none: "There are no streams yet.",
+    hint: "Choose none to cover all mounts, also future ones.",
+    none: "There are no mounts yet.",
   });
   mounts.write(stored.mounts);
   const filters = fold(
@@ -220,19 +226,43 @@ export async function alertDialog() {
 }
 
 /**
+ * The fields of an alert's secret address. They stay hidden until the user asks to replace it.
+ * @param {string} channel
+ */
+function replacementFields(channel) {
+  const label = { mail: "the mail server or its login", telegram: "the bot token" }[channel] ?? "the address";
+  const toggle = checkbox("replace", `Change ${label}`);
+  const group = h("fieldset", { class: "form" }, channel === "mail" ? mailServerFields() : addressFields(channel)[0]);
+  const show = () => showFields(group, toggle.matches(":has(:checked)"));
+  toggle.addEventListener("change", show);
+  show();
+  return [toggle, group];
+}
+
+/**
  * Resolves to the changed alert, or to undefined if the user cancels.
  * @param {Api.AlertInfo} alert
  */
-export async function editAlertDialog({ id, channel, settings, etag }) {
+export async function editAlertDialog({ id, channel, url, settings, etag }) {
   const { fields, elements, show, read } = await filterFields(settings ?? {});
   show(channel);
-  const address = fields.elements(
-    ...(channel === "mail" ? ["to", "from"] : channel === "telegram" ? ["to"] : []),
-    "url",
-  );
-  const hint = h("p", { class: "hint" }, "The secret part of the address is hidden. Leave it as it is to keep it.");
+  const receivers = fields.elements(...(channel === "mail" ? ["to", "from"] : channel === "telegram" ? ["to"] : []));
   const [others, before] = [fields.others(...OWN_CONTROLS), read()];
-  const onSubmit = () =>
-    api.patch(apiPath("alerts", id), fields.changes(before, read()), { etag }).catch(explainStale("this alert"));
-  return formDialog({ title: `Edit alert ${id}`, submit: "Save", onSubmit }, address, hint, elements, others);
+  /**
+   * @param {Values} values
+   * @param {HTMLFormElement} form
+   */
+  const onSubmit = (values, form) => {
+    const changes = fields.changes(before, read());
+    if (values.replace) changes.settings.url = channel === "mail" ? mailUrl(values, form) : values.url;
+    return api.patch(apiPath("alerts", id), changes, { etag }).catch(explainStale("this alert"));
+  };
+  return formDialog(
+    { title: "Edit the alert", submit: "Save", onSubmit },
+    h("p", { class: "muted settings-value" }, `${CHANNELS.get(channel)?.label ?? channel}, through ${url}`),
+    receivers,
+    replacementFields(channel),
+    elements,
+    others,
+  );
 }

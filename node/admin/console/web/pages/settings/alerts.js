@@ -87,7 +87,7 @@ export async function alertsTab({ signal, every }) {
       sort: alert => alert.id,
       cell: alert => [
         h("strong", {}, CHANNELS.get(alert.channel)?.label ?? alert.channel),
-        h("div", { class: "small muted settings-value" }, `${receiver(alert)} · number ${alert.id}`),
+        h("div", { class: "small muted settings-value" }, receiver(alert)),
       ],
     },
     { label: "When", cell: coverage },
@@ -103,6 +103,7 @@ export async function alertsTab({ signal, every }) {
         ),
         button("Edit", () => editAlert(alert, refresh), {
           small: true,
+          icon: "edit",
           ariaLabel: `Edit the alert to ${receiver(alert)}`,
         }),
         button("Delete", () => deleteAlert(alert, refresh), {
@@ -116,7 +117,7 @@ export async function alertsTab({ signal, every }) {
   ];
   const empty = emptyState({
     title: "No alerts yet",
-    text: "Nobody is told when the station goes silent or a server fails.",
+    text: "You get no message when the station goes silent or a server fails.",
   });
   const [alerts, trouble] = [table({ label: "Alerts", columns, key: alert => alert.id, empty }), h("div")];
   async function refresh() {
@@ -129,7 +130,7 @@ export async function alertsTab({ signal, every }) {
   every(REFRESH_MS, refresh);
   const add = button("Add an alert", () => addAlert(refresh), { kind: "primary", icon: "plus" });
   const description =
-    "You get one message when trouble lasts, and one when it ends. To notice a silent encoder, also turn on silence detection in the stream's settings.";
+    "You get one message when trouble lasts, and one when it ends. To notice a silent encoder, also set “Silence after” in the mount's settings.";
   const heartbeat = "If all servers fail, none can send a message. A heartbeat lets an outside monitor notice that.";
   return [
     trouble,

@@ -2,19 +2,18 @@
 
 import { ApiError, api, apiPath } from "../../lib/api.js";
 import { confirmDialog, formDialog } from "../../lib/dialog.js";
-import { h, patch, uniqueId } from "../../lib/dom.js";
-import { field, input, select } from "../../lib/form.js";
+import { h, patch } from "../../lib/dom.js";
 import { isOwner } from "../../lib/session.js";
 import { toast } from "../../lib/toast.js";
 import { button, card, notice } from "../../lib/ui.js";
+import { withLabel } from "../../lib/words.js";
 import { groupsOf } from "./sections.js";
+import { valueField } from "./value-field.js";
 
 /** @typedef {() => Promise<void>} Refresh */
 
 const REFRESH_MS = 10_000;
 const PRECONDITION_FAILED = 412;
-/** The colour that the picker shows while none is set. */
-const FIRST_COLOR = "#4f3fd0";
 
 /** Consequences that are easy to overlook. */
 const WARNINGS = new Map([
@@ -22,8 +21,8 @@ const WARNINGS = new Map([
     "insecure-logins",
     "While this is on, anyone who can watch the network can steal passwords and sessions. Turning it off locks out everyone who uses plain HTTP from another machine.",
   ],
-  ["domain", "Stream addresses with the old domain will stop working."],
-  ["hsts", "Browsers will refuse plain HTTP for this long, even if you turn HSTS off again."],
+  ["domain", "Listening addresses with the old domain will stop working."],
+  ["hsts", "Browsers will refuse plain HTTP for this long, even if you turn this off again."],
   [
     "history-retention",
     "A shorter time deletes the older sessions after 24 hours. Until then, you can raise it again.",
@@ -41,58 +40,9 @@ const WARNINGS = new Map([
 function describe(setting, value) {
   if (value === "") return "Not set";
   if (setting.secret) return "Set (hidden)";
+  if (setting.name === "lb-policy" && value === setting.default) return "By free capacity";
   if (setting.kind === "boolean") return value === "true" ? "On" : "Off";
   return value;
-}
-
-/** @param {Api.ClusterSetting} setting */
-async function suggestionsFor({ name }) {
-  if (name === "timezone") return ["UTC", ...Intl.supportedValuesOf("timeZone")];
-  if (name !== "main-mount") return [];
-  const mounts = await api.get("mounts", { query: { sort: "listeners" } });
-  return mounts.items.map(mount => mount.name);
-}
-
-/**
- * @param {Api.ClusterSetting} setting
- * @param {string} label
- */
-async function valueField(setting, label) {
-  if (setting.kind === "boolean")
-    return field(
-      label,
-      select(
-        "value",
-        [
-          ["true", "On"],
-          ["false", "Off"],
-        ],
-        setting.value,
-      ),
-    );
-  if (setting.name === "station-color")
-    return field(label, input("value", { type: "color", value: setting.value || FIRST_COLOR }));
-  const list = h(
-    "datalist",
-    { id: uniqueId() },
-    (await suggestionsFor(setting)).map(value => h("option", { value })),
-  );
-  // An empty secret is not accepted, because saving the untouched field would delete the stored one.
-  const control = setting.secret
-    ? input("value", { type: "password", autocomplete: "new-password", required: true })
-    : input("value", {
-        value: setting.value,
-        placeholder: setting.default,
-        list: list.children.length > 0 && list.id,
-        spellcheck: "false",
-      });
-  const format = setting.kind === "duration" ? "duration, such as 30s, 5m, 2h or 7d" : setting.kind;
-  const hint = [
-    `Format: ${format}.`,
-    setting.limits && `Limits: ${setting.limits}.`,
-    !setting.secret && "Leave it empty for the default.",
-  ];
-  return [field(label, control, { hint: hint.filter(Boolean).join(" ") }), list];
 }
 
 /** @param {string} name */
@@ -115,10 +65,11 @@ async function edit(name, label, refresh) {
   const onSubmit = ({ value }) =>
     api.put(path, { value }, { etag: setting.etag }).then(
       saved => {
-        ({ warning } = saved);
+        warning = saved.warning.replace(`raise ${name} `, "raise it ");
       },
       async error => {
-        if (!(error instanceof ApiError) || error.status !== PRECONDITION_FAILED) throw error;
+        if (!(error instanceof ApiError)) throw error;
+        if (error.status !== PRECONDITION_FAILED) throw withLabel(error, [name], label);
         setting = await api.get(path);
         throw new Error(
           `Someone else has just changed this setting to “${describe(setting, setting.value)}”. Save again to replace their value.`,
@@ -126,16 +77,17 @@ async function edit(name, label, refresh) {
       },
     );
   const fields = [h("p", { class: "muted" }, `${setting.help}.`), await valueField(setting, label), warningFor(name)];
-  if (await formDialog({ title: `Change ${name}`, submit: "Save", onSubmit }, fields))
-    toast(warning ? `Saved ${name}: ${warning}.` : `Saved ${name}.`);
+  if (await formDialog({ title: label, submit: "Save", onSubmit }, fields))
+    toast(`Saved “${label}”${warning && `: ${warning}`}.`);
   await refresh();
 }
 
 /**
  * @param {string} name
+ * @param {string} label
  * @param {Refresh} refresh
  */
-async function reset(name, refresh) {
+async function reset(name, label, refresh) {
   /** @type {Api.ClusterSetting} */
   const setting = await api.get(apiPath("settings", name));
   const outcome = setting.default
@@ -143,7 +95,7 @@ async function reset(name, refresh) {
     : "The value will be removed.";
   const action = () => api.put(apiPath("settings", name), { value: "" }, { etag: setting.etag });
   const text = `${outcome} ${WARNINGS.get(name) ?? ""}`;
-  if (await confirmDialog({ title: `Reset ${name}?`, text, confirm: "Reset", action })) toast(`Reset ${name}.`);
+  if (await confirmDialog({ title: `Reset “${label}”?`, text, confirm: "Reset", action })) toast(`Reset “${label}”.`);
   await refresh();
 }
 
@@ -157,14 +109,7 @@ function row(setting, label, refresh) {
   return h(
     "li",
     {},
-    h(
-      "div",
-      {},
-      h("strong", {}, label),
-      " ",
-      h("span", { class: "mono small muted nowrap" }, name),
-      h("p", { class: "small muted" }, `${help}.`),
-    ),
+    h("div", {}, h("strong", {}, label), h("p", { class: "small muted" }, `${help}.`)),
     h(
       "div",
       { class: value ? "settings-value" : "settings-value muted" },
@@ -177,7 +122,11 @@ function row(setting, label, refresh) {
         { class: "row" },
         button("Edit", () => edit(name, label, refresh), { small: true, icon: "edit", ariaLabel: `Edit ${label}` }),
         !isDefault &&
-          button("Reset", () => reset(name, refresh), { small: true, kind: "quiet", ariaLabel: `Reset ${label}` }),
+          button("Reset", () => reset(name, label, refresh), {
+            small: true,
+            kind: "quiet",
+            ariaLabel: `Reset ${label}`,
+          }),
       ),
   );
 }

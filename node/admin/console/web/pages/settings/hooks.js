@@ -23,15 +23,18 @@ const EVENTS = new Map([
   ["title", "The title changes"],
   ["listener-in", "A listener connects"],
   ["listener-out", "A listener disconnects"],
-  ["node-down", "A node becomes unreachable"],
-  ["node-up", "A node is reachable again"],
+  ["node-down", "A server becomes unreachable"],
+  ["node-up", "A server is reachable again"],
 ]);
+
+/** @param {string} event */
+const eventText = event => EVENTS.get(event) ?? event;
 
 /** @param {Refresh} refresh */
 async function addHook(refresh) {
   const hint =
     "For a directory such as TuneIn, use {artist}, {title} and {album} as placeholders. Passwords and keys in the URL are never shown again.";
-  const mounts = [["", "All streams"], ...(await api.all("mounts")).map(mountChoice)];
+  const mounts = [["", "All mounts"], ...(await api.all("mounts")).map(mountChoice)];
   /** @param {import("../../lib/form.js").Values} values */
   const onSubmit = ({ event, url, method, mount }) =>
     api.post("hooks", { event, url, method: method || null, mount: mount || null });
@@ -39,7 +42,7 @@ async function addHook(refresh) {
     { title: "Add a webhook", submit: "Add webhook", onSubmit },
     field("Event", select("event", [...EVENTS])),
     field("URL", input("url", { type: "url", required: true, placeholder: "https://example.org/hook" }), { hint }),
-    field("Stream", select("mount", mounts)),
+    field("Mount", select("mount", mounts)),
     field("Method", select("method", METHODS), {
       hint: "Automatic is GET for a URL with placeholders, and otherwise POST.",
     }),
@@ -54,7 +57,7 @@ async function addHook(refresh) {
  * @param {Refresh} refresh
  */
 async function deleteHook({ id, event, url }, refresh) {
-  const text = `${url} will no longer receive ${event} events.`;
+  const text = `${url} will no longer be called for the event “${eventText(event)}”.`;
   if (
     !(await confirmDialog({
       title: "Delete this webhook?",
@@ -76,11 +79,11 @@ export async function hooksTab({ signal, every }) {
       label: "Event",
       sort: hook => hook.event,
       cell: hook => [
-        h("strong", {}, EVENTS.get(hook.event) ?? hook.event),
+        h("strong", {}, eventText(hook.event)),
         h(
           "div",
           { class: "small muted settings-value" },
-          [hook.event, hook.mount, hook.method.toUpperCase(), `number ${hook.id}`].filter(Boolean).join(" · "),
+          [hook.mount, hook.method.toUpperCase()].filter(Boolean).join(" · "),
         ),
       ],
     },
@@ -91,7 +94,7 @@ export async function hooksTab({ signal, every }) {
       actions: true,
       cell: hook => [
         testButton(
-          `Test the ${hook.event} webhook to ${hook.url}`,
+          `Test the webhook “${eventText(hook.event)}” to ${hook.url}`,
           () => api.post(apiPath("hooks", hook.id, "test")),
           refresh,
         ),
@@ -99,7 +102,7 @@ export async function hooksTab({ signal, every }) {
           small: true,
           kind: "danger",
           icon: "trash",
-          ariaLabel: `Delete the ${hook.event} webhook to ${hook.url}`,
+          ariaLabel: `Delete the webhook “${eventText(hook.event)}” to ${hook.url}`,
         }),
       ],
     },
@@ -107,13 +110,13 @@ export async function hooksTab({ signal, every }) {
   const empty = emptyState({
     icon: "link",
     title: "No webhooks yet",
-    text: "Add one to pass song titles or other events to a directory or to your own program.",
+    text: "Add one to pass titles or other events to a directory or to your own program.",
   });
   const hooks = table({
     label: "Webhooks",
     columns,
     key: hook => hook.id,
-    search: hook => `${hook.event} ${hook.url}`,
+    search: hook => `${eventText(hook.event)} ${hook.url}`,
     empty,
   });
   async function refresh() {

@@ -1,5 +1,7 @@
 // The place and label of each cluster setting. The server supplies its help text, type and limits.
 
+import { keyText } from "../../lib/words.js";
+
 /** @typedef {{title: string, labels: Record<string, string>}} Group `labels` is keyed by the setting's name. */
 /** @typedef {{path: string, label: string, groups: Group[]}} Section */
 
@@ -13,10 +15,11 @@ export const SECTIONS = [
         title: "Station",
         labels: {
           "station-name": "Station name",
+          "station-logo": "Logo",
           "station-color": "Colour",
           "main-mount": "Main mount",
           timezone: "Time zone",
-          directory: "Stream directory",
+          directory: "Radio directory",
         },
       },
       { title: "Access", labels: { "public-metrics": "Public metrics", "insecure-logins": "Logins without HTTPS" } },
@@ -31,9 +34,9 @@ export const SECTIONS = [
         labels: {
           domain: "Domain",
           nameservers: "Name servers",
-          "dns-ttl": "Address TTL",
-          "dns-ns-ttl": "Name server TTL",
-          "dns-negative-ttl": "Negative TTL",
+          "dns-ttl": "Cache time of addresses",
+          "dns-ns-ttl": "Cache time of name servers",
+          "dns-negative-ttl": "Cache time of unknown names",
         },
       },
       {
@@ -42,7 +45,7 @@ export const SECTIONS = [
           "acme-email": "Contact email",
           "acme-directory": "Certificate authority",
           "acme-eab": "External account binding",
-          hsts: "HSTS",
+          hsts: "Insist on HTTPS for",
         },
       },
     ],
@@ -63,10 +66,10 @@ export const SECTIONS = [
       {
         title: "Archive",
         labels: {
-          archive: "Bucket",
-          "archive-endpoint": "Server",
-          "archive-region": "Region",
-          "archive-credentials": "Credentials",
+          archive: "Archive bucket",
+          "archive-endpoint": "Archive server",
+          "archive-region": "Archive region",
+          "archive-credentials": "Archive key",
           "library-cache": "Music cache",
         },
       },
@@ -85,17 +88,25 @@ export const SECTIONS = [
   },
   {
     path: "cluster",
-    label: "Cluster",
+    label: "Advanced",
     groups: [
       {
         title: "Listeners",
         labels: { hold: "Hold time", "lb-policy": "Load balancing", "extra-http-ports": "Extra HTTP ports" },
       },
       { title: "Video encoders", labels: { "rtmp-port": "RTMP port" } },
-      { title: "Failover", labels: { autopilot: "Autopilot", "sources-need-majority": "Sources need a majority" } },
+      {
+        title: "When a server fails",
+        labels: { autopilot: "Replace dead servers", "sources-need-majority": "Reject sources on a cut-off server" },
+      },
     ],
   },
 ];
+
+const LABELS = new Map(SECTIONS.flatMap(({ groups }) => groups).flatMap(({ labels }) => Object.entries(labels)));
+
+/** @param {string} name */
+export const settingLabel = name => LABELS.get(name) ?? keyText(name);
 
 /**
  * The groups of a section. The last section also shows the settings that have no place yet, such as those of a newer node.
@@ -104,8 +115,10 @@ export const SECTIONS = [
  * @returns {Group[]}
  */
 export function groupsOf(section, names) {
-  const placed = new Set(SECTIONS.flatMap(({ groups }) => groups).flatMap(({ labels }) => Object.keys(labels)));
-  const others = section === SECTIONS.at(-1) ? names.filter(name => !placed.has(name)) : [];
+  const others = section === SECTIONS.at(-1) ? names.filter(name => !LABELS.has(name)) : [];
   if (others.length === 0) return section.groups;
-  return [...section.groups, { title: "Other settings", labels: Object.fromEntries(others.map(name => [name, name])) }];
+  return [
+    ...section.groups,
+    { title: "Other settings", labels: Object.fromEntries(others.map(name => [name, keyText(name)])) },
+  ];
 }

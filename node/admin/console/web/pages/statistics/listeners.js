@@ -4,6 +4,7 @@ import { api } from "../../lib/api.js";
 import { barList, timeChart } from "../../lib/chart.js";
 import { h } from "../../lib/dom.js";
 import { formatDate, formatDateTime, formatDuration, formatNumber, plural } from "../../lib/format.js";
+import { seesAllMounts } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { card, emptyState, linkButton, stat } from "../../lib/ui.js";
 import { filtered, incomplete } from "./filters.js";
@@ -54,7 +55,7 @@ function countryShares(rows) {
       "p",
       { class: "muted" },
       "No listener's country is known. To record countries, choose a country database under ",
-      h("a", { href: "#/settings" }, "Settings"),
+      h("a", { href: "#/settings/history" }, "Settings"),
       ".",
     ),
   );
@@ -189,5 +190,7 @@ async function load({ mount, fromMs, untilMs, signal }) {
 
 /** @param {import("./filters.js").Context} context */
 export function listenersView(context) {
-  return filtered(context, { mount: context.query.get("mount") ?? "", all: "All mounts" }, load);
+  const all = seesAllMounts() ? "All mounts" : undefined;
+  const mount = context.query.get("mount") ?? (all ? "" : (context.mounts[0]?.name ?? ""));
+  return filtered(context, { mount, all }, load);
 }

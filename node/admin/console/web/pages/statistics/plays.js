@@ -5,7 +5,7 @@ import { h } from "../../lib/dom.js";
 import { formatDateTime, formatDuration, formatNumber, plural } from "../../lib/format.js";
 import { noMounts } from "../../lib/mount-picker.js";
 import { table } from "../../lib/table.js";
-import { card, emptyState } from "../../lib/ui.js";
+import { card, emptyState, linkButton } from "../../lib/ui.js";
 import { filtered, incomplete } from "./filters.js";
 
 /** The largest page of the API, which holds about three days of songs. */
@@ -22,7 +22,7 @@ async function load({ mount, fromMs, untilMs, signal }) {
     empty: emptyState({
       icon: "disc",
       title: "No titles in this period",
-      text: "Choose a longer period, or set the encoder to send song titles.",
+      text: "Choose a longer period, or set the encoder to send titles.",
     }),
     columns: [
       {
@@ -48,7 +48,9 @@ async function load({ mount, fromMs, untilMs, signal }) {
     total > items.length
       ? `The newest ${formatNumber(items.length)} of ${plural(total, "play")}. For the others, choose earlier days or download a report.`
       : total > 0 && plural(total, "play");
-  return [incomplete(coverage), card({ title: "Play log", description }, list.element)];
+  // A gap in the log may be silence, or a DJ who sent no titles.
+  const actions = linkButton("What was on air in the gaps?", `#/timeline?${new URLSearchParams({ mount })}`);
+  return [incomplete(coverage), card({ title: "Play log", description, actions }, list.element)];
 }
 
 /** @param {import("./filters.js").Context} context */
@@ -56,5 +58,5 @@ export async function playsView(context) {
   const mount = context.query.get("mount") || context.mounts[0]?.name;
   return mount
     ? filtered(context, { mount }, load)
-    : noMounts("The play log lists the song titles that a mount has played.");
+    : noMounts("The play log lists the titles that a mount has played.");
 }

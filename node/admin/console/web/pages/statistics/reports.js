@@ -3,12 +3,13 @@
 import { api, apiPath } from "../../lib/api.js";
 import { fill, h, setText } from "../../lib/dom.js";
 import { field, form, input, select } from "../../lib/form.js";
-import { formatNumber, plural, zonedParts } from "../../lib/format.js";
+import { formatNumber, plural } from "../../lib/format.js";
 import { mountPicker } from "../../lib/mount-picker.js";
-import { session } from "../../lib/session.js";
+import { seesAllMounts, session } from "../../lib/session.js";
 import { table } from "../../lib/table.js";
 import { card, notice } from "../../lib/ui.js";
 import { incomplete } from "./filters.js";
+import { months } from "./periods.js";
 
 const KINDS = [
   ["plays", "All plays (CSV)", "Every play with its tags and its listeners, for a spreadsheet or any society."],
@@ -16,18 +17,8 @@ const KINDS = [
   ["soundexchange_ath", "SoundExchange with tuning hours", "The report of use in ASCII, with play frequency."],
   ["ppl", "PPL", "The report for the United Kingdom."],
 ];
-const MONTHS_LISTED = 36;
 /** The report of a busy month takes a while to compute. */
 const SUMMARY_TIMEOUT_MS = 120_000;
-const monthNames = new Intl.DateTimeFormat("en", { month: "long", year: "numeric", timeZone: "UTC" });
-
-function months() {
-  const { year, month } = zonedParts(Date.now());
-  return Array.from({ length: MONTHS_LISTED }, (_, ago) => {
-    const first = new Date(Date.UTC(year, month - 1 - ago));
-    return [first.toISOString().slice(0, 7), monthNames.format(first) + (ago === 0 ? " (so far)" : "")];
-  });
-}
 
 /** @param {Api.ReportSummary} summary */
 function outcome({ file_name: fileName, plays, incomplete_plays: incompletePlays, incomplete: titles, coverage }) {
@@ -103,8 +94,13 @@ export async function reportsView({ mounts, query, remember, signal }) {
           "div",
           { class: "fields" },
           field("Report", kind, { hint: about }),
-          field("Month", select("month", months())),
-          mountPicker(mounts, query.get("mount") ?? "", mount => remember({ mount }), "All mounts"),
+          field("Month", select("month", months(Date.now()), query.get("month"))),
+          mountPicker(
+            mounts,
+            query.get("mount") ?? "",
+            mount => remember({ mount }),
+            seesAllMounts() ? "All mounts" : undefined,
+          ),
         ),
         soundExchange,
       ),

@@ -8,22 +8,25 @@ import { session } from "../../lib/session.js";
 import { clusterStatus } from "../../lib/status.js";
 import { button, card, linkButton } from "../../lib/ui.js";
 import { withStorage } from "../../shell/theme.js";
+import { nameStation } from "./station-dialog.js";
 
-/** @typedef {{title: string, text: string, isDone: boolean, label: string, href?: string}} Step Without `href`, the step is the account's dialog. */
+/** @typedef {{title: string, text: string, isDone: boolean, label: string, action: string | (() => Promise<unknown>)}} Step `action` is an address, or opens a dialog. */
 
 const REFRESH_MS = 10_000;
 const hiddenKey = () => `checklist-hidden-${clusterStatus()?.cluster_id}`;
 
 /** @param {AbortSignal} signal */
 async function loadFacts(signal) {
-  const [users, tracks, domain, alerts] = await Promise.all([
+  const [users, settings, tracks, domain, alerts] = await Promise.all([
     session().kind === "link" ? api.all("users", { signal }) : null,
+    api.all("settings", { signal }),
     api.get("tracks", { signal, query: { limit: 1 } }),
     api.get("domain", { signal }),
     api.all("alerts", { signal }),
   ]);
   return {
     hasAccount: users?.some(user => user.password && user.roles.includes("owner")) ?? true,
+    hasName: ["station-name", "timezone"].every(name => settings.some(it => it.name === name && !it.is_default)),
     hasMusic: tracks.items.length > 0,
     hasHttps: domain.https_url !== null,
     hasAlert: alerts.some(alert => alert.channel !== "heartbeat"),
@@ -36,12 +39,12 @@ async function loadFacts(signal) {
  * @param {Api.MountRow[]} mounts
  * @returns {Step[]}
  */
-function steps({ hasAccount, hasMusic, hasHttps, hasAlert }, status, mounts) {
+function steps({ hasAccount, hasName, hasMusic, hasHttps, hasAlert }, status, mounts) {
   const [first] = mounts;
   const music =
     hasMusic && first
-      ? { label: "Choose a playlist", href: "#/music/playlists" }
-      : { label: "Add music", href: "#/music" };
+      ? { label: "Choose a playlist", action: "#/music/playlists" }
+      : { label: "Add music", action: "#/music" };
   const isLiveOnly = first?.name.endsWith(".ts");
   return [
     {
@@ -49,61 +52,66 @@ function steps({ hasAccount, hasMusic, hasHttps, hasAlert }, status, mounts) {
       text: "Your login link worked only once.",
       isDone: hasAccount,
       label: "Create account",
+      action: async () => (await import("../people/invitations.js")).createOwnAccount(),
     },
     {
-      title: "Create a stream",
+      title: "Name your station",
+      text: "Listeners see its name, and shows follow its time zone.",
+      isDone: hasName,
+      label: "Set name and time zone",
+      action: nameStation,
+    },
+    {
+      title: "Create a mount",
       text: "A mount is the address at which people listen.",
       isDone: Boolean(first),
       label: "Create a mount",
-      href: "#/new-mount",
+      action: "#/new-mount",
     },
     {
       title: "Put music on air",
       text: "Upload tracks, and put a playlist on the mount. A live encoder counts too.",
       isDone: status.mounts_playing > 0,
-      ...(isLiveOnly ? { label: "Connect an encoder", href: mountHref(first.name, "encoder") } : music),
+      ...(isLiveOnly ? { label: "Connect an encoder", action: mountHref(first.name, "encoder") } : music),
     },
     {
       title: "Choose a domain",
       text: "One address keeps working when a server fails.",
       isDone: Boolean(status.domain),
       label: "Set up the domain",
-      href: "#/domain",
+      action: "#/domain",
     },
     {
       title: "Turn on HTTPS",
       text: "Create the DNS records, and get a free certificate.",
       isDone: hasHttps,
       label: "Set up HTTPS",
-      href: "#/domain",
+      action: "#/domain",
     },
     {
       title: "Add an alert",
       text: "Get a message when the station goes silent.",
       isDone: hasAlert,
       label: "Set up alerts",
-      href: "#/settings/alerts",
+      action: "#/settings/alerts",
     },
     {
       title: "Make a backup",
       text: "Choose a place, and it repeats every night.",
       isDone: status.last_backup !== null,
       label: "Set up backups",
-      href: "#/servers/backups",
+      action: "#/servers/backups",
     },
   ];
-}
-
-async function createAccount() {
-  await (await import("../people/invitations.js")).createOwnAccount();
 }
 
 /**
  * @param {Step} step
  * @param {number} index
  * @param {boolean} isNext
+ * @param {() => Promise<void>} refresh
  */
-function item({ title, text, isDone, label, href }, index, isNext) {
+function item({ title, text, isDone, label, action }, index, isNext, refresh) {
   const options = { small: true, kind: isNext ? /** @type {const} */ ("primary") : undefined };
   return h(
     "li",
@@ -114,7 +122,10 @@ function item({ title, text, isDone, label, href }, index, isNext) {
       isDone ? [icon("check"), h("span", { class: "visually-hidden" }, "Done:")] : index + 1,
     ),
     h("div", {}, h(isDone ? "span" : "strong", {}, title), !isDone && h("p", { class: "muted small" }, text)),
-    !isDone && (href ? linkButton(label, href, options) : button(label, createAccount, options)),
+    !isDone &&
+      (typeof action === "string"
+        ? linkButton(label, action, options)
+        : button(label, () => action().then(refresh), options)),
   );
 }
 
@@ -124,7 +135,7 @@ function item({ title, text, isDone, label, href }, index, isNext) {
  */
 export async function checklist({ signal, every }) {
   if (withStorage(storage => storage.getItem(hiddenKey()))) return null;
-  // A failure must not take the overview with it. The next refresh reports it.
+  // A failure must not take the page with it. The next refresh reports it.
   let facts = await loadFacts(signal).catch(() => undefined);
   let isClosed = false;
   const [list, progress] = [h("ol", { class: "checklist" }), h("span")];
@@ -140,9 +151,10 @@ export async function checklist({ signal, every }) {
     },
     list,
   );
-  every(REFRESH_MS, async () => {
+  const refresh = async () => {
     if (!isClosed) facts = await loadFacts(signal);
-  });
+  };
+  every(REFRESH_MS, refresh);
   /**
    * @param {Api.ClusterStatus} status
    * @param {Api.MountRow[]} mounts
@@ -156,7 +168,7 @@ export async function checklist({ signal, every }) {
     patch(progress, `${all.filter(step => step.isDone).length} of ${all.length} steps are done.`);
     patch(
       list,
-      all.map((step, index) => item(step, index, index === next)),
+      all.map((step, index) => item(step, index, index === next, refresh)),
     );
   };
   return { element, update };

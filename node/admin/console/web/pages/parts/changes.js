@@ -1,0 +1,53 @@
+// Describes the entries of the audit log. Their stored texts never change, so the console words them.
+
+import { capitalized } from "../../lib/words.js";
+import { settingLabel } from "../settings/sections.js";
+
+/** The log describes these changes only as stored keys. Webhooks and alerts have URLs that may be secret. */
+const STORED_KEYS = [
+  { prefix: "autoradio/cluster/hooks", text: "Webhooks changed" },
+  { prefix: "autoradio/cluster/alerts", text: "Alerts changed" },
+  { prefix: "autoradio/jobs/operations/backup", text: "Backup started" },
+  { prefix: "autoradio/jobs/operations/restore", text: "Copy of restored audio started" },
+  { prefix: "autoradio/jobs/operations/removal/", text: "Removal of a server started" },
+  { prefix: "autoradio/jobs/", text: "Background task changed" },
+];
+const SERVER_KEYS = "autoradio/members/";
+/** Plain words by stored action. Their values before and after mean nothing to a station. */
+const ACTIONS = new Map([
+  ["source lease created", "Source put on air"],
+  ["source lease changed", "Source replaced"],
+  ["source lease deleted", "Source disconnected"],
+  ["member created", "Server added"],
+  ["member changed", "Server changed"],
+  ["member deleted", "Server removed"],
+  ["join token made", "Command to add a server created"],
+  ["join token revoked", "Command to add a server revoked"],
+  ["auth enabled", "Login for other programs turned on"],
+  ["auth disabled", "Login for other programs turned off"],
+]);
+
+/**
+ * What happened, to which thing, and whether the values before and after are worth showing.
+ * @param {{action: string, target: string}} entry
+ */
+export function describeChange({ action, target }) {
+  const stored = STORED_KEYS.find(({ prefix }) => target.startsWith(prefix));
+  if (stored) return { what: stored.text, subject: "", hasValues: false };
+  const plain = ACTIONS.get(action);
+  if (plain) {
+    const subject = action.startsWith("join") ? "" : target.replace(SERVER_KEYS, "");
+    return { what: plain, subject, hasValues: action === "member changed" };
+  }
+  const subject = action === "setting changed" ? settingLabel(target) : target;
+  return { what: capitalized(action), subject, hasValues: true };
+}
+
+/**
+ * One line, such as "Source disconnected: /live.mp3".
+ * @param {{action: string, target: string}} entry
+ */
+export function changeText(entry) {
+  const { what, subject } = describeChange(entry);
+  return subject ? `${what}: ${subject}` : what;
+}
