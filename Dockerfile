@@ -9,6 +9,7 @@ COPY . .
 ARG BUILD_COMMIT
 RUN cargo build --profile dist --locked --bins -p autoradio-node -p radioctl \
     && install -D --strip -t "/out/$TARGETARCH/usr/bin" target/dist/autoradio-node target/dist/radioctl
+RUN scripts/build-manual "/out/$TARGETARCH/usr/share/autoradio/manual"
 
 FROM docker.io/library/debian:bookworm-slim
 # The programs that the Debian package recommends. A node runs without them, but then cannot transcode.

@@ -46,7 +46,7 @@ jobs:
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - name: Check the tag
         run: grep --fixed-strings --line-regexp "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-      # scripts/test installs the S3 servers with it.
+      # scripts/test installs mdBook and the S3 servers with it.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
@@ -79,10 +79,16 @@ jobs:
         with:
           name: long-tier-passed
           path: target
+      # scripts/build-manual installs mdBook with it.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       # The dependencies' build scripts run before the signing key is present.
       - name: Compile
         run: |
           rustup target add aarch64-unknown-linux-gnu
+          scripts/build-manual --prepare
           scripts/release --compile-only
       - name: Import the signing key
         env:
@@ -127,7 +133,7 @@ jobs:
           gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --verify-tag --title "autoradio ${GITHUB_REF_NAME#v}" \
             --notes "See the [changelog]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md)." ./*
 
-  # A later release of an older series must not replace the apt repository, or the image's tag "latest".
+  # A later release of an older series must not replace the apt repository and its manual, or the image's tag "latest".
   newest:
     runs-on: ubuntu-24.04
     permissions:

@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable, Sequence
 
 import audience
+import azuracast
 import backup
 import delay
 import dns
@@ -71,6 +72,7 @@ GOALS = {
     "library": f"a search, a sorted page and a folder each take under {library.REQUEST_MS_MAX} ms, "
     f"and a sync without changes under {library.SYNC_S_MAX} s; a day's preview takes under {preview.PREVIEW_S_MAX} s, "
     f"and adds under {preview.ADDED_GAP_MS_MAX} ms to a listener's longest gap",
+    "azuracast": f"a plan takes under {azuracast.SECONDS_MAX} s and {azuracast.MEMORY_MB_MAX} MB",
     "backup": f"no audio is written again, and the node stays under {backup.MEMORY_MB_MAX} MB",
     "episodes": f"a download costs at most {episodes.CPU_RATIO_MAX} times nginx's CPU time and "
     f"{episodes.DOWNLOAD_KB_MAX} KB; a seek costs at most {episodes.SEEK_RATIO_MAX} times as much in the long episode",
@@ -208,6 +210,11 @@ def make_parser() -> argparse.ArgumentParser:
     summary = "searching, sorting, browsing, synchronizing and previewing a large library; twelve minutes"
     option = benchmark(library.library, summary, playout.TRACK_S, "ffmpeg asc-music etcd-server etcd-client")
     option("--tracks", type=int, default=50_000, help="in the library")
+
+    summary = "planning the import of a large AzuraCast backup; four minutes and 3 GB in TMPDIR"
+    option = benchmark(azuracast.azuracast, summary, 0, "zstd time")
+    option("--tracks", type=int, default=50_000, help="each with a cover")
+    option("--plays", type=int, default=5_000_000, help="rows of the song history")
 
     summary = "a nightly backup of a large library that has not changed; three minutes"
     option = benchmark(backup.backup, summary, 0, "etcd-server etcd-client")

@@ -133,6 +133,9 @@ part_operate() {
     follow docs/operating/nodes.md 'Remove a node'
     all_healthy
     follow docs/operating/troubleshooting.md 'Run the diagnostics'
+    follow docs/operating/troubleshooting.md 'Report a bug'
+    run 1 'sed -n "/^== Log/,\$p" autoradio-report-*.txt' 'autoradio-node\['
+    run 1 'curl -sf http://host2/static/manual/operating/troubleshooting.html' 'id="report-a-bug"'
     follow docs/operating/monitoring.md 'Nagios and Icinga'
     follow docs/operating/configuration.md 'Keep the station in a file'
     follow docs/migrating/icecast.md 'Import icecast.xml'

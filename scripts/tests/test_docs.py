@@ -1,4 +1,4 @@
-"""Checks that links in the manual, and manual pages cited in other files, exist."""
+"""Checks that the manual's links and the labels that it quotes exist, and so do the pages that other files cite."""
 
 import re
 import subprocess
@@ -13,6 +13,12 @@ HEADING = re.compile(r"^#+ (.*)", re.MULTILINE)
 RELATIVE_LINK = re.compile(r"\]\((?![a-z]+:)([^)\s]+)\)")
 # The look-behind skips paths inside other projects' URLs.
 CITED_PAGE = re.compile(r"(?:(?<![\w/])|\.\./|autoradio-server/)(docs/[\w/-]+\.md)")
+# Bold text of up to five words that starts like a sentence, but does not end like one, or start a list item.
+LABEL = re.compile(r"(?<!^- )(?<!^\d\. )\*\*([A-Z][a-z]+(?:\s[\w'()-]+){0,4})\*\*", re.MULTILINE)
+# Bold text that has this form, but is no label.
+EMPHASIS = {"Read its notes", "To keep etcd's data"}
+TASK_PAGES = ["getting-started.md", "security.md", "streaming/*.md", "operating/*.md", "migrating/*.md"]
+LABEL_SOURCES = ["admin/console/web/**/*.js", "cluster/settings/src/tables/*.rs", "web/public/web/languages/en.json"]
 
 
 def tracked_files():
@@ -55,6 +61,22 @@ class Docs(unittest.TestCase):
             if not resolves(page, link)
         ]
         self.assertEqual(broken, [])
+
+    def test_book_lists_every_page_once(self):
+        docs = ROOT / "docs"
+        pages = [str(page.relative_to(docs)) for page in docs.rglob("*.md") if page.name != "SUMMARY.md"]
+        self.assertCountEqual(RELATIVE_LINK.findall((docs / "SUMMARY.md").read_text()), [*pages, "../CHANGELOG.md"])
+
+    def test_labels_in_task_pages_exist_in_the_console(self):
+        sources = "".join(file.read_text() for pattern in LABEL_SOURCES for file in (ROOT / "node").glob(pattern))
+        unknown = [
+            f"{page.relative_to(ROOT)}: {label}"
+            for pattern in TASK_PAGES
+            for page in (ROOT / "docs").glob(pattern)
+            for label in (" ".join(text.split()) for text in LABEL.findall(prose(page)))
+            if label not in EMPHASIS and not re.search(rf'["`]{re.escape(label)}(?!\w)', sources)
+        ]
+        self.assertEqual(unknown, [])
 
     def test_cited_pages_exist(self):
         missing = [
