@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use crate::{
-    Access, CallerIdentity, Catalog, Command, Machine, Mount, MountName, Refusal, UniqueId,
+    Access, CallerIdentity, Catalog, Command, FileName, Machine, Mount, MountName, Refusal, UniqueId,
     mount_rights::ListenerRules,
     schema::{self, KeyKind},
 };
@@ -228,8 +228,31 @@ impl Machine {
         !matches!(who, CallerIdentity::Panel { .. }) && self.permit(who, Access::Write(&mount.key(), b"")).is_ok()
     }
 
+    /// Checks the files that a change adds to a mount. A file belongs to the mounts that use it, and is free if there
+    /// is none.
+    fn permit_files(
+        &self,
+        who: &CallerIdentity,
+        name: &MountName,
+        before: &Mount,
+        after: &Mount,
+    ) -> Result<(), Refusal> {
+        let known: BTreeSet<_> = used_files(before).collect();
+        let is_foreign = |file: &FileName| {
+            let mut users =
+                self.catalog.mounts.iter().filter(|(_, it)| used_files(it).any(|used| used == *file)).peekable();
+            users.peek().is_some() && !users.any(|(user, _)| self.may_pass_on(who, user.as_str()))
+        };
+        let mut added = used_files(after).filter(|file| !known.contains(file) && !self.operates_all_mounts(who));
+        let Some(file) = added.find(is_foreign) else { return Ok(()) };
+        let reason =
+            format!("the file {file} belongs to another mount; choose another file, or ask an owner to set it");
+        Err(Refusal::MountRight { mount: name.to_string(), reason })
+    }
+
     /// Checks that `who` may get the audio that a command makes a mount play, transcode, record or serve to more
-    /// listeners. The check runs before the command is proposed. It may become stricter, so `apply` must not repeat it.
+    /// listeners, and the files that it makes a mount use. The check runs before the command is proposed. It may become
+    /// stricter, so `apply` must not repeat it.
     ///
     /// # Errors
     /// [`Refusal::MountRight`].
@@ -252,11 +275,20 @@ impl Machine {
                 permit(&name, Audio::PastFallbacks(&name))?;
             }
             let before = self.catalog.mounts.get(&name).cloned().unwrap_or_default();
+            // An item from the bin gets back the files that it had, also those that it shared with other mounts.
+            if !matches!(command.inner(), Command::Bin(_)) {
+                self.permit_files(who, &name, &before, &after)?;
+            }
             let known: Vec<_> = used_audio(&name, &before).collect();
             let mut added = used_audio(&name, &after).filter(|used| !known.contains(used));
             added.try_for_each(|(_, other)| permit(&name, Audio::Live(other)))
         })
     }
+}
+
+/// A mount's fallback files, its intro and its pictures.
+fn used_files(mount: &Mount) -> impl Iterator<Item = FileName> {
+    mount.all_files().cloned().chain(mount.cover_files())
 }
 
 /// The mounts whose audio a mount copies or stores, each with the setting that causes it.

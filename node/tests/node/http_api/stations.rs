@@ -90,6 +90,11 @@ async fn operator_sees_their_station_and_what_is_shared() {
         anna.call(&format!("GET {query}?mount=/rock")).await.expect(403);
     }
 
+    let foreign = json!({"settings": {"cover": "file:rock.png"}});
+    for target in ["PATCH mounts/jazz", "PATCH mounts/jazz/shows/jazz"] {
+        anna.send(target, foreign.clone()).await.expect(403);
+    }
+
     assert_eq!(anna.call("GET tracks/common.mp3").await.expect(200)["mount"], "", "shared music stays shared");
     assert_eq!(
         upload(&anna, "POST tracks?path=new.mp3&key=new", &mp3(130)).await.expect(200)["track"]["mount"],

@@ -141,6 +141,27 @@ fn fallback_plays_protected_audio_only_if_its_author_had_the_right() {
 }
 
 #[test]
+fn file_of_another_mount_cannot_be_added() {
+    let main = json!({"fallback": ["file:main.mp3", "file:both.mp3"], "cover": "file:main.png"});
+    let run = with_mounts(station(), &[("/main", main), ("/dj/b", json!({"intro": "file:both.mp3"}))]);
+    let user = |name: &str| CallerIdentity::User { name: name.into(), auth_revision: run.machine.auth_revision() };
+    let callers = [user("all"), user("dj"), CallerIdentity::Panel { mount: name("/dj/b"), name: "panel".into() }];
+    for (settings, expected) in [
+        (json!({"fallback": ["file:main.mp3"]}), [true, false, false]),
+        (json!({"intro": "file:main.mp3"}), [true, false, false]),
+        (json!({"cover": "file:main.png"}), [true, false, false]),
+        (json!({"station_logo": "file:main.png"}), [true, false, false]),
+        (json!({"fallback": ["file:both.mp3", "file:unused.mp3"]}), [true; 3]),
+    ] {
+        let change = write("/dj/b", settings.clone());
+        let allowed = callers.each_ref().map(|who| run.machine.permit_audio_changes(who, &change).is_ok());
+        assert_eq!(allowed, expected, "{settings}");
+    }
+    let second = write("/dj/a", json!({"intro": "file:both.mp3"}));
+    assert!(run.machine.permit_audio_changes(&user("dj"), &second).is_ok(), "one of the operator's mounts uses it");
+}
+
+#[test]
 fn audio_is_followed_through_present_and_past_fallbacks() {
     let private = |fallback: &[&str]| json!({"private": true, "fallback": fallback});
     let mut run = with_mounts(station(), &[("/main", private(&[])), ("/dj/b", private(&[])), ("/dj/c", private(&[]))]);
